@@ -225,6 +225,7 @@ static enum got receive(struct clients *clients, struct connection *connection, 
     } while (got < 0 && errno == EINTR);
     if (got > 0) {
         *size = (size_t)got;
+        crowd_hear(&clients->crowd, connection->heard_ns);
         connection->heard_ns = clients->now_ns;
         clients->heard_ns = clients->now_ns;
         connection->received += (u64)got;
@@ -552,6 +553,7 @@ void port_run(void *context)
         bool waits = clients->listeners.set >= 0 && !clients->listening;
         int count = epoll_wait(clients->epoll_fd, events, EVENTS_MAX, patience_ms(clients, waits));
         clients->now_ns = clock_monotonic_ns();
+        crowd_look(&clients->crowd, clients->now_ns);
         info_note_rate(clients);
         stall_look(clients);
         if (waits)

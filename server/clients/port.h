@@ -12,6 +12,7 @@
 #include "server/clients/clients.h"
 #include "server/clients/command_times.h"
 #include "server/clients/connection.h"
+#include "server/clients/crowd.h"
 #include "server/clients/hosts.h"
 #include "server/clients/keyspace.h"
 #include "server/clients/raft_events.h"
@@ -102,6 +103,7 @@ struct clients {
     bool draining;
     bool stopping;
     struct hosts hosts;
+    struct crowd crowd;
     struct connection *connections;
     u32 connection_count;
     struct connection *buried; /* closed in this round; events may still name them */

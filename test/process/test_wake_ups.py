@@ -4,7 +4,7 @@ import re
 import time
 import unittest
 
-from cluster import CALM, DESIGN, Case
+from cluster import CALM, DESIGN, Case, wait_until
 
 WRITES = 400
 
@@ -48,6 +48,26 @@ class WakeUps(Case):
                     self.assertLess(woken, 0.6, what)
                 elif DESIGN in ("per-state", "step"):  # in dispatch they do the work themselves
                     self.assertLess(woken, 1.5, what)
+
+    def test_the_port_preempts_nobody_while_many_clients_are_active(self):
+        server = self.cluster(1, CALM).start().wait_for_leader()
+        port, = (int(task) for task, (name, _) in sleeps(server).items() if name == "clients")
+        connections = [self.enterContext(server.raw()) for _ in range(32)]
+
+        def reaches(policy, active):
+            until = time.monotonic() + 0.5
+            while os.sched_getscheduler(port) != policy:
+                if time.monotonic() > until:
+                    return False
+                for connection in active:
+                    connection.sendall(b"PING\r\n")
+                for connection in active:
+                    self.assertEqual(connection.recv(100), b"+PONG\r\n")
+            return True
+
+        wait_until("the port waits its turn", lambda: reaches(os.SCHED_BATCH, connections))
+        self.assertEqual(os.sched_getscheduler(server.process.pid), os.SCHED_OTHER)
+        wait_until("one client is served at once", lambda: reaches(os.SCHED_OTHER, connections[:1]))
 
 
 if __name__ == "__main__":
