@@ -130,12 +130,26 @@ static void sink_redirect(struct command_sink *sink, struct command *command, se
     buffer_deinit(&value);
 }
 
+/* The list has the newest first; but the client that has waited longest should hear first. */
+static struct connection *oldest_first(struct connection *dirty)
+{
+    struct connection *first = NULL;
+    while (dirty != NULL) {
+        struct connection *connection = dirty;
+        dirty = connection->dirty_next;
+        connection->dirty_next = first;
+        first = connection;
+    }
+    return first;
+}
+
 void clients_flush(struct clients *clients)
 {
     mutex_lock(&clients->lock);
     struct connection *first = clients->dirty_first;
     clients->dirty_first = NULL;
     mutex_unlock(&clients->lock);
+    first = oldest_first(first);
     u64 sent_bytes = 0;
     while (first != NULL) {
         struct connection *connection = first;

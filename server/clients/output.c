@@ -97,7 +97,10 @@ ssize_t output_send(struct output *output, int fd)
         pieces[message.msg_iovlen++] = (struct iovec){piece->data + skipped, piece->size - skipped};
         skipped = 0;
     }
-    ssize_t sent = sendmsg(fd, &message, MSG_DONTWAIT | MSG_NOSIGNAL);
+    /* Nearly always there is one piece, and then the kernel need not copy a header and a list. */
+    const int flags = MSG_DONTWAIT | MSG_NOSIGNAL;
+    ssize_t sent = message.msg_iovlen == 1 ? send(fd, pieces[0].iov_base, pieces[0].iov_len, flags)
+                                           : sendmsg(fd, &message, flags);
     if (sent > 0)
         output_drop(output, (size_t)sent);
     return sent;
