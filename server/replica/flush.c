@@ -50,10 +50,11 @@ bool server_flush(struct server *server, struct leader_pending *lead)
     commit_and_apply(server, lead);
     outbox_send_all(&server->outbox, server->transport);
     server_flush_answers(server);
-    log_evict(&raft->log, raft->last_applied);
+    const struct leadership *leadership = lead != NULL ? &lead->leadership : NULL;
+    compaction_evict(raft, leadership);
     raft->room_bytes = storage_room_soon(server->storage);
-    server_compact(server, lead != NULL ? &lead->leadership : NULL);
-    server_snapshot_remove_old(server, lead != NULL ? &lead->leadership : NULL);
+    server_compact(server, leadership);
+    server_snapshot_remove_old(server, leadership);
     server_snapshot_work(server);
     news_look(server);
     server->note_status(server, lead);

@@ -357,6 +357,15 @@ u64 compaction_index(const struct raft *raft, const struct leadership *leadershi
     return index > raft->log.base.index ? index : 0;
 }
 
+void compaction_evict(struct raft *raft, const struct leadership *leadership)
+{
+    u64 unneeded = raft->last_applied;
+    if (leadership != NULL)
+        unneeded = u64_min(unneeded, needed_by_peers(raft, leadership, leadership->awake_ns));
+    log_evict_to(&raft->log, unneeded, MEMORY_TAIL_BYTES);
+    log_evict(&raft->log, raft->last_applied);
+}
+
 bool install_uses(const struct leadership *leadership, struct entry_id last)
 {
     for (u32 position = 0; position < leadership->count; position++) {

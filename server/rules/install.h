@@ -105,6 +105,14 @@ struct compaction_limits {
 u64 compaction_index(const struct raft *raft, const struct leadership *leadership,
                      const struct compaction_limits *limits, u64 log_bytes, u64 now_ns);
 
+/* Of entries that nobody is waiting for, so much stays in memory: should this server be elected,
+ * its peers will lack the last few. */
+#define MEMORY_TAIL_BYTES (4 * MIB)
+
+/* Drops applied entries from memory; the disk keeps them. A leader holds on to those that a peer in
+ * contact with it lacks, up to log.memory_bytes_max. `leadership` is NULL in other states. */
+void compaction_evict(struct raft *raft, const struct leadership *leadership);
+
 /* Whether a peer is being sent this snapshot, so that its file must stay. */
 bool install_uses(const struct leadership *leadership, struct entry_id last);
 

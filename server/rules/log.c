@@ -290,10 +290,15 @@ void log_synced(struct log *log, u64 index)
 
 void log_evict(struct log *log, u64 through)
 {
+    log_evict_to(log, through, log->memory_bytes_max);
+}
+
+void log_evict_to(struct log *log, u64 through, u64 bytes_max)
+{
     through = u64_min(through, log->durable_index);
     u64 left = log->memory_bytes;
     u64 next = log->memory_first;
-    for (; left > log->memory_bytes_max && next <= through; next++)
+    for (; left > bytes_max && next <= through; next++)
         left -= slot_at(log, next)->size;
     if (next > log->memory_first)
         drop_records(log, next - 1);

@@ -132,5 +132,7 @@ void log_synced(struct log *log, u64 index);
 /* Forgets the oldest records in memory while there are more than memory_bytes_max bytes, but only
  * such as are saved and lie at or before `through`. Their ids stay known. */
 void log_evict(struct log *log, u64 through);
+/* The same with another bound. */
+void log_evict_to(struct log *log, u64 through, u64 bytes_max);
 
 #endif

@@ -57,7 +57,7 @@ static void note_room(struct step *step, const struct step_room *room)
 /* What is applied need not stay in memory. */
 static void forget_applied(struct step *step)
 {
-    log_evict(&step->raft->log, step->raft->last_applied);
+    compaction_evict(step->raft, step->state == RAFT_LEADER ? step->leadership : NULL);
 }
 
 bool step_alike(struct step *step, const struct step_event *event)

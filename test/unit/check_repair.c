@@ -35,6 +35,31 @@ START_TEST(compaction_index__keeps_what_is_trailing_and_what_peers_are_fed)
 }
 END_TEST
 
+START_TEST(compaction_evict__keeps_a_tail_and_what_live_peers_lack)
+{
+    static const u8 command[MEMORY_TAIL_BYTES / 4 - RECORD_HEADER_SIZE];
+    lead(3, "1", 2);
+    raft.log.memory_bytes_max = 4 * MEMORY_TAIL_BYTES;
+    while (raft.log.last_index < 22)
+        leadership_append(&raft, &leadership, (struct command_id){0}, command, sizeof(command));
+    log_saved(&raft.log, 22);
+    raft.commit_index = raft.last_applied = 14;
+    peer(3)->match_index = 22;
+    compaction_evict(&raft, &leadership); /* server 2 lacks all: the bound holds */
+    ck_assert_uint_eq(raft.log.memory_first, 7);
+    peer(2)->match_index = 9;
+    compaction_evict(&raft, &leadership);
+    ck_assert_uint_eq(raft.log.memory_first, 10);
+    leadership.awake_ns = peer(3)->contact_ns = T_BEGIN + 4000 * T_MS;
+    compaction_evict(&raft, &leadership); /* server 2 is dead: what is not applied stays */
+    ck_assert_uint_eq(raft.log.memory_first, 15);
+    raft.commit_index = raft.last_applied = 22;
+    compaction_evict(&raft, NULL);
+    ck_assert_uint_eq(raft.log.memory_bytes, MEMORY_TAIL_BYTES);
+    release();
+}
+END_TEST
+
 /* ---- repair ---- */
 
 START_TEST(promised__binds_the_vote_and_forbids_to_campaign)
@@ -99,6 +124,7 @@ START_TEST(replicate_reply__a_peer_that_is_repairing_holds_less)
 END_TEST
 
 UNIT_MAIN("repair", compaction_index__keeps_what_is_trailing_and_what_peers_are_fed,
+          compaction_evict__keeps_a_tail_and_what_live_peers_lack,
           promised__binds_the_vote_and_forbids_to_campaign,
           promised__ends_when_the_log_is_as_good_again,
           replicate_reply__a_peer_that_is_repairing_holds_less)
