@@ -12,7 +12,8 @@
 #include "server/rules/lineage.h"
 
 enum {
-    ANSWER_KEPT = 1024 * 1024 /* capacity of the scratch for answers that is kept */
+    ANSWER_KEPT = 1024 * 1024, /* capacity of the scratch for answers that is kept */
+    CATCH_UP_FACTOR = 8 /* the work of a small write is up to so many times its record's size */
 };
 
 /* A large answer must not stay in memory for ever. */
@@ -262,6 +263,15 @@ void server_note_applied(struct server *server)
         server->machine->ops->applied(server->machine, server->raft.last_applied);
 }
 
+/* A round takes in round_bytes_max of records, and applying them is several times as much work. A
+ * follower that is catching up would fall further behind with each round, and hold the difference
+ * in memory; so once entries pile up its batches are larger. Their time limit stays. */
+static u64 apply_work_max(const struct raft *raft, const struct leader_pending *lead)
+{
+    bool piles_up = lead == NULL && raft->log.memory_bytes > 2 * MEMORY_TAIL_BYTES;
+    return raft->round_bytes_max * (piles_up ? CATCH_UP_FACTOR : 1);
+}
+
 /* [All Servers 1, §5.3] "If commitIndex > lastApplied: increment lastApplied, apply
  * log[lastApplied] to state machine". Much is applied in batches, so that the loop can hear and be
  * heard between them: much is what was touched for it, not what it took in the log. */
@@ -271,7 +281,7 @@ void server_apply_committed(struct server *server, struct leader_pending *lead)
     struct work_batch batch;
     u64 before = raft->last_applied;
     u64 began_ns = before < raft->commit_index ? latency_begin_apply(&server->latency) : 0;
-    work_batch_begin(&batch, raft->round_bytes_max);
+    work_batch_begin(&batch, apply_work_max(raft, lead));
     while (raft->last_applied < raft->commit_index && !work_batch_is_over(&batch)) {
         if (apply_row(server, lead, &batch))
             continue;

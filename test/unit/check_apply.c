@@ -249,6 +249,21 @@ START_TEST(server_apply_committed__a_batch_counts_what_the_machine_touches)
 }
 END_TEST
 
+START_TEST(server_apply_committed__a_follower_does_more_when_entries_pile_up)
+{
+    static const u8 much[2 * MEMORY_TAIL_BYTES];
+    const struct entry entry = {.id.term = 1, .type = ENTRY_COMMAND, .version = ENTRY_VERSION};
+    begin("1 1 1 1 1");
+    (void)log_append(&server->raft.log, &entry, much, sizeof(much));
+    server->raft.commit_index = 5;
+    machine_works = 3 * server->raft.round_bytes_max;
+    server_apply_committed(server, NULL);
+    ck_assert_uint_gt(server->raft.last_applied, 2);
+    ck_assert_uint_lt(server->raft.last_applied, 5);
+    end();
+}
+END_TEST
+
 START_TEST(server_apply_committed__is_traced_entry_by_entry)
 {
     begin("1 1 1");
@@ -388,6 +403,7 @@ UNIT_MAIN("apply", server_apply__a_command_is_applied_and_its_writer_answered,
           server_apply_committed__answers_of_a_row_of_commands,
           server_apply_committed__much_is_applied_in_batches,
           server_apply_committed__a_batch_counts_what_the_machine_touches,
+          server_apply_committed__a_follower_does_more_when_entries_pile_up,
           server_apply_committed__is_traced_entry_by_entry,
           server_read__is_answered_from_the_machine, server_apply__large_scratch_does_not_stay,
           server_answer_reads__only_when_confirmed,
