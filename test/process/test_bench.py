@@ -14,6 +14,7 @@ from cluster import BUILD, CALM, RAFTD, SLOW, TOP, Case, run
 sys.path.insert(0, os.path.join(TOP, "tools", "bench"))
 import clusters  # noqa: E402 (found by the line above)
 import reference  # noqa: E402
+import targets  # noqa: E402
 import turns  # noqa: E402
 
 LOAD = os.path.join(BUILD, "load")
@@ -206,6 +207,14 @@ class Turns(Case):
                          [("bound", 1, 2), ("Redis", 0.5, 1), ("per-state", 0.8, 1.6)])
         self.assertEqual((found[2]["rate"], found[2]["spread"], found[2]["errors"]), (100, 3.6, 3))
         self.assertEqual(reference.ratios(found), {"SET, 1, per-state": {"of_bound": 0.8, "of_redis": 1.6}})
+
+    def test_missed_targets_are_said(self):
+        found = {"tails": [{"server": "per-state", "p50": 2, "p99": 7, "p999": 20}],
+                 "snapshots": {"restart": [3000000, 2], "catch_up": [900000, 2], "installed_mib_s": 80,
+                               "disk_mib_s": 100}}
+        self.assertEqual([(row[1], row[3]) for row in targets.judge(found)], [
+            ("3.50", "**missed**"), ("10.0", "met"), ("1,500,000", "met"), ("450,000", "**missed**"),
+            ("0.80", "met")])
 
     def test_a_fifth_worse_is_said(self):
         before = {"a": {"of_bound": 0.5, "of_redis": 1.0}, "gone": {"of_bound": 1}}

@@ -10,6 +10,7 @@ import subprocess
 import time
 import urllib.request
 
+import resp
 from patience import free_ports
 
 DESIGNS = ["per-state", "dispatch", "step"]
@@ -151,9 +152,14 @@ class Mailraft(Contender):
         return self.servers[self.leader()].port, [s.popen.pid for s in self.servers.values()]
 
     def ask(self, number, *words):
-        done = subprocess.run(["redis-cli", "-p", str(self.servers[number].port), *words],
-                              stdout=subprocess.PIPE, text=True)
-        return done.stdout
+        """The answer as text; nothing if the server is not there. It starts no process: some parts ask
+        often while they measure."""
+        try:
+            with resp.Connection("127.0.0.1:%d" % self.servers[number].port, None) as connection:
+                answer = connection.say(*words)
+        except OSError:
+            return ""
+        return answer.decode() if isinstance(answer, bytes) else str(answer)
 
     def status(self, number):
         """Its own words about itself, numbers only."""
@@ -249,7 +255,7 @@ class Etcd(Contender):
 
 def missing(build, parts):
     """What these parts of raftbench need, and is not there."""
-    needs, own = ["redis-cli"], ["raftd", "raftctl"]
+    needs, own = [], ["raftd", "raftctl"]
     if set(parts) - {"idle", "kills", "snapshots", "adversaries"}:
         needs.append("redis-server")
         own += ["bound", "load", "count.so"]

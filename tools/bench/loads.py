@@ -13,9 +13,12 @@ def contenders(bench, wanted, counted=False, settings=()):
         if design in wanted:
             made.append(clusters.Mailraft(directory, options.build, design, design, raftd=options.raftd,
                                           settings=settings, counted=counted))
+    if "lease" in wanted:
+        made.append(clusters.Mailraft(directory, options.build, "per-state, read-lease", raftd=options.raftd,
+                                      settings=["read-lease 100ms"], counted=counted))
     if options.versus:
         made.append(clusters.Mailraft(directory, options.versus, "the other build", raftd=options.raftd,
-                                      counted=counted))
+                                      settings=settings, counted=counted))
     if "etcd" in wanted:
         made.append(clusters.Etcd(directory, counted))
     return made
@@ -52,6 +55,10 @@ def small(bench):
 
 def bounds(bench):
     return measure(bench, ["sync", "direct", "uring", "per-state"], turns.SMALL)
+
+
+def leases(bench):
+    return measure(bench, ["per-state", "lease"], [load for load in turns.ALL if load.gets])
 
 
 def all_loads(bench):

@@ -23,11 +23,13 @@ import loads  # noqa: E402
 import scale  # noqa: E402
 import snapshots  # noqa: E402
 import tails  # noqa: E402
+import targets  # noqa: E402
 import turns  # noqa: E402
 
 FIGURES = os.path.join(HERE, "figures")
 BEGIN, END = "<!-- make figures: from here -->\n", "<!-- to here -->\n"
-PARTS = {"loads": ("Loads", loads.show), "tails": ("The slowest answers", tails.show),
+PARTS = {"loads": ("Loads", loads.show), "leases": ("Reads with a lease", loads.show),
+         "tails": ("The slowest answers", tails.show),
          "kills": ("Fail-over", fail_over.show), "idle": ("Idle servers", idle.show),
          "snapshots": ("Restart, catch-up, snapshots", snapshots.show), "scale": ("Scale", scale.show)}
 COLOURS = {"bound": "#999999", "Redis": "#d62728", "per-state": "#1f77b4", "dispatch": "#17becf",
@@ -131,6 +133,7 @@ def all_tables(found):
     text = "# What `tools/raftbench` measured\n\n%s, %d cores, Linux %s; values of 256 bytes where nothing" \
            " else is said, medians of %d rounds. `make figures` writes this page.\n" % (
                found["when"], found["cores"], found["kernel"], found["rounds"])
+    text += "\n## Targets\n\n%s\n" % said(targets.show, found).strip()
     for part, (title, show) in PARTS.items():
         if part in found:
             text += "\n## %s\n\n%s\n" % (title, said(show, found[part]).strip())
@@ -174,7 +177,7 @@ def summary(found):
 
 ![Scale](tools/bench/figures/scale.svg)
 
-All tables: [tools/bench/figures](tools/bench/figures/README.md).
+All tables, and which targets are met and which missed: [tools/bench/figures](tools/bench/figures/README.md).
 """ % (slowest["segments"], slowest["snapshots"], slowest["p50"], slowest["p99"], slowest["p999"], len(times),
        times[len(times) // 2], times[-1], format(round(entries / seconds, -3), ",.0f"),
        format(round(missed / took, -3), ",.0f"), large["installed_mib_s"], large["disk_mib_s"], memory, cpu, role,

@@ -144,8 +144,8 @@ def directory_mib(*path):
 
 
 def catch_up(cluster, follower, leader, first, count):
-    """The follower was away while `count` entries were written; seconds until it has them, and what one
-    client's writes cost meanwhile."""
+    """The follower was away while `count` entries were written. Returns the seconds from when it has
+    read its own log until it has applied them, and what one client's writes cost from its start on."""
     cluster.servers[follower].kill()
     fill(cluster.servers[leader].port, first, count)
     commit = cluster.status(leader)["raft_commit_index"]
@@ -154,7 +154,10 @@ def catch_up(cluster, follower, leader, first, count):
         cluster.servers[follower].start()
         wait_for(cluster, follower, "raft_last_applied", commit)
 
-    return during(cluster, "a follower gets %s entries that it lacks" % format(count, ","), leader, lag)
+    seconds, row = during(cluster, "a follower restarts, and gets %s entries that it lacks" % format(count, ","),
+                          leader, lag)
+    _, recovered_ms = cluster.servers[follower].said(r"log recovered: (\d+) entries, .* in (\d+) ms")
+    return seconds - recovered_ms / 1000, row
 
 
 def install(cluster, follower, leader):
@@ -207,6 +210,7 @@ def measure_cluster(bench, cluster, keys):
     restarted, applied = restart(cluster, follower)
     caught_up, row = catch_up(cluster, follower, leader, part, part)
     rows = [row]
+    peaks = [cluster.servers[number].memory_kib("VmHWM") / 1024 for number in (follower, leader)]
     cluster.servers[follower].kill()
     fill(cluster.servers[leader].port, 2 * part, max(keys - 2 * part, 1000))
     rows.append(during(cluster, "nothing else goes on", leader, lambda: time.sleep(3))[1])
@@ -222,6 +226,7 @@ def measure_cluster(bench, cluster, keys):
     return {
         "keys": keys, "rows": rows, "restart": [applied, restarted], "catch_up": [part, caught_up],
         "installed_mib_s": installed, "disk_mib_s": disk, "lines": [
+            ["most memory of the follower that caught up, and of its leader", "%.0f MiB, %.0f" % tuple(peaks)],
             ["the snapshot, taken", "%.0f MiB, %.0f MiB a second" % (
                 size / 1048576, size / 1048576 / max(took / 1000, 0.001))], *lines,
             ["this disk, one file written in order and synced", "%.0f MiB a second" % disk],

@@ -58,25 +58,28 @@ def time_mailraft(run, cluster, seconds):
                 "us_p999", "us_max", "nodisk_us_max", "cpu_us_max")]}
 
 
+def time_one(run, contender, seconds):
+    if not isinstance(contender, clusters.Mailraft):
+        return run.time(contender, LOAD, seconds)
+    for attempt in range(ATTEMPTS):
+        row = time_mailraft(run, contender, seconds * 2 ** attempt)
+        if row["snapshots"] >= SNAPSHOTS_LEAST:
+            return row
+    raise clusters.Failed("%s took only %d snapshots" % (contender.name, row["snapshots"]))
+
+
 def measure(bench):
+    """Of each contender the run whose p99 is the median."""
     run = turns.Turns(bench.options.build, bench.directory, 0)
-    found = []
+    runs = {}
     with bench.started(*loads.contenders(bench, ["sync", *clusters.DESIGNS], settings=SETTINGS)) as servers:
         run.fill(servers)
-        for contender in servers:
-            bench.note("the slowest answers: " + contender.name)
-            seconds = 5 * bench.options.seconds
-            if not isinstance(contender, clusters.Mailraft):
-                found.append({"server": contender.name, **run.time(contender, LOAD, seconds)})
-                continue
-            for attempt in range(ATTEMPTS):
-                row = time_mailraft(run, contender, seconds * 2 ** attempt)
-                if row["snapshots"] >= SNAPSHOTS_LEAST:
-                    break
-            else:
-                raise clusters.Failed("%s took only %d snapshots" % (contender.name, row["snapshots"]))
-            found.append({"server": contender.name, **row})
-    return found
+        for done in range(bench.options.rounds):
+            bench.note("the slowest answers, round %d of %d" % (done + 1, bench.options.rounds))
+            for contender in servers:
+                runs.setdefault(contender.name, []).append(time_one(run, contender, 5 * bench.options.seconds))
+    return [{"server": name, **sorted(rows, key=lambda row: row["p99"])[len(rows) // 2]}
+            for name, rows in runs.items()]
 
 
 def show(found):

@@ -1,0 +1,56 @@
+"""The per-state design against what it aims at, for those parts of a run that were measured."""
+import clusters
+import turns
+
+DESIGN = clusters.DESIGNS[0]
+AT_LEAST, AT_MOST = "at least", "at most"
+OF_BOUND = dict(zip((load.name for load in turns.SMALL), (0.83, 0.9, 0.9, 0.85, 0.5)))
+OF_REDIS = {"SET, 64": 0.9, "SET, 256": 0.9, "SET, 64 x 16": 1.15, "GET, 64": 0.8}
+
+
+def of_loads(found):
+    own, bound = ({row["load"]: row for row in found if row["server"] == name} for name in (DESIGN, "bound"))
+    for load, target in OF_BOUND.items():
+        yield load + ": ops/s, of the bound's", own[load]["of_bound"], AT_LEAST, target
+    for key, words, target in (("p99", "p99", 2), ("cpu", "CPU a write", 1.5)):
+        for load in OF_BOUND:
+            yield "%s: %s, of the bound's" % (load, words), own[load][key] / bound[load][key], AT_MOST, target
+    for load, target in OF_REDIS.items():
+        if load in own:
+            yield load + ": ops/s, of one Redis'", own[load]["of_redis"], AT_LEAST, target
+
+
+def of_tails(found):
+    row = next(row for row in found if row["server"] == DESIGN)
+    yield "with snapshots: p99, of p50", row["p99"] / row["p50"], AT_MOST, 3
+    yield "with snapshots: p99.9, of p50", row["p999"] / row["p50"], AT_MOST, 10
+
+
+def of_kills(found):
+    times = found[DESIGN]
+    yield "fail-over: median ms", times[len(times) // 2], AT_MOST, 15
+    yield "fail-over: worst ms", times[-1], AT_MOST, 50
+
+
+def of_snapshots(found):
+    for key, words, target in (("restart", "restart", 1000000), ("catch_up", "catch-up", 500000)):
+        entries, seconds = found[key]
+        yield words + ": entries a second", entries / seconds, AT_LEAST, target
+    yield "a snapshot installed, of the disk's speed", found["installed_mib_s"] / found["disk_mib_s"], AT_LEAST, 0.7
+
+
+PARTS = {"loads": of_loads, "small": of_loads, "tails": of_tails, "kills": of_kills, "snapshots": of_snapshots}
+
+
+def judge(found):
+    """A table's rows; `found` is {part: what it measured}."""
+    return [[what, turns.number(figure), "%s %s" % (side, format(target, ",")),
+             "met" if (figure >= target if side == AT_LEAST else figure <= target) else "**missed**"]
+            for part, targets in PARTS.items() if part in found
+            for what, figure, side, target in targets(found[part])]
+
+
+def show(found):
+    rows = judge(found)
+    if rows:
+        turns.table([DESIGN, "measured", "target", ""], rows)
