@@ -173,7 +173,8 @@ enum error_code snapshot_writer_create(struct vfs *vfs, const struct snapshot_he
     buffer_init(&made->block);
     begin_block(made);
     *writer = NULL;
-    enum error_code code = snapshot_draft_begin(&made->draft, vfs, new_path, error);
+    enum error_code code =
+        snapshot_draft_begin(&made->draft, vfs, new_path, DRAFT_PART_TAKEN, error);
     if (code == ERROR_NONE)
         code = write_head(made, head, error);
     if (code != ERROR_NONE) {
@@ -389,7 +390,8 @@ enum error_code snapshot_receiver_create(struct vfs *vfs, const struct snapshot_
     made->taker = *taker;
     made->stream = snapshot_stream_create(info->size);
     *receiver = NULL;
-    enum error_code code = snapshot_draft_begin(&made->draft, vfs, received_path, error);
+    enum error_code code =
+        snapshot_draft_begin(&made->draft, vfs, received_path, DRAFT_PART_RECEIVED, error);
     if (code == ERROR_NONE)
         code = thread_start(&made->loader, "load", load, made, error);
     if (code != ERROR_NONE) {

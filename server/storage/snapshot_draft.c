@@ -5,10 +5,7 @@
 #include "common/crc32c.h"
 #include "common/memory.h"
 
-enum {
-    WRITE_BYTES = 128 * 1024,    /* written at once */
-    SYNC_BYTES = 4 * 1024 * 1024 /* synced after so many */
-};
+enum { SYNC_BYTES = 4 * 1024 * 1024 }; /* synced after so many */
 
 static const char directory[] = SNAPSHOT_DIRECTORY;
 
@@ -20,9 +17,10 @@ static enum error_code ensure_directory(struct vfs *vfs, struct error *error)
 }
 
 enum error_code snapshot_draft_begin(struct snapshot_draft *draft, struct vfs *vfs,
-                                     const char *path, struct error *error)
+                                     const char *path, enum draft_part part_bytes,
+                                     struct error *error)
 {
-    *draft = (struct snapshot_draft){.vfs = vfs, .path = path};
+    *draft = (struct snapshot_draft){.vfs = vfs, .path = path, .part_bytes = part_bytes};
     enum error_code code = ensure_directory(vfs, error);
     if (code == ERROR_NONE)
         code = vfs_remove(vfs, path, error);
@@ -32,7 +30,7 @@ enum error_code snapshot_draft_begin(struct snapshot_draft *draft, struct vfs *v
     if (code != ERROR_NONE)
         return code;
     vfs_stream(draft->file);
-    draft->memory = memory_alloc(WRITE_BYTES + VFS_STREAM_UNIT - 1);
+    draft->memory = memory_alloc(draft->part_bytes + VFS_STREAM_UNIT - 1);
     size_t beyond = (uintptr_t)draft->memory % VFS_STREAM_UNIT;
     draft->part = (u8 *)draft->memory + (beyond == 0 ? 0 : VFS_STREAM_UNIT - beyond);
     return ERROR_NONE;
@@ -80,7 +78,7 @@ enum error_code snapshot_draft_write(struct snapshot_draft *draft, const void *d
     enum error_code code = check(draft, error);
     draft->crc = crc32c(draft->crc, data, size);
     while (size > 0 && code == ERROR_NONE) {
-        size_t taken = WRITE_BYTES - draft->part_size;
+        size_t taken = draft->part_bytes - draft->part_size;
         if (taken > size)
             taken = size;
         memcpy(draft->part + draft->part_size, from, taken);
@@ -88,7 +86,7 @@ enum error_code snapshot_draft_write(struct snapshot_draft *draft, const void *d
         draft->size += taken;
         from += taken;
         size -= taken;
-        if (draft->part_size == WRITE_BYTES)
+        if (draft->part_size == draft->part_bytes)
             code = write_part(draft, error);
     }
     return code;

@@ -19,6 +19,10 @@
 
 #define SNAPSHOT_DIRECTORY "snapshots"
 
+/* Bytes written at once. A server that is receiving a snapshot gets no entries meanwhile, so its
+ * log has no syncs that large writes could delay. */
+enum draft_part { DRAFT_PART_TAKEN = 128 * 1024, DRAFT_PART_RECEIVED = 1024 * 1024 };
+
 struct snapshot_draft {
     struct vfs *vfs;
     const char *path; /* borrowed */
@@ -29,13 +33,15 @@ struct snapshot_draft {
     bool failed;             /* a write or sync did: it must never be published */
     void *memory;            /* where `part` is in */
     u8 *part;                /* not written yet, where vfs_stream would have it */
+    size_t part_bytes;       /* its capacity */
     size_t part_size;        /* of what is in it */
     struct histogram *syncs; /* how long they took; NULL: nobody asks */
 };
 
 /* Makes the file anew. To be dropped, also after an error. */
 WARN_UNUSED enum error_code snapshot_draft_begin(struct snapshot_draft *draft, struct vfs *vfs,
-                                                 const char *path, struct error *error);
+                                                 const char *path, enum draft_part part_bytes,
+                                                 struct error *error);
 WARN_UNUSED enum error_code snapshot_draft_write(struct snapshot_draft *draft, const void *data,
                                                  size_t size, struct error *error);
 WARN_UNUSED enum error_code snapshot_draft_sync(struct snapshot_draft *draft, struct error *error);
