@@ -355,6 +355,10 @@ PROCESS ?=
 process: all $(if $(filter release,$(VARIANT)),library) $(B)/load $(B)/count.so $(B)/test/unit/bench_kv ## whole-process tests: real servers, real clients (PROCESS=names: only these)
 	@test/run-process -j $(PROCESS_JOBS) $(B) $(PROCESS)
 
+.PHONY: labs
+labs: all ## the course: the shipped code gets full marks, and each hole and each mistake loses points
+	tools/raftlab check --grade 1 2 3 4
+
 .PHONY: examples
 examples: all ## the clients of tools/examples in all languages, while servers are killed (tools/setup examples)
 	@EXAMPLES="py js go" test/run-process $(B) test_sessions
@@ -447,6 +451,7 @@ lint: $(B)/proto/raft.pb.h ## format, static analysis, rule tags, rules in every
 	pyflakes3 $(PYTHON_FILES)
 	test/lint-tags
 	tools/raftcompare --check
+	tools/raftlab check
 	test/lint-rooms
 	test/lint-states
 	test/lint-names

@@ -1,0 +1,39 @@
+"""Runs a student's program within limits. They stop accidents, not attacks."""
+import contextlib
+import os
+import signal
+import subprocess
+
+MEMORY_MIB, FILE_MIB = 1024, 64
+
+
+def start(command, cpu_seconds, **options):
+    """In a process group of its own, so that `end` also ends its children."""
+    limits = ["prlimit", "--core=0", "--cpu=%d:%d" % (cpu_seconds, cpu_seconds + 2),
+              "--data=%d" % (MEMORY_MIB << 20), "--fsize=%d" % (FILE_MIB << 20)]
+    return subprocess.Popen(limits + command, start_new_session=True, **options)
+
+
+def end(process):
+    with contextlib.suppress(ProcessLookupError):
+        os.killpg(process.pid, signal.SIGKILL)
+    process.wait()
+
+
+def run(command, cpu_seconds, output, **options):
+    """Returns the exit status; a program that sleeps forever counts as out of CPU time."""
+    with open(output, "wb") as file:
+        process = start(command, cpu_seconds, stdin=subprocess.DEVNULL, stdout=file, stderr=file, **options)
+    try:
+        for _ in range(20 * cpu_seconds):  # in steps, so that time spent suspended does not count
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                return process.wait(1)
+        return -signal.SIGXCPU
+    finally:
+        end(process)
+
+
+def ending(status):
+    if status == -signal.SIGXFSZ:
+        return "printed more than %d MiB" % FILE_MIB
+    return signal.strsignal(-status) if status < 0 else "exited with status %d" % status

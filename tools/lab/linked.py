@@ -1,0 +1,169 @@
+"""Grades C. The student's objects go before the built archives on the linker's command line, so they
+replace the shipped ones in the simulator and the unit suites, and nothing else is compiled."""
+import os
+import re
+import shlex
+import signal
+import subprocess
+
+import child
+from course import EXIT_MISSING, ROOT, Failure, Refused, read, write
+
+BUILD = "build/release"
+GUARD = BUILD + "/tools/lab/guard.o"
+COMPILE = ["gcc", "-std=c11", "-D_GNU_SOURCE", "-g", "-O0", "-fstack-protector-strong",
+           "-ftrivial-auto-var-init=pattern", "-Wall", "-Wno-unused", "-Wimplicit-fallthrough",
+           "-Werror=implicit-function-declaration", "-Werror=return-type", "-Werror=int-conversion",
+           "-Werror=incompatible-pointer-types", "-I" + ROOT, "-I%s/%s/proto" % (ROOT, BUILD)]
+# The simulator finds leaks only in memory that comes from common/memory.h.
+COUNT_MEMORY = ["objcopy"] + ["--redefine-sym=" + pair for pair in (
+    "malloc=memory_alloc", "calloc=memory_alloc_zero", "realloc=memory_resize", "free=memory_free")]
+BUILD_SECONDS = 60
+
+
+def make(*words):
+    inherited = ("MAKEFLAGS", "MFLAGS", "MAKELEVEL", "VARIANT")
+    done = subprocess.run(["make", "-s", "-j%d" % os.cpu_count(), *words], cwd=ROOT, capture_output=True,
+                          text=True, env={key: os.environ[key] for key in os.environ if key not in inherited})
+    if done.returncode != 0:
+        raise Refused(EXIT_MISSING, "mailraft itself does not build; run %s/tools/setup course\n%s"
+                      % (ROOT, done.stderr[-1000:]))
+    return done.stdout
+
+
+def program_of(test):
+    return BUILD + "/" + (test.path[:-len(".c")] if test.kind == "unit" else "raftsim")
+
+
+def link_commands(tests):
+    """Builds the shipped programs for these tests. Returns {program: how the Makefile links it}."""
+    programs = sorted({program_of(test) for test in tests})
+    make(GUARD, *programs)
+    lines = make("--dry-run", "--what-if", BUILD + "/librooms.a", *programs).split("\n")
+    return {program: next(shlex.split(line)[:-2] for line in lines if line.endswith(" -o " + program))
+            for program in programs}
+
+
+def exported(*path):
+    return set(subprocess.check_output(["nm", "-gj", "--defined-only", os.path.join(*path)], text=True).split())
+
+
+class Grader:
+    def __init__(self, directory, settings, cpu_seconds):
+        self.directory, self.cpu_seconds = directory, cpu_seconds
+        self.design, self.files = settings["design"], settings["files"]
+        self.results = os.path.join(directory, "results")
+
+    def built(self, name):
+        return os.path.join(self.results, "build", os.path.basename(name))
+
+    def tool(self, command, where):
+        status = child.run(command, BUILD_SECONDS, self.built("log"), cwd=where)
+        said = read(self.built("log"))[:4000]
+        if status != 0:
+            raise Failure("compile error", said.strip() or child.ending(status))
+        return said
+
+    def build(self, tests):
+        """Returns the compiler's warnings."""
+        commands = link_commands(tests)
+        os.makedirs(self.built(""), exist_ok=True)
+        warnings, objects = "", []
+        for path in self.files:
+            objects.append(self.built(path.replace("/", "-") + ".o"))
+            warnings += self.tool(COMPILE + ["-c", path, "-o", objects[-1]], self.directory)
+            self.tool(COUNT_MEMORY + objects[-1:], ROOT)
+            # The linker would quietly take what is missing from the shipped file.
+            missing = exported(ROOT, BUILD, path[:-1] + "o") - exported(objects[-1])
+            if missing:
+                raise Failure("compile error", "%s must define %s" % (path, ", ".join(sorted(missing))))
+        for program, (linker, *words) in commands.items():
+            self.tool([linker, "-no-pie", GUARD, *objects, *words, "-o", self.built(program)], ROOT)
+        return warnings
+
+    def run(self, test, seed=None, record=False):
+        """Returns a Failure or None. Leaves a story and a page if a scenario fails, or with `record`."""
+        output = os.path.join(self.results, test.name + ".txt")
+        if test.kind == "unit":
+            failure = self.run_unit(test, output)
+        else:
+            failure = self.run_scenario(test, output, seed, record)
+        if failure is None and not record:
+            os.remove(output)
+        return failure
+
+    def run_unit(self, test, output):
+        program = self.built(test.name)
+        status = child.run([program], self.cpu_seconds, output, cwd=ROOT, env={"CK_FORK": "no"})
+        said = read(output)
+        if status == 0 and re.search(r"100%: Checks: [1-9]", said):
+            return None
+        cases = re.findall(r"^(\S+:\d+):[FE]:[^:]*:(\w+):\d+: (.*)", said, re.M)
+        if cases:
+            place, name, seen = cases[0]
+            function, _, rule = name.partition("__")
+            failure = Failure("%s: %s" % (function, rule.replace("_", " ")), "%s: %s%s" % (
+                place, seen, " (and %d more)" % (len(cases) - 1) if cases[1:] else ""))
+        else:
+            failure = self.accident(program, status, said)
+        failure.files["output"] = output
+        return failure
+
+    def play(self, test, output, seed, *options):
+        program = self.built("raftsim")
+        status = child.run([program, "play", test.path, "--design", self.design, "--seed", str(seed), *options],
+                           self.cpu_seconds, output, cwd=ROOT)
+        said = read(output)
+        if status == 0 and "1 played, all held" in said:
+            return None
+        found = re.search(r"FAILED  (.*)\n  at +(.*)\n  what +(.*)", said)
+        if found:
+            return Failure(found[1], "at %s: %s" % (found[2], found[3]))
+        if status in (65, 66) and said.startswith("raftsim: "):
+            raise Refused(status, said[len("raftsim: "):].strip())
+        return self.accident(program, status, said)
+
+    def run_scenario(self, test, output, seed, record):
+        for seed in seeds_of(test) if seed is None else [seed]:
+            failure = self.play(test, output, seed)
+            if failure or record:
+                break
+        else:
+            return None
+        page = os.path.join(self.results, test.name + ".html")
+        self.play(test, output, seed, "--story", "--html", page)
+        self.finish_page(page)
+        if failure:
+            failure.files, failure.seed = {"story": output, "page": page}, seed
+        return failure
+
+    def finish_page(self, page):
+        """Shows the student's sources instead of the solution, and completes a page cut short by a crash."""
+        head, tail = read(ROOT, BUILD, "tools/page/timeline.html").split("@TRACE@\n")
+        text = read(page) if os.path.exists(page) else head
+        if not text.endswith(tail):
+            text += "\n" + tail
+        for path in self.files:
+            before, tag, rest = text.partition('data-path="%s">\n' % path)
+            if tag:
+                source = read(self.directory, path).replace("</", "<\\/")
+                text = before + tag + source + rest[rest.index("</script>"):]
+        write(page, text)
+
+    def accident(self, program, status, said):
+        """The program ended without a verdict: says how, and where in the student's files."""
+        said, _, stack = said.partition("\nstack:")
+        places = subprocess.run(["addr2line", "-fpie", program], input="\n".join(stack.split()[:32]),
+                                capture_output=True, text=True).stdout
+        own = re.findall(r"(\w+) at %s/(\S+:\d+)" % re.escape(self.directory), places)
+        where = "".join("\nin %s, %s" % place for place in list(dict.fromkeys(own))[:3])
+        if status == -signal.SIGXCPU:
+            return Failure("hang", "not finished within %d s of CPU time%s" % (self.cpu_seconds, where))
+        last_words = "" if status in (-signal.SIGSEGV, 0) else said.strip().rpartition("\n")[2][:300]
+        return Failure("crash", child.ending(status) + (last_words and ": " + last_words) + where)
+
+
+def seeds_of(test):
+    """The first few seeds that the scenario names, or else the simulator's default."""
+    found = re.search(r"^seeds? (\d+)(?:\.\.(\d+))?", read(ROOT, test.path), re.M)
+    return range(int(found[1]), int(found[2] or found[1]) + 1)[:10] if found else [42]
