@@ -22,6 +22,9 @@
  *         A  u64 index, command                                 committed: apply it
  *         a  u64 index, u64 term, snapshot                      in place of the application's state
  *
+ * With --json each frame is a line such as {"type":"S","id":7,"command":"aGk="}. Bytes are in
+ * base64, the request id is "id", and "leader" is true or false.
+ *
  * End of input ends it with 0. A frame that makes no sense ends it with 65 and a line that says
  * which one and why. */
 #include <argp.h>
@@ -36,6 +39,7 @@
 #include "server/server.h"
 #include "server/storage/snapshot.h"
 #include "tools/raftpipe/input.h"
+#include "tools/raftpipe/json.h"
 #include "tools/raftpipe/pipe.h"
 
 const char *argp_program_version = "mailraft " MAILRAFT_VERSION;
@@ -45,9 +49,16 @@ struct arguments {
     u64 heartbeat_ns;
     struct quantity_range election_timeout;
     bool no_noop;
+    bool json;
 };
 
-enum { OPTION_HEARTBEAT = 256, OPTION_ELECTION_TIMEOUT, OPTION_NO_NOOP, OPTION_DESIGN };
+enum {
+    OPTION_HEARTBEAT = 256,
+    OPTION_ELECTION_TIMEOUT,
+    OPTION_NO_NOOP,
+    OPTION_DESIGN,
+    OPTION_JSON
+};
 
 static const struct argp_option options[] = {
     {"design", OPTION_DESIGN, "D", 0, "per-state (default), dispatch or step", 0},
@@ -57,6 +68,7 @@ static const struct argp_option options[] = {
      "the log has commands alone, with indexes 1, 2, 3, ...: no entry at the start of a term, and "
      "none for the configuration",
      0},
+    {"json", OPTION_JSON, 0, 0, "frames are lines of JSON, with bytes in base64", 0},
     {0}};
 
 static error_t parse_option(int key, char *value, struct argp_state *state)
@@ -79,6 +91,9 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         return 0;
     case OPTION_NO_NOOP:
         arguments->no_noop = true;
+        return 0;
+    case OPTION_JSON:
+        arguments->json = true;
         return 0;
     case ARGP_KEY_ARG:
         argp_error(state, "unexpected argument \"%s\"", value);
@@ -125,7 +140,8 @@ static bool read_order(const struct pipe *pipe, struct pipe_frame *frame, struct
     static const struct pipe_source source = {.read = read_input};
     struct error error = {0};
     bool any = false;
-    if (pipe_frame_read(&source, frame, &any, &error) != ERROR_NONE ||
+    if ((pipe->json ? pipe_json_read : pipe_frame_read)(&source, frame, &any, &error) !=
+            ERROR_NONE ||
         (any && pipe_order_read(frame, pipe->self, pipe->count, pipe->no_noop, order, &error) !=
                     ERROR_NONE))
         refuse(frame, error.text);
@@ -266,6 +282,7 @@ int main(int argc, char **argv)
     argp_parse(&argp, argc, argv, 0, NULL, &arguments);
     static struct pipe pipe;
     pipe.no_noop = arguments.no_noop;
+    pipe.json = arguments.json;
     pipe.nonce = rng_entropy();
     report_init_stderr(&pipe.report, REPORT_ERROR, REPORT_LOGFMT, SERVER_NONE);
     pipe_files_init(&pipe);

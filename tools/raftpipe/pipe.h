@@ -3,6 +3,7 @@
  *
  *   raftpipe.c   options, what is done with frames coming in
  *   input.[ch]   frames coming in, and what they order, read and checked
+ *   json.[ch]    frames as lines of JSON
  *   state.[ch]   what a server must find again, as bytes
  *   speak.c      frames going out: the transport, the machine, the answers to proposals
  *   store.c      server/storage/storage.h once more: what is to be persisted goes out as D frames
@@ -41,6 +42,7 @@ struct pipe {
     server_id self; /* numbers in frames are one less */
     u32 count;
     bool no_noop;
+    bool json;
     struct configuration configuration;
     struct report report;
     struct trace trace;

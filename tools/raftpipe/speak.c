@@ -7,6 +7,7 @@
 #include "common/memory.h"
 #include "server/peers/codec.h"
 #include "server/server.h"
+#include "tools/raftpipe/json.h"
 #include "tools/raftpipe/pipe.h"
 #include "tools/raftpipe/state.h"
 
@@ -36,6 +37,8 @@ void pipe_say(struct pipe *pipe, char type, const struct iovec *pieces, int coun
         buffer_append(&frame, pieces[i].iov_base, pieces[i].iov_len);
     store_u32(frame.data, (u32)frame.size - 4);
     frame.data[4] = (u8)type;
+    if (pipe->json)
+        pipe_json_convert(&frame);
     mutex_lock(&pipe->out_lock);
     write_all(frame.data, frame.size);
     mutex_unlock(&pipe->out_lock);
