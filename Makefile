@@ -170,7 +170,7 @@ EXPLAIN := $(call object,$(addprefix tools/raftctl/,info.c judge.c clusters.c re
 $(B)/raftctl: $(call object,$(wildcard tools/raftctl/*.c) $(wildcard test/sim/scenario_[ew]*.c) test/sim/scenario_parse.c test/sim/scenario_steps.c)
 $(B)/raftpipe: $(call object,tools/raftpipe.c $(wildcard tools/raftpipe/*.c)) $(B)/librooms.a $(B)/libworld.a
 	@echo "  LINK  $@"
-	$(Q)$(CC) $(LINK) $(call GROUP,$^) $(LIBS) -o $@
+	$(Q)$(CC) $(LINK) $(call GROUP,$^) $(LIBS) -ljansson -o $@
 
 $(B)/raftsim: $(call object,$(wildcard tools/raftsim/*.c)) $(EXPLAIN)
 $(addprefix $(B)/,$(filter $(SIM_TOOLS),$(TOOLS_C))): $(B)/%: $(B)/tools/%.o $(B)/libsim.a $(B)/librooms.a $(B)/libhistory.a
@@ -358,6 +358,7 @@ process: all $(if $(filter release,$(VARIANT)),library) $(B)/load $(B)/count.so 
 .PHONY: labs
 labs: all ## the course: the shipped code gets full marks, and each hole and each mistake loses points
 	tools/raftlab check --grade 1 2 3 4
+	@ALL_LABS=yes test/run-process -j 1 $(B) test_lab
 
 .PHONY: examples
 examples: all ## the clients of tools/examples in all languages, while servers are killed (tools/setup examples)

@@ -4,7 +4,9 @@ import os
 import signal
 import subprocess
 
-MEMORY_MIB, FILE_MIB = 1024, 64
+from course import Failure, read
+
+MEMORY_MIB, FILE_MIB, BUILD_SECONDS = 1024, 64, 60
 
 
 def start(command, cpu_seconds, **options):
@@ -31,6 +33,16 @@ def run(command, cpu_seconds, output, **options):
         return -signal.SIGXCPU
     finally:
         end(process)
+
+
+def build(command, where, results):
+    """Runs a compiler or a linker, and returns its warnings."""
+    log = os.path.join(results, "build.log")
+    status = run(command, BUILD_SECONDS, log, cwd=where)
+    said = read(log)[:4000]
+    if status != 0:
+        raise Failure("compile error", said.strip() or ending(status))
+    return said
 
 
 def ending(status):

@@ -4,6 +4,7 @@ import os
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
+OWN = "tools/lab/scenarios"
 DESIGNS = ("per-state", "dispatch", "step")
 BLOCKING = ("per-state", "dispatch")  # the designs that wait for the disk themselves
 EXIT_USAGE, EXIT_DATA, EXIT_MISSING, EXIT_CANNOT_MAKE, EXIT_IN_USE = 64, 65, 66, 73, 75
@@ -37,12 +38,12 @@ def unit(name, points, about):
     return Test("unit", name, "test/unit/%s.c" % name, points, about)
 
 
-def simulated(name, points, about):
-    return Test("simulated", name[3:], "test/scenarios/%s.scn" % name, points, about)
+def simulated(name, points, about, folder="test/scenarios"):
+    return Test("simulated", name.partition("-")[2], "%s/%s.scn" % (folder, name), points, about)
 
 
 def portable(name, points, about):
-    return Test("portable", name[2:], "tools/lab/scenarios/%s.scn" % name, points, about)
+    return simulated(name, points, about, OWN)._replace(kind="portable")
 
 
 def exercise(planted, *hints, designs=DESIGNS):
@@ -57,17 +58,20 @@ LABS = {
         portable("1-re-election", 10, "a lost leader is replaced [Followers 2, §5.2]"),
         portable("1-no-majority", 10, "a minority elects nobody [Candidates 2, §5.2]"),
         portable("1-close-races", 10, "rival candidates on a slow network [RequestVote 2, §5.2]"),
-        simulated("04-two-candidates", 10, "one vote per term [RequestVote 2, §5.2]"),
+        simulated("1-losing-candidate", 5, "the loser follows the winner [Candidates 3, §5.2]", OWN),
+        simulated("1-voter-timer", 5, "what resets the election timer [Followers 2, §5.2]", OWN),
+        simulated("04-two-candidates", 5, "one vote per term [RequestVote 2, §5.2]"),
         simulated("09-split-votes", 10, "random timeouts break ties [Candidates 4, §5.2]"),
         simulated("16-figure-7", 5, "votes go to up-to-date logs [RequestVote 2, §5.4.1]"),
-        simulated("26-churn", 10, "elections amid crashes and partitions"),
+        simulated("26-churn", 5, "elections amid crashes and partitions"),
     ], [
         exercise("01-vote-twice", "Count the yes answers that each server sends in one term.",
                  "What must a voter check before it even looks at the candidate's log?"),
         exercise("03-compare-logs-by-length", "Compare the candidate's log with those of its voters.",
                  "Can a longer log be the less up-to-date one? See log (f) in Figure 7."),
         exercise("23-vote-cleared-at-step-down", "What was the server just before it broke the rule?",
-                 "A leader that loses its majority steps down without a new term. What must it keep?"),
+                 "A leader that loses its majority steps down without a new term. What must it keep?",
+                 designs=BLOCKING),
     ]),
     2: Lab("the log", [
         unit("check_append", 10, "the follower's side [AppendEntries 1-5, §5.3]"),
@@ -147,6 +151,7 @@ RULES = {
     "commit needs a quorum": "an entry is committed only once a majority has saved it (§5.3)",
     "applied in order": "commands are applied once each, in log order (§5.3)",
     "who hears a leader waits": "a message from the leader resets the election timer (§5.2)",
+    "progress": "the cluster did not get there in time",
     "expectation": "the cluster did not do what the scenario expects",
     "memory": "a leak; a server must free all its memory when it stops",
     "protocol": "the frames are described in tools/lab/README.md",

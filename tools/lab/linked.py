@@ -11,6 +11,7 @@ from course import EXIT_MISSING, ROOT, Failure, Refused, read, write
 
 BUILD = "build/release"
 GUARD = BUILD + "/tools/lab/guard.o"
+PAGE = BUILD + "/tools/page/timeline.html"
 COMPILE = ["gcc", "-std=c11", "-D_GNU_SOURCE", "-g", "-O0", "-fstack-protector-strong",
            "-ftrivial-auto-var-init=pattern", "-Wall", "-Wno-unused", "-Wimplicit-fallthrough",
            "-Werror=implicit-function-declaration", "-Werror=return-type", "-Werror=int-conversion",
@@ -18,7 +19,6 @@ COMPILE = ["gcc", "-std=c11", "-D_GNU_SOURCE", "-g", "-O0", "-fstack-protector-s
 # The simulator finds leaks only in memory that comes from common/memory.h.
 COUNT_MEMORY = ["objcopy"] + ["--redefine-sym=" + pair for pair in (
     "malloc=memory_alloc", "calloc=memory_alloc_zero", "realloc=memory_resize", "free=memory_free")]
-BUILD_SECONDS = 60
 
 
 def make(*words):
@@ -44,6 +44,11 @@ def link_commands(tests):
             for program in programs}
 
 
+def empty_page():
+    """What stands before the events on a page, and what stands after them."""
+    return read(ROOT, PAGE).split("@TRACE@\n")
+
+
 def exported(*path):
     return set(subprocess.check_output(["nm", "-gj", "--defined-only", os.path.join(*path)], text=True).split())
 
@@ -57,13 +62,6 @@ class Grader:
     def built(self, name):
         return os.path.join(self.results, "build", os.path.basename(name))
 
-    def tool(self, command, where):
-        status = child.run(command, BUILD_SECONDS, self.built("log"), cwd=where)
-        said = read(self.built("log"))[:4000]
-        if status != 0:
-            raise Failure("compile error", said.strip() or child.ending(status))
-        return said
-
     def build(self, tests):
         """Returns the compiler's warnings."""
         commands = link_commands(tests)
@@ -71,14 +69,14 @@ class Grader:
         warnings, objects = "", []
         for path in self.files:
             objects.append(self.built(path.replace("/", "-") + ".o"))
-            warnings += self.tool(COMPILE + ["-c", path, "-o", objects[-1]], self.directory)
-            self.tool(COUNT_MEMORY + objects[-1:], ROOT)
+            warnings += child.build(COMPILE + ["-c", path, "-o", objects[-1]], self.directory, self.results)
+            child.build(COUNT_MEMORY + objects[-1:], ROOT, self.results)
             # The linker would quietly take what is missing from the shipped file.
             missing = exported(ROOT, BUILD, path[:-1] + "o") - exported(objects[-1])
             if missing:
                 raise Failure("compile error", "%s must define %s" % (path, ", ".join(sorted(missing))))
         for program, (linker, *words) in commands.items():
-            self.tool([linker, "-no-pie", GUARD, *objects, *words, "-o", self.built(program)], ROOT)
+            child.build([linker, "-no-pie", GUARD, *objects, *words, "-o", self.built(program)], ROOT, self.results)
         return warnings
 
     def run(self, test, seed=None, record=False):
@@ -139,7 +137,7 @@ class Grader:
 
     def finish_page(self, page):
         """Shows the student's sources instead of the solution, and completes a page cut short by a crash."""
-        head, tail = read(ROOT, BUILD, "tools/page/timeline.html").split("@TRACE@\n")
+        head, tail = empty_page()
         text = read(page) if os.path.exists(page) else head
         if not text.endswith(tail):
             text += "\n" + tail

@@ -26,7 +26,8 @@ def variants(lab, design):
     yield "shipped", skeleton.shipped(lab, design), True
     yield "skeleton", skeleton.with_holes(lab, design), False
     for hole in skeleton.holes(lab, design):
-        yield "hole %d, %s" % (hole.number, hole.function), {hole.path: hole.cut(read(ROOT, hole.path))}, False
+        if design == hole.designs[0]:  # once is enough for code that the designs share
+            yield "hole %d, %s" % (hole.number, hole.function), {hole.path: hole.cut(read(ROOT, hole.path))}, False
     for exercise in LABS[lab].exercises:
         if design in exercise.designs:
             yield exercise.planted, skeleton.with_mistake(lab, design, exercise), False

@@ -102,14 +102,17 @@ class Scenario:
                 if words[0] == "repeat" and words[-1] == "{":
                     found.append((number, words, self.parse(lines, True)))
                 elif not self.take_head(words):
-                    reason = why_not(words, self.can_reset)
-                    reason = reason or self.unknown(words)
+                    reason = self.refusal(words)
                     if reason:
                         self.fail(number, reason)
                     found.append((number, words, None))
             except (ValueError, IndexError) as error:
                 self.fail(number, str(error) if isinstance(error, ValueError) else "there is a word missing")
         return found
+
+    def refusal(self, words):
+        """Why this statement cannot be played, or None."""
+        return why_not(words, self.can_reset) or self.unknown(words)
 
     def unknown(self, words):
         """What is wrong with a statement that begins with no word of the language, or None."""
