@@ -10,6 +10,7 @@
 #include "server/per_state/per_state.h"
 #include "server/replica/answers.h"
 #include "server/replica/barrier.h"
+#include "server/replica/elections.h"
 #include "server/replica/events.h"
 #include "server/replica/identity.h"
 #include "server/replica/load.h"
@@ -30,6 +31,7 @@ static void note_sent(void *context, const struct message *message)
 {
     struct server *server = context;
     events_sent(&server->events, message);
+    elections_log_message(server, message);
 }
 
 enum error_code server_create(const struct server_options *options,

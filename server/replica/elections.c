@@ -1,6 +1,8 @@
 /* elections.c - see elections.h. */
 #include "server/replica/elections.h"
 
+#include <inttypes.h>
+
 #include "common/clock.h"
 #include "server/roles/votes.h"
 
@@ -28,10 +30,25 @@ void elections_tell(struct server *server, const struct election_news *news)
     char text[ELECTION_NEWS_SIZE];
     if (news->kind == NEWS_VOTE_GIVEN)
         note_vote(&server->votes_given, news);
+    if (news->kind == NEWS_TIMEOUT)
+        server->unlogged_timeout_ns = 0;
     if (atomic_load_explicit(&server->world.report->level, memory_order_relaxed) < REPORT_DEBUG)
         return;
     election_tell(news, text, sizeof(text));
     REPORT(server->world.report, REPORT_DEBUG, "server", "%s", text);
+}
+
+void elections_log_message(struct server *server, const struct message *message)
+{
+    enum message_kind kind = message->kind;
+    bool is_reply = kind == MESSAGE_PRE_VOTE_REPLY || kind == MESSAGE_REQUEST_VOTE_REPLY;
+    if (!is_reply && kind != MESSAGE_PRE_VOTE && kind != MESSAGE_REQUEST_VOTE)
+        return;
+    bool sent = message->from == server->raft.self;
+    const char *what = !is_reply ? "request" : message->as.vote_reply.granted ? "yes" : "no";
+    REPORT(server->world.report, REPORT_DEBUG, "server",
+           "%s server %" PRIu32 ": %s %s, term %" PRIu64, sent ? "sent to" : "received from",
+           sent ? message->to : message->from, message_kind_word(kind), what, message->term);
 }
 
 bool elections_answer(struct server *server, const struct message *request, bool hears_leader)
@@ -53,7 +70,28 @@ static u64 tell_timer(struct server *server, u64 now_ns, u64 deadline_ns)
 {
     struct election_news news = {.kind = NEWS_TIMEOUT, .timeout_ns = deadline_ns - now_ns};
     elections_tell(server, &news);
+    server->noted_deadline_ns = deadline_ns;
     return deadline_ns;
+}
+
+void elections_note_timer(struct server *server, u64 deadline_ns, u64 now_ns)
+{
+    if (deadline_ns == server->noted_deadline_ns || deadline_ns < now_ns)
+        return;
+    server->noted_deadline_ns = deadline_ns;
+    if (server->raft.leader_heard_ns != 0)
+        server->unlogged_timeout_ns = deadline_ns - now_ns;
+    else
+        (void)tell_timer(server, now_ns, deadline_ns);
+}
+
+void elections_log_last_timeout(struct server *server)
+{
+    if (server->unlogged_timeout_ns != 0)
+        REPORT(server->world.report, REPORT_DEBUG, "server",
+               "the election timeout drawn at the leader's last message was %" PRIu64 " ms",
+               server->unlogged_timeout_ns / NS_PER_MS);
+    server->unlogged_timeout_ns = 0;
 }
 
 u64 elections_follower_timer_ns(struct server *server, u64 now_ns)
@@ -73,6 +111,7 @@ void elections_take_settings(struct server *server, u64 *deadline_ns, u64 now_ns
     if (server_take_change(server))
         *deadline_ns =
             u64_min(*deadline_ns, election_timeout_ns(&server->raft, &server->rng, now_ns));
+    elections_note_timer(server, *deadline_ns, now_ns);
 }
 
 bool elections_time_is_up(struct server *server, bool may_campaign, u64 *deadline_ns, u64 heard_ns,

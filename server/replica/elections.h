@@ -11,6 +11,15 @@
  * those who ask for the reason later. */
 void elections_tell(struct server *server, const struct election_news *news);
 
+/* Logs a request for a vote or a pre-vote, or the reply to one, even if it changes nothing. */
+void elections_log_message(struct server *server, const struct message *message);
+
+/* Logs the timeout if the timer was reset since the last call. Every message from a leader resets
+ * it, so of those draws only the last is logged: by elections_log_last_timeout, when a candidacy
+ * begins. */
+void elections_note_timer(struct server *server, u64 deadline_ns, u64 now_ns);
+void elections_log_last_timeout(struct server *server);
+
 /* votes_answer and votes_count, and says so. */
 bool elections_answer(struct server *server, const struct message *request, bool hears_leader);
 void elections_count(struct server *server, struct election *election, const struct message *reply);

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "common/clock.h"
+#include "server/replica/elections.h"
 #include "server/replica/events.h"
 
 static const char *const design_words[] = {
@@ -86,6 +87,8 @@ void server_enter(struct server *server, enum raft_state state, const char *why)
         server->state_since_ns = clock_monotonic_ns();
     if (from == RAFT_LEADER)
         give_back_reads(server);
+    if (state == RAFT_CANDIDATE)
+        elections_log_last_timeout(server);
     /* A server alone in its half of a partition campaigns again and again: one line is enough. */
     enum report_level level = from == state ? REPORT_DEBUG : REPORT_INFO;
     REPORT(server->world.report, level, "server", "term %" PRIu64 ": %s -> %s: %s",

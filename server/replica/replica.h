@@ -243,6 +243,8 @@ struct server {
     struct transitions transitions;
     const char *state_why; /* why it is in this state: a constant, server_enter's */
     struct votes_given votes_given;
+    u64 noted_deadline_ns;   /* of the election timer, when elections.c last looked at it */
+    u64 unlogged_timeout_ns; /* drawn at the leader's last message; 0: none */
     /* The end of a pile: leaves a copy of the status in `liveness`, if one is due. */
     void (*note_status)(struct server *server, const struct leader_pending *lead);
     struct liveness liveness;                     /* for those who must not wait for this server */

@@ -3,6 +3,7 @@
 #include "server/replica/news.h"
 
 #include "common/clock.h"
+#include "server/replica/elections.h"
 #include "server/replica/events.h"
 #include "server/replica/loop_time.h"
 
@@ -81,8 +82,10 @@ static void number_commands(struct server *server, struct command_list *commands
 
 void server_open_mail(struct server *server, struct mail *mail)
 {
-    if (mail_is_message(mail) && !mail->opened)
+    if (mail_is_message(mail) && !mail->opened) {
         events_received(&server->events, &mail->as.message);
+        elections_log_message(server, &mail->as.message);
+    }
     if (mail->kind == MAIL_COMMANDS && !mail->opened)
         number_commands(server, &mail->as.commands);
     if (!mail->opened)

@@ -60,7 +60,7 @@ class InC(Lab):
 
     def test_a_skeleton_compiles_and_its_page_hides_the_solution(self):
         self.new(1)
-        page = self.fails("first-election", "expectation", "expect leader one")["page"]
+        page = self.fails("first-election", "progress", "no leader")["page"]
         self.assertTrue("TODO 4" in page and "raft->voted_for = request->from" not in page)
 
     def test_a_mistake_has_a_rule_a_story_and_hints(self):

@@ -160,6 +160,19 @@ class Raftcluster(Case):
         with open(os.path.join(self.data, "%d.pid" % number)) as file:
             return int(file.read())
 
+    def test_mixed_designs_log_their_election(self):
+        self.assertIn("expected per-state", self.do("start", "--design", "step,loop", code=64))
+        self.do("start", "--design", "per-state,dispatch,step", "-v", code=0)
+        for number, design in enumerate(("per-state", "dispatch", "step"), 1):
+            self.assertIn("design:" + design, run("redis-cli", "-p", str(self.servers[number].port), "info", "raft")[1])
+        self.do("stop", code=0)
+        logs = [run("cat", path)[1] for path in glob.glob(os.path.join(self.data, "*.log"))]
+        for log in logs:
+            self.assertIn("the election timeout drawn is", log)
+        for way in ("sent to", "received from"):
+            for what in ("vote request", "vote-reply yes"):
+                self.assertRegex("".join(logs), r"%s server \d: %s, term" % (way, what))
+
     def test_a_clusters_life(self):
         text = self.do("start", code=0)
         self.assertIn("3 of 3 voters follow it", text)

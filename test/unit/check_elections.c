@@ -26,6 +26,23 @@ START_TEST(elections_tell__only_those_who_follow_it_are_told)
 }
 END_TEST
 
+START_TEST(elections_note_timer__logs_each_draw_but_only_a_leaders_last)
+{
+    begin("1");
+    say_debug();
+    raft_hear_leader(&server->raft, 2, T_MS);
+    elections_note_timer(server, 8 * T_MS, T_MS);
+    elections_note_timer(server, 6 * T_MS, T_MS);
+    ck_assert_str_eq(said, "");
+    server_enter(server, RAFT_CANDIDATE, "no leader was heard");
+    CK_SAID("drawn at the leader's last message was 5 ms");
+    election_leader_gone(&server->raft, T_MS);
+    elections_note_timer(server, 4 * T_MS, T_MS);
+    CK_SAID("the election timeout drawn is 3.0 ms");
+    end();
+}
+END_TEST
+
 START_TEST(elections_answer__says_who_got_a_vote_and_why)
 {
     begin("1 1");
@@ -125,6 +142,7 @@ START_TEST(elections_time_is_up__when_all_mail_from_before_was_read)
 END_TEST
 
 UNIT_MAIN("elections", elections_tell__only_those_who_follow_it_are_told,
+          elections_note_timer__logs_each_draw_but_only_a_leaders_last,
           elections_answer__says_who_got_a_vote_and_why, elections_answer__is_kept,
           elections_count__says_each_answer_once_and_none_of_an_earlier_try,
           elections_take_settings__the_earlier_deadline_holds,

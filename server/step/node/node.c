@@ -7,6 +7,7 @@
 #include "server/replica/answers.h"
 #include "server/replica/apply.h"
 #include "server/replica/compact.h"
+#include "server/replica/elections.h"
 #include "server/replica/events.h"
 #include "server/replica/identity.h"
 #include "server/replica/install.h"
@@ -435,6 +436,7 @@ static void run(struct server *server)
     struct step_node *node = server->kept;
     begin(node);
     while (!has_stopped(node)) {
+        elections_note_timer(server, node->step.deadline_ns, node->now_ns);
         u64 until_ns = wake_ns(node);
         u64 heard_ns = server_collect(server, until_ns, &node->now_ns);
         tell_room(node);
