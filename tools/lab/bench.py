@@ -145,8 +145,7 @@ class Server:
             self.term, self.leads = frame["term"], frame["leader"]
             role = "leader" if self.leads else "follower"
             self.bench.note(self, "%s term %d" % ("leads" if self.leads else "is in", self.term),
-                            name="Become" + role.title(), role=role,
-                            state={"term": self.term, "commit": self.applied})
+                            name="Become" + role.title(), role=role, state={"term": self.term})
         if self.leads and self.bench.leaders.setdefault(self.term, self.number) != self.number:
             self.fail("election safety", "leads term %d, as did server %d" % (self.term, self.bench.leaders[self.term]))
 

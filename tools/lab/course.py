@@ -105,7 +105,8 @@ LABS = {
         simulated("04-two-candidates", 10, "a vote survives a restart [RequestVote 2, §5.2]"),
         simulated("05-crash-around-the-vote", 10, "the power fails while a vote is saved"),
         simulated("11-one-server", 10, "a leader waits for its own disk [Leaders 4, §5.3]"),
-        simulated("61-crash-at-a-write", 10, "the power fails between two writes"),
+        simulated("3-term-before-entries", 5, "the order in which things are saved", OWN),
+        simulated("61-crash-at-a-write", 5, "the power fails between two writes"),
         simulated("62-sync-fails", 5, "a server whose disk fails must stop"),
         simulated("18-figure-8-unreliable", 10, "many crashes on a bad network [§5.4.2]"),
     ], [
@@ -146,6 +147,7 @@ RULES = {
     "one vote a term": "a vote is never changed within its term (§5.2)",
     "terms never fall": "currentTerm only increases (Figure 2)",
     "commit never falls": "commitIndex only increases (Figure 2)",
+    "terms of entries": "no entry is newer than its server's term, even after a crash",
     "promises survive": "term, vote and log survive a crash (Figure 2)",
     "speak after saving": "state is on disk before a message depends on it (Figure 2)",
     "commit needs a quorum": "an entry is committed only once a majority has saved it (§5.3)",

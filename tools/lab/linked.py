@@ -23,8 +23,9 @@ COUNT_MEMORY = ["objcopy"] + ["--redefine-sym=" + pair for pair in (
 
 def make(*words):
     inherited = ("MAKEFLAGS", "MFLAGS", "MAKELEVEL", "VARIANT")
-    done = subprocess.run(["make", "-s", "-j%d" % os.cpu_count(), *words], cwd=ROOT, capture_output=True,
-                          text=True, env={key: os.environ[key] for key in os.environ if key not in inherited})
+    command = ["flock", "Makefile", "make", "-s", "-j%d" % os.cpu_count(), *words]  # graders share the build
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True,
+                          env={key: os.environ[key] for key in os.environ if key not in inherited})
     if done.returncode != 0:
         raise Refused(EXIT_MISSING, "mailraft itself does not build; run %s/tools/setup course\n%s"
                       % (ROOT, done.stderr[-1000:]))
@@ -98,7 +99,7 @@ class Grader:
             return None
         cases = re.findall(r"^(\S+:\d+):[FE]:[^:]*:(\w+):\d+: (.*)", said, re.M)
         if cases:
-            place, name, seen = cases[0]
+            place, name, seen = min(cases, key=lambda case: int(case[0].rpartition(":")[2]))  # basics first
             function, _, rule = name.partition("__")
             failure = Failure("%s: %s" % (function, rule.replace("_", " ")), "%s: %s%s" % (
                 place, seen, " (and %d more)" % (len(cases) - 1) if cases[1:] else ""))
@@ -153,7 +154,7 @@ class Grader:
         said, _, stack = said.partition("\nstack:")
         places = subprocess.run(["addr2line", "-fpie", program], input="\n".join(stack.split()[:32]),
                                 capture_output=True, text=True).stdout
-        own = re.findall(r"(\w+) at %s/(\S+:\d+)" % re.escape(self.directory), places)
+        own = re.findall(r"(\w+) at .*/((?:%s|test/unit/\w+.c):\d+)" % "|".join(self.files), places)
         where = "".join("\nin %s, %s" % place for place in list(dict.fromkeys(own))[:3])
         if status == -signal.SIGXCPU:
             return Failure("hang", "not finished within %d s of CPU time%s" % (self.cpu_seconds, where))

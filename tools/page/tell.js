@@ -176,7 +176,7 @@ function tell(run, event) {
   if (event.why) row("reason", event.why);
   if (event.index !== undefined) row("index", event.index);
   row("time", clock(event.at));
-  if (event.state) row("server " + event.id, event.role + " in term " + event.state.term + ", log through " + event.log + ", committed through " + event.state.commit);
+  if (event.state) row("server " + event.id, event.role + " in term " + event.state.term + (event.log === undefined ? "" : ", log through " + event.log + ", committed through " + event.state.commit));
   const rules = make("ul", "", about);
   if (event.msg && THESIS[event.msg.type]) make("li", THESIS[event.msg.type], rules);
   for (const tag of rulesOf(event)) {
