@@ -85,15 +85,6 @@ void elections_note_timer(struct server *server, u64 deadline_ns, u64 now_ns)
         (void)tell_timer(server, now_ns, deadline_ns);
 }
 
-void elections_log_last_timeout(struct server *server)
-{
-    if (server->unlogged_timeout_ns != 0)
-        REPORT(server->world.report, REPORT_DEBUG, "server",
-               "the election timeout drawn at the leader's last message was %" PRIu64 " ms",
-               server->unlogged_timeout_ns / NS_PER_MS);
-    server->unlogged_timeout_ns = 0;
-}
-
 u64 elections_follower_timer_ns(struct server *server, u64 now_ns)
 {
     return tell_timer(server, now_ns,

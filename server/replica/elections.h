@@ -15,10 +15,8 @@ void elections_tell(struct server *server, const struct election_news *news);
 void elections_log_message(struct server *server, const struct message *message);
 
 /* Logs the timeout if the timer was reset since the last call. Every message from a leader resets
- * it, so of those draws only the last is logged: by elections_log_last_timeout, when a candidacy
- * begins. */
+ * it, so of those draws only the last is logged: by server_enter, when a candidacy begins. */
 void elections_note_timer(struct server *server, u64 deadline_ns, u64 now_ns);
-void elections_log_last_timeout(struct server *server);
 
 /* votes_answer and votes_count, and says so. */
 bool elections_answer(struct server *server, const struct message *request, bool hears_leader);

@@ -5,7 +5,6 @@
 #include <inttypes.h>
 
 #include "common/clock.h"
-#include "server/replica/elections.h"
 #include "server/replica/events.h"
 
 static const char *const design_words[] = {
@@ -76,6 +75,16 @@ static void count_transition(struct transitions *transitions, enum raft_state st
     kind->times++;
 }
 
+/* What elections_note_timer has kept back. */
+static void report_last_timeout(struct server *server)
+{
+    if (server->unlogged_timeout_ns != 0)
+        REPORT(server->world.report, REPORT_DEBUG, "server",
+               "the election timeout drawn at the leader's last message was %" PRIu64 " ms",
+               server->unlogged_timeout_ns / NS_PER_MS);
+    server->unlogged_timeout_ns = 0;
+}
+
 void server_enter(struct server *server, enum raft_state state, const char *why)
 {
     enum raft_state from = server->state;
@@ -88,7 +97,7 @@ void server_enter(struct server *server, enum raft_state state, const char *why)
     if (from == RAFT_LEADER)
         give_back_reads(server);
     if (state == RAFT_CANDIDATE)
-        elections_log_last_timeout(server);
+        report_last_timeout(server);
     /* A server alone in its half of a partition campaigns again and again: one line is enough. */
     enum report_level level = from == state ? REPORT_DEBUG : REPORT_INFO;
     REPORT(server->world.report, level, "server", "term %" PRIu64 ": %s -> %s: %s",
