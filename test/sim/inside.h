@@ -439,6 +439,8 @@ void sim_server_remember(struct sim_server *server);
 
 /* Starts the reader threads, if the design has any. */
 void readers_start(struct sim_server *server);
+/* The name that raftd gives the thread that is running now, if it is one of them; else NULL. */
+const char *readers_running(const struct sim_server *server);
 /* Ends them; the server takes no more mail. Called by the server's main thread. */
 void readers_stop(struct sim_server *server);
 /* The process has ended with them in it. */

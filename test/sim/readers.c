@@ -71,6 +71,16 @@ static void reader_main(void *argument)
     }
 }
 
+const char *readers_running(const struct sim_server *server)
+{
+    const struct coroutine *running = server->cluster->world.running;
+    for (server_id source = 0; running != NULL && source <= server->cluster->count; source++) {
+        if (server->readers[source].coroutine == running)
+            return source == SERVER_NONE ? "clients" : "peer-reader";
+    }
+    return NULL;
+}
+
 void readers_start(struct sim_server *server)
 {
     readers_forget(server);

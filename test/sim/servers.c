@@ -34,7 +34,7 @@ static void remember_line(void *context, enum report_level level, const char *li
 static void trace_line(void *context, const char *line, size_t size)
 {
     struct sim_server *server = context;
-    story_trace(server->cluster, line, size);
+    story_trace(server->cluster, readers_running(server), line, size);
 }
 
 /* ---- the first start: what raftd --bootstrap and --init do ---- */

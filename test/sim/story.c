@@ -189,11 +189,13 @@ static void trace_plain(struct cluster *cluster, server_id server, const char *k
     cluster->config.trace(cluster->config.trace_context, line, (size_t)size);
 }
 
-void story_trace(struct cluster *cluster, const char *line, size_t size)
+void story_trace(struct cluster *cluster, const char *thread, const char *line, size_t size)
 {
     const struct cluster_config *config = &cluster->config;
     char timed[OUTLET_LINE_MAX];
     int head = snprintf(timed, sizeof(timed), "{\"at\":" U64 ",", cluster->world.now_ns);
+    if (thread != NULL)
+        head += snprintf(timed + head, sizeof(timed) - (size_t)head, "\"thread\":\"%s\",", thread);
     if (size <= 1 || (size_t)head + size > sizeof(timed)) {
         config->trace(config->trace_context, line, size);
         return;

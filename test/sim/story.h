@@ -42,8 +42,8 @@ struct story {
 /* Notes an event of this server; 0: of the world. */
 void story_add(struct cluster *cluster, server_id server, const struct story_event *event);
 /* Passes a line of a server's trace on. Its time is that of the server's own clock, which may go
- * wrong: the world's is put before it. */
-void story_trace(struct cluster *cluster, const char *line, size_t size);
+ * wrong: the world's is put before it, and so is `thread`, unless that is NULL. */
+void story_trace(struct cluster *cluster, const char *thread, const char *line, size_t size);
 
 /* A note, in the story and in the trace. `name` is static, and the event's name in the trace. */
 void story_note(struct cluster *cluster, server_id server, const char *name);
