@@ -484,7 +484,7 @@ static const struct command_row commands[] = {
       children, NULL, NULL}},
     {"trace",
      trace_run,
-     {NULL, trace_parse, "PAGE TRACE...",
+     {trace_options, trace_parse, "--html PAGE TRACE...",
       "Shows what servers did on a page for a browser: who led, every message, each log at any "
       "time.\vEach TRACE is a file that \"raftd --trace FILE\" has written; they may come from "
       "several machines. No server is asked. Exit status: 0 PAGE is there; 66 a TRACE is missing; "

@@ -23,6 +23,7 @@ function read(text) {
     setClocks(one.events);
     one.events.forEach((event, order) => event.order = order);
     one.events.sort((a, b) => a.at - b.at || a.order - b.order);
+    if (one.seed === undefined) one.events = sendsFirst(one.events);
     one.events.forEach((event, order) => event.order = order);
     understand(one);
   }
@@ -40,6 +41,25 @@ function setClocks(events) {
   let first = Infinity;
   for (const event of events) first = Math.min(first, time(event));
   for (const event of events) event.at = (time(event) - (simulated ? 0 : first)) / 1e6;
+}
+
+// Clocks never agree exactly, but a message is always sent before it is received. A server's events are held back
+// from a receive whose send has not appeared yet. A call number is unique to its sender and that sender's start.
+function sendsFirst(events) {
+  const unsent = new Set(events.filter(isSent).map(event => key(event.msg))), held = new Map(), merged = [];
+  const isReady = ([event]) => event && (!event.msg || isSent(event) || !unsent.has(key(event.msg)));
+  const add = event => {
+    if (merged.length) event.at = Math.max(event.at, merged.at(-1).at);
+    if (isSent(event)) unsent.delete(key(event.msg));
+    merged.push(event);
+  };
+  for (const event of events) {
+    if (!held.has(event.id)) held.set(event.id, []);
+    held.get(event.id).push(event);
+    for (let queue; (queue = [...held.values()].find(isReady));) add(queue.shift());
+  }
+  [...held.values()].flat().forEach(add); // traces that contradict each other
+  return merged;
 }
 
 function clockOffsets(events) {

@@ -3,6 +3,11 @@
 
 #include "tools/page/page.h"
 
+enum { TRACE_OPTION_HTML = 0x200 };
+
+const struct argp_option trace_options[] = {
+    {"html", TRACE_OPTION_HTML, "PAGE", 0, "the file to write", 0}, {0}};
+
 error_t trace_parse(int key, char *value, struct argp_state *state)
 {
     struct raftctl *raftctl = state->input;
@@ -10,16 +15,18 @@ error_t trace_parse(int key, char *value, struct argp_state *state)
         state->child_inputs[0] = raftctl;
         return 0;
     }
-    if (key == ARGP_KEY_END && raftctl->word_count == 0)
-        argp_error(state, "expected PAGE, which is made, and a TRACE or several");
+    if (key == TRACE_OPTION_HTML) {
+        raftctl->file = value;
+        return 0;
+    }
+    if (key == ARGP_KEY_END && (raftctl->file == NULL || raftctl->word_count == 0))
+        argp_error(state, "expected --html PAGE, the file to write, and at least one TRACE");
     if (key != ARGP_KEY_ARG)
         return key == ARGP_KEY_END ? 0 : ARGP_ERR_UNKNOWN;
-    if (raftctl->file == NULL)
-        raftctl->file = value;
-    else if (raftctl->word_count < ARRAY_LENGTH(raftctl->words))
+    if (raftctl->word_count < ARRAY_LENGTH(raftctl->words))
         raftctl->words[raftctl->word_count++] = value;
     else
-        argp_error(state, "that are too many traces");
+        argp_error(state, "too many traces");
     return 0;
 }
 

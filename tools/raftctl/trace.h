@@ -8,7 +8,8 @@
 
 #include "tools/raftctl/ask.h"
 
-/* Reads the command line: PAGE TRACE... */
+/* Reads the command line: --html PAGE TRACE... */
+extern const struct argp_option trace_options[];
 error_t trace_parse(int key, char *value, struct argp_state *state);
 
 /* Makes the page raftctl->file of the traces in raftctl->words. Errors: page.h's. Blocks. */
