@@ -1,8 +1,9 @@
-"""raftcompare, without measuring: the report is whole, and what is missing is noticed."""
+"""raftcompare: the report is whole, measurements are kept, and what is missing is noticed."""
 import html.parser
 import os
 import re
 import shutil
+import subprocess
 import sys
 
 from cluster import BUILD, TOP, Case, run
@@ -41,7 +42,7 @@ class Page(html.parser.HTMLParser):
 
 
 def designs():
-    with open(os.path.join(TOP, "server", "server.h")) as header:
+    with open(os.path.join(TOP, "server", "replica", "replica.h")) as header:
         return re.findall(r'X\(DESIGN_\w+, "([\w-]+)"\)', header.read())
 
 
@@ -55,16 +56,53 @@ class Compare(Case):
         self.assertEqual((page.faults, page.open, page.loaded), ([], [], []))
         self.assertEqual(len(page.ids), len(set(page.ids)))
         self.assertGreater(len(page.links), 100)
-        for link in page.links:
+        self.assertIn("timeline.html", os.listdir(out))
+        for link in set(page.links) - {"timeline.html"}:
             self.assertEqual(link[0], "#", "the page needs no other")
             self.assertIn(link[1:], page.ids)
         with open(os.path.join(out, "report.md"), encoding="utf-8") as report:
             text = report.read()
+        pictures = re.findall(r"\]\(([\w-]+\.svg)\)", text)
+        self.assertEqual(pictures[:3], ["control-flow-of-%s.svg" % design for design in designs()])
+        self.assertLessEqual(set(pictures), set(os.listdir(out)))
+        self.assertIn("| places that check a message's term | 1<br>", text)
+        self.assertRegex(text, r"places that set the election timer [^\n]*`follower_run`")
         for design in designs():
             self.assertIn("\n### %s\n" % design, text)
         for path, line in re.findall(r"\(\.\./\.\./([^)#]+)#L(\d+)\)", text):
             with open(os.path.join(TOP, path)) as source:
                 self.assertLessEqual(int(line), len(source.readlines()))
+
+    def measure_until(self, sign):
+        """Ends raftcompare when it prints the sign. Returns all it has printed."""
+        words = [sys.executable, RAFTCOMPARE, "--build", BUILD, "--out", os.path.join(self.directory, "out"), "--seconds", "0.1"]
+        with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                              env=dict(os.environ, PATH=self.directory + ":" + os.environ["PATH"])) as process:
+            text = ""
+            for line in process.stdout:
+                text += line
+                if sign in line:
+                    process.terminate()
+        self.assertEqual(process.returncode, 75, text)
+        return text
+
+    def test_measurements_survive_failures_and_a_signal(self):
+        # A benchmark that fails three times, and so costs the first measurement.
+        with open(os.path.join(self.directory, "redis-benchmark"), "w") as file:
+            file.write('#!/bin/sh\necho >>"$0.calls"\n[ "$(wc -l <"$0.calls")" -gt 3 ] || { echo TIMEOUT; exit 1; }\n'
+                       'exec %s "$@" -n 20\n' % shutil.which("redis-benchmark"))
+        os.chmod(file.name, 0o755)
+        self.assertIn("attempt 3 of 3 failed", self.measure_until("[3/"))
+        with open(os.path.join(self.directory, "out", "report.md"), encoding="utf-8") as report:
+            self.assertRegex(report.read(), r"\| writes a second, 1 client \| not measured \| \d+ \|")
+        text = self.measure_until("[2/")
+        self.assertIn("run 1: per-state, 1 client", text)
+        self.assertNotIn("run 1: dispatch, 1 client", text)
+
+    def test_lost_hand_off_is_noticed(self):
+        code, text = self.copy_with("server/mail/mailbox.c", "condition_signal(&mailbox->arrived)", "nothing()")
+        self.assertEqual(code, 1, text)
+        self.assertIn("control flow of per-state: the thread clients does not signal mailbox->arrived", text)
 
     def test_slides_are_cut_out_of_the_sources(self):
         code, text = run(sys.executable, RAFTCOMPARE, "--slides")

@@ -1,9 +1,12 @@
 """Real clusters of three servers, of each design in turn, on this machine.
 
-Each run starts a fresh cluster of each design, one after the other, so that whatever else the
-machine does hits all alike; what is reported is the median of the runs."""
+Every measurement gets a fresh cluster, and the designs take turns, so that whatever else the
+machine does hits all alike; what is reported is the median of the runs. Each result is saved as
+soon as it is known, and a series that was cut short goes on where it ended."""
 import csv
+import hashlib
 import io
+import json
 import mmap
 import os
 import platform
@@ -13,11 +16,15 @@ import struct
 import subprocess
 import time
 
+import drawing
 import resp
 from cluster import PATIENCE, Cluster, Unlucky
-from page import Lines, heading, paragraph, table
+from page import Lines, figures, heading, paragraph, table
 
-LOADS = ((1, 1), (16, 1), (64, 1), (256, 1), (16, 16))  # clients, commands in a pipeline
+# Clients, and commands in a pipeline.
+LOADS = {"1 client": (1, 1), "16 clients": (16, 1), "64 clients": (64, 1), "256 clients": (256, 1),
+         "16 clients, pipeline of 16": (16, 16)}
+FAIL_OVER, PATH = "fail-over", "the path of a write"
 VALUE_SIZE = 256
 COUNTED_WRITES = 2000
 # As in count.c.
@@ -34,20 +41,20 @@ def attempt(say, place, measure_in):
     for number in range(ATTEMPTS):
         try:
             return measure_in("%s-%d" % (place, number))
-        except (Unlucky, OSError, subprocess.TimeoutExpired) as error:
-            say("it came to nothing (attempt %d of %d): %s" % (number + 1, ATTEMPTS, error))
+        except (Unlucky, OSError, resp.Refusal, subprocess.SubprocessError) as error:
+            say("    attempt %d of %d failed: %s" % (number + 1, ATTEMPTS, error))
     return None
 
 
 # ---- throughput and latency ----
 
-def benchmark(port, clients, pipeline, count):
+def benchmark(port, clients, pipeline, count, seconds):
     """redis-benchmark's own figures of one run of SET, by name."""
     words = ["redis-benchmark", "-h", "127.0.0.1", "-p", str(port), "-t", "set", "-d",
              str(VALUE_SIZE), "-r", "100000", "-c", str(clients), "-P", str(pipeline), "-n",
              str(count), "--csv"]
     done = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          timeout=600)
+                          timeout=PATIENCE + 10 * seconds)
     rows = [r for r in csv.reader(io.StringIO(done.stdout)) if len(r) > 5]
     if done.returncode != 0 or len(rows) < 2:
         raise Unlucky("redis-benchmark: %s" % done.stdout[-500:].strip())
@@ -61,15 +68,11 @@ def number(text):
         return text
 
 
-def run_loads(cluster, seconds):
-    found = {}
+def run_load(cluster, clients, pipeline, seconds):
     port = cluster.wait_for_leader().port
-    for clients, pipeline in LOADS:
-        # A short run says how many commands make a run of the wanted length.
-        first = benchmark(port, clients, pipeline, 500 + 100 * clients * pipeline)
-        count = max(1000, int(first["rps"] * seconds))
-        found[(clients, pipeline)] = benchmark(port, clients, pipeline, count)
-    return found
+    # A short run says how many commands make a run of the wanted length.
+    first = benchmark(port, clients, pipeline, 500 + 100 * clients * pipeline, seconds)
+    return benchmark(port, clients, pipeline, max(1000, int(first["rps"] * seconds)), seconds)
 
 
 # ---- elections ----
@@ -178,12 +181,44 @@ def machine(directory):
 # ---- all of it ----
 
 class Measured:
-    def __init__(self, designs):
-        self.designs = designs
-        self.machine = ""
-        self.loads = {d: [] for d in designs}
-        self.fail_overs = {d: [] for d in designs}
-        self.paths = {d: [] for d in designs}
+    """A series of measurements, kept in DIRECTORY/measured.json."""
+
+    def __init__(self, designs, raftd, directory, runs, seconds, kills):
+        self.designs, self.raftd, self.directory = designs, raftd, directory
+        self.runs, self.seconds, self.kills = runs, seconds, kills
+        self.path = os.path.join(directory, "measured.json")
+        with open(raftd, "rb") as program:
+            self.setup = [hashlib.sha256(program.read()).hexdigest(), runs, seconds, kills]
+        # Each run begins with another design: none is always first.
+        self.plan = [(run, what, designs[(run + i) % len(designs)]) for run in range(runs)
+                     for what in [*LOADS, FAIL_OVER, PATH] for i in range(len(designs))]
+        self.machine = machine(directory)
+        self.results = {}
+        self.resume()
+
+    def resume(self):
+        """Takes over an unfinished series of the same raftd with the same options."""
+        try:
+            with open(self.path, encoding="utf-8") as file:
+                saved = json.load(file)
+            if saved["setup"] == self.setup and len(saved["results"]) < len(self.plan):
+                self.results = {tuple(key): value for key, value in saved["results"]}
+        except (FileNotFoundError, ValueError, KeyError, TypeError):
+            pass  # there is nothing to go on with
+
+    def add(self, key, value):
+        self.results[key] = value
+        with open(self.path + ".new", "w", encoding="utf-8") as file:
+            json.dump({"setup": self.setup, "results": list(self.results.items())}, file)
+        os.replace(self.path + ".new", self.path)
+
+    def missing(self):
+        return [key for key in self.plan if key not in self.results]
+
+    def of(self, what, pick):
+        """For each design, pick() of each of its results."""
+        return [[pick(value) for key, value in self.results.items() if key[1:] == (what, design)]
+                for design in self.designs]
 
 
 def build_counter(top, directory):
@@ -193,129 +228,102 @@ def build_counter(top, directory):
     return library
 
 
-def measure_one(found, design, place, raftd, library, seconds, kills, say):
-    """One run of one design. What comes to nothing is left out."""
-    def loads(where):
-        with Cluster(raftd, design, where) as cluster:
-            return run_loads(cluster, seconds), [fail_over(cluster) for _ in range(kills)]
+def measure_one(found, what, design, library, where):
+    def counts_path(number):
+        return "%s-counts-%d" % (where, number)
 
-    def path(where):
-        def counts_path(number):
-            return "%s-counts-%d" % (where, number)
+    def environment(number):
+        return {"LD_PRELOAD": library, "RAFTCOMPARE_COUNTS": counts_path(number)}
 
-        def environment(number):
-            return {"LD_PRELOAD": library, "RAFTCOMPARE_COUNTS": counts_path(number)}
-
-        with Cluster(raftd, design, where, environment) as cluster:
+    with Cluster(found.raftd, design, where, environment if what == PATH else None) as cluster:
+        if what == PATH:
             return path_of_a_write(cluster, counts_path)
-
-    measured = attempt(say, place + "-loads", loads)
-    if measured is not None:
-        found.loads[design].append(measured[0])
-        found.fail_overs[design] += measured[1]
-    costs = attempt(say, place + "-path", path)
-    if costs is not None:
-        found.paths[design].append(costs)
+        if what == FAIL_OVER:
+            return [fail_over(cluster) * 1000 for _ in range(found.kills)]
+        return run_load(cluster, *LOADS[what], found.seconds)
 
 
-def measure(top, designs, raftd, directory, runs, seconds, kills, say):
-    for program in ("redis-benchmark", "gcc"):
-        if shutil.which(program) is None:
-            raise SystemExit("raftcompare: there is no %s: use --no-measure" % program)
-    work = os.path.join(directory, "run-%d" % os.getpid())
+def measure(top, found, say):
+    """Takes the measurements that are missing. One that keeps failing is left out."""
+    work = os.path.join(found.directory, "run-%d" % os.getpid())
     os.makedirs(work)
-    found = Measured(designs)
+    todo, begun = found.missing(), time.monotonic()
+    if found.results:
+        say("keeping %d of %d measurements from %s" % (len(found.results), len(found.plan), found.path))
     try:
-        found.machine = machine(work)
         library = build_counter(top, work)
-        for run in range(runs):
-            # Each run begins with another design: none is always first.
-            first = run % len(designs)
-            for design in designs[first:] + designs[:first]:
-                say("run %d of %d: %s" % (run + 1, runs, design))
-                place = os.path.join(work, "%s-%d" % (design, run))
-                measure_one(found, design, place, raftd, library, seconds, kills, say)
+        for done, (run, what, design) in enumerate(todo):
+            rest = ", about %d s to go" % ((time.monotonic() - begun) / done * (len(todo) - done)) if done else ""
+            say("[%d/%d%s] run %d: %s, %s" % (done + 1, len(todo), rest, run + 1, design, what))
+            value = attempt(say, os.path.join(work, str(done)),
+                            lambda where: measure_one(found, what, design, library, where))
+            if value is not None:
+                found.add((run, what, design), value)
     finally:
         shutil.rmtree(work, ignore_errors=True)
-    for design in designs:
-        if not found.loads[design] or not found.fail_overs[design] or not found.paths[design]:
-            raise SystemExit("raftcompare: %s could not be measured once: is the machine too busy? "
-                             "--no-measure reports what the sources tell" % design)
-    return found
 
 
-# ---- the report ----
+# ---- the report: a series is (title, a list of values for each design, decimal places) ----
 
-def median(values, form):
-    return form % statistics.median(values)
-
-
-def load_rows(found):
+def load_series(found):
     for load in LOADS:
-        words = "%d client%s" % (load[0], "" if load[0] == 1 else "s")
-        if load[1] > 1:
-            words += ", pipeline of %d" % load[1]
-        rates = {d: [r[load]["rps"] for r in found.loads[d]] for d in found.designs}
-        yield [words + ": writes a second"] + [
-            Lines([median(rates[d], "%.0f"), "%.0f … %.0f" % (min(rates[d]), max(rates[d]))])
-            for d in found.designs]
-    for name, words in (("p50_latency_ms", "half of all"), ("p99_latency_ms", "99 of 100")):
-        yield ["1 client: %s within, ms" % words] + [
-            median([r[(1, 1)][name] for r in found.loads[d]], "%.3f") for d in found.designs]
+        yield "writes a second, " + load, found.of(load, lambda result: result["rps"]), 0
+    for name, words in (("p50_latency_ms", "median"), ("p99_latency_ms", "99th percentile")):
+        yield "latency of 1 client, %s, ms" % words, found.of("1 client", lambda result: result[name]), 3
 
 
-def fail_over_rows(found):
-    for words, value in (("median", statistics.median), ("fastest", min), ("slowest", max)):
-        yield [words + ", ms"] + ["%.1f" % (value(found.fail_overs[d]) * 1000)
-                                  for d in found.designs]
-    yield ["kills"] + [str(len(found.fail_overs[d])) for d in found.designs]
+def fail_over_series(found):
+    yield "from killing the leader to the next write, ms", [sum(runs, []) for runs in found.of(FAIL_OVER, list)], 1
 
 
-def path_rows(found):
+def cost_series(found, role):
+    yield role + ": locks taken for one write", found.of(PATH, lambda run: run[role]["counts"][0]), 2
+    yield role + ": hand-offs for one write (a thread goes to sleep)", found.of(
+        PATH, lambda run: sum(run[role]["switches"].values())), 2
+
+
+def path_series(found):
     for role in ("leader", "follower"):
-        def each(value, form, role=role):
-            return [median([value(run[role]) for run in found.paths[d]], form)
-                    for d in found.designs]
-
-        yield [role + ": threads it has"] + each(lambda r: r["threads"], "%.0f")
-        for i, words in enumerate(COUNTS):
-            yield ["%s: %s" % (role, words)] + each(lambda r, i=i: r["counts"][i], "%.2f")
-        yield ["%s: times a thread went to sleep, all together" % role] + each(
-            lambda r: sum(r["switches"].values()), "%.2f")
-        names = sorted({n for d in found.designs for run in found.paths[d]
-                        for n in run[role]["switches"]})
-        for name in names:
-            values = {d: [run[role]["switches"].get(name, 0) for run in found.paths[d]]
-                      for d in found.designs}
-            if max(statistics.median(v) for v in values.values()) >= 0.05:
-                yield ["%s: of these, thread “%s”" % (role, name)] + [
-                    median(values[d], "%.2f") for d in found.designs]
+        locks, hand_offs = cost_series(found, role)
+        yield role + ": threads it has", found.of(PATH, lambda run: run[role]["threads"]), 0
+        yield locks
+        for i, words in enumerate(COUNTS[1:], 1):
+            yield "%s: %s" % (role, words), found.of(PATH, lambda run: run[role]["counts"][i]), 2
+        yield hand_offs
+        switches = found.of(PATH, lambda run: run[role]["switches"])
+        for name in sorted({name for runs in switches for run in runs for name in run if run[name] >= 0.05}):
+            yield "%s: of these, thread “%s”" % (role, name), [[run.get(name, 0) for run in runs] for runs in switches], 2
 
 
-def main_rows(found):
-    """For the report's first table."""
-    for load in ((1, 1), (64, 1)):
-        yield ["writes a second, %d client%s" % (load[0], "s" if load[0] > 1 else "")] + [
-            median([r[load]["rps"] for r in found.loads[d]], "%.0f") for d in found.designs]
-    yield ["half of one client's writes within, ms"] + [
-        median([r[(1, 1)]["p50_latency_ms"] for r in found.loads[d]], "%.3f")
-        for d in found.designs]
-    yield ["writing again after the leader was killed, ms"] + [
-        "%.1f" % (statistics.median(found.fail_overs[d]) * 1000) for d in found.designs]
-    for role in ("leader", "follower"):
-        yield ["locks taken for one write, %s" % role] + [
-            median([run[role]["counts"][0] for run in found.paths[d]], "%.1f")
-            for d in found.designs]
-        yield ["hand-offs for one write (threads going to sleep), %s" % role] + [
-            median([sum(run[role]["switches"].values()) for run in found.paths[d]], "%.1f")
-            for d in found.designs]
+def rows(series):
+    def cell(values, places):
+        if not values:
+            return "not measured"
+        middle, low, high = ("%.*f" % (places, pick(values)) for pick in (statistics.median, min, max))
+        return middle if low == high else Lines([middle, low + " … " + high])
+
+    return [[title] + [cell(values, places) for values in each] for title, each, places in series]
+
+
+def plots(found):
+    """The main results as bar charts."""
+    series = [*load_series(found), *fail_over_series(found), *cost_series(found, "leader"), *cost_series(found, "follower")]
+    charts = {title: drawing.bar_chart(title, [
+        (design, round(statistics.median(values), places) if values else None, (min(values), max(values)) if values else None)
+        for design, values in zip(found.designs, each)]) for title, each, places in series if any(each)}
+    words = "Measured on this machine. A bar is the median; its whisker spans the lowest and the highest value."
+    if found.missing():
+        words += " %d of %d measurements are missing: run the same command again to add them." % (
+            len(found.missing()), len(found.plan))
+    return [paragraph(words), figures(charts)]
 
 
 def times(runs):
     return "1 run" if runs == 1 else "%d runs" % runs
 
 
-def blocks(found, runs):
+def blocks(found):
+    runs = found.runs
     columns = [""] + found.designs
     return [heading(2, "What a committed write passes through"),
             paragraph("Three servers, one client that writes %d values of %d bytes one after the "
@@ -325,7 +333,7 @@ def blocks(found, runs):
                       "another thread, another machine or the disk. Heartbeats and the segment "
                       "preparer's work are in the numbers." %
                       (COUNTED_WRITES, VALUE_SIZE, times(runs))),
-            table(columns, list(path_rows(found)), numbers=True),
+            table(columns, rows(path_series(found)), numbers=True),
             heading(2, "Measured side by side"),
             paragraph("Three servers on one machine and one disk, settings as shipped; each "
                       "design's cluster runs alone, one after the other, in %s. %s. Where the "
@@ -334,8 +342,8 @@ def blocks(found, runs):
             heading(3, "Throughput and latency"),
             paragraph("redis-benchmark, SET of %d bytes to the leader: the median of the runs, and "
                       "below it the slowest and the fastest." % VALUE_SIZE),
-            table(columns, list(load_rows(found)), numbers=True),
+            table(columns, rows(load_series(found)), numbers=True),
             heading(3, "Fail-over"),
             paragraph("The leader's process is killed; until a write through another server "
-                      "succeeds."),
-            table(columns, list(fail_over_rows(found)), numbers=True)]
+                      "succeeds. %d kills a run." % found.kills),
+            table(columns, rows(fail_over_series(found)), numbers=True)]

@@ -14,6 +14,10 @@ class Strong(str):
     pass
 
 
+class Link(str):
+    """A file beside the report."""
+
+
 class Ref:
     """A line of the sources."""
 
@@ -50,8 +54,29 @@ def table(columns, rows, numbers=False, wide=False):
     return Block("table", columns=columns, rows=rows, numbers=numbers, wide=wide)
 
 
-def verbatim(text):
-    return Block("verbatim", text=text)
+def figures(pictures):
+    """{title: SVG}. Markdown refers to them as files: see picture_files()."""
+    return Block("figures", pictures=pictures)
+
+
+def verbatim(text, markup):
+    """Code: `text` for Markdown, `markup` for the page."""
+    return Block("verbatim", text=text, markup=markup)
+
+
+def columns(stacks):
+    """Lists of blocks that the page shows side by side."""
+    return Block("columns", stacks=stacks)
+
+
+def flat(blocks):
+    for block in blocks:
+        yield from sum(block.stacks, []) if block.kind == "columns" else [block]
+
+
+def picture_files(blocks):
+    return {slug(title) + ".svg": picture for block in flat(blocks) if block.kind == "figures"
+            for title, picture in block.pictures.items()}
 
 
 def parts(text):
@@ -67,6 +92,8 @@ def md_text(text):
     for part in parts(text):
         if isinstance(part, Ref):
             out.append("[%s](../../%s#L%d)" % (part.text, part.path, part.line))
+        elif isinstance(part, Link):
+            out.append("[%s](%s)" % (part, part))
         elif isinstance(part, Code):
             out.append("`%s`" % part.replace("|", "\\|"))
         elif isinstance(part, Strong):
@@ -80,7 +107,7 @@ def md_text(text):
 
 def markdown(title, blocks):
     out = ["# %s\n" % title]
-    for block in blocks:
+    for block in flat(blocks):
         if block.kind == "heading":
             out.append("%s %s\n" % ("#" * block.level, md_text(block.text)))
         elif block.kind == "paragraph":
@@ -93,6 +120,8 @@ def markdown(title, blocks):
                     "|---|" + "|".join([right] * (len(block.columns) - 1)) + "|"]
             rows += ["| " + " | ".join(md_text(c) for c in row) + " |" for row in block.rows]
             out.append("\n".join(rows) + "\n")
+        elif block.kind == "figures":
+            out.append("".join("![%s](%s.svg)\n" % (title, slug(title)) for title in block.pictures))
         elif block.kind == "verbatim":
             out.append("```\n%s\n```\n" % block.text)
     return "\n".join(out)
@@ -108,7 +137,7 @@ STYLE = """
 * { box-sizing: border-box; }
 body { margin: 0; background: var(--paper); color: var(--ink);
   font: 16px/1.55 system-ui, "Segoe UI", "DejaVu Sans", sans-serif; }
-main, nav { max-width: 1180px; margin: 0 auto; padding: 0 20px; }
+main, nav { max-width: 1440px; margin: 0 auto; padding: 0 20px; }
 nav { padding-top: 8px; font-size: 14px; color: var(--dim); }
 nav a { margin-right: 14px; white-space: nowrap; display: inline-block; }
 h1 { font-size: 29px; line-height: 1.2; margin: 28px 0 10px; }
@@ -136,6 +165,16 @@ pre { background: var(--card); padding: 12px; overflow-x: auto; border-radius: 6
 .source span::before { content: attr(data-n); display: inline-block; width: 4ch;
   margin-right: 2ch; text-align: right; color: var(--dim); }
 .source span:target { background: var(--mark); }
+.figures { display: flex; flex-wrap: wrap; gap: 10px; margin: 10px 0; }
+.figures svg { max-width: 100%; }
+.columns { display: grid; grid-template-columns: repeat(auto-fit, minmax(min(340px, 100%), 1fr)); gap: 0 20px; }
+.columns h3 { margin-top: 8px; }
+.columns .folded { max-height: 30em; font-size: 11.5px; }
+.folded { white-space: pre-wrap; line-height: 1.35; }
+.folded span { display: block; padding-left: calc(var(--in) * 1ch + 2ch); text-indent: -2ch; }
+.folded u { text-decoration: none; white-space: nowrap; }
+.folded i { color: var(--link); font: .9em system-ui, sans-serif; padding-left: 1ch; }
+.folded b { display: block; color: var(--dim); } .folded span + b { margin-top: 1.5em; }
 details { margin: 8px 0; }
 summary { cursor: pointer; font-family: ui-monospace, "DejaVu Sans Mono", monospace;
   font-size: 14px; }
@@ -157,16 +196,21 @@ class Html:
         self.source = source
         self.files = set()  # that a Ref names
 
+    def address(self, ref):
+        self.files.add(ref.path)
+        return "#%s:%d" % (ref.path, ref.line)
+
     def text(self, text):
         if isinstance(text, Lines):
             return "".join('<span class="row">%s</span>' % self.text(t) for t in text)
         out = []
         for part in parts(text):
             if isinstance(part, Ref):
-                self.files.add(part.path)
                 code = self.source.line(part.path, part.line)
-                out.append('<a class="ref" href="#%s:%d" title="%s">%s</a>' % (
-                    part.path, part.line, html.escape(code, quote=True), html.escape(part.text)))
+                out.append('<a class="ref" href="%s" title="%s">%s</a>' % (
+                    self.address(part), html.escape(code, quote=True), html.escape(part.text)))
+            elif isinstance(part, Link):
+                out.append('<a href="%s">%s</a>' % (part, part))
             elif isinstance(part, Code):
                 out.append("<code>%s</code>" % html.escape(part))
             elif isinstance(part, Strong):
@@ -197,7 +241,12 @@ class Html:
             return "<ul>%s</ul>" % "".join("<li>%s</li>" % self.text(t) for t in block.texts)
         if block.kind == "table":
             return self.table(block)
-        return "<pre>%s</pre>" % html.escape(block.text)
+        if block.kind == "figures":
+            return '<div class="figures">%s</div>' % "".join(block.pictures.values())
+        if block.kind == "columns":
+            return '<div class="columns">%s</div>' % "".join(
+                "<div>%s</div>" % "".join(map(self.block, stack)) for stack in block.stacks)
+        return block.markup
 
     def sources(self):
         for path in sorted(self.files):

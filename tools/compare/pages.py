@@ -1,10 +1,13 @@
 """Pages for a browser: how each design plays a scenario, with its control flow; and a folder of those to begin with."""
+import functools
 import glob
 import html
 import json
 import os
 import subprocess
+import textwrap
 
+import drawing
 import flow
 import rules
 import slides
@@ -40,19 +43,32 @@ def description(path):
     return [" ".join(text.split()) for text in paragraphs if not any(line.startswith("  ") for line in text.split("\n"))]
 
 
-def write(source, build, scenario, seed, path):
+@functools.cache
+def flows(source):
+    """{design: {"threads", "picture"}}, each step with the lines around it."""
+    found = {design: flow.threads(source, design) for design in source.designs}
+    steps = [step for threads in found.values() for thread in threads.values() for step in thread.values()]
+    for step in steps + [state for step in steps for state in step.get("states", {}).values()]:
+        file, line = source.files[step["path"]], step["line"]
+        function = file.function_at(line)
+        step["code"] = textwrap.dedent("\n".join(file.lines[max(function.line, line - 4) - 1:min(function.end, line + 8)]))
+    return {design: {"threads": found[design], "picture": picture}
+            for design, picture in drawing.control_flows(found).items()}
+
+
+def write(source, build, scenario, seed, path, design="all", drawings=True):
     """Makes one page. Returns whether the scenario held; a page is there also when it did not."""
-    words = [os.path.join(build, "raftsim"), "play", scenario, "--design", "all", "--seed", str(seed), "--html", path]
+    words = [os.path.join(build, "raftsim"), "play", scenario, "--design", design, "--seed", str(seed), "--html", path]
     done = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     if done.returncode != 0:
         print("raftcompare: %s\n%s" % (" ".join(words), done.stdout))
     if done.returncode > 1:
         return False
-    flows = {design: flow.threads(source, design) for design in source.designs}
     with open(path, encoding="utf-8") as file:
         text = file.read()
-    about = "\n".join(description(scenario)).replace("</", "<\\/")
-    for place, filled in (('id="flows">{}<', json.dumps(flows)), ('id="description"><', about)):
+    legend = [drawing.LEGEND + " Click a box for its code."] if drawings else []
+    about = "\n".join(description(scenario) + legend).replace("</", "<\\/")
+    for place, filled in (('id="flows">{}<', json.dumps(flows(source) if drawings else {}).replace("<", "\\u003c")), ('id="description"><', about)):
         text = text.replace(place, place.replace("{}", "")[:-1] + filled + "<", 1)
     with open(path, "w", encoding="utf-8") as file:
         file.write(text)

@@ -4,6 +4,7 @@ Places are counted from the calls in a design's folder, so that no design is ask
 has."""
 import subprocess
 
+import drawing
 from page import Code, Lines, Ref
 from source import calls_in
 
@@ -69,8 +70,8 @@ def setters_of(source, design):
     return known[design]
 
 
-KEYS = {"check_term": "term", "server_check_term": "term", "adopt_term": "adopt", "server_flush": "save",
-        "server_store_state": "save", "server_store_log": "save",
+KEYS = {"check_term": "term", "term_check": "term", "housekeeping": "term", "adopt_term": "adopt",
+        "server_flush": "save", "server_store_state": "save", "server_store_log": "save",
         "server_collect": "wait", "mailbox_collect": "wait", "condition_wait": "wait",
         "condition_wait_until": "wait", "mutex_lock": "lock"}
 
@@ -93,7 +94,7 @@ def places(source, design):
                 found["state"].append(Place(function, word.line))
         tokens = function.body
         for i, token in enumerate(tokens[1:-1], 1):
-            if token == "deadline_ns" and tokens[i - 1] in ("->", ".") and tokens[i + 1] == "=":
+            if token == "deadline_ns" and tokens[i + 1] == "=":
                 found["timer"].append(Place(function, token.line))
         for call in calls_in(tokens, function):
             if call.name in KEYS:
@@ -102,9 +103,9 @@ def places(source, design):
 
 
 PLACES = (("state", "that change the state"),
-          ("timer", "that wind up the election timer"),
+          ("timer", "that set the election timer"),
           ("term", "that check a message's term"),
-          ("adopt", "that adopt a newer term"),
+          ("adopt", "that adopt a newer term without shared code"),
           ("save", "that save to disk, or flush: save and speak"),
           ("wait", "that wait for something to happen"),
           ("lock", "that take a lock"))
@@ -170,3 +171,17 @@ def place_rows(source):
 
 def place_counts(source, design):
     return {key: len(found) for key, found in places(source, design).items()}
+
+
+def charts(source, sizes):
+    """{title: picture} of what the sources say about a design in one number."""
+    numbers = {}
+    for design in source.designs:
+        complexities = [function[0] for function in sizes[design]["functions"]]
+        counts = place_counts(source, design)
+        for title, value in [("lines of control flow", sizes[design]["lines"]), ("functions", len(complexities)),
+                             ("complexity of all functions", sum(complexities)),
+                             ("complexity of the worst function", max(complexities))] + [
+                                 ("places " + words, counts[key]) for key, words in PLACES]:
+            numbers.setdefault(title, []).append((design, value, None))
+    return {title: drawing.bar_chart(title, bars) for title, bars in numbers.items()}

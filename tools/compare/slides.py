@@ -15,6 +15,7 @@ from source import calls_in
 BESIDE = re.compile(r"case (MAIL|ON)_(UNRECOGNISED|CONNECTED|DISCONNECTED|CONNECTION_LOST|CAMPAIGN|SETTINGS|ROOM|"
                     r"ELECTION_TIMEOUT|READMIT|TRANSFER|CHANGE_MEMBERS|STOP|TIMEOUT_NOW):")
 BECOMES = re.compile(r"\b(leave|\w+_become|\w+_campaign|return)\b.*\bRAFT_(FOLLOWER|CANDIDATE|LEADER)\b")
+WAITS_OR_WAKES = {name for name, kind in flow.MEANING.items() if kind in ("wait", "lock", "wake", "save")}
 
 
 class Design:
@@ -26,7 +27,7 @@ class Design:
             places += [(call.caller.file, call.line) for call, _ in rule.called.get(design, [])]
             for place in places:
                 self.names.setdefault(place, []).append(rule.name())
-        self.shared = set(flow.MEANING) | {f.name for path in flow.SHARED for f in source.files[path].functions}
+        self.shared = WAITS_OR_WAKES | {f.name for path in flow.SHARED for f in source.files[path].functions}
         self.functions = source.functions_of(design)
         self.main = [h.function for h in follow.handlers(source, design)]
         self.setters = {f for f in self.functions if (f.file, f.name) in size.setters_of(source, design)}
@@ -230,6 +231,12 @@ def html_line(line, names):
     note = "<i>%s</i>" % html.escape(names) if names else ""
     whole = re.sub(r"[\w.]+-&gt;[\w.]+", r"<u>\g<0></u>", html.escape(line.strip()))
     return '<span style="--in:%d">%s%s</span>' % (depth, whole, note)
+
+
+def markup(parts):
+    """Parts of a slide() as one listing, for a page with the report's style."""
+    return '<pre class="folded" tabindex="0">%s</pre>' % "".join(
+        "<b>%s</b>%s" % (path, "".join(html_line(*line) for line in joined(lines))) for path, lines in parts)
 
 
 def page(source, found):
