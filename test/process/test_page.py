@@ -1,4 +1,5 @@
 """The page that shows a run, in a browser: its picture is drawn, its controls work, and nothing complains."""
+import json
 import os
 import signal
 import sys
@@ -23,7 +24,7 @@ HANDS = """
 """
 LEADER = HANDS + 'told.leads = search("BecomeLeader"); told.design = runs[0].lanes.get(selected.id).design; told.why = by("about").textContent;'
 CONTROLS = LEADER + """
-  told.logs = rows();
+  told.logs = rows(); told.covered = by("stage").scrollHeight - by("stage").clientHeight;
   told.vote = search("RequestVote, server 1"); told.rule = by("about").textContent;
   press("ArrowRight"); told.next = title(); press("ArrowLeft"); told.back = title();
   told.lost = search("lost"); told.fate = by("about").textContent;
@@ -52,7 +53,7 @@ LINES = """
 """
 # What is lit in each design when a follower receives a vote's request, and syncs its vote.
 SIDE_BY_SIDE = HANDS + """
-  const lit = () => runs.map((run, i) => [...by("logs").children[i].querySelectorAll(".now")].map(row => row.textContent.trim()));
+  const lit = () => runs.map((run, i) => [...by("logs").children[i].querySelectorAll(".now")].map(box => box.dataset.step + " " + box.querySelector(".call").textContent));
   search("RequestVote, server 1"); const asked = selected.message.heard;
   tell(runs[0], asked); moveTo(asked.x); draw(); const handles = lit();
   const saved = runs[0].lanes.get(asked.id).events.find(event => event.name === "Persist" && event.x > asked.x);
@@ -63,8 +64,15 @@ SIDE_BY_SIDE = HANDS + """
     return {design: run.design, handles: handles[i], syncs: syncs[i], waits: waits[i].length, aligned: twins.length,
       apart: Math.max(...twins.map(event => Math.max(...event.twins.map(twin => Math.abs(twin.x - event.x)))))};
   });
-  const named = Object.values(flows).flat().flatMap(thread => thread.steps.map(step => step.what));
-  told.unknown = Object.keys(WAITS_FOR).filter(what => !named.includes(what));
+  // The threads are those on which the simulator ran each event; the boxes were found in the sources.
+  told.unknown = runs.flatMap(run => run.events.filter(isWork).map(event => threadOf(event) + " " + boxOf(run, event)).filter(name => !run.flow.boxes.has(name)));
+"""
+FOLLOW = HANDS + """
+  for (const name of ["vote", "write"]) {
+    by("walks").querySelector(`[value=${name}]`).click();
+    for (told[name] = []; draw(), isWalking(); press("ArrowRight")) told[name].push({cursor, paths: runs.map(run => run.flow.path)});
+  }
+  told.locks = runs.map(run => { run.flow.boxes.get("server save").onclick(); return by("about").querySelector("p").textContent; });
 """
 
 
@@ -86,6 +94,7 @@ class Page(Case):
         for options in ({}, {"size": "400,800", "dark": True}):
             told = self.look(path, CONTROLS, **options)
             self.assertEqual(told["leads"], "server 1 becomes leader")
+            self.assertLessEqual(told["covered"], 1, "the logs hide a lane")
             self.assertIn("1 leader 1 2", told["logs"])
             self.assertIn("5 follower 1", told["logs"])
             self.assertEqual(told["vote"][:21], "RequestVote, server 1")
@@ -131,23 +140,39 @@ class Page(Case):
                 self.assertGreater(told["looked"], 60)
                 self.assertEqual(told["without"], [])
 
-    def test_designs_side_by_side(self):
+    def compare(self, scenario):
         path = os.path.join(self.directory, "designs.html")
-        code, text = run(os.path.join(TOP, "tools/raftcompare"), "--build", BUILD, "--scenario",
-                         "test/scenarios/17-figure-8.scn", "--html", path)
+        code, text = run(os.path.join(TOP, "tools/raftcompare"), "--build", BUILD, "--scenario", scenario, "--html", path)
         self.assertEqual(code, 0, text)
-        told = self.look(path, SIDE_BY_SIDE)
+        return path
+
+    def test_designs_side_by_side(self):
+        told = self.look(self.compare("test/scenarios/17-figure-8.scn"), SIDE_BY_SIDE)
         self.assertEqual([run["design"] for run in told["runs"]], ["per-state", "dispatch", "step"])
         for one in told["runs"]:
             with self.subTest(design=one["design"]):
                 # What has happened in all of them stands at one place.
                 self.assertGreater(one["aligned"], 100)
                 self.assertLess(one["apart"], 0.001)
-                self.assertEqual(one["syncs"], ["syncs term, vote and log to its disk"])
-                self.assertEqual(one["waits"], 1)
+                self.assertEqual(one["syncs"], [("peer-reader" if one["design"] == "dispatch" else "server") + " save fdatasync"])
+                self.assertEqual(one["waits"], 3)
         handles = [one["handles"][0].split()[-1] for one in told["runs"]]
         self.assertEqual(handles, ["follower_run", "dispatch_handle", "follower_step"])
         self.assertEqual(told["unknown"], [])
+
+    def test_a_vote_and_a_write_walk_through_the_threads(self):
+        told = self.look(self.compare("tools/page/scenarios/2-write.scn"), FOLLOW)
+        self.assertEqual(["dispatch->lock" in words for words in told["locks"]], [False, True, False])
+        for name, length in (("vote", 6), ("write", 8)):
+            places = [stage["cursor"] for stage in told[name]]
+            self.assertEqual((len(places), places), (length, sorted(places)))
+        mailbox = "peer-reader input, peer-reader lock, peer-reader put, peer-reader wake, server wait, server take, server handle, "
+        self.assertEqual([", ".join(path) for path in told["vote"][3]["paths"]], [
+            mailbox + "server save, server send",
+            "peer-reader input, peer-reader lock, peer-reader handle, peer-reader save, peer-reader send",
+            mailbox + "server actions, server save, server persisted, server handle, server actions"])
+        self.assertEqual(", ".join(told["write"][2]["paths"][1]),
+                         "clients input, clients lock, clients handle, clients wake, server wait, server send-early, server save")
 
     def test_pages_to_begin_with(self):
         folder = os.path.join(self.directory, "pages")
@@ -180,6 +205,20 @@ class Page(Case):
         self.assertIn("Not the same in all designs.", told["about"])
         self.assertTrue(told["same"])
 
+    def test_no_message_arrives_before_it_is_sent(self):
+        traces = [os.path.join(self.directory, name) for name in ("1.jsonl", "2.jsonl")]
+        for number, verb, clock_ns in ((1, "Send", 900000), (2, "Receive", 500000)):
+            with open(traces[number - 1], "w") as file:
+                json.dump({"name": verb + "RequestVoteRequest", "nid": str(number), "t": clock_ns, "role": "follower",
+                           "msg": {"type": "vote", "from": "1", "to": "2", "term": 2, "call": 7}}, file)
+        code, text = run(BUILD + "/raftctl", "trace", *traces)  # must not take the first for the page
+        self.assertEqual(code, 64, text)
+        path = os.path.join(self.directory, "run.html")
+        code, text = run(BUILD + "/raftctl", "trace", "--html", path, *traces)
+        self.assertEqual(code, 0, text)
+        told = self.look(path, "told.messages = runs[0].messages.map(one => [one.fate, one.end >= one.begin]);")
+        self.assertEqual(told["messages"], [["arrived", True]])
+
     def test_real_servers(self):
         cluster = self.cluster()
         cluster.init()
@@ -191,7 +230,7 @@ class Page(Case):
         for server in cluster.servers:
             self.assertEqual(server.end(signal.SIGTERM), 0)
         path = os.path.join(self.directory, "run.html")
-        code, text = run(BUILD + "/raftctl", "trace", path, *[s.data + ".jsonl" for s in cluster.servers])
+        code, text = run(BUILD + "/raftctl", "trace", "--html", path, *[s.data + ".jsonl" for s in cluster.servers])
         self.assertEqual(code, 0, text)
         told = self.look(path, LEADER)
         self.assertRegex(told["leads"], r"^server \d becomes leader$")

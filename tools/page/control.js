@@ -17,6 +17,7 @@ const isSeen = event => shown[event.kind] !== false && !(event.msg && !isSent(ev
 const runOf = event => runs.find(run => run.events[event.order] === event) || runs[0];
 
 function step(by) {
+  if (stepWalk(by)) return;
   const run = selected ? runOf(selected) : runs[0], {events} = run;
   let i = selected && selected.x === cursor ? selected.order : by > 0 ? lower(events, cursor, "x") - 1 : lower(events, cursor + 1e-9, "x");
   do i += by; while (events[i] && !isSeen(events[i]));
@@ -92,6 +93,7 @@ canvas.onpointerup = canvas.onpointercancel = event => {
   tell(run, found); moveTo(found ? found.x : placeOf(event.offsetX), true);
 };
 canvas.onwheel = event => {
+  if (window !== window.top && !event.ctrlKey && !event.shiftKey) return; // the wheel scrolls the page around it
   event.preventDefault();
   if (event.shiftKey || Math.abs(event.deltaX) > Math.abs(event.deltaY)) { left += (event.deltaX || event.deltaY) / scale; wake(); }
   else zoom(Math.exp(-event.deltaY / 300), placeOf(event.offsetX));
@@ -138,6 +140,7 @@ function begin() {
   layOut(); fit();
   cursor = (runs[0].events.find(event => event.name === "BecomeLeader") || runs[0].events[0]).x;
   seeAll(); tell(runs[0], null);
+  beginFlows();
   // A run that has failed is looked at where it did.
   for (const run of runs) {
     const failed = run.events.find(event => event.name === "Failed");

@@ -21,7 +21,7 @@ function wake() { if (!due) { due = true; requestAnimationFrame(draw); } }
 function fit() {
   const stage = by("stage"), ratio = devicePixelRatio || 1;
   const count = runs.reduce((sum, run) => sum + run.servers.length, 0), titles = runs.length > 1 ? runs.length : 0;
-  width = stage.clientWidth; height = Math.max(stage.clientHeight, HEAD + titles * TITLE + count * 34);
+  width = stage.clientWidth; height = Math.max(stage.clientHeight, HEAD + titles * TITLE + count * (document.body.classList.contains("flows") ? 20 : 34));
   canvas.style.height = height + "px";
   for (const one of [canvas, picture]) { one.width = width * ratio; one.height = height * ratio; }
   for (const one of [screen2d, pen]) one.setTransform(ratio, 0, 0, ratio, 0, 0);
@@ -178,7 +178,7 @@ function draw() {
   screen2d.beginPath(); screen2d.moveTo(x(cursor), 18); screen2d.lineTo(x(cursor), height); screen2d.stroke();
   by("time").textContent = clock(timeAt(runs[0], cursor));
   by("scrub").value = (cursor - first) / (last - first) * 10000;
-  drawLogs();
+  drawLogs(); drawFlows();
 }
 
 function drawPicture() {
@@ -228,7 +228,7 @@ function drawLogs() {
   by("logs").replaceChildren(...runs.map(run => {
     const part = make("div");
     if (runs.length > 1) make("h2", (run.design || run.name) + " ", part).append(make("small", clock(timeAt(run, cursor))));
-    if (flows[run.design]) part.append(drawFlow(run));
+    if (flows[run.design]) part.append(flowOf(run));
     part.append(logTable(run));
     return part;
   }));
