@@ -435,6 +435,10 @@ compare: all ## the designs side by side: build/compare/report.md and report.htm
 pages: all ## an election, a write, ..., Figures 7 and 8 as pages for a browser: build/pages/index.html
 	tools/raftcompare --build $(B) --pages build/pages
 
+.PHONY: book
+book: $(B)/raftsim ## "Raft in three control flows": build/book/index.html (tools/setup book)
+	@tools/book/build.py --build $(B) --out build/book
+
 # ---- lint ----
 C_FILES := $(filter-out $(if $(HTTP),,$(HTTP_SOURCES)) $(if $(MICROHTTPD),,server/web/web.c),$(shell find common server test tools -name '*.[ch]' 2>/dev/null))
 C_SOURCES := $(filter %.c,$(C_FILES))

@@ -1,0 +1,39 @@
+"""Checks a folder of pages: every link has its file and anchor, and nothing is loaded from a network."""
+import html.parser
+import os
+import urllib.parse
+
+
+class Links(html.parser.HTMLParser):
+    def __init__(self, path):
+        super().__init__()
+        self.anchors, self.targets = set(), []
+        if path.endswith(".html"):
+            with open(path, encoding="utf-8") as file:
+                self.feed(file.read())
+
+    def handle_starttag(self, tag, attributes):
+        for name, value in attributes:
+            if name == "id":
+                self.anchors.add(value)
+            elif name in ("href", "src"):
+                self.targets.append((tag, value))
+
+
+def check(folder):
+    """The number of links checked, and what is wrong. Links to other sites are not followed."""
+    paths = [os.path.join(directory, name) for directory, _, names in os.walk(folder) for name in names]
+    pages = {os.path.relpath(path, folder): Links(path) for path in sorted(paths)}
+    count, broken = 0, []
+    for name, page in pages.items():
+        for tag, target in page.targets:
+            url = urllib.parse.urlsplit(urllib.parse.unquote(target))
+            if url.scheme or url.netloc:
+                if tag != "a":
+                    broken.append("%s: %s needs a network" % (name, target))
+                continue
+            count += 1
+            other = pages.get(os.path.normpath(os.path.join(os.path.dirname(name), url.path))) if url.path else page
+            if other is None or url.fragment and url.fragment not in other.anchors:
+                broken.append("%s: the link to %s is broken" % (name, target))
+    return count, broken
