@@ -61,7 +61,7 @@ function drawIdle(run, from, to) {
     if (b - a < 12) continue;
     pen.fillStyle = colours.idle; pen.fillRect(a + 1, run.top, b - a - 2, run.bottom - run.top);
     pen.fillStyle = colours.soft;
-    const y = runs.length === 1 ? run.bottom - 4 : run.top + 13;
+    const y = runs.length === 1 ? run.top + 10 : run.top + 13;
     if (b - a > 50 && run === runs[0]) pen.fillText(duration(run.idle[i].took), (a + b) / 2, y);
   }
 }
@@ -225,6 +225,14 @@ function eventAt(lane, place) { // the last that says something of the log
 function drawLogs() {
   if (logsAt === cursor) return;
   logsAt = cursor;
+  if (runs[0].flow) { // the drawings stay in place: laying them out again is slow
+    for (const run of runs) {
+      const part = run.flow.element.parentNode;
+      part.querySelector("h2 small")?.replaceChildren(clock(timeAt(run, cursor)));
+      part.lastChild.replaceWith(logTable(run));
+    }
+    return;
+  }
   by("logs").replaceChildren(...runs.map(run => {
     const part = make("div");
     if (runs.length > 1) make("h2", (run.design || run.name) + " ", part).append(make("small", clock(timeAt(run, cursor))));

@@ -87,9 +87,8 @@ function tellStep(run, name) {
   make("pre", step.code, about);
 }
 
-// The element with a run's drawing. It is made once, so that the dot keeps moving while the logs are redrawn.
+// The element with a run's drawing.
 function flowOf(run) {
-  if (run.flow) return run.flow.element;
   const element = make("figure"), boxes = new Map();
   element.className = "flow"; element.innerHTML = flows[run.design].picture;
   element.firstChild.insertAdjacentHTML("beforeend", '<circle class="dot" r="6"/>');
@@ -119,8 +118,9 @@ function drawFlow(run) {
     : event.name.startsWith("Become") && run.lanes.get(event.id).events[event.place - 1]?.role || event.role;
   for (const [name, box] of flow.boxes) {
     const now = event ? name === path.at(-1) : flow.role !== "down" && / (input|wait)$/.test(name);
-    box.setAttribute("class", now ? "now" : path.includes(name) ? "passed" : "");
-    box.querySelector(".call").textContent = stepOf(run, name).what;
+    const call = box.querySelector(".call"), {what} = stepOf(run, name);
+    box.classList.toggle("now", now); box.classList.toggle("passed", path.includes(name));
+    if (call.textContent !== what) call.textContent = what;
   }
   const handOffs = path.filter(name => name.endsWith(" wake")).length;
   flow.caption.textContent = event ? `inside server ${event.id}: ${threadOf(event)} thread, ${handOffs ? "after a" : "no"} hand-off`
