@@ -137,7 +137,10 @@ class Inserts:
                       "and the statement that ends each case is left out. Blue notes name the rules a line leads to.")
 
     def insert_rules(self, sheet):
-        rows = [row[:2] for row in rules.rows(self.source, self.rules)]
+        rows = []
+        for rule in self.rules:
+            places = {function: page.Ref(path, line, function.name + "()") for path, line, function in rule.stands}
+            rows.append([rule.name(), [[place, " "] for place in places.values()] or "in each design's control flow"])
         return sheet.block(page.table(["Rule of Figure 2", "Where it is implemented"], rows))
 
     # ---- pictures and runs ----
