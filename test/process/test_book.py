@@ -37,6 +37,7 @@ class Book(Case):
                 url = page.run('document.querySelector("[rel=next]")?.href')
             self.assertEqual(len(texts), 1 + 10)
             self.assertIn("bool commit_advance(struct raft *raft", texts[4])
+            self.assertIn("Lab 4", texts[10])
             self.assertGreater(len(timelines), 7)
             for url in timelines:
                 self.visit(page, url)

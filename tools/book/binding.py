@@ -48,6 +48,7 @@ class Sheet(page.Html):
         self.book = book
         self.root = "../" * address.count("/")
         self.anchors = collections.Counter()
+        self.included = []  # files that are sections of this page
 
     def address(self, ref):
         return self.link(ref.path, "L%d" % ref.line)
@@ -60,6 +61,8 @@ class Sheet(page.Html):
         if url.scheme or url.netloc:
             return target
         path = os.path.normpath(os.path.join(os.path.dirname(origin), url.path)) if url.path else origin
+        if path in self.included and not url.fragment:
+            return "#" + page.slug(path)
         try:
             return self.link(path, url.fragment)
         except Mistake as mistake:
@@ -99,6 +102,7 @@ class Sheet(page.Html):
 
     def chapter(self, path):
         tokens, parts = MARKDOWN.parse(read(path)), []
+        self.included = re.findall(r"^@include (\S+)", read(path), re.M)
         done = 0
         for i, token in enumerate(tokens):
             if token.type != "inline" or not token.content.startswith(("@", "Q: ")):

@@ -92,8 +92,9 @@ class Inserts:
     def insert_contents(self, sheet):
         return sheet.book.contents(sheet.root)
 
-    def insert_include(self, sheet, path):
-        return sheet.document(path, deeper=1)
+    def insert_include(self, sheet, path, title=None):
+        body = sheet.block(page.heading(2, title)) + sheet.excerpt(path, None) if title else sheet.document(path, deeper=1)
+        return '<section id="%s">%s</section>' % (page.slug(path), body)
 
     def insert_quote(self, sheet, path, heading=None):
         return '<aside><p class="number">From <a href="%s">%s</a></p>%s</aside>' % (
