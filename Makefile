@@ -157,7 +157,8 @@ $(B)/tools/raftctl/web/live.o: tools/raftctl/web/live.html
 	@mkdir -p $(@D)
 	$(Q)ld -r -b binary -z noexecstack $< -o $@
 $(B)/raftctl: $(LIVE) $(if $(MICROHTTPD),$(B)/tools/raftctl/web/live.o)
-LIBS_raftctl := $(WEB_LIBS)
+LIBS_raftctl := $(WEB_LIBS) -ljansson
+LIBS_raftsim := $(WEB_LIBS) -ljansson
 
 LIBS_raftcheck := -ljansson
 $(addprefix $(B)/,$(PLAIN_TOOLS)): $(B)/%: $(B)/tools/%.o $(B)/librooms.a $(B)/libhistory.a $(B)/libworld.a
@@ -166,7 +167,7 @@ $(addprefix $(B)/,$(PLAIN_TOOLS)): $(B)/%: $(B)/tools/%.o $(B)/librooms.a $(B)/l
 # A tool may have more files in a folder of its name.
 # raftctl fault speaks the language of the scenarios.
 # What is drawn from servers' answers, without asking anybody.
-EXPLAIN := $(call object,$(addprefix tools/raftctl/,info.c judge.c clusters.c reasons.c refusals.c question.c explain.c))
+EXPLAIN := $(call object,$(addprefix tools/raftctl/,info.c judge.c clusters.c reasons.c refusals.c question.c explain.c past.c past_explain.c))
 $(B)/raftctl: $(call object,$(wildcard tools/raftctl/*.c) $(wildcard test/sim/scenario_[ew]*.c) test/sim/scenario_parse.c test/sim/scenario_steps.c)
 $(B)/raftpipe: $(call object,tools/raftpipe.c $(wildcard tools/raftpipe/*.c)) $(B)/librooms.a $(B)/libworld.a
 	@echo "  LINK  $@"
@@ -175,7 +176,7 @@ $(B)/raftpipe: $(call object,tools/raftpipe.c $(wildcard tools/raftpipe/*.c)) $(
 $(B)/raftsim: $(call object,$(wildcard tools/raftsim/*.c)) $(EXPLAIN)
 $(addprefix $(B)/,$(filter $(SIM_TOOLS),$(TOOLS_C))): $(B)/%: $(B)/tools/%.o $(B)/libsim.a $(B)/librooms.a $(B)/libhistory.a
 	@echo "  LINK  $@"
-	$(Q)$(CC) $(LINK) $(call GROUP,$^) $(LIBS) -o $@
+	$(Q)$(CC) $(LINK) $(call GROUP,$^) $(LIBS) $(LIBS_$*) -o $@
 
 # The networks and the disks of raftstress.
 $(B)/proxy $(B)/switch: $(B)/%: $(B)/tools/stress/%.o $(B)/librooms.a $(B)/libworld.a
@@ -233,6 +234,7 @@ $(B)/test/unit/%: $(B)/test/unit/%.o $(B)/librooms.a $(B)/libhistory.a $(B)/libw
 	$(Q)$(CC) $(LINK) $(call GROUP,$^) $(LIBS) $(LIBS_$*) $(CHECK_LIBS) -o $@
 LIBS_check_history_json := -ljansson
 $(B)/test/unit/check_why: $(EXPLAIN)
+LIBS_check_why := -ljansson
 $(B)/test/unit/check_transport_http: $(call object,$(HTTP_SOURCES))
 LIBS_check_transport_http = $(HTTP_LIBS)
 # Their names are resolved by the suites themselves.

@@ -368,11 +368,12 @@ static const struct command_row commands[] = {
       children, NULL, NULL}},
     {"why",
      why_run,
-     {line_options, why_parse, "[leader]\nvote 2 3\nindex 17\nlag 3\nrefused [ERROR]\nQUESTION...",
+     {why_options, why_parse, "[leader]\nvote 2 3\nindex 17\nlag 3\nrefused [ERROR]\nQUESTION...",
       "Says in sentences what is not as it should be, or answers one question, each with the rule "
       "behind it.\vThe questions are: why is there no leader, why did server 2 not vote for server "
       "3, why is index 17 not committed, why does server 3 lag, why was a command refused (with "
-      "the error that came). Exit status: 0 nothing is wrong there; 69 something is, and was said; "
+      "the error that came). With --trace, the first two may end with \"in term 4\". "
+      "Exit status: 0 nothing is wrong there; 69 something is, and was said; "
       "64 wrong usage; 78 wrong configuration.",
       children, NULL, NULL}},
     {"transfer",
@@ -582,7 +583,8 @@ int main(int argc, char **argv)
     settings_init(&raftctl.settings);
     parse_arguments(argc, argv, &choice);
     enum error_code code = ERROR_NONE;
-    if (choice.command->run != trace_run && !raftctl.verify) /* which ask nobody */
+    /* These read files, and ask nobody. */
+    if (choice.command->run != trace_run && !raftctl.verify && raftctl.question.term == 0)
         code = ask_prepare(&raftctl, &error);
     if (code == ERROR_NONE)
         code = choice.command->run(&raftctl, &error);

@@ -28,8 +28,10 @@ static void note_vote(struct votes_given *given, const struct election_news *new
 void elections_tell(struct server *server, const struct election_news *news)
 {
     char text[ELECTION_NEWS_SIZE];
-    if (news->kind == NEWS_VOTE_GIVEN)
+    if (news->kind == NEWS_VOTE_GIVEN) {
         note_vote(&server->votes_given, news);
+        events_voted(&server->events, news);
+    }
     if (news->kind == NEWS_TIMEOUT)
         server->unlogged_timeout_ns = 0;
     if (atomic_load_explicit(&server->world.report->level, memory_order_relaxed) < REPORT_DEBUG)
@@ -70,15 +72,17 @@ static u64 tell_timer(struct server *server, u64 now_ns, u64 deadline_ns)
 {
     struct election_news news = {.kind = NEWS_TIMEOUT, .timeout_ns = deadline_ns - now_ns};
     elections_tell(server, &news);
-    server->noted_deadline_ns = deadline_ns;
+    server->shown_deadline_ns = deadline_ns;
     return deadline_ns;
 }
 
 void elections_note_timer(struct server *server, u64 deadline_ns, u64 now_ns)
 {
-    if (deadline_ns == server->noted_deadline_ns || deadline_ns < now_ns)
+    if (deadline_ns == server->shown_deadline_ns)
         return;
-    server->noted_deadline_ns = deadline_ns;
+    server->shown_deadline_ns = deadline_ns;
+    if (deadline_ns < now_ns)
+        return;
     if (server->raft.leader_heard_ns != 0)
         server->unlogged_timeout_ns = deadline_ns - now_ns;
     else
@@ -113,5 +117,6 @@ bool elections_time_is_up(struct server *server, bool may_campaign, u64 *deadlin
     if (may_campaign && !server->timers_held)
         return true;
     *deadline_ns = election_timeout_ns(&server->raft, &server->rng, now_ns);
+    server->shown_deadline_ns = *deadline_ns;
     return false;
 }

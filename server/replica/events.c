@@ -90,6 +90,19 @@ void events_became(struct events *events, const char *why)
     end(events);
 }
 
+void events_voted(struct events *events, const struct election_news *news)
+{
+    if (events->trace == NULL)
+        return;
+    begin(events, "Vote");
+    buffer_append_format(&events->line,
+                         ",\"candidate\":\"%" PRIu32 "\",\"term\":%" PRIu64
+                         ",\"pre\":%s,\"granted\":%s,\"why\":\"%s\"",
+                         news->peer, news->term, news->pre_vote ? "true" : "false",
+                         news->granted ? "true" : "false", news->why);
+    end(events);
+}
+
 static void plain(struct events *events, const char *name, u64 index)
 {
     if (events->trace == NULL)

@@ -13,6 +13,7 @@
 
 #include "common/bytes.h"
 #include "common/trace.h"
+#include "server/rules/election.h"
 #include "server/rules/raft.h"
 
 struct events {
@@ -30,6 +31,8 @@ void events_deinit(struct events *events);
 void events_started(struct events *events, const char *design);
 /* BecomeFollower, BecomeCandidate, BecomeLeader, Stop; `why` is what people read too. */
 void events_became(struct events *events, const char *why);
+/* Vote: it has decided on a request for its vote or pre-vote, and says why. */
+void events_voted(struct events *events, const struct election_news *news);
 /* Replicate: a leader appended an entry of its own. */
 void events_appended(struct events *events, u64 index);
 /* Persist: term, vote and log through `index` are synced. */

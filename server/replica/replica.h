@@ -235,7 +235,8 @@ struct server {
     u64 committed_seen;         /* the commit index that was last traced */
     bool identity_changed;      /* what connections show is not yet what is saved */
     u64 shown_configuration;    /* index of the configuration that they go by */
-    bool timers_held; /* a test holds the election timers: time alone makes no candidate */
+    bool timers_held;      /* a test holds the election timers: time alone makes no candidate */
+    u64 shown_deadline_ns; /* a copy of the design's election deadline, for display only */
     struct fetcher fetcher;
     struct server_snapshot snapshot;
     struct loop_time loop_time;
@@ -243,7 +244,6 @@ struct server {
     struct transitions transitions;
     const char *state_why; /* why it is in this state: a constant, server_enter's */
     struct votes_given votes_given;
-    u64 noted_deadline_ns;   /* of the election timer, when elections.c last looked at it */
     u64 unlogged_timeout_ns; /* drawn at the leader's last message; 0: none */
     /* The end of a pile: leaves a copy of the status in `liveness`, if one is due. */
     void (*note_status)(struct server *server, const struct leader_pending *lead);

@@ -227,8 +227,8 @@ void chaos_run(const struct chaos_options *options, struct chaos_result *result)
     struct cluster_config config;
     struct chaos_plan plan;
     prepare(options, &config, &plan);
-    config.trace = options->trace;
-    config.trace_context = options->trace_context;
+    config.trace = options->trace != NULL ? options->trace : options->look.trace;
+    config.trace_context = options->trace != NULL ? options->trace_context : options->look.context;
     config.story = options->story;
     config.story_context = options->story_context;
     struct cluster *cluster = NULL;

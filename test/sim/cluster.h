@@ -541,6 +541,8 @@ const char *cluster_ask(struct cluster *cluster, server_id server, struct cluste
 /* Somebody who looks at a run once: at that time of it, or else at its end, or its failure. */
 struct cluster_look {
     void (*see)(void *context, struct cluster *cluster); /* NULL: nobody */
+    /* Gets the run's trace, unless that is written elsewhere; may be NULL. */
+    void (*trace)(void *context, const char *line, size_t size);
     void *context;
     u64 time_ns; /* 0: the end */
 };

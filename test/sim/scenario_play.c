@@ -247,8 +247,8 @@ static enum error_code set_up(const struct scenario *scenario, const struct play
     config->disk_sync =
         (struct cluster_range){scenario->disk_sync.min_ns, scenario->disk_sync.max_ns};
     config->guest = options->guest;
-    config->trace = options->trace;
-    config->trace_context = options->trace_context;
+    config->trace = options->trace != NULL ? options->trace : options->look.trace;
+    config->trace_context = options->trace != NULL ? options->trace_context : options->look.context;
     config->story = options->story;
     config->story_context = options->story_context;
     for (const struct scenario_option *option = scenario->options; option != NULL;
@@ -301,9 +301,9 @@ enum error_code scenario_play(const struct scenario *scenario, const struct play
     play_list(player, scenario->first);
     if (player_goes_on(player) && player->last_action_ns > cluster_now_ns(cluster))
         cluster_run(cluster, player->last_action_ns - cluster_now_ns(cluster));
-    look(player);
     if (player_goes_on(player))
         cluster_finish(cluster);
+    look(player);
     const struct cluster_failure *failure = cluster_failure(cluster);
     result->held = failure == NULL;
     if (failure != NULL)

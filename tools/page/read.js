@@ -15,7 +15,7 @@ function read(text) {
     let event;
     try { event = JSON.parse(line); } catch { continue; } // a server was killed while it wrote
     if (event.name === "Run") { run = beginRun(event); continue; }
-    if (event.name === undefined) continue;
+    if (event.name === undefined || event.name === "Vote") continue; // a vote is drawn as its reply
     event.id = +event.nid;
     (run ??= beginRun({})).events.push(event);
   }

@@ -55,8 +55,10 @@ struct raftctl {
     char fault[512]; /* fault: the words, with blanks between */
     const char *words[SERVERS_MAX + 1];
     u32 word_count;
-    u64 port;                    /* web; 0: any that is free */
-    struct question question;    /* why */
+    u64 port;                        /* web; 0: any that is free */
+    struct question question;        /* why */
+    const char *traces[SERVERS_MAX]; /* why: files */
+    u32 trace_count;
     struct log_range range;      /* log */
     server_id to;                /* transfer: to whom; 0: to whoever can take over soonest */
     server_id with[SERVERS_MAX]; /* must follow too, before --wait is content */

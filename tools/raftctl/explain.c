@@ -8,7 +8,6 @@
 
 #include "common/quantity.h"
 #include "server/mail/health.h"
-#include "server/rules/election.h"
 #include "tools/raftctl/refusals.h"
 
 enum { HEARD_MS = 2000 }; /* a candidate asks more often than that */
@@ -187,19 +186,14 @@ static bool explain_answer(const struct target *voter, server_id candidate, stru
     if (row_of(voter, "raft_vote_", candidate, row)[0] == '\0')
         return false;
     const char *why = strstr(row, ",why=");
-    const char *rule = "";
     why = why != NULL ? why + strlen(",why=") : "";
-    for (size_t i = 0; i < ARRAY_LENGTH(vote_reasons); i++) {
-        if (strcmp(vote_reasons[i].words, why) == 0)
-            rule = vote_reasons[i].rule;
-    }
     bool granted = row_number(row, "granted") != 0;
     reasons_add(
         reasons, granted ? REASON_VOTED : REASON_REFUSED_VOTE, target_known_id(voter),
         "asked by server %" PRIu32 " for its %s in term %" PRIu64 ", %s ago, it said %s: %s",
         candidate, row_number(row, "pre_vote") != 0 ? "pre-vote" : "vote", row_number(row, "term"),
         reason_ms(row_number(row, "ago_ms"), ago), granted ? "yes" : "no", why)
-        ->rule = rule;
+        ->rule = reason_rule_of_vote(why);
     return true;
 }
 

@@ -15,7 +15,7 @@ static const struct {
               {" vote votes voted ", WHY_VOTE},
               {" index entry committed commit ", WHY_INDEX},
               {" lag lags lagging behind trail trails follow follows slow ", WHY_LAG},
-              {" leader lead leads ", WHY_LEADER}};
+              {" leader lead leads term ", WHY_LEADER}};
 
 static const char others[] =
     " why is are was were there no not the a an any this that my it did does do has have been "
@@ -54,6 +54,8 @@ static bool settle(struct question *question, u32 place, const u64 *numbers, u32
         question->kind = topics[place].kind;
     else
         question->kind = count == 1 ? WHY_LAG : WHY_ANYTHING; /* "why 3" */
+    if (question->term != 0 && question->kind != WHY_VOTE && question->kind != WHY_LEADER)
+        return false;
     switch (question->kind) {
     case WHY_VOTE:
         return count == 2;
@@ -74,6 +76,7 @@ bool question_parse(const char *const *words, u32 count, struct question *questi
 {
     u64 numbers[2] = {0, 0};
     u32 number_count = 0;
+    bool term_follows = false;
     u32 place = ARRAY_LENGTH(topics);
     *question = (struct question){.kind = WHY_ANYTHING};
     *strange = NULL;
@@ -90,7 +93,10 @@ bool question_parse(const char *const *words, u32 count, struct question *questi
             if (size < sizeof(number))
                 memcpy(number, word, size);
             u64 value;
-            if (size > 0 && quantity_parse_u64(number, &value)) {
+            if (size > 0 && term_follows) {
+                if (!quantity_parse_u64(number, &question->term) || question->term == 0)
+                    return false;
+            } else if (size > 0 && quantity_parse_u64(number, &value)) {
                 if (number_count == ARRAY_LENGTH(numbers))
                     return false;
                 numbers[number_count++] = value;
@@ -98,8 +104,10 @@ bool question_parse(const char *const *words, u32 count, struct question *questi
                 *strange = word;
                 return false;
             }
+            if (size > 0)
+                term_follows = is_among(word, size, " term ");
             word += size + strspn(word + size, " ,.?!");
         }
     }
-    return settle(question, place, numbers, number_count);
+    return !term_follows && settle(question, place, numbers, number_count);
 }

@@ -23,6 +23,7 @@ struct question {
     enum question_kind kind;
     u64 number;        /* index: the entry; lag: the server; vote: who was asked */
     server_id other;   /* vote: the candidate */
+    u64 term;          /* vote, leader: "in term 4", which only traces can answer; 0: now */
     const char *error; /* refused: the error that was answered, or its first word; NULL: any */
 };
 

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/text.h"
+#include "server/rules/election.h"
 
 static const struct {
     const char *word;
@@ -90,6 +91,15 @@ void reasons_write_json(const struct reasons *reasons, struct buffer *to)
         buffer_append_string(to, "}");
     }
     buffer_append_string(to, "]}\n");
+}
+
+const char *reason_rule_of_vote(const char *why)
+{
+    for (size_t i = 0; i < ARRAY_LENGTH(vote_reasons); i++) {
+        if (strcmp(vote_reasons[i].words, why) == 0)
+            return vote_reasons[i].rule;
+    }
+    return "";
 }
 
 const char *reason_ms(u64 ms, char text[24])

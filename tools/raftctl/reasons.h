@@ -23,6 +23,8 @@
     X(REASON_WARNING, "warning", false, "")                                                     \
     X(REASON_VOTED, "voted", false, "")                                                         \
     X(REASON_REFUSAL, "refusal", false, "")                                                     \
+    X(REASON_EARLIER, "earlier", false, "")                                                     \
+    X(REASON_UNKNOWN, "unknown", true, "")                                                      \
     X(REASON_BROKEN, "broken", true, "")                                                        \
     X(REASON_CLUSTERS, "clusters", true, "")                                                    \
     X(REASON_NO_LEADER, "no-leader", true, A_MAJORITY)                                          \
@@ -93,6 +95,9 @@ void reasons_write(const struct reasons *reasons, struct buffer *to);
 void reasons_write_json(const struct reasons *reasons, struct buffer *to);
 /* Appends the text, or its first `size_max` bytes, as a JSON string. */
 void reason_write_string(struct buffer *to, const char *text, size_t size_max);
+
+/* The rule behind the words with which a server gives or refuses its vote; "": none. */
+const char *reason_rule_of_vote(const char *why);
 
 /* "40ms", "1.2s" */
 const char *reason_ms(u64 ms, char text[24]);

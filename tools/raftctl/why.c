@@ -5,6 +5,15 @@
 #include <string.h>
 
 #include "common/memory.h"
+#include "tools/raftctl/past.h"
+
+enum { OPTION_TRACE = 512 };
+
+const struct argp_option why_options[] = {
+    {"json", 'j', NULL, 0, "one JSON object", 0},
+    {"trace", OPTION_TRACE, "FILE", 0,
+     "also use what raftd --trace has written; give it once for each server", 0},
+    {0}};
 
 error_t why_parse(int key, char *value, struct argp_state *state)
 {
@@ -16,6 +25,11 @@ error_t why_parse(int key, char *value, struct argp_state *state)
         return 0;
     case 'j':
         raftctl->json = true;
+        return 0;
+    case OPTION_TRACE:
+        if (raftctl->trace_count == ARRAY_LENGTH(raftctl->traces))
+            argp_error(state, "too many traces, expected at most %d", SERVERS_MAX);
+        raftctl->traces[raftctl->trace_count++] = value;
         return 0;
     case ARGP_KEY_ARG:
         if (raftctl->word_count == ARRAY_LENGTH(raftctl->words))
@@ -72,9 +86,21 @@ enum error_code why_run(struct raftctl *raftctl, struct error *error)
 {
     static struct reasons reasons; /* large */
     struct buffer text;
-    why_ask(raftctl);
-    struct verdict verdict = judge(raftctl);
-    explain(raftctl, &verdict, &raftctl->question, &reasons);
+    static struct past past; /* large */
+    for (u32 i = 0; i < raftctl->trace_count; i++) {
+        if (past_read(&past, raftctl->traces[i], error) != ERROR_NONE)
+            return error->code;
+    }
+    if (raftctl->question.term == 0) {
+        why_ask(raftctl);
+        struct verdict verdict = judge(raftctl);
+        explain(raftctl, &verdict, &raftctl->question, &reasons);
+    } else if (raftctl->trace_count == 0) {
+        return error_set(error, ERROR_USAGE,
+                         "why: a question about a term needs the servers' traces: run them with "
+                         "raftd --trace FILE, and add --trace FILE here for each");
+    }
+    past_explain(&past, &raftctl->question, &reasons);
     buffer_init(&text);
     if (raftctl->json)
         reasons_write_json(&reasons, &text);

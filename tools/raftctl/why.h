@@ -6,6 +6,8 @@
 
 #include "tools/raftctl/explain.h"
 
+extern const struct argp_option why_options[];
+
 /* Reads the command line: the words of a question, or none. */
 error_t why_parse(int key, char *value, struct argp_state *state);
 

@@ -14,6 +14,7 @@ struct look {
     bool seen;
     u64 time_ns;
     struct reasons reasons;
+    struct past past;
 };
 
 /* The rules behind what the simulator's judge watches over. */
@@ -32,6 +33,15 @@ static const char *rule_of(const char *property)
         {"promises survive", "Figure 2: term, vote and log are kept on the disk"},
         {"speak after saving", "Figure 2: saved first, then answered"},
         {"linearizability", "§8: each command is executed once, between its call and its answer"},
+        {"applied in order", "All Servers 1, §5.3: committed entries are applied in log order"},
+        {"applied once", "§8: each command is executed once"},
+        {"acknowledged after it is applied",
+         "Leaders 2, §5.3: the leader answers after applying the entry"},
+        {"no acknowledged write is lost", "§5.4: committed entries survive every change of leader"},
+        {"the unrecognised stand back",
+         "Figure 2: a server whose disk lost its vote has none to give"},
+        {"terms of entries", "§5.3: an entry has the term of the leader that created it"},
+        {"agreement", "§5.3: the leader retries until all followers have all entries"},
         {"progress", "§5.6: a majority that can talk elects a leader, and goes on"},
         {"cut-off leaders step down", "thesis §6.2: a leader that a majority does not answer steps "
                                       "down"},
@@ -71,16 +81,12 @@ static void ask_server(struct cluster *cluster, server_id id, struct target *tar
         (void)snprintf(target->trouble, sizeof(target->trouble), "%.*s", WORD_SIZE - 1, silence);
 }
 
-static void see(void *context, struct cluster *cluster)
+void why_answer(struct cluster *cluster, const struct past *past, const struct question *question,
+                struct reasons *reasons)
 {
     static struct raftctl asked; /* large */
-    struct look *to = context;
     const struct cluster_failure *failure = cluster_failure(cluster);
-    if (to->seen && failure == NULL)
-        return;
-    to->seen = true;
-    to->time_ns = cluster_now_ns(cluster);
-    to->reasons.count = 0;
+    reasons->count = 0;
     asked.target_count = 0;
     cluster_set members = cluster_members_now(cluster);
     for (server_id id = 1; id <= cluster_server_count(cluster); id++) {
@@ -88,12 +94,34 @@ static void see(void *context, struct cluster *cluster)
             ask_server(cluster, id, &asked.targets[asked.target_count++]);
     }
     if (failure != NULL)
-        reasons_add(&to->reasons, REASON_BROKEN, SERVER_NONE, "this failed: %s: %s",
-                    failure->property, failure->text)
+        reasons_add(reasons, REASON_BROKEN, SERVER_NONE, "this failed: %s: %s", failure->property,
+                    failure->text)
             ->rule = rule_of(failure->property);
     struct verdict verdict = judge(&asked);
-    explain(&asked, &verdict, &to->question, &to->reasons);
+    if (question->term == 0)
+        explain(&asked, &verdict, question, reasons);
+    past_explain(past, question, reasons);
+    if (failure != NULL && question->kind == WHY_ANYTHING && rule_of(failure->property)[0] == '\0')
+        (void)reasons_add(reasons, REASON_UNKNOWN, SERVER_NONE,
+                          "unknown: no broken rule of Raft accounts for this failure");
     targets_forget(&asked);
+}
+
+static void take_line(void *context, const char *line, size_t size)
+{
+    struct look *to = context;
+    past_take_line(&to->past, line, size);
+}
+
+static void see(void *context, struct cluster *cluster)
+{
+    struct look *to = context;
+    if (!to->seen || cluster_failure(cluster) != NULL) {
+        to->seen = true;
+        to->time_ns = cluster_now_ns(cluster);
+        why_answer(cluster, &to->past, &to->question, &to->reasons);
+    }
+    past_clear(&to->past); /* another play may follow */
 }
 
 static struct look look; /* large */
@@ -103,8 +131,11 @@ bool why_begin(const char *const *words, u32 count, struct cluster_look *to)
     const char *strange;
     to->see = see;
     to->context = &look;
-    if (question_parse(words, count, &look.question, &strange))
+    if (question_parse(words, count, &look.question, &strange)) {
+        /* A trace slows the run down, and changes where `exhaust memory` strikes. */
+        to->trace = look.question.kind != WHY_ANYTHING ? take_line : NULL;
         return true;
+    }
     (void)fprintf(stderr, "raftsim why: %s%s\n",
                   strange != NULL ? "no scenario, and no word of a question: "
                                   : "a number is missing, or one too many",

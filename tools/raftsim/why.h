@@ -4,6 +4,11 @@
 #define MAILRAFT_TOOLS_RAFTSIM_WHY_H
 
 #include "test/sim/cluster.h"
+#include "tools/raftctl/past.h"
+
+/* Answers a question about the cluster as it is now; `past` holds its trace so far. */
+void why_answer(struct cluster *cluster, const struct past *past, const struct question *question,
+                struct reasons *reasons);
 
 /* Reads the words of a question; none: whatever is not as it should be. `look` is to see the run or
  * runs, of which the first one counts, or the one that fails. False: they are no question, which

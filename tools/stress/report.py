@@ -70,6 +70,10 @@ class Report:
                "answered after: p50, p99"), rows
         if self.run.faults:
             yield summary.silence_table([self.facts()])
+        if self.run.answers:
+            unknown = sum(not causes for _, causes in self.run.answers)
+            yield (("fault", "raftctl why: %d asked, %d unknown" % (len(self.run.answers), unknown)),
+                   [(fault, "; ".join(causes) or "unknown") for fault, causes in self.run.answers])
 
     def evidence(self):
         """(title, lines): verdicts of more than a sentence, such as a contradiction that is drawn."""

@@ -25,6 +25,7 @@ from steps import Steps
 HERE = os.path.dirname(os.path.abspath(__file__))
 CLIENTS_A_PROCESS = 16
 CLIENT_TIMEOUT = 2  # seconds
+SYMPTOMS = ("election", "refused-vote")  # what raftctl why says of a server without naming a cause
 READER_PATIENCE = 60  # seconds
 OPERATIONS_A_KEY = 500  # about so many: longer histories of one key take long to judge
 
@@ -106,6 +107,7 @@ class Run:
         self.options, self.directory = options, directory
         self.dice = random.Random(options.seed)
         self.faults, self.verdicts, self.wrong = [], [], []
+        self.answers = []  # with --why: (a fault in words, the causes that were named)
         self.operations = []  # of the clients, when all is over
         self.cluster = self.make_cluster()
         self.steps = Steps(self.cluster)
@@ -210,6 +212,8 @@ class Run:
                 self.say(fault.words)
             self.pass_time(self.options.interval, " + ".join(fault.words for fault, _ in going_on),
                            [one.go_on for _, one in going_on])
+            if self.options.why:
+                self.answers.append((" + ".join(fault.words for fault, _ in going_on), self.causes()))
         finally:
             for fault, one in reversed(going_on):
                 try:
@@ -287,17 +291,29 @@ class Run:
         self.wrong += checks.stop_all(cluster)
         self.verdicts.append(checks.logs_agree(cluster, options.build))
 
-    def why(self):
-        """What the servers themselves say is wrong, at the moment when something is."""
-        if self.clients is None:
-            return ""
+    def ask_why(self, *words):
+        """The lines that raftctl why prints."""
         to = [word for server in self.cluster.servers for word in ("-s", server.address)]
         try:
-            done = subprocess.run([os.path.join(self.options.build, "raftctl"), "why", *to], text=True, timeout=60,
-                                  stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+            return subprocess.run([os.path.join(self.options.build, "raftctl"), "why", *to, *words], text=True,
+                                  timeout=60, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                                  stderr=subprocess.STDOUT).stdout.splitlines()
         except subprocess.TimeoutExpired:
-            return ""
-        return " (raftctl why: %s)" % "; ".join(done.stdout.splitlines())
+            return []
+
+    def why(self):
+        """What the servers themselves say is wrong, at the moment when something is."""
+        lines = self.ask_why() if self.clients else []
+        return " (raftctl why: %s)" % "; ".join(lines) if lines else ""
+
+    def causes(self):
+        """The reasons that raftctl why gives now, the first of each kind, without mere symptoms."""
+        found = {}
+        for line in self.ask_why("--json"):
+            for row in json.loads(line)["reasons"] if line.startswith("{") else []:
+                if row["server"] and row["reason"] not in SYMPTOMS:
+                    found.setdefault(row["reason"], "server %(server)d: %(text)s" % row)
+        return list(found.values())
 
     def go(self):
         """All of it, and the verdicts. What goes wrong in one part keeps no other from telling more."""

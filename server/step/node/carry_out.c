@@ -155,7 +155,7 @@ static void carry_out(struct step_node *node, struct step_action *action)
     case DO_TELL_ELECTION:
         elections_tell(server, &action->as.news);
         if (action->as.news.kind == NEWS_TIMEOUT)
-            server->noted_deadline_ns = node->now_ns + action->as.news.timeout_ns;
+            server->shown_deadline_ns = node->now_ns + action->as.news.timeout_ns;
         return;
     case DO_TELL:
         tell(node, &action->as.words);
