@@ -140,23 +140,28 @@ $(B)/raftd: $(B)/server/main.o $(call object,$(WEB_SOURCES)) $(B)/librooms.a $(B
 
 # The page that shows a run is part of the programs that write it.
 PAGE := $(B)/tools/page/page.o $(B)/tools/page/timeline.o
-PAGE_PARTS := $(addprefix tools/page/,timeline.html timeline.css read.js axis.js compare.js draw.js flow.js tell.js control.js)
+PAGE_PARTS := $(addprefix tools/page/,timeline.html colours.css timeline.css read.js axis.js compare.js draw.js flow.js tell.js control.js)
 # From these it cuts the lines that handled what is clicked.
 PAGE_SOURCES := $(wildcard server/per_state/*.c server/dispatch/*.c server/step/*.c server/step/node/*.c) \
 	$(addprefix server/rules/,append.c commit.c election.c install.c raft.c replication.c timeout.c)
 $(B)/tools/page/timeline.html: tools/page/assemble $(PAGE_PARTS) $(PAGE_SOURCES)
 	@mkdir -p $(@D)
 	$(Q)tools/page/assemble $(PAGE_PARTS) $(PAGE_SOURCES) >$@
-$(B)/tools/page/timeline.o: $(B)/tools/page/timeline.html
-	$(Q)cd $(B) && ld -r -b binary -z noexecstack tools/page/timeline.html -o tools/page/timeline.o
+$(B)/tools/page/timeline.o $(B)/tools/raftsim/live/page.o: $(B)/%.o: $(B)/%.html
+	$(Q)cd $(B) && ld -r -b binary -z noexecstack $*.html -o $*.o
 $(B)/raftctl $(B)/raftsim: $(PAGE)
 
-# What raftctl web shows; where libmicrohttpd is missing it says so.
-LIVE := $(call object,tools/raftctl/web/options.c $(if $(MICROHTTPD),tools/raftctl/web/web.c tools/raftctl/web/tell.c,tools/raftctl/web/absent.c))
+# What raftctl web and raftsim live show; where libmicrohttpd is missing they say so.
+$(B)/raftctl $(B)/raftsim: $(B)/tools/page/$(if $(MICROHTTPD),site,site_absent).o
+$(B)/tools/raftsim/live/page.html: tools/page/assemble tools/page/colours.css \
+		$(addprefix tools/raftsim/live/,page.html page.css ring.js panels.js control.js)
+	@mkdir -p $(@D)
+	$(Q)$< $(filter %.html,$^) $(filter %.css %.js,$^) >$@
+$(B)/raftsim: $(call object,$(wildcard tools/raftsim/live/*.c)) $(B)/tools/raftsim/live/page.o
 $(B)/tools/raftctl/web/live.o: tools/raftctl/web/live.html
 	@mkdir -p $(@D)
 	$(Q)ld -r -b binary -z noexecstack $< -o $@
-$(B)/raftctl: $(LIVE) $(if $(MICROHTTPD),$(B)/tools/raftctl/web/live.o)
+$(B)/raftctl: $(call object,$(wildcard tools/raftctl/web/*.c)) $(B)/tools/raftctl/web/live.o
 LIBS_raftctl := $(WEB_LIBS) -ljansson
 LIBS_raftsim := $(WEB_LIBS) -ljansson
 
@@ -442,7 +447,7 @@ book: $(B)/raftsim ## "Raft in three control flows": build/book/index.html (tool
 	@tools/book/build.py --build $(B) --out build/book
 
 # ---- lint ----
-C_FILES := $(filter-out $(if $(HTTP),,$(HTTP_SOURCES)) $(if $(MICROHTTPD),,server/web/web.c),$(shell find common server test tools -name '*.[ch]' 2>/dev/null))
+C_FILES := $(filter-out $(if $(HTTP),,$(HTTP_SOURCES)) $(if $(MICROHTTPD),,server/web/web.c tools/page/site.c),$(shell find common server test tools -name '*.[ch]' 2>/dev/null))
 C_SOURCES := $(filter %.c,$(C_FILES))
 SHELL_FILES := $(shell grep -lE '^.!(/bin/sh|/usr/bin/env bash|/bin/bash)' .ci/* test/* test/fuzz/* tools/* 2>/dev/null)
 PYTHON_FILES := $(shell grep -lE '^.!/usr/bin/python3' test/* test/fuzz/* test/planted/* tools/* 2>/dev/null) \

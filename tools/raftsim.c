@@ -19,6 +19,7 @@
 #include "test/sim/sweep.h"
 #include "test/sim/world.h"
 #include "tools/page/page.h"
+#include "tools/raftsim/live/live.h"
 #include "tools/raftsim/predict.h"
 #include "tools/raftsim/why.h"
 
@@ -286,6 +287,8 @@ static const char description[] =
     "              rest, as replay), and says in sentences what is not as it should be,\n"
     "              or answers: vote 2 3, index 17, lag 3, leader, vote 2 3 in term 4,\n"
     "              leader in term 4 (see raftctl why)\n"
+    "live [FILE]   shows a cluster in a browser, in slow motion, with faults by\n"
+    "              mouse click; raftsim live --help has its options\n"
     "chaos         runs random work and faults, then heals and demands progress\n"
     "replay        repeats one run of chaos from the line that a failure printed\n"
     "differ        runs random schedules of single events on clusters of each\n"
@@ -306,7 +309,7 @@ static const struct argp parser = {options,
                                    parse_option,
                                    "play FILE...\nwhy [FILE] [QUESTION...]\nchaos "
                                    "[OPTION...]\nreplay [OPTION...]\ndiffer [OPTION...]\n"
-                                   "predict [OPTION...]",
+                                   "predict [OPTION...]\nlive [OPTION...] [FILE]",
                                    description,
                                    NULL,
                                    NULL,
@@ -494,6 +497,8 @@ int main(int argc, char **argv)
     const char *command = argc > 1 ? argv[1] : "";
     if (strcmp(command, "predict") == 0)
         return predict_main(argc - 1, argv + 1);
+    if (strcmp(command, "live") == 0)
+        return live_main(argc - 1, argv + 1);
     arguments.word_count = argc;
     arguments.words = calloc((size_t)argc + 1, sizeof(*arguments.words));
     ASSERT(arguments.words != NULL);

@@ -1,31 +1,16 @@
 """raftctl web: a browser shows a running cluster, sees who is killed, and orders faults where it may."""
 import os
 import re
-import subprocess
 import unittest
-import urllib.error
-import urllib.request
 
 import chromium
-from cluster import CALM, RAFTCTL, Case, die_with_parent, wait_until
+from cluster import CALM, RAFTCTL, Case, wait_until
+from sites import Sites
 
 
-class Live(Case):
+class Live(Sites, Case):
     def serve(self, cluster, *more):
-        """The address that is printed."""
-        process = subprocess.Popen([RAFTCTL, "web", "-c", cluster.config, *more, "0"], text=True,
-                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
-                                   preexec_fn=die_with_parent)
-
-        def end():
-            process.kill()
-            process.wait()
-            process.stdout.close()
-        self.addCleanup(end)
-        line = process.stdout.readline()
-        if "without libmicrohttpd" in line:
-            self.skipTest(line)
-        return re.match(r"(http://127\.0\.0\.1:\d+/)(#\w+)? shows the cluster", line)
+        return self.site(RAFTCTL, "web", "-c", cluster.config, *more, "0")
 
     def start(self):
         cluster = self.cluster(settings=CALM)
@@ -34,16 +19,6 @@ class Live(Case):
             server.start("--allow-faults")
         cluster.wait_for_leader()
         return cluster
-
-    @staticmethod
-    def ask(url, **options):
-        """Status and text."""
-        try:
-            with urllib.request.urlopen(urllib.request.Request(url, **options), timeout=60) as answer:
-                return answer.status, answer.read().decode()
-        except urllib.error.HTTPError as error:
-            with error:
-                return error.code, error.read().decode()
 
     def test_it_is_for_this_machine_and_changes_nothing(self):
         cluster = self.start()

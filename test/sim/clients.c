@@ -465,6 +465,13 @@ void client_pipeline(struct client *client, u32 depth)
     client->pipeline = depth;
 }
 
+void client_watch(struct client *client, void (*told)(void *context, struct client *client),
+                  void *context)
+{
+    client->told = told;
+    client->told_context = context;
+}
+
 bool client_is_idle(const struct client *client)
 {
     return client->flights == NULL && client->first == NULL;

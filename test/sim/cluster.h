@@ -62,6 +62,9 @@ struct cluster_range {
 
 enum cluster_design { CLUSTER_PER_STATE, CLUSTER_DISPATCH, CLUSTER_STEP, CLUSTER_MIXED };
 
+/* The design's word, to be told to people and on command lines. */
+const char *play_design_word(enum cluster_design design);
+
 /* Whether this build has servers of that design. */
 bool cluster_design_supported(enum cluster_design design);
 
@@ -422,6 +425,9 @@ struct client *cluster_client(struct cluster *cluster, const char *name);
 void client_pipeline(struct client *client, u32 depth);
 /* Sends, or queues behind what is in flight. Everything is recorded in the history. */
 void client_send(struct client *client, const struct client_request *request);
+/* From now on `told` is called whenever it gets an answer. */
+void client_watch(struct client *client, void (*told)(void *context, struct client *client),
+                  void *context);
 /* Whether it has nothing in flight or queued. */
 bool client_is_idle(const struct client *client);
 /* The answer to its last answered command. */

@@ -15,6 +15,7 @@
  *   checks.c     the judge
  *   acknowledged.c  its witness: what machines are given, what clients are told
  *   look.c       what can be asked
+ *   scene.c      what can be drawn
  *   guest.c      somebody's own machine, hosted and judged
  *   story.c      what is told: last events, story, trace
  *   chaos.c      random faults
@@ -42,6 +43,7 @@ struct frame {
     struct link *link;
     u64 epoch;  /* of the connection it was sent on; 0: whatever connection there is */
     u64 number; /* names its events in traces */
+    u64 sent_ns;
     enum message_kind kind;
     bool corrupted;
     u32 entries; /* in it */
@@ -368,6 +370,8 @@ void network_server_resumed(struct sim_server *server);
 /* A frame that was held arrives at this instant, on whatever connection there is now. Consumes it.
  */
 void network_let_go(struct frame *frame);
+/* Whether the event is the arrival of a frame, which is then its object. */
+bool network_is_arrival(const struct event *event);
 /* Whether any link has a fault. */
 bool network_is_faulty(const struct cluster *cluster);
 /* The transport's send, for this server. */

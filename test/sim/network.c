@@ -251,6 +251,11 @@ static void frame_arrives(void *object, u64 argument)
         network_take_in(frame);
 }
 
+bool network_is_arrival(const struct event *event)
+{
+    return event->run == frame_arrives;
+}
+
 void network_take_in(struct frame *frame)
 {
     struct link *link = frame->link;
@@ -313,6 +318,7 @@ static struct frame *frame_encode(struct link *link, const struct message *messa
     *frame = (struct frame){.link = link,
                             .epoch = link->epoch,
                             .number = ++link->cluster->next_frame,
+                            .sent_ns = link->cluster->world.now_ns,
                             .kind = message->kind,
                             .size = size};
     if (message->kind == MESSAGE_APPEND_ENTRIES)
@@ -584,7 +590,7 @@ void network_deinit(struct cluster *cluster)
         frames_clear(&cluster->links[i].held);
     }
     for (u32 i = 0; i < cluster->world.heap_count; i++) {
-        if (cluster->world.heap[i].run == frame_arrives)
+        if (network_is_arrival(&cluster->world.heap[i]))
             sim_free(cluster->world.heap[i].object);
     }
     sim_free(cluster->links);

@@ -182,14 +182,12 @@ static void plan(struct player *player, const struct statement *statement, u64 t
     cluster_at(player->cluster, time_ns, act_timed, timed);
 }
 
-static void play_list(struct player *player, const struct statement *statement);
-
 static void play_statement(struct player *player, const struct statement *statement)
 {
     u64 now_ns = cluster_now_ns(player->cluster);
     if (statement->kind == STATEMENT_REPEAT) {
         for (u64 i = 0; i < statement->count && player_goes_on(player); i++)
-            play_list(player, statement->inner);
+            player_play(player, statement->inner);
         return;
     }
     if (statement->kind == STATEMENT_AT) {
@@ -211,7 +209,7 @@ static void play_statement(struct player *player, const struct statement *statem
         player_act(player, statement, true);
 }
 
-static void play_list(struct player *player, const struct statement *statement)
+void player_play(struct player *player, const struct statement *statement)
 {
     for (; statement != NULL && player_goes_on(player); statement = statement->next)
         play_statement(player, statement);
@@ -273,11 +271,11 @@ static enum error_code set_up(const struct scenario *scenario, const struct play
     return ERROR_NONE;
 }
 
-enum error_code scenario_play(const struct scenario *scenario, const struct play_options *options,
-                              struct play_result *result, struct error *error)
+enum error_code player_create(const struct scenario *scenario, const struct play_options *options,
+                              struct player **made, struct error *error)
 {
     struct cluster_config config;
-    *result = (struct play_result){0};
+    *made = NULL;
     error_clear(error);
     if (scenario_supported(scenario, error) != ERROR_NONE ||
         set_up(scenario, options, &config, error) != ERROR_NONE)
@@ -296,9 +294,33 @@ enum error_code scenario_play(const struct scenario *scenario, const struct play
     player->waiter = cluster_client(cluster, "main");
     player->reader = cluster_client(cluster, "reader");
     player_mark(player);
+    *made = player;
+    return ERROR_NONE;
+}
+
+struct cluster *player_cluster(const struct player *player)
+{
+    return player->cluster;
+}
+
+void player_destroy(struct player *player)
+{
+    cluster_destroy(player->cluster);
+    free(player);
+}
+
+enum error_code scenario_play(const struct scenario *scenario, const struct play_options *options,
+                              struct play_result *result, struct error *error)
+{
+    struct player *player;
+    *result = (struct play_result){0};
+    enum error_code code = player_create(scenario, options, &player, error);
+    if (player == NULL)
+        return code;
+    struct cluster *cluster = player->cluster;
     if (player->look->time_ns != 0)
         cluster_at(cluster, player->look->time_ns, look, player);
-    play_list(player, scenario->first);
+    player_play(player, scenario->first);
     if (player_goes_on(player) && player->last_action_ns > cluster_now_ns(cluster))
         cluster_run(cluster, player->last_action_ns - cluster_now_ns(cluster));
     if (player_goes_on(player))
@@ -313,7 +335,6 @@ enum error_code scenario_play(const struct scenario *scenario, const struct play
     result->events = cluster_event_count(cluster);
     result->virtual_ns = cluster_now_ns(cluster);
     result->digest = cluster_guest_digest(cluster);
-    cluster_destroy(cluster);
-    free(player);
+    player_destroy(player);
     return error->code;
 }

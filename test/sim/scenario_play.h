@@ -40,11 +40,20 @@ WARN_UNUSED enum error_code scenario_play(const struct scenario *scenario,
                                           const struct play_options *options,
                                           struct play_result *result, struct error *error);
 
+/* The same piece by piece, for statements that are not known beforehand. player_create makes the
+ * cluster that the head describes, and borrows scenario, options and error until player_destroy.
+ * Errors: as scenario_play; `*made` is then NULL. */
+struct player;
+WARN_UNUSED enum error_code player_create(const struct scenario *scenario,
+                                          const struct play_options *options, struct player **made,
+                                          struct error *error);
+/* Plays the statement and those behind it. `at` and `after` borrow theirs until they are due. */
+void player_play(struct player *player, const struct statement *statement);
+struct cluster *player_cluster(const struct player *player);
+void player_destroy(struct player *player);
+
 /* Writes the line "Run": what follows in the trace belongs to this run. */
 void play_trace_begin(FILE *trace, const char *name, enum cluster_design design, u64 seed);
-
-/* The design's word, to be told to people and on command lines. */
-const char *play_design_word(enum cluster_design design);
 
 /* What a command line asks for; it beats the head. */
 struct play_request {

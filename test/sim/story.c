@@ -225,8 +225,7 @@ void cluster_say(struct cluster *cluster, const char *line)
         tell(cluster, SERVER_NONE, line);
 }
 
-void story_message(struct cluster *cluster, server_id server, enum story_kind kind,
-                   const struct message *message)
+static struct story_event event_of(enum story_kind kind, const struct message *message)
 {
     struct story_event event = {.kind = kind,
                                 .message = message->kind,
@@ -265,7 +264,20 @@ void story_message(struct cluster *cluster, server_id server, enum story_kind ki
     case MESSAGE_KIND_END:
         break;
     }
+    return event;
+}
+
+void story_message(struct cluster *cluster, server_id server, enum story_kind kind,
+                   const struct message *message)
+{
+    struct story_event event = event_of(kind, message);
     story_add(cluster, server, &event);
+}
+
+void story_message_words(const struct message *message, char *text, size_t size)
+{
+    struct story_event event = event_of(STORY_SENT, message);
+    message_words(&event, text, size);
 }
 
 void story_print_last(const struct cluster *cluster, cluster_set servers, FILE *to)

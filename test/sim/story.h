@@ -51,6 +51,8 @@ void story_note(struct cluster *cluster, server_id server, const char *name);
 void story_failure(struct cluster *cluster, const struct cluster_failure *failure);
 void story_message(struct cluster *cluster, server_id server, enum story_kind kind,
                    const struct message *message);
+/* A message as the story tells it: "vote-reply to 1 t2 yes". */
+void story_message_words(const struct message *message, char *text, size_t size);
 /* Writes down the last events of these servers. */
 void story_print_last(const struct cluster *cluster, cluster_set servers, FILE *to);
 

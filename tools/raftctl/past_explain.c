@@ -136,6 +136,31 @@ static void explain_latest_vote(const struct past *past, server_id voter, server
 
 /* ---- a term ---- */
 
+/* How far a candidate came, and why it missed those votes that did not go to a rival. */
+static void explain_campaign(const struct past *past, const struct fact *asked,
+                             struct reasons *reasons)
+{
+    u32 votes = 1;
+    FOR_FACTS(past, fact)
+    {
+        votes += fits(fact, FACT_COUNTED, asked->server, ANY, asked->term) && fact->granted;
+    }
+    if (!asked->pre_vote)
+        reasons_add(reasons, REASON_ELECTION, asked->server,
+                    "it was a candidate and collected %" PRIu32 " %s", votes,
+                    votes == 1 ? "vote, its own" : "votes, including its own")
+            ->rule = "§5.2: each server votes once a term, so votes can split";
+    FOR_FACTS(past, fact)
+    {
+        if (!fits(fact, FACT_ASKED, asked->server, ANY, asked->term) ||
+            fact->pre_vote != asked->pre_vote || reasons->count == REASONS_MAX)
+            continue;
+        const struct fact *answer = find(past, FACT_ANSWERED, fact->peer, fact->server, fact->term);
+        if (answer == NULL || strcmp(answer->why, vote_reasons[VOTE_GIVEN_AWAY].words) != 0)
+            explain_vote(past, fact->peer, fact->server, fact->term, reasons);
+    }
+}
+
 static void explain_term(const struct past *past, u64 term, struct reasons *reasons)
 {
     const struct fact *led = find(past, FACT_LED, ANY, ANY, term);
@@ -160,8 +185,8 @@ static void explain_term(const struct past *past, u64 term, struct reasons *reas
     {
         if (reasons->count < REASONS_MAX && fits(fact, FACT_ASKED, ANY, ANY, term) &&
             fact->pre_vote == furthest->pre_vote &&
-            fact == find(past, FACT_ASKED, fact->server, fact->peer, term))
-            explain_vote(past, fact->peer, fact->server, term, reasons);
+            fact == find(past, FACT_ASKED, fact->server, ANY, term))
+            explain_campaign(past, fact, reasons);
     }
 }
 

@@ -81,6 +81,29 @@ static void ask_server(struct cluster *cluster, server_id id, struct target *tar
         (void)snprintf(target->trouble, sizeof(target->trouble), "%.*s", WORD_SIZE - 1, silence);
 }
 
+/* Returns whether it has found a broken rule. A failed expectation ends a run before the clients'
+ * history is checked, so that is done here. */
+static bool explain_failure(struct cluster *cluster, const struct cluster_failure *failure,
+                            struct reasons *reasons)
+{
+    const char *rule = rule_of(failure->property);
+    reasons_add(reasons, REASON_BROKEN, SERVER_NONE, "this failed: %s: %s", failure->property,
+                failure->text)
+        ->rule = rule;
+    if (rule[0] != '\0')
+        return true;
+    struct buffer why;
+    buffer_init(&why);
+    bool broken = !cluster_is_linearizable(cluster, &why);
+    if (broken)
+        reasons_add(reasons, REASON_BROKEN, SERVER_NONE,
+                    "what clients were told is not linearizable:\n%.*s", (int)why.size,
+                    (const char *)why.data)
+            ->rule = rule_of("linearizability");
+    buffer_deinit(&why);
+    return broken;
+}
+
 void why_answer(struct cluster *cluster, const struct past *past, const struct question *question,
                 struct reasons *reasons)
 {
@@ -93,15 +116,12 @@ void why_answer(struct cluster *cluster, const struct past *past, const struct q
         if (cluster_set_has(members != 0 ? members : cluster_all(cluster), id))
             ask_server(cluster, id, &asked.targets[asked.target_count++]);
     }
-    if (failure != NULL)
-        reasons_add(reasons, REASON_BROKEN, SERVER_NONE, "this failed: %s: %s", failure->property,
-                    failure->text)
-            ->rule = rule_of(failure->property);
+    bool unexplained = failure != NULL && !explain_failure(cluster, failure, reasons);
     struct verdict verdict = judge(&asked);
     if (question->term == 0)
         explain(&asked, &verdict, question, reasons);
     past_explain(past, question, reasons);
-    if (failure != NULL && question->kind == WHY_ANYTHING && rule_of(failure->property)[0] == '\0')
+    if (unexplained && question->kind == WHY_ANYTHING)
         (void)reasons_add(reasons, REASON_UNKNOWN, SERVER_NONE,
                           "unknown: no broken rule of Raft accounts for this failure");
     targets_forget(&asked);

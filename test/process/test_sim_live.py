@@ -1,0 +1,253 @@
+"""raftsim live: its requests, the scenario that it saves, and its page in a browser.
+
+With PICTURES=DIRECTORY the screenshots are kept there."""
+import json
+import os
+import random
+import unittest
+
+import chromium
+from cluster import BUILD, TOP, Case, run, wait_until
+from sites import Sites
+
+RAFTSIM = os.path.join(BUILD, "raftsim")
+DESIGNS = ("per-state", "dispatch", "step", "mixed")
+ORDERS = ("kill A", "crash A", "restart A", "restart all", "pause A", "resume all", "isolate A", "cut A -> B", "heal",
+          "heal", "delay A 50ms..75ms", "loss A 20%", "duplicate A 30%", "corrupt A 5%", "timeout A", "incr x via A",
+          "get x via B", "set y A", "transfer A", "restart leader", "pause random", "snapshot A", "clock A rate 1.1",
+          "member add 6", "load 50/s for 200ms", "timers off", "timers on", "hold A -> B any")
+
+
+def events(path):
+    """A trace without the lines that only quote the scenario's name, `run` and `expect`."""
+    with open(path, encoding="utf-8") as file:
+        return [line for line in file if not any(word in line for word in ('"Run"', '"text":"run ', '"text":"expect '))]
+
+
+class Session(Sites, Case):
+    def start(self, *words):
+        self.trace = os.path.join(self.directory, "live.trace")
+        self.url, self.token = self.site(RAFTSIM, "live", "--trace", self.trace, *words).groups()
+
+    def post(self, path, text=""):
+        status, answer = self.ask(self.url + path, data=text.encode(), headers={"X-Token": self.token[1:]})
+        self.assertEqual(status, 200, answer)
+        return answer if path == "save" else json.loads(answer)
+
+    def assert_replays(self, scenario):
+        trace = os.path.join(self.directory, "play.trace")
+        code, text = run(RAFTSIM, "play", scenario, "--trace", trace)
+        self.assertEqual(code, 0, text)
+        live, played = events(self.trace), events(trace)
+        self.assertGreater(len(live), 200)
+        for one, other in zip(live + ["the end"], played + ["the end"]):
+            self.assertEqual(one, other)
+
+
+class Requests(Session):
+    def play_at_random(self, dice):
+        for _ in range(60):
+            move = dice.choice(("run", "run", "run", "step", "skip"))
+            state = self.post(move, "%dns" % dice.choice((0, dice.randrange(10 ** 7), dice.randrange(4 * 10 ** 8))))
+            self.post("why", dice.choice(("", "lag 2", "vote 1 2", "index 9", "term 3")))
+            if state["orders"] < 15 and dice.random() < 0.2:  # later, going back would hide what looking has changed
+                self.post(dice.choice(("undo", "seek")), "%dns" % (state["now"] * 0.9))
+            order = dice.choice(ORDERS).replace("A", str(dice.randint(1, 5))).replace("B", str(dice.randint(1, 5)))
+            if state["orders"] < 15 or "leader" not in order:
+                self.post("order", order)
+        return self.post("run", "300ms")
+
+    def test_a_saved_session_replays_event_for_event(self):
+        scenario = os.path.join(self.directory, "saved.scn")
+        for seed, design in enumerate(DESIGNS):
+            self.start("--design", design, "--seed", str(seed))
+            state = self.play_at_random(random.Random(seed))
+            self.assertGreater(state["orders"], 30)
+            self.assertEqual({server["design"] for server in state["servers"]},
+                             set(DESIGNS[:3]) if design == "mixed" else {design})
+            saved = self.post("save")
+            with open(scenario, "w", encoding="utf-8") as file:
+                file.write(saved)
+            self.assert_replays(scenario)
+            self.start(scenario)
+            self.assertEqual(self.post("seek", "%dns" % state["now"])["servers"], state["servers"])
+            self.assertEqual(self.post("save"), saved)
+            self.assert_replays(scenario)
+
+    def test_the_timers_shown_are_the_real_ones(self):
+        for design in DESIGNS[:3]:
+            self.start("--design", design)
+            self.post("run", "1s")
+            self.post("order", "isolate all")
+            for server in self.post("run", "20ms")["servers"]:
+                if server["state"] == "leader":
+                    self.assertNotIn("deadline", server)
+                    continue
+                states = [self.post("seek", "%dns" % time)["servers"][server["id"] - 1]["state"]
+                          for time in (server["deadline"] - 1, server["deadline"])]
+                self.assertEqual(states, ["follower", "candidate"], design)
+
+    def test_what_is_refused_changes_nothing(self):
+        self.start()
+        self.post("order", "kill 2")
+        self.post("run", "50ms")
+        before = self.post("save"), events(self.trace)
+        for path, text, says in (
+                ("order", "kill leader", "there is no leader"), ("order", "kill 8", "expected"),
+                ("order", "", "such as"), ("order", "seed 3", "such as"), ("order", "chaos 100s", "it waits"),
+                ("order", "heal\nrun 1s", "one line"), ("order", 'set k "x"*9999', "too long"),
+                ("order", "load 99999/s for 9s", "too fast"), ("order", "exhaust 1 memory at 1", "not available"),
+                ("run", "soon", "a time"), ("why", "me", "a question"), ("open", "cluster 30", "at most 12"),
+                ("open", "option no 1", "no option"), ("open", "run 1s\nset a b", "scenario:2: set a b")):
+            self.assertIn(says, self.post(path, text).get("error", ""), text)
+            self.assertEqual((self.post("save"), events(self.trace)), before, text)
+
+    def test_a_session_is_bounded(self):
+        self.start("--servers", "1")
+        self.assertTrue(self.post("run", "1000h")["full"])
+        self.assertIn("reached its end", self.post("order", "heal")["error"])
+        self.assertFalse(self.post("seek", "1s")["full"])
+
+    def test_other_sites_are_kept_out(self):
+        self.start()
+        self.assertNotIn(self.token[1:], self.ask(self.url)[1])
+        for headers in ({}, {"X-Token": "0" * 32}, {"X-Token": self.token[1:], "Host": "example.org"}):
+            self.assertEqual(self.ask(self.url + "order", data=b"kill 1", headers=headers)[0], 403)
+        self.assertEqual(self.ask(self.url + "save")[0], 404)
+        self.assertNotIn("kill", self.post("save"))
+
+    def test_wrong_command_lines(self):
+        self.start()
+        for words, status, says in (
+                (["-d", "all"], 64, "or mixed"), (["-n", "10"], 64, "1 to 9"), (["none.scn"], 66, "none.scn"),
+                (["--port", self.url.split(":")[2][:-1]], 71, "listen at"),
+                ([os.path.join(TOP, "test", "scenarios", "17-figure-8.scn")], 65, "raftsim play --html")):
+            code, text = run(RAFTSIM, "live", *words)
+            self.assertEqual(code, status, text)
+            self.assertIn(says, text)
+
+
+@unittest.skipUnless(chromium.BROWSER, "chromium is missing: tools/setup look installs it")
+class Browser(Session):
+    def value(self, script):
+        """Once the page has all its answers."""
+        return self.page.run("queue.then(() => %s)" % script)
+
+    def text(self, name):
+        return self.value("by('%s').textContent" % name)
+
+    def count(self, selector):
+        return self.value("document.querySelectorAll('%s').length" % selector)
+
+    def click(self, selector):
+        x, y = self.value("{ const it = document.querySelector('%s'); it.scrollIntoView({block: 'center'});"
+                          "const box = it.getBoundingClientRect();"
+                          "return [box.x + box.width / 2, box.y + box.height / 2]; }" % selector)
+        for kind in ("mousePressed", "mouseReleased"):
+            self.page.order("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1)
+
+    def press(self, *keys):
+        for key in keys:
+            self.value("0")
+            self.page.order("Input.dispatchKeyEvent", type="keyDown", key=key, text="\r" if key == "Enter" else "")
+
+    def type(self, key, text):
+        self.press(key)
+        self.page.order("Input.insertText", text=text)
+        self.press("Enter", "Escape")
+
+    def let_pass(self, time):
+        self.page.run("send('run', '%s')" % time)
+
+    def picture(self, name, width=1280, **how):
+        self.page.run("scrollTo(0, 0)")
+        self.page.picture(os.path.join(os.environ.get("PICTURES", self.directory), "sim-%s.png" % name), width, **how)
+        self.assertLessEqual(self.value("document.documentElement.scrollWidth"), width)
+
+    def test_a_lesson_by_mouse_and_keyboard(self):
+        self.start()
+        with chromium.Page(self.url + self.token) as self.page:
+            wait_until("time runs", lambda: self.page.run("typeof state == 'object' && state?.now > 0"))
+            self.elect()
+            self.disturb()
+            self.save_and_open()
+            self.assertEqual(self.page.complaints, [])
+
+    def elect(self):
+        self.press(" ", "+")
+        self.assertEqual((self.value("playing"), self.text("rate")), (False, "20× slower"))
+        self.value("by('design').value = 'mixed'")
+        self.click("#new")  # from here on, no time passes by itself
+        self.let_pass("100ms")
+        self.click("#server3")
+        self.press("t")
+        self.let_pass("6ms")
+        self.assertEqual(self.count(".message.votes"), 4)
+        self.click(".message circle")
+        self.assertRegex(self.text("chosen"), r"S3 sent: pre-vote to S\d, term 2")
+        self.picture("election")
+        self.press("n")
+        self.assertIn("gives S3 its pre-vote", self.text("story"))
+        now = self.value("state.now")
+        self.press("ArrowLeft")
+        self.assertNotIn("gives S3", self.text("story"))
+        self.press("ArrowRight")
+        self.assertEqual(self.value("state.now"), now)
+        self.let_pass("400ms")
+        self.assertEqual(self.text("headline"), "S3 leads in term 2")
+
+    def disturb(self):
+        self.type(":", "set color <b>blue")
+        self.let_pass("100ms")
+        self.press("w", "g")
+        self.type(":", "get color")
+        self.let_pass("100ms")
+        self.assertIn("ms: <b>blue", self.text("story"))
+        self.press("c", "w", "w")
+        self.let_pass("20ms")
+        self.assertEqual((self.count(".link.cut"), self.count("td.durable")), (4, 2))
+        self.click("td.durable")
+        self.assertIn("on the disks of 1 of 5 voters", self.text("why"))
+        self.let_pass("1s")
+        leader = self.value("state.leader")
+        one, other = [number for number in (1, 2, 4, 5) if number != leader][:2]
+        self.click("#server%d" % one)
+        self.click("[data-key=k]")
+        self.press(str(other), "d", str(leader), "w")
+        self.let_pass("8ms")
+        self.assertEqual((self.count(".server.down"), self.count(".link.slow")), (1, 3))
+        self.assertIn("won term 3 without that entry", self.text("why"))
+        self.picture("dark", dark=True)
+        self.picture("phone", 390)
+        self.press("p")
+        self.assertEqual(self.count(".server.paused"), 1)
+        self.press("u", "h", str(one), "r")
+        self.assertEqual(self.count(".paused, .server.down, .link.cut"), 0)
+        self.let_pass("1s")
+        self.assertEqual(self.count("td.durable"), 0)
+        self.click("#link1-2 .wire")
+        self.assertEqual(self.count(".link.cut"), 1)
+        self.value("by('question').value = ''")
+        self.type("?", "leader in term 2")
+        self.assertIn("S3: its leadership ended", self.text("why"))
+        self.click("#ordering button")
+        self.assertIn("expected a fault or a command", self.text("note"))
+        light = self.value("getComputedStyle(document.body).color")
+        self.click("#theme")
+        self.assertNotEqual(self.value("getComputedStyle(document.body).color"), light)
+
+    def save_and_open(self):
+        scenario, story = os.path.join(self.directory, "session.scn"), self.text("story")
+        self.page.order("Page.setDownloadBehavior", behavior="allow", downloadPath=self.directory)
+        self.click("#save")
+        wait_until("the download", lambda: os.path.exists(scenario) and os.path.getsize(scenario))
+        self.assert_replays(scenario)
+        self.click("#new")
+        self.assertEqual(self.value("state.end"), 0)
+        field = self.page.order("Runtime.evaluate", expression="by('file')")["result"]["objectId"]
+        self.page.order("DOM.setFileInputFiles", files=[scenario], objectId=field)
+        wait_until("the session is open", lambda: self.value("state.end"))
+        self.click("#scrub")
+        self.assertAlmostEqual(self.value("state.now / state.end"), 0.5, delta=0.1)
+        self.page.run("seek(state.end)")
+        self.assertEqual(self.text("story"), story)

@@ -1,0 +1,73 @@
+// ---- beside the ring: the logs, the story, and answers to "why" ----
+const ms = ns => (ns / 1e6).toFixed(1) + " ms";
+
+function drawLogs() {
+  if (!changed("logs", state.servers.map(server => ({...server, deadline: 0})))) return;
+  const box = by("logs"), longest = Math.max(...state.servers.map(server => server.log.length));
+  const columns = Math.max(longest, Math.floor(box.clientWidth / 30) - 2);
+  box.replaceChildren();
+  const table = add(box, "table"), head = add(table, "tr");
+  for (let i = -1; i < columns; i++) add(head, "th", {}, i < 0 ? "" : state.first + i);
+  for (const server of state.servers) {
+    const row = add(table, "tr", {class: server.state});
+    add(add(row, "th"), "span", {class: "tag " + server.state}, "S" + server.id);
+    for (let i = 0; i < columns; i++) {
+      const index = state.first + i, term = server.log[i];
+      if (term === undefined) { add(row, "td", {class: "empty"}); continue; }
+      const kind = index <= server.snapshot ? "committed snapshotted" : index <= server.commit ? "committed" : index > server.durable ? "unsynced" : "durable";
+      add(row, "td", {class: kind, style: "--hue:" + (term * 137 + 290) % 360, title: `entry ${index}, term ${term}: ${kind}`}, term)
+        .onclick = () => ask("index " + index);
+    }
+  }
+  box.scrollLeft = Math.max(0, head.children[longest].offsetLeft + 40 - box.clientWidth);
+}
+
+const ANSWERS = {ok: "", nil: "(nil)", error: "error: ", moved: "ask server ", unknown: "outcome unknown: "};
+const SENTENCES = {
+  Scenario: event => event.text.replace(/^(async c\d+|after 0ms) /, ""),
+  Answer: event => `the client's answer, after ${ms(event.t - event.sent)}: ${ANSWERS[event.kind]}${event.kind === "nil" ? "" : event.text}`,
+  InitState: event => `starts in term ${event.state.term}, with a log that ends at ${event.log}`,
+  BecomeFollower: event => `is a follower in term ${event.state.term}: ${event.why}`,
+  BecomeCandidate: event => `becomes a candidate: ${event.why}`,
+  BecomeLeader: event => `leads term ${event.state.term}: ${event.why}`,
+  Stop: event => `stops: ${event.why}`,
+  Vote: event => `${event.granted ? "gives" : "refuses"} S${event.candidate} its ${event.pre ? "pre-vote" : "vote"} for term ${event.term}` + (event.granted ? "" : ": " + event.why),
+  Replicate: event => `appends entry ${event.index}`,
+  Commit: event => event.role === "leader" ? `commits through entry ${event.index}` : `learns that entry ${event.index} is committed`,
+  InstallSnapshot: event => `installs a snapshot through entry ${event.index}`,
+  Failed: event => "FAILED: " + event.text,
+};
+
+function drawStory(events) {
+  by("story").replaceChildren();
+  for (const event of events.reverse()) {
+    const time = event.at ?? event.t, line = add(by("story"), "li", {class: event.name});
+    add(line, "time", {}, ms(time));
+    add(line, "span", {class: "tag " + (event.role ?? "")}, +event.nid ? "S" + event.nid : event.name === "Scenario" ? "you" : "→");
+    add(line, "span", {}, SENTENCES[event.name](event));
+    line.onclick = () => seek(time);
+  }
+}
+
+function drawWhy(answer) {
+  if (!changed("why", answer)) return;
+  by("why").replaceChildren();
+  for (const reason of answer.reasons ?? [{wrong: true, text: answer.error}]) {
+    const line = add(by("why"), "li", {class: reason.wrong ? "wrong" : ""}, (reason.server ? `S${reason.server}: ` : "") + reason.text);
+    if (reason.rule) add(line, "small", {}, reason.rule);
+  }
+}
+
+function drawHeadline() {
+  const leader = state.servers.find(server => server.id === state.leader);
+  const candidates = state.servers.filter(server => server.state === "candidate" && !server.paused).map(server => "S" + server.id);
+  update(by("headline"), {class: state.failed || state.full ? "wrong" : ""},
+    state.failed ? "A check has failed. Save the session to repeat it." :
+    state.full ? "This session has reached its limit. Go back, or start a new cluster." :
+    leader ? `S${leader.id} leads in term ${leader.term}` :
+    candidates.length ? "No leader. Asking for votes: " + candidates.join(", ") : "No leader");
+}
+
+const aboutServer = server => `S${server.id} (${server.design}): ` + [server.state, "term " + server.term,
+  server.vote && "voted for S" + server.vote, `${server.commit} of ${server.last} committed`,
+  server.deadline > state.now && "times out in " + ms(server.deadline - state.now)].filter(Boolean).join(", ");

@@ -1,0 +1,399 @@
+/* session.c - see session.h. */
+#include "tools/raftsim/live/session.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/text.h"
+
+enum { LOAD_PER_SECOND_MAX = 1000, WORD_SIZE_MAX = 100 };
+
+#define SEE_PLAY " (live opens saved sessions; raftsim play --html shows any scenario)"
+
+/* ---- the story: simulated servers call this, so it must not use common/memory.h ---- */
+
+static char *next_story_line(struct live_session *session)
+{
+    return session->story[session->told++ % SESSION_STORY_LINES];
+}
+
+static void take_line(void *context, const char *line, size_t size)
+{
+    static const char *const told[] = {
+        "Scenario", "InitState", "BecomeFollower", "BecomeCandidate", "BecomeLeader", "Stop",
+        "Vote",     "Replicate", "Commit",         "InstallSnapshot", "Failed"};
+    struct live_session *session = context;
+    session->traced++;
+    if (session->trace != NULL)
+        (void)fwrite(line, 1, size, session->trace);
+    past_take_line(&session->past, line, size);
+    for (size_t i = 0; i < ARRAY_LENGTH(told) && size < SESSION_LINE_SIZE; i++) {
+        if (past_line_is(line, size, told[i]))
+            (void)snprintf(next_story_line(session), SESSION_LINE_SIZE, "%.*s", (int)size, line);
+    }
+}
+
+static void take_answer(void *context, struct client *client)
+{
+    static const char *const kinds[] = {
+        [ANSWER_NONE] = "none",   [ANSWER_OK] = "ok",       [ANSWER_NIL] = "nil",
+        [ANSWER_ERROR] = "error", [ANSWER_MOVED] = "moved", [ANSWER_UNKNOWN] = "unknown"};
+    struct live_session *session = context;
+    const struct client_answer *answer = client_answer(client);
+    char text[CLIENT_TEXT_SIZE * TEXT_ESCAPE_FACTOR];
+    text[text_escape(text, answer->text, strlen(answer->text))] = '\0';
+    session->traced++;
+    (void)snprintf(next_story_line(session), SESSION_LINE_SIZE,
+                   "{\"name\":\"Answer\",\"nid\":\"0\",\"t\":%" PRIu64 ",\"sent\":%" PRIu64
+                   ",\"kind\":\"%s\",\"text\":\"%s\"}",
+                   answer->time_ns, answer->sent_ns, kinds[answer->kind], text);
+}
+
+/* ---- orders ---- */
+
+/* By itself, this statement would let time pass until its answer has come. */
+static bool awaits_answer(const struct statement *statement)
+{
+    return statement->kind == STATEMENT_COMMAND || statement->kind == STATEMENT_TRANSFER ||
+           statement->kind == STATEMENT_READMIT || statement->kind == STATEMENT_MEMBER;
+}
+
+static bool is_long(const char *word)
+{
+    return word != NULL && strlen(word) > WORD_SIZE_MAX;
+}
+
+/* Why the statement cannot be an order; NULL: it can. */
+static const char *objection_to(const struct statement *statement)
+{
+    const struct scenario_command *command = &statement->command;
+    if (strlen(statement->text) >= SESSION_ORDER_SIZE || is_long(command->key) ||
+        is_long(command->value) || is_long(command->old))
+        return "too long, expected keys and values of at most 100 bytes, in a short line";
+    if (statement->kind == STATEMENT_AFTER && statement->time_ns == 0)
+        return objection_to(statement->inner);
+    switch ((int)statement->kind) {
+    case STATEMENT_RUN:
+    case STATEMENT_AT:
+    case STATEMENT_AFTER:
+    case STATEMENT_REPEAT:
+    case STATEMENT_UNTIL:
+    case STATEMENT_EXPECT:
+    case STATEMENT_ELECT:
+    case STATEMENT_CHAOS:
+        return "it waits or judges, expected a fault or a command";
+    case STATEMENT_EXHAUST: /* questions to a server use its memory, and would change the run */
+    case STATEMENT_ONCE:
+        return "not available in a live session";
+    case STATEMENT_LOAD:
+        return statement->per_second > LOAD_PER_SECOND_MAX ? "too fast, expected at most 1000/s"
+                                                           : NULL;
+    default:
+        return NULL;
+    }
+}
+
+/* Reads one statement for a cluster of this size. Ownership: the caller destroys. */
+static enum error_code parse_order(const struct live_session *session, const char *text,
+                                   struct scenario **parsed, struct error *error)
+{
+    static const char place[] = "order:3: ";
+    char whole[SESSION_ORDER_SIZE + 64];
+    struct error inner;
+    (void)snprintf(whole, sizeof(whole), "cluster %u\nspares %u\n%s\n", session->scenario->servers,
+                   session->scenario->spares, text);
+    if (scenario_parse(whole, strlen(whole), "order", parsed, &inner) == ERROR_NONE)
+        return ERROR_NONE;
+    bool placed = strncmp(inner.text, place, strlen(place)) == 0;
+    return error_set(error, ERROR_FORMAT, "%s", inner.text + (placed ? strlen(place) : 0));
+}
+
+static void carry_out(struct live_session *session, const struct live_order *order)
+{
+    struct scenario *parsed;
+    struct error error;
+    ASSERT(parse_order(session, order->text, &parsed, &error) == ERROR_NONE);
+    const struct statement *statement = parsed->first;
+    if (statement->client != NULL)
+        client_watch(cluster_client(session->cluster, statement->client), take_answer, session);
+    player_play(session->player, statement);
+    if (statement->kind == STATEMENT_AFTER)
+        cluster_run(session->cluster, 0); /* while the statement exists */
+    scenario_destroy(parsed);
+}
+
+/* ---- time ---- */
+
+static enum error_code start_over(struct live_session *session, struct error *error)
+{
+    static const enum cluster_design designs[] = {[SCENARIO_PER_STATE] = CLUSTER_PER_STATE,
+                                                  [SCENARIO_DISPATCH] = CLUSTER_DISPATCH,
+                                                  [SCENARIO_STEP] = CLUSTER_STEP,
+                                                  [SCENARIO_MIXED] = CLUSTER_MIXED,
+                                                  [SCENARIO_ALL] = CLUSTER_PER_STATE};
+    if (session->player != NULL)
+        player_destroy(session->player);
+    session->options = (struct play_options){.design = designs[session->scenario->design],
+                                             .seed = session->scenario->seed_first,
+                                             .trace = take_line,
+                                             .trace_context = session};
+    session->runs++;
+    session->traced = session->told = session->done = 0;
+    past_clear(&session->past);
+    if (session->trace != NULL) {
+        rewind(session->trace);
+        if (ftruncate(fileno(session->trace), 0) != 0)
+            perror("raftsim live: empty the trace");
+        play_trace_begin(session->trace, "live", session->options.design, session->options.seed);
+    }
+    if (player_create(session->scenario, &session->options, &session->player,
+                      &session->play_error) != ERROR_NONE) {
+        *error = session->play_error;
+        return error->code;
+    }
+    session->cluster = player_cluster(session->player);
+    client_watch(cluster_client(session->cluster, "main"), take_answer, session);
+    return ERROR_NONE;
+}
+
+bool session_is_full(const struct live_session *session)
+{
+    return cluster_event_count(session->cluster) >= SESSION_STEPS_MAX;
+}
+
+struct goal {
+    const struct live_session *session;
+    enum session_stop stop;
+    u64 traced, told; /* at the outset */
+};
+
+static bool is_reached(void *context)
+{
+    const struct goal *goal = context;
+    return session_is_full(goal->session) ||
+           (goal->stop == STOP_AT_EVENT && goal->session->traced != goal->traced) ||
+           (goal->stop == STOP_AT_STORY && goal->session->told != goal->told);
+}
+
+/* Always finishes the instant in which it stops, as `run` does. So many short runs are the same as
+ * one long one. */
+static void run_to(struct live_session *session, u64 time_ns, struct goal *goal)
+{
+    (void)cluster_run_until(session->cluster, is_reached, goal, time_ns);
+    cluster_run(session->cluster, 0);
+}
+
+static void go_forward(struct live_session *session, u64 time_ns, enum session_stop stop)
+{
+    struct script *script = &session->script;
+    struct goal goal = {session, stop, session->traced, session->told};
+    for (; session->done < script->count; session->done++) {
+        const struct live_order *order = &script->orders[session->done];
+        if (order->after_run)
+            run_to(session, u64_min(order->time_ns, time_ns), &goal);
+        if (cluster_now_ns(session->cluster) < order->time_ns ||
+            cluster_failure(session->cluster) != NULL)
+            break;
+        carry_out(session, order);
+    }
+    run_to(session, time_ns, &goal);
+    script->end_ns = u64_max(script->end_ns, cluster_now_ns(session->cluster));
+}
+
+static void replay_to(struct live_session *session, u64 time_ns)
+{
+    struct error error;
+    ASSERT(start_over(session, &error) == ERROR_NONE); /* this head has worked before */
+    go_forward(session, time_ns, STOP_AT_TIME);
+}
+
+void session_go(struct live_session *session, u64 time_ns, enum session_stop stop)
+{
+    if (time_ns < cluster_now_ns(session->cluster))
+        replay_to(session, time_ns);
+    else
+        go_forward(session, time_ns, stop);
+}
+
+/* Puts what was typed in the form that does not wait: a command gets a client of its own. */
+static enum error_code word_order(const struct live_session *session, const char *text,
+                                  struct live_order *order, struct error *error)
+{
+    enum { PREFIX_SIZE = 20 };
+    char prefix[PREFIX_SIZE] = "";
+    struct scenario *parsed;
+    if (strlen(text) >= SESSION_ORDER_SIZE - PREFIX_SIZE || strpbrk(text, "\r\n") != NULL)
+        return error_set(error, ERROR_FORMAT, "expected one line of less than %d bytes",
+                         SESSION_ORDER_SIZE - PREFIX_SIZE);
+    if (parse_order(session, text, &parsed, error) != ERROR_NONE)
+        return error->code;
+    const struct statement *statement = parsed->first;
+    const char *objection = statement != NULL ? objection_to(statement)
+                                              : "expected a fault or a command, such as kill 2";
+    if (statement != NULL && objection == NULL) {
+        if (statement->kind == STATEMENT_COMMAND)
+            (void)snprintf(prefix, sizeof(prefix), "async c%u ", session->done + 1);
+        else if (awaits_answer(statement))
+            (void)snprintf(prefix, sizeof(prefix), "after 0ms ");
+        (void)snprintf(order->text, sizeof(order->text), "%s%s", prefix, statement->text);
+    }
+    scenario_destroy(parsed);
+    return objection == NULL ? ERROR_NONE
+                             : error_set(error, ERROR_FORMAT, "\"%s\": %s", text, objection);
+}
+
+enum error_code session_order(struct live_session *session, const char *text, struct error *error)
+{
+    struct live_order order = {.time_ns = cluster_now_ns(session->cluster), .after_run = true};
+    if (cluster_failure(session->cluster) != NULL || session_is_full(session) ||
+        session->done == SESSION_ORDERS_MAX)
+        return error_set(error, ERROR_FORMAT,
+                         "this session has reached its end: go back, or start a new one");
+    if (word_order(session, text, &order, error) != ERROR_NONE)
+        return error->code;
+    carry_out(session, &order);
+    cluster_run(session->cluster, 0);
+    const struct cluster_failure *failure = cluster_failure(session->cluster);
+    if (failure != NULL &&
+        strcmp(failure->property, "action") == 0) { /* "kill leader" without one */
+        const char *why = strstr(failure->text, order.text);
+        (void)error_set(error, ERROR_FORMAT, "%s%s", text,
+                        why != NULL ? why + strlen(order.text) : "");
+        replay_to(session, order.time_ns);
+        return error->code;
+    }
+    session->script.orders[session->done++] = order;
+    session->script.count = session->done;
+    session->script.end_ns = order.time_ns;
+    return ERROR_NONE;
+}
+
+void session_undo(struct live_session *session)
+{
+    struct script *script = &session->script;
+    if (session->done == 0)
+        return;
+    script->count = session->done - 1;
+    script->end_ns = script->orders[script->count].time_ns;
+    replay_to(session, script->end_ns);
+}
+
+/* ---- as a file ---- */
+
+/* The lines before the first statement, without comments and empty ones. */
+static enum error_code read_head(const struct scenario *scenario, const char *text,
+                                 struct script *script, struct error *error)
+{
+    size_t used = 0;
+    if (scenario->servers + scenario->spares > SESSION_SERVERS_MAX)
+        return error_set(error, ERROR_FORMAT,
+                         "%s: too many servers and spares, expected at most %d", scenario->file,
+                         SESSION_SERVERS_MAX);
+    if (scenario->design == SCENARIO_ALL || scenario->seed_first != scenario->seed_last)
+        return error_set(error, ERROR_FORMAT,
+                         "%s: it asks for several runs, expected one design and one seed" SEE_PLAY,
+                         scenario->file);
+    for (u32 line = 1; *text != '\0' && (scenario->first == NULL || line < scenario->first->line);
+         line++) {
+        size_t size = strcspn(text, "\n");
+        if (used + size + 2 > sizeof(script->head))
+            return error_set(error, ERROR_FORMAT,
+                             "%s:%u: the head is too long, expected less than %d bytes",
+                             scenario->file, line, SESSION_HEAD_SIZE);
+        if (size > 0 && *text != '#') {
+            memcpy(script->head + used, text, size);
+            used += size;
+            script->head[used++] = '\n';
+        }
+        text += size + (text[size] == '\n');
+    }
+    return ERROR_NONE;
+}
+
+static enum error_code read_orders(const struct scenario *scenario, struct script *script,
+                                   struct error *error)
+{
+    bool after_run = false;
+    for (const struct statement *next = scenario->first; next != NULL; next = next->next) {
+        if (next->kind == STATEMENT_EXPECT)
+            continue;
+        if (next->kind == STATEMENT_RUN && next->time_ns < INT64_MAX - script->end_ns) {
+            script->end_ns += next->time_ns;
+            after_run = true;
+            continue;
+        }
+        const char *objection = script->count == SESSION_ORDERS_MAX ? "too many statements"
+                                : awaits_answer(next)               ? "it waits for its answer"
+                                                                    : objection_to(next);
+        if (objection != NULL)
+            return error_set(error, ERROR_FORMAT, "%s:%u: %.60s: %s" SEE_PLAY, scenario->file,
+                             next->line, next->text, objection);
+        struct live_order *order = &script->orders[script->count++];
+        *order = (struct live_order){.time_ns = script->end_ns, .after_run = after_run};
+        (void)snprintf(order->text, sizeof(order->text), "%s", next->text);
+        after_run = next->kind == STATEMENT_AFTER; /* see carry_out */
+    }
+    return ERROR_NONE;
+}
+
+enum error_code session_open(struct live_session *session, const char *text, const char *file,
+                             struct error *error)
+{
+    static struct script script; /* large */
+    struct scenario *before = session->scenario;
+    struct scenario *scenario;
+    u64 now_ns = before != NULL ? cluster_now_ns(session->cluster) : 0;
+    memset(&script, 0, sizeof(script));
+    if (scenario_parse(text, strlen(text), file, &scenario, error) != ERROR_NONE)
+        return error->code;
+    session->scenario = scenario;
+    if (read_head(scenario, text, &script, error) != ERROR_NONE ||
+        read_orders(scenario, &script, error) != ERROR_NONE ||
+        start_over(session, error) != ERROR_NONE) {
+        session->scenario = before;
+        scenario_destroy(scenario);
+        if (before != NULL && session->player == NULL)
+            replay_to(session, now_ns);
+        return error->code;
+    }
+    scenario_destroy(before);
+    session->script = script;
+    go_forward(session, 0, STOP_AT_TIME);
+    return ERROR_NONE;
+}
+
+static void save_run(u64 duration_ns, struct buffer *to)
+{
+    buffer_append_format(to, "run %" PRIu64, duration_ns / NS_PER_MS);
+    if (duration_ns % NS_PER_MS != 0) {
+        buffer_append_format(to, ".%06" PRIu64, duration_ns % NS_PER_MS);
+        while (to->data[to->size - 1] == '0')
+            to->size--;
+    }
+    buffer_append_string(to, "ms\n");
+}
+
+void session_save(const struct live_session *session, struct buffer *to)
+{
+    const struct cluster *cluster = session->cluster;
+    u64 time_ns = 0;
+    buffer_append_format(to,
+                         "# A saved session: raftsim play FILE repeats it, and raftsim live FILE "
+                         "shows it again.\n%s\n",
+                         session->script.head);
+    for (u32 i = 0; i < session->done; i++) {
+        const struct live_order *order = &session->script.orders[i];
+        if (order->after_run)
+            save_run(order->time_ns - time_ns, to);
+        buffer_append_format(to, "%s\n", order->text);
+        time_ns = order->time_ns;
+    }
+    save_run(cluster_now_ns(cluster) - time_ns, to);
+    for (server_id id = 1; id <= cluster_server_count(cluster); id++) {
+        if (cluster_is_live(cluster, id) && cluster_state(cluster, id) != RAFT_STOPPED)
+            buffer_append_format(to, "expect state %u %s\nexpect commit on %u = %" PRIu64 "\n", id,
+                                 raft_state_word(cluster_state(cluster, id)), id,
+                                 cluster_commit_index(cluster, id));
+    }
+}

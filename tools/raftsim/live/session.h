@@ -1,0 +1,77 @@
+/* session.h - a scenario that is written while it plays.
+ *
+ * A session is the head of a scenario and a list of orders, each a statement with its time. The
+ * scenario player carries them out, and nothing else touches the cluster: that is why a saved
+ * session replays to the same run. It is also how time goes back: the run is repeated from its
+ * start.
+ *
+ * Thread: one. */
+#ifndef MAILRAFT_TOOLS_RAFTSIM_LIVE_SESSION_H
+#define MAILRAFT_TOOLS_RAFTSIM_LIVE_SESSION_H
+
+#include "test/sim/scenario_play.h"
+#include "tools/raftctl/past.h"
+
+enum {
+    SESSION_SERVERS_MAX = 12, /* spares included; more do not fit the ring */
+    SESSION_ORDERS_MAX = 2000,
+    SESSION_STEPS_MAX = 500000, /* bounds memory, and the time that going back takes */
+    SESSION_HEAD_SIZE = 4096,
+    SESSION_ORDER_SIZE = 200,
+    SESSION_STORY_LINES = 100,
+    SESSION_LINE_SIZE = 2048
+};
+
+struct live_order {
+    u64 time_ns;
+    bool after_run; /* a `run` stands before it, so all that is due by then happens first */
+    char text[SESSION_ORDER_SIZE];
+};
+
+struct script {
+    char head[SESSION_HEAD_SIZE];
+    struct live_order orders[SESSION_ORDERS_MAX];
+    u32 count;
+    u64 end_ns; /* the furthest that it goes */
+};
+
+/* Large. Begins all zero, but for `trace`. */
+struct live_session {
+    FILE *trace; /* a regular file for the trace of the run so far; NULL: none */
+    struct script script;
+    u32 done;                  /* orders carried out; the others lie in the future */
+    struct scenario *scenario; /* the head, parsed */
+    struct play_options options;
+    struct player *player;
+    struct cluster *cluster;
+    struct error play_error;
+    struct past past;
+    u64 runs;                                           /* how often the run was begun */
+    u64 traced;                                         /* events of this run */
+    u64 told;                                           /* those of them that went into the story */
+    char story[SESSION_STORY_LINES][SESSION_LINE_SIZE]; /* a ring of JSON objects */
+};
+
+/* Begins again at time 0 with a scenario: a head alone, or a saved session, whose expectations are
+ * left out. Errors: ERROR_FORMAT, ERROR_CONFIG; the session is then as it was. */
+WARN_UNUSED enum error_code session_open(struct live_session *session, const char *text,
+                                         const char *file, struct error *error);
+
+enum session_stop { STOP_AT_TIME, STOP_AT_EVENT, STOP_AT_STORY };
+
+/* Goes to that time, forward or back, or only to the next event or line of the story before it. */
+void session_go(struct live_session *session, u64 time_ns, enum session_stop stop);
+/* Whether it has taken all the steps that it may: time then stands still. */
+bool session_is_full(const struct live_session *session);
+
+/* Carries out a fault or command of the scenario language now, without waiting for an answer, and
+ * drops the orders that lay in the future. Errors: ERROR_FORMAT; the session is then as it was. */
+WARN_UNUSED enum error_code session_order(struct live_session *session, const char *text,
+                                          struct error *error);
+/* Goes back to the time of the last order, and drops it. */
+void session_undo(struct live_session *session);
+
+/* Appends the session up to now, as a scenario that ends by expecting the present state. */
+void session_save(const struct live_session *session, struct buffer *to);
+
+#endif
