@@ -59,6 +59,30 @@ class Raftsim(unittest.TestCase):
         self.assertTrue(wrong)
         self.assertRegex(text, r"entry 3 is on the disks of 3 of 5 voters, .*leader's term.*§5.4.2")
 
+    def test_why_tells_from_the_trace_what_servers_have_forgotten(self):
+        for scenario, question, says in (
+                ("17-figure-8", "why did server 2 not vote for server 5 in term 3?", "no: its log is behind .*§5.4.1"),
+                ("17-figure-8", "vote 3 5", "term 5, .* yes.*\n.*term 4, it said no: .* given away, to server 1"),
+                ("17-figure-8", "vote 1 5 in term 3", "server 1: server 5 asked .* has not reached it"),
+                ("17-figure-8", "vote 1 2 in term 3", "server 2: it did not ask server 1"),
+                ("17-figure-8", "leader in term 3", "server 5: it won .*\n.*ended: it lost power"),
+                ("17-figure-8", "index 3", "server 1: it created an entry 3 in term 2, but server 5 won term 3"),
+                ("17-figure-8", "leader in term 9", "unknown: "),
+                ("09-split-votes", "why was there no leader in term 2", "no winner.*(\n.*collected 1 vote.*){5}")):
+            for design in ("per-state", "dispatch", "step"):
+                self.assertRegex(self.why(scenario, "--seed", "1", "--design", design, question)[1], says)
+
+    def test_why_tells_of_lost_votes_and_late_requests(self):
+        with tempfile.NamedTemporaryFile("w", suffix=".scn") as scenario:
+            scenario.write("cluster 5\ntimers off\nrun 50ms\nhold 2 -> 1 vote-reply\nhold 1 -> 3 vote\nelect 1\n"
+                           "run 200ms\nelect 4\nrun 200ms\nheal\nrun 50ms\ntimeout 5\nrun 50ms\nrestart 2\nrun 50ms\n")
+            scenario.flush()
+            for question, says in (("vote 2 1 in term 2", "the vote of server 2 has not reached it"),
+                                   ("vote 3 1 in term 2", "no: its term would not be new"),
+                                   ("leader in term 4", "no candidate got past the pre-vote.*\n.*a leader is heard"),
+                                   ("vote 2 5", "pre-vote in term 4, it said no: a leader is heard")):
+                self.assertRegex(raftsim("why", scenario.name, question)[1], says)
+
     def test_why_is_never_without_an_answer(self):
         """A headline alone ("no leader") is none."""
         for scenario in ("12-fail-over", "42-isolate-leader-then-follower", "45-bridge", "53-swizzle",
@@ -87,6 +111,7 @@ class Raftsim(unittest.TestCase):
         self.assertEqual(code, 69, told)
         self.assertRegex(text, "this failed: expectation: .*expect leader one")
         self.assertIn("it was killed", text)
+        self.assertIn("unknown: no broken rule", text)
 
     def test_predictions_are_a_table_and_json(self):
         with tempfile.TemporaryDirectory() as directory:

@@ -98,9 +98,15 @@ class Requests(Session):
                 ("order", "heal\nrun 1s", "one line"), ("order", 'set k "x"*9999', "too long"),
                 ("order", "load 99999/s for 9s", "too fast"), ("order", "exhaust 1 memory at 1", "not available"),
                 ("run", "soon", "a time"), ("why", "me", "a question"), ("open", "cluster 30", "at most 12"),
+                ("open", "heartbeat 0ms", "at least 1ms"),
                 ("open", "option no 1", "no option"), ("open", "run 1s\nset a b", "scenario:2: set a b")):
             self.assertIn(says, self.post(path, text).get("error", ""), text)
             self.assertEqual((self.post("save"), events(self.trace)), before, text)
+
+    def test_a_scenario_written_by_hand(self):
+        self.start()
+        self.assertEqual(self.post("open", "cluster 3\nrun 1s\nkill 2\nrun 1s")["end"], 2 * 10 ** 9)
+        self.assertEqual(self.post("run", "1500ms")["servers"][1]["state"], "down")
 
     def test_a_session_is_bounded(self):
         self.start("--servers", "1")

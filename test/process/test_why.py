@@ -1,5 +1,6 @@
 """raftctl why: on real servers, each thing that can be wrong is brought about, and must be named."""
 import json
+import os
 import shutil
 import signal
 import unittest
@@ -88,6 +89,36 @@ class Why(StalledDisks, Case):
         self.ask_until(cluster, ("did server %d not vote for server %d" % (voter.number,
                        deaf.number),), "refused-vote", voter.number, "a leader is heard", "§6")
         self.fault(cluster, "heal")
+
+    def test_traces_tell_of_a_vote_when_the_servers_are_gone(self):
+        cluster = self.cluster()
+        cluster.init()
+        traces = {server: "--trace=" + os.path.join(self.directory, "%d.trace" % server.number)
+                  for server in cluster.servers}
+        for server, trace in traces.items():
+            server.start(trace)
+
+        def first_vote():
+            for trace in traces.values():
+                with open(trace.partition("=")[2], encoding="utf-8") as file:
+                    for line in file:
+                        if '"pre":false,"granted":true' in line and line.endswith("\n"):
+                            return trace, json.loads(line)
+            return None
+        cluster.wait_for_leader()
+        trace, vote = wait_until("a vote in a trace", first_vote)
+        for server in cluster.servers:
+            server.kill()
+        question = "vote %(nid)s %(candidate)s in term %(term)d" % vote
+        self.assertIn("it said yes: its log is up to date", run(RAFTCTL, "why", trace, question)[1])
+        others = [other for other in traces.values() if other != trace]
+        for words, status, says in (([], 64, "raftd --trace"), (["--trace", cluster.config], 65, "holds no events"),
+                                    (["--trace", "none"], 66, "open trace none")):
+            code, text = run(RAFTCTL, "why", *words, question)
+            self.assertEqual(code, status, text)
+            self.assertIn(says, text)
+        self.assertIn("unknown: there is no complete trace",
+                      run(RAFTCTL, "why", *others, "vote %(candidate)s %(nid)s in term 999" % vote)[1])
 
     def test_a_paused_leader(self):
         cluster = self.start()

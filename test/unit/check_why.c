@@ -98,6 +98,7 @@ START_TEST(question_parse__as_people_ask)
     ck_question("", WHY_ANYTHING, 0, 0);
     ck_question("why is there no leader?", WHY_LEADER, 0, 0);
     ck_question("why did server 2 not vote for server 3", WHY_VOTE, 2, 3);
+    ck_question("in term 7, why did 2 not vote for 3", WHY_VOTE, 2, 3);
     ck_question("vote 2 3", WHY_VOTE, 2, 3);
     ck_question("why is index 17 not committed", WHY_INDEX, 17, 0);
     ck_question("why does server 3 lag", WHY_LAG, 3, 0);
@@ -110,8 +111,9 @@ END_TEST
 
 START_TEST(question_parse__what_is_none)
 {
-    static const char *const none[] = {"vote 2",     "vote", "index",
-                                       "vote 1 2 3", "1 2",  "lead me on"};
+    static const char *const none[] = {"vote 2",    "vote",           "index",  "vote 1 2 3",
+                                       "1 2",       "leader in term", "term 0", "lag 3 in term 2",
+                                       "lead me on"};
     struct question question;
     const char *strange;
     for (size_t i = 0; i < ARRAY_LENGTH(none); i++)

@@ -311,7 +311,7 @@ class Run:
         found = {}
         for line in self.ask_why("--json"):
             for row in json.loads(line)["reasons"] if line.startswith("{") else []:
-                if row["server"] and row["reason"] not in SYMPTOMS:
+                if row["server"] and row["reason"] not in SYMPTOMS and "no leader is known" not in row["text"]:
                     found.setdefault(row["reason"], "server %(server)d: %(text)s" % row)
         return list(found.values())
 

@@ -25,7 +25,7 @@ function drawLogs() {
 const ANSWERS = {ok: "", nil: "(nil)", error: "error: ", moved: "ask server ", unknown: "outcome unknown: "};
 const SENTENCES = {
   Scenario: event => event.text.replace(/^(async c\d+|after 0ms) /, ""),
-  Answer: event => `the client's answer, after ${ms(event.t - event.sent)}: ${ANSWERS[event.kind]}${event.kind === "nil" ? "" : event.text}`,
+  Answer: event => `the client's answer, after ${ms(event.t - event.sent)}: ${ANSWERS[event.kind]}${event.kind === "nil" ? "" : event.text.replace("TIMEOUT outcome unknown: ", "")}`,
   InitState: event => `starts in term ${event.state.term}, with a log that ends at ${event.log}`,
   BecomeFollower: event => `is a follower in term ${event.state.term}: ${event.why}`,
   BecomeCandidate: event => `becomes a candidate: ${event.why}`,
@@ -52,8 +52,10 @@ function drawStory(events) {
 function drawWhy(answer) {
   if (!changed("why", answer)) return;
   by("why").replaceChildren();
-  for (const reason of answer.reasons ?? [{wrong: true, text: answer.error}]) {
-    const line = add(by("why"), "li", {class: reason.wrong ? "wrong" : ""}, (reason.server ? `S${reason.server}: ` : "") + reason.text);
+  const reasons = answer.reasons ?? [{wrong: true, text: answer.error}];
+  for (const alike of Map.groupBy(reasons, reason => reason.text).values()) {
+    const [reason] = alike, servers = alike.map(one => "S" + one.server).join(", ");
+    const line = add(by("why"), "li", {class: reason.wrong ? "wrong" : ""}, (reason.server ? servers + ": " : "") + reason.text);
     if (reason.rule) add(line, "small", {}, reason.rule);
   }
 }

@@ -98,11 +98,11 @@ static const char *objection_to(const struct statement *statement)
 static enum error_code parse_order(const struct live_session *session, const char *text,
                                    struct scenario **parsed, struct error *error)
 {
-    static const char place[] = "order:3: ";
+    static const char place[] = "order:2: ";
     char whole[SESSION_ORDER_SIZE + 64];
     struct error inner;
-    (void)snprintf(whole, sizeof(whole), "cluster %u\nspares %u\n%s\n", session->scenario->servers,
-                   session->scenario->spares, text);
+    (void)snprintf(whole, sizeof(whole), "cluster %u\n%s\n", cluster_server_count(session->cluster),
+                   text);
     if (scenario_parse(whole, strlen(whole), "order", parsed, &inner) == ERROR_NONE)
         return ERROR_NONE;
     bool placed = strncmp(inner.text, place, strlen(place)) == 0;
@@ -290,6 +290,10 @@ static enum error_code read_head(const struct scenario *scenario, const char *te
         return error_set(error, ERROR_FORMAT,
                          "%s: too many servers and spares, expected at most %d", scenario->file,
                          SESSION_SERVERS_MAX);
+    if (u64_min(scenario->heartbeat_ns, scenario->election_timeout.min_ns) < NS_PER_MS)
+        return error_set(error, ERROR_FORMAT,
+                         "%s: expected a heartbeat and an election timeout of at least 1ms",
+                         scenario->file);
     if (scenario->design == SCENARIO_ALL || scenario->seed_first != scenario->seed_last)
         return error_set(error, ERROR_FORMAT,
                          "%s: it asks for several runs, expected one design and one seed" SEE_PLAY,
