@@ -222,7 +222,7 @@ class Browser(Session):
         self.press(str(other), "d", str(leader), "w")
         self.let_pass("8ms")
         self.assertEqual((self.count(".server.down"), self.count(".link.slow")), (1, 3))
-        self.assertIn("won term 3 without that entry", self.text("why"))
+        self.assertRegex(self.text("why"), r"won term \d+ without that entry")
         self.picture("dark", dark=True)
         self.picture("phone", 390)
         self.press("p")

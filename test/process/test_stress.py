@@ -209,6 +209,12 @@ expect value k "two words"
         self.assertRegex(text, r"kill -9 of all .*\| 3 processes ended by signal 9")
         self.wait_until_nothing_is_left()
 
+    def test_why_is_asked_during_a_fault(self):
+        text = subprocess.run(self.words("--why", "--rounds", "1", "--nemesis", "kill:one"), text=True,
+                              capture_output=True, env=self.environment, cwd=self.directory,
+                              timeout=6 * PATIENCE).stdout
+        self.assertRegex(text, r"why: 1 asked, 0 unknown.*\n.*\n.*kill -9 of one.*it does not answer")
+
     def test_killed_it_leaves_nothing(self):
         process = self.begin()
         process.kill()

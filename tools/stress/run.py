@@ -25,7 +25,8 @@ from steps import Steps
 HERE = os.path.dirname(os.path.abspath(__file__))
 CLIENTS_A_PROCESS = 16
 CLIENT_TIMEOUT = 2  # seconds
-SYMPTOMS = ("election", "refused-vote")  # what raftctl why says of a server without naming a cause
+# What raftctl why says without pointing at anything.
+SYMPTOMS = ("fine", "leads", "no-leader", "no-quorum", "not-followed", "election", "refused-vote", "unknown")
 READER_PATIENCE = 60  # seconds
 OPERATIONS_A_KEY = 500  # about so many: longer histories of one key take long to judge
 
@@ -311,8 +312,8 @@ class Run:
         found = {}
         for line in self.ask_why("--json"):
             for row in json.loads(line)["reasons"] if line.startswith("{") else []:
-                if row["server"] and row["reason"] not in SYMPTOMS and "no leader is known" not in row["text"]:
-                    found.setdefault(row["reason"], "server %(server)d: %(text)s" % row)
+                if row["reason"] not in SYMPTOMS and "no leader is known" not in row["text"]:
+                    found.setdefault(row["reason"], "server %(server)d: %(text)s" % row if row["server"] else row["text"])
         return list(found.values())
 
     def go(self):

@@ -244,6 +244,8 @@ int live_main(int argc, char **argv)
         (void)error_set_errno(&error, ERROR_IO, errno, "write %s", arguments.trace);
     else if (open_first(&arguments, &session, &error) == ERROR_NONE)
         (void)site_serve(&site, &error);
+    if (session.trace != NULL)
+        (void)fclose(session.trace);
     error_print(name, &error);
     return error_exit_code(error.code);
 }
