@@ -240,9 +240,9 @@ int live_main(int argc, char **argv)
             "Open the whole address that raftsim live has printed, including the part after #.\n",
         .answer = respond,
         .context = &session};
-    if (arguments.trace != NULL && (session.trace = fopen(arguments.trace, "we")) == NULL)
-        (void)error_set_errno(&error, ERROR_IO, errno, "write %s", arguments.trace);
-    else if (open_first(&arguments, &session, &error) == ERROR_NONE)
+    if ((arguments.trace == NULL ||
+         session_keep_trace(&session, arguments.trace, &error) == ERROR_NONE) &&
+        open_first(&arguments, &session, &error) == ERROR_NONE)
         (void)site_serve(&site, &error);
     if (session.trace != NULL)
         (void)fclose(session.trace);

@@ -1,6 +1,7 @@
 /* session.c - see session.h. */
 #include "tools/raftsim/live/session.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <string.h>
 #include <unistd.h>
@@ -339,6 +340,14 @@ static enum error_code read_orders(const struct scenario *scenario, struct scrip
         after_run = next->kind == STATEMENT_AFTER; /* see carry_out */
     }
     return ERROR_NONE;
+}
+
+enum error_code session_keep_trace(struct live_session *session, const char *path,
+                                   struct error *error)
+{
+    session->trace = fopen(path, "we");
+    return session->trace != NULL ? ERROR_NONE
+                                  : error_set_errno(error, ERROR_IO, errno, "write %s", path);
 }
 
 enum error_code session_open(struct live_session *session, const char *text, const char *file,

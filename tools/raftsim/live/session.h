@@ -35,7 +35,7 @@ struct script {
     u64 end_ns; /* the furthest that it goes */
 };
 
-/* Large. Begins all zero, but for `trace`. */
+/* Large. Begins all zero. */
 struct live_session {
     FILE *trace; /* a regular file for the trace of the run so far; NULL: none */
     struct script script;
@@ -51,6 +51,11 @@ struct live_session {
     u64 told;                                           /* those of them that went into the story */
     char story[SESSION_STORY_LINES][SESSION_LINE_SIZE]; /* a ring of JSON objects */
 };
+
+/* Before the first session_open: opens `trace`, which the caller flushes and closes. Errors:
+ * ERROR_IO. */
+WARN_UNUSED enum error_code session_keep_trace(struct live_session *session, const char *path,
+                                               struct error *error);
 
 /* Begins again at time 0 with a scenario: a head alone, or a saved session, whose expectations are
  * left out. Errors: ERROR_FORMAT, ERROR_CONFIG; the session is then as it was. */
