@@ -245,9 +245,8 @@ static void trace_event(void *context, const char *line, size_t size)
     static const char key[] = "\"index\":";
     if (size < sizeof(wanted) || memcmp(line, wanted, sizeof(wanted) - 1) != 0)
         return;
-    const char *at = line + size - 1;
-    while (at > line && memcmp(at, key, sizeof(key) - 1) != 0)
-        at--;
+    const char *at = memmem(line, size, key, sizeof(key) - 1);
+    ASSERT(at != NULL);
     appended(context, strtoull(at + sizeof(key) - 1, NULL, 10));
 }
 
