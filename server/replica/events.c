@@ -114,7 +114,15 @@ static void plain(struct events *events, const char *name, u64 index)
 
 void events_appended(struct events *events, u64 index)
 {
-    plain(events, "Replicate", index);
+    const struct log *log = &events->raft->log;
+    if (events->trace == NULL)
+        return;
+    begin(events, "Replicate");
+    if (log_in_memory(log, index))
+        buffer_append_format(&events->line, ",\"entry\":\"%s\"",
+                             entry_type_word(log_entry(log, index).type));
+    buffer_append_format(&events->line, ",\"index\":%" PRIu64, index);
+    end(events);
 }
 
 void events_persisted(struct events *events, u64 index)

@@ -174,6 +174,11 @@ class Page(Case):
         self.assertEqual(", ".join(told["write"][2]["paths"][1]),
                          "clients input, clients lock, clients handle, clients wake, server wait, server send-early, server save")
 
+    def test_the_write_that_is_followed_is_a_clients(self):
+        """Here the first one arrives while the new leader still appends entries of its own."""
+        script = 'told.entries = runs.map(run => stagesOf(run, "write")[0][0].entry);'
+        self.assertEqual(self.look(self.compare("test/scenarios/12-fail-over.scn"), script)["entries"], ["command"] * 3)
+
     def test_pages_to_begin_with(self):
         folder = os.path.join(self.directory, "pages")
         code, text = run(os.path.join(TOP, "tools/raftcompare"), "--build", BUILD, "--pages", folder)

@@ -12,6 +12,7 @@ const eventsAfter = (run, event) => run.lanes.get(event.id).events.slice(event.p
 const COMMAND_MS = 2;
 function isCommand(run, event, words = /\b(set|get|incr|del|cas|member)\b/) {
   if (event.name !== "Replicate" && event.name !== "SendForwardRequest") return false;
+  if (["noop", "session", "feature"].includes(event.entry)) return false; // the leader's own
   for (let i = event.order - 1; i >= 0 && event.at - run.events[i].at <= COMMAND_MS; i--) {
     const {name, text, id} = run.events[i];
     if (name === "Scenario" && words.test(text)) return true;
@@ -151,7 +152,7 @@ const WALKS = {
   },
   write(run, reply, request) {
     const {index, entries, term} = request.event.msg;
-    run.writes ??= run.events.filter(one => isCommand(run, one, /\bset\b/));
+    run.writes ??= run.events.filter(one => one.entry === "command" && isCommand(run, one, /\bset\b/));
     const command = run.writes.find(one => one.state.term === term && one.index > index && one.index <= index + entries);
     return command && [
       [command, "A client's write reaches the leader, which appends it to its log."],
@@ -205,5 +206,5 @@ function beginFlows() {
     if (location.search === "?" + name) follow(name, stages);
   }
   Object.assign(make("span", "", bar), {id: "stage-of-walk", role: "status"});
-  new ResizeObserver(() => requestAnimationFrame(fit)).observe(by("stage"));
+  new ResizeObserver(() => requestAnimationFrame(() => { fit(); draw(); })).observe(by("stage"));
 }

@@ -30,7 +30,7 @@ const THESIS = {
 const EVENTS = {
   BecomeFollower: "becomes follower", BecomeCandidate: "becomes candidate", BecomeLeader: "becomes leader", Stop: "stops",
   InitState: "starts from its disk", Persist: "has synced term, vote and log to its disk", Commit: "advances its commit index",
-  Apply: "applies an entry", Replicate: "appends an entry of its own", InstallSnapshot: "has taken over the leader's snapshot",
+  Apply: "applies an entry", Replicate: "appends a new entry", InstallSnapshot: "has taken over the leader's snapshot",
   PowerLost: "lost power", ProcessKilled: "was killed", ProcessPaused: "is paused", ProcessResumed: "goes on", ProcessStarted: "is started",
   ProcessStopped: "has ended", StopAsked: "is told to stop", ConnectionEnded: "has lost a connection", ConnectionsReset: "has lost its connections",
   NetworkCut: "is cut off", NetworkHealed: "the network is healed", NetworkJoined: "is connected again"};
