@@ -139,6 +139,10 @@ void settings_peers_options(const struct settings *settings, struct peers_option
 /* All but the own address and what is agreed; the callbacks are settings' own. */
 void settings_clients_options(struct settings *settings, struct clients_options *options);
 
+/* Checks what no single line can show: that the values fit together. Errors: ERROR_CONFIG. */
+WARN_UNUSED enum error_code settings_check_fit(const struct settings_values *values,
+                                               struct error *error);
+
 /* Whether what is said of TLS fits together. Errors: ERROR_CONFIG, a file is not named that is
  * needed. */
 WARN_UNUSED enum error_code settings_check_tls(const struct settings_values *values,
