@@ -379,10 +379,11 @@ u16 clients_port(const struct clients *clients)
 
 /* ---- the end ---- */
 
-void clients_drain(struct clients *clients, u64 deadline_ns)
+void clients_drain(struct clients *clients, u64 grace_ns, u64 deadline_ns)
 {
     mutex_lock(&clients->lock);
     clients->drain_asked = true;
+    clients->grace_ns = grace_ns;
     mutex_unlock(&clients->lock);
     clients_wake(clients);
     mutex_lock(&clients->lock);

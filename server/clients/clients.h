@@ -115,11 +115,12 @@ void clients_protect(struct clients *clients, bool is_protected);
 /* The TCP port that it listens on: of use when port 0 was asked for. */
 u16 clients_port(const struct clients *clients);
 
-/* Empties the port in an orderly way: whoever waits to be accepted still is, and then nobody; what
- * comes from now on is refused with COMMAND_STOPPING, what is under way is answered; and a
- * connection ends when nothing is under way and nothing has come for a while. Returns when all have
- * ended, or at the deadline. Thread: any but the server's and the port's. Blocks. */
-void clients_drain(struct clients *clients, u64 deadline_ns);
+/* Empties the port in an orderly way: whoever waits to be accepted still is, and then nobody. For
+ * `grace_ns` commands are still taken, and a connection ends with its next answer; later ones are
+ * refused with COMMAND_STOPPING. What is under way is answered, and silent connections are closed.
+ * Returns when all have ended, or at the deadline. Thread: any but the server's and the port's.
+ * Blocks. */
+void clients_drain(struct clients *clients, u64 grace_ns, u64 deadline_ns);
 
 /* The server's thread has stalled, or does not any more: the port looks at the liveness. Thread:
  * any.

@@ -508,7 +508,8 @@ u32 connection_flush(struct connection *connection, u64 *sent_bytes)
     if (connection->closed || connection->port_sends)
         goto unlock;
     bool ask = false;
-    if (connection->output.size > INLINE_SEND_MAX || connection->tls != NULL) {
+    if (connection->output.size > INLINE_SEND_MAX || connection->tls != NULL ||
+        connection->leaving) {
         connection->port_sends = true;
         connection_charge_locked(connection, 0);
         ask = true;

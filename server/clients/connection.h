@@ -207,6 +207,7 @@ struct connection {
     u8 wait;            /* enum connection_wait; the port alone changes it, and reads it at will */
     u8 protocol;        /* 2 or 3 */
     bool port_sends;    /* the server thread keeps its hands off the socket */
+    bool leaving;       /* the port drains: it sends all answers, since each may be the last */
     bool closing;       /* to be closed when all answers are out */
     bool broken;        /* the socket failed, or an answer had to be dropped */
     bool closed;
@@ -327,6 +328,13 @@ void connection_close_when_done(struct connection *connection);
 /* Whether nothing is under way: all its commands are answered, and all answers are sent. Thread:
  * port. */
 bool connection_is_quiet(struct connection *connection);
+
+/* From now on the server thread leaves all sending to the port. Thread: port. */
+void connection_begin_leaving(struct connection *connection);
+/* Whether answers wait to be sent, and no more are due. Thread: port. */
+bool connection_has_last_answer(struct connection *connection);
+/* Whether a WATCH or a MULTI waits for its EXEC. Thread: port. */
+bool connection_is_in_transaction(struct connection *connection);
 
 /* Closes the socket, drops all answers. Thread: port. */
 void connection_close(struct connection *connection);

@@ -1,15 +1,26 @@
 /* drain.c - the port before the end: everybody is answered, and then let go.
  *
- * A client whose connection is closed while a command of its is on the way never learns what became
- * of that command. So a connection is not closed when its last answer has left, for the client may
- * be about to send the next command; it is closed when nothing has come for DRAIN_QUIET_NS. What
- * comes until then is answered, by a definite error, as all that was accepted before is by its
- * answer. Whoever goes on asking in spite of the error is served with it until the deadline of
- * clients_drain.
+ * RESP has no way to say "go elsewhere", and a client whose connection is closed while a command is
+ * on its way never learns what became of that command. There is one moment at which a client that
+ * waits for its answers is certainly not sending: before it has the last of them. So during the
+ * grace period commands are still executed, and the end of the connection travels in the same TCP
+ * segment as that answer. A connection pool finds it closed before the next use, and connects to
+ * another server; its caller sees no error. Answers that the port gives by itself end nothing:
+ * AUTH, HELLO and PING are usually followed by the command that they prepare.
+ *
+ * After the grace period new commands get a definite error, until the deadline of clients_drain. At
+ * any time a connection is closed when nothing is under way and nothing has come for
+ * DRAIN_QUIET_NS; an open transaction counts as under way during the grace period.
+ *
+ * Rejected: an error sent ahead, for the next command to find. Asynchronous clients take an answer
+ * without a question for a broken protocol.
  *
  * Connections are looked at every DRAIN_LOOK_MS: nobody else would tell that nothing has happened.
  *
  * Thread: the port's. */
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "server/clients/port.h"
@@ -17,17 +28,41 @@
 #define DRAIN_QUIET_NS (100 * NS_PER_MS)
 
 /* Whoever has connected by now is served, and not reset by the closing of the listener. */
-static void begin(struct clients *clients)
+static void begin(struct clients *clients, u64 grace_ns)
 {
     while (port_accept(clients))
         continue;
     listeners_close(&clients->listeners);
     clients->draining = true;
+    clients->grace_ends_ns = clients->now_ns + grace_ns;
+    for (struct connection *at = clients->connections; at != NULL; at = at->next)
+        connection_begin_leaving(at);
 }
 
-static bool may_end(struct connection *connection, u64 now_ns)
+static bool has_more_to_say(struct connection *connection)
 {
-    if (!connection_is_quiet(connection)) {
+    u8 next;
+    return connection_is_in_transaction(connection) ||
+           connection->input.size > connection->input_start ||
+           recv(connection->fd, &next, 1, MSG_PEEK | MSG_DONTWAIT) > 0;
+}
+
+void drain_note_answer(struct clients *clients, struct connection *connection)
+{
+    const int on = 1;
+    if (drain_refuses(clients) || !connection_has_last_answer(connection) ||
+        has_more_to_say(connection))
+        return;
+    /* The kernel holds the end of the answer back until the socket is closed. */
+    if (setsockopt(connection->fd, IPPROTO_TCP, TCP_CORK, &on, sizeof(on)) == 0)
+        connection_close_when_done(connection);
+}
+
+static bool may_end(const struct clients *clients, struct connection *connection)
+{
+    u64 now_ns = clients->now_ns;
+    if (!connection_is_quiet(connection) ||
+        (!drain_refuses(clients) && connection_is_in_transaction(connection))) {
         connection->quiet_ns = 0;
         return false;
     }
@@ -42,7 +77,7 @@ static void end_the_quiet(struct clients *clients)
     struct connection *next;
     for (struct connection *at = clients->connections; at != NULL; at = next) {
         next = at->next;
-        if (!may_end(at, clients->now_ns))
+        if (!may_end(clients, at))
             continue;
         connection_close_when_done(at); /* so that what it may have sent just now resets nothing */
         port_close(clients, at);
@@ -53,11 +88,12 @@ void drain_work(struct clients *clients)
 {
     mutex_lock(&clients->lock);
     bool asked = clients->drain_asked && !clients->drained;
+    u64 grace_ns = clients->grace_ns;
     mutex_unlock(&clients->lock);
     if (!asked || clients->stopping)
         return;
     if (!clients->draining)
-        begin(clients);
+        begin(clients, grace_ns);
     end_the_quiet(clients);
     if (clients->connections != NULL)
         return;

@@ -456,6 +456,8 @@ static bool serve_handed_over(struct clients *clients)
         first = connection->port_next;
         connection_note_taken(connection);
         if (!connection->closed) {
+            if (clients->draining)
+                drain_note_answer(clients, connection);
             dispatch_shapes(clients, connection);
             port_serve(clients, connection);
             bounds_note(clients, connection);

@@ -87,7 +87,8 @@ struct clients {
     struct condition quiet; /* input_stopped or drained has become true */
     struct connection *dirty_first;  /* Guarded by lock, as all in this group. To be sent to. */
     struct connection *port_first;   /* that want the port */
-    bool drain_asked;                /* nobody is admitted any more, and what comes is refused */
+    u64 grace_ns;                    /* of clients_drain */
+    bool drain_asked;                /* nobody is admitted any more */
     bool drained;                    /* and all connections have ended */
     bool stop_asked;                 /* no more input */
     bool end_asked;                  /* close everything, end the thread */
@@ -101,6 +102,7 @@ struct clients {
     bool listening; /* epoll watches them */
     bool stalled;   /* the server's thread, when this round began */
     bool draining;
+    u64 grace_ends_ns; /* while draining: new commands are refused from then on */
     bool stopping;
     struct hosts hosts;
     struct crowd crowd;
@@ -253,6 +255,14 @@ void figures_work(struct clients *clients);
 /* drain.c: begins to drain if that was asked for; ends the connections that have nothing under way.
  * Each round, Thread: port. */
 void drain_work(struct clients *clients);
+/* The server has answered this connection during a drain: ends it with that answer, if the client
+ * is in the middle of nothing. Thread: port. */
+void drain_note_answer(struct clients *clients, struct connection *connection);
+
+static inline bool drain_refuses(const struct clients *clients)
+{
+    return clients->draining && clients->now_ns >= clients->grace_ends_ns;
+}
 
 /* slow_commands.c: the answers to these commands are given now. Thread: any. */
 void clients_note_answers(struct clients *clients, const struct command_list *commands,

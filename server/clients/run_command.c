@@ -106,9 +106,9 @@ void dispatch_read(struct clients *clients, struct connection *connection, enum 
 /* Whether nothing goes to the server any more; the reply says so then. */
 static bool refused(struct clients *clients)
 {
-    if (!clients->draining && !clients->stalled)
+    if (!drain_refuses(clients) && !clients->stalled)
         return false;
-    enum command_failure why = clients->draining ? COMMAND_STOPPING : COMMAND_STALLED;
+    enum command_failure why = drain_refuses(clients) ? COMMAND_STOPPING : COMMAND_STALLED;
     buffer_clear(&clients->reply);
     failure_value(&(struct failure){.why = why}, &clients->reply);
     return true;

@@ -349,11 +349,13 @@ enum mailraft_result mailraft_start(struct mailraft *server, struct mailraft_err
 /* Leadership is handed over first: an attempt takes an election timeout at most, and may cost an
  * election; a server alone has nobody to hand it to, and one without patience leaves it to the
  * others to find out. Clients are served meanwhile. Then they are
- * answered and let go, and if leadership has come back by then, it is handed over once more. */
-static void drain(struct mailraft *server)
+ * answered and let go, and if leadership has come back by then, it is handed over once more.
+ * A server that was `removed` has no leader to forward to, so it takes no new commands. */
+static void drain(struct mailraft *server, bool removed)
 {
     mutex_lock(&server->settings.lock);
     u64 patience_ns = server->settings.values.stop_timeout;
+    u64 grace_ns = u64_min(server->settings.values.stop_grace, patience_ns / 2);
     u64 attempts_ns = 3 * server->settings.values.election_timeout.high;
     mutex_unlock(&server->settings.lock);
     bool alone = atomic_load(&server->members) == 1 || patience_ns == 0;
@@ -364,7 +366,7 @@ static void drain(struct mailraft *server)
     if (!alone)
         hand_over_before_stop(&server->hand_over, slot, u64_min(deadline_ns, now_ns + attempts_ns));
     if (server->clients != NULL)
-        clients_drain(server->clients, deadline_ns);
+        clients_drain(server->clients, removed ? 0 : grace_ns, deadline_ns);
     if (!alone)
         hand_over_before_stop(
             &server->hand_over, slot,
@@ -377,9 +379,10 @@ static void stop(void *argument)
     struct mailraft *server = argument;
     mutex_lock(&server->lock);
     bool ended = server->ended;
+    bool removed = server->removed;
     mutex_unlock(&server->lock);
     if (!ended)
-        drain(server);
+        drain(server, removed);
     if (server->clients != NULL)
         clients_stop(server->clients);
     (void)mail_post(server_slot(server->server), mail_create(MAIL_STOP));

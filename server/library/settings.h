@@ -27,6 +27,7 @@ struct settings_values {
     u64 leader_wait;
     u64 forward_timeout;
     u64 stop_timeout;
+    u64 stop_grace;
     u64 message_bytes;
     u64 window_bytes;
     u64 round_bytes;

@@ -111,6 +111,19 @@ class PatientClient(redis.Redis):
             time.sleep(0.02)
 
 
+def roaming(client, addresses):
+    """Makes the client connect to the first of these (host, port) that listens when its own server does not, as
+    it would with a name that has several addresses. No command is ever sent twice."""
+    class Connection(client.connection_pool.connection_class):
+        def _connect(self):
+            for self.host, self.port in [(self.host, self.port), *addresses]:
+                with contextlib.suppress(ConnectionRefusedError):
+                    return super()._connect()
+            raise ConnectionRefusedError("no server listens")
+    client.connection_pool.connection_class = Connection
+    return client
+
+
 class Server:
     """One member: its directory, its log, and its process while it has one."""
 
@@ -357,10 +370,13 @@ class Load:
         except Exception as error:  # whatever it is, the test must hear of it
             self.errors.append(repr(error))
 
+    def _client(self, at):
+        return self.servers[at % len(self.servers)].client(patient=False, socket_timeout=15 * SLOW)
+
     def _write(self, number):
         at = number
         count = 0
-        client = self.servers[at % len(self.servers)].client(patient=False, socket_timeout=15 * SLOW)
+        client = self._client(at)
         while not self.stopping.is_set():
             count += 1
             key, value = "load:%d:%d" % (number, count), "v%d" % count
@@ -375,7 +391,7 @@ class Load:
             if "done" not in (outcome, counted):
                 at += 1
                 client.close()
-                client = self.servers[at % len(self.servers)].client(patient=False, socket_timeout=15 * SLOW)
+                client = self._client(at)
                 time.sleep(0.01)
         client.close()
 

@@ -25,7 +25,8 @@ while not os.path.exists("/run/enough"):
         client.set("key:%d" % done, done)
     except redis.RedisError as error:  # the same key again, at the next one
         word = type(error).__name__ if isinstance(error, redis.ConnectionError) else str(error).split()[0]
-        said[word] = said.get(word, 0) + 1
+        if "Connection refused" not in str(error):  # else nothing was sent: it looks for a server that listens
+            said[word] = said.get(word, 0) + 1
         at = (at + 1) % 3
         client = redis.Redis(port=ports[at], socket_timeout=20)
         time.sleep(0.01)
@@ -124,7 +125,7 @@ class Package(machine.Case):
         self.assertFalse(set(before) & set(after))
         self.assertEqual(figures["lost"], [])
         self.assertGreater(figures["done"], 100)
-        self.assertLessEqual(set(figures["said"]), {"ConnectionError", "CLUSTERDOWN", "BUSY", "TIMEOUT"})
+        self.assertEqual(figures["said"], {})
         version = self.machine.must("dpkg-query", "--show", "--showformat=${Version}", "mailraft")
         self.assertTrue(version.endswith("+next"))
 

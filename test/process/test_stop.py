@@ -1,13 +1,17 @@
 """A server that is told to end, by SIGTERM or SIGINT: it answers before it goes."""
 import re
 import signal
+import socket
 import threading
 import time
 
 import cluster
-from cluster import CALM, NOT_EXECUTED, PATIENCE, UNKNOWN, Case, wait_until
+from cluster import CALM, NOT_EXECUTED, PATIENCE, UNKNOWN, Case, Load, roaming, wait_until
+from test_tls import Tls
 
 CLIENTS = 32
+NO_GRACE = "stop-grace 0ms\n"  # for clients that use a connection without checking it
+LONG_GRACE = "stop-timeout 2m\nstop-grace 1m\n"
 
 
 def command(*words):
@@ -88,7 +92,7 @@ class Stop(Case):
         """Each server in turn is told to end, and started again, under load. Nobody is left without
         an answer, or with one that says that the outcome is unknown."""
         self.use(design)
-        servers = self.cluster(settings=CALM, name=design).start()
+        servers = self.cluster(settings=CALM + NO_GRACE, name=design).start()
         stopping = threading.Event()
         ending = None
         talkers = [Talker(servers.servers, i, lambda server: server != ending, stopping) for i in range(CLIENTS)]
@@ -134,7 +138,7 @@ class Stop(Case):
         self.in_turn("mixed", signal.SIGTERM)
 
     def test_refuses_what_is_new_and_lets_the_silent_go(self):
-        servers = self.cluster(settings=CALM).start()
+        servers = self.cluster(settings=CALM + NO_GRACE).start()
         for server in (servers.wait_for_leader(), servers.followers()[0]):
             idle, busy = server.raw(), server.raw()
             busy.sendall(command("SET", "key", "1"))
@@ -197,3 +201,63 @@ class Stop(Case):
                 break
             answers += more
         self.assertTrue(re.match(rb"^(-(TIMEOUT|CLUSTERDOWN) .*\r\n)?$", answers), answers)
+
+
+class Grace(Tls):
+    def restart_all(self, servers, connect):
+        class Roaming(Load):
+            def _client(self, at):
+                return roaming(connect(self.servers[at % 3]), [("127.0.0.1", s.port) for s in self.servers])
+        load = Roaming(servers.servers)
+        self.addCleanup(load.stopping.set)
+        for server in [servers.wait_for_leader(), *servers.followers()]:
+            load.wait_for_more(200)
+            self.assertEqual(server.end(signal.SIGTERM), 0)
+            server.start()
+            wait_until("it follows", lambda s=server: s.info().get("raft_leader_id", 0) != 0)
+        load.stop()
+        self.assertEqual((load.refused, load.unknown, load.counter_unknown), ({}, {}, 0))
+        self.assertEqual(load.counter_done, len(load.done))
+        load.check(self, servers)
+
+    def test_a_rolling_restart_costs_no_error(self):
+        servers = self.cluster(settings=CALM + LONG_GRACE + "leader-wait 10s\n").start()
+        self.restart_all(servers, lambda server: server.client(patient=False))
+
+    def test_nor_with_tls(self):
+        servers = self.prepare(3, LONG_GRACE + "leader-wait 10s\nclient-tls offer\npeer-tls require\n").start()
+        self.restart_all(servers, lambda server: self.client(server, patient=False))
+
+    def test_a_transaction_is_finished_and_the_end_comes_with_its_answer(self):
+        server = self.cluster(1, CALM + LONG_GRACE).start()[1]
+
+        def ask(question, answer):
+            link.sendall(question + b"\r\n")
+            self.assertEqual(link.recv(100), answer + b"\r\n")
+
+        def drains():
+            ask(b"GET key", b"$-1")
+            with socket.socket() as probe:
+                return probe.connect_ex(("127.0.0.1", server.port)) != 0
+        with server.raw() as link:
+            ask(b"WATCH key", b"+OK")
+            server.signal(signal.SIGTERM)
+            wait_until("it takes no new connections", drains)
+            ask(b"GET key", b"$-1")
+            time.sleep(0.3)  # longer than an idle connection is kept
+            ask(b"MULTI", b"+OK")
+            ask(b"INCR key", b"+QUEUED")
+            ask(b"EXEC", b"*1\r\n:1")
+            link.setblocking(False)
+            self.assertEqual(link.recv(100), b"")
+
+    def test_commands_are_refused_when_it_is_over(self):
+        server = self.cluster(1, CALM + "stop-grace 200ms\nstop-timeout 1m\n").start()[1]
+        with server.raw() as link:
+            link.sendall(b"WATCH key\r\n")
+            heard = link.recv(100)
+            server.signal(signal.SIGTERM)
+            while heard in (b"+OK\r\n", b"$-1\r\n"):
+                link.sendall(b"GET key\r\n")
+                heard = link.recv(100)
+            self.assertRegex(heard, b"^-CLUSTERDOWN this server is stopping")

@@ -13,7 +13,7 @@ import unittest
 import redis
 
 import machine
-from cluster import PATIENCE, TOP, Load, PatientClient, wait_until
+from cluster import PATIENCE, TOP, Load, PatientClient, roaming, wait_until
 from test_package import PACKAGES, later_package, package
 from test_tls import Authority
 
@@ -103,6 +103,9 @@ class Clients(Load):
         self.counted = 0
         self.last = time.monotonic()
         super().__init__(servers, threads=4)
+
+    def _client(self, at):
+        return roaming(super()._client(at), [(server.address, 6001) for server in self.servers])
 
     def _try(self, write):
         outcome = super()._try(lambda: self._note(write))
@@ -196,6 +199,7 @@ class Trial(machine.Case):
             server.wait(*self.servers)
             self.assertIn("+next", server.must("dpkg-query", "--show", "mailraft"))
         self.clients.wait_for_more()
+        self.assertEqual(self.clients.said, {})
 
     def fill_a_disk(self):
         """Something else on that machine takes all there is. The log goes on where space is reserved; then the

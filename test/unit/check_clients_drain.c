@@ -17,7 +17,7 @@ static void drain_run(void *context)
 {
     struct drain *drain = context;
     u64 began_ns = clock_monotonic_ns();
-    clients_drain(drain->rig->clients, began_ns + drain->patience_ns);
+    clients_drain(drain->rig->clients, 0, began_ns + drain->patience_ns);
     drain->took_ns = clock_monotonic_ns() - began_ns;
 }
 
@@ -118,8 +118,8 @@ END_TEST
 START_TEST(clients_drain__without_clients_at_once)
 {
     struct rig *rig = rig_create_usual();
-    clients_drain(rig->clients, UINT64_MAX);
-    clients_drain(rig->clients, UINT64_MAX); /* a second time there is nothing left to do */
+    clients_drain(rig->clients, 0, UINT64_MAX);
+    clients_drain(rig->clients, 0, UINT64_MAX); /* a second time there is nothing left to do */
     rig_destroy(rig);
 }
 END_TEST
