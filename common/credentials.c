@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/rng.h"
@@ -65,6 +66,14 @@ static bool path_of(const char *directory, char *path, size_t size)
     return (size_t)snprintf(path, size, "%s/rescue", directory) < size;
 }
 
+/* A file that root makes must be readable by the user who runs the server. */
+static bool give_to_owner(int file, const char *directory)
+{
+    struct stat found;
+    return geteuid() != 0 ||
+           (stat(directory, &found) == 0 && fchown(file, found.st_uid, (gid_t)-1) == 0);
+}
+
 enum error_code rescue_make(const char *directory, char password[RESCUE_PASSWORD_SIZE],
                             struct error *error)
 {
@@ -81,7 +90,8 @@ enum error_code rescue_make(const char *directory, char password[RESCUE_PASSWORD
     if (file < 0)
         return error_set_errno(error, errno == ENOENT ? ERROR_MISSING : ERROR_IO, errno, "make %s",
                                path);
-    bool is_written = dprintf(file, "%s\n", text) == SHA256_TEXT_SIZE && fsync(file) == 0;
+    bool is_written = give_to_owner(file, directory) &&
+                      dprintf(file, "%s\n", text) == SHA256_TEXT_SIZE && fsync(file) == 0;
     int why = errno;
     is_written = close(file) == 0 && is_written;
     return is_written ? ERROR_NONE : error_set_errno(error, ERROR_IO, why, "write %s", path);

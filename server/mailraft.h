@@ -202,6 +202,13 @@ void mailraft_destroy(struct mailraft *server);
 enum mailraft_result mailraft_make(const struct mailraft_options *options,
                                    struct mailraft_answer *told, struct mailraft_error *error);
 
+/* For a key-value store whose administrators' passwords are lost: makes a password for user
+ * "rescue", who may do everything at this server from its next start until the one after that. The
+ * data directory must be this server's (MAILRAFT_MISMATCH), and may be in use. Blocks. */
+enum mailraft_result mailraft_rescue(const struct mailraft_options *options,
+                                     struct mailraft_answer *password,
+                                     struct mailraft_error *error);
+
 /* Makes this server a member of a cluster of key-value stores that runs: `through` are addresses at
  * which members take clients. `listen` is "HOST:PORT,HOST:PORT", for peers and for clients; NULL:
  * this machine's address, and the ports of the member that answers. `*id` is options->id, or 0, and

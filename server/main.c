@@ -7,7 +7,6 @@
 #include <sysexits.h>
 #include <unistd.h>
 
-#include "common/credentials.h"
 #include "common/process.h"
 #include "common/progress_bar.h"
 #include "common/report.h"
@@ -202,19 +201,15 @@ static int join(struct raftd *raftd)
 /* The password goes to the one who asks, and nowhere else. */
 static int make_rescue(struct raftd *raftd)
 {
-    char password[RESCUE_PASSWORD_SIZE];
-    struct error error;
+    struct mailraft_answer password = MAILRAFT_ANSWER;
     choose_data(raftd);
-    enum error_code code = rescue_make(raftd->options.data, password, &error);
-    if (code != ERROR_NONE) {
-        raftd->error.result = code == ERROR_MISSING ? MAILRAFT_MISSING : MAILRAFT_IO;
-        (void)snprintf(raftd->error.text, sizeof(raftd->error.text), "%s", error.text);
-        return fail(raftd);
-    }
-    printf("start server %u (again): then user rescue may do everything there, with the password "
-           "%s\n",
-           raftd->options.id, password);
-    return EX_OK;
+    if (mailraft_rescue(&raftd->options, &password, &raftd->error) == MAILRAFT_OK)
+        printf(
+            "start server %u (again): then user rescue may do everything there, with the password "
+            "%s\n",
+            raftd->options.id, (const char *)password.data);
+    mailraft_answer_free(&password);
+    return fail(raftd);
 }
 
 /* ---- running ---- */

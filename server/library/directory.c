@@ -338,7 +338,7 @@ static enum error_code check_consent(const struct making *making, const struct s
     return ERROR_NONE;
 }
 
-static enum error_code check_owner(const struct making *making, const struct metadata *found,
+enum error_code making_check_owner(const struct making *making, const struct metadata *found,
                                    struct error *error)
 {
     const char *cluster_id = making->settings->values.cluster_id;
@@ -434,7 +434,7 @@ static enum error_code force_new_cluster(struct making *making, struct error *er
         code = salvage_read(&salvage, making->empty, from, making->settings->values.segment_bytes,
                             making->settings->report, error);
     if (code == ERROR_NONE)
-        code = check_owner(making, &salvage.metadata, error);
+        code = making_check_owner(making, &salvage.metadata, error);
     if (code == ERROR_NONE) {
         say_what_is_lost(making, &salvage);
         code = check_consent(making, &salvage, error);

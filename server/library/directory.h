@@ -34,6 +34,10 @@ struct making {
  * ERROR_IO. */
 WARN_UNUSED enum error_code making_check_empty(const char *data, struct error *error);
 
+/* Whether a directory with this metadata is that of `making->self`. Errors: ERROR_MISMATCH. */
+WARN_UNUSED enum error_code making_check_owner(const struct making *making,
+                                               const struct metadata *found, struct error *error);
+
 /* The one that founds the cluster. Errors: ERROR_EXISTS, ERROR_IO, ERROR_NO_SPACE. */
 WARN_UNUSED enum error_code making_bootstrap(struct making *making, struct error *error);
 

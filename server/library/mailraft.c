@@ -288,8 +288,11 @@ void mailraft_destroy(struct mailraft *server)
 
 /* ---- without running ---- */
 
-enum mailraft_result mailraft_make(const struct mailraft_options *options,
-                                   struct mailraft_answer *told, struct mailraft_error *error)
+/* Does `work` on the data directory of a server that is not started. */
+static enum mailraft_result work_offline(const struct mailraft_options *options,
+                                         enum error_code (*work)(struct mailraft *, struct buffer *,
+                                                                 struct error *),
+                                         struct mailraft_answer *told, struct mailraft_error *error)
 {
     struct mailraft *server;
     enum mailraft_result result = mailraft_create(options, &server, error);
@@ -300,10 +303,22 @@ enum mailraft_result mailraft_make(const struct mailraft_options *options,
     buffer_init(&text);
     enum error_code code =
         server->data != NULL
-            ? opening_make(server, &text, &failure)
-            : error_set(&failure, ERROR_CONFIG, "options.data is missing: the directory to make");
+            ? work(server, &text, &failure)
+            : error_set(&failure, ERROR_CONFIG, "options.data is missing: the data directory");
     answer_put(told, text.data, text.size);
     buffer_deinit(&text);
     mailraft_destroy(server);
     return error_give(error, code, &failure);
+}
+
+enum mailraft_result mailraft_make(const struct mailraft_options *options,
+                                   struct mailraft_answer *told, struct mailraft_error *error)
+{
+    return work_offline(options, opening_make, told, error);
+}
+
+enum mailraft_result mailraft_rescue(const struct mailraft_options *options,
+                                     struct mailraft_answer *password, struct mailraft_error *error)
+{
+    return work_offline(options, opening_rescue, password, error);
 }

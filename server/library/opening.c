@@ -7,9 +7,11 @@
 #include <sys/stat.h>
 
 #include "common/clock.h"
+#include "common/credentials.h"
 #include "server/library/adapter.h"
 #include "server/library/directory.h"
 #include "server/machine/kv.h"
+#include "server/storage/metadata.h"
 
 #define MEMORY_BYTES (4096 * MIB) /* of a server without a directory: then its disk is full */
 
@@ -205,4 +207,35 @@ enum error_code opening_check(struct mailraft *server, struct error *error)
                          name_data(server), found->cluster_id, name_config(server), cluster_id);
     compare_members(server);
     return ERROR_NONE;
+}
+
+/* Takes no lock and changes nothing: the directory's server may be running. */
+static enum error_code check_owner(struct mailraft *server, struct error *error)
+{
+    const struct making making = {.settings = &server->settings, .self = server->self};
+    struct metadata_file metadata;
+    struct vfs *vfs;
+    enum error_code code = vfs_posix_create(server->data, &vfs, error);
+    if (code != ERROR_NONE)
+        return code;
+    code = metadata_open(&metadata, vfs, &server->report, error);
+    if (code == ERROR_NONE) {
+        code = making_check_owner(&making, &metadata.current, error);
+        metadata_close(&metadata);
+    }
+    vfs_posix_destroy(vfs);
+    return code;
+}
+
+enum error_code opening_rescue(struct mailraft *server, struct buffer *password,
+                               struct error *error)
+{
+    char made[RESCUE_PASSWORD_SIZE];
+    if (check_owner(server, error) != ERROR_NONE)
+        return error_add(error, "cannot use %s as the data directory of server %" PRIu32,
+                         server->data, server->self->id);
+    enum error_code code = rescue_make(server->data, made, error);
+    if (code == ERROR_NONE)
+        buffer_append_string(password, made);
+    return code;
 }

@@ -14,6 +14,10 @@ WARN_UNUSED enum error_code opening_directory(struct mailraft *server, struct er
 WARN_UNUSED enum error_code opening_make(struct mailraft *server, struct buffer *told,
                                          struct error *error);
 
+/* Makes a rescue password (credentials.h) if the directory is this server's. Blocks. */
+WARN_UNUSED enum error_code opening_rescue(struct mailraft *server, struct buffer *password,
+                                           struct error *error);
+
 /* An empty machine, as the options say: the program's, or a key-value store. */
 struct machine *opening_machine(const struct mailraft *server);
 

@@ -318,6 +318,21 @@ class Passwords(Case):
         with cluster[1].client(patient=False, username="rescue", password=once) as client:
             self.assertRaisesRegex(redis.RedisError, "invalid username-password", client.ping)
 
+    def test_a_rescue_looks_whose_directory_it_is(self):
+        cluster, other = self.cluster(), self.cluster(1, name="other", cluster_id="other")
+        cluster.init()
+        other.init()
+        for data, status, why in ((cluster[2].data, 78, "belongs to server 2"),
+                                  (other[1].data, 78, "belongs to cluster other"), (self.directory, 66, "metadata")):
+            code, text = run(*cluster[1].words("--rescue", "--data", data))
+            self.assertEqual(code, status, text)
+            self.assertIn(why, text)
+            self.assertNotIn("rescue", os.listdir(data))
+        if os.geteuid() == 0:  # the package's servers are not root
+            os.chown(cluster[1].data, 65534, -1)
+            self.assertEqual(run(*cluster[1].words("--rescue"))[0], 0)
+            self.assertEqual(os.stat(os.path.join(cluster[1].data, "rescue")).st_uid, 65534)
+
     def test_protected_mode(self):
         """Without a password nobody of another machine is let in, and hears why."""
         address = own_address()
