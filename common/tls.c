@@ -232,22 +232,30 @@ static void load_again(struct tls *tls)
            "the certificates have changed: new connections use the new ones");
 }
 
-/* Says once a day that the end is near. */
+/* Whether the end is near or past; then `words` says so, to follow "the certificate". */
+static bool describe_expiry(u64 expires_s, u64 now_s, char *words, size_t size)
+{
+    if (expires_s == 0 || expires_s > now_s + WARN_DAYS * DAY_S)
+        return false;
+    if (expires_s <= now_s)
+        (void)snprintf(words, size, "has expired: nobody who checks it connects any more");
+    else
+        (void)snprintf(words, size, "expires in %llu days",
+                       (unsigned long long)((expires_s - now_s) / DAY_S));
+    return true;
+}
+
+/* Logs that once a day. */
 static void say_expiry(struct tls *tls)
 {
+    char words[64];
     u64 now_s = clock_wall_ns() / NS_PER_S;
     u64 expires_s = tls_expires_s(tls);
-    if (expires_s == 0 || now_s / DAY_S == tls->said_day || expires_s > now_s + WARN_DAYS * DAY_S)
+    if (now_s / DAY_S == tls->said_day || !describe_expiry(expires_s, now_s, words, sizeof(words)))
         return;
     tls->said_day = now_s / DAY_S;
-    if (expires_s <= now_s)
-        REPORT(tls->report, REPORT_ERROR, "tls",
-               "the certificate %s has expired: nobody who checks it connects any more",
-               tls->paths[0]);
-    else
-        REPORT(tls->report, expires_s <= now_s + ALARM_DAYS * DAY_S ? REPORT_ERROR : REPORT_WARN,
-               "tls", "the certificate %s, or one that it depends on, expires in %llu days",
-               tls->paths[0], (unsigned long long)((expires_s - now_s) / DAY_S));
+    REPORT(tls->report, expires_s <= now_s + ALARM_DAYS * DAY_S ? REPORT_ERROR : REPORT_WARN, "tls",
+           "the certificate %s, or one that it depends on, %s", tls->paths[0], words);
 }
 
 static void keep(void *argument)
@@ -292,15 +300,11 @@ bool tls_has_trouble(struct tls *tls, char *why, size_t size)
     u64 now_s = clock_wall_ns() / NS_PER_S;
     why[0] = '\0';
     mutex_lock(&tls->lock);
-    u64 expires_s = tls->expires_s;
     if (tls->refused.code != ERROR_NONE)
         (void)snprintf(why, size, "has changed, and the new one is not taken: %s",
                        tls->refused.text);
-    else if (expires_s != 0 && expires_s <= now_s)
-        (void)snprintf(why, size, "has expired: nobody who checks it connects any more");
-    else if (expires_s != 0 && expires_s <= now_s + WARN_DAYS * DAY_S)
-        (void)snprintf(why, size, "expires in %llu days",
-                       (unsigned long long)((expires_s - now_s) / DAY_S));
+    else
+        (void)describe_expiry(tls->expires_s, now_s, why, size);
     mutex_unlock(&tls->lock);
     return why[0] != '\0';
 }
