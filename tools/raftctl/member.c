@@ -10,6 +10,7 @@
 
 #include "common/clock.h"
 #include "common/progress_bar.h"
+#include "tools/raftctl/json.h"
 
 /* The entry that begins a change must be committed. */
 #define ANSWER_NS (10 * NS_PER_S)
@@ -136,10 +137,13 @@ static void print_listed(const struct target *leader, const struct listed *liste
 
 static void print_listed_json(const struct listed *listed, bool first)
 {
-    printf("%s{\"id\":%u,\"voter\":%s,\"peer\":\"%s\",\"client\":\"%s\",\"change\":%" PRIu64
-           ",\"becomes\":\"%s\"}",
-           first ? "" : ",", listed->id, listed->voter != 0 ? "true" : "false", listed->peer,
-           listed->client, listed->change, listed->change != 0 ? listed->becomes : "");
+    printf("%s{\"id\":%u,\"voter\":%s", first ? "" : ",", listed->id,
+           listed->voter != 0 ? "true" : "false");
+    json_print_field("peer", listed->peer);
+    json_print_field("client", listed->client);
+    printf(",\"change\":%" PRIu64, listed->change);
+    json_print_field("becomes", listed->change != 0 ? listed->becomes : "");
+    printf("}");
 }
 
 static enum error_code list(struct raftctl *raftctl, struct error *error)

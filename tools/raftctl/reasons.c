@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/text.h"
 #include "server/rules/election.h"
+#include "tools/raftctl/json.h"
 
 static const struct {
     const char *word;
@@ -66,15 +66,6 @@ void reasons_write(const struct reasons *reasons, struct buffer *to)
     }
 }
 
-void reason_write_string(struct buffer *to, const char *text, size_t size_max)
-{
-    size_t size = strnlen(text, size_max);
-    buffer_append_string(to, "\"");
-    u8 *escaped = buffer_reserve(to, size * TEXT_ESCAPE_FACTOR);
-    to->size += text_escape((char *)escaped, text, size);
-    buffer_append_string(to, "\"");
-}
-
 void reasons_write_json(const struct reasons *reasons, struct buffer *to)
 {
     buffer_append_format(to, "{\"wrong\":%s,\"reasons\":[",
@@ -85,9 +76,9 @@ void reasons_write_json(const struct reasons *reasons, struct buffer *to)
             to,
             "%s{\"reason\":\"%s\",\"wrong\":%s,\"server\":%" PRIu32 ",\"text\":", i > 0 ? "," : "",
             kinds[reason->kind].word, kinds[reason->kind].wrong ? "true" : "false", reason->server);
-        reason_write_string(to, reason->text, REASON_SIZE);
+        json_append_string(to, reason->text, REASON_SIZE);
         buffer_append_string(to, ",\"rule\":");
-        reason_write_string(to, reason->rule, REASON_SIZE);
+        json_append_string(to, reason->rule, REASON_SIZE);
         buffer_append_string(to, "}");
     }
     buffer_append_string(to, "]}\n");

@@ -93,8 +93,6 @@ bool reasons_complain(const struct reasons *reasons);
 /* Appends a line for each: for people, or one JSON object on one line with all of them. */
 void reasons_write(const struct reasons *reasons, struct buffer *to);
 void reasons_write_json(const struct reasons *reasons, struct buffer *to);
-/* Appends the text, or its first `size_max` bytes, as a JSON string. */
-void reason_write_string(struct buffer *to, const char *text, size_t size_max);
 
 /* The rule behind the words with which a server gives or refuses its vote; "": none. */
 const char *reason_rule_of_vote(const char *why);

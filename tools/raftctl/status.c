@@ -8,10 +8,10 @@
 #include <time.h>
 
 #include "common/clock.h"
-#include "common/text.h"
 #include "server/mail/status.h"
 #include "tools/raftctl/clusters.h"
 #include "tools/raftctl/explain.h"
+#include "tools/raftctl/json.h"
 
 enum {
     AGAIN_MS = 20, /* pause between two rounds of --wait */
@@ -190,13 +190,6 @@ void status_print(const struct raftctl *raftctl, const struct verdict *verdict)
     print_verdict(raftctl, verdict);
 }
 
-static void print_json_string(const char *name, const char *value)
-{
-    char escaped[WORD_SIZE * TEXT_ESCAPE_FACTOR];
-    size_t size = text_escape(escaped, value, strnlen(value, WORD_SIZE));
-    printf("\"%s\":\"%.*s\"", name, (int)size, escaped);
-}
-
 /* ",name:value" of a key of INFO, with the type that the server's own table gives it. What the
  * server does not say, since it is older or does not know it, is left out. */
 static void print_json_info(const struct target *target, const char *name, const char *key)
@@ -208,8 +201,7 @@ static void print_json_info(const struct target *target, const char *name, const
     if (value[0] == '\0')
         return;
     if (field->kind == STATUS_HEX || !status_is_number(field->kind)) {
-        printf(",");
-        print_json_string(name, value);
+        json_print_field(name, value);
     } else if (field->kind == STATUS_FLAG) {
         printf(",\"%s\":%s", name, strcmp(value, "0") != 0 ? "true" : "false");
     } else if (isdigit((unsigned char)value[0])) {
@@ -260,15 +252,14 @@ static void print_json_server(const struct target *target)
 static void print_json_target(const struct raftctl *raftctl, const struct verdict *verdict,
                               const struct target *target)
 {
-    printf("{\"id\":%u,", target_known_id(target));
-    print_json_string("address", target->address);
+    printf("{\"id\":%u", target_known_id(target));
+    json_print_field("address", target->address);
     printf(",\"reachable\":%s", target->info != NULL ? "true" : "false");
     if (target_is_valid(target)) {
         print_json_server(target);
         printf(",\"recognised\":%s", is_recognised(raftctl, verdict, target) ? "true" : "false");
     } else {
-        printf(",");
-        print_json_string("trouble", target->trouble);
+        json_print_field("trouble", target->trouble);
     }
     u64 trails;
     u64 contact_ms;

@@ -14,8 +14,8 @@
 
 #include "common/clock.h"
 #include "common/tcp.h"
-#include "common/text.h"
 #include "server/mailraft.h"
+#include "tools/raftctl/json.h"
 
 enum { FIELDS = 8, KINDS_MAX = 32, KEEPALIVE_S = 15 };
 
@@ -125,10 +125,12 @@ static void print_json(const struct told *told)
 {
     printf("{\"event\":\"%s\",\"server\":%" PRIu64 ",\"about\":%" PRIu64 ",\"term\":%" PRIu64,
            words[told->kind], told->self, told->about, told->term);
-    if (told->now_word != NULL)
-        printf(",\"before\":\"%s\",\"now\":\"%s\"", told->before_word, told->now_word);
-    else
+    if (told->now_word != NULL) {
+        json_print_field("before", told->before_word);
+        json_print_field("now", told->now_word);
+    } else {
         printf(",\"before\":%" PRIu64 ",\"now\":%" PRIu64, told->before, told->now);
+    }
     printf(",\"time_ms\":%" PRIu64 "}\n", told->wall_ms);
 }
 
@@ -137,19 +139,17 @@ static void print_reach(const struct watching *watching, const struct target *ta
                         const char *why)
 {
     char time[16];
-    char safe[WORD_SIZE * TEXT_ESCAPE_FACTOR + 1] = "";
     u64 wall_ms = clock_wall_ns() / NS_PER_MS;
-    if (why != NULL)
-        safe[text_escape(safe, why, u64_min(strlen(why), WORD_SIZE))] = '\0';
-    if (watching->raftctl->json)
-        printf(
-            "{\"event\":\"%s\",\"server\":%u,\"address\":\"%s\",\"why\":\"%s\",\"time_ms\":%" PRIu64
-            "}\n",
-            why != NULL ? "unreachable" : "reachable", target_known_id(target), target->address,
-            safe, wall_ms);
-    else
+    if (watching->raftctl->json) {
+        printf("{\"event\":\"%s\",\"server\":%u", why != NULL ? "unreachable" : "reachable",
+               target_known_id(target));
+        json_print_field("address", target->address);
+        json_print_field("why", why != NULL ? why : "");
+        printf(",\"time_ms\":%" PRIu64 "}\n", wall_ms);
+    } else {
         printf("%s %s %s%s\n", time_text(wall_ms, time), target->address,
                why != NULL ? "cannot be reached: " : "is watched", why != NULL ? why : "");
+    }
     (void)fflush(stdout);
 }
 

@@ -8,11 +8,12 @@
 
 #include "common/clock.h"
 #include "server/mail/status.h"
+#include "tools/raftctl/json.h"
 #include "tools/raftctl/why.h"
 
 static void append_text(struct buffer *to, const char *text)
 {
-    reason_write_string(to, text, WORD_SIZE);
+    json_append_string(to, text, WORD_SIZE);
 }
 
 /* ---- what happened ---- */

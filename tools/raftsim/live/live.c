@@ -9,6 +9,7 @@
 #include "common/quantity.h"
 #include "test/sim/scene.h"
 #include "tools/page/site.h"
+#include "tools/raftctl/json.h"
 #include "tools/raftsim/live/session.h"
 #include "tools/raftsim/why.h"
 
@@ -134,7 +135,7 @@ static void respond(void *context, const char *path, const char *text, struct si
     /* A mistyped order is an ordinary answer, which a browser should not log as an error. */
     answer->status = error.code == ERROR_MISSING ? SITE_NOT_FOUND : SITE_OK;
     buffer_append_string(&answer->text, "{\"error\":");
-    reason_write_string(&answer->text, error.text, sizeof(error.text));
+    json_append_string(&answer->text, error.text, sizeof(error.text));
     buffer_append_string(&answer->text, "}\n");
 }
 
