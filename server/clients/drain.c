@@ -10,7 +10,8 @@
  *
  * After the grace period new commands get a definite error, until the deadline of clients_drain. At
  * any time a connection is closed when nothing is under way and nothing has come for
- * DRAIN_QUIET_NS; an open transaction counts as under way during the grace period.
+ * a tenth of the grace period, at least DRAIN_QUIET_NS; during that period an open transaction
+ * counts as under way.
  *
  * Rejected: an error sent ahead, for the next command to find. Asynchronous clients take an answer
  * without a question for a broken protocol.
@@ -35,6 +36,7 @@ static void begin(struct clients *clients, u64 grace_ns)
     listeners_close(&clients->listeners);
     clients->draining = true;
     clients->grace_ends_ns = clients->now_ns + grace_ns;
+    clients->idle_ns = u64_max(DRAIN_QUIET_NS, grace_ns / 10);
     for (struct connection *at = clients->connections; at != NULL; at = at->next)
         connection_begin_leaving(at);
 }
@@ -69,7 +71,7 @@ static bool may_end(const struct clients *clients, struct connection *connection
     if (connection->quiet_ns == 0)
         connection->quiet_ns = now_ns;
     u64 since_ns = u64_max(connection->quiet_ns, connection->heard_ns);
-    return now_ns >= since_ns + DRAIN_QUIET_NS;
+    return now_ns >= since_ns + clients->idle_ns;
 }
 
 static void end_the_quiet(struct clients *clients)

@@ -103,6 +103,7 @@ struct clients {
     bool stalled;   /* the server's thread, when this round began */
     bool draining;
     u64 grace_ends_ns; /* while draining: new commands are refused from then on */
+    u64 idle_ns;       /* while draining: a connection that is silent for so long is closed */
     bool stopping;
     struct hosts hosts;
     struct crowd crowd;

@@ -11,7 +11,7 @@ from test_tls import Tls
 
 CLIENTS = 32
 NO_GRACE = "stop-grace 0ms\n"  # for clients that use a connection without checking it
-LONG_GRACE = "stop-timeout 2m\nstop-grace 1m\n"
+LONG_GRACE = "stop-timeout 2m\nstop-grace 15s\n"
 
 
 def command(*words):
@@ -229,7 +229,7 @@ class Grace(Tls):
         self.restart_all(servers, lambda server: self.client(server, patient=False))
 
     def test_a_transaction_is_finished_and_the_end_comes_with_its_answer(self):
-        server = self.cluster(1, CALM + LONG_GRACE).start()[1]
+        server = self.cluster(1, LONG_GRACE).start()[1]
 
         def ask(question, answer):
             link.sendall(question + b"\r\n")
@@ -244,7 +244,7 @@ class Grace(Tls):
             server.signal(signal.SIGTERM)
             wait_until("it takes no new connections", drains)
             ask(b"GET key", b"$-1")
-            time.sleep(0.3)  # longer than an idle connection is kept
+            time.sleep(2)  # longer than an idle connection is kept
             ask(b"MULTI", b"+OK")
             ask(b"INCR key", b"+QUEUED")
             ask(b"EXEC", b"*1\r\n:1")
@@ -252,7 +252,7 @@ class Grace(Tls):
             self.assertEqual(link.recv(100), b"")
 
     def test_commands_are_refused_when_it_is_over(self):
-        server = self.cluster(1, CALM + "stop-grace 200ms\nstop-timeout 1m\n").start()[1]
+        server = self.cluster(1, "stop-grace 2s\nstop-timeout 1m\n").start()[1]
         with server.raw() as link:
             link.sendall(b"WATCH key\r\n")
             heard = link.recv(100)
