@@ -305,9 +305,9 @@ $(B)/tools/bench/bound.o: COMPILE += -Wno-null-dereference
 $(B)/bound: $(B)/tools/bench/bound.o $(B)/librooms.a
 	@echo "  LINK  $@"
 	$(Q)$(CC) $(LINK) $^ -luring -o $@
-$(B)/load: $(addprefix $(B)/tools/bench/,load.o load_resp.o load_etcd.o waits.o)
+$(B)/load: $(addprefix $(B)/tools/bench/,load.o load_resp.o load_etcd.o load_secure.o waits.o) $(B)/librooms.a $(B)/libworld.a
 	@echo "  LINK  $@"
-	$(Q)$(CC) $(LINK) $^ -lnghttp2 -lm -o $@
+	$(Q)$(CC) $(LINK) $(call GROUP,$^) $(SHARED_LIBS) -lnghttp2 -lm -o $@
 $(B)/machine: $(B)/tools/bench/machine.o
 	@echo "  LINK  $@"
 	$(Q)$(CC) $(LINK) $^ -o $@

@@ -10,6 +10,7 @@ import time
 import unittest
 
 from cluster import BUILD, CALM, RAFTD, SLOW, TOP, Case, run
+from test_tls import Tls
 
 sys.path.insert(0, os.path.join(TOP, "tools", "bench"))
 import clusters  # noqa: E402 (found by the line above)
@@ -120,6 +121,22 @@ class Reads(Case):
         server = clusters.Etcd(self.directory)
         self.addCleanup(server.end)
         self.check(server.start().find()[0], "--etcd")
+
+
+class Secure(Tls):
+    def test_the_load_speaks_tls_as_a_user(self):
+        server = self.prepare().start()[1]
+        with server.client() as client:
+            client.execute_command("acl", "setuser", "load", "on", ">right", "~key:00000000000*", "+@read", "+@write")
+            client.config_set("client-tls", "require")
+
+        def load(*words, password="right"):
+            return run(LOAD, "--tls", self.authority.certificate, "--user", "load", "--keys", "8", "--value", "1000000",
+                       *words, str(server.port), "1", "8", "0.1", env={**os.environ, "LOAD_PASSWORD": password})[1]
+        self.assertIn('"errors": 0,', load("--fill"))
+        self.assertIn('"errors": 0,', load("--gets", "100"))
+        self.assertIn("NOPERM", load("--fill", "--first", "10"))
+        self.assertRegex(load(password="wrong"), "^load: -WRONGPASS .*$")
 
 
 class Late:

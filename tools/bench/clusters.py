@@ -259,6 +259,8 @@ def missing(build, parts):
     if set(parts) - {"idle", "kills", "snapshots", "adversaries"}:
         needs.append("redis-server")
         own += ["bound", "load", "count.so"]
+    if "secure" in parts:
+        needs.append("openssl")
     if "loads" in parts:
         needs.append("etcd")
     return [name for name in needs if shutil.which(name) is None] + [

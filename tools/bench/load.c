@@ -10,6 +10,8 @@
  *   --rate N      open loop: so many commands a second are due, whatever has been answered
  *   --fill        writes each key once, in order, however long that takes
  *   --etcd        speaks etcd's protocol; else Redis'
+ *   --tls FILE    speaks TLS, and trusts the authorities in this file
+ *   --user NAME   logs in as this user, with the password in LOAD_PASSWORD
  *
  * In a closed loop each client sends PIPELINE commands at once, and the next ones when all are
  * answered: a server that halts is asked less meanwhile. In an open loop commands are due at random
@@ -51,6 +53,7 @@ u32 load_value_size = 256;
 static const struct protocol *protocol = &load_resp;
 static u32 count, pipeline, keys = 100000, first, gets, rate; /* rate 0: a closed loop */
 static bool fill;
+static const char *authorities, *user; /* NULL: no TLS, no AUTH */
 
 static struct client clients[CLIENTS_MAX];
 static int epoll;
@@ -104,7 +107,7 @@ char *load_room(struct client *client, size_t size)
 /* Hands the socket what it takes; the rest follows when it takes more. */
 static void flush(struct client *client)
 {
-    while (client->begin < client->end) {
+    while (client->tls == NULL && client->begin < client->end) {
         ssize_t size = send(client->fd, client->unsent + client->begin, client->end - client->begin,
                             MSG_NOSIGNAL | MSG_DONTWAIT);
         if (size < 0 && errno == EAGAIN)
@@ -112,7 +115,7 @@ static void flush(struct client *client)
         load_check(size > 0, "send");
         client->begin += (size_t)size;
     }
-    bool blocked = client->begin < client->end;
+    bool blocked = client->tls != NULL ? !load_send_tls(client) : client->begin < client->end;
     if (!blocked)
         client->begin = client->end = 0;
     if (blocked != client->blocked) {
@@ -177,13 +180,9 @@ void load_answered(struct client *client, const struct asked *asked, const char 
 static void take_answers(struct client *client, u64 now)
 {
     static char answers[256 * 1024];
-    ssize_t size = recv(client->fd, answers, sizeof(answers), MSG_DONTWAIT);
-    if (size < 0 && errno == EAGAIN)
-        return;
-    errno = size == 0 ? ECONNRESET : errno;
-    load_check(size > 0, "a connection ended");
+    size_t size = load_receive(client, answers, sizeof(answers));
     errno = EPROTO; /* what is wrong with what came */
-    protocol->take(client, answers, (size_t)size, now);
+    protocol->take(client, answers, size, now);
 }
 
 /* ---- a run ---- */
@@ -199,6 +198,11 @@ static void join(struct client *client, u16 port)
     load_check(setsockopt(client->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on)) == 0,
                "TCP_NODELAY");
     load_check(epoll_ctl(epoll, EPOLL_CTL_ADD, client->fd, &event) == 0, "epoll");
+    const char *password = getenv("LOAD_PASSWORD");
+    if (authorities != NULL)
+        load_shake_hands(client, authorities);
+    if (user != NULL)
+        load_log_in(client, user, password != NULL ? password : "");
     protocol->join(client);
 }
 
@@ -219,7 +223,7 @@ static void wait_and_take(u64 next_due_ns)
             take_answers(client, now);
         if (client->owed == 0 && rate == 0)
             ask_next(client);
-        else if (client->begin < client->end)
+        else if (client->blocked || client->begin < client->end)
             flush(client);
     }
     errno = ETIMEDOUT;
@@ -274,7 +278,7 @@ static void usage(void)
 {
     fprintf(stderr,
             "usage: load [--keys N] [--first N] [--value N] [--gets N] [--rate N] [--fill] [--etcd]"
-            " PORT CLIENTS PIPELINE SECONDS\n");
+            " [--tls FILE] [--user NAME] PORT CLIENTS PIPELINE SECONDS\n");
     exit(EX_USAGE);
 }
 
@@ -283,7 +287,8 @@ static void read_options(int argc, char **argv)
     static const struct option options[] = {
         {"keys", 1, NULL, 'k'}, {"first", 1, NULL, 'n'}, {"value", 1, NULL, 'v'},
         {"gets", 1, NULL, 'g'}, {"rate", 1, NULL, 'r'},  {"fill", 0, NULL, 'f'},
-        {"etcd", 0, NULL, 'e'}, {NULL, 0, NULL, 0},
+        {"etcd", 0, NULL, 'e'}, {"tls", 1, NULL, 't'},   {"user", 1, NULL, 'u'},
+        {NULL, 0, NULL, 0},
     };
     for (int option; (option = getopt_long(argc, argv, "", options, NULL)) != -1;) {
         if (option == 'k')
@@ -300,6 +305,10 @@ static void read_options(int argc, char **argv)
             fill = true;
         else if (option == 'e')
             protocol = &load_etcd;
+        else if (option == 't')
+            authorities = optarg;
+        else if (option == 'u')
+            user = optarg;
         else
             usage();
     }

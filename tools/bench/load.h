@@ -19,8 +19,9 @@ struct asked {
 
 struct client {
     int fd;
-    u32 owed;     /* answers */
-    char *unsent; /* from `begin` to `end`; allocated */
+    struct tls_stream *tls; /* NULL: plain */
+    u32 owed;               /* answers */
+    char *unsent;           /* from `begin` to `end`; allocated */
     size_t begin, end, capacity;
     bool blocked;   /* the socket takes no more for now */
     void *protocol; /* what speaks for it keeps here what it needs */
@@ -45,6 +46,16 @@ char *load_room(struct client *client, size_t size);
 void load_digits(char *to, u32 key);
 /* Ends the program with 69 if this does not hold. */
 void load_check(bool held, const char *what);
+
+/* ---- load_secure.c: any failure ends the program ---- */
+
+/* Before the first command. `authorities`: the file of those who sign the server's certificate. */
+void load_shake_hands(struct client *client, const char *authorities);
+void load_log_in(struct client *client, const char *user, const char *password);
+/* Encrypts all that is unsent; returns whether the socket has taken it all. */
+bool load_send_tls(struct client *client);
+/* What has come, decrypted if need be; 0: nothing yet. `room` is well above 16 KiB. */
+size_t load_receive(struct client *client, char *to, size_t room);
 
 /* ---- waits.c: how long answers took, each within 0.8 % ---- */
 
