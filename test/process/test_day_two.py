@@ -3,10 +3,11 @@ import os
 import pty
 import re
 import select
+import sys
 import time
 
 from beside_redis import BesideRedis, pack, talk
-from cluster import CALM, PATIENCE, RAFTCTL, RAFTD, Case, run
+from cluster import CALM, PATIENCE, RAFTCTL, RAFTD, TOP, Case, run
 
 
 def shape(value):
@@ -133,6 +134,14 @@ class Tools(Case):
         code, text = run(*words, os.path.join(self.directory, "unseen"), timeout=2 * PATIENCE)
         self.assertEqual(code, 0, text)
         self.assertNotIn("to go", text)
+
+    def test_how_far_a_measurement_is(self):
+        words = [sys.executable, "-B", "-c", "import sys; sys.path[:0] = sys.argv[1:]; import progress\n"
+                 "shown = progress.Progress(4); shown.next(); shown.next()", os.path.join(TOP, "tools", "stress")]
+        measuring = Terminal(*words)
+        self.assertEqual(measuring.exit_code(), 0)
+        self.assertRegex(measuring.seen, rb"25%  run 2 of 4  \S+ each  \S+ to go")
+        self.assertEqual(run(*words), (0, ""))
 
     def test_slowlog(self):
         cluster = self.cluster(settings=CALM).start()

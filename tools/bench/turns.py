@@ -12,6 +12,7 @@ import subprocess
 import time
 from typing import NamedTuple
 
+import progress
 from clusters import Failed, memory_kib
 
 
@@ -166,10 +167,12 @@ class Turns:
     def time_all(self, contenders, loads, rounds, note, rows=None):
         """{(load, contender): its runs}, added to `rows`."""
         rows = {} if rows is None else rows
+        shown = progress.Progress(rounds * len(loads) * len(contenders))
         for done in range(rounds):
             note("round %d of %d" % (done + 1, rounds))
             for load in loads:
                 for contender in contenders:
+                    shown.next()
                     reached = [run["rate"] for run in rows.get((SMALL[2], contender.name), [])]
                     if (load.gets and not contender.reads) or (
                             load.rate and reached and load.rate > BUSY_AT_MOST * min(reached)):
@@ -181,6 +184,7 @@ class Turns:
                     if row["moved"]:
                         note("%s, %s: the leader changed meanwhile" % (contender.name, load.name))
                     rows.setdefault((load, contender.name), []).append(row)
+        progress.draw("")
         return rows
 
     def count_all(self, contenders, loads, note):
