@@ -136,6 +136,7 @@ def show(found):
                 [[row["load"], row["server"], turns.number(row["rate"]),
                   ratio(row, "Redis" if row["server"].startswith("Redis") else "plain"), ratio(row, "Redis, TLS")]
                  for row in found["rows"]])
+    print("With TLS, the processor time of a command includes its share of the clients' handshakes.\n")
     turns.show_costs(found["rows"])
     print("A scrape of the leader has %(metrics)d metrics in %(series)d series, %(bytes)d bytes. It takes %(wait).0f µs,"
           " and %(process).0f µs of processor, %(server_thread).0f µs of them on the server thread.\n" % found["scrape"])
