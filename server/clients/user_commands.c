@@ -43,8 +43,18 @@ bool call_authenticate(struct call *call, const struct kv_argument *user,
                        const struct kv_argument *password)
 {
     struct clients *clients = call->clients;
-    call->connection->user = access_admit(&clients->access, user, password);
-    if (call->connection->user != NULL)
+    struct connection *connection = call->connection;
+    const struct kv_user *admitted = access_admit(&clients->access, user, password);
+    /* Subscriptions end when their user loses the right to them, so they must stay with that user.
+     */
+    if (connection->watch == NULL && !connection_listens(connection))
+        connection->user = admitted;
+    if (admitted != NULL && admitted != connection->user) {
+        reply_error(&call->reply,
+                    "ERR a connection cannot change its user while it subscribes or watches");
+        return false;
+    }
+    if (admitted != NULL)
         return true;
     char address[SOCKET_NAME_SIZE];
     connection_address(call->connection, true, address, sizeof(address));

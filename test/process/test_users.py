@@ -295,6 +295,22 @@ class Passwords(Case):
             return why in str(error)
         return False
 
+    def test_a_listener_cannot_shake_off_its_user(self):
+        server = self.cluster(1).start()[1]
+        for listen in (b"SUBSCRIBE news", b"RAFT.WATCH news"):
+            for other in (b"AUTH app wrong", b"AUTH guest pw"):
+                with server.client() as client, server.raw() as link, link.makefile("rb") as lines:
+                    client.execute_command("acl", "setuser", "app", "on", ">pw", "~*", "+@read")
+                    client.execute_command("acl", "setuser", "guest", "on", ">pw")
+                    link.sendall(b"HELLO 3 AUTH app pw\r\n%s\r\n%s\r\nECHO\r\n" % (listen, other))
+                    self.assertRegex(next(line for line in lines if line.startswith(b"-")),
+                                     b"WRONGPASS|cannot change its user")
+                    client.execute_command("acl", "deluser", "app")
+                    client.publish("news", "confidential")
+                    client.set("news", "confidential")
+                    self.assertNotIn(b"confidential", lines.read())  # returns when the connection ends
+                    client.delete("news")
+
     def test_a_lost_password(self):
         """Whoever may write into the data directory can get in, after one start, and until the next."""
         cluster = self.cluster_with_password()
