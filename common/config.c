@@ -224,6 +224,16 @@ const struct config_key *config_nearest(const struct config_table *table, const 
 static enum error_code refuse_key(const struct config_table *table, const char *name,
                                   struct error *error)
 {
+    size_t size = strcspn(name, "=: ");
+    if (name[size] != '\0') /* the rest may be a password */
+        return error_set(error, ERROR_CONFIG,
+                         "unknown key \"%.*s...\"; expected a key, a blank and its value",
+                         (int)u64_min(size + 1, 64), name);
+    for (const struct config_hint *hint = table->hints; hint != NULL && hint->name != NULL;
+         hint++) {
+        if (strcasecmp(hint->name, name) == 0)
+            return error_set(error, ERROR_CONFIG, "unknown key \"%s\"; %s", name, hint->advice);
+    }
     const struct config_key *nearest = config_nearest(table, name);
     if (nearest != NULL)
         return error_set(error, ERROR_CONFIG, "unknown key \"%.64s\"; did you mean \"%s\"?", name,

@@ -67,6 +67,12 @@ struct config_line {
     char *words[CONFIG_WORDS_MAX]; /* words[0] is the key */
 };
 
+/* A key that people know from other programs, and what to write in its place. */
+struct config_hint {
+    const char *name;
+    const char *advice;
+};
+
 struct config_table {
     const struct config_key *keys;
     size_t count;
@@ -74,6 +80,7 @@ struct config_table {
      * front. May be NULL when there is no such key. */
     enum error_code (*take_line)(void *values, const struct config_key *key,
                                  const struct config_line *line, struct error *error);
+    const struct config_hint *hints; /* ends with a NULL name; may be NULL */
 };
 
 /* Fills every field with its default; the fields may hold anything before. ASSERTs that the table

@@ -136,7 +136,18 @@ static const struct config_key keys[] = {
      "how lines are printed: logfmt or json"},
 };
 
-static const struct config_table table = {keys, ARRAY_LENGTH(keys), settings_take_line};
+static const struct config_hint hints[] = {
+    {"tls-port", "TLS shares the clients' port: write client-tls offer, or client-tls require"},
+    {"tls-replication", "write peer-tls require"},
+    {"tls-cluster", "write peer-tls require"},
+    {"masterauth", "servers prove who they are by cluster-secret or peer-tls"},
+    {"maxmemory-clients", "in this file it is called clients-memory-bytes"},
+    {"aclfile", "put its user lines into this file"},
+    {"oom-score-adj", "set OOMScoreAdjust in the systemd unit, or start raftd with choom"},
+    {NULL, NULL},
+};
+
+static const struct config_table table = {keys, ARRAY_LENGTH(keys), settings_take_line, hints};
 
 void settings_init(struct settings *settings)
 {

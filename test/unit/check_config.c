@@ -67,7 +67,7 @@ static enum error_code take_line(void *values, const struct config_key *key,
     return ERROR_NONE;
 }
 
-static const struct config_table table = {keys, ARRAY_LENGTH(keys), take_line};
+static const struct config_table table = {keys, ARRAY_LENGTH(keys), take_line, NULL};
 
 static void inn_init(struct inn *inn)
 {
@@ -232,7 +232,7 @@ START_TEST(parse__required_keys)
         u64 id;
     } values;
     const struct config_key only = {"id", CONFIG_U64, CONFIG_REQUIRED, 0, 0, 0, "0", NULL, "Id."};
-    const struct config_table small = {&only, 1, NULL};
+    const struct config_table small = {&only, 1, NULL, NULL};
     struct error error;
     config_init(&small, &values);
     ck_assert_int_eq(config_parse(&small, &values, "f", "# id 3\n", 7, &error), ERROR_CONFIG);

@@ -209,6 +209,8 @@ START_TEST(load__each_refusal_says_where_and_what)
         const char *line; /* the first of the file; the rest is good */
         const char *sentence;
     } cases[] = {
+        {"requirepass=hush", ":1: unknown key \"requirepass=...\"; expected a key, a blank"},
+        {"tls-port 6380", ":1: unknown key \"tls-port\"; TLS shares the clients' port"},
         {"heartbeet 50ms", ":1: unknown key \"heartbeet\"; did you mean \"heartbeat\"?"},
         {"heartbeat 50",
          ":1: heartbeat: \"50\" will not do; expected a duration from 1ms to 30s, such as 250ms"},
