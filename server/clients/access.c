@@ -27,17 +27,33 @@ static void look(struct access *access)
     access->guarded = !access->is_open || !may_do_all(user) || access->users->count > 1;
 }
 
-/* One user, who may do everything. */
-static struct kv_users *make_user(const struct kv_argument *name, const struct password *password)
+const struct kv_password *access_find_password(const struct kv_user *user,
+                                               const struct digest *digest)
+{
+    for (u32 i = 0; i < user->password_count; i++)
+        if (kv_password_fits(&user->passwords[i], digest))
+            return &user->passwords[i];
+    return NULL;
+}
+
+struct kv_password access_salt(const struct digest *digest)
+{
+    struct kv_password password;
+    u8 salt[KV_SALT_SIZE];
+    store_u64(salt, rng_entropy());
+    store_u64(salt + 8, rng_entropy());
+    kv_password_make(digest, salt, &password);
+    return password;
+}
+
+struct kv_users *access_make_administrator(const struct kv_argument *name,
+                                           const struct password *password)
 {
     struct kv_user user;
     kv_user_open(&user);
     user.name = *name;
     if (password->is_set) {
-        u8 salt[KV_SALT_SIZE];
-        store_u64(salt, rng_entropy());
-        store_u64(salt + 8, rng_entropy());
-        kv_password_make(&password->digest, salt, &user.passwords[user.password_count++]);
+        user.passwords[user.password_count++] = access_salt(&password->digest);
         user.needs_no_password = false;
     }
     return kv_users_with(NULL, &user, 0);
@@ -47,9 +63,10 @@ void access_init(struct access *access, const struct password *password,
                  const struct password *rescue)
 {
     static const struct kv_argument rescuer = {(const u8 *)"rescue", 6};
-    *access = (struct access){.users = make_user(&default_name, password),
-                              .password = *password,
-                              .rescuer = rescue->is_set ? make_user(&rescuer, rescue) : NULL};
+    *access = (struct access){
+        .users = access_make_administrator(&default_name, password),
+        .password = *password,
+        .rescuer = rescue->is_set ? access_make_administrator(&rescuer, rescue) : NULL};
     look(access);
 }
 

@@ -38,6 +38,15 @@ struct access {
                         * last command about one */
 };
 
+/* The password with this digest as it is kept: with a new salt. Thread: any, as the next two. */
+struct kv_password access_salt(const struct digest *digest);
+/* The user's password that has this digest, or NULL. */
+const struct kv_password *access_find_password(const struct kv_user *user,
+                                               const struct digest *digest);
+/* A table of one user, who may do everything. Ownership: the caller's. */
+struct kv_users *access_make_administrator(const struct kv_argument *name,
+                                           const struct password *password);
+
 void access_init(struct access *access, const struct password *password,
                  const struct password *rescue);
 void access_deinit(struct access *access);

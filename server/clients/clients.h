@@ -49,6 +49,7 @@ struct clients_options {
     u64 stall_ns_max;         /* a connection: without progress, while something is waited for */
     bool redirect;            /* answer -MOVED instead of forwarding, for all clients */
     bool is_protected;        /* without a password, clients of this machine alone are let in */
+    const struct kv_users *written_users; /* written_users.h; borrowed; NULL: none */
     struct password password;
     struct password rescue; /* of user "rescue", who may do all; of this start (credentials.h) */
     struct kv_users_board *users; /* who may do what; borrowed; NULL: `password` alone says that */

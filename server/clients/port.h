@@ -121,6 +121,7 @@ struct clients {
     struct report_limit slow;      /* lines about clients that hear too slowly */
     struct report_limit denials;   /* lines about clients that gave a wrong password, or none */
     struct access access;
+    u32 users_differing;                /* `user` lines that the log contradicts */
     bool password_differs;              /* the configuration's is not the log's */
     u64 seed_ns;                        /* when that may be tried again */
     struct resp_limits stranger_limits; /* of clients that have not said who they are */

@@ -14,6 +14,7 @@
 #include "common/rng.h"
 #include "server/clients/commands.h"
 #include "server/clients/transaction.h"
+#include "server/clients/written_users.h"
 #include "server/rules/entry.h"
 
 enum { GENERATED_BITS = 256, GENERATED_BITS_MAX = 4096, SEED_AGAIN_MS = 1000 };
@@ -151,6 +152,27 @@ static void compare_password(struct clients *clients)
                "cluster's log says who the users are (ACL SETUSER)");
 }
 
+/* The same for its `user` lines: logged whenever more of them differ than before. */
+static void compare_written(struct clients *clients)
+{
+    const struct kv_users *written = clients->options.written_users;
+    const struct kv_user *example = NULL;
+    u32 count = 0;
+    for (u32 i = 0; written != NULL && i < written->count; i++) {
+        const struct kv_user *user = kv_users_at(written, i);
+        if (!written_user_matches(user, kv_users_find(clients->access.users, &user->name))) {
+            example = user;
+            count++;
+        }
+    }
+    if (example != NULL && count > clients->users_differing)
+        REPORT(clients->report, REPORT_WARN, "clients",
+               "the configuration differs from the cluster in user %.*s and %u more: user lines "
+               "count only for --bootstrap, later use ACL SETUSER",
+               (int)example->name.size, (const char *)example->name.data, count - 1);
+    clients->users_differing = count;
+}
+
 void users_take(struct clients *clients)
 {
     struct kv_users *before = access_take(&clients->access, clients->options.users);
@@ -163,6 +185,7 @@ void users_take(struct clients *clients)
     }
     kv_users_release(before);
     compare_password(clients);
+    compare_written(clients);
 }
 
 /* ---- changes ---- */
@@ -189,15 +212,6 @@ static bool digest_of(const struct kv_argument *word, struct digest *digest)
     return true;
 }
 
-static const struct kv_password *find_password(const struct kv_user *user,
-                                               const struct digest *digest)
-{
-    for (u32 i = 0; i < user->password_count; i++)
-        if (kv_password_fits(&user->passwords[i], digest))
-            return &user->passwords[i];
-    return NULL;
-}
-
 /* Makes of such a word the one that comes into the log, in `text`. Returns what is wrong. */
 static const char *translate(const struct kv_user *user, struct kv_argument *word, char *text)
 {
@@ -207,14 +221,11 @@ static const char *translate(const struct kv_user *user, struct kv_argument *wor
     if (!digest_of(word, &digest))
         return "The provided password hash must be exactly 64 characters and contain only "
                "lowercase hexadecimal characters";
-    const struct kv_password *password = find_password(user, &digest);
+    const struct kv_password *password = access_find_password(user, &digest);
     if (!adds && password == NULL)
         return "The password you are trying to remove from the user does not exist";
     if (password == NULL) {
-        u8 salt[KV_SALT_SIZE];
-        store_u64(salt, rng_entropy());
-        store_u64(salt + 8, rng_entropy());
-        kv_password_make(&digest, salt, &made);
+        made = access_salt(&digest);
         password = &made;
     } else if (adds) {
         *word = (struct kv_argument){(const u8 *)"on", 0}; /* it is there already: no word */

@@ -11,6 +11,7 @@
 #include "common/clock.h"
 #include "common/crc32c.h"
 #include "common/rng.h"
+#include "server/clients/written_users.h"
 #include "server/library/salvage.h"
 #include "server/storage/snapshot.h"
 
@@ -101,6 +102,50 @@ static const char *about_others(const struct configuration *configuration)
                                      : "; make the directories of the other servers with --init";
 }
 
+static bool give_state(void *context, u64 bytes_max, struct buffer *to)
+{
+    struct machine *machine = context;
+    return machine->ops->snapshot_next(machine, bytes_max, to);
+}
+
+/* Makes a directory that begins with a snapshot of this machine. */
+static enum error_code found_with_state(struct making *making, const struct metadata *identity,
+                                        struct snapshot_head *head, struct machine *machine,
+                                        struct error *error)
+{
+    struct storage_options options = {.segment_bytes = making->settings->values.segment_bytes};
+    const struct snapshot_giver giver = {give_state, machine};
+    memcpy(head->cluster_id, identity->cluster_id, CLUSTER_ID_SIZE);
+    enum error_code code = open_new_directory(making, error);
+    if (code != ERROR_NONE)
+        return code;
+    machine->ops->snapshot_begin(machine);
+    code = storage_restore_state(making->vfs, &options, identity, head, &giver, error);
+    machine->ops->snapshot_end(machine);
+    return code;
+}
+
+/* A snapshot takes the place of entry 1, so that there is no moment with only some of the users. */
+static enum error_code found_with_users(struct making *making, struct metadata *identity,
+                                        const struct configuration *configuration,
+                                        struct error *error)
+{
+    const struct settings_values *values = &making->settings->values;
+    struct snapshot_head head = {.last = {.index = 1, .term = 1},
+                                 .time_ns = clock_wall_ns(),
+                                 .configuration = *configuration};
+    head.configuration.index = head.last.index;
+    identity->current_term = head.last.term;
+    const struct machine_context context = {
+        .id = head.last, .time_ns = head.time_ns, .level = configuration->feature};
+    struct machine *machine = kv_create();
+    machine->ops->pass_time(machine, &context);
+    kv_give_users(machine, written_users_salt(values->users, values->requirepass, head.last.index));
+    enum error_code code = found_with_state(making, identity, &head, machine, error);
+    machine->ops->destroy(machine);
+    return code;
+}
+
 static enum error_code bootstrap(struct making *making, struct error *error)
 {
     const struct settings_values *values = &making->settings->values;
@@ -109,7 +154,9 @@ static enum error_code bootstrap(struct making *making, struct error *error)
     struct storage_options options = {.segment_bytes = values->segment_bytes,
                                       .founded_ns = clock_wall_ns()};
     enum error_code code = open_new_directory(making, error);
-    if (code == ERROR_NONE)
+    if (code == ERROR_NONE && values->users != NULL)
+        code = found_with_users(making, &identity, &configuration, error);
+    else if (code == ERROR_NONE)
         code = storage_init(making->vfs, &options, &identity, &configuration, error);
     if (code == ERROR_NONE)
         buffer_append_format(making->told,
@@ -372,32 +419,17 @@ static struct configuration configuration_of_one(const struct making *making,
     return new_configuration(&alone, identity);
 }
 
-static bool give_state(void *context, u64 bytes_max, struct buffer *to)
-{
-    struct machine *machine = context;
-    return machine->ops->snapshot_next(machine, bytes_max, to);
-}
-
 static enum error_code found_alone(struct making *making, const struct salvage *salvage,
                                    struct error *error)
 {
     const struct settings_values *values = &making->settings->values;
-    struct machine *machine = salvage->machine;
-    struct storage_options options = {.segment_bytes = values->segment_bytes};
     struct metadata identity = new_identity(making);
     identity.current_term = salvage->metadata.current_term;
     struct snapshot_head head = salvage->head;
     head.configuration = configuration_of_one(making, &salvage->head.configuration, &identity);
     head.configuration.index = head.last.index;
     head.sessions = (struct sessions){0}; /* they were of servers that are no more */
-    memcpy(head.cluster_id, identity.cluster_id, CLUSTER_ID_SIZE);
-    const struct snapshot_giver giver = {give_state, machine};
-    enum error_code code = open_new_directory(making, error);
-    if (code != ERROR_NONE)
-        return code;
-    machine->ops->snapshot_begin(machine);
-    code = storage_restore_state(making->vfs, &options, &identity, &head, &giver, error);
-    machine->ops->snapshot_end(machine);
+    enum error_code code = found_with_state(making, &identity, &head, salvage->machine, error);
     if (code == ERROR_NONE)
         buffer_append_format(
             making->told,

@@ -89,6 +89,8 @@ enum error_code opening_make(struct mailraft *server, struct buffer *told, struc
     if ((options->founding == MAILRAFT_RESTORE || options->founding == MAILRAFT_SALVAGE) &&
         options->from == NULL)
         return error_set(error, ERROR_USAGE, "options.from is missing: the state to begin with");
+    if (options->machine != NULL && server->settings.values.users != NULL)
+        return error_set(error, ERROR_CONFIG, "user lines are for the key-value store alone");
     struct machine *empty = opening_machine(server);
     making.empty = empty;
     enum error_code code = ERROR_NONE;
@@ -196,6 +198,18 @@ static void compare_members(struct mailraft *server)
     }
 }
 
+/* A cluster that was founded with users has them in every state. Where there are some, the client
+ * port compares them with the `user` lines. */
+static void compare_users(struct mailraft *server)
+{
+    if (server->settings.values.users != NULL && server->server->raft.log.last_index > 0 &&
+        server->users != NULL && server->users->users == NULL)
+        REPORT(&server->report, REPORT_WARN, "raftd",
+               "the cluster was founded without the user lines of %s: they count only for "
+               "--bootstrap, later use ACL SETUSER",
+               name_config(server));
+}
+
 enum error_code opening_check(struct mailraft *server, struct error *error)
 {
     const struct metadata *found = &server->server->metadata;
@@ -206,6 +220,7 @@ enum error_code opening_check(struct mailraft *server, struct error *error)
                          "make another with --init",
                          name_data(server), found->cluster_id, name_config(server), cluster_id);
     compare_members(server);
+    compare_users(server);
     return ERROR_NONE;
 }
 

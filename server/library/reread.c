@@ -44,7 +44,12 @@ static void note_difference(void *context, const struct config_key *key, const c
                             const char *wanted)
 {
     struct changes *changes = context;
-    if (now == NULL) {
+    if (strcmp(key->name, "user") == 0) {
+        REPORT(
+            changes->report, REPORT_WARN, "raftd",
+            "%s has other user lines now: they count only for --bootstrap, later use ACL SETUSER",
+            changes->path);
+    } else if (now == NULL) {
         REPORT(
             changes->report, REPORT_WARN, "raftd",
             "%s has another %s now: the one before it holds until this server is started again%s",

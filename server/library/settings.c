@@ -109,6 +109,8 @@ static const struct config_key keys[] = {
      "answer -MOVED instead of forwarding to the leader"},
     {"requirepass", CONFIG_STRING, CONFIG_SECRET, AT(requirepass), 0, CREDENTIAL_SIZE - 1, "", NULL,
      "the password that clients have to give; what it is is shown nowhere"},
+    {"user", CONFIG_LINE, CONFIG_REPEATED, 0, 0, 0, NULL, NULL,
+     "a user that the cluster is founded with, in the words of ACL SETUSER"},
     {"cluster-secret", CONFIG_LINE, 0, 0, 0, 0, NULL, NULL,
      "what servers have to know to be listened to by the others; a second one is taken as well"},
     {"insecure", CONFIG_BOOL, 0, AT(is_insecure), 0, 0, "no", NULL,
@@ -159,6 +161,7 @@ void settings_init(struct settings *settings)
 
 void settings_deinit(struct settings *settings)
 {
+    kv_users_release(settings->values.users);
     config_deinit(&table, &settings->values);
     mutex_deinit(&settings->lock);
 }
@@ -556,6 +559,7 @@ void settings_clients_options(struct settings *settings, struct clients_options 
         .slow_log = slow_log_bounds(values),
         .redirect = values->redirect,
         .is_protected = values->is_protected,
+        .written_users = values->users,
         .password = {values->requirepass[0] != '\0',
                      sha256_of(values->requirepass, strlen(values->requirepass))},
         .tls_mode = (enum tls_mode)values->client_tls,

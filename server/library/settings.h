@@ -60,7 +60,8 @@ struct settings_values {
     bool is_insecure;  /* `insecure` */
     bool is_protected; /* `protected-mode` */
     char *requirepass;
-    char *tls_cert_file; /* "": none, as the two below */
+    struct kv_users *users; /* the `user` lines (clients/written_users.h); NULL: none */
+    char *tls_cert_file;    /* "": none, as the two below */
     char *tls_key_file;
     char *tls_ca_cert_file;
     u32 client_tls; /* enum tls_mode, as the one below */

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "server/clients/keyspace.h"
+#include "server/clients/written_users.h"
 #include "server/library/settings.h"
 
 static enum error_code check_form(const char *address, struct error *error)
@@ -172,6 +173,8 @@ enum error_code settings_take_line(void *context, const struct config_key *key,
         return take_slow(values, line, error);
     if (strcmp(key->name, "cluster-secret") == 0)
         return take_secrets(values, line, error);
+    if (strcmp(key->name, "user") == 0)
+        return written_users_add(&values->users, line, error);
     return take_server(values, line, error);
 }
 
@@ -185,6 +188,9 @@ bool settings_secret_differs(struct settings *settings, const struct settings_va
         differs = strcmp(now->requirepass, file->requirepass) != 0;
     else if (strcmp(key->name, "cluster-secret") == 0)
         differs = !peer_secrets_are_equal(&now->secrets, &file->secrets);
+    else if (strcmp(key->name, "user") == 0)
+        differs = (now->users != NULL ? now->users->digest : 0) !=
+                  (file->users != NULL ? file->users->digest : 0);
     mutex_unlock(&settings->lock);
     return differs;
 }

@@ -34,6 +34,11 @@ static void take_table(struct kv *kv, struct kv_users *users)
     kv_users_board_show(kv->board, users);
 }
 
+void kv_give_users(struct machine *machine, struct kv_users *users)
+{
+    take_table(kv_of(machine), users);
+}
+
 static const char *change(struct kv *kv, const struct kv_argument *arguments, u32 count)
 {
     struct kv_user user;

@@ -119,6 +119,9 @@ void kv_users_encode(const struct kv_users *users, struct buffer *to);
 /* NULL: the bytes are no table. */
 struct kv_users *kv_users_decode(const u8 *data, size_t size);
 
+/* Gives a new key-value machine the users that its cluster is founded with; consumes the table. */
+void kv_give_users(struct machine *machine, struct kv_users *users);
+
 /* ---- the board ---- */
 
 /* Where the machine that a server uses shows its table to the server's other threads. */

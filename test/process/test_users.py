@@ -1,5 +1,7 @@
 """Who is let in, and what he may do: redis-py, redis-cli and the tools at servers with passwords."""
+import hashlib
 import os
+import signal
 import socket
 import subprocess
 
@@ -310,6 +312,40 @@ class Passwords(Case):
                     client.set("news", "confidential")
                     self.assertNotIn(b"confidential", lines.read())  # returns when the connection ends
                     client.delete("news")
+
+    def test_users_that_it_is_founded_with(self):
+        cluster = self.cluster(settings=CALM + 'requirepass root\nuser app on >hush-1 ~app:* +@read +@write\n'
+                               'user reader on "#%s" ~* +@read\n' % hashlib.sha256(b"hush-2").hexdigest())
+        cluster.password = "root"
+        self.assertEqual(len(set(cluster.start().wait_until_equal())), 1)
+        for server in cluster.servers:
+            with server.client(username="app", password="hush-1") as app, \
+                    server.client(username="reader", password="hush-2") as reader:
+                app.set("app:at", server.number)
+                self.assertEqual(reader.get("app:at"), str(server.number))
+                self.assertRaisesRegex(redis.RedisError, "no permissions", app.get, "other")
+                self.assertRaisesRegex(redis.RedisError, "no permissions", reader.set, "app:at", 0)
+            self.assertTrue(self.refused(server.client(patient=False, password=None), "Authentication required"))
+            self.assertNotIn("user lines", server.log())
+        with cluster[1].client() as client:
+            client.execute_command("acl", "deluser", "app")
+        cluster[1].kill()
+        cluster[1].start()
+        cluster.wait_until_equal()
+        self.assertEqual(cluster[1].client().acl_users(), ["default", "reader"])
+        wait_until("it says so", lambda: "differs from the cluster in user app and 0 more" in cluster[1].log())
+        self.assertNotIn("founded without", cluster[1].log())
+        self.assertEqual(run("grep", "-rl", "hush-", cluster[1].data, cluster[1].log_path), (1, ""))
+
+    def test_user_lines_that_come_too_late(self):
+        cluster = self.cluster(1).start()
+        with open(cluster.config, "a") as config:
+            config.write("user app on >hush\n")
+        cluster[1].signal(signal.SIGHUP)
+        wait_until("it says so", lambda: "has other user lines now" in cluster[1].log())
+        cluster[1].kill()
+        cluster[1].start()
+        wait_until("it says so again", lambda: "founded without the user lines" in cluster[1].log())
 
     def test_a_lost_password(self):
         """Whoever may write into the data directory can get in, after one start, and until the next."""

@@ -211,6 +211,10 @@ START_TEST(load__each_refusal_says_where_and_what)
     } cases[] = {
         {"requirepass=hush", ":1: unknown key \"requirepass=...\"; expected a key, a blank"},
         {"tls-port 6380", ":1: unknown key \"tls-port\"; TLS shares the clients' port"},
+        {"user app on hush", ":1: user: word 4: Syntax error; expected: user NAME"},
+        {"user app on #0123 ~*", ":1: user: no password"},
+        {"user default off", ":1: user: user default is set by requirepass"},
+        {"user app off\nuser app off", ":2: user: an earlier line has this user"},
         {"heartbeet 50ms", ":1: unknown key \"heartbeet\"; did you mean \"heartbeat\"?"},
         {"heartbeat 50",
          ":1: heartbeat: \"50\" will not do; expected a duration from 1ms to 30s, such as 250ms"},

@@ -1,0 +1,27 @@
+/* written_users.h - the `user` lines of cluster.conf.
+ *
+ * They become part of the state that a cluster is founded with. From then on the log counts, and
+ * the lines are only compared with it. A table of *written* users holds each password's plain
+ * digest, without salt, so that it can be tried against the log's; it is never saved or sent.
+ *
+ * Thread: any. */
+#ifndef MAILRAFT_CLIENTS_WRITTEN_USERS_H
+#define MAILRAFT_CLIENTS_WRITTEN_USERS_H
+
+#include "common/config.h"
+#include "server/machine/kv_users.h"
+
+/* Adds the user of a line "user NAME WORD..." to `*written`, which is NULL at first. Errors:
+ * ERROR_CONFIG; the sentence repeats no word, since any may be a password. */
+WARN_UNUSED enum error_code written_users_add(struct kv_users **written,
+                                              const struct config_line *line, struct error *error);
+
+/* The table to found a cluster with: these users, and "default" with `requirepass` ("": none).
+ * Ownership: the caller's. */
+struct kv_users *written_users_salt(const struct kv_users *written, const char *requirepass,
+                                    u64 revision);
+
+/* Whether `actual`, which may be NULL, is as the line says. */
+bool written_user_matches(const struct kv_user *written, const struct kv_user *actual);
+
+#endif
