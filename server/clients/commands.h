@@ -175,6 +175,9 @@ void hello_shape(const struct connection *connection, const struct server_status
                  struct reply *reply);
 /* client_commands.c */
 void command_run_client(struct call *call);
+/* For the log: "client ADDRESS", and "as USER" unless that is the default one. Returns `who`. */
+enum { WHO_SIZE = SOCKET_NAME_SIZE + KV_USER_NAME_MAX + 16 };
+const char *call_who(const struct call *call, char who[WHO_SIZE]);
 /* Where the client is, or which of our addresses it has called. */
 void connection_address(const struct connection *connection, bool peer, char *text, size_t size);
 bool connection_set_name(struct call *call, const struct kv_argument *name);

@@ -330,10 +330,9 @@ static enum error_code take_pairs(struct call *call, struct buffer *change, char
         buffer_append(change, key, strlen(key) + 1);
         buffer_append(change, value, strlen(value) + 1);
     }
-    char address[SOCKET_NAME_SIZE];
-    connection_address(call->connection, true, address, sizeof(address));
-    buffer_append_string(change, "client ");
-    buffer_append(change, address, strlen(address) + 1);
+    char who[WHO_SIZE];
+    buffer_append_string(change, call_who(call, who));
+    buffer_append(change, "", 1);
     return ERROR_NONE;
 }
 
@@ -381,8 +380,8 @@ static void config_rewrite(struct call *call)
         reply_error(&call->reply, "ERR The server is running without a config file");
         return;
     }
-    char who[SOCKET_NAME_SIZE + 8] = "client ";
-    connection_address(call->connection, true, who + strlen(who), SOCKET_NAME_SIZE);
+    char who[WHO_SIZE];
+    (void)call_who(call, who);
     struct block *block = block_create_copy(who, (u32)strlen(who) + 1);
     call->body = span_of(block, block->data, block->size);
     block_release(block);

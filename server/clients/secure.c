@@ -9,17 +9,25 @@
  *
  * Thread: the port's. */
 #include "common/tls.h"
-#include "server/clients/port.h"
+#include "server/clients/commands.h"
 
 enum { TLS_FIRST_BYTE = 0x16 };
+
+static void log_refusal(struct clients *clients, const struct connection *connection,
+                        const char *why)
+{
+    char address[SOCKET_NAME_SIZE];
+    connection_address(connection, true, address, sizeof(address));
+    REPORT_LIMITED(clients->report, &clients->unsafe, REPORT_WARN, "clients",
+                   "client %llu at %s was refused: %s", (unsigned long long)connection->id, address,
+                   why);
+}
 
 static enum got refuse_plain(struct clients *clients, struct connection *connection)
 {
     static const char text[] = TLS_ONLY ": redis-cli --tls\r\n";
     connection_answer_local(connection, (const u8 *)text, sizeof(text) - 1);
-    REPORT_LIMITED(clients->report, &clients->unsafe, REPORT_WARN, "clients",
-                   "client %llu was refused: it speaks no TLS, and client-tls is require",
-                   (unsigned long long)connection->id);
+    log_refusal(clients, connection, "it speaks no TLS, and client-tls is require");
     return GOT_END;
 }
 
@@ -41,9 +49,7 @@ enum got secure_take(struct clients *clients, struct connection *connection, u8 
     tls_feed(connection->tls, to, *size);
     enum error_code code = tls_read(connection->tls, to, room, size, &error);
     if (code == ERROR_MISMATCH)
-        REPORT_LIMITED(clients->report, &clients->unsafe, REPORT_WARN, "clients",
-                       "client %llu was refused: %s", (unsigned long long)connection->id,
-                       error.text);
+        log_refusal(clients, connection, error.text);
     if (code != ERROR_NONE)
         return GOT_END;
     return *size > 0 ? GOT_BYTES : GOT_NOTHING;

@@ -193,7 +193,7 @@ class Clients(Tls):
             for connection in quiet:
                 connection.close()
             wait_until("only we are there", lambda: client.info("clients")["connected_clients"] == 1)
-        self.assertIn("was refused: TLS: ", server.log())
+        self.assertRegex(server.log(), r"at 127\.0\.0\.1:\d+ was refused: TLS: ")
         self.assertIsNone(server.process.poll())
 
     def test_wrong_settings_are_said(self):

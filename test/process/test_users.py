@@ -347,6 +347,12 @@ class Passwords(Case):
         cluster[1].start()
         wait_until("it says so again", lambda: "founded without the user lines" in cluster[1].log())
 
+    def test_the_log_names_the_user_who_changed_a_setting(self):
+        server = self.cluster(1, "user ann on >pw +@admin\n").start()[1]
+        with server.client(username="ann", password="pw") as client:
+            client.config_set("slow-sync", "3s")
+        wait_until("it is logged", lambda: ' as ann"' in server.log())
+
     def test_a_lost_password(self):
         """Whoever may write into the data directory can get in, after one start, and until the next."""
         cluster = self.cluster_with_password()
