@@ -4,7 +4,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <linux/tcp.h>
 #include <microhttpd.h>
+#include <netdb.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
@@ -16,6 +18,7 @@
 #include "common/listeners.h"
 #include "common/memory.h"
 #include "common/quantity.h"
+#include "common/report.h"
 #include "common/resolver.h"
 
 enum {
@@ -28,6 +31,8 @@ enum {
 
 /* Who is connected to one address. Its daemon's thread alone uses it. */
 struct door {
+    struct web *web;
+    struct report_limit refusals;
     int callers[CONNECTIONS_MAX]; /* their sockets, the oldest first */
     u32 count;
 };
@@ -114,6 +119,31 @@ static const struct {
 
 /* ---- who asks ---- */
 
+static int socket_of(struct MHD_Connection *connection)
+{
+    return MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+}
+
+/* Nothing of what was sent is repeated: it may hold a token. */
+static void log_refusal(struct door *door, struct MHD_Connection *connection, const char *why)
+{
+    char host[INET6_ADDRSTRLEN] = "an unknown address";
+    char sentence[256];
+    u64 left_out;
+    if (!report_allows(&door->refusals, &left_out))
+        return;
+    const struct sockaddr *from =
+        MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS)->client_addr;
+    socklen_t from_size =
+        from->sa_family == AF_INET ? sizeof(struct sockaddr_in) : sizeof(struct sockaddr_in6);
+    (void)getnameinfo(from, from_size, host, sizeof(host), NULL, 0, NI_NUMERICHOST);
+    int size = snprintf(sentence, sizeof(sentence), "an HTTP client at %s %s", host, why);
+    if (left_out > 0)
+        (void)snprintf(sentence + size, sizeof(sentence) - (size_t)size, "; left_out=%" PRIu64,
+                       left_out);
+    mailraft_say(door->web->server, MAILRAFT_SAY_WARN, sentence);
+}
+
 /* Whether it is the token; how long that takes says nothing of how much of it is right. */
 static bool is_token(const struct web *web, const char *given)
 {
@@ -180,15 +210,21 @@ static enum MHD_Result handle(void *context, struct MHD_Connection *connection, 
                               size_t *upload_size, void **request)
 {
     static char seen;
+    struct door *door = context;
     struct page page = {.type = plain};
     (void)version, (void)upload;
     *upload_size = 0;
     if (*request == NULL) { /* its head has come; it is called again when all has */
+        bool *has_asked =
+            MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
+        *has_asked = true;
         *request = &seen;
         return MHD_YES;
     }
     buffer_init(&page.text);
-    choose_page(context, connection, url, method, &page);
+    choose_page(door->web, connection, url, method, &page);
+    if (page.status == MHD_HTTP_UNAUTHORIZED)
+        log_refusal(door, connection, "gave no token, or a wrong one");
     enum MHD_Result result = reply(connection, &page);
     buffer_deinit(&page.text);
     return result;
@@ -196,15 +232,24 @@ static enum MHD_Result handle(void *context, struct MHD_Connection *connection, 
 
 /* ---- who is connected ---- */
 
+/* A load balancer that only tries the port sends nothing; its FIN counts as a byte. */
+static bool has_sent_anything(int socket)
+{
+    struct tcp_info info = {0};
+    socklen_t size = sizeof(info);
+    return getsockopt(socket, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 &&
+           info.tcpi_bytes_received > 1;
+}
+
 /* Who connects is always let in: if there are too many then, the oldest is hung up on. So those
  * that only stay keep nobody out, from whatever address they come. */
-static void note_caller(void *context, struct MHD_Connection *connection, void **unused,
+static void note_caller(void *context, struct MHD_Connection *connection, void **has_asked,
                         enum MHD_ConnectionNotificationCode what)
 {
     struct door *door = context;
-    int socket = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
-    (void)unused;
+    int socket = socket_of(connection);
     if (what == MHD_CONNECTION_NOTIFY_STARTED) {
+        *has_asked = memory_alloc_zero(1, sizeof(bool));
         if (door->count == CONNECTIONS_MAX) { /* the library lets in no more */
             (void)shutdown(socket, SHUT_RDWR);
             return;
@@ -215,6 +260,9 @@ static void note_caller(void *context, struct MHD_Connection *connection, void *
             (void)shutdown(door->callers[door->count - 1 - CALLERS_MAX], SHUT_RDWR);
         return;
     }
+    if (!*(bool *)*has_asked && has_sent_anything(socket))
+        log_refusal(door, connection, "sent no valid request; this port speaks HTTP without TLS");
+    memory_free(*has_asked);
     u32 at = 0;
     while (at < door->count && door->callers[at] != socket)
         at++;
@@ -285,11 +333,12 @@ static enum error_code serve(struct web *web, struct listeners *listeners, const
                              address);
     }
     for (u32 i = 0; i < listeners->count; i++) {
+        web->doors[i].web = web;
         int fd = fcntl(listeners->fd[i], F_DUPFD_CLOEXEC, 0);
         if (fd >= 0)
             web->daemons[i] = MHD_start_daemon(
-                MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_POLL, 0, NULL, NULL, handle, web,
-                MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT,
+                MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_POLL, 0, NULL, NULL, handle,
+                &web->doors[i], MHD_OPTION_LISTEN_SOCKET, fd, MHD_OPTION_CONNECTION_LIMIT,
                 (unsigned)CONNECTIONS_MAX, MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)PATIENCE_S,
                 MHD_OPTION_NOTIFY_CONNECTION, note_caller, &web->doors[i], MHD_OPTION_END);
         if (web->daemons[i] == NULL) {

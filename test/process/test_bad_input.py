@@ -27,20 +27,21 @@ def samples(*kinds):
         yield drawn.randbytes(size)
 
 
-class BadInput(Case):
-    def throw(self, port, data):
-        """Sends it; the server may hang up at any moment."""
-        try:
-            with socket.create_connection(("127.0.0.1", port), timeout=PATIENCE) as connection:
-                connection.sendall(data)
-                connection.shutdown(socket.SHUT_WR)
-                while connection.recv(65536):
-                    pass
-        except TimeoutError:
-            raise
-        except OSError:  # a reset says so in several ways: shutdown() finds no connection any more
-            pass
+def throw(port, data):
+    """Sends it; the server may hang up at any moment."""
+    try:
+        with socket.create_connection(("127.0.0.1", port), timeout=PATIENCE) as connection:
+            connection.sendall(data)
+            connection.shutdown(socket.SHUT_WR)
+            while connection.recv(65536):
+                pass
+    except TimeoutError:
+        raise
+    except OSError:  # a reset says so in several ways: shutdown() finds no connection any more
+        pass
 
+
+class BadInput(Case):
     def unharmed(self, cluster, attack):
         """The same servers run, the same leader leads, and honest clients are served, before and after."""
         leader = cluster.wait_for_leader()
@@ -65,11 +66,11 @@ class BadInput(Case):
         def attack(leader):
             for data in samples("resp"):
                 if b"FLUSH" not in data.upper():
-                    self.throw(leader.port, data)
+                    throw(leader.port, data)
             for _ in range(ROUNDS):
-                self.throw(leader.port, b"*-7\r\n*x\r\n")
-            self.throw(leader.port, b"*1\r\n$99999999999\r\n")
-            self.throw(leader.port, b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03")  # TLS
+                throw(leader.port, b"*-7\r\n*x\r\n")
+            throw(leader.port, b"*1\r\n$99999999999\r\n")
+            throw(leader.port, b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03")  # TLS
         self.unharmed(cluster, attack)
         self.said_and_counted(cluster, "sent no valid command")
 
@@ -78,11 +79,11 @@ class BadInput(Case):
 
         def attack(leader):
             for data in samples("hello", "frame", "message"):
-                self.throw(leader.peer_port, data)
+                throw(leader.peer_port, data)
             for size in (0, 3, 20, 2**31, 2**32 - 1):
-                self.throw(leader.peer_port, struct.pack("<IBBHI", size, 1, 1, 0, 0) + b"x" * 100)
+                throw(leader.peer_port, struct.pack("<IBBHI", size, 1, 1, 0, 0) + b"x" * 100)
             for number in range(ROUNDS):
-                self.throw(leader.peer_port, b"GET /%d HTTP/1.1\r\nHost: a\r\n\r\n" % number)
+                throw(leader.peer_port, b"GET /%d HTTP/1.1\r\nHost: a\r\n\r\n" % number)
         self.unharmed(cluster, attack)
         log = cluster.leader().log()
         said = re.findall(r".*level=warn.*room=peers.*", log)
@@ -98,7 +99,7 @@ class BadInput(Case):
         self.assertLess(len(said), ROUNDS)
         with leader.client() as client:
             self.assertGreaterEqual(client.info("stats")["protocol_errors"], ROUNDS)
-        wait_until("the interval is over", lambda: self.throw(leader.port, b"*x\r\n") or
+        wait_until("the interval is over", lambda: throw(leader.port, b"*x\r\n") or
                    any("left_out=" in line for line in self.lines(leader, words)))
 
 

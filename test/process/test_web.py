@@ -5,13 +5,17 @@ import re
 import shutil
 import signal
 import socket
+import ssl
 import subprocess
 import threading
+import time
 import unittest
 import urllib.error
 import urllib.request
 
 from cluster import CALM, PATIENCE, Case, free_ports, run, wait_until
+from test_bad_input import samples, throw
+from test_tls import first_bytes
 
 PROMTOOL = shutil.which("promtool")
 
@@ -151,3 +155,19 @@ class Web(Case):
                       {"Authorization": "Bearer open sesame!"}, {"Authorization": "open sesame"}):
             self.assertEqual(get(base + 1, "/metrics", **given)[0], 401, given)
         self.assertEqual(get(base + 1, "/livez", Authorization="Bearer open sesame")[0], 200)
+        wait_until("refusals are logged", lambda: "at 127.0.0.1 gave no token, or a wrong one" in servers[1].log())
+        self.assertNotIn("sesam", servers[1].log())
+
+    def test_bad_input_is_logged_within_bounds(self):
+        server = self.start(1)[1]
+        began = time.monotonic()
+        for data in (b"", b"GET /livez HTTP/1.0\r\n\r\n"):
+            throw(server.web, data)
+        self.assertNotIn("an HTTP client", server.log())
+        for data in (first_bytes(ssl.create_default_context()), b"GET /" + b"x" * 100000, b"GET / HTTP/9.9\r\n\r\n",
+                     b"GET / HTTP/1.1\r\n" + b"X: y\r\n" * 20000, *samples("resp"),
+                     b"POST / HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\nfffffffffffffffff\r\n"):
+            throw(server.web, data)
+        self.assertEqual(get(server.web, "/livez"), (200, "ok\n"))
+        lines = wait_until("it is logged", lambda: server.log().count("at 127.0.0.1 sent no valid request"))
+        self.assertLessEqual(lines, 10 + 10 * ((time.monotonic() - began) // 10))
