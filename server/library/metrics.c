@@ -114,6 +114,42 @@ static const struct row rows[] = {
     {"keys", gauge, "machine_keys", 1, "Keys in the store."},
     {"report_lines_dropped_total", counter, "raft_report_lines_dropped", 1,
      "Lines of its log that nobody read in time."},
+    {"voted_for", gauge, "raft_voted_for", 1, "Whom it voted for in this term; 0: nobody."},
+    {"election_timeout_seconds", gauge, "raft_election_timeout_ms", MS,
+     "Its longest election timeout."},
+    {"last_term", gauge, "raft_last_term", 1, "The term of the log's last entry."},
+    {"durable_index", gauge, "raft_durable_index", 1, "The log is synced through here."},
+    {"log_first_index", gauge, "raft_log_first_index", 1, "The first entry on the disk."},
+    {"log_memory_first_index", gauge, "raft_memory_first_index", 1, "The first entry in memory."},
+    {"log_files_bytes", gauge, "raft_log_disk_bytes", 1,
+     "The log's files, with their reserved space."},
+    {"log_room_bytes", gauge, "raft_log_room_bytes", 1, "What the log can take before it is full."},
+    {"log_reserved", gauge, "raft_log_reserved", 1, "0: the file system cannot reserve space."},
+    {"missing_entries", gauge, "raft_missing_entries", 1, "Entries that a repair still needs."},
+    {"start_entries", gauge, "raft_start_entries", 1, "Entries read at the start."},
+    {"start_log_seconds", gauge, "raft_start_log_us", US, "How long reading them took."},
+    {"start_snapshot_seconds", gauge, "raft_start_snapshot_us", US,
+     "How long loading the snapshot took."},
+    {"snapshot_term", gauge, "raft_snapshot_term", 1,
+     "The term of the newest snapshot's last entry."},
+    {"snapshot_in_progress", gauge, "raft_snapshot_going_on", 1, "1: a snapshot is being taken."},
+    {"snapshot_written_bytes", gauge, "raft_snapshot_written_bytes", 1,
+     "How much of it is written."},
+    {"snapshots_received_total", counter, "raft_snapshots_received", 1,
+     "Snapshots that came whole from a leader."},
+    {"snapshot_incoming_bytes", gauge, "raft_snapshot_incoming_bytes", 1,
+     "How much of a leader's snapshot has come."},
+    {"snapshot_incoming_size_bytes", gauge, "raft_snapshot_incoming_size", 1,
+     "The size of that snapshot; 0: none."},
+    {"snapshot_incoming_syncs_total", counter, "raft_snapshot_incoming_syncs", 1,
+     "Syncs of snapshots from a leader."},
+    {"blank", gauge, "raft_blank", 1, "1: it has not joined a cluster yet."},
+    {"joint_change_index", gauge, "raft_change_joint", 1,
+     "The change for which two sets of voters count; 0: none."},
+    {"transfer_target_id", gauge, "raft_transfer_to", 1,
+     "Leader: whom it is handing leadership over to."},
+    {"trace_lines_dropped_total", counter, "raft_trace_lines_dropped", 1,
+     "Lines of its trace that nobody read in time."},
     {"stalled_seconds", gauge, "raft_stalled_ms", MS,
      "For how long its thread has not gone on; 0: it does."},
     {"status_age_seconds", gauge, "raft_status_age_ms", MS,
@@ -126,7 +162,8 @@ static void write_rows(const struct server_status *status, struct buffer *to)
         const struct row *row = &rows[i];
         const struct status_field *field = status_find(row->key);
         ASSERT(field != NULL);
-        if (!status_has(&status->head, field))
+        if (!status_has(&status->head, field) ||
+            status_number(&status->head, field) == STATUS_UNKNOWN)
             continue;
         begin(to, row->name, row->type, row->help);
         buffer_append_format(to, "mailraft_%s", row->name);

@@ -48,7 +48,12 @@ START_TEST(metrics_write__names_have_units)
     status.histograms[STATUS_HISTOGRAM_SYNC].count = syncs.count;
     status.histograms[STATUS_HISTOGRAM_SYNC].total_ns = syncs.total_ns;
     histogram_below(&syncs, status.histograms[STATUS_HISTOGRAM_SYNC].below);
+    status.raft_start_log_us = 250000;
+    status.head.parts |= STATUS_REPAIR;
+    status.raft_missing_entries = STATUS_UNKNOWN;
     write_all();
+    CK_HAS("mailraft_start_log_seconds 0.25");
+    ck_assert_ptr_null(strstr((const char *)text.data, "mailraft_missing_entries"));
     CK_HAS("mailraft_leads 1");
     CK_HAS("mailraft_certificate_expiry_timestamp_seconds 1900000000");
     CK_HAS("mailraft_apply_lag_seconds 1.5");
