@@ -209,12 +209,17 @@ START_TEST(load__each_refusal_says_where_and_what)
         const char *line; /* the first of the file; the rest is good */
         const char *sentence;
     } cases[] = {
-        {"requirepass=hush", ":1: unknown key \"requirepass=...\"; expected a key, a blank"},
-        {"tls-port 6380", ":1: unknown key \"tls-port\"; TLS shares the clients' port"},
-        {"user app on hush", ":1: user: word 4: Syntax error; expected: user NAME"},
-        {"user app on #0123 ~*", ":1: user: no password"},
-        {"user default off", ":1: user: user default is set by requirepass"},
-        {"user app off\nuser app off", ":2: user: an earlier line has this user"},
+        {"requirepass=hush",
+         ":1: unknown key \"requirepass=...\"; expected a key, a blank and its value"},
+        {"tls-port 6380", ":1: unknown key \"tls-port\"; TLS shares the clients' port: write "
+                          "client-tls offer, or client-tls require"},
+        {"user app on hush",
+         ":1: user: word 4: Syntax error; expected: user NAME on >PASSWORD ~PATTERN +@CATEGORY"},
+        {"user app on #0123 ~*",
+         ":1: user: no password; expected >PASSWORD, \"#SHA256\" in quotes, or nopass"},
+        {"user default off", ":1: user: user default is set by requirepass and ACL SETUSER"},
+        {"user app off\nuser app off",
+         ":2: user: an earlier line has this user; expected each once"},
         {"heartbeet 50ms", ":1: unknown key \"heartbeet\"; did you mean \"heartbeat\"?"},
         {"heartbeat 50",
          ":1: heartbeat: \"50\" will not do; expected a duration from 1ms to 30s, such as 250ms"},
