@@ -101,11 +101,25 @@ class Clients(Load):
         self.said = {}
         self.longest = 0  # seconds
         self.counted = 0
+        self.at_home = set()  # clients that have returned to their own servers since spread()
         self.last = time.monotonic()
         super().__init__(servers, threads=4)
 
     def _client(self, at):
         return roaming(super()._client(at), [(server.address, 6001) for server in self.servers])
+
+    def spread(self):
+        """After restarts all have moved to the same server, and would feel nothing of what happens to the others."""
+        self.at_home.clear()
+        wait_until("all have connected anew", lambda: len(self.at_home) >= len(self.threads))
+        self.wait_for_more()
+
+    def _increment(self, client):
+        super()._increment(client)
+        if client not in self.at_home:
+            client.connection_pool.disconnect()
+            client.connection_pool.reset()
+            self.at_home.add(client)
 
     def _try(self, write):
         outcome = super()._try(lambda: self._note(write))
@@ -200,6 +214,7 @@ class Trial(machine.Case):
             self.assertIn("+next", server.must("dpkg-query", "--show", "mailraft"))
         self.clients.wait_for_more()
         self.assertEqual(self.clients.said, {})
+        self.clients.spread()
 
     def fill_a_disk(self):
         """Something else on that machine takes all there is. The log goes on where space is reserved; then the
