@@ -106,6 +106,8 @@ class Why(StalledDisks, Case):
                             return trace, json.loads(line)
             return None
         cluster.wait_for_leader()
+        paths = [trace.partition("=")[2] for trace in traces.values()]
+        wait_until("all have traced something", lambda: all(os.path.exists(p) and os.path.getsize(p) for p in paths))
         trace, vote = wait_until("a vote in a trace", first_vote)
         for server in cluster.servers:
             server.kill()
