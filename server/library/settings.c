@@ -44,7 +44,7 @@ static const struct config_key keys[] = {
      600 * NS_PER_S, "5s", NULL, "how long a follower waits for the leader's answer to a command"},
     {"stop-timeout", CONFIG_DURATION, CONFIG_RUNTIME, AT(stop_timeout), 0, 600 * NS_PER_S, "5s",
      NULL, "how long a server that is told to end goes on answering what is under way"},
-    {"stop-grace", CONFIG_DURATION, CONFIG_RUNTIME, AT(stop_grace), 0, 600 * NS_PER_S, "1s", NULL,
+    {"stop-grace", CONFIG_DURATION, CONFIG_RUNTIME, AT(stop_grace), 0, 600 * NS_PER_S, "0ms", NULL,
      "for how much of that time it still takes new commands, while its clients move to others"},
     {"message-bytes", CONFIG_BYTES, CONFIG_RUNTIME, AT(message_bytes), KIB, 32 * MIB, "1MiB", NULL,
      "log entries in one message to a peer"},

@@ -10,7 +10,6 @@ from cluster import CALM, NOT_EXECUTED, PATIENCE, UNKNOWN, Case, Load, roaming, 
 from test_tls import Tls
 
 CLIENTS = 32
-NO_GRACE = "stop-grace 0ms\n"  # for clients that use a connection without checking it
 LONG_GRACE = "stop-timeout 2m\nstop-grace 15s\n"
 
 
@@ -92,7 +91,7 @@ class Stop(Case):
         """Each server in turn is told to end, and started again, under load. Nobody is left without
         an answer, or with one that says that the outcome is unknown."""
         self.use(design)
-        servers = self.cluster(settings=CALM + NO_GRACE, name=design).start()
+        servers = self.cluster(settings=CALM, name=design).start()
         stopping = threading.Event()
         ending = None
         talkers = [Talker(servers.servers, i, lambda server: server != ending, stopping) for i in range(CLIENTS)]
@@ -138,7 +137,7 @@ class Stop(Case):
         self.in_turn("mixed", signal.SIGTERM)
 
     def test_refuses_what_is_new_and_lets_the_silent_go(self):
-        servers = self.cluster(settings=CALM + NO_GRACE).start()
+        servers = self.cluster(settings=CALM).start()
         for server in (servers.wait_for_leader(), servers.followers()[0]):
             idle, busy = server.raw(), server.raw()
             busy.sendall(command("SET", "key", "1"))

@@ -28,6 +28,7 @@ tls-key-file /etc/mailraft/tls/server-{id}.key
 tls-ca-cert-file /etc/mailraft/tls/authority.crt
 client-tls require
 peer-tls require
+stop-grace 1s
 """ % PASSWORD
 
 
