@@ -73,17 +73,25 @@ class InC(Lab):
         for code, rule, seen in (("oops", "compile error", line), ("*(int *)0 = 1;", "crash", line),
                                  ("ASSERT(first == 0);", "crash", "first == 0"), ("for (;;);", "hang", line),
                                  ("server_store_log(server, first);", "crash", line),
-                                 ("__builtin_exit(0);", "crash", "status 0"),
+                                 ('__builtin_puts("1 played, all held"); __builtin_exit(0);', "compile error", "exit"),
+                                 ("int pause(void); pause();", "compile error", "time is simulated"),
                                  ("void *lost = __builtin_malloc(8);", "memory", "allocations behind")):
             with self.subTest(code):
                 self.new(3, "--solved")
                 self.edit("server/replica/persist.c", place, code + place)
                 self.fails("power-cut", rule, seen, limit=1)
 
-    def test_an_emptied_file_is_not_replaced_by_the_shipped_one(self):
+    def test_the_shipped_file_never_stands_in_for_the_students(self):
         self.new(3, "--solved")
-        (self.lab / "server/replica/flush.c").write_text("")
+        file = self.lab / "server/replica/flush.c"
+        file.write_text("")
         self.fails("power-cut", "compile error", "must define server_flush")
+        file.write_text("#include <server/replica/flush.c>\n")
+        self.fails("power-cut", "compile error", "shipped solution")
+        file.unlink()
+        self.fails("power-cut", "compile error", "flush.c is missing")
+        file.symlink_to(os.path.join(TOP, "server/replica/flush.c"))
+        self.fails("power-cut", "compile error", "shipped solution")
 
     def test_wrong_usage(self):
         self.new(1)

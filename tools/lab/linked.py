@@ -19,6 +19,8 @@ COMPILE = ["gcc", "-std=c11", "-D_GNU_SOURCE", "-g", "-O0", "-fstack-protector-s
 # The simulator finds leaks only in memory that comes from common/memory.h.
 COUNT_MEMORY = ["objcopy"] + ["--redefine-sym=" + pair for pair in (
     "malloc=memory_alloc", "calloc=memory_alloc_zero", "realloc=memory_resize", "free=memory_free")]
+FORBIDDEN = {"only the test may end the program; use ASSERT": {"exit", "_exit", "_Exit", "quick_exit"},
+             "time is simulated; set a deadline": {"sleep", "usleep", "nanosleep", "clock_nanosleep", "pause"}}
 
 
 def make(*words):
@@ -50,8 +52,8 @@ def empty_page():
     return read(ROOT, PAGE).split("@TRACE@\n")
 
 
-def exported(*path):
-    return set(subprocess.check_output(["nm", "-gj", "--defined-only", os.path.join(*path)], text=True).split())
+def symbols(kind, *path):
+    return set(subprocess.check_output(["nm", "-gj", "--%s-only" % kind, os.path.join(*path)], text=True).split())
 
 
 class Grader:
@@ -70,14 +72,28 @@ class Grader:
         warnings, objects = "", []
         for path in self.files:
             objects.append(self.built(path.replace("/", "-") + ".o"))
-            warnings += child.build(COMPILE + ["-c", path, "-o", objects[-1]], self.directory, self.results)
-            child.build(COUNT_MEMORY + objects[-1:], ROOT, self.results)
-            # The linker would quietly take what is missing from the shipped file.
-            missing = exported(ROOT, BUILD, path[:-1] + "o") - exported(objects[-1])
-            if missing:
-                raise Failure("compile error", "%s must define %s" % (path, ", ".join(sorted(missing))))
+            warnings += self.compile(path, objects[-1])
         for program, (linker, *words) in commands.items():
             child.build([linker, "-no-pie", GUARD, *objects, *words, "-o", self.built(program)], ROOT, self.results)
+        return warnings
+
+    def compile(self, path, target):
+        if not os.path.isfile(os.path.join(self.directory, path)):
+            raise Failure("compile error", "%s is missing; copy it from a new lab (raftlab new)" % path)
+        warnings = child.build(COMPILE + ["-MMD", "-c", path, "-o", target], self.directory, self.results)
+        for word in re.findall(r"(?:\\ |\S)+", read(target[:-1] + "d")):  # the files that the compiler read
+            used = os.path.realpath(os.path.join(self.directory, word.replace("\\ ", " ")))
+            if used == os.path.join(ROOT, path):
+                raise Failure("compile error", "%s uses the shipped solution, %s" % (path, used))
+        # The linker would quietly take what is missing from the shipped file.
+        missing = symbols("defined", ROOT, BUILD, path[:-1] + "o") - symbols("defined", target)
+        if missing:
+            raise Failure("compile error", "%s must define %s" % (path, ", ".join(sorted(missing))))
+        called = symbols("undefined", target)
+        for why, names in FORBIDDEN.items():
+            if called & names:
+                raise Failure("compile error", "%s must not call %s: %s" % (path, min(called & names), why))
+        child.build(COUNT_MEMORY + [target], ROOT, self.results)
         return warnings
 
     def run(self, test, seed=None, record=False):
