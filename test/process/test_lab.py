@@ -93,6 +93,14 @@ class InC(Lab):
         file.symlink_to(os.path.join(TOP, "server/replica/flush.c"))
         self.fails("power-cut", "compile error", "shipped solution")
 
+    def test_deleting_the_followers_placeholders_is_harmless(self):
+        self.new(1)
+        file = self.lab / "server/per_state/follower.c"
+        file.write_text("".join(line for line in file.read_text().splitlines(True) if "placeholder" not in line))
+        self.fails("first-election", "progress", "no leader")
+        self.edit("server/per_state/follower.c", "case MAIL_APPEND_ENTRIES:", "case MAIL_APPEND_ENTRIES: why = 0;")
+        self.fails("first-election", "compile error", "fall through")
+
     def test_wrong_usage(self):
         self.new(1)
         for status, words in ((73, ("new", 2, self.lab)), (64, ("new", 5, self.lab)), (64, ("hint", self.lab)),

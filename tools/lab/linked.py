@@ -13,7 +13,7 @@ BUILD = "build/release"
 GUARD = BUILD + "/tools/lab/guard.o"
 PAGE = BUILD + "/tools/page/timeline.html"
 COMPILE = ["gcc", "-std=c11", "-D_GNU_SOURCE", "-g", "-O0", "-fstack-protector-strong",
-           "-ftrivial-auto-var-init=pattern", "-Wall", "-Wno-unused", "-Wimplicit-fallthrough",
+           "-ftrivial-auto-var-init=pattern", "-Wall", "-Wno-unused", "-Werror=implicit-fallthrough",
            "-Werror=implicit-function-declaration", "-Werror=return-type", "-Werror=int-conversion",
            "-Werror=incompatible-pointer-types", "-I" + ROOT, "-I%s/%s/proto" % (ROOT, BUILD)]
 # The simulator finds leaks only in memory that comes from common/memory.h.
