@@ -94,6 +94,20 @@ START_TEST(append_entries__entries_that_match_are_left_alone)
 }
 END_TEST
 
+START_TEST(append_entries__entries_in_the_snapshot_count_as_matching)
+{
+    raft_of(&raft, 3, 1, "1 1 1 1");
+    raft.commit_index = 3;
+    log_compact(&raft.log, 3);
+    struct append_reply reply =
+        append_to(&raft, append_of(2, 1, (struct entry_id){1, 1}, "1 1 1 1", 3));
+    ck_assert_int_eq(reply.result, APPEND_ACCEPTED);
+    ck_assert_uint_eq(reply.match_index, 5);
+    ck_assert_uint_eq(raft.log.last_index, 5);
+    release();
+}
+END_TEST
+
 START_TEST(append_entries__overlap_appends_only_what_is_new)
 {
     raft_of(&raft, 3, 1, "1 1");
@@ -297,6 +311,7 @@ UNIT_MAIN("append", append_entries__older_term_is_refused,
           append_entries__a_conflict_still_recognises_the_leader,
           append_entries__conflict_truncates_from_there,
           append_entries__entries_that_match_are_left_alone,
+          append_entries__entries_in_the_snapshot_count_as_matching,
           append_entries__overlap_appends_only_what_is_new,
           append_entries__a_conflict_with_a_committed_entry_is_a_bug_and_changes_nothing,
           append_entries__a_second_leader_of_the_term_is_a_bug, append_entries__appends_behind_prev,
