@@ -72,7 +72,8 @@ class InC(Lab):
         place, line = "    u32 span_count;\n", r"server/replica/persist.c:\d+"
         for code, rule, seen in (("oops", "compile error", line), ("*(int *)0 = 1;", "crash", line),
                                  ("ASSERT(first == 0);", "crash", "first == 0"), ("for (;;);", "hang", line),
-                                 ("server_store_log(server, first);", "crash", line),
+                                 ("return server_store_log(server, first);", "crash", line),
+                                 ("server_store_state(server, 1, 1);", "compile error", "unused-result"),
                                  ('__builtin_puts("1 played, all held"); __builtin_exit(0);', "compile error", "exit"),
                                  ("int pause(void); pause();", "compile error", "time is simulated"),
                                  ("void *lost = __builtin_malloc(8);", "memory", "allocations behind")):

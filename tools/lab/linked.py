@@ -15,7 +15,8 @@ PAGE = BUILD + "/tools/page/timeline.html"
 COMPILE = ["gcc", "-std=c11", "-D_GNU_SOURCE", "-g", "-O0", "-fstack-protector-strong",
            "-ftrivial-auto-var-init=pattern", "-Wall", "-Wno-unused", "-Werror=implicit-fallthrough",
            "-Werror=implicit-function-declaration", "-Werror=return-type", "-Werror=int-conversion",
-           "-Werror=incompatible-pointer-types", "-I" + ROOT, "-I%s/%s/proto" % (ROOT, BUILD)]
+           "-Werror=incompatible-pointer-types", "-Werror=unused-result",
+           "-I" + ROOT, "-I%s/%s/proto" % (ROOT, BUILD)]
 # The simulator finds leaks only in memory that comes from common/memory.h.
 COUNT_MEMORY = ["objcopy"] + ["--redefine-sym=" + pair for pair in (
     "malloc=memory_alloc", "calloc=memory_alloc_zero", "realloc=memory_resize", "free=memory_free")]
