@@ -102,6 +102,12 @@ class InC(Lab):
         self.edit("server/per_state/follower.c", "case MAIL_APPEND_ENTRIES:", "case MAIL_APPEND_ENTRIES: why = 0;")
         self.fails("first-election", "compile error", "fall through")
 
+    def test_a_copied_string_can_be_freed(self):
+        self.new(3, "--solved")
+        place = "    u32 span_count;\n"
+        self.edit("server/replica/persist.c", place, 'char *s = __builtin_strdup("x"); __builtin_free(s);' + place)
+        self.passes("power-cut")
+
     def test_wrong_usage(self):
         self.new(1)
         for status, words in ((73, ("new", 2, self.lab)), (64, ("new", 5, self.lab)), (64, ("hint", self.lab)),

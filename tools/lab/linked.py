@@ -19,7 +19,8 @@ COMPILE = ["gcc", "-std=c11", "-D_GNU_SOURCE", "-g", "-O0", "-fstack-protector-s
            "-I" + ROOT, "-I%s/%s/proto" % (ROOT, BUILD)]
 # The simulator finds leaks only in memory that comes from common/memory.h.
 COUNT_MEMORY = ["objcopy"] + ["--redefine-sym=" + pair for pair in (
-    "malloc=memory_alloc", "calloc=memory_alloc_zero", "realloc=memory_resize", "free=memory_free")]
+    "malloc=memory_alloc", "calloc=memory_alloc_zero", "realloc=memory_resize", "free=memory_free",
+    "strdup=memory_copy_string")]
 FORBIDDEN = {"only the test may end the program; use ASSERT": {"exit", "_exit", "_Exit", "quick_exit"},
              "time is simulated; set a deadline": {"sleep", "usleep", "nanosleep", "clock_nanosleep", "pause"}}
 
