@@ -34,7 +34,7 @@ class Lab(Case):
         (self.lab / path).write_text(text.replace(old, new, 1))
 
     def grade(self, *tests, limit=60):
-        status, said = self.raftlab("grade", "--json", "--time-limit", limit, self.lab, *tests)
+        status, said = self.raftlab("grade", "--json", self.lab, "--time-limit", limit, *tests)
         self.assertIn(status, (0, 1), said)
         grade = json.loads(said)
         self.assertEqual(status == 0, grade["points"] == grade["of"])
@@ -112,7 +112,8 @@ class InC(Lab):
         self.new(1)
         for status, words in ((73, ("new", 2, self.lab)), (64, ("new", 5, self.lab)), (64, ("hint", self.lab)),
                               (64, ("new", 1, "--mistake", 9, self.lab / "x")), (66, ("grade", self.directory)),
-                              (64, ("grade", self.lab, "nothing"))):
+                              (64, ("new", 1, "--command", "", self.lab / "x")), (66, ("play", self.lab, "no.scn")),
+                              (64, ("grade", self.lab, "--nothing")), (64, ("grade", self.lab, "nothing"))):
             self.assertEqual(self.raftlab(*words)[0], status, words)
 
     def test_a_hole_that_no_longer_fits_is_reported(self):
