@@ -178,6 +178,43 @@ static void take_durations(struct server *server, struct server_status *status)
     status->raft_start_snapshot_us = server->opening.snapshot_ns / NS_PER_US;
 }
 
+/* Moves the window on if that is due, and returns the totals of now. */
+static struct recent_totals advance_recent(struct server *server, u64 now_ns)
+{
+    const struct histogram *syncs = &storage_timing(server->storage)->syncs;
+    const struct loop_time *loop = &server->loop_time;
+    struct recent *recent = &server->recent;
+    struct recent_totals now = {
+        .time_ns = now_ns,
+        .syncs = syncs->count,
+        .sync_ns = syncs->total_ns,
+        .off_cpu_ns = loop->rounds_without_disk.total_ns - loop->rounds_of_work.total_ns,
+    };
+    bool was_reset = now.syncs < recent->newer.syncs || now.sync_ns < recent->newer.sync_ns ||
+                     now.off_cpu_ns < recent->newer.off_cpu_ns;
+    if (was_reset || recent->newer.time_ns == 0)
+        recent->older = recent->newer = now;
+    if (now_ns >= recent->newer.time_ns + RECENT_COPY_NS) {
+        recent->older = recent->newer;
+        recent->newer = now;
+    }
+    return now;
+}
+
+static void take_recent(struct server *server, struct server_status *status)
+{
+    const struct recent *recent = &server->recent;
+    struct recent_totals now = advance_recent(server, clock_monotonic_ns());
+    const struct recent_totals *then = &recent->older;
+    status->raft_recent_ms = (now.time_ns - then->time_ns) / NS_PER_MS;
+    status->raft_recent_sync_us =
+        (now.sync_ns - then->sync_ns) / u64_max(now.syncs - then->syncs, 1) / NS_PER_US;
+    status->raft_recent_off_cpu_us = (now.off_cpu_ns - then->off_cpu_ns) / NS_PER_US;
+    status->raft_disconnected_peer = recent->disconnected;
+    if (recent->disconnected != SERVER_NONE)
+        status->raft_disconnected_ms = (now.time_ns - recent->disconnected_ns) / NS_PER_MS;
+}
+
 static void take_histogram(const struct histogram *from, struct status_histogram *to)
 {
     to->count = from->count;
@@ -296,6 +333,7 @@ static struct status_peer peer_of(const struct raft *raft, const struct progress
         .trails = raft->log.last_index - progress->match_index,
         .in_flight_bytes = progress->flight_bytes,
         .contact_ms = (now_ns - progress->contact_ns) / NS_PER_MS,
+        .trip_us = progress->trip_ns / NS_PER_US,
         .gone = progress->gone,
         .no_space = progress->no_space,
         .full = progress->full,
@@ -337,6 +375,7 @@ void server_take_status(struct server *server, const struct leader_pending *lead
     take_log(server, status);
     take_trailing(server, status);
     take_durations(server, status);
+    take_recent(server, status);
     take_histograms(server, status);
     take_transitions(&server->transitions, status);
     take_outlets(&server->world, status);
@@ -355,6 +394,8 @@ void server_note_status(struct server *server, const struct leader_pending *lead
     u64 now_ns = server->loop_time.began_ns; /* of the round: no clock is read for this */
     if (now_ns == 0)
         now_ns = clock_monotonic_ns();
+    if (now_ns >= server->recent.newer.time_ns + RECENT_COPY_NS)
+        (void)advance_recent(server, now_ns);
     if (!liveness_wants_status(&server->liveness, now_ns))
         return;
     struct server_status status;

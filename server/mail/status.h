@@ -113,6 +113,11 @@ enum status_part {
     STATUS_DURATIONS(X, raft_loop)                                        \
     STATUS_DURATIONS(X, raft_loop_nodisk)                                 \
     STATUS_DURATIONS(X, raft_loop_cpu)                                    \
+    X(GAUGE, raft_recent_ms, STATUS_MS, STATUS_SERVER)                    \
+    X(GAUGE, raft_recent_sync_us, STATUS_US, STATUS_SERVER)               \
+    X(GAUGE, raft_recent_off_cpu_us, STATUS_US, STATUS_SERVER)            \
+    X(GAUGE, raft_disconnected_peer, STATUS_PLAIN, STATUS_SERVER)         \
+    X(GAUGE, raft_disconnected_ms, STATUS_MS, STATUS_SERVER)              \
     X(COUNTER, raft_report_lines_dropped, STATUS_PLAIN, STATUS_SERVER)    \
     X(COUNTER, raft_trace_lines_dropped, STATUS_PLAIN, STATUS_SERVER)     \
     X(GAUGE, raft_snapshot_index, STATUS_PLAIN, STATUS_SERVER)            \
@@ -165,6 +170,7 @@ enum status_part {
     X(GAUGE, trails, STATUS_PLAIN, STATUS_ALWAYS)            \
     X(GAUGE, in_flight_bytes, STATUS_BYTES, STATUS_ALWAYS)   \
     X(GAUGE, contact_ms, STATUS_MS, STATUS_ALWAYS)           \
+    X(GAUGE, trip_us, STATUS_US, STATUS_ALWAYS)              \
     X(FLAG, gone, STATUS_PLAIN, STATUS_ALWAYS)               \
     X(FLAG, no_space, STATUS_PLAIN, STATUS_ALWAYS)           \
     X(FLAG, full, STATUS_PLAIN, STATUS_ALWAYS)               \

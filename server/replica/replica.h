@@ -23,6 +23,7 @@
 #include "server/replica/latency.h"
 #include "server/replica/loop_time.h"
 #include "server/replica/pace.h"
+#include "server/replica/recent.h"
 #include "server/requests/forward.h"
 #include "server/requests/pending.h"
 #include "server/requests/way_back.h"
@@ -239,6 +240,7 @@ struct server {
     u64 shown_deadline_ns; /* a copy of the design's election deadline, for display only */
     struct fetcher fetcher;
     struct server_snapshot snapshot;
+    struct recent recent;
     struct loop_time loop_time;
     struct latency latency;
     struct transitions transitions;

@@ -88,6 +88,10 @@ void server_open_mail(struct server *server, struct mail *mail)
     }
     if (mail->kind == MAIL_COMMANDS && !mail->opened)
         number_commands(server, &mail->as.commands);
+    if (mail->kind == MAIL_DISCONNECTED && !mail->opened) {
+        server->recent.disconnected = mail->as.peer;
+        server->recent.disconnected_ns = clock_monotonic_ns();
+    }
     if (!mail->opened)
         news_open_mail(server, mail);
     mail->opened = true;
