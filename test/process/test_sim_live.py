@@ -4,6 +4,7 @@ With PICTURES=DIRECTORY the screenshots are kept there."""
 import json
 import os
 import random
+import re
 import unittest
 
 import chromium
@@ -87,6 +88,18 @@ class Requests(Session):
                           for time in (server["deadline"] - 1, server["deadline"])]
                 self.assertEqual(states, ["follower", "candidate"], design)
 
+    def test_the_examples_of_the_page_and_the_readme_are_accepted(self):
+        self.start()
+        self.post("run", "1s")
+        for name, part, example in (("page.html", r'(?s)<datalist id="examples">.*?</datalist>', r"<option>([^<\n]+)"),
+                                    ("README.md", r"scenario language.*", r"`(.*?)`")):
+            with open(os.path.join(TOP, "tools", "raftsim", "live", name), encoding="utf-8") as file:
+                orders = re.findall(example, re.search(part, file.read()).group())
+            self.assertTrue(orders)
+            for order in orders:
+                self.assertIsNone(self.post("order", order).get("error"), order)
+                self.post("undo")
+
     def test_what_is_refused_changes_nothing(self):
         self.start()
         self.post("order", "kill 2")
@@ -98,7 +111,7 @@ class Requests(Session):
                 ("order", "heal\nrun 1s", "one line"), ("order", 'set k "x"*9999', "too long"),
                 ("order", "load 99999/s for 9s", "too fast"), ("order", "exhaust 1 memory at 1", "not available"),
                 ("run", "soon", "a time"), ("why", "me", "a question"), ("open", "cluster 30", "at most 12"),
-                ("open", "heartbeat 0ms", "at least 1ms"),
+                ("open", "heartbeat 0ms", "1ms to 30s"),
                 ("open", "option no 1", "no option"), ("open", "run 1s\nset a b", "scenario:2: set a b")):
             self.assertIn(says, self.post(path, text).get("error", ""), text)
             self.assertEqual((self.post("save"), events(self.trace)), before, text)

@@ -81,7 +81,7 @@
  *   links       = arrow | servers ;
  *   kind        = ( "vote" | "pre-vote" | "append" | "snapshot" | "forward" ) [ "-reply" ]
  *               | "timeout-now" | "unrecognised" | "any" ;
- *   time        = decimal ( "us" | "ms" | "s" ) ;
+ *   time        = decimal ( "us" | "ms" | "s" ) ;      (at most a day, except in a jump)
  *   times       = time [ ".." time ] ;
  *   percent     = decimal "%" ;
  *   decimal     = number [ "." number ] ;
@@ -245,7 +245,8 @@ static bool head_start(struct parser *parser, bool log)
         return line_fail(reader, "\"%s\" means nobody before the start, expected a number", word);
     struct scenario_start *start = &reader->scenario->starts[__builtin_ctz(list.numbers)];
     if (!log)
-        return take_number(reader, "a term, 1 or more", 1, UINT64_MAX, &start->current_term);
+        return take_number(reader, "a term from 1 to 4294967295", 1, UINT32_MAX,
+                           &start->current_term);
     if (!take_terms(reader, &start->terms, &start->term_count))
         return false;
     return start->term_count > 0 ||
@@ -273,6 +274,21 @@ static bool head_feature(struct parser *parser)
         return false;
     parser->reader.scenario->feature = (u32)level;
     return true;
+}
+
+/* Both timers have the ranges that cluster.conf allows. */
+static bool head_election_timeout(struct line_reader *reader, struct duration_range *range)
+{
+    return take_duration_range(reader, range) &&
+           ((range->min_ns >= 10 * NS_PER_MS && range->max_ns <= 60 * NS_PER_S) ||
+            line_fail(reader, "the election timeout is out of range, expected 10ms to 60s"));
+}
+
+static bool head_heartbeat(struct line_reader *reader, u64 *ns)
+{
+    return take_time(reader, ns) &&
+           ((*ns >= NS_PER_MS && *ns <= 30 * NS_PER_S) ||
+            line_fail(reader, "the heartbeat is out of range, expected 1ms to 30s"));
 }
 
 static enum head_result parse_head(struct parser *parser)
@@ -306,10 +322,10 @@ static enum head_result parse_head(struct parser *parser)
         done = head_seeds(parser, which == 4);
         break;
     case 5:
-        done = take_duration_range(reader, &scenario->election_timeout);
+        done = head_election_timeout(reader, &scenario->election_timeout);
         break;
     case 6:
-        done = take_time(reader, &scenario->heartbeat_ns);
+        done = head_heartbeat(reader, &scenario->heartbeat_ns);
         break;
     case 7:
         done = take_duration_range(reader, &scenario->latency);

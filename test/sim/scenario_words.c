@@ -277,11 +277,20 @@ bool take_number(struct line_reader *reader, const char *expected, u64 min, u64 
     return true;
 }
 
+/* Keeps sums of times, even on the fastest clock, far from overflowing. */
+static bool check_time(struct line_reader *reader, u64 ns)
+{
+    return ns <= 86400 * NS_PER_S ||
+           line_fail(reader, "%s is too long, expected at most a day (86400s)", line_peek(reader));
+}
+
 bool take_time(struct line_reader *reader, u64 *ns)
 {
     const char *text = line_peek(reader);
     if (!read_time(&text, ns) || *text != '\0')
         return fail_word(reader, "time", "one like 250ms, 2s or 1.5s");
+    if (!check_time(reader, *ns))
+        return false;
     reader->at++;
     return true;
 }
@@ -297,6 +306,8 @@ bool take_duration_range(struct line_reader *reader, struct duration_range *rang
     }
     if (!right || *text != '\0')
         return fail_word(reader, "range of times", "one like 5ms..20ms, or a single time");
+    if (!check_time(reader, range->max_ns))
+        return false;
     if (range->min_ns > range->max_ns)
         return line_fail(reader, "%s runs backwards, expected the shorter time first",
                          line_peek(reader));
@@ -480,6 +491,9 @@ static bool read_terms(struct line_reader *reader, const char *text, u64 *terms,
             (*count == 0 && term != 1))
             return line_fail(reader, "the log is wrong at its entry %u, expected %s", *count + 1,
                              terms_expected);
+        if (term > UINT32_MAX)
+            return line_fail(reader, "the term of entry %u is too large, expected at most %u",
+                             *count + 1, UINT32_MAX);
         terms[(*count)++] = term;
     }
 }

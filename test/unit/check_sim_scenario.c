@@ -123,7 +123,17 @@ START_TEST(head__mistakes)
             "t.scn:1: \"leader\" means nobody before the start, expected a number");
     refuses("log 1-2 \"1\"",
             "t.scn:1: \"1-2\" is no single server, expected a number, leader or random");
-    refuses("term 1 0", "t.scn:1: 0 is out of range, expected a term, 1 or more");
+    refuses("term 1 0", "t.scn:1: 0 is out of range, expected a term from 1 to 4294967295");
+    refuses("term 1 4294967296",
+            "t.scn:1: 4294967296 is out of range, expected a term from 1 to 4294967295");
+    refuses("log 1 \"1 4294967296\"",
+            "t.scn:1: the term of entry 2 is too large, expected at most 4294967295");
+    refuses("heartbeat 0ms", "t.scn:1: the heartbeat is out of range, expected 1ms to 30s");
+    refuses("election-timeout 0ms..1s",
+            "t.scn:1: the election timeout is out of range, expected 10ms to 60s");
+    refuses("latency 1s..86401s",
+            "t.scn:1: 1s..86401s is too long, expected at most a day (86400s)");
+    refuses("run 86401s", "t.scn:1: 86401s is too long, expected at most a day (86400s)");
     refuses("run 1s\ncluster 5",
             "t.scn:2: \"cluster\" belongs to the head, expected it before the first action");
 }

@@ -291,10 +291,6 @@ static enum error_code read_head(const struct scenario *scenario, const char *te
         return error_set(error, ERROR_FORMAT,
                          "%s: too many servers and spares, expected at most %d", scenario->file,
                          SESSION_SERVERS_MAX);
-    if (u64_min(scenario->heartbeat_ns, scenario->election_timeout.min_ns) < NS_PER_MS)
-        return error_set(error, ERROR_FORMAT,
-                         "%s: expected a heartbeat and an election timeout of at least 1ms",
-                         scenario->file);
     if (scenario->design == SCENARIO_ALL || scenario->seed_first != scenario->seed_last)
         return error_set(error, ERROR_FORMAT,
                          "%s: it asks for several runs, expected one design and one seed" SEE_PLAY,
