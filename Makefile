@@ -172,7 +172,7 @@ $(addprefix $(B)/,$(PLAIN_TOOLS)): $(B)/%: $(B)/tools/%.o $(B)/librooms.a $(B)/l
 # A tool may have more files in a folder of its name.
 # raftctl fault speaks the language of the scenarios.
 # What is drawn from servers' answers, without asking anybody.
-EXPLAIN := $(call object,$(addprefix tools/raftctl/,info.c json.c judge.c clusters.c reasons.c refusals.c question.c explain.c past.c past_explain.c))
+EXPLAIN := $(call object,$(addprefix tools/raftctl/,info.c json.c judge.c clusters.c reasons.c refusals.c question.c explain.c slowness.c past.c past_explain.c))
 $(B)/raftctl: $(call object,$(wildcard tools/raftctl/*.c) $(wildcard test/sim/scenario_[ew]*.c) test/sim/scenario_parse.c test/sim/scenario_steps.c)
 $(B)/raftpipe: $(call object,tools/raftpipe.c $(wildcard tools/raftpipe/*.c)) $(B)/librooms.a $(B)/libworld.a
 	@echo "  LINK  $@"
@@ -238,7 +238,7 @@ $(B)/test/unit/%: $(B)/test/unit/%.o $(B)/librooms.a $(B)/libhistory.a $(B)/libw
 	@echo "  LINK  $@"
 	$(Q)$(CC) $(LINK) $(call GROUP,$^) $(LIBS) $(LIBS_$*) $(CHECK_LIBS) -o $@
 LIBS_check_history_json := -ljansson
-$(B)/test/unit/check_why: $(EXPLAIN)
+$(B)/test/unit/check_why: $(EXPLAIN) $(B)/tools/raftsim/audit.o
 LIBS_check_why := -ljansson
 $(B)/test/unit/check_transport_http: $(call object,$(HTTP_SOURCES))
 LIBS_check_transport_http = $(HTTP_LIBS)

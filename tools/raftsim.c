@@ -455,12 +455,13 @@ static int why(struct arguments *arguments)
 {
     struct cluster_look *look = &arguments->play.look;
     u32 files = arguments->file_count > 0 && access(arguments->files[0], R_OK) == 0;
-    if (!why_begin((const char *const *)arguments->files + files, arguments->file_count - files,
-                   look))
+    if (!why_begin(files > 0 ? arguments->files[0] : NULL,
+                   (const char *const *)arguments->files + files, arguments->file_count - files,
+                   arguments->json, look))
         return error_exit_code(ERROR_USAGE);
     arguments->play.complaints = stderr;
     if (files > 0)
-        return why_end(arguments->json, scenario_play_file(arguments->files[0], &arguments->play));
+        return why_end(scenario_play_file(arguments->files[0], &arguments->play));
     struct chaos_options *chaos = &arguments->sweep.chaos;
     struct chaos_result result;
     chaos->seed = arguments->sweep.seed_first;
@@ -470,7 +471,7 @@ static int why(struct arguments *arguments)
             chaos->design = (enum cluster_design)design;
     }
     chaos_run(chaos, &result);
-    return why_end(arguments->json, 0);
+    return why_end(0);
 }
 
 static void set_defaults(struct arguments *arguments)

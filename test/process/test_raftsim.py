@@ -112,6 +112,33 @@ class Raftsim(unittest.TestCase):
         self.assertRegex(text, "this failed: expectation: .*expect leader one")
         self.assertIn("it was killed", text)
         self.assertIn("unknown: no broken rule", text)
+        self.assertRegex(text, "it last became the leader, in term 2: .*§5.2")
+
+    @staticmethod
+    def why_of(text, *words):
+        with tempfile.NamedTemporaryFile("w", suffix=".scn") as scenario:
+            scenario.write(text)
+            scenario.flush()
+            return raftsim("why", scenario.name, *words)[:2]
+
+    def test_why_remarks_on_slowness_while_it_lasts(self):
+        for fault, says in (("disk 2 slow=30ms\nrun 2s", r"server 2: its syncs took 3\dms"),
+                            ("delay 1 -> 3 40ms\nrun 2s", r"server 3: round trips .* up to 4\dms"),
+                            ("reset 1 - 2\nrun 1s", "server 2: a connection from server 1 ended")):
+            for design in ("per-state", "dispatch", "step"):
+                scenario = "design %s\nlatency 1ms\nelect 1\nload 100/s for 9s\nrun 1s\n%s\n" % (design, fault)
+                code, text = self.why_of(scenario)
+                self.assertEqual(code, 0, text)
+                self.assertRegex(text, says + "(.*\n)+all is as it should be")
+                self.assertNotRegex(self.why_of(scenario + "heal\ndisk 2 heal\nrun 4s\n")[1], r"server \d:")
+
+    def test_why_runs_the_final_checks(self):
+        """The old leader's clock all but stops, so it trusts its lease for too long and serves a stale read."""
+        code, text = self.why_of("option read-lease 100ms\nelect 1\nset k old\nget k via 1\nget k via 1\n"
+                                 "clock 1 rate 0.01\nisolate 1\nrun 1s\nset k new via 2\nget k via 1\n")
+        self.assertEqual(code, 69, text)
+        self.assertIn("this failed: linearizability", text)
+        self.assertNotIn("unknown", text)
 
     def test_predictions_are_a_table_and_json(self):
         with tempfile.TemporaryDirectory() as directory:

@@ -8,6 +8,7 @@
 #include "server/rules/election.h"
 #include "test/unit/unit.h"
 #include "tools/raftctl/explain.h"
+#include "tools/raftsim/audit.h"
 
 static struct raftctl raftctl;
 static struct server_status status[4]; /* by server */
@@ -272,7 +273,69 @@ START_TEST(reasons_write_json__one_object)
 }
 END_TEST
 
-UNIT_MAIN("why", question_parse__as_people_ask, question_parse__what_is_none, explain__all_is_well,
-          explain__no_quorum, explain__an_election_that_nobody_wins,
-          explain__every_reason_for_a_vote, explain__an_entry, explain__a_server_that_lags,
-          explain__a_refusal, reasons_write_json__one_object)
+START_TEST(explain__slowness_is_no_complaint)
+{
+    begin();
+    status[1].raft_recent_ms = status[2].raft_recent_ms = 800;
+    status[1].raft_recent_off_cpu_us = 300000;
+    status[2].raft_recent_off_cpu_us = 2000;
+    status[2].raft_recent_sync_us = 30000;
+    status[1].peers[0].trip_us = status[1].peers[1].trip_us = 50000;
+    status[1].peers[1].contact_ms = 400;
+    ck_assert(!why("123", ""));
+    CK_SAYS("server 3: it is running, but has not answered the leader for 400ms");
+    CK_SAYS("server 1: it had work but no processor for at least 300ms of the last 800ms");
+    CK_SAYS("server 2: its syncs took 30ms");
+    CK_SAYS("server 3: round trips from the leader take up to 50ms");
+    CK_SAYS_NOT("server 2: round trips");
+    CK_SAYS_NOT("server 2: it had work");
+    CK_SAYS("all is as it should be");
+}
+END_TEST
+
+/* Server 1 is in term 4 and has 9 entries. Returns whether there has been a breach. */
+static bool audit_event(struct audit *audit, const char *name, const char *role, const char *rest)
+{
+    char line[300];
+    (void)snprintf(line, sizeof(line),
+                   "{\"name\":\"%s\",\"nid\":\"1\",\"role\":\"%s\","
+                   "\"state\":{\"term\":4,\"commit\":2},\"log\":9,%s}\n",
+                   name, role, rest);
+    audit_take_line(audit, line, strlen(line));
+    reasons.count = 0;
+    return audit_tell_breach(audit, &reasons);
+}
+
+START_TEST(audit__wrong_commits)
+{
+    static struct audit audit;
+    ck_assert(!audit_event(&audit, "BecomeLeader", "leader", "\"why\":\"so\""));
+    ck_assert(!audit_event(&audit, "Replicate", "leader", "\"index\":9"));
+    ck_assert(!audit_event(&audit, "Commit", "leader", "\"index\":2"));
+    ck_assert(!audit_event(&audit, "Commit", "leader", "\"index\":9"));
+    ck_assert(audit_event(&audit, "Commit", "leader", "\"index\":8"));
+    ck_assert_str_eq(reasons.list[0].rule, OWN_TERM_ONLY);
+    memset(&audit, 0, sizeof(audit));
+    ck_assert(audit_event(&audit, "Commit", "follower", "\"index\":10"));
+}
+END_TEST
+
+START_TEST(audit__more_acknowledged_than_matched)
+{
+    static struct audit audit;
+    static const char reply[] = "SendAppendEntriesResponse";
+    ck_assert(!audit_event(&audit, "ReceiveAppendEntriesRequest", "follower",
+                           "\"msg\":{\"term\":4,\"index\":5,\"entries\":2}"));
+    ck_assert(!audit_event(&audit, reply, "follower",
+                           "\"msg\":{\"term\":4,\"reject\":false,\"index\":7}"));
+    ck_assert(audit_event(&audit, reply, "follower",
+                          "\"msg\":{\"term\":4,\"reject\":false,\"index\":8}"));
+}
+END_TEST
+
+UNIT_MAIN("why", explain__slowness_is_no_complaint, audit__wrong_commits,
+          audit__more_acknowledged_than_matched, question_parse__as_people_ask,
+          question_parse__what_is_none, explain__all_is_well, explain__no_quorum,
+          explain__an_election_that_nobody_wins, explain__every_reason_for_a_vote,
+          explain__an_entry, explain__a_server_that_lags, explain__a_refusal,
+          reasons_write_json__one_object)

@@ -9,6 +9,7 @@
 #include "common/quantity.h"
 #include "server/mail/health.h"
 #include "tools/raftctl/refusals.h"
+#include "tools/raftctl/slowness.h"
 
 enum { HEARD_MS = 2000 }; /* a candidate asks more often than that */
 
@@ -143,6 +144,11 @@ static void explain_wholly(const struct raftctl *raftctl, const struct verdict *
         at += size + strspn(at + size, "\r\n");
     }
     explain_faults(target, reasons);
+    char row[WORD_SIZE] = "";
+    if (verdict->leader != NULL)
+        (void)row_of(verdict->leader, "raft_peer_", id, row);
+    if (reasons->count < REASONS_MAX / 4) /* remarks must not crowd out complaints */
+        slowness_explain(target, row, reasons);
 }
 
 static void explain_all(const struct raftctl *raftctl, const struct verdict *verdict,
@@ -428,7 +434,7 @@ static void explain_index(const struct raftctl *raftctl, const struct verdict *v
                    index, holders, verdict->voters,
                    !held ? "" : ", and no entry of this leader's term is on a majority yet");
     if (held)
-        head->rule = "§5.4.2: only entries of the leader's own term are committed by counting";
+        head->rule = OWN_TERM_ONLY;
 }
 
 /* ---- all questions ---- */

@@ -9,8 +9,9 @@
 #include "common/types.h"
 #include "server/rules/raft.h"
 
-#define A_MAJORITY "§5.2: a leader needs the votes of a majority"
-#define ON_A_DISK  "Figure 2: what a server answers for is on its disk first"
+#define A_MAJORITY    "§5.2: a leader needs the votes of a majority"
+#define OWN_TERM_ONLY "§5.4.2: only entries of the leader's own term are committed by counting"
+#define ON_A_DISK     "Figure 2: what a server answers for is on its disk first"
 
 /* X(NAME, the word for programs, whether something is wrong, the rule of the paper or of Ongaro's
  * thesis; "": none) */
@@ -24,6 +25,12 @@
     X(REASON_VOTED, "voted", false, "")                                                         \
     X(REASON_REFUSAL, "refusal", false, "")                                                     \
     X(REASON_EARLIER, "earlier", false, "")                                                     \
+    X(REASON_SLOW_DISK, "slow-disk", false, ON_A_DISK)                                          \
+    X(REASON_SLOW_CPU, "slow-cpu", false, "§5.6: timing affects availability, never safety")    \
+    X(REASON_SLOW_TRIP, "slow-trip", false, "§5.3: a commit takes a round trip to a majority")  \
+    X(REASON_DISCONNECTED, "disconnected", false, "§5.5: lost requests are sent again")         \
+    X(REASON_QUIET, "quiet", false, "§5.5: lost requests are sent again")                       \
+    X(REASON_OMITTED, "omitted", true, "")                                                      \
     X(REASON_UNKNOWN, "unknown", true, "")                                                      \
     X(REASON_BROKEN, "broken", true, "")                                                        \
     X(REASON_CLUSTERS, "clusters", true, "")                                                    \
@@ -53,8 +60,7 @@
     X(REASON_NO_ENTRY, "no-entry", true, "")                                                    \
     X(REASON_MAJORITY_LACKS, "majority-lacks", true,                                            \
       "§5.3: an entry is committed when a majority has it")                                     \
-    X(REASON_OLD_TERM, "old-term", true,                                                        \
-      "§5.4.2: only entries of the leader's own term are committed by counting")                \
+    X(REASON_OLD_TERM, "old-term", true, OWN_TERM_ONLY)                                         \
     X(REASON_LAGS, "lags", true, "§5.3: the leader sends it what it lacks")                     \
     X(REASON_SNAPSHOT, "snapshot", true, "§7: who lacks what is compacted gets a snapshot")     \
     X(REASON_PROBE, "probe", true,                                                              \

@@ -2,19 +2,28 @@
 #include "tools/raftsim/why.h"
 
 #include <inttypes.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "common/memory.h"
+#include "test/sim/scenario.h"
 #include "tools/raftctl/explain.h"
+#include "tools/raftsim/audit.h"
+
+#define NO_RULE "unknown: no broken rule of Raft accounts for this failure"
 
 /* What is answered, of the first play, or of the one that failed. */
 struct look {
     struct question question;
     bool seen;
-    u64 time_ns;
+    u64 time_ns; /* UINT64_MAX: not known */
     struct reasons reasons;
     struct past past;
+    struct audit audit;
+    bool json;
 };
 
 /* The rules behind what the simulator's judge watches over. */
@@ -41,6 +50,10 @@ static const char *rule_of(const char *property)
         {"the unrecognised stand back",
          "Figure 2: a server whose disk lost its vote has none to give"},
         {"terms of entries", "§5.3: an entry has the term of the leader that created it"},
+        {"times of entries", "thesis §6.3: expiry goes by the time in the log, which must neither "
+                             "go back nor run ahead"},
+        {"reads see what was done", "§8: a read must not return stale data"},
+        {"what is restored is what was taken", "§7: a snapshot holds the whole state"},
         {"agreement", "§5.3: the leader retries until all followers have all entries"},
         {"progress", "§5.6: a majority that can talk elects a leader, and goes on"},
         {"cut-off leaders step down", "thesis §6.2: a leader that a majority does not answer steps "
@@ -104,8 +117,67 @@ static bool explain_failure(struct cluster *cluster, const struct cluster_failur
     return broken;
 }
 
-void why_answer(struct cluster *cluster, const struct past *past, const struct question *question,
-                struct reasons *reasons)
+/* Whether a server keeps campaigning because a peer has not said that it is unrecognised. */
+static bool explain_not_notified(const struct cluster *cluster, const struct audit *audit,
+                                 server_id id, struct reasons *reasons)
+{
+    for (server_id by = 1; by <= cluster_server_count(cluster); by++) {
+        const struct audited *peer = &audit->servers[by];
+        if (peer->refused[id] < 2 || peer->notified[id] || !cluster_distrusts(cluster, by, id) ||
+            cluster_distrusts(cluster, id, id))
+            continue;
+        reasons_add(reasons, REASON_OMITTED, by,
+                    "it refused server %u its vote %u times as unrecognised, but never told it so",
+                    id, peer->refused[id])
+            ->rule =
+            "server/roles/identity.h: a server that has lost data is told that it may not vote";
+        return true;
+    }
+    return false;
+}
+
+/* Whether commands are stuck at a server that the leader has never contacted. */
+static bool explain_not_served(struct cluster *cluster, const struct audit *audit, server_id id,
+                               struct reasons *reasons)
+{
+    server_id leader = cluster_leader(cluster);
+    struct target target;
+    if (leader == SERVER_NONE || leader == id ||
+        cluster_set_has(cluster_members_now(cluster), id) ||
+        audit->servers[id].change.text[0] == '\0' ||
+        audit->servers[leader].appended_term[id] == cluster_term(cluster, leader))
+        return false;
+    ask_server(cluster, id, &target);
+    u64 parked = info_number(&target, "raft_parked_commands");
+    memory_free(target.info);
+    memory_free(target.health);
+    memory_free(target.faults);
+    if (parked > 0)
+        reasons_add(reasons, REASON_OMITTED, leader,
+                    "as leader it has sent nothing to server %u, which is no longer a member; "
+                    "commands waiting there for a leader: %" PRIu64,
+                    id, parked)
+            ->rule = "server/rules/roster.c: a leader serves a removed server until it has left";
+    return parked > 0;
+}
+
+/* Returns whether the trace accounts for the failure. If not, tells what happened instead. */
+static bool explain_by_trace(struct cluster *cluster, const struct audit *audit,
+                             struct reasons *reasons)
+{
+    if (audit_tell_breach(audit, reasons))
+        return true;
+    for (server_id id = 1; id <= cluster_server_count(cluster); id++) {
+        if (cluster_is_live(cluster, id) && (explain_not_notified(cluster, audit, id, reasons) ||
+                                             explain_not_served(cluster, audit, id, reasons)))
+            return true;
+    }
+    audit_tell_changes(audit, reasons);
+    return false;
+}
+
+static void answer(struct cluster *cluster, const struct past *past, const struct audit *audit,
+                   const struct question *question, struct reasons *reasons)
 {
     static struct raftctl asked; /* large */
     const struct cluster_failure *failure = cluster_failure(cluster);
@@ -117,20 +189,29 @@ void why_answer(struct cluster *cluster, const struct past *past, const struct q
             ask_server(cluster, id, &asked.targets[asked.target_count++]);
     }
     bool unexplained = failure != NULL && !explain_failure(cluster, failure, reasons);
+    if (unexplained && audit != NULL)
+        unexplained = !explain_by_trace(cluster, audit, reasons);
     struct verdict verdict = judge(&asked);
     if (question->term == 0)
         explain(&asked, &verdict, question, reasons);
     past_explain(past, question, reasons);
     if (unexplained && question->kind == WHY_ANYTHING)
-        (void)reasons_add(reasons, REASON_UNKNOWN, SERVER_NONE,
-                          "unknown: no broken rule of Raft accounts for this failure");
+        (void)reasons_add(reasons, REASON_UNKNOWN, SERVER_NONE, NO_RULE);
     targets_forget(&asked);
+}
+
+void why_answer(struct cluster *cluster, const struct past *past, const struct question *question,
+                struct reasons *reasons)
+{
+    answer(cluster, past, NULL, question, reasons);
 }
 
 static void take_line(void *context, const char *line, size_t size)
 {
     struct look *to = context;
-    past_take_line(&to->past, line, size);
+    audit_take_line(&to->audit, line, size);
+    if (to->question.kind != WHY_ANYTHING)
+        past_take_line(&to->past, line, size);
 }
 
 static void see(void *context, struct cluster *cluster)
@@ -139,21 +220,67 @@ static void see(void *context, struct cluster *cluster)
     if (!to->seen || cluster_failure(cluster) != NULL) {
         to->seen = true;
         to->time_ns = cluster_now_ns(cluster);
-        why_answer(cluster, &to->past, &to->question, &to->reasons);
+        answer(cluster, &to->past, &to->audit, &to->question, &to->reasons);
     }
     past_clear(&to->past); /* another play may follow */
+    memset(&to->audit, 0, sizeof(to->audit));
 }
 
 static struct look look; /* large */
 
-bool why_begin(const char *const *words, u32 count, struct cluster_look *to)
+/* A failed assertion has called abort(). The servers cannot be asked, but their trace is here. */
+static void answer_after_abort(int signal_number)
 {
+    (void)signal_number;
+    look.seen = true;
+    look.time_ns = UINT64_MAX;
+    look.reasons.count = 0;
+    (void)reasons_add(&look.reasons, REASON_BROKEN, SERVER_NONE,
+                      "this failed: an assertion, which standard error names");
+    if (!audit_tell_breach(&look.audit, &look.reasons)) {
+        audit_tell_changes(&look.audit, &look.reasons);
+        (void)reasons_add(&look.reasons, REASON_UNKNOWN, SERVER_NONE, NO_RULE);
+    }
+    int code = why_end(0);
+    (void)fflush(stdout);
+    _exit(code);
+}
+
+static bool exhausts(const struct statement *statement)
+{
+    for (; statement != NULL; statement = statement->next) {
+        if (statement->kind == STATEMENT_EXHAUST || statement->kind == STATEMENT_CHAOS ||
+            exhausts(statement->inner))
+            return true;
+    }
+    return false;
+}
+
+/* A trace changes where `exhaust memory` strikes, so the failure might not come again. */
+static bool can_be_traced(const char *file)
+{
+    struct scenario *scenario;
+    struct error ignored;
+    struct stat status; /* a pipe can be read only once */
+    if (file == NULL || stat(file, &status) != 0 || !S_ISREG(status.st_mode) ||
+        scenario_load(file, &scenario, &ignored) != ERROR_NONE)
+        return false;
+    bool can = !exhausts(scenario->first);
+    scenario_destroy(scenario);
+    return can;
+}
+
+bool why_begin(const char *file, const char *const *words, u32 count, bool json,
+               struct cluster_look *to)
+{
+    struct sigaction on_abort = {.sa_handler = answer_after_abort, .sa_flags = (int)SA_RESETHAND};
     const char *strange;
     to->see = see;
     to->context = &look;
     if (question_parse(words, count, &look.question, &strange)) {
-        /* A trace slows the run down, and changes where `exhaust memory` strikes. */
-        to->trace = look.question.kind != WHY_ANYTHING ? take_line : NULL;
+        look.json = json;
+        (void)sigaction(SIGABRT, &on_abort, NULL);
+        to->trace = look.question.kind != WHY_ANYTHING || can_be_traced(file) ? take_line : NULL;
         return true;
     }
     (void)fprintf(stderr, "raftsim why: %s%s\n",
@@ -163,17 +290,18 @@ bool why_begin(const char *const *words, u32 count, struct cluster_look *to)
     return false;
 }
 
-int why_end(bool json, int code)
+int why_end(int code)
 {
     struct buffer text;
     if (!look.seen)
         return code;
     buffer_init(&text);
-    if (json) {
+    if (look.json) {
         reasons_write_json(&look.reasons, &text);
     } else {
-        buffer_append_format(&text, "at %" PRIu64 ".%03" PRIu64 " s:\n", look.time_ns / NS_PER_S,
-                             look.time_ns % NS_PER_S / NS_PER_MS);
+        if (look.time_ns != UINT64_MAX)
+            buffer_append_format(&text, "at %" PRIu64 ".%03" PRIu64 " s:\n",
+                                 look.time_ns / NS_PER_S, look.time_ns % NS_PER_S / NS_PER_MS);
         reasons_write(&look.reasons, &text);
     }
     (void)fwrite(text.data, 1, text.size, stdout);

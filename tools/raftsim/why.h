@@ -12,11 +12,12 @@ void why_answer(struct cluster *cluster, const struct past *past, const struct q
 
 /* Reads the words of a question; none: whatever is not as it should be. `look` is to see the run or
  * runs, of which the first one counts, or the one that fails. False: they are no question, which
- * standard error has been told. */
-bool why_begin(const char *const *words, u32 count, struct cluster_look *look);
+ * standard error has been told. `file` is the scenario; NULL: a run of chaos. */
+bool why_begin(const char *file, const char *const *words, u32 count, bool json,
+               struct cluster_look *look);
 
 /* Prints the answer. Returns what the process is to end with: 0 nothing is wrong there; 69
  * something is; or `code`, with which the runs have ended, if there was nothing to see. */
-int why_end(bool json, int code);
+int why_end(int code);
 
 #endif

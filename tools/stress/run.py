@@ -27,8 +27,19 @@ CLIENTS_A_PROCESS = 16
 CLIENT_TIMEOUT = 2  # seconds
 # What raftctl why says without pointing at anything.
 SYMPTOMS = ("fine", "leads", "no-leader", "no-quorum", "not-followed", "election", "refused-vote", "unknown")
+# A busy machine causes remarks on slowness too, so each counts only for the nemeses that it describes.
+REMARKS = {"slow-disk": ("disk",), "slow-cpu": ("processor",), "slow-trip": ("delay", "reorder"),
+           "quiet": ("partition", "flap", "loss", "vanish"),
+           "disconnected": ("reset", "corrupt", "restart", "rolling", "crashes")}
 READER_PATIENCE = 60  # seconds
 OPERATIONS_A_KEY = 500  # about so many: longer histories of one key take long to judge
+
+
+def describes(remark, one):
+    """Whether a remark of raftctl why is about what this nemesis does, and about one of its victims."""
+    if one.name not in REMARKS[remark["reason"]]:
+        return False
+    return remark["reason"] not in ("slow-disk", "slow-cpu") or remark["server"] in (v.number for v in one.victims)
 
 
 class Guard:
@@ -214,7 +225,8 @@ class Run:
             self.pass_time(self.options.interval, " + ".join(fault.words for fault, _ in going_on),
                            [one.go_on for _, one in going_on])
             if self.options.why:
-                self.answers.append((" + ".join(fault.words for fault, _ in going_on), self.causes()))
+                self.answers.append((" + ".join(fault.words for fault, _ in going_on),
+                                     self.causes([one for _, one in going_on])))
         finally:
             for fault, one in reversed(going_on):
                 try:
@@ -307,11 +319,15 @@ class Run:
         lines = self.ask_why() if self.clients else []
         return " (raftctl why: %s)" % "; ".join(lines) if lines else ""
 
-    def causes(self):
+    def causes(self, at_work):
         """The reasons that raftctl why gives now, the first of each kind, without mere symptoms."""
         found = {}
         for line in self.ask_why("--json"):
             for row in json.loads(line)["reasons"] if line.startswith("{") else []:
+                if row["text"].startswith("the disk is slow"):
+                    row["reason"] = "slow-disk"  # this warning outlasts its fault by a minute
+                if row["reason"] in REMARKS and not any(describes(row, one) for one in at_work):
+                    continue
                 if row["reason"] not in SYMPTOMS and "no leader is known" not in row["text"]:
                     found.setdefault(row["reason"], "server %(server)d: %(text)s" % row if row["server"] else row["text"])
         return list(found.values())
