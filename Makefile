@@ -336,7 +336,7 @@ bench: all bound ## two minutes: fails if mailraft is slower than it was, beside
 	tools/raftbench --build $(B) --only quick --seconds 0.5
 figures: all bound ## measures all that README.md and tools/bench/figures show, and writes it there: ten quiet minutes
 	rm -f $(B)/figures.json
-	tools/raftbench --build $(B) --seconds 0.5 --json $(B)/figures.json
+	tools/raftbench --build $(B) --seconds 0.5 --data 512 --json $(B)/figures.json
 	tools/bench/publish.py $(B)/figures.json
 BENCH ?= 4000000 256
 bench-kv: $(B)/test/unit/bench_kv ## pauses and speed of a large machine (BENCH="4000000 256": 5 GB)
