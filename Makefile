@@ -19,6 +19,8 @@ WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wsign-conversion -Ws
 WERROR   := -Werror
 INCLUDES := -I. -I$(B)/proto
 DEBUG    := -g
+# The programs and the shared library are linked from the same objects.
+PIC      := -fPIC -fno-semantic-interposition
 OPTIMISE_release := -O2
 OPTIMISE_asan    := -O1 -fno-omit-frame-pointer
 OPTIMISE_tsan    := -O1
@@ -40,10 +42,10 @@ DEFINES_table := -DRULE_WITNESS
 OPTIMISE_table := -O0
 
 # CPPFLAGS, CFLAGS and LDFLAGS are the builder's, and go last; `make WERROR=` for another compiler.
-COMPILE := $(STANDARD) $(DEBUG) $(OPTIMISE_$(VARIANT)) $(SANITIZE_$(VARIANT)) $(WARNINGS) $(WERROR) \
+COMPILE := $(STANDARD) $(DEBUG) $(PIC) $(OPTIMISE_$(VARIANT)) $(SANITIZE_$(VARIANT)) $(WARNINGS) $(WERROR) \
 	$(QUIET_$(VARIANT)) $(DEFINES_$(VARIANT)) $(INCLUDES) $(CPPFLAGS) $(CFLAGS)
 # Generated code and nanopb's headers are not ours to warn about.
-COMPILE_GENERATED := $(STANDARD) $(DEBUG) $(OPTIMISE_$(VARIANT)) $(SANITIZE_$(VARIANT)) $(INCLUDES) \
+COMPILE_GENERATED := $(STANDARD) $(DEBUG) $(PIC) $(OPTIMISE_$(VARIANT)) $(SANITIZE_$(VARIANT)) $(INCLUDES) \
 	$(CPPFLAGS) $(CFLAGS)
 LINK    := $(SANITIZE_$(VARIANT)) -pthread $(LDFLAGS)
 # Of these only what a program uses.
@@ -57,24 +59,29 @@ GROUP    = -Wl,--start-group $(1) -Wl,--end-group
 WORLD_SOURCES := common/memory.c common/sync.c common/clock.c
 COMMON_SOURCES := $(filter-out $(WORLD_SOURCES),$(wildcard common/*.c))
 # A transport of its own library: built where libmicrohttpd and libcurl are there.
-HTTP_SOURCES := $(wildcard server/http/*.c)
+HTTP_SOURCES := $(wildcard server/http_transport/*.c)
 HTTP         := $(shell pkg-config --exists libmicrohttpd libcurl 2>/dev/null && echo yes)
 HTTP_LIBS    := $(if $(HTTP),$(shell pkg-config --libs libmicrohttpd libcurl))
 # What raftd answers by HTTP, or that it does not.
 MICROHTTPD   := $(shell pkg-config --exists libmicrohttpd 2>/dev/null && echo yes)
-WEB_SOURCES  := server/web/$(if $(MICROHTTPD),web,absent).c
+WEB_SOURCES  := server/raftd/$(if $(MICROHTTPD),web,web_absent).c
 WEB_LIBS     := $(if $(MICROHTTPD),$(shell pkg-config --libs libmicrohttpd))
-SERVER_SOURCES := $(filter-out server/main.c $(HTTP_SOURCES) server/web/%,$(wildcard server/*.c server/*/*.c server/*/*/*.c))
-SIM_SOURCES   := $(wildcard test/sim/*.c)
-HISTORY_SOURCES := $(wildcard test/history/*.c)
+SERVER_SOURCES := $(filter-out server/raftd/main.c $(HTTP_SOURCES) server/raftd/web%,$(wildcard server/*.c server/*/*.c server/*/*/*.c))
+SIM_SOURCES   := $(wildcard tools/raftsim/sim/*.c)
+HISTORY_SOURCES := $(wildcard tools/lib/history/*.c)
 # Of raftpipe only what reads: the rest of it is a storage room of its own.
 FUZZ_SOURCES  := $(filter-out test/fuzz/libfuzzer.c,$(wildcard test/fuzz/*.c)) tools/raftpipe/input.c tools/raftpipe/state.c
 FUZZ_TARGETS  := $(shell sed -n 's/^    X(\([a-z_]*\)).*/fuzz_\1/p' test/fuzz/fuzz.h)
 # A simulated server has no thread of its own: there is nothing in it for the thread sanitizer. The
 # suites without threads that use the real world are found by their symbols, below.
 NO_THREADS_tsan := check_sim_%
-UNIT_TESTS    := $(filter-out $(NO_THREADS_$(VARIANT)) $(if $(HTTP),,check_transport_http),$(patsubst test/unit/%.c,%,$(wildcard test/unit/check_*.c)))
-TOOLS_C       := $(patsubst tools/%.c,%,$(wildcard tools/*.c))
+UNIT_SOURCES  := $(wildcard test/unit/*/check_*.c)
+# A word of UNIT is a folder of test/unit or the name of a suite.
+UNIT ?=
+select_unit    = $(or $(filter test/unit/$(1)/% %/$(1).c,$(UNIT_SOURCES)),$(error UNIT: no folder or suite is named $(1)))
+UNIT_SELECTED := $(if $(UNIT),$(foreach word,$(UNIT),$(call select_unit,$(word))),$(UNIT_SOURCES))
+UNIT_TESTS    := $(filter-out $(NO_THREADS_$(VARIANT)) $(if $(HTTP),,check_transport_http),$(basename $(notdir $(UNIT_SELECTED))))
+TOOLS_C       := $(patsubst tools/%/main.c,%,$(wildcard tools/raft*/main.c))
 INSTALLED_SCRIPTS := raftcluster
 
 PROTO_SOURCES := $(B)/proto/raft.pb.c
@@ -82,13 +89,9 @@ object = $(patsubst %.c,$(B)/%.o,$(1))
 ROOMS    := $(call object,$(COMMON_SOURCES) $(SERVER_SOURCES)) $(PROTO_SOURCES:.c=.o)
 WORLD    := $(call object,$(WORLD_SOURCES))
 SIM      := $(call object,$(SIM_SOURCES))
+SCENARIO := $(call object,$(wildcard tools/lib/scenario/*.c))
 HISTORY  := $(call object,$(HISTORY_SOURCES))
 
-# Tools that drive the simulator link its world instead of the real one.
-SIM_TOOLS := raftsim
-# This one has a storage room of its own, which must come before the rooms' archive.
-PIPE_TOOLS := raftpipe
-PLAIN_TOOLS := $(filter-out $(SIM_TOOLS) $(PIPE_TOOLS),$(TOOLS_C))
 # `make V=1` shows the commands.
 Q := $(if $(V),,@)
 BINARIES := $(B)/raftd $(addprefix $(B)/,$(TOOLS_C))
@@ -103,38 +106,41 @@ help: ## this list
 	@awk -F ':.*## ' '/^[a-z][a-z-]*:.*## /{printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 # ---- building ----
+# Rewritten only when the compiler or a flag changes, which then rebuilds everything.
+FLAGS := $(strip $(CC) $(COMPILE) $(LINK))
+ifneq ($(FLAGS),$(strip $(file <$(B)/flags)))
+.PHONY: $(B)/flags
+endif
+$(B)/flags:
+	@mkdir -p $(@D)
+	@printf '%s\n' '$(subst ','\'',$(FLAGS))' >$@
+
 $(B)/proto/raft.pb.c $(B)/proto/raft.pb.h &: proto/raft.proto proto/raft.options
 	@mkdir -p $(B)/proto
 	@echo "  PROTO $@"
 	$(Q)PATH=/usr/bin:$$PATH protoc --proto_path=proto --nanopb_opt=-Iproto --nanopb_out=$(B)/proto proto/raft.proto
 
-$(B)/proto/%.o: $(B)/proto/%.c
+$(B)/proto/%.o: $(B)/proto/%.c $(B)/flags
 	@echo "  CC    $@"
 	$(Q)$(CC) $(COMPILE_GENERATED) -MMD -MP -c $< -o $@
 
-$(B)/%.o: %.c | $(B)/proto/raft.pb.h
+$(B)/%.o: %.c $(B)/flags | $(B)/proto/raft.pb.h
 	@mkdir -p $(@D)
 	@echo "  CC    $@"
 	$(Q)$(CC) $(COMPILE) -MMD -MP -c $< -o $@
 
 # Archives, so that a program links only the rooms it uses.
+$(B)/lib%.a:
+	@mkdir -p $(@D) && rm -f $@
+	$(Q)ar rcsT $@ $^
 $(B)/librooms.a: $(ROOMS)
-	@mkdir -p $(@D) && rm -f $@
-	$(Q)ar rcs $@ $^
 $(B)/libworld.a: $(WORLD)
-	@mkdir -p $(@D) && rm -f $@
-	$(Q)ar rcs $@ $^
-$(B)/libsim.a: $(SIM)
-	@mkdir -p $(@D) && rm -f $@
-	$(Q)ar rcs $@ $^
+$(B)/libsim.a: $(SIM) $(SCENARIO)
 $(B)/libhistory.a: $(HISTORY)
-	@mkdir -p $(@D) && rm -f $@
-	$(Q)ar rcs $@ $^
+$(B)/libexplain.a: $(call object,$(wildcard tools/lib/explain/*.c))
 $(B)/libfuzz.a: $(call object,$(FUZZ_SOURCES))
-	@mkdir -p $(@D) && rm -f $@
-	$(Q)ar rcs $@ $^
 
-$(B)/raftd: $(B)/server/main.o $(call object,$(WEB_SOURCES)) $(B)/librooms.a $(B)/libworld.a
+$(B)/raftd: $(B)/server/raftd/main.o $(call object,$(WEB_SOURCES)) $(B)/librooms.a $(B)/libworld.a
 	@echo "  LINK  $@"
 	$(Q)$(CC) $(LINK) $(call GROUP,$^) $(LIBS) $(WEB_LIBS) -o $@
 
@@ -166,22 +172,18 @@ LIBS_raftctl := $(WEB_LIBS) -ljansson
 LIBS_raftsim := $(WEB_LIBS) -ljansson
 
 LIBS_raftcheck := -ljansson
-$(addprefix $(B)/,$(PLAIN_TOOLS)): $(B)/%: $(B)/tools/%.o $(B)/librooms.a $(B)/libhistory.a $(B)/libworld.a
+LIBS_raftdump := -ljansson
+LIBS_raftpipe := -ljansson
+# A tool is the files of its folder. Objects come before archives: raftpipe has a storage module of its own.
+$(foreach tool,$(TOOLS_C),$(eval $(B)/$(tool): $(call object,$(wildcard tools/$(tool)/*.c))))
+$(addprefix $(B)/,$(TOOLS_C)): $(B)/%: $(B)/librooms.a $(B)/libhistory.a $(B)/libexplain.a
 	@echo "  LINK  $@"
-	$(Q)$(CC) $(LINK) $(call GROUP,$^) $(LIBS) $(LIBS_$*) -o $@
-# A tool may have more files in a folder of its name.
+	$(Q)$(CC) $(LINK) $(filter %.o,$^) $(call GROUP,$(filter %.a,$^)) $(LIBS) $(LIBS_$*) -o $@
+# The simulator links its own world instead of the real one.
+$(B)/raftsim: $(B)/libsim.a
+$(addprefix $(B)/,$(filter-out raftsim,$(TOOLS_C))): $(B)/libworld.a
 # raftctl fault speaks the language of the scenarios.
-# What is drawn from servers' answers, without asking anybody.
-EXPLAIN := $(call object,$(addprefix tools/raftctl/,info.c json.c judge.c clusters.c reasons.c refusals.c question.c explain.c slowness.c past.c past_explain.c))
-$(B)/raftctl: $(call object,$(wildcard tools/raftctl/*.c) $(wildcard test/sim/scenario_[ew]*.c) test/sim/scenario_parse.c test/sim/scenario_steps.c)
-$(B)/raftpipe: $(call object,tools/raftpipe.c $(wildcard tools/raftpipe/*.c)) $(B)/librooms.a $(B)/libworld.a
-	@echo "  LINK  $@"
-	$(Q)$(CC) $(LINK) $(call GROUP,$^) $(LIBS) -ljansson -o $@
-
-$(B)/raftsim: $(call object,$(wildcard tools/raftsim/*.c)) $(EXPLAIN)
-$(addprefix $(B)/,$(filter $(SIM_TOOLS),$(TOOLS_C))): $(B)/%: $(B)/tools/%.o $(B)/libsim.a $(B)/librooms.a $(B)/libhistory.a
-	@echo "  LINK  $@"
-	$(Q)$(CC) $(LINK) $(call GROUP,$^) $(LIBS) $(LIBS_$*) -o $@
+$(B)/raftctl: $(SCENARIO)
 
 # The networks and the disks of raftstress.
 $(B)/proxy $(B)/switch: $(B)/%: $(B)/tools/stress/%.o $(B)/librooms.a $(B)/libworld.a
@@ -189,7 +191,7 @@ $(B)/proxy $(B)/switch: $(B)/%: $(B)/tools/stress/%.o $(B)/librooms.a $(B)/libwo
 	$(Q)$(CC) $(LINK) $(call GROUP,$^) -o $@
 
 # ISO C has no way from what dlsym gives to a function.
-$(B)/disk.so: tools/stress/disk.c
+$(B)/disk.so: tools/stress/disk.c $(B)/flags
 	@mkdir -p $(@D)
 	@echo "  LINK  $@"
 	$(Q)$(CC) $(COMPILE) -Wno-pedantic -shared -fPIC $< -o $@
@@ -199,18 +201,12 @@ $(B)/disk.so: tools/stress/disk.c
 # the names in the map are seen from outside, so that a program may have any others.
 LIBRARY_SOURCES := $(WORLD_SOURCES) $(filter-out common/process.c,$(COMMON_SOURCES)) \
 	$(filter-out server/raftd/%,$(SERVER_SOURCES))
-LIBRARY  := $(patsubst %.c,$(B)/library/%.o,$(LIBRARY_SOURCES)) $(B)/library/$(B)/proto/raft.pb.o
+LIBRARY  := $(call object,$(LIBRARY_SOURCES)) $(PROTO_SOURCES:.c=.o)
 LIBRARY_MAP := server/library/mailraft.map
-LIBRARY_HEADERS := $(filter-out $(if $(HTTP),,%_http.h),$(wildcard server/mailraft*.h))
-$(B)/library/$(B)/proto/%.o: $(B)/proto/%.c
-	@mkdir -p $(@D)
-	$(Q)$(CC) $(COMPILE_GENERATED) -fPIC -MMD -MP -c $< -o $@
-$(B)/library/%.o: %.c | $(B)/proto/raft.pb.h
-	@mkdir -p $(@D)
-	@echo "  CC    $@"
-	$(Q)$(CC) $(COMPILE) -fPIC -fno-semantic-interposition -MMD -MP -c $< -o $@
+LIBRARY_HEADERS := $(filter-out $(if $(HTTP),,%_http.h),$(wildcard server/include/mailraft*.h))
 $(B)/libmailraft.a: $(LIBRARY) $(LIBRARY_MAP)
 	@echo "  LINK  $@"
+	@mkdir -p $(B)/library
 	$(Q)$(CC) -r -nostdlib -flinker-output=nolto-rel -o $(B)/library/mailraft.o $(LIBRARY) $(filter-out $(SHARED_LIBS),$(LIBS))
 	$(Q)sed -n 's/^ *\(mailraft_[a-z_]*\);.*/\1/p' $(LIBRARY_MAP) >$(B)/library/names
 	$(Q)objcopy --keep-global-symbols=$(B)/library/names $(B)/library/mailraft.o
@@ -220,7 +216,7 @@ $(B)/libmailraft.so.0: $(LIBRARY) $(LIBRARY_MAP)
 	$(Q)$(CC) $(LINK) -shared -Wl,-soname,libmailraft.so.0 -Wl,--version-script=$(LIBRARY_MAP) \
 		-Wl,-z,defs $(LIBRARY) $(LIBS) -o $@
 	$(Q)ln -sf libmailraft.so.0 $(B)/libmailraft.so
-HTTP_LIBRARY := $(patsubst %.c,$(B)/library/%.o,$(HTTP_SOURCES))
+HTTP_LIBRARY := $(call object,$(HTTP_SOURCES))
 $(B)/libmailraft-http.a: $(HTTP_LIBRARY)
 	@echo "  LINK  $@"
 	$(Q)rm -f $@ && ar rcs $@ $^
@@ -234,29 +230,32 @@ library: $(LIBRARIES:%=$(B)/lib%.a) $(LIBRARIES:%=$(B)/lib%.so.0) ## build libma
 
 # ---- tests ----
 CHECK_LIBS := $(shell pkg-config --libs check 2>/dev/null)
-$(B)/test/unit/%: $(B)/test/unit/%.o $(B)/librooms.a $(B)/libhistory.a $(B)/libworld.a
+# Sources mirror the folders of the code; the programs are all in $(B)/test/unit, so their names are unique.
+UNIT_PROGRAMS := $(addprefix $(B)/test/unit/,$(basename $(notdir $(UNIT_SOURCES))) bench_kv)
+$(foreach source,$(UNIT_SOURCES) test/unit/kv/bench_kv.c, \
+	$(eval $(B)/test/unit/$(basename $(notdir $(source))): $(call object,$(source))))
+# Optimising Check's macros takes longer than running them.
+$(call object,$(UNIT_SOURCES)): private COMPILE += -O0 -U_FORTIFY_SOURCE -Wno-format-nonliteral
+$(UNIT_PROGRAMS): $(B)/test/unit/%: $(B)/librooms.a $(B)/libhistory.a
 	@echo "  LINK  $@"
-	$(Q)$(CC) $(LINK) $(call GROUP,$^) $(LIBS) $(LIBS_$*) $(CHECK_LIBS) -o $@
+	$(Q)$(CC) $(LINK) $(filter %.o,$^) $(call GROUP,$(filter %.a,$^)) $(LIBS) $(LIBS_$*) $(CHECK_LIBS) -o $@
+# Tests of the simulator itself live in its world.
+$(filter $(B)/test/unit/check_sim%,$(UNIT_PROGRAMS)): $(B)/libsim.a
+$(filter-out $(B)/test/unit/check_sim% %/check_fuzz_corpus,$(UNIT_PROGRAMS)): $(B)/libworld.a
 LIBS_check_history_json := -ljansson
-$(B)/test/unit/check_why: $(EXPLAIN) $(B)/tools/raftsim/audit.o
+$(B)/test/unit/check_why: $(B)/libexplain.a $(B)/tools/raftsim/audit.o
 LIBS_check_why := -ljansson
 $(B)/test/unit/check_transport_http: $(call object,$(HTTP_SOURCES))
 LIBS_check_transport_http = $(HTTP_LIBS)
 # Their names are resolved by the suites themselves.
 LIBS_check_resolver := -Wl,--wrap=getaddrinfo
 LIBS_check_socket := -Wl,--wrap=getaddrinfo
-# Tests of the simulator itself live in its world.
-$(B)/test/unit/check_sim%: $(B)/test/unit/check_sim%.o $(B)/libsim.a $(B)/librooms.a $(B)/libhistory.a
-	@echo "  LINK  $@"
-	$(Q)$(CC) $(LINK) $(call GROUP,$^) $(LIBS) $(CHECK_LIBS) -o $@
 
 # The fuzzers have a memory of their own, which counts.
 FUZZ_PARTS := $(B)/libfuzz.a $(B)/librooms.a $(filter-out $(B)/common/memory.o,$(WORLD))
-$(B)/test/unit/check_fuzz_corpus: $(B)/test/unit/check_fuzz_corpus.o $(FUZZ_PARTS)
-	@echo "  LINK  $@"
-	$(Q)$(CC) $(LINK) $(call GROUP,$^) $(LIBS) $(CHECK_LIBS) -o $@
+$(B)/test/unit/check_fuzz_corpus: $(FUZZ_PARTS)
 # One program a target: the same file, with another name in it.
-$(addprefix $(B)/test/,$(FUZZ_TARGETS:=.o)): $(B)/test/fuzz_%.o: test/fuzz/libfuzzer.c | $(B)/proto/raft.pb.h
+$(addprefix $(B)/test/,$(FUZZ_TARGETS:=.o)): $(B)/test/fuzz_%.o: test/fuzz/libfuzzer.c $(B)/flags | $(B)/proto/raft.pb.h
 	@mkdir -p $(@D)
 	@echo "  CC    $@"
 	$(Q)$(CC) $(COMPILE) -DFUZZ_TARGET=fuzz_$* -MMD -MP -c $< -o $@
@@ -268,9 +267,7 @@ $(addprefix $(B)/,$(FUZZ_TARGETS)): $(B)/%: $(B)/test/%.o $(FUZZ_PARTS)
 MACHINE_SOURCES := $(COMMON_SOURCES) $(WORLD_SOURCES) $(wildcard server/rules/*.c server/roles/*.c) \
 	server/mail/mail.c server/mail/command.c server/mail/outbox.c $(wildcard server/step/*.c)
 $(B)/libmachine.a: $(call object,$(MACHINE_SOURCES))
-	@mkdir -p $(@D) && rm -f $@
-	$(Q)ar rcs $@ $^
-$(B)/step_table: $(B)/test/unit/step_table.o $(B)/libmachine.a
+$(B)/step_table: $(B)/test/unit/step/step_table.o $(B)/libmachine.a
 	$(Q)$(CC) $(LINK) $^ $(CHECK_LIBS) -o $@
 
 .PHONY: table check-table
@@ -312,7 +309,7 @@ $(B)/machine: $(B)/tools/bench/machine.o
 	@echo "  LINK  $@"
 	$(Q)$(CC) $(LINK) $^ -o $@
 # ISO C has no way from what dlsym gives to a function.
-$(B)/count.so $(B)/slow.so: $(B)/%.so: tools/bench/%.c
+$(B)/count.so $(B)/slow.so: $(B)/%.so: tools/bench/%.c $(B)/flags
 	@mkdir -p $(@D)
 	@echo "  LINK  $@"
 	$(Q)$(CC) $(COMPILE) -Wno-pedantic -shared -fPIC $< -o $@
@@ -447,7 +444,7 @@ book: $(B)/raftsim ## "Raft in three control flows": build/book/index.html (tool
 	@tools/book/build.py --build $(B) --out build/book
 
 # ---- lint ----
-C_FILES := $(filter-out $(if $(HTTP),,$(HTTP_SOURCES)) $(if $(MICROHTTPD),,server/web/web.c tools/page/site.c),$(shell find common server test tools -name '*.[ch]' 2>/dev/null))
+C_FILES := $(filter-out $(if $(HTTP),,$(HTTP_SOURCES)) $(if $(MICROHTTPD),,server/raftd/web.c tools/page/site.c),$(shell find common server test tools -name '*.[ch]' 2>/dev/null))
 C_SOURCES := $(filter %.c,$(C_FILES))
 SHELL_FILES := $(shell grep -lE '^.!(/bin/sh|/usr/bin/env bash|/bin/bash)' .ci/* test/* test/fuzz/* tools/* 2>/dev/null)
 PYTHON_FILES := $(shell grep -lE '^.!/usr/bin/python3' test/* test/fuzz/* test/planted/* tools/* 2>/dev/null) \
@@ -455,7 +452,7 @@ PYTHON_FILES := $(shell grep -lE '^.!/usr/bin/python3' test/* test/fuzz/* test/p
 lint: $(B)/proto/raft.pb.h ## format, static analysis, rule tags, rules in every design, sizes
 	clang-format --dry-run -Werror $(C_FILES)
 	@printf '%s\n' $(C_SOURCES) | xargs -P $(JOBS) -n 8 clang -fsyntax-only -Wthread-safety \
-	    -Wno-unknown-warning-option $(STANDARD) $(INCLUDES) -Iserver -Wall -Wextra -Werror
+	    -Wno-unknown-warning-option $(STANDARD) $(INCLUDES) -Iserver/include -Wall -Wextra -Werror
 	@echo "clang -Wthread-safety: clean"
 	cppcheck --quiet --error-exitcode=1 --inline-suppr --std=c11 -I. -I$(B)/proto \
 	    --enable=warning,portability --suppress=missingIncludeSystem -j $(JOBS) common server test tools
@@ -473,7 +470,7 @@ lint: $(B)/proto/raft.pb.h ## format, static analysis, rule tags, rules in every
 # Only what is shipped: gcc 12 does not see that the tests' and the simulator's allocations end the
 # program when they fail.
 analyze: $(B)/proto/raft.pb.h ## gcc's analysis of paths through what is shipped
-	@printf '%s\n' $(filter-out test/% tools/bench/% tools/examples/%,$(C_SOURCES)) | xargs -P $(JOBS) -I FILE \
+	@printf '%s\n' $(filter-out test/% tools/raftsim/sim/% tools/lib/history/% tools/lib/scenario/% tools/bench/% tools/examples/%,$(C_SOURCES)) | xargs -P $(JOBS) -I FILE \
 	    $(CC) $(STANDARD) -O2 -fanalyzer -Werror $(INCLUDES) -c FILE -o /dev/null
 	@echo "gcc -fanalyzer: clean"
 
@@ -510,7 +507,7 @@ install-library: library
 	done
 	install -d $(DESTDIR)$(PREFIX)/share/man/man3
 	@for header in $(basename $(notdir $(LIBRARY_HEADERS))); do \
-	    awk -f tools/package/man.awk -v name=$$header -v version=$(VERSION) server/$$header.h \
+	    awk -f tools/package/man.awk -v name=$$header -v version=$(VERSION) server/include/$$header.h \
 	        >$(DESTDIR)$(PREFIX)/share/man/man3/$$header.3 || exit; \
 	done
 	@for name in $$(sed -n 's/^ *\(mailraft_[a-z_]*\);.*/\1/p; s/^[a-z].*\(mailraft_http_[a-z_]*\)(.*/\1/p' \
@@ -541,5 +538,7 @@ reproducible: deb ## build the packages again elsewhere, and compare every byte
 clean: ## remove everything built
 	rm -rf build
 
+.SUFFIXES:
+MAKEFLAGS += --no-builtin-rules
 .SECONDARY:
 -include $(shell find $(B) -name '*.d' 2>/dev/null)

@@ -3,7 +3,8 @@
  * All that vfs.h says of a disk holds, but that nothing is left when the vfs is destroyed: there is
  * nothing to sync. Files are made of pages, of which those that were never written take no memory;
  * a page that was reserved counts as taken all the same, so that no write there finds the disk
- * full. What tests need of a disk, power cuts and faults, is not here: test/unit/memory_vfs.h.
+ * full. What tests need of a disk, power cuts and faults, is not here:
+ * test/unit/support/memory_vfs.h.
  *
  * One lock for everything. It is held while bytes are copied, never while somebody else's code
  * runs. */

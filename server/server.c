@@ -5,7 +5,6 @@
 
 #include "common/clock.h"
 #include "common/memory.h"
-#include "server/admin/status.h"
 #include "server/dispatch/dispatch.h"
 #include "server/per_state/per_state.h"
 #include "server/replica/answers.h"
@@ -17,6 +16,7 @@
 #include "server/replica/news.h"
 #include "server/replica/replica.h"
 #include "server/replica/snapshot.h"
+#include "server/service/status.h"
 #include "server/step/node/node.h"
 
 static const struct design *const designs[] = {

@@ -1,6 +1,6 @@
 /* access.h - who a client is, and what it may do.
  *
- * The users are the log's (machine/kv_users.h), as this server has applied it: nobody else is
+ * The users are the log's (kv/kv_users.h), as this server has applied it: nobody else is
  * asked. Until the log has any, there is "default" alone, with the password of cluster.conf. While
  * that one has no password and may do everything, and there is nobody else, nothing is looked at
  * (`guarded` is false). Then only clients of this very machine are let in, unless protected-mode is
@@ -14,7 +14,7 @@
 #ifndef MAILRAFT_CLIENTS_ACCESS_H
 #define MAILRAFT_CLIENTS_ACCESS_H
 
-#include "server/machine/kv_users.h"
+#include "server/kv/kv_users.h"
 
 /* What a client may send before it has said who it is: nobody holds memory here by being unknown.
  * Redis' bounds. */

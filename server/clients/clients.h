@@ -22,7 +22,7 @@
 #include "common/tls.h"
 #include "server/clients/access.h"
 #include "server/clients/slow_log.h"
-#include "server/machine/kv_history.h"
+#include "server/kv/kv_history.h"
 #include "server/mail/limits.h"
 #include "server/mail/mail.h"
 #include "server/mail/publications.h"

@@ -188,7 +188,7 @@ struct connection {
     struct mutex lock;
     /* ---- Guarded by lock ---- */
     struct output output;
-    struct buffer watched; /* what WATCH has answered (machine/kv_transaction.h) */
+    struct buffer watched; /* what WATCH has answered (kv/kv_transaction.h) */
     bool watch_failed;     /* or has not: then no transaction may rely on it */
     u64 sent;              /* bytes */
     u64 input_memory;      /* bytes of input, parser and transaction */

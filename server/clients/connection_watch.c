@@ -2,7 +2,7 @@
  * transaction takes it. */
 #include "common/value.h"
 #include "server/clients/connection_account.h"
-#include "server/machine/kv_transaction.h"
+#include "server/kv/kv_transaction.h"
 
 enum { WATCHED_MAX = 1024 * 1024 /* bytes: each transaction carries them into the log */ };
 

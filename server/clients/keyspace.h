@@ -5,7 +5,7 @@
  * key. Which classes of events there are to be heard, notify-keyspace-events says, in Redis'
  * letters.
  *
- * They are made of the machine's history (machine/kv_history.h) by the port: whoever writes does
+ * They are made of the machine's history (kv/kv_history.h) by the port: whoever writes does
  * not wait for them, they come when this server has executed the change, and a port that is slower
  * than the history forgets leaves some out, and says so. While none are wanted, or nobody listens,
  * there is nothing to do. A server that starts again tells nothing of what was in its log by then,
@@ -20,7 +20,7 @@
 #define MAILRAFT_CLIENTS_KEYSPACE_H
 
 #include "common/bytes.h"
-#include "server/machine/kv_history.h"
+#include "server/kv/kv_history.h"
 
 /* What Redis says of letters that it does not know. */
 #define KEYSPACE_LETTERS_ERROR "Invalid event class character. Use 'Ag$lshzxeKEtmdn'."

@@ -16,7 +16,7 @@
 #include <stdatomic.h>
 
 #include "common/sync.h"
-#include "server/mailraft.h"
+#include "server/include/mailraft.h"
 
 struct connection;
 

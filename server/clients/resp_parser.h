@@ -21,7 +21,7 @@
 #define MAILRAFT_CLIENTS_RESP_PARSER_H
 
 #include "common/bytes.h"
-#include "server/machine/kv.h"
+#include "server/kv/kv.h"
 
 enum {
     RESP_INLINE_MAX = 64 * 1024, /* bytes of an inline command's line */

@@ -5,7 +5,7 @@
 #include "common/clock.h"
 #include "common/memory.h"
 #include "server/clients/commands.h"
-#include "server/clients/status_text.h"
+#include "server/clients/commands/status_text.h"
 #include "server/clients/transaction.h"
 #include "server/mail/health.h"
 

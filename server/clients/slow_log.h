@@ -15,7 +15,7 @@
 
 #include "common/bytes.h"
 #include "common/sync.h"
-#include "server/machine/kv.h"
+#include "server/kv/kv.h"
 
 enum {
     SLOW_WORDS_MAX = 32,       /* of a command; the last one says how many more there were */

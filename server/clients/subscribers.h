@@ -12,7 +12,7 @@
 #ifndef MAILRAFT_CLIENTS_SUBSCRIBERS_H
 #define MAILRAFT_CLIENTS_SUBSCRIBERS_H
 
-#include "server/machine/kv.h"
+#include "server/kv/kv.h"
 
 enum {
     /* Steps that one message's channel may be compared with all patterns in: some milliseconds.

@@ -1,7 +1,7 @@
 /* transaction.h - the commands that a client has queued behind MULTI.
  *
  * They are checked and encoded when they come (transaction_commands.c). EXEC sends all of them as
- * one write (machine/kv_transaction.h). Most connections have none.
+ * one write (kv/kv_transaction.h). Most connections have none.
  *
  * Thread: the port's. */
 #ifndef MAILRAFT_CLIENTS_TRANSACTION_H

@@ -20,7 +20,7 @@
 #ifndef MAILRAFT_CLIENTS_WATCH_H
 #define MAILRAFT_CLIENTS_WATCH_H
 
-#include "server/machine/kv_history.h"
+#include "server/kv/kv_history.h"
 
 struct connection;
 

@@ -9,7 +9,7 @@
 #define MAILRAFT_CLIENTS_WRITTEN_USERS_H
 
 #include "common/config.h"
-#include "server/machine/kv_users.h"
+#include "server/kv/kv_users.h"
 
 /* Adds the user of a line "user NAME WORD..." to `*written`, which is NULL at first. Errors:
  * ERROR_CONFIG; the sentence repeats no word, since any may be a password. */

@@ -3,7 +3,7 @@
 
 #include "common/clock.h"
 #include "server/library/opening.h"
-#include "server/library/reread.h"
+#include "server/settings/reread.h"
 
 /* ---- commands and questions ---- */
 

@@ -6,8 +6,8 @@
 #ifndef MAILRAFT_LIBRARY_DIRECTORY_H
 #define MAILRAFT_LIBRARY_DIRECTORY_H
 
-#include "server/library/settings.h"
 #include "server/machine/machine.h"
+#include "server/settings/settings.h"
 
 /* To what the operator has agreed. */
 struct consent {

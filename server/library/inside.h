@@ -4,15 +4,15 @@
 #ifndef MAILRAFT_LIBRARY_INSIDE_H
 #define MAILRAFT_LIBRARY_INSIDE_H
 
+#include "server/include/mailraft.h"
 #include "server/library/hand_over.h"
 #include "server/library/listeners.h"
 #include "server/library/names.h"
 #include "server/library/requests.h"
-#include "server/library/settings.h"
 #include "server/library/watcher.h"
 #include "server/mail/health.h"
-#include "server/mailraft.h"
 #include "server/server.h"
+#include "server/settings/settings.h"
 
 enum phase {
     PHASE_STOPPED,

@@ -10,11 +10,11 @@
 #include "common/credentials.h"
 #include "common/memory.h"
 #include "common/rng.h"
+#include "server/kv/kv_history.h"
+#include "server/kv/kv_users.h"
 #include "server/library/inside.h"
 #include "server/library/opening.h"
 #include "server/library/rewrite.h"
-#include "server/machine/kv_history.h"
-#include "server/machine/kv_users.h"
 
 enum {
     PUBLICATIONS_BYTES = 16 * 1024 * 1024 /* that others have published, and wait for the port */

@@ -15,7 +15,7 @@
 #include <stdatomic.h>
 
 #include "common/sync.h"
-#include "server/mailraft.h"
+#include "server/include/mailraft.h"
 
 enum { LISTENER_EVENTS_MAX = 1024 /* that wait for one listener */ };
 

@@ -10,7 +10,7 @@
 
 #include "common/memory.h"
 #include "common/sync.h"
-#include "server/mailraft_transport.h"
+#include "server/include/mailraft_transport.h"
 
 struct port {
     struct port *next;

@@ -1,5 +1,5 @@
 /* mailraft.c - a server before and after its life: options, results, words. See mailraft.h. */
-#include "server/mailraft.h"
+#include "server/include/mailraft.h"
 
 #include <stdarg.h>
 #include <stdio.h>

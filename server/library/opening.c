@@ -8,9 +8,9 @@
 
 #include "common/clock.h"
 #include "common/credentials.h"
-#include "server/library/adapter.h"
+#include "server/kv/kv.h"
 #include "server/library/directory.h"
-#include "server/machine/kv.h"
+#include "server/machine/adapter.h"
 #include "server/storage/metadata.h"
 
 #define MEMORY_BYTES (4096 * MIB) /* of a server without a directory: then its disk is full */

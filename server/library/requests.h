@@ -7,8 +7,8 @@
 #ifndef MAILRAFT_LIBRARY_REQUESTS_H
 #define MAILRAFT_LIBRARY_REQUESTS_H
 
+#include "server/include/mailraft.h"
 #include "server/mail/mail.h"
-#include "server/mailraft.h"
 
 /* Puts a copy of these bytes in place of what the answer holds. `answer` may be NULL. */
 void answer_put(struct mailraft_answer *answer, const void *data, size_t size);

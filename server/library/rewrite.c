@@ -15,7 +15,7 @@
 #include "common/memory.h"
 #include "common/value.h"
 #include "server/library/inside.h"
-#include "server/library/reread.h"
+#include "server/settings/reread.h"
 
 /* ---- what changes ---- */
 

@@ -11,7 +11,7 @@
 #ifndef MAILRAFT_LIBRARY_REWRITE_H
 #define MAILRAFT_LIBRARY_REWRITE_H
 
-#include "server/library/settings.h"
+#include "server/settings/settings.h"
 
 struct command;
 

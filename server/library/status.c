@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "common/clock.h"
-#include "server/library/adapter.h"
 #include "server/library/inside.h"
+#include "server/machine/adapter.h"
 #include "server/mail/status.h"
 
 #define PATIENCE_NS (200 * NS_PER_MS)

@@ -3,7 +3,7 @@
 #ifndef MAILRAFT_PEERS_DOOR_H
 #define MAILRAFT_PEERS_DOOR_H
 
-#include "server/mailraft_transport.h"
+#include "server/include/mailraft_transport.h"
 #include "server/peers/socket.h"
 #include "server/rules/configuration.h"
 

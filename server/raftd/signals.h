@@ -17,7 +17,7 @@
 #include <signal.h>
 
 #include "common/report.h"
-#include "server/mailraft.h"
+#include "server/include/mailraft.h"
 
 struct signals {
     sigset_t awaited;

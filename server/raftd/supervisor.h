@@ -17,7 +17,7 @@
 
 #include "common/error.h"
 #include "common/sync.h"
-#include "server/mailraft.h"
+#include "server/include/mailraft.h"
 
 struct supervisor {
     int socket; /* -1: nobody wants to know */

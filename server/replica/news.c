@@ -2,7 +2,7 @@
 #include "server/replica/news.h"
 
 #include "common/clock.h"
-#include "server/mailraft.h"
+#include "server/include/mailraft.h"
 #include "server/rules/lineage.h"
 
 static void tell(const struct server *server, enum mailraft_event_kind kind, server_id whom,

@@ -49,9 +49,9 @@ enum {
     FEATURE_SESSIONS = 3,   /* a server's starts are registered, writes name their session, and a
                              * snapshot holds the sessions (sessions.h) */
     FEATURE_LIVES = 4,      /* the machine's keys end with time, and have revisions: its newer
-                             * commands, and the form of its state (machine/kv.h) */
+                             * commands, and the form of its state (kv/kv.h) */
     FEATURE_USERS = 5,      /* the machine knows users: its command for them, and a section of its
-                             * state (machine/kv_users.h) */
+                             * state (kv/kv_users.h) */
     FEATURE_OWNERS = 6,     /* clients' sessions belong to users: the machine's commands for them
                              * say who gives them, and a section of its state whose they are */
     FEATURE_NEWEST = FEATURE_OWNERS

@@ -1,9 +1,9 @@
 /* hold.c - see hold.h. */
 #include "server/service/hold.h"
 
-#include "server/admin/local.h"
 #include "server/replica/answers.h"
 #include "server/requests/parked.h"
+#include "server/service/local.h"
 #include "server/service/transfer.h"
 
 bool hold_waits_for_leader(const struct server *server, const struct command *order)

@@ -2,7 +2,6 @@
 #include "server/service/lead.h"
 
 #include "common/clock.h"
-#include "server/admin/local.h"
 #include "server/replica/answers.h"
 #include "server/replica/batch.h"
 #include "server/replica/events.h"
@@ -14,6 +13,7 @@
 #include "server/requests/parked.h"
 #include "server/requests/pending.h"
 #include "server/roles/replicate.h"
+#include "server/service/local.h"
 #include "server/service/transfer.h"
 
 void lead_begin(struct server *server, struct leader_pending *lead, u64 now_ns)

@@ -2,8 +2,8 @@
  *
  * A target takes any bytes whatever, hands them to a reader, and ASSERTs what must hold of every
  * input: that it does not crash is the least of it. The same targets are run by libFuzzer, which
- * makes up inputs (libfuzzer.c; `make fuzz`), and over the corpus by test/unit/check_fuzz_corpus.c,
- * which needs no libFuzzer.
+ * makes up inputs (libfuzzer.c; `make fuzz`), and over the corpus by
+ * test/unit/fuzz/check_fuzz_corpus.c, which needs no libFuzzer.
  *
  * Whatever a reader allocates passes through common/memory.h, and fuzz_memory.c counts it: after
  * each input everything must have been given back, and no input may make a reader take more than

@@ -1,6 +1,6 @@
-/* fuzz_command.c - the machine's commands as the log holds them (machine/kv.h). An input is
+/* fuzz_command.c - the machine's commands as the log holds them (kv/kv.h). An input is
  * several: u8 steers, u16 size, bytes. */
-#include "server/machine/kv.h"
+#include "server/kv/kv.h"
 
 #include "common/memory.h"
 #include "test/fuzz/fuzz.h"

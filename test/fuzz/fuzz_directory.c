@@ -2,7 +2,7 @@
  * An input is an image of it. Whatever is in it: it is refused, or what comes out of it is sound,
  * comes out of it again, also when the power fails during a start, and the log goes on behind
  * it. */
-#include "server/machine/kv.h"
+#include "server/kv/kv.h"
 #include "server/storage/snapshot.h"
 #include "server/storage/storage.h"
 

@@ -11,7 +11,7 @@
 #define MAILRAFT_TEST_FUZZ_IMAGE_H
 
 #include "common/bytes.h"
-#include "test/unit/memory_vfs.h"
+#include "test/unit/support/memory_vfs.h"
 
 enum { IMAGE_FILES_MAX = 24, IMAGE_BYTES_MAX = 192 * 1024 };
 

@@ -4,7 +4,7 @@
 
 #include "common/crc32c.h"
 #include "test/fuzz/fuzz.h"
-#include "test/unit/memory_vfs.h"
+#include "test/unit/support/memory_vfs.h"
 
 enum {
     SLOTS = 2,

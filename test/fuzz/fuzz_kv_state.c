@@ -1,7 +1,7 @@
-/* fuzz_kv_state.c - a taken state, put into a machine (machine/kv_restore.c). Of an input the first
+/* fuzz_kv_state.c - a taken state, put into a machine (kv/kv_restore.c). Of an input the first
  * byte says how the rest is cut into pieces. */
 #include "common/rng.h"
-#include "server/machine/kv_snapshot.h"
+#include "server/kv/kv_snapshot.h"
 #include "test/fuzz/fuzz.h"
 
 /* A machine from all of the bytes, in pieces whose sizes `rng` draws; NULL: at once. */

@@ -1,5 +1,5 @@
 /* fuzz_settings.c - cluster.conf (settings.h, common/config.h). */
-#include "server/library/settings.h"
+#include "server/settings/settings.h"
 
 #include <stdio.h>
 #include <sys/mman.h>

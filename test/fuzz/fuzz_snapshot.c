@@ -6,7 +6,7 @@
 #include "server/storage/snapshot_scan.h"
 #include "test/fuzz/fuzz.h"
 #include "test/fuzz/fuzz_repair_storage.h"
-#include "test/unit/memory_vfs.h"
+#include "test/unit/support/memory_vfs.h"
 
 static const char path[] = "snapshots/any";
 

@@ -208,7 +208,7 @@ class Machine(unittest.TestCase):
         with open(source, "w") as file:
             file.write(text)
         subprocess.run(["gcc", "-Wall", "-Wextra", "-Werror", "-shared", "-fPIC", source, "-o", output,
-                        "-I", os.path.join(TOP, "server")], check=True)
+                        "-I", os.path.join(TOP, "server", "include")], check=True)
         return output
 
     def fails(self, words, *changes):

@@ -3,7 +3,7 @@
 
 #include <pthread.h>
 
-#include "server/mailraft.h"
+#include "server/include/mailraft.h"
 
 static struct run run;
 static struct mailraft *server;

@@ -2,7 +2,7 @@
 """table.py BENCH_KV [KEYS...] - the key-value table by itself: what a SET and a GET take and what memory
 a key does, at 10,000 to 10,000,000 keys of 256 bytes; and Redis' memory for as many of the same.
 
-No server of mailraft runs: test/unit/bench_kv.c times the machine. Prints a Markdown table."""
+No server of mailraft runs: test/unit/kv/bench_kv.c times the machine. Prints a Markdown table."""
 import os
 import re
 import subprocess

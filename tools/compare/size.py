@@ -9,7 +9,7 @@ from page import Code, Lines, Ref
 from source import calls_in
 
 # What the designs do alike, beside the rules.
-SHARED_ROOMS = tuple("server/%s/" % room for room in ("requests", "jobs", "replica", "admin", "service"))
+SHARED_ROOMS = tuple("server/%s/" % room for room in ("requests", "replica", "service"))
 
 
 def measure_functions(source, paths):

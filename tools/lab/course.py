@@ -1,5 +1,6 @@
 """The syllabus: each lab's tests with their points, and its find-the-mistake exercises."""
 import collections
+import glob
 import os
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -35,7 +36,8 @@ Exercise = collections.namedtuple("Exercise", "planted designs hints")
 
 
 def unit(name, points, about):
-    return Test("unit", name, "test/unit/%s.c" % name, points, about)
+    path, = glob.glob("test/unit/*/%s.c" % name, root_dir=ROOT) or ["test/unit/%s.c" % name]
+    return Test("unit", name, path, points, about)
 
 
 def simulated(name, points, about, folder="test/scenarios"):
@@ -137,7 +139,7 @@ LABS = {
     ]),
 }
 
-# The names are those of the simulator's judge (test/sim/README.md), and the grader's own.
+# The names are those of the simulator's judge (tools/raftsim/sim/README.md), and the grader's own.
 RULES = {
     "election safety": "at most one leader per term (Figure 3)",
     "leader append-only": "a leader never changes or deletes its entries (Figure 3)",

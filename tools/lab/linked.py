@@ -37,7 +37,7 @@ def make(*words):
 
 
 def program_of(test):
-    return BUILD + "/" + (test.path[:-len(".c")] if test.kind == "unit" else "raftsim")
+    return BUILD + "/" + ("test/unit/" + test.name if test.kind == "unit" else "raftsim")
 
 
 def link_commands(tests):
@@ -172,7 +172,7 @@ class Grader:
         said, _, stack = said.partition("\nstack:")
         places = subprocess.run(["addr2line", "-fpie", program], input="\n".join(stack.split()[:32]),
                                 capture_output=True, text=True).stdout
-        own = re.findall(r"(\w+) at .*/((?:%s|test/unit/\w+.c):\d+)" % "|".join(self.files), places)
+        own = re.findall(r"(\w+) at .*/((?:%s|test/unit/\w+/\w+.c):\d+)" % "|".join(self.files), places)
         where = "".join("\nin %s, %s" % place for place in list(dict.fromkeys(own))[:3])
         if status == -signal.SIGXCPU:
             return Failure("hang", "not finished within %d s of CPU time%s" % (self.cpu_seconds, where))

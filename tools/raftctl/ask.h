@@ -1,13 +1,13 @@
 /* ask.h - one question to all servers of a cluster at once, and what they answered.
  *
  * INFO raft goes to every client port; the slowest server is waited for, at most a timeout. What
- * the keys of the answer mean is said in server/admin/status.c. */
+ * the keys of the answer mean is said in server/service/status.c. */
 #ifndef MAILRAFT_TOOLS_RAFTCTL_ASK_H
 #define MAILRAFT_TOOLS_RAFTCTL_ASK_H
 
 #include "common/caller.h"
-#include "server/library/settings.h"
-#include "tools/raftctl/question.h"
+#include "server/settings/settings.h"
+#include "tools/lib/explain/question.h"
 
 enum { WORD_SIZE = 448 };
 

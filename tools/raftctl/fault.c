@@ -1,8 +1,8 @@
 /* fault.c - see fault.h.
  *
- * The words are those of the scenarios (test/sim/scenario.h), so that what was tried by hand can be
- * written down and played. Each server is told what happens to its clocks and to the messages that
- * it sends: all of it, each time. */
+ * The words are those of the scenarios (tools/lib/scenario/scenario.h), so that what was tried by
+ * hand can be written down and played. Each server is told what happens to its clocks and to the
+ * messages that it sends: all of it, each time. */
 #include "tools/raftctl/fault.h"
 
 #include <stdio.h>
@@ -11,7 +11,7 @@
 
 #include "common/memory.h"
 #include "common/skew.h"
-#include "test/sim/scenario.h"
+#include "tools/lib/scenario/scenario.h"
 
 /* A server, and what it does to messages. */
 struct party {

@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "tools/raftdump/entries.h"
+#include "tools/lib/explain/entries.h"
 
 enum { PIECE_BYTES = 256 * 1024 /* of records asked for at once; at least one comes */ };
 

@@ -10,7 +10,7 @@
 
 #include "common/clock.h"
 #include "common/progress_bar.h"
-#include "tools/raftctl/json.h"
+#include "tools/lib/explain/json.h"
 
 /* The entry that begins a change must be committed. */
 #define ANSWER_NS (10 * NS_PER_S)

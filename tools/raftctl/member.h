@@ -1,8 +1,8 @@
 /* member.h - raftctl member: who the members are, and orders to change that.
  *
- * The words go to the leader as they are (RAFT.MEMBER, server/clients/member_commands.c). A change
- * goes on by itself, whatever becomes of whoever ordered it: here it is followed to its end, and
- * how far a new server has come is printed. */
+ * The words go to the leader as they are (RAFT.MEMBER, server/clients/commands/member_commands.c).
+ * A change goes on by itself, whatever becomes of whoever ordered it: here it is followed to its
+ * end, and how far a new server has come is printed. */
 #ifndef MAILRAFT_TOOLS_RAFTCTL_MEMBER_H
 #define MAILRAFT_TOOLS_RAFTCTL_MEMBER_H
 

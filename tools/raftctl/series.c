@@ -17,7 +17,7 @@
 
 #include "common/clock.h"
 #include "common/memory.h"
-#include "server/machine/kv.h"
+#include "server/kv/kv.h"
 #include "server/machine/machine.h"
 #include "tools/raftctl/backup.h"
 

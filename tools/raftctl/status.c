@@ -9,9 +9,9 @@
 
 #include "common/clock.h"
 #include "server/mail/status.h"
-#include "tools/raftctl/clusters.h"
-#include "tools/raftctl/explain.h"
-#include "tools/raftctl/json.h"
+#include "tools/lib/explain/clusters.h"
+#include "tools/lib/explain/explain.h"
+#include "tools/lib/explain/json.h"
 
 enum {
     AGAIN_MS = 20, /* pause between two rounds of --wait */

@@ -2,7 +2,7 @@
 #ifndef MAILRAFT_TOOLS_RAFTCTL_STATUS_H
 #define MAILRAFT_TOOLS_RAFTCTL_STATUS_H
 
-#include "tools/raftctl/judge.h"
+#include "tools/lib/explain/judge.h"
 
 /* The tables of what was answered, and what that adds up to. */
 void status_print(const struct raftctl *raftctl, const struct verdict *verdict);

@@ -21,7 +21,7 @@
 #include <unistd.h>
 
 #include "common/clock.h"
-#include "tools/raftctl/judge.h"
+#include "tools/lib/explain/judge.h"
 #include "tools/raftctl/status.h"
 #include "tools/raftctl/watch.h"
 

@@ -14,8 +14,8 @@
 
 #include "common/clock.h"
 #include "common/tcp.h"
-#include "server/mailraft.h"
-#include "tools/raftctl/json.h"
+#include "server/include/mailraft.h"
+#include "tools/lib/explain/json.h"
 
 enum { FIELDS = 8, KINDS_MAX = 32, KEEPALIVE_S = 15 };
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/memory.h"
-#include "tools/raftctl/past.h"
+#include "tools/lib/explain/past.h"
 
 enum { OPTION_TRACE = 512 };
 

@@ -4,7 +4,7 @@
 
 #include <argp.h>
 
-#include "tools/raftctl/explain.h"
+#include "tools/lib/explain/explain.h"
 
 extern const struct argp_option why_options[];
 

@@ -9,7 +9,7 @@
 #include "server/storage/log_index.h"
 #include "server/storage/log_repair.h"
 #include "server/storage/storage.h"
-#include "tools/raftdump/words.h"
+#include "tools/lib/explain/words.h"
 
 /* Live entries without a gap. */
 struct run {

@@ -1,7 +1,7 @@
 /* pipe.h - private to raftpipe: one server whose network, disk and application is the process that
  * started it, on standard input and output.
  *
- *   raftpipe.c   options, what is done with frames coming in
+ *   main.c   options, what is done with frames coming in
  *   input.[ch]   frames coming in, and what they order, read and checked
  *   json.[ch]    frames as lines of JSON
  *   state.[ch]   what a server must find again, as bytes

@@ -5,7 +5,7 @@
 #ifndef MAILRAFT_TOOLS_RAFTSIM_AUDIT_H
 #define MAILRAFT_TOOLS_RAFTSIM_AUDIT_H
 
-#include "tools/raftctl/past.h"
+#include "tools/lib/explain/past.h"
 
 /* One server, since it last started. Arrays are indexed by peer. */
 struct audited {

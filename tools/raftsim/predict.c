@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "test/sim/predict.h"
-#include "test/sim/scenario_play.h"
+#include "tools/raftsim/sim/predict.h"
+#include "tools/raftsim/sim/scenario_play.h"
 
 enum { VALUES_MAX = 32 };
 

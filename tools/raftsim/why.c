@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #include "common/memory.h"
-#include "test/sim/scenario.h"
-#include "tools/raftctl/explain.h"
+#include "tools/lib/explain/explain.h"
+#include "tools/lib/scenario/scenario.h"
 #include "tools/raftsim/audit.h"
 
 #define NO_RULE "unknown: no broken rule of Raft accounts for this failure"

@@ -3,8 +3,8 @@
 #ifndef MAILRAFT_TOOLS_RAFTSIM_WHY_H
 #define MAILRAFT_TOOLS_RAFTSIM_WHY_H
 
-#include "test/sim/cluster.h"
-#include "tools/raftctl/past.h"
+#include "tools/lib/explain/past.h"
+#include "tools/raftsim/sim/cluster.h"
 
 /* Answers a question about the cluster as it is now; `past` holds its trace so far. */
 void why_answer(struct cluster *cluster, const struct past *past, const struct question *question,

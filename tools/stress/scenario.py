@@ -1,5 +1,5 @@
 """Scenario files (*.scn), as far as real processes can play them. The simulator has the whole language, and
-its grammar (test/sim/scenario_parse.c). What makes no sense here is refused by name, with its line and the
+its grammar (tools/lib/scenario/scenario_parse.c). What makes no sense here is refused by name, with its line and the
 reason."""
 import re
 

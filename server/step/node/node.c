@@ -3,7 +3,6 @@
 
 #include "common/clock.h"
 #include "common/memory.h"
-#include "server/admin/status.h"
 #include "server/replica/answers.h"
 #include "server/replica/apply.h"
 #include "server/replica/compact.h"
@@ -19,6 +18,7 @@
 #include "server/service/follow.h"
 #include "server/service/hold.h"
 #include "server/service/lead.h"
+#include "server/service/status.h"
 
 struct step_node *step_node_of(const struct server *server)
 {

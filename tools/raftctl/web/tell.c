@@ -8,7 +8,7 @@
 
 #include "common/clock.h"
 #include "server/mail/status.h"
-#include "tools/raftctl/json.h"
+#include "tools/lib/explain/json.h"
 #include "tools/raftctl/why.h"
 
 static void append_text(struct buffer *to, const char *text)

@@ -9,8 +9,8 @@
 #ifndef MAILRAFT_TOOLS_RAFTSIM_LIVE_SESSION_H
 #define MAILRAFT_TOOLS_RAFTSIM_LIVE_SESSION_H
 
-#include "test/sim/scenario_play.h"
-#include "tools/raftctl/past.h"
+#include "tools/lib/explain/past.h"
+#include "tools/raftsim/sim/scenario_play.h"
 
 enum {
     SESSION_SERVERS_MAX = 12, /* spares included; more do not fit the ring */

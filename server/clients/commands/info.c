@@ -1,0 +1,321 @@
+/* info.c - INFO: what the server is doing, in Redis' sections and one of our own, "raft".
+ *
+ * What concerns clients and the process is known here. The rest is in the status that the
+ * server thread gives; INFO asks for that only when a wanted section needs it. */
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/resource.h>
+#include <sys/utsname.h>
+#include <unistd.h>
+
+#include "common/clock.h"
+#include "common/version.h"
+#include "server/clients/commands.h"
+#include "server/clients/commands/status_text.h"
+
+typedef void section_function(struct clients *clients, const struct server_status *status,
+                              struct buffer *to);
+
+static section_function write_server, write_clients, write_memory, write_persistence, write_stats,
+    write_replication, write_cpu, write_command_times, write_cluster, write_keyspace, write_raft;
+
+static const struct {
+    const char *name;
+    const char *title;
+    section_function *write;
+    bool needs_status;
+    bool by_name; /* not there unless it is asked for, or everything is */
+} sections[] = {
+    {"server", "Server", write_server, false, false},
+    {"clients", "Clients", write_clients, false, false},
+    {"memory", "Memory", write_memory, false, false},
+    {"persistence", "Persistence", write_persistence, false, false},
+    {"stats", "Stats", write_stats, false, false},
+    {"replication", "Replication", write_replication, true, false},
+    {"cpu", "CPU", write_cpu, false, false},
+    {"commandstats", "Commandstats", write_command_times, false, true},
+    {"cluster", "Cluster", write_cluster, false, false},
+    {"keyspace", "Keyspace", write_keyspace, true, false},
+    {"raft", "Raft", write_raft, true, false},
+};
+
+static u32 many_sections(bool all)
+{
+    u32 wanted = 0;
+    for (u32 s = 0; s < ARRAY_LENGTH(sections); s++)
+        if (all || !sections[s].by_name)
+            wanted |= 1U << s;
+    return wanted;
+}
+
+void command_run_info(struct call *call)
+{
+    u32 wanted = call->count == 1 ? many_sections(false) : 0;
+    bool needs_status = false;
+    for (u32 i = 1; i < call->count; i++) {
+        const struct kv_argument *name = &call->arguments[i];
+        if (argument_is(name, "default"))
+            wanted |= many_sections(false);
+        if (argument_is(name, "all") || argument_is(name, "everything"))
+            wanted |= many_sections(true);
+        for (u32 s = 0; s < ARRAY_LENGTH(sections); s++)
+            if (argument_is(name, sections[s].name))
+                wanted |= 1U << s;
+    }
+    for (u32 s = 0; s < ARRAY_LENGTH(sections); s++)
+        needs_status |= (wanted & 1U << s) != 0 && sections[s].needs_status;
+    if (needs_status) {
+        call->outcome = CALL_STATUS;
+        call->shape = SHAPE_INFO;
+        call->details = wanted;
+        return;
+    }
+    struct buffer text;
+    buffer_init(&text);
+    info_write(call->clients, wanted, NULL, &text);
+    reply_text(&call->reply, text.data, text.size);
+    buffer_deinit(&text);
+}
+
+void info_write(struct clients *clients, u32 wanted, const struct server_status *status,
+                struct buffer *to)
+{
+    for (u32 s = 0; s < ARRAY_LENGTH(sections); s++) {
+        if ((wanted & 1U << s) == 0)
+            continue;
+        buffer_append_format(to, "%s# %s\r\n", to->size > 0 ? "\r\n" : "", sections[s].title);
+        sections[s].write(clients, status, to);
+    }
+}
+
+void info_note_rate(struct clients *clients)
+{
+    struct clients_counters *counters = &clients->counters;
+    u64 passed_ns = clients->now_ns - counters->rate_from_ns;
+    if (passed_ns < NS_PER_S)
+        return;
+    counters->rate =
+        (counters->commands - counters->rate_commands) * 1000 / (passed_ns / NS_PER_MS);
+    counters->rate_from_ns = clients->now_ns;
+    counters->rate_commands = counters->commands;
+}
+
+/* ---- the sections ---- */
+
+static void write_server(struct clients *clients, const struct server_status *status,
+                         struct buffer *to)
+{
+    (void)status;
+    struct utsname name = {0};
+    (void)uname(&name);
+    u64 uptime_s = (clients->now_ns - clients->started_ns) / NS_PER_S;
+    buffer_append_format(to,
+                         "redis_version:" REDIS_VERSION "\r\n"
+                         "mailraft_version:" MAILRAFT_VERSION "\r\n"
+                         "redis_mode:cluster\r\n"
+                         "os:%s %s %s\r\n"
+                         "arch_bits:%zu\r\n"
+                         "multiplexing_api:epoll\r\n"
+                         "gcc_version:%d.%d.%d\r\n"
+                         "process_id:%ld\r\n",
+                         name.sysname, name.release, name.machine, sizeof(void *) * 8, __GNUC__,
+                         __GNUC_MINOR__, __GNUC_PATCHLEVEL__, (long)getpid());
+    buffer_append_format(to,
+                         "run_id:%040x\r\n"
+                         "tcp_port:%u\r\n"
+                         "server_time_usec:%llu\r\n"
+                         "uptime_in_seconds:%llu\r\n"
+                         "uptime_in_days:%llu\r\n"
+                         "server_id:%u\r\n",
+                         clients->options.self, clients->port,
+                         (unsigned long long)(clock_wall_ns() / NS_PER_US),
+                         (unsigned long long)uptime_s, (unsigned long long)(uptime_s / 86400),
+                         clients->options.self);
+}
+
+static void write_clients(struct clients *clients, const struct server_status *status,
+                          struct buffer *to)
+{
+    (void)status;
+    buffer_append_format(to,
+                         "connected_clients:%u\r\n"
+                         "cluster_connections:0\r\n"
+                         "maxclients:%u\r\n"
+                         "blocked_clients:0\r\n",
+                         clients->connection_count, clients->options.connections_max);
+    buffer_append_format(to,
+                         "max_command_bytes:%llu\r\n"
+                         "max_key_bytes:%llu\r\n"
+                         "max_value_bytes:%llu\r\n",
+                         (unsigned long long)clients->limits.bytes_max,
+                         (unsigned long long)clients->options.limits.key_bytes_max,
+                         (unsigned long long)clients->options.limits.value_bytes_max);
+}
+
+/* Resident bytes of the process, from the kernel: second number of statm, in pages. */
+static u64 resident_bytes(void)
+{
+    char text[128] = "";
+    int fd = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return 0;
+    ssize_t got = read(fd, text, sizeof(text) - 1);
+    (void)close(fd);
+    unsigned long long pages = 0;
+    if (got <= 0 || sscanf(text, "%*u %llu", &pages) != 1)
+        return 0;
+    return pages * (u64)sysconf(_SC_PAGESIZE);
+}
+
+static void write_memory(struct clients *clients, const struct server_status *status,
+                         struct buffer *to)
+{
+    (void)status;
+    u64 resident = resident_bytes();
+    u64 input = 0;
+    u64 output = 0;
+    for (struct connection *at = clients->connections; at != NULL; at = at->next) {
+        mutex_lock(&at->lock);
+        input += at->input_memory;
+        output += at->output.memory + at->stored_bytes;
+        mutex_unlock(&at->lock);
+    }
+    buffer_append_format(to,
+                         "used_memory:%llu\r\n"
+                         "used_memory_human:%lluK\r\n"
+                         "used_memory_rss:%llu\r\n"
+                         "used_memory_rss_human:%lluK\r\n"
+                         "maxmemory:0\r\n"
+                         "maxmemory_policy:noeviction\r\n"
+                         "client_input_bytes:%llu\r\n"
+                         "client_output_bytes:%llu\r\n"
+                         "clients_memory_bytes:%llu\r\n"
+                         "clients_memory_max:%llu\r\n",
+                         (unsigned long long)resident, (unsigned long long)(resident / KIB),
+                         (unsigned long long)resident, (unsigned long long)(resident / KIB),
+                         (unsigned long long)input, (unsigned long long)output,
+                         (unsigned long long)atomic_load(&clients->bounds.memory),
+                         (unsigned long long)clients->bounds.memory_max);
+}
+
+/* Some client libraries do not speak before "loading" is 0. */
+static void write_persistence(struct clients *clients, const struct server_status *status,
+                              struct buffer *to)
+{
+    (void)clients;
+    (void)status;
+    buffer_append_string(to, "loading:0\r\naof_enabled:1\r\n");
+}
+
+static void write_stats(struct clients *clients, const struct server_status *status,
+                        struct buffer *to)
+{
+    (void)status;
+    const struct clients_counters *counters = &clients->counters;
+    u64 output = atomic_load_explicit(&clients->output_bytes, memory_order_relaxed);
+    u64 lost = counters->published_lost;
+    if (clients->options.publications != NULL)
+        lost += publications_dropped(clients->options.publications);
+    buffer_append_format(
+        to,
+        "total_connections_received:%llu\r\n"
+        "total_commands_processed:%llu\r\n"
+        "instantaneous_ops_per_sec:%llu\r\n"
+        "total_net_input_bytes:%llu\r\n"
+        "total_net_output_bytes:%llu\r\n"
+        "rejected_connections:%llu\r\n"
+        "protocol_errors:%llu\r\n"
+        "evicted_clients:%llu\r\n"
+        "half_command_clients:%llu\r\n"
+        "stalled_clients:%llu\r\n"
+        "vanished_clients:%llu\r\n"
+        "slow_subscribers:%llu\r\n"
+        "watchers:%u\r\n"
+        "slow_watchers:%llu\r\n"
+        "pubsub_channels:%u\r\n"
+        "pubsub_patterns:%u\r\n"
+        "pubsub_lost_messages:%llu\r\n",
+        (unsigned long long)counters->accepted, (unsigned long long)counters->commands,
+        (unsigned long long)counters->rate, (unsigned long long)counters->input_bytes,
+        (unsigned long long)output, (unsigned long long)counters->rejected,
+        (unsigned long long)counters->protocol_errors, (unsigned long long)counters->evicted,
+        (unsigned long long)counters->half_commands, (unsigned long long)counters->stalled,
+        (unsigned long long)counters->vanished, (unsigned long long)counters->slow_subscribers,
+        clients->watches.count, (unsigned long long)counters->slow_watchers,
+        subscribers_topics(&clients->subscribers, TOPIC_CHANNEL),
+        subscribers_topics(&clients->subscribers, TOPIC_PATTERN), (unsigned long long)lost);
+}
+
+static void write_replication(struct clients *clients, const struct server_status *status,
+                              struct buffer *to)
+{
+    if (status_leads(status)) {
+        buffer_append_format(to, "role:master\r\nconnected_slaves:%u\r\n",
+                             clients->configuration.count > 0 ? clients->configuration.count - 1
+                                                              : 0);
+        return;
+    }
+    const struct member *member =
+        configuration_member(&clients->configuration, (server_id)status->raft_leader_id);
+    char host[ADDRESS_SIZE] = "?";
+    u32 port = 0;
+    if (member != NULL)
+        address_split(member->client_address, host, &port);
+    buffer_append_format(to,
+                         "role:slave\r\n"
+                         "master_host:%s\r\n"
+                         "master_port:%u\r\n"
+                         "master_link_status:%s\r\n"
+                         "slave_read_only:0\r\n"
+                         "connected_slaves:0\r\n",
+                         host, port, member != NULL ? "up" : "down");
+}
+
+static void write_cpu(struct clients *clients, const struct server_status *status,
+                      struct buffer *to)
+{
+    (void)clients;
+    (void)status;
+    struct rusage usage = {0};
+    (void)getrusage(RUSAGE_SELF, &usage);
+    buffer_append_format(to, "used_cpu_sys:%ld.%06ld\r\nused_cpu_user:%ld.%06ld\r\n",
+                         (long)usage.ru_stime.tv_sec, (long)usage.ru_stime.tv_usec,
+                         (long)usage.ru_utime.tv_sec, (long)usage.ru_utime.tv_usec);
+}
+
+static void write_command_times(struct clients *clients, const struct server_status *status,
+                                struct buffer *to)
+{
+    (void)status;
+    command_times_write(&clients->times, to);
+}
+
+static void write_cluster(struct clients *clients, const struct server_status *status,
+                          struct buffer *to)
+{
+    (void)clients;
+    (void)status;
+    buffer_append_string(to, "cluster_enabled:1\r\n");
+}
+
+static void write_keyspace(struct clients *clients, const struct server_status *status,
+                           struct buffer *to)
+{
+    (void)clients;
+    if (status->machine_keys > 0)
+        buffer_append_format(to, "db0:keys=%llu,expires=0,avg_ttl=0\r\n",
+                             (unsigned long long)status->machine_keys);
+}
+
+static void write_raft(struct clients *clients, const struct server_status *status,
+                       struct buffer *to)
+{
+    status_write(status, to);
+    char why[ERROR_TEXT_SIZE];
+    if (clients->options.tls == NULL)
+        return;
+    buffer_append_format(to, "raft_certificate_expires_s:%llu\r\n",
+                         (unsigned long long)tls_expires_s(clients->options.tls));
+    if (tls_has_trouble(clients->options.tls, why, sizeof(why)))
+        buffer_append_format(to, "raft_certificate_warning:%s\r\n", why);
+}

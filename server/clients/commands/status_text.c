@@ -1,0 +1,53 @@
+/* status_text.c - see status_text.h. */
+#include "server/clients/commands/status_text.h"
+
+#include <inttypes.h>
+
+static void write_value(const struct status_head *of, const struct status_field *field,
+                        struct buffer *to)
+{
+    if (!status_is_number(field->kind)) {
+        buffer_append_string(to, status_words(of, field));
+        return;
+    }
+    u64 number = status_number(of, field);
+    if (field->kind == STATUS_HEX)
+        buffer_append_format(to, "%016" PRIx64, number);
+    else if (number == STATUS_UNKNOWN)
+        buffer_append_string(to, "unknown");
+    else
+        buffer_append_format(to, "%" PRIu64, number);
+}
+
+/* "raft_peer_2:mode=probe,match=7"; a row with one field needs no name for it. */
+static void write_row(const struct status_list *list, const struct status_head *row,
+                      struct buffer *to)
+{
+    buffer_append_format(to, "%s%" PRIu32 ":", list->key, row->server);
+    for (size_t i = 0; i < list->table.count; i++) {
+        const struct status_field *field = &list->table.fields[i];
+        if (!status_has(row, field))
+            continue;
+        if (list->table.count > 1)
+            buffer_append_format(to, "%s%s=", i > 0 ? "," : "", field->key);
+        write_value(row, field, to);
+    }
+    buffer_append_string(to, "\r\n");
+}
+
+void status_write(const struct server_status *status, struct buffer *to)
+{
+    for (size_t i = 0; i < status_table.count; i++) {
+        const struct status_field *field = &status_table.fields[i];
+        if (!status_has(&status->head, field))
+            continue;
+        buffer_append_format(to, "%s:", field->key);
+        write_value(&status->head, field, to);
+        buffer_append_string(to, "\r\n");
+    }
+    for (size_t l = 0; l < STATUS_LISTS; l++) {
+        const struct status_head *row;
+        for (u32 n = 0; (row = status_lists[l].row(status, n)) != NULL; n++)
+            write_row(&status_lists[l], row, to);
+    }
+}

@@ -1,0 +1,224 @@
+/* transaction_commands.c - UNWATCH, MULTI, EXEC and DISCARD, and what becomes of the commands
+ * between them.
+ *
+ * What a client sends in one piece, and what it sends one by one, is the same. Texts, and what ends
+ * or spoils a transaction, are Redis'.
+ *
+ * Of the port's own commands those may be queued that look at nothing but their words: they are
+ * answered when they come, and the answer waits with the others. The rest is refused.
+ *
+ * All queued commands together may be as large, and have as many words, as a single one. */
+#include "server/clients/commands.h"
+#include "server/clients/transaction.h"
+#include "server/kv/kv_transaction.h"
+#include "server/rules/entry.h"
+
+/* ---- the queue ---- */
+
+bool command_is_queued(const struct connection *connection, const struct kv_argument *name)
+{
+    static const char *const carried_out[] = {"exec", "discard", "multi", "reset", "quit"};
+    if (connection->transaction == NULL)
+        return false;
+    for (size_t i = 0; i < ARRAY_LENGTH(carried_out); i++)
+        if (argument_is(name, carried_out[i]))
+            return false;
+    return true;
+}
+
+/* Whether one more command of so many words fits; if not, the reply says so. */
+static bool has_room(const struct transaction *transaction, const struct clients *clients,
+                     u32 words, struct reply *reply)
+{
+    if (transaction->count == KV_TRANSACTION_COMMANDS_MAX ||
+        transaction->words + words > clients->limits.arguments_max)
+        reply_error(reply, "ERR a transaction has at most %d commands, and %u arguments",
+                    KV_TRANSACTION_COMMANDS_MAX, clients->limits.arguments_max);
+    else if (transaction->commands.size > clients->limits.bytes_max)
+        reply_error(reply, "ERR a transaction has at most %llu bytes (client-input-bytes)",
+                    (unsigned long long)clients->limits.bytes_max);
+    else
+        return true;
+    return false;
+}
+
+/* Queues a command of the machine. Returns false when the reply says why not. */
+static bool queue_machine(struct clients *clients, const struct connection *connection,
+                          const struct kv_command_info *info, const struct kv_argument *arguments,
+                          u32 count, struct reply *reply)
+{
+    const struct kv_limits *limits = &clients->options.limits;
+    struct transaction *transaction = connection->transaction;
+    if (!kv_command_check_sizes(limits, info, arguments, count, reply->to))
+        return false;
+    if (!kv_transaction_takes(info->command)) {
+        reply_error(reply, "ERR Command not allowed inside a transaction");
+        return false;
+    }
+    struct kv_timed timed;
+    command_time(info, arguments, count, &timed);
+    const struct kv_argument user =
+        access_name(&clients->access, connection->user, info, arguments);
+    kv_transaction_add_of(&transaction->commands, limits, &user, timed.info->command,
+                          timed.arguments, timed.count);
+    return true;
+}
+
+/* UNWATCH comes too late to change anything. */
+bool command_is_answered_at_once(const struct local_command *command)
+{
+    static void (*const all[])(struct call *) = {command_run_ping,   command_run_echo,
+                                                 command_run_select, command_run_auth,
+                                                 command_run_ok,     command_run_unwatch};
+    for (size_t i = 0; i < ARRAY_LENGTH(all); i++)
+        if (command->run == all[i])
+            return true;
+    return false;
+}
+
+/* The same of the port's own. */
+static bool queue_local(struct call *call, struct transaction *transaction,
+                        const struct local_command *command, struct reply *reply)
+{
+    if (!command_takes(command, call->count)) {
+        reply_error(reply, "ERR wrong number of arguments for '%s' command", command->name);
+        return false;
+    }
+    if (!command_is_answered_at_once(command)) {
+        reply_error(reply, "ERR Command not allowed inside a transaction");
+        return false;
+    }
+    struct buffer answer;
+    buffer_init(&answer);
+    call->reply = (struct reply){&answer, 3}; /* the client's protocol comes in at the end */
+    if (command->run == command_run_unwatch)
+        command_run_ok(call);
+    else
+        command->run(call);
+    kv_transaction_add_answered(&transaction->commands, answer.data, answer.size);
+    buffer_deinit(&answer);
+    return true;
+}
+
+void command_queue(struct clients *clients, struct connection *connection,
+                   const struct kv_argument *arguments, u32 count)
+{
+    struct transaction *transaction = connection->transaction;
+    struct reply reply = {&clients->reply, connection->protocol};
+    const struct kv_command_info *info = kv_command_find(arguments[0].data, arguments[0].size);
+    const struct local_command *local = info != NULL ? NULL : command_table_find(&arguments[0]);
+    size_t size_before = transaction->commands.size;
+    bool queued = false;
+    if (info != NULL && info->command == KV_WATCH && count > 1) {
+        reply_error(&reply, "ERR WATCH inside MULTI is not allowed");
+        return;
+    }
+    if (info != NULL) {
+        queued = queue_machine(clients, connection, info, arguments + 1, count - 1, &reply);
+    } else if (local != NULL) {
+        struct call call = {
+            .clients = clients, .connection = connection, .arguments = arguments, .count = count};
+        queued = queue_local(&call, transaction, local, &reply);
+    } else {
+        command_write_unknown(arguments, count, &reply);
+    }
+    if (!queued || !has_room(transaction, clients, count, &reply)) {
+        transaction->commands.size = size_before;
+        transaction->spoilt = true;
+        return;
+    }
+    transaction->count++;
+    transaction->words += count;
+    reply_simple(&reply, "QUEUED");
+}
+
+/* ---- its begin and its end ---- */
+
+/* Ends the transaction, and with it what was watched. */
+static void drop(struct connection *connection)
+{
+    struct buffer watched;
+    (void)connection_take_watched(connection, &watched);
+    buffer_deinit(&watched);
+    transaction_destroy(connection->transaction);
+    connection->transaction = NULL;
+}
+
+void command_run_unwatch(struct call *call)
+{
+    struct buffer watched;
+    (void)connection_take_watched(call->connection, &watched);
+    buffer_deinit(&watched);
+    reply_simple(&call->reply, "OK");
+}
+
+void command_run_multi(struct call *call)
+{
+    if (call->connection->transaction != NULL) {
+        reply_error(&call->reply, "ERR MULTI calls can not be nested");
+        return;
+    }
+    call->connection->transaction = transaction_create();
+    reply_simple(&call->reply, "OK");
+}
+
+void command_run_discard(struct call *call)
+{
+    if (call->connection->transaction == NULL) {
+        reply_error(&call->reply, "ERR DISCARD without MULTI");
+        return;
+    }
+    drop(call->connection);
+    reply_simple(&call->reply, "OK");
+}
+
+/* As any write's, its body comes with record room. */
+static struct span encode_body(struct clients *clients, const struct buffer *watched,
+                               const struct buffer *commands)
+{
+    u32 size = (u32)kv_transaction_size(watched, commands);
+    u8 *to;
+    struct span body = chunk_take(&clients->writes, RECORD_HEADER_SIZE + size, WRITES_SIZE, &to);
+    record_room_clear(to);
+    kv_transaction_encode(&clients->options.limits, watched, commands, to + RECORD_HEADER_SIZE);
+    return (struct span){body.block, to + RECORD_HEADER_SIZE, size};
+}
+
+void command_run_exec(struct call *call)
+{
+    const struct transaction *transaction = call->connection->transaction;
+    struct buffer watched;
+    if (transaction == NULL) {
+        reply_error(&call->reply, "ERR EXEC without MULTI");
+        return;
+    }
+    bool known = connection_take_watched(call->connection, &watched);
+    if (transaction->spoilt || !known) {
+        reply_error(&call->reply, "EXECABORT Transaction discarded because of previous errors.");
+    } else if (kv_transaction_size(&watched, &transaction->commands) >
+               call->clients->limits.bytes_max) {
+        reply_error(&call->reply,
+                    "ERR the transaction and its watched keys have more than %llu "
+                    "bytes (client-input-bytes)",
+                    (unsigned long long)call->clients->limits.bytes_max);
+    } else {
+        call->body = encode_body(call->clients, &watched, &transaction->commands);
+        call->outcome = CALL_WRITE;
+    }
+    buffer_deinit(&watched);
+    drop(call->connection);
+}
+
+void command_refuse_arity(struct call *call, const char *name)
+{
+    struct transaction *transaction = call->connection->transaction;
+    if (strcmp(name, "exec") == 0) {
+        reply_error(&call->reply, "EXECABORT Transaction discarded because of: wrong number of "
+                                  "arguments for 'exec' command");
+        drop(call->connection);
+        return;
+    }
+    call_wrong_arity(call, name);
+    if (transaction != NULL)
+        transaction->spoilt = true;
+}

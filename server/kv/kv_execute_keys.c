@@ -1,0 +1,78 @@
+/* kv_execute_keys.c - the commands on keys, whatever their values: other names for them, copies,
+ * what type they are, any of them. */
+#include "server/kv/kv_execute.h"
+
+/* Answers 1 when `to` has what `from` has now; it may have been there only if it is replaced. */
+void kv_execute_copy(struct execution *execution)
+{
+    bool replaces;
+    const char *error = kv_copy_options_parse(execution->arguments, execution->count, &replaces);
+    if (error != NULL) {
+        value_error(execution->answer, "%s", error);
+        return;
+    }
+    const struct kv_place from = kv_place_of(execution, 0);
+    const struct kv_place to = kv_place_of(execution, 1);
+    bool copies = from.item != NULL && (to.item == NULL || replaces);
+    u64 due_ms = copies ? kv_item_due(from.item) : 0;
+    if (copies) /* but it ends with no session: those have few keys, and it is another one */
+        kv_put_copy(execution->kv, to.key, to.hash, to.item, from.item,
+                    due_ms >= KV_DUE_BOUND ? 0 : due_ms);
+    value_integer(execution->answer, copies);
+}
+
+/* Gives the first key's value to the second one, and removes the first. */
+static void rename_key(struct execution *execution, bool if_absent)
+{
+    const struct kv_place from = kv_place_of(execution, 0);
+    const struct kv_place to = kv_place_of(execution, 1);
+    if (from.item == NULL) {
+        value_error(execution->answer, "ERR no such key");
+        return;
+    }
+    bool renames = !if_absent || to.item == NULL;
+    if (renames && to.item != from.item) {
+        kv_put_copy(execution->kv, to.key, to.hash, to.item, from.item, kv_item_due(from.item));
+        kv_remove(execution->kv, from.item, from.hash); /* items never move: it is still there */
+    }
+    if (if_absent)
+        value_integer(execution->answer, renames);
+    else
+        value_ok(execution->answer);
+}
+
+void kv_execute_rename(struct execution *execution)
+{
+    rename_key(execution, false);
+}
+
+void kv_execute_renamenx(struct execution *execution)
+{
+    rename_key(execution, true);
+}
+
+void kv_execute_type(struct execution *execution)
+{
+    value_word(execution->answer, kv_place_of(execution, 0).item == NULL ? "none" : "string");
+}
+
+/* All keys are equally likely. It is a read, and servers may answer it as they like. */
+void kv_execute_randomkey(struct execution *execution)
+{
+    struct kv *kv = execution->kv;
+    if (kv->count == 0) {
+        value_null(execution->answer);
+        return;
+    }
+    u64 skipped = kv_hash_pair(kv->now.time_ns, kv->draws++) % kv->count;
+    u32 number = 0;
+    while (skipped >= kv->tables->tables[number].items)
+        skipped -= kv->tables->tables[number++].items;
+    const struct kv_table *table = &kv->tables->tables[number];
+    u32 place = 0;
+    while (kv_table_at(table, place) == NULL || skipped-- > 0)
+        place++;
+    kv_note_work(kv, number * sizeof(*table) + place * sizeof(u64));
+    const struct kv_item *item = kv_table_at(table, place);
+    value_bytes(execution->answer, item->data, item->key_size);
+}

@@ -1,0 +1,106 @@
+/* kv_item.c - see kv_item.h. */
+#include "server/kv/kv_item.h"
+
+#include "common/memory.h"
+
+enum {
+    /* The allocator rounds up to this, and keeps so much of it for itself. What it would waste is
+     * asked for, so that a value of about the same size fits in the place of the old one. */
+    MEMORY_STEP = 16,
+    MEMORY_KEPT = 8
+};
+
+/* Bytes of an item with so many behind its head. */
+static size_t memory_of(u64 key_size, u64 more)
+{
+    u64 size = offsetof(struct kv_item, data) + key_size + more + MEMORY_KEPT;
+    size = u64_max(size, sizeof(struct kv_item) + MEMORY_KEPT);
+    return (size_t)((size + MEMORY_STEP - 1) / MEMORY_STEP * MEMORY_STEP - MEMORY_KEPT);
+}
+
+/* What stands in front of an item; the item's address stays as aligned as the allocator's. */
+static size_t before(bool lives)
+{
+    _Static_assert(sizeof(struct kv_life) == MEMORY_STEP, "an item's address would be odd");
+    return lives ? sizeof(struct kv_life) : 0;
+}
+
+static struct kv_item *create(const struct kv_argument *key, u64 more, u32 size, bool lives)
+{
+    ASSERT(key->size <= INT32_MAX);
+    u8 *memory = memory_alloc(before(lives) + memory_of(key->size, more));
+    struct kv_item *item = (void *)(memory + before(lives));
+    item->next = NULL;
+    item->revision = 0;
+    item->epoch = 0;
+    item->key_size = key->size & INT32_MAX;
+    item->lives = lives;
+    item->size = size & INT32_MAX;
+    item->grows = false;
+    if (lives)
+        *kv_item_life(item) = (struct kv_life){.due_ms = 0};
+    if (key->size > 0)
+        memcpy(item->data, key->data, key->size);
+    return item;
+}
+
+struct kv_item *kv_item_create(const struct kv_argument *key, u32 size, bool lives)
+{
+    ASSERT(size < KV_APART_MIN);
+    return create(key, size, size, lives);
+}
+
+struct kv_item *kv_item_create_apart(const struct kv_argument *key, struct block *block, u32 size,
+                                     bool lives)
+{
+    ASSERT(size >= KV_APART_MIN && size <= block->size);
+    struct kv_item *item = create(key, sizeof(block), size, lives);
+    memcpy(item->data + key->size, &block, sizeof(block));
+    return item;
+}
+
+struct kv_item *kv_item_copy(const struct kv_item *item, bool lives)
+{
+    const struct kv_argument key = {item->data, item->key_size};
+    struct kv_item *copy;
+    if (kv_item_is_apart(item)) {
+        copy = kv_item_create_apart(&key, block_hold(kv_item_block(item)), item->size, lives);
+    } else {
+        copy = kv_item_create(&key, item->size, lives);
+        memcpy(copy->data + key.size, kv_value_data(item), item->size);
+    }
+    copy->revision = item->revision;
+    return copy;
+}
+
+bool kv_item_fits(const struct kv_item *item, u32 size)
+{
+    return !kv_item_is_apart(item) && size < KV_APART_MIN &&
+           memory_of(item->key_size, size) == memory_of(item->key_size, item->size);
+}
+
+void kv_item_free(struct kv_item *item)
+{
+    if (kv_item_is_apart(item))
+        block_release(kv_item_block(item));
+    memory_free((u8 *)item - before(item->lives));
+}
+
+void kv_items_append(struct kv_items *items, struct kv_item *item)
+{
+    item->next = NULL;
+    if (items->last != NULL)
+        items->last->next = item;
+    else
+        items->first = item;
+    items->last = item;
+}
+
+u64 kv_memory_usage(u32 key_size, u32 size)
+{
+    u64 slot = sizeof(u64); /* in the table */
+    if (size < KV_APART_MIN)
+        return slot + memory_of(key_size, size) + MEMORY_KEPT;
+    return slot + memory_of(key_size, sizeof(struct block *)) + MEMORY_KEPT + sizeof(struct block) +
+           size + MEMORY_KEPT;
+}

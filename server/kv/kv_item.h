@@ -1,0 +1,130 @@
+/* kv_item.h - one key with its value. Private to this room.
+ *
+ * A small value stands behind its key, all in one piece of memory, and may be written over where it
+ * is. A large one is a block apart, whose bytes never change, so that a snapshot can share it
+ * (kv_grow.c writes behind them).
+ *
+ * Thread: the machine's. */
+#ifndef MAILRAFT_MACHINE_KV_ITEM_H
+#define MAILRAFT_MACHINE_KV_ITEM_H
+
+#include <string.h>
+
+#include "common/bytes.h"
+#include "server/kv/kv.h"
+
+enum {
+    KV_REVISION_OLD = 1,       /* what the first entry of a log writes is no key */
+    KV_APART_MIN = 4096,       /* bytes of a value that has a block of its own */
+    KV_VALUE_LARGE = 64 * 1024 /* one so large is not freed in passing: the kernel has work, too */
+};
+
+struct kv_item {
+    union {
+        u64 digest;           /* while it is in a table: its part of digest_sum */
+        struct kv_item *next; /* in a row (struct kv_items), or garbage; NULL: the last */
+    };
+    u64 revision; /* index of the entry that wrote it; KV_REVISION_OLD: nobody kept that then */
+    u32 epoch;    /* kv->epoch when it was last written, or taken for a snapshot */
+    u32 key_size : 31; /* bytes */
+    u32 lives : 1;     /* a struct kv_life stands in front of it */
+    u32 size : 31;     /* of the value, bytes; of a block the first ones */
+    u32 grows : 1;     /* the block has room behind it, and more (kv_grow.c) */
+    u8 data[];         /* the key, then the value, or the address of its block */
+};
+
+/* When a key ends by itself. Only those that do, or once did, pay for it. */
+struct kv_life {
+    u64 due_ms; /* by the log's clock, at most KV_DUE_MAX; 0: never; else KV_DUE_BOUND */
+    u32 place;  /* while it is in a table and has a due time: where in kv_dues */
+    u32 unused;
+};
+
+#define KV_DUE_MAX ((u64)INT64_MAX)
+/* In the place of a due time: this, and the number of the client's session that the key ends with.
+ */
+#define KV_DUE_BOUND (KV_DUE_MAX + 1)
+
+/* Items in a row, first in first out. */
+struct kv_items {
+    struct kv_item *first; /* NULL: none */
+    struct kv_item *last;
+};
+
+static inline bool kv_item_has_key(const struct kv_item *item, const struct kv_argument *key)
+{
+    return item->key_size == key->size &&
+           (key->size == 0 || memcmp(item->data, key->data, key->size) == 0);
+}
+
+/* The order of keys, byte by byte, and the shorter first: below, at or above 0. It decides what
+ * ends when, so it is the same on every server. */
+static inline int kv_item_compare(const struct kv_item *one, const struct kv_item *other)
+{
+    u32 shared = one->key_size < other->key_size ? one->key_size : other->key_size;
+    int order = shared == 0 ? 0 : memcmp(one->data, other->data, shared);
+    return order != 0 ? order
+                      : (one->key_size > other->key_size) - (one->key_size < other->key_size);
+}
+
+static inline bool kv_item_is_apart(const struct kv_item *item)
+{
+    return item->size >= KV_APART_MIN;
+}
+
+/* The block of a value that is apart. */
+static inline struct block *kv_item_block(const struct kv_item *item)
+{
+    struct block *block;
+    memcpy(&block, item->data + item->key_size, sizeof(block));
+    return block;
+}
+
+static inline struct kv_life *kv_item_life(struct kv_item *item)
+{
+    return (struct kv_life *)(void *)item - 1;
+}
+
+/* When it ends by itself, in the log's time; 0: never. */
+static inline u64 kv_item_due(const struct kv_item *item)
+{
+    return item->lives ? ((const struct kv_life *)(const void *)item - 1)->due_ms : 0;
+}
+
+/* Where it stands in kv_dues: it is in a table, and has a due time. */
+static inline u32 kv_item_place(const struct kv_item *item)
+{
+    return ((const struct kv_life *)(const void *)item - 1)->place;
+}
+
+/* The value's bytes, item->size of them. Borrowed until the item's next change. */
+static inline const u8 *kv_value_data(const struct kv_item *item)
+{
+    return kv_item_is_apart(item) ? kv_item_block(item)->data : item->data + item->key_size;
+}
+
+/* A new item, with room for a small value of so many bytes, which are not yet written. `lives`: it
+ * can have a due time, and has none yet. */
+struct kv_item *kv_item_create(const struct kv_argument *key, u32 size, bool lives);
+/* A new item with a large value: the first bytes of a block, whose reference is taken over. */
+struct kv_item *kv_item_create_apart(const struct kv_argument *key, struct block *block, u32 size,
+                                     bool lives);
+/* Another one with the same key, value and revision, which does not grow and has no due time. */
+struct kv_item *kv_item_copy(const struct kv_item *item, bool lives);
+/* Whether a small value of so many bytes fits where the item's is, and would not waste memory. */
+bool kv_item_fits(const struct kv_item *item, u32 size);
+/* Frees an item that is in no table. */
+void kv_item_free(struct kv_item *item);
+
+/* Puts an item, which is in no table, behind a row; takes the first of a row that has one. */
+void kv_items_append(struct kv_items *items, struct kv_item *item);
+static inline struct kv_item *kv_items_take(struct kv_items *items)
+{
+    struct kv_item *item = items->first;
+    items->first = item->next;
+    if (items->first == NULL)
+        items->last = NULL;
+    return item;
+}
+
+#endif

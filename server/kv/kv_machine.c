@@ -1,0 +1,361 @@
+/* kv_machine.c - the key-value store as a machine (machine.h): commands in, answers out. */
+#include "common/value.h"
+#include "server/kv/kv_store.h"
+#include "server/kv/kv_transaction.h"
+
+enum {
+    GARBAGE_EACH_TIDY = 256,
+    /* Commands for which memory is asked at once, and cache lines for each. */
+    EXPECTED_MAX = 32,
+    LINES_MAX = 8,
+    LINE_SIZE = 64
+};
+
+static void kv_apply(struct machine *machine, const struct machine_context *context,
+                     const u8 *command, size_t size, struct buffer *answer);
+static u32 kv_apply_batch(struct machine *machine, struct machine_command *commands, u32 count,
+                          u64 work_max, struct buffer *answers);
+static void kv_expect(const struct machine *machine, const struct machine_command *commands,
+                      u32 count);
+static void kv_hint(u64 seed, const u8 *command, size_t size, struct machine_hint *hint);
+static void kv_set_seed(struct machine *machine, u64 seed);
+static void kv_read(struct machine *machine, const struct machine_context *context,
+                    const u8 *command, size_t size, struct buffer *answer);
+static void kv_pass_time(struct machine *machine, const struct machine_context *context);
+static u64 kv_due_ns(const struct machine *machine);
+static void kv_applied(struct machine *machine, u64 index);
+static u64 kv_digest(const struct machine *machine);
+static void kv_destroy(struct machine *machine);
+static struct machine *kv_create_empty(const struct machine *machine);
+static bool kv_tidy(struct machine *machine);
+static void kv_replace(struct machine *machine, struct machine *old);
+static u64 kv_work(struct machine *machine);
+static const char *kv_name(const u8 *data, size_t size);
+
+static const struct machine_ops kv_ops = {.apply = kv_apply,
+                                          .apply_batch = kv_apply_batch,
+                                          .expect = kv_expect,
+                                          .hint = kv_hint,
+                                          .set_seed = kv_set_seed,
+                                          .read = kv_read,
+                                          .pass_time = kv_pass_time,
+                                          .due_ns = kv_due_ns,
+                                          .applied = kv_applied,
+                                          .digest = kv_digest,
+                                          .destroy = kv_destroy,
+                                          .items = kv_key_count,
+                                          .name = kv_name,
+                                          .snapshot_begin = kv_snapshot_begin,
+                                          .snapshot_next = kv_snapshot_next,
+                                          .snapshot_end = kv_snapshot_end,
+                                          .restore = kv_restore,
+                                          .restore_end = kv_restore_end,
+                                          .create_empty = kv_create_empty,
+                                          .tidy = kv_tidy,
+                                          .replace = kv_replace,
+                                          .work = kv_work};
+
+static const struct kv *kv_of_const(const struct machine *machine)
+{
+    return (const struct kv *)(const void *)((const char *)machine - offsetof(struct kv, machine));
+}
+
+struct machine *kv_create(void)
+{
+    struct kv *kv = memory_alloc_zero(1, sizeof(*kv));
+    kv->machine.ops = &kv_ops;
+    kv->tables = memory_alloc_zero(1, sizeof(*kv->tables));
+    buffer_init(&kv->gathered);
+    buffer_init(&kv->restoring.pending);
+    return &kv->machine;
+}
+
+void kv_keep_history(struct machine *machine, struct kv_history *history)
+{
+    kv_of(machine)->history = NULL;
+    kv_of(machine)->history_next = history;
+}
+
+void kv_show_users(struct machine *machine, struct kv_users_board *board)
+{
+    kv_of(machine)->board = board;
+}
+
+static void kv_applied(struct machine *machine, u64 index)
+{
+    struct kv *kv = kv_of(machine);
+    kv_users_board_show(kv->board, kv->users);
+    if (kv->history != NULL) {
+        kv_history_publish(kv->history, index);
+    } else if (kv->history_next != NULL) {
+        kv->history = kv->history_next;
+        kv_history_begin(kv->history, index);
+    }
+}
+
+static struct machine *kv_create_empty(const struct machine *machine)
+{
+    struct machine *empty = kv_create();
+    kv_keep_history(empty, kv_of_const(machine)->history_next);
+    kv_show_users(empty, kv_of_const(machine)->board);
+    kv_set_seed(empty, kv_of_const(machine)->seed_next);
+    return empty;
+}
+
+static void kv_set_seed(struct machine *machine, u64 seed)
+{
+    struct kv *kv = kv_of(machine);
+    kv->seed_next = seed;
+    if (kv->count == 0)
+        kv->machine.seed = seed;
+}
+
+static void free_shell(struct kv *kv)
+{
+    buffer_deinit(&kv->restoring.pending);
+    buffer_deinit(&kv->gathered);
+    kv_sessions_deinit(&kv->sessions);
+    kv_users_release(kv->users);
+    memory_free(kv->arguments);
+    memory_free(kv->found);
+    memory_free(kv);
+}
+
+static void kv_destroy(struct machine *machine)
+{
+    struct kv *kv = kv_of(machine);
+    if (kv->taking.active)
+        kv_snapshot_end(machine);
+    kv_garbage_tables(kv, kv->tables);
+    kv_garbage_free_all(kv);
+    free_shell(kv);
+}
+
+static void kv_replace(struct machine *machine, struct machine *old_machine)
+{
+    struct kv *kv = kv_of(machine);
+    struct kv *old = kv_of(old_machine);
+    if (old->taking.active)
+        kv_snapshot_end(old_machine);
+    kv_garbage_tables(kv, old->tables);
+    while (old->garbage_tables != NULL) {
+        struct kv_tables *tables = old->garbage_tables;
+        old->garbage_tables = tables->next;
+        kv_garbage_tables(kv, tables);
+    }
+    kv_garbage_items(kv, &old->garbage);
+    free_shell(old);
+}
+
+bool kv_decode(struct kv *kv, const u8 *data, size_t size, enum kv_command *command, u32 *count)
+{
+    /* No more than the bytes can hold, whatever they say. */
+    u64 fitting = size >= KV_ENCODING_HEADER_SIZE ? (size - KV_ENCODING_HEADER_SIZE) / 4 : 0;
+    u32 wanted = fitting > 0 ? (u32)u64_min(fitting, kv_command_count(data)) : 0;
+    if (wanted > kv->arguments_capacity) {
+        kv->arguments = memory_resize(kv->arguments, wanted * sizeof(*kv->arguments));
+        kv->arguments_capacity = wanted;
+    }
+    int decoded = kv_command_decode(data, size, command, kv->arguments, kv->arguments_capacity);
+    *count = decoded < 0 ? 0 : (u32)decoded;
+    kv->user = (struct kv_argument){0};
+    if (decoded >= 0)
+        kv->user = kv_command_user(data);
+    return decoded >= 0;
+}
+
+bool kv_knows(const struct kv *kv, u32 level, struct buffer *answer)
+{
+    if (kv->now.level >= level)
+        return true;
+    value_error(answer, "ERR not all servers of this cluster know this command yet");
+    return false;
+}
+
+static void kv_apply(struct machine *machine, const struct machine_context *context, const u8 *data,
+                     size_t size, struct buffer *answer)
+{
+    struct kv *kv = kv_of(machine);
+    kv->now = *context;
+    kv_lives_end(kv, KV_END_EACH_COMMAND);
+    kv_end_due_sessions(kv);
+    if (kv_transaction_is(data, size)) {
+        kv_execute_transaction(kv, data, size, answer);
+        return;
+    }
+    enum kv_command command;
+    u32 count;
+    /* It is committed, so every server meets it: all of them must say the same and go on. */
+    if (!kv_decode(kv, data, size, &command, &count)) {
+        value_error(answer, "ERR the committed bytes are no command");
+        return;
+    }
+    kv_execute(kv, command, load_u32(data + 4), kv->arguments, count, answer);
+    (void)kv_garbage_free(kv, KV_GARBAGE_EACH_COMMAND);
+}
+
+static void kv_pass_time(struct machine *machine, const struct machine_context *context)
+{
+    struct kv *kv = kv_of(machine);
+    kv->now = *context;
+    kv_lives_end(kv, KV_END_EACH_TICK);
+    kv_end_due_sessions(kv);
+}
+
+static u64 kv_due_ns(const struct machine *machine)
+{
+    const struct kv *kv = kv_of_const(machine);
+    const struct kv_item *item = kv_dues_first(&kv->tables->dues);
+    const struct kv_session *session = kv_sessions_first_due(&kv->sessions);
+    u64 key_ns =
+        item == NULL ? UINT64_MAX : u64_min(kv_item_due(item), UINT64_MAX / NS_PER_MS) * NS_PER_MS;
+    u64 session_ns = session == NULL ? UINT64_MAX : session->due_ns;
+    return item == NULL && session == NULL ? 0 : u64_min(key_ns, session_ns);
+}
+
+/* ---- several commands ---- */
+
+/* Where the key of such a command is in its bytes, if it is whole there; else 0. */
+static u32 key_in(const u8 *data, size_t size)
+{
+    if (size < KV_ENCODING_HEADER_SIZE || data[0] == KV_NONE || data[0] >= KV_COMMAND_END)
+        return 0;
+    /* In RAFT.DO the key, if there is one, is behind a session, a serial and a name. */
+    u32 skipped = data[0] == KV_RAFT_DO ? 3 : 0;
+    if (skipped == 0 && kv_command_info((enum kv_command)data[0])->key_step == 0)
+        return 0;
+    skipped += kv_command_names_user(data);
+    size_t at = KV_ENCODING_HEADER_SIZE;
+    while (size - at >= 4 && load_u32(data + at) <= size - at - 4) {
+        if (skipped-- == 0)
+            return (u32)at + 4;
+        at += 4 + (size_t)load_u32(data + at);
+    }
+    return 0;
+}
+
+static void kv_hint(u64 seed, const u8 *data, size_t size, struct machine_hint *hint)
+{
+    *hint = (struct machine_hint){.seed = seed, .key = key_in(data, size)};
+    if (hint->key == 0)
+        return;
+    hint->key_size = load_u32(data + hint->key - 4);
+    const struct kv_argument key = {data + hint->key, hint->key_size};
+    hint->hash = kv_hash(seed, &key);
+}
+
+/* Whether the hint says something about this machine as it is now. */
+static bool is_of_use(const struct kv *kv, const struct machine_hint *hint)
+{
+    return hint->key != 0 && hint->seed == kv->machine.seed;
+}
+
+/* An item is found by its place, and its value by its size: all places are asked for, then all
+ * items, then the rest of each. So most of the cache misses are under way together. */
+static void kv_expect(const struct machine *machine, const struct machine_command *commands,
+                      u32 count)
+{
+    const struct kv *kv = kv_of_const(machine);
+    const struct kv_item *items[EXPECTED_MAX];
+    count = count < EXPECTED_MAX ? count : EXPECTED_MAX;
+    for (u32 i = 0; i < count; i++) {
+        const struct machine_hint *hint = &commands[i].hint;
+        if (is_of_use(kv, hint))
+            kv_table_prefetch(&kv->tables->tables[kv_table_of(hint->hash)], hint->hash);
+    }
+    for (u32 i = 0; i < count; i++) {
+        const struct machine_hint *hint = &commands[i].hint;
+        items[i] = is_of_use(kv, hint)
+                       ? kv_table_guess(&kv->tables->tables[kv_table_of(hint->hash)], hint->hash)
+                       : NULL;
+        __builtin_prefetch(items[i], 1);
+    }
+    for (u32 i = 0; i < count; i++) {
+        if (items[i] == NULL)
+            continue;
+        u64 size = kv_item_is_apart(items[i]) ? 0 : (u64)items[i]->size;
+        u64 lines = (size + items[i]->key_size + sizeof(struct kv_item)) / LINE_SIZE + 1;
+        for (u64 line = 1; line < lines && line < LINES_MAX; line++)
+            __builtin_prefetch((const u8 *)items[i] + line * LINE_SIZE, 1);
+    }
+}
+
+static u32 kv_apply_batch(struct machine *machine, struct machine_command *commands, u32 count,
+                          u64 work_max, struct buffer *answers)
+{
+    struct kv *kv = kv_of(machine);
+    u64 work_before = kv->work;
+    size_t answers_before = answers->size;
+    u64 bytes = 0;
+    u32 done = 0;
+    do {
+        struct machine_command *command = &commands[done];
+        if (done % EXPECTED_MAX == 0)
+            kv_expect(machine, command, count - done);
+        if (is_of_use(kv, &command->hint)) {
+            kv->hinted =
+                (struct kv_argument){command->data + command->hint.key, command->hint.key_size};
+            kv->hinted_hash = command->hint.hash;
+        }
+        kv_apply(machine, &command->context, command->data, command->size,
+                 command->waits ? answers : NULL);
+        kv->hinted = (struct kv_argument){NULL, 0};
+        command->answer_end = answers->size;
+        bytes += command->size;
+        done++;
+    } while (done < count &&
+             bytes + (kv->work - work_before) + (answers->size - answers_before) < work_max);
+    return done;
+}
+
+/* ---- the rest ---- */
+
+static u64 kv_work(struct machine *machine)
+{
+    struct kv *kv = kv_of(machine);
+    u64 work = kv->work;
+    kv->work = 0;
+    return work;
+}
+
+static bool kv_tidy(struct machine *machine)
+{
+    return kv_garbage_free(kv_of(machine), GARBAGE_EACH_TIDY);
+}
+
+static void kv_read(struct machine *machine, const struct machine_context *context, const u8 *data,
+                    size_t size, struct buffer *answer)
+{
+    struct kv *kv = kv_of(machine);
+    kv->now = *context;
+    enum kv_command command;
+    u32 count;
+    if (!kv_decode(kv, data, size, &command, &count)) {
+        value_error(answer, "ERR the bytes are no command");
+        return;
+    }
+    if (kv_command_info(command)->writes) {
+        value_error(answer, "ERR a command that writes came as a read");
+        return;
+    }
+    kv_execute(kv, command, load_u32(data + 4), kv->arguments, count, answer);
+}
+
+static const char *kv_name(const u8 *data, size_t size)
+{
+    enum kv_command command;
+    return kv_command_decode(data, size, &command, NULL, 0) < 0 ? NULL
+                                                                : kv_command_info(command)->name;
+}
+
+static u64 kv_digest(const struct machine *machine)
+{
+    const struct kv *kv = kv_of_const(machine);
+    u64 users = kv->users != NULL ? kv->users->digest : 0;
+    return kv_hash_pair(kv->digest_sum + kv->sessions.digest + users, kv->count);
+}
+
+u64 kv_key_count(const struct machine *machine)
+{
+    return kv_of_const(machine)->count;
+}

@@ -1,0 +1,171 @@
+/* kv_restore.c - putting a taken state (kv_snapshot.c has its form) into an empty machine.
+ *
+ * The pieces may be cut anywhere. What is whole in a piece is read where it lies; a head or a
+ * record that is cut is gathered first. Nothing is believed: sizes ask for no memory before the
+ * bytes are there, a key that comes twice is refused, and at the end number and digest must be
+ * right.
+ *
+ * Thread: any; the machine is the caller's alone. */
+#include "server/kv/kv_snapshot.h"
+
+/* Of the state's head, with the sections. */
+static u64 wanted_of_head(const u8 *data, size_t size)
+{
+    if (size < KV_STATE_OLD_HEAD_SIZE || memcmp(data, KV_STATE_MAGIC, KV_STATE_MAGIC_SIZE) != 0)
+        return KV_STATE_OLD_HEAD_SIZE;
+    if (size < KV_STATE_HEAD_SIZE || load_u64(data + 24) > KV_SECTIONS_SIZE_MAX)
+        return KV_STATE_HEAD_SIZE;
+    return KV_STATE_HEAD_SIZE + load_u64(data + 24);
+}
+
+/* What a record has before its key, when its sizes are there. */
+static u32 record_head_size(const struct kv *kv, const u8 *data)
+{
+    if (!kv->restoring.with_lives)
+        return KV_RECORD_SIZES_SIZE;
+    return KV_RECORD_SIZES_SIZE + ((load_u32(data + 4) & KV_RECORD_ENDS) != 0 ? 16 : 8);
+}
+
+static u32 value_size(const struct kv *kv, const u8 *data)
+{
+    u32 size = load_u32(data + 4);
+    return kv->restoring.with_lives ? size & ~KV_RECORD_ENDS : size;
+}
+
+/* Bytes of what begins here: the state's head, or a record; of one of which less is there than its
+ * size can be told from, as many as are needed for that. */
+static u64 wanted(const struct kv *kv, const u8 *data, size_t size)
+{
+    if (!kv->restoring.head_read)
+        return wanted_of_head(data, size);
+    if (size < KV_RECORD_SIZES_SIZE)
+        return KV_RECORD_SIZES_SIZE;
+    return (u64)record_head_size(kv, data) + load_u32(data) + value_size(kv, data);
+}
+
+static bool read_sections(struct kv *kv, const u8 *data)
+{
+    u64 size = load_u64(data + 24);
+    return size <= KV_SECTIONS_SIZE_MAX &&
+           kv_sections_checksum(data + KV_STATE_HEAD_SIZE, size) == load_u64(data + 32) &&
+           kv_sections_read(kv, data + KV_STATE_HEAD_SIZE, size);
+}
+
+static bool read_head(struct kv *kv, const u8 *data)
+{
+    struct kv_restoring *restoring = &kv->restoring;
+    restoring->with_lives = memcmp(data, KV_STATE_MAGIC, KV_STATE_MAGIC_SIZE) == 0;
+    if (!restoring->with_lives && memcmp(data, KV_STATE_OLD_MAGIC, KV_STATE_MAGIC_SIZE) != 0)
+        return false;
+    if (restoring->with_lives && !read_sections(kv, data))
+        return false;
+    restoring->head_read = true;
+    restoring->count = load_u64(data + 8);
+    restoring->digest_sum = load_u64(data + 16);
+    /* Some have more than others. */
+    u64 mean = restoring->count / KV_TABLES;
+    kv->table_keys_expected = mean == 0 ? 0 : mean + mean / 16 + 8;
+    return true;
+}
+
+/* Reads revision and due time of a record, which there are from level KV_LEVEL_LIVES on: the key is
+ * written as it was by its entry then. */
+static bool read_life(struct kv *kv, const u8 *data, u64 *due_ms)
+{
+    *due_ms = 0;
+    if (!kv->restoring.with_lives)
+        return true;
+    kv->now.level = KV_LEVEL_LIVES;
+    kv->now.id.index = load_u64(data + KV_RECORD_SIZES_SIZE);
+    if (kv->now.id.index < KV_REVISION_OLD)
+        return false;
+    if ((load_u32(data + 4) & KV_RECORD_ENDS) == 0)
+        return true;
+    *due_ms = load_u64(data + KV_RECORD_SIZES_SIZE + 8);
+    if (*due_ms <= KV_DUE_MAX)
+        return *due_ms > 0;
+    const struct kv_session *session = kv_sessions_find(&kv->sessions, *due_ms - KV_DUE_BOUND);
+    return session != NULL && session->bound.count < KV_BOUND_KEYS_MAX;
+}
+
+static bool read_record(struct kv *kv, const u8 *data)
+{
+    if (kv->count == kv->restoring.count)
+        return false;
+    const struct kv_argument key = {data + record_head_size(kv, data), load_u32(data)};
+    const struct kv_argument value = {key.data + key.size, value_size(kv, data)};
+    u64 due_ms;
+    if (value.size > KV_VALUE_SIZE_MAX || key.size > INT32_MAX || !read_life(kv, data, &due_ms))
+        return false;
+    u64 hash = kv_hash(kv->machine.seed, &key);
+    if (kv_find(kv, &key, hash) != NULL)
+        return false;
+    kv_put_due(kv, &key, hash, NULL, &value, due_ms);
+    return true;
+}
+
+/* Reads the whole head or record that is here. */
+static bool read_whole(struct kv *kv, const u8 *data)
+{
+    return kv->restoring.head_read ? read_record(kv, data) : read_head(kv, data);
+}
+
+/* Adds to what is pending as much as it is known to want, and reads it once it is whole. Returns
+ * false when it is wrong. */
+static bool complete_pending(struct kv *kv, const u8 **data, size_t *size)
+{
+    struct buffer *pending = &kv->restoring.pending;
+    u64 missing = wanted(kv, pending->data, pending->size) - pending->size;
+    size_t count = (size_t)u64_min(missing, *size);
+    buffer_append(pending, *data, count);
+    *data += count;
+    *size -= count;
+    if (pending->size < wanted(kv, pending->data, pending->size))
+        return true;
+    bool right = read_whole(kv, pending->data);
+    buffer_clear(pending);
+    return right;
+}
+
+static bool restore(struct kv *kv, const u8 *data, size_t size)
+{
+    struct buffer *pending = &kv->restoring.pending;
+    while (size > 0) {
+        u64 whole = wanted(kv, data, size);
+        if (pending->size > 0 || whole > size) {
+            if (!complete_pending(kv, &data, &size))
+                return false;
+            continue;
+        }
+        if (!read_whole(kv, data))
+            return false;
+        data += whole;
+        size -= (size_t)whole;
+    }
+    return true;
+}
+
+bool kv_restore(struct machine *machine, const u8 *data, size_t size)
+{
+    struct kv *kv = kv_of(machine);
+    ASSERT(!kv->taking.active);
+    ASSERT(kv->restoring.head_read || kv->count == 0);
+    if (!kv->restoring.failed)
+        kv->restoring.failed = !restore(kv, data, size);
+    return !kv->restoring.failed;
+}
+
+bool kv_restore_end(struct machine *machine)
+{
+    struct kv *kv = kv_of(machine);
+    struct kv_restoring *restoring = &kv->restoring;
+    bool right = !restoring->failed && restoring->head_read && restoring->pending.size == 0 &&
+                 kv->count == restoring->count && kv->digest_sum == restoring->digest_sum;
+    bool with_lives = restoring->with_lives;
+    buffer_deinit(&restoring->pending);
+    *restoring = (struct kv_restoring){.failed = !right};
+    kv->table_keys_expected = 0;
+    kv->work = 0; /* nobody waited for that */
+    kv->now = (struct machine_context){.level = with_lives ? KV_LEVEL_LIVES : 0};
+    return right;
+}

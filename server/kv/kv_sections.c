@@ -1,0 +1,152 @@
+/* kv_sections.c - what the machine keeps beside its keys, in a taken state (kv_snapshot.c).
+ *
+ * Whatever decides what later commands do must be in a snapshot, or a server that got one would do
+ * something else than the others. What is kept beside keys is small, so it is copied at once when
+ * the snapshot begins. Each kind has a number, a function that writes it, and one that reads it:
+ *
+ *   1 removals: u64 index of the entry that removed all keys last; then for each group of keys of
+ *     which one was removed since, in order: u32 group, u64 index (kv_last_removal)
+ *   2 clients' sessions: kv_sessions.h
+ *   3 users: kv_users.h
+ *   4 whose the sessions are: kv_sessions.h
+ *
+ * A kind that is not known makes the state one that cannot be read: it would be lost. */
+#include "server/kv/kv_snapshot.h"
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+enum { SECTION_HEAD_SIZE = 8, REMOVAL_SIZE = 12 };
+
+enum section_kind {
+    SECTION_REMOVALS = 1,
+    SECTION_SESSIONS = 2,
+    SECTION_USERS = 3,
+    SECTION_OWNERS = 4
+};
+
+struct section {
+    enum section_kind kind;
+    void (*write)(const struct kv *kv, struct buffer *to);
+    bool (*read)(struct kv *kv, const u8 *data, size_t size);
+};
+
+/* ---- removals ---- */
+
+static void write_removals(const struct kv *kv, struct buffer *to)
+{
+    size_t begin = to->size;
+    u8 *at = buffer_reserve(to, 8 + (size_t)KV_REMOVED_GROUPS * REMOVAL_SIZE);
+    store_u64(at, kv->cleared);
+    at += 8;
+    for (u32 group = 0; group < KV_REMOVED_GROUPS; group++) {
+        if (kv->removed[group] <= kv->cleared)
+            continue;
+        store_u32(at, group);
+        store_u64(at + 4, kv->removed[group]);
+        at += REMOVAL_SIZE;
+    }
+    size_t size = (size_t)(at - (to->data + begin));
+    to->size += size == 8 && kv->cleared == 0 ? 0 : size;
+}
+
+static bool read_removals(struct kv *kv, const u8 *data, size_t size)
+{
+    if (size < 8 || (size - 8) % REMOVAL_SIZE != 0)
+        return false;
+    kv->cleared = load_u64(data);
+    u32 next = 0;
+    for (size_t at = 8; at < size; at += REMOVAL_SIZE) {
+        u32 group = load_u32(data + at);
+        u64 index = load_u64(data + at + 4);
+        if (group < next || group >= KV_REMOVED_GROUPS || index <= kv->cleared)
+            return false;
+        kv->removed[group] = index;
+        next = group + 1;
+    }
+    return true;
+}
+
+/* ---- clients' sessions ---- */
+
+static void write_sessions(const struct kv *kv, struct buffer *to)
+{
+    if (kv->sessions.count > 0)
+        kv_sessions_encode(&kv->sessions, to);
+}
+
+static bool read_sessions(struct kv *kv, const u8 *data, size_t size)
+{
+    return kv_sessions_decode(&kv->sessions, data, size);
+}
+
+static void write_owners(const struct kv *kv, struct buffer *to)
+{
+    kv_sessions_encode_owners(&kv->sessions, to);
+}
+
+static bool read_owners(struct kv *kv, const u8 *data, size_t size)
+{
+    return kv_sessions_decode_owners(&kv->sessions, data, size);
+}
+
+/* ---- users ---- */
+
+static void write_users(const struct kv *kv, struct buffer *to)
+{
+    if (kv->users != NULL)
+        kv_users_encode(kv->users, to);
+}
+
+static bool read_users(struct kv *kv, const u8 *data, size_t size)
+{
+    kv->users = kv_users_decode(data, size);
+    return kv->users != NULL;
+}
+
+/* ---- all of them ---- */
+
+static const struct section sections[] = {{SECTION_REMOVALS, write_removals, read_removals},
+                                          {SECTION_SESSIONS, write_sessions, read_sessions},
+                                          {SECTION_USERS, write_users, read_users},
+                                          {SECTION_OWNERS, write_owners, read_owners}};
+
+void kv_sections_write(const struct kv *kv, struct buffer *to)
+{
+    for (u32 i = 0; i < ARRAY_LENGTH(sections); i++) {
+        size_t begin = to->size;
+        (void)buffer_reserve(to, SECTION_HEAD_SIZE);
+        to->size += SECTION_HEAD_SIZE;
+        sections[i].write(kv, to);
+        size_t size = to->size - begin - SECTION_HEAD_SIZE;
+        store_u32(to->data + begin, (u32)sections[i].kind);
+        store_u32(to->data + begin + 4, (u32)size);
+        if (size == 0)
+            to->size = begin;
+    }
+}
+
+/* Sections come in the order of their kinds, each once: what is read is written again the same. */
+bool kv_sections_read(struct kv *kv, const u8 *data, size_t size)
+{
+    u32 next = 0;
+    while (size > 0) {
+        if (size < SECTION_HEAD_SIZE || load_u32(data + 4) > size - SECTION_HEAD_SIZE)
+            return false;
+        while (next < ARRAY_LENGTH(sections) && (u32)sections[next].kind != load_u32(data))
+            next++;
+        size_t section_size = load_u32(data + 4);
+        data += SECTION_HEAD_SIZE;
+        if (next == ARRAY_LENGTH(sections) || !sections[next].read(kv, data, section_size))
+            return false;
+        next++;
+        data += section_size;
+        size -= SECTION_HEAD_SIZE + section_size;
+    }
+    return true;
+}
+
+u64 kv_sections_checksum(const u8 *data, size_t size)
+{
+    return XXH3_64bits(data, size);
+}

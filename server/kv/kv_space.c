@@ -1,0 +1,383 @@
+/* kv_space.c - the key space: which key has which item, and the digest of all of them.
+ *
+ * It is KV_TABLES small tables, so that the one that is made anew is always a small one. */
+#include "server/kv/kv_store.h"
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+enum {
+    /* Two items are freed for each that is added, so that keys and garbage together are never more
+     * than the keys have been. */
+    GARBAGE_EACH_ITEM = 2,
+    /* Room made beforehand in one table is bounded: what asks for it may be wrong. */
+    EXPECTED_MAX = 4096,
+    VISIT_AHEAD = 8 /* places; each may be a cache miss */
+};
+
+/* Odd: other revisions give other digests. */
+#define REVISION_FACTOR 0x9E3779B97F4A7C15u
+
+u64 kv_hash(u64 seed, const struct kv_argument *key)
+{
+    return XXH3_64bits_withSeed(key->data, key->size, seed);
+}
+
+u64 kv_hash_here(const struct kv *kv, const struct kv_argument *key)
+{
+    if (kv->hinted.data != NULL && key->data == kv->hinted.data && key->size == kv->hinted.size)
+        return kv->hinted_hash;
+    return kv_hash(kv->machine.seed, key);
+}
+
+u64 kv_hash_pair(u64 first, u64 second)
+{
+    u8 bytes[16];
+    store_u64(bytes, first);
+    store_u64(bytes + 8, second);
+    return XXH3_64bits(bytes, sizeof(bytes));
+}
+
+static struct kv_table *table_of(const struct kv *kv, u64 hash)
+{
+    return &kv->tables->tables[kv_table_of(hash)];
+}
+
+struct kv_item *kv_find(struct kv *kv, const struct kv_argument *key, u64 hash)
+{
+    kv_note_work(kv, KV_KEY_WORK);
+    return kv_table_find(table_of(kv, hash), hash, key);
+}
+
+/* ---- items that come and go ---- */
+
+static void add_item(struct kv *kv, u64 hash, struct kv_item *item)
+{
+    if (kv_garbage_is_any(kv))
+        (void)kv_garbage_free(kv, GARBAGE_EACH_ITEM);
+    struct kv_table *table = table_of(kv, hash);
+    if (table->buckets == 0 && kv->table_keys_expected > 0)
+        kv_table_reserve(table, (u32)u64_min(kv->table_keys_expected, EXPECTED_MAX));
+    if (kv_table_add(table, hash, item))
+        kv_snapshot_note_moved(kv, kv_table_of(hash));
+    kv->count++;
+}
+
+/* The item has left its table. */
+static void let_go(struct kv *kv, struct kv_item *item)
+{
+    if (kv_snapshot_wants(kv, item))
+        kv_items_append(&kv->taking.kept, item);
+    else if (item->size >= KV_VALUE_LARGE)
+        kv_garbage_item(kv, item);
+    else
+        kv_item_free(item);
+}
+
+/* ---- what a key has beside its value ---- */
+
+/* The due time's part of an item's digest. */
+static u64 digest_of_due(u64 key_hash, u64 due_ms)
+{
+    return due_ms == 0 ? 0 : kv_hash_pair(due_ms, key_hash);
+}
+
+static struct kv_bound *bound_of(const struct kv *kv, u64 due_ms)
+{
+    struct kv_session *session = kv_sessions_find(&kv->sessions, due_ms - KV_DUE_BOUND);
+    ASSERT(session != NULL);
+    return &session->bound;
+}
+
+/* The item's key does not end any more when this says, a due time that had this place. */
+static void forget_due(struct kv *kv, const struct kv_item *item, u64 due_ms, u32 place)
+{
+    if (due_ms >= KV_DUE_BOUND)
+        kv_bound_remove(bound_of(kv, due_ms), item);
+    else if (due_ms != 0)
+        kv_dues_remove(&kv->tables->dues, place);
+}
+
+/* `item` takes the place of `old`, and ends when this says (0: never). They may be the same; NULL:
+ * the key is new. */
+static void live(struct kv *kv, const struct kv_item *old, struct kv_item *item, u64 due_ms)
+{
+    struct kv_dues *dues = &kv->tables->dues;
+    u64 due_before = old == NULL ? 0 : kv_item_due(old);
+    if (due_before == due_ms && (due_ms == 0 || old == item))
+        return;
+    ASSERT(item->lives || due_ms == 0);
+    if (item->lives)
+        kv_item_life(item)->due_ms = due_ms;
+    if (due_before >= KV_DUE_BOUND || due_ms >= KV_DUE_BOUND) {
+        if (due_before != due_ms && due_before != 0)
+            forget_due(kv, old, due_before, kv_item_place(old));
+        if (due_ms >= KV_DUE_BOUND)
+            kv_bound_put(bound_of(kv, due_ms), item);
+        else if (due_ms != 0)
+            kv_dues_add(dues, item);
+    } else if (due_before == 0)
+        kv_dues_add(dues, item);
+    else if (due_ms == 0)
+        kv_dues_remove(dues, kv_item_place(old));
+    else
+        kv_dues_change(dues, kv_item_place(old), item);
+}
+
+/* ---- who wants to know of changes ---- */
+
+static void note_change(struct kv *kv, enum kv_change_kind kind, const struct kv_item *item,
+                        bool is_new)
+{
+    bool set = kind == KV_CHANGE_SET;
+    struct kv_change change = {
+        .revision = kv->now.id.index, .kind = kind, .command = kv->executing, .is_new = is_new};
+    if (item != NULL)
+        change.key = (struct kv_argument){item->data, item->key_size};
+    if (set)
+        change.value = (struct kv_argument){kv_value_data(item), item->size};
+    kv_history_note(kv->history, &change,
+                    set && kv_item_is_apart(item) ? kv_item_block(item) : NULL);
+}
+
+void kv_note_due(struct kv *kv, const struct kv_argument *key, bool ends)
+{
+    const struct kv_change change = {.revision = kv->now.id.index,
+                                     .kind = ends ? KV_CHANGE_EXPIRES : KV_CHANGE_PERSISTS,
+                                     .command = kv->executing,
+                                     .key = *key};
+    if (kv->history != NULL)
+        kv_history_note(kv->history, &change, NULL);
+}
+
+/* The item has a new value, with this hash, in place of `old`, which may be the same; NULL: the key
+ * is new. */
+static void note_written(struct kv *kv, const struct kv_item *old, struct kv_item *item,
+                         u64 key_hash, u64 value_hash)
+{
+    u64 digest_before = old == NULL ? 0 : old->digest;
+    item->epoch = kv->epoch;
+    item->revision = kv->now.level < KV_LEVEL_LIVES ? KV_REVISION_OLD : kv->now.id.index;
+    u64 revision_part = (item->revision - KV_REVISION_OLD) * REVISION_FACTOR;
+    item->digest = kv_hash_pair(key_hash, value_hash + revision_part) +
+                   digest_of_due(key_hash, kv_item_due(item));
+    kv->digest_sum += item->digest - digest_before;
+    if (kv->history != NULL)
+        note_change(kv, KV_CHANGE_SET, item, old == NULL);
+}
+
+/* Puts `item`, which has its value, in the place of `old`; NULL: the key is new. */
+static void put_item(struct kv *kv, u64 hash, struct kv_item *old, struct kv_item *item,
+                     u64 value_hash, u64 due_ms)
+{
+    const struct kv_argument key = {item->data, item->key_size};
+    live(kv, old, item, due_ms);
+    note_written(kv, old, item, XXH3_64bits(key.data, key.size), value_hash);
+    if (old == NULL) {
+        add_item(kv, hash, item);
+        return;
+    }
+    kv_table_replace(table_of(kv, hash), hash, old, item);
+    let_go(kv, old);
+}
+
+void kv_set_due(struct kv *kv, u64 hash, struct kv_item *item, u64 due_ms)
+{
+    const struct kv_argument key = {item->data, item->key_size};
+    u64 due_before = kv_item_due(item);
+    if (due_before != 0 || due_ms != 0)
+        kv_note_due(kv, &key, due_ms != 0);
+    if (due_before == due_ms)
+        return;
+    struct kv_item *target = item;
+    if (!item->lives || kv_snapshot_wants(kv, item)) {
+        target = kv_item_copy(item, true);
+        target->grows = item->grows; /* it is the one in the table now */
+        target->epoch = kv->epoch;
+        target->digest = item->digest;
+        kv_note_work(kv, kv_item_is_apart(item) ? 0 : 2 * (u64)item->size);
+    }
+    live(kv, item, target, due_ms);
+    u64 key_hash = XXH3_64bits(item->data, item->key_size);
+    u64 change = digest_of_due(key_hash, due_ms) - digest_of_due(key_hash, due_before);
+    target->digest += change;
+    kv->digest_sum += change;
+    if (target == item)
+        return;
+    kv_table_replace(table_of(kv, hash), hash, item, target);
+    let_go(kv, item);
+}
+
+/* ---- values ---- */
+
+/* Gives the key a small value: `value`, which may be the item's own, with `tail` behind it. It is
+ * written over the old one if that has about its size, and no snapshot wants it. */
+static void put_small(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
+                      const struct kv_argument *value, const struct kv_argument *tail, u64 due_ms)
+{
+    u32 size = value->size + tail->size;
+    bool over = item != NULL && !kv_snapshot_wants(kv, item) && kv_item_fits(item, size) &&
+                (due_ms == 0 || item->lives);
+    struct kv_item *target = over ? item : kv_item_create(key, size, due_ms != 0);
+    u8 *to = target->data + key->size;
+    if (value->size > 0 && value->data != to)
+        memcpy(to, value->data, value->size);
+    if (tail->size > 0)
+        memcpy(to + value->size, tail->data, tail->size);
+    kv_note_work(kv, 2 * (u64)size);
+    u64 value_hash = XXH3_64bits(to, size);
+    if (!over) {
+        put_item(kv, hash, item, target, value_hash, due_ms);
+        return;
+    }
+    item->size = size & INT32_MAX;
+    live(kv, item, item, due_ms);
+    note_written(kv, item, item, XXH3_64bits(key->data, key->size), value_hash);
+}
+
+/* Gives the key the first bytes of a block, whose reference is taken over. */
+static void put_taken(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
+                      struct block *block, u32 size, u64 due_ms)
+{
+    if (size < KV_APART_MIN) {
+        const struct kv_argument value = {block->data, size};
+        kv_put_due(kv, key, hash, item, &value, due_ms);
+        block_release(block);
+        return;
+    }
+    kv_note_work(kv, size);
+    struct kv_item *made = kv_item_create_apart(key, block, size, due_ms != 0);
+    put_item(kv, hash, item, made, XXH3_64bits(block->data, size), due_ms);
+}
+
+void kv_put_due(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
+                const struct kv_argument *value, u64 due_ms)
+{
+    static const struct kv_argument nothing = {NULL, 0};
+    if (value->size < KV_APART_MIN) {
+        put_small(kv, key, hash, item, value, &nothing, due_ms);
+        return;
+    }
+    kv_note_work(kv, value->size);
+    put_taken(kv, key, hash, item, block_create_copy(value->data, value->size), value->size,
+              due_ms);
+}
+
+void kv_put_taken(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
+                  struct block *block, u32 size)
+{
+    put_taken(kv, key, hash, item, block, size, item == NULL ? 0 : kv_item_due(item));
+}
+
+void kv_put_copy(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
+                 const struct kv_item *from, u64 due_ms)
+{
+    const struct kv_argument value = {kv_value_data(from), from->size};
+    if (kv_item_is_apart(from))
+        put_taken(kv, key, hash, item, block_hold(kv_item_block(from)), from->size, due_ms);
+    else
+        kv_put_due(kv, key, hash, item, &value, due_ms);
+}
+
+void kv_put_longer(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
+                   const struct kv_argument *tail)
+{
+    struct kv_argument value = {NULL, 0};
+    if (item != NULL)
+        value = (struct kv_argument){kv_value_data(item), item->size};
+    put_small(kv, key, hash, item, &value, tail, item == NULL ? 0 : kv_item_due(item));
+}
+
+void kv_put_block(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
+                  const struct kv_value *value)
+{
+    /* Copies of it may share the block, too, but none of them grows it. */
+    bool longer = value->grows && item != NULL && !kv_snapshot_wants(kv, item) &&
+                  kv_item_is_apart(item) && kv_item_block(item) == value->block;
+    if (!longer) {
+        u64 due_ms = item == NULL ? 0 : kv_item_due(item);
+        struct kv_item *made = kv_item_create_apart(key, value->block, value->size, due_ms != 0);
+        made->grows = value->grows;
+        put_item(kv, hash, item, made, value->hash, due_ms);
+        return;
+    }
+    block_release(value->block); /* the item has its own reference */
+    item->size = value->size & INT32_MAX;
+    note_written(kv, item, item, XXH3_64bits(key->data, key->size), value->hash);
+}
+
+/* ---- removing ---- */
+
+static u32 removed_group(const struct kv_argument *key)
+{
+    return (u32)(XXH3_64bits(key->data, key->size) % KV_REMOVED_GROUPS);
+}
+
+static void note_removed(struct kv *kv, const struct kv_item *item)
+{
+    const struct kv_argument key = {item->data, item->key_size};
+    if (kv->now.level >= KV_LEVEL_LIVES)
+        kv->removed[removed_group(&key)] = kv->now.id.index;
+}
+
+void kv_remove(struct kv *kv, struct kv_item *item, u64 hash)
+{
+    if (kv_item_due(item) != 0)
+        forget_due(kv, item, kv_item_due(item), kv_item_place(item));
+    if (kv_table_remove(table_of(kv, hash), hash, item))
+        kv_snapshot_note_moved(kv, kv_table_of(hash));
+    note_removed(kv, item);
+    kv->count--;
+    kv->digest_sum -= item->digest;
+    if (kv->history != NULL)
+        note_change(kv, kv->executing == KV_NONE ? KV_CHANGE_ENDED : KV_CHANGE_REMOVED, item,
+                    false);
+    if (kv_snapshot_wants(kv, item))
+        kv_items_append(&kv->taking.kept, item);
+    else
+        kv_garbage_item(kv, item);
+}
+
+void kv_clear(struct kv *kv)
+{
+    /* The price is an array of tables each time; not where there is nothing to remove. */
+    if (kv->count > 0) {
+        /* A snapshot goes on in the tables of its time. Those that come after it does not enter. */
+        if (kv->taking.active && kv->taking.detached == NULL)
+            kv->taking.detached = kv->tables;
+        else
+            kv_garbage_tables(kv, kv->tables);
+        kv->tables = memory_alloc_zero(1, sizeof(*kv->tables));
+        kv_note_work(kv, sizeof(*kv->tables));
+        kv_sessions_unbind_all(&kv->sessions);
+        kv->count = 0;
+        kv->digest_sum = 0;
+        if (kv->now.level >= KV_LEVEL_LIVES)
+            kv->cleared = kv->now.id.index;
+        if (kv->history != NULL)
+            note_change(kv, KV_CHANGE_CLEARED, NULL, false);
+    }
+    kv->machine.seed = kv->seed_next;
+}
+
+u64 kv_last_removal(const struct kv *kv, const struct kv_argument *key)
+{
+    return u64_max(kv->cleared, kv->removed[removed_group(key)]);
+}
+
+void kv_table_visit(const struct kv *kv, u32 number,
+                    void (*each)(void *context, const struct kv_argument *key), void *context)
+{
+    ASSERT(number < KV_TABLES);
+    const struct kv_table *table = &kv->tables->tables[number];
+    u32 places = kv_table_places(table);
+    for (u32 place = 0; place < places; place++) {
+        if (place + VISIT_AHEAD < places)
+            __builtin_prefetch(kv_table_at(table, place + VISIT_AHEAD));
+        const struct kv_item *item = kv_table_at(table, place);
+        if (item == NULL)
+            continue;
+        struct kv_argument key = {item->data, item->key_size};
+        each(context, &key);
+    }
+}

@@ -1,0 +1,340 @@
+/* kv_store.h - the key space itself: keys, values, and the digest of both. Private to this room.
+ *
+ * A key's hash is computed once for each command; it says which table the key is in, and where
+ * there. It begins with the cluster's secret (machine_ops.seed): whoever could tell where keys go
+ * could send many to one place. All servers have the same, since a SCAN begun at one may go on at
+ * another.
+ *
+ * The digest is the wrapping sum of a hash of each (key, value, revision, due time), so it does not
+ * depend on the order in which they came, and a change costs the hash of the one new value. It
+ * knows no secret: states are restored by others than those who took them. Without revision and due
+ * time it is what it was when keys had neither.
+ *
+ * Keys that end by themselves end in the log, and nowhere else: each entry first ends some of those
+ * that are due by its time, in the order of kv_dues.h. Until then a key is there for everybody, so
+ * nothing but kv_lives_end ever compares a due time with the time.
+ *
+ * What is removed is not freed at once where it may be much: it becomes garbage, and each command
+ * frees some of that.
+ *
+ * Thread: the machine's. */
+#ifndef MAILRAFT_MACHINE_KV_STORE_H
+#define MAILRAFT_MACHINE_KV_STORE_H
+
+#include "common/memory.h"
+#include "server/kv/kv.h"
+#include "server/kv/kv_dues.h"
+#include "server/kv/kv_history.h"
+#include "server/kv/kv_item.h"
+#include "server/kv/kv_sessions.h"
+#include "server/kv/kv_table.h"
+#include "server/kv/kv_users.h"
+
+#define KV_VALUE_SIZE_MAX ((u32)INT32_MAX - 64 * KIB) /* with what kv_grow.c adds */
+
+enum {
+    /* One SCAN call stops behind the table in which it has looked at so many keys, or gathered so
+     * many bytes, whatever COUNT says: the server thread has other things to do. */
+    KV_SCAN_KEYS_MAX = 10000,
+    KV_SCAN_BYTES_MAX = 1024 * 1024,
+    KV_STATE_BYTES_MAX = 256 * 1024, /* the same of RAFT.SCAN */
+    /* So many steps may the comparing with a pattern take in one table; a call that has taken half
+     * of them stops behind its table. */
+    KV_SCAN_STEPS_MAX = 4 * 1024 * 1024,
+    /* KEYS looks at all keys in one go, some milliseconds for so many, or not at all. */
+    KV_KEYS_MAX = 64 * 1024,
+    /* One piece of a snapshot takes so many keys, whatever their bytes, since a key is some cache
+     * misses; and goes through so many places of tables. */
+    KV_SNAPSHOT_KEYS_MAX = 256,
+    KV_SNAPSHOT_PLACES_MAX = 8192,
+    /* A key that is looked up costs a few cache misses, whatever its size: as much as to go through
+     * so many bytes. */
+    KV_KEY_WORK = 512,
+    /* The same of a character that a pattern is compared with. */
+    KV_GLOB_WORK = 8,
+    /* What a command frees of the garbage: a little each time. */
+    KV_GARBAGE_EACH_COMMAND = 8,
+    /* So many keys end at most before a command is executed: it does not wait long for that, and
+     * they never pile up, since it makes fewer that will end. And when an entry comes for nothing
+     * but that time passes. All servers have to have the same numbers. */
+    KV_END_EACH_COMMAND = 32,
+    KV_END_EACH_TICK = 1000,
+    /* Removals are remembered for so many groups of keys. */
+    KV_REMOVED_GROUPS = 4096
+};
+
+/* A large value that is to be an item's. */
+struct kv_value {
+    struct block *block; /* one reference is taken over */
+    u32 size;            /* of its first bytes */
+    bool grows;
+    u64 hash; /* of them */
+};
+
+struct kv_tables {
+    struct kv_table tables[KV_TABLES];
+    struct kv_dues dues;    /* of the items in them; stale once they are not in use */
+    struct kv_tables *next; /* while garbage */
+    u32 freed;              /* the tables before this one are gone; 0 while in use */
+    u32 freed_places;       /* the items at so many places of that one, too */
+};
+
+/* A snapshot that is being taken. */
+struct kv_taking {
+    bool active;
+    bool with_lives;            /* in the form of level KV_LEVEL_LIVES */
+    struct buffer head;         /* all that is not of a key, as of begin */
+    u64 head_taken;             /* bytes of it that went out */
+    struct kv_items kept;       /* as of begin, changed or removed since: these go out first */
+    u64 first_taken;            /* bytes that went out of the record of kept's first */
+    struct kv_tables *detached; /* what FLUSHALL took away; NULL: it walks the tables in use */
+    u32 table;                  /* where the cursor is; KV_TABLES: at the end */
+    u32 place;                  /* of that table; those before it hold nothing to be taken */
+};
+
+/* A state that is being put into an empty machine. */
+struct kv_restoring {
+    bool head_read;
+    bool with_lives; /* it has the form of level KV_LEVEL_LIVES */
+    bool failed;
+    u64 count; /* what its head says */
+    u64 digest_sum;
+    struct buffer pending; /* of a record (or the head) that came in part */
+};
+
+struct kv {
+    struct machine machine;
+    struct machine_context now; /* of the entry, or read, that is being executed */
+    u64 seed_next;              /* machine.seed as soon as there are no keys */
+    struct kv_tables *tables;   /* never NULL */
+    u64 count;                  /* keys in all tables */
+    u64 digest_sum;             /* of all items' digests */
+    /* Indexes of the entries that removed all keys last, and a key of this group (by its hash
+     * without a seed: that is the same everywhere). 0: none since level KV_LEVEL_LIVES */
+    u64 cleared;
+    u64 removed[KV_REMOVED_GROUPS];
+    u32 epoch; /* number of snapshots begun */
+    struct kv_taking taking;
+    struct kv_restoring restoring;
+    struct kv_sessions sessions;      /* of clients */
+    struct kv_users *users;           /* who may do what; NULL: nobody has said anything yet */
+    struct kv_users_board *board;     /* where that is shown; borrowed; NULL: nowhere */
+    struct kv_items garbage;          /* in no table */
+    struct kv_tables *garbage_tables; /* linked by next */
+    u64 table_keys_expected;          /* how many keys a new table should have room for */
+    struct kv_argument *arguments;    /* scratch: of the command that is being executed */
+    struct kv_argument user;          /* who gave it (kv_command_user) */
+    u32 arguments_capacity;
+    struct buffer gathered; /* scratch: the keys of a SCAN's answer */
+    struct kv_item **found; /* scratch: what the keys of an MGET have */
+    u32 found_capacity;
+    struct kv_argument hinted;  /* a key of the command that is being executed; data NULL: none */
+    u64 hinted_hash;            /* its hash */
+    enum kv_command executing;  /* KV_NONE: none; what changes then does so by itself */
+    struct kv_history *history; /* where changes are noted; NULL: nowhere, or not yet */
+    struct kv_history *history_next; /* the same as soon as it is known which state this is */
+    u64 work;                        /* bytes touched since that was last asked */
+    u64 draws;                       /* RANDOMKEYs answered: no part of the state */
+};
+
+/* Something has cost about as much as to touch so many bytes. */
+static inline void kv_note_work(struct kv *kv, u64 bytes)
+{
+    kv->work += bytes;
+}
+
+static inline struct kv *kv_of(struct machine *machine)
+{
+    return CONTAINER_OF(machine, struct kv, machine);
+}
+
+/* Where a key is, among those who have this seed. Thread: any. */
+u64 kv_hash(u64 seed, const struct kv_argument *key);
+/* The same in this machine, or what a hint says it is. */
+u64 kv_hash_here(const struct kv *kv, const struct kv_argument *key);
+/* A hash of both numbers, for digests. */
+u64 kv_hash_pair(u64 first, u64 second);
+/* The item with this key, or NULL. Borrowed until the next change. */
+struct kv_item *kv_find(struct kv *kv, const struct kv_argument *key, u64 hash);
+
+/* Gives the key this value, and a due time (0: none, whatever it had). `item` is what kv_find found
+ * for the key; NULL: it is new. */
+void kv_put_due(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
+                const struct kv_argument *value, u64 due_ms);
+/* The same for a key that begins anew: what it had is gone, its due time as well. */
+static inline void kv_put(struct kv *kv, const struct kv_argument *key, u64 hash,
+                          struct kv_item *item, const struct kv_argument *value)
+{
+    kv_put_due(kv, key, hash, item, value, 0);
+}
+/* The same for a key whose value is changed: it ends when it would have ended. */
+static inline void kv_change(struct kv *kv, const struct kv_argument *key, u64 hash,
+                             struct kv_item *item, const struct kv_argument *value)
+{
+    kv_put_due(kv, key, hash, item, value, item == NULL ? 0 : kv_item_due(item));
+}
+/* Gives the key what the item has, with `tail` behind it: a small value. Its due time stays. */
+void kv_put_longer(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
+                   const struct kv_argument *tail);
+/* Gives the key a large value. Its due time stays. */
+void kv_put_block(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
+                  const struct kv_value *value);
+/* Gives the key its value with `tail` behind it; that is no more than KV_VALUE_SIZE_MAX. No value
+ * will have much more than `size_max`. Its due time stays. */
+void kv_append(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
+               const struct kv_argument *tail, u32 size_max);
+/* Gives the key the first bytes of a block, whose reference is taken over; they change no more.
+ * Its due time stays. */
+void kv_put_taken(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
+                  struct block *block, u32 size);
+/* Gives the key the value that `from`, the item of another key, has, and a due time. */
+void kv_put_copy(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
+                 const struct kv_item *from, u64 due_ms);
+/* Gives the item's key a due time (0: none) and leaves all else of it, its revision as well: who
+ * holds a lock and renews it still holds the same. */
+void kv_set_due(struct kv *kv, u64 hash, struct kv_item *item, u64 due_ms);
+/* Notes for the history that a command has said when the key ends, or that it does not any more.
+ * kv_set_due does it itself; the others give keys due times that nobody may have asked for. */
+void kv_note_due(struct kv *kv, const struct kv_argument *key, bool ends);
+/* Takes the item away. */
+void kv_remove(struct kv *kv, struct kv_item *item, u64 hash);
+/* Removes all keys, in a time that does not depend on how many there are. */
+void kv_clear(struct kv *kv);
+/* Index of the last entry that may have removed this key; 0: none has, from level KV_LEVEL_LIVES
+ * on. Whoever saw that it was not there, and finds the same again, knows that it never was in
+ * between if this entry is not behind the first look. */
+u64 kv_last_removal(const struct kv *kv, const struct kv_argument *key);
+
+/* Calls `each` for all keys of a table. The key is borrowed during the call. */
+void kv_table_visit(const struct kv *kv, u32 table,
+                    void (*each)(void *context, const struct kv_argument *key), void *context);
+
+/* ---- garbage ---- */
+
+/* Puts off freeing the item, which is in no table; the tables with all that is in them (NULL is a
+ * no-op). */
+void kv_garbage_item(struct kv *kv, struct kv_item *item);
+void kv_garbage_tables(struct kv *kv, struct kv_tables *tables);
+/* All items of the row, which is empty then. */
+void kv_garbage_items(struct kv *kv, struct kv_items *items);
+static inline bool kv_garbage_is_any(const struct kv *kv)
+{
+    return kv->garbage.first != NULL || kv->garbage_tables != NULL;
+}
+/* Frees about so many items, or fewer large ones, but one at least. false: nothing is left. */
+bool kv_garbage_free(struct kv *kv, u32 items_max);
+void kv_garbage_free_all(struct kv *kv);
+
+/* ---- snapshots ---- */
+
+/* Whether the item is to be in the snapshot that is being taken, and has not been taken yet: then
+ * it goes there when it leaves its table, and does not change. */
+static inline bool kv_snapshot_wants(const struct kv *kv, const struct kv_item *item)
+{
+    return kv->taking.active && item->epoch != kv->epoch;
+}
+/* Items of this table in use may have got other places. */
+void kv_snapshot_note_moved(struct kv *kv, u32 table);
+
+void kv_snapshot_begin(struct machine *machine);
+bool kv_snapshot_next(struct machine *machine, u64 bytes_max, struct buffer *to);
+void kv_snapshot_end(struct machine *machine);
+bool kv_restore(struct machine *machine, const u8 *data, size_t size);
+bool kv_restore_end(struct machine *machine);
+
+/* ---- parsing that checking and executing share ---- */
+
+#define KV_NO_FLOAT "ERR value is not a valid float"
+
+struct kv_scan_options {
+    u64 cursor;
+    u64 count;                       /* 1 and up */
+    const struct kv_argument *match; /* NULL: all keys */
+    bool none;                       /* a TYPE was asked for that no key has */
+};
+
+/* Of a value, both included; negative ones are counted from its end, where -1 is the last. */
+struct kv_range {
+    i64 first;
+    i64 last;
+};
+
+/* Read all arguments of SCAN, FLUSHALL and COPY; a range, an offset, a revision. Return NULL,
+ * or the text of the error without '-' and line end. */
+const char *kv_scan_options_parse(const struct kv_argument *arguments, u32 count,
+                                  struct kv_scan_options *options);
+const char *kv_flushall_parse(const struct kv_argument *arguments, u32 count);
+const char *kv_copy_options_parse(const struct kv_argument *arguments, u32 count, bool *replaces);
+/* Each key of MSET and MSETNX has a value. A client that queues another row is told when it is
+ * executed, as by Redis. */
+const char *kv_pairs_check(enum kv_command command, u32 count);
+const char *kv_range_parse(const struct kv_argument arguments[2], struct kv_range *range);
+const char *kv_revision_parse(const struct kv_argument *argument, u64 *revision);
+const char *kv_offset_parse(const struct kv_argument *argument, u64 *offset);
+
+/* RAFT.SESSION */
+struct kv_session_call {
+    enum kv_session_verb {
+        KV_SESSION_OPEN,
+        KV_SESSION_KEEPALIVE,
+        KV_SESSION_CLOSE,
+        KV_SESSION_LIST
+    } verb;
+    u64 session; /* LIST: those behind it */
+    u64 number;  /* OPEN: the time to live in milliseconds; KEEPALIVE: the serial, 0 for none */
+};
+const char *kv_session_parse(const struct kv_argument *arguments, u32 count,
+                             struct kv_session_call *call);
+
+/* RAFT.DO */
+struct kv_do {
+    u64 session;
+    u64 serial;
+    const struct kv_command_info *info; /* of what is to be done, which nobody has checked */
+    const struct kv_argument *arguments;
+    u32 count;
+};
+const char *kv_do_parse(const struct kv_argument *arguments, u32 count, struct kv_do *call);
+
+/* RAFT.BIND: the session's number. */
+const char *kv_bind_parse(const struct kv_argument *arguments, u64 *session);
+
+/* RAFT.USER: what is wrong with it, or NULL. */
+const char *kv_user_call_check(const struct kv_argument *arguments, u32 count);
+
+/* Whether the command may have so many arguments. */
+bool kv_command_takes(const struct kv_command_info *info, u32 count);
+
+/* ---- executing ---- */
+
+/* Executes a decoded command; `limit` came with it, `answer` may be NULL. */
+void kv_execute(struct kv *kv, enum kv_command command, u32 limit,
+                const struct kv_argument *arguments, u32 count, struct buffer *answer);
+/* kv_execute_scan.c */
+void kv_execute_scan(struct kv *kv, const struct kv_argument *arguments, u32 count,
+                     struct buffer *answer);
+/* Executes what kv_transaction_is. */
+void kv_execute_transaction(struct kv *kv, const u8 *data, size_t size, struct buffer *answer);
+
+/* Decodes into kv->arguments. Returns false when the bytes are no command. */
+bool kv_decode(struct kv *kv, const u8 *data, size_t size, enum kv_command *command, u32 *count);
+/* Whether all servers know what that level brought; if not, the answer says so. */
+bool kv_knows(const struct kv *kv, u32 level, struct buffer *answer);
+/* The same of KV_LEVEL_LIVES. */
+static inline bool kv_knows_newer(const struct kv *kv, struct buffer *answer)
+{
+    return kv_knows(kv, KV_LEVEL_LIVES, answer);
+}
+
+/* Ends keys that are due by the time of kv->now, in their order, and so many at most. */
+void kv_lives_end(struct kv *kv, u32 count_max);
+struct kv_due_option;
+/* When a key ends whose option is this; `item` is what it has now, or NULL. Returns false when that
+ * time has come already: then there is no such key. */
+bool kv_due_of(const struct kv *kv, const struct kv_due_option *option, const struct kv_item *item,
+               u64 *due_ms);
+/* Ends some of the sessions whose time has come, the same on all servers. An entry does it before
+ * anything else. */
+void kv_end_due_sessions(struct kv *kv);
+
+#endif

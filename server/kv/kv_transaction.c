@@ -1,0 +1,394 @@
+/* kv_transaction.c - several commands as one: their encoding, and how they are executed. */
+#include "server/kv/kv_transaction.h"
+
+#include "server/kv/kv_execute.h"
+#include "server/kv/kv_lives.h"
+
+enum {
+    SMALL_ANSWER = 128,     /* what a command answers at most that answers no value */
+    WATCHED_HEAD_SIZE = 13, /* of a watched key */
+    WATCHED_LOOKED_AT = 32  /* keys that a new one is compared with */
+};
+
+/* ---- the encoding ---- */
+
+static u8 *add_part(struct buffer *commands, size_t size)
+{
+    ASSERT(size <= UINT32_MAX);
+    u8 *to = buffer_reserve(commands, sizeof(u32) + size);
+    store_u32(to, (u32)size);
+    commands->size += sizeof(u32) + size;
+    return to + sizeof(u32);
+}
+
+void kv_transaction_add_of(struct buffer *commands, const struct kv_limits *limits,
+                           const struct kv_argument *user, enum kv_command command,
+                           const struct kv_argument *arguments, u32 count)
+{
+    u8 *to = add_part(commands, kv_command_size(arguments, count) + kv_user_name_size(user));
+    kv_command_encode_of(limits, user, command, arguments, count, to);
+}
+
+void kv_transaction_add_answered(struct buffer *commands, const void *value, size_t size)
+{
+    u8 *to = add_part(commands, 1 + size);
+    to[0] = KV_ANSWERED;
+    memcpy(to + 1, value, size);
+}
+
+size_t kv_transaction_size(const struct buffer *watched, const struct buffer *commands)
+{
+    return KV_TRANSACTION_HEAD_SIZE + watched->size + commands->size;
+}
+
+void kv_transaction_encode(const struct kv_limits *limits, const struct buffer *watched,
+                           const struct buffer *commands, u8 *to)
+{
+    memset(to, 0, KV_TRANSACTION_HEAD_SIZE);
+    to[0] = KV_TRANSACTION;
+    store_u32(to + 4, limits->answer_bytes_max);
+    store_u32(to + 8, (u32)watched->size);
+    to += KV_TRANSACTION_HEAD_SIZE;
+    if (watched->size > 0)
+        memcpy(to, watched->data, watched->size);
+    if (commands->size > 0)
+        memcpy(to + watched->size, commands->data, commands->size);
+}
+
+size_t kv_transaction_first(const u8 *data, size_t size)
+{
+    return KV_TRANSACTION_HEAD_SIZE + u64_min(load_u32(data + 8), size - KV_TRANSACTION_HEAD_SIZE);
+}
+
+bool kv_transaction_next(const u8 *data, size_t size, size_t *at, struct kv_argument *command)
+{
+    if (size - *at < sizeof(u32) || size - *at - sizeof(u32) < load_u32(data + *at))
+        return false;
+    *command = (struct kv_argument){data + *at + sizeof(u32), load_u32(data + *at)};
+    *at += sizeof(u32) + command->size;
+    return true;
+}
+
+/* ---- watched keys ---- */
+
+struct watched {
+    u64 index; /* of the last entry that was applied then */
+    bool existed;
+    struct kv_argument key;
+};
+
+/* The one that begins at `*at`. Returns false at the end, and where the bytes are wrong. */
+static bool next_watched(const u8 *data, size_t size, size_t *at, struct watched *watched)
+{
+    if (size - *at < WATCHED_HEAD_SIZE)
+        return false;
+    const u8 *from = data + *at;
+    u32 key_size = load_u32(from + 9);
+    if (size - *at - WATCHED_HEAD_SIZE < key_size)
+        return false;
+    *watched = (struct watched){load_u64(from), from[8] != 0, {from + WATCHED_HEAD_SIZE, key_size}};
+    *at += WATCHED_HEAD_SIZE + key_size;
+    return true;
+}
+
+static void append_watched(struct buffer *to, const struct watched *watched)
+{
+    u8 head[WATCHED_HEAD_SIZE];
+    store_u64(head, watched->index);
+    head[8] = watched->existed;
+    store_u32(head + 9, watched->key.size);
+    buffer_append(to, head, sizeof(head));
+    buffer_append(to, watched->key.data, watched->key.size);
+}
+
+/* Whether the key is among the first. What it was then counts, since that was earlier. */
+static bool is_watched(const struct buffer *watched, const struct kv_argument *key)
+{
+    struct watched one;
+    size_t at = 0;
+    for (u32 i = 0; i < WATCHED_LOOKED_AT; i++) {
+        if (!next_watched(watched->data, watched->size, &at, &one))
+            return false;
+        if (one.key.size == key->size && memcmp(one.key.data, key->data, key->size) == 0)
+            return true;
+    }
+    return false;
+}
+
+void kv_watched_add(struct buffer *watched, const u8 *more, size_t size)
+{
+    struct watched one;
+    for (size_t at = 0; next_watched(more, size, &at, &one);)
+        if (!is_watched(watched, &one.key))
+            append_watched(watched, &one);
+}
+
+void kv_execute_watch(struct execution *execution)
+{
+    const struct kv *kv = execution->kv;
+    struct buffer all;
+    if (!kv_knows_newer(kv, execution->answer))
+        return; /* revisions were not kept */
+    buffer_init(&all);
+    for (u32 i = 0; i < execution->count; i++) {
+        const struct kv_place place = kv_place_of(execution, i);
+        append_watched(&all, &(struct watched){kv->now.id.index, place.item != NULL, *place.key});
+    }
+    value_bytes(execution->answer, all.data, all.size);
+    buffer_deinit(&all);
+}
+
+static bool has_changed(struct kv *kv, const struct watched *watched)
+{
+    const struct kv_item *item = kv_find(kv, &watched->key, kv_hash_here(kv, &watched->key));
+    if (watched->existed != (item != NULL))
+        return true;
+    return (item != NULL ? item->revision : kv_last_removal(kv, &watched->key)) > watched->index;
+}
+
+/* ---- executing ---- */
+
+/* One transaction being executed. */
+struct transaction {
+    const u8 *data;
+    size_t size;
+    size_t first;    /* where its first command begins */
+    u32 count;       /* of its commands */
+    u64 values_left; /* bytes of values that may still be answered or copied */
+    bool any_value;  /* one was: the first always may be, for it was set in one piece */
+    u64 names;       /* bytes of keys' names that were answered */
+};
+
+static bool is_answered(const struct kv_argument *part)
+{
+    return part->size > 0 && part->data[0] == KV_ANSWERED;
+}
+
+static bool is_sound(const struct kv_argument *part)
+{
+    enum kv_command command;
+    if (is_answered(part))
+        return value_is_whole(part->data + 1, part->size - 1);
+    return kv_command_decode(part->data, part->size, &command, NULL, 0) == 0 &&
+           kv_transaction_takes(command);
+}
+
+/* Looks at all of it before anything is executed. Returns false when it is no transaction. */
+static bool begin(struct transaction *transaction, const u8 *data, size_t size)
+{
+    struct kv_argument part;
+    struct watched watched;
+    u64 answers = 0;
+    size_t first = kv_transaction_first(data, size);
+    size_t at = KV_TRANSACTION_HEAD_SIZE;
+    *transaction = (struct transaction){.data = data, .size = size, .first = first};
+    while (next_watched(data, first, &at, &watched))
+        continue;
+    if (at != first || first != KV_TRANSACTION_HEAD_SIZE + (size_t)load_u32(data + 8))
+        return false;
+    while (kv_transaction_next(data, size, &at, &part)) {
+        if (!is_sound(&part))
+            return false;
+        answers += is_answered(&part) ? part.size : SMALL_ANSWER;
+        transaction->count++;
+    }
+    u64 max = load_u32(data + 4);
+    transaction->values_left = max - u64_min(max, answers);
+    return at == size && load_u32(data) == KV_TRANSACTION &&
+           transaction->count <= KV_TRANSACTION_COMMANDS_MAX;
+}
+
+static bool may_begin(struct kv *kv, const struct transaction *transaction)
+{
+    struct watched watched;
+    for (size_t at = KV_TRANSACTION_HEAD_SIZE;
+         next_watched(transaction->data, transaction->first, &at, &watched);)
+        if (has_changed(kv, &watched))
+            return false;
+    return true;
+}
+
+/* The bytes that the keys' values have together. */
+static u64 bytes_of_values(struct kv *kv, const struct kv_argument *keys, u32 count)
+{
+    u64 size = 0;
+    for (u32 i = 0; i < count; i++) {
+        const struct kv_item *item = kv_find(kv, &keys[i], kv_hash_here(kv, &keys[i]));
+        size += item == NULL ? 0 : VALUE_AROUND_SIZE + (u64)item->size;
+    }
+    return size;
+}
+
+/* The same of a part of one value. */
+static u64 bytes_of_range(struct kv *kv, const struct kv_argument *arguments)
+{
+    struct kv_range range;
+    u64 whole = bytes_of_values(kv, arguments, 1);
+    if (kv_range_parse(arguments + 1, &range) != NULL || range.first < 0 ||
+        range.last < range.first)
+        return whole;
+    return u64_min(whole, (u64)(range.last - range.first) + 1 + VALUE_AROUND_SIZE);
+}
+
+/* What it costs to look through so many keys, and a table more. */
+static u64 bytes_of_keys(const struct kv *kv, u64 count)
+{
+    return (u64_min(count, kv->count) + kv->count / KV_TABLES) * KV_KEY_WORK;
+}
+
+static u64 bytes_of_scan(struct kv *kv, const struct kv_argument *arguments, u32 count)
+{
+    struct kv_scan_options scan;
+    return kv_scan_options_parse(arguments, count, &scan) == NULL
+               ? bytes_of_keys(kv, u64_min(scan.count, KV_SCAN_KEYS_MAX))
+               : 0;
+}
+
+/* About how many bytes a command would answer or copy that did not come with it. 0: next to none.
+ */
+static u64 bytes_wanted(struct kv *kv, enum kv_command command, const struct kv_argument *arguments,
+                        u32 count)
+{
+    struct kv_set_options set;
+    switch (command) {
+    case KV_GET:
+    case KV_GETDEL:
+    case KV_RAFT_GET:
+    case KV_GETSET:
+    case KV_GETEX:
+    case KV_SETRANGE:
+    case KV_INCRBYFLOAT:
+    case KV_COPY:
+    case KV_RENAME:
+    case KV_RENAMENX:
+        return bytes_of_values(kv, arguments, 1);
+    case KV_MGET:
+        return bytes_of_values(kv, arguments, count);
+    case KV_GETRANGE:
+    case KV_SUBSTR:
+        return bytes_of_range(kv, arguments);
+    case KV_SET:
+        return kv_set_options_parse(arguments + 2, count - 2, &set) == NULL && set.get
+                   ? bytes_of_values(kv, arguments, 1)
+                   : 0;
+    case KV_SCAN:
+        return bytes_of_scan(kv, arguments, count);
+    case KV_KEYS:
+        return bytes_of_keys(kv, KV_KEYS_MAX);
+    case KV_STATE:
+        return KV_STATE_BYTES_MAX;
+    case KV_MSET:
+    case KV_MSETNX:
+    case KV_DEL:
+    case KV_UNLINK:
+    case KV_EXISTS:
+    case KV_TOUCH:
+    case KV_INCR:
+    case KV_INCRBY:
+    case KV_DECR:
+    case KV_DECRBY:
+    case KV_APPEND:
+    case KV_STRLEN:
+    case KV_CAS:
+    case KV_RAFT_CAS:
+    case KV_TYPE:
+    case KV_DBSIZE:
+    case KV_RANDOMKEY:
+    case KV_FLUSHALL:
+    case KV_RAFT_BIND:
+    case KV_EXPIRE:
+    case KV_PEXPIRE:
+    case KV_EXPIREAT:
+    case KV_PEXPIREAT:
+    case KV_PERSIST:
+    case KV_TTL:
+    case KV_PTTL:
+    case KV_EXPIRETIME:
+    case KV_PEXPIRETIME:
+    case KV_SETEX:
+    case KV_PSETEX:
+    case KV_SETNX:
+        return 0;
+    case KV_WATCH:
+    case KV_RAFT_USER:
+    case KV_RAFT_SESSION:
+    case KV_RAFT_DO:
+    case KV_NONE:
+    case KV_COMMAND_END:
+        break;
+    }
+    UNREACHABLE();
+}
+
+static void refuse(const struct transaction *transaction, struct buffer *answer)
+{
+    value_error(answer,
+                "ERR not executed: what this transaction answers and copies would have more than "
+                "%u bytes (max-answer-bytes)",
+                load_u32(transaction->data + 4));
+}
+
+/* Whether the command may do what it wants so many bytes for. */
+static bool may_execute(struct transaction *transaction, u64 size)
+{
+    if (size > transaction->values_left && transaction->any_value)
+        return false;
+    transaction->any_value |= size > 0;
+    transaction->values_left -= u64_min(size, transaction->values_left);
+    return true;
+}
+
+/* The answer begins at `start`. What names of keys it has is known only where somebody waits for
+ * it; and may be decided there, since such a command changes nothing. */
+static void bound_names(struct transaction *transaction, enum kv_command command, size_t start,
+                        struct buffer *answer)
+{
+    if (answer == NULL || (command != KV_SCAN && command != KV_KEYS && command != KV_STATE))
+        return;
+    transaction->names += answer->size - start;
+    if (transaction->names <= load_u32(transaction->data + 4))
+        return;
+    answer->size = start;
+    refuse(transaction, answer);
+}
+
+static void execute_part(struct kv *kv, struct transaction *transaction,
+                         const struct kv_argument *part, struct buffer *answer)
+{
+    enum kv_command command;
+    u32 count;
+    if (is_answered(part)) {
+        if (answer != NULL)
+            buffer_append(answer, part->data + 1, part->size - 1);
+        return;
+    }
+    bool decoded = kv_decode(kv, part->data, part->size, &command, &count);
+    ASSERT(decoded);
+    size_t start = answer == NULL ? 0 : answer->size;
+    if (may_execute(transaction, bytes_wanted(kv, command, kv->arguments, count))) {
+        kv_execute(kv, command, load_u32(part->data + 4), kv->arguments, count, answer);
+        bound_names(transaction, command, start, answer);
+    } else {
+        refuse(transaction, answer);
+    }
+    (void)kv_garbage_free(kv, KV_GARBAGE_EACH_COMMAND);
+}
+
+void kv_execute_transaction(struct kv *kv, const u8 *data, size_t size, struct buffer *answer)
+{
+    struct transaction transaction;
+    struct kv_argument part;
+    if (!begin(&transaction, data, size)) {
+        value_error(answer, "ERR the committed bytes are no transaction");
+        return;
+    }
+    if (!kv_knows_newer(kv, answer))
+        return;
+    if (!may_begin(kv, &transaction)) {
+        value_null_array(answer);
+        return;
+    }
+    value_array(answer, transaction.count);
+    for (size_t at = transaction.first; kv_transaction_next(data, size, &at, &part);)
+        execute_part(kv, &transaction, &part, answer);
+}

@@ -1,0 +1,83 @@
+/* kv_transaction.h - several commands as one: what WATCH, MULTI and EXEC make.
+ *
+ * A transaction is one write, so it is one log entry, and its commands are executed one behind the
+ * other with nothing between them. As in Redis, one that fails (INCR of a word) has an error for an
+ * answer, and the others are executed. The answer is a list of theirs.
+ *
+ * Watched keys. KV_WATCH is a read that answers, as bytes, what each key was and when: whether it
+ * existed, and the index of the last entry applied. Those bytes come back with the transaction, and
+ * nothing is executed if one of the keys has changed since: if a key that existed is gone or has a
+ * later revision; if one that did not exist does, or a key of its group (kv_last_removal) was
+ * removed since, for then it may have come and gone. So a transaction may fail in vain, and never
+ * succeeds wrongly. Then the answer is a null list.
+ *
+ * Encoding, in the place of a command's (kv.h), little-endian:
+ *   u8 KV_TRANSACTION, u8[3] 0, u32 the largest answer in bytes, u32 size of what follows about
+ *   watched keys; for each of them: u64 index, u8 whether it existed, u32 size, the key;
+ *   then for each command, in order: u32 size, and so many bytes:
+ *     its encoding; or u8 KV_ANSWERED and a value: it has been answered already, without the
+ * machine (PING). If any of that is not so, nothing is executed.
+ *
+ * What the commands may cost. A few bytes may ask for a large value, or copy it, many times. So the
+ * values that a transaction answers and copies may have the size of the largest answer together;
+ * the command that goes beyond does nothing, and has an error for an answer. That is decided by the
+ * sizes of the values, before it does anything, so that all servers decide it alike, also those
+ * where nobody waits. */
+#ifndef MAILRAFT_MACHINE_KV_TRANSACTION_H
+#define MAILRAFT_MACHINE_KV_TRANSACTION_H
+
+#include "server/kv/kv.h"
+
+enum {
+    KV_TRANSACTION = 255, /* no command has this number */
+    KV_ANSWERED = KV_NONE,
+    KV_TRANSACTION_HEAD_SIZE = 12,
+    KV_TRANSACTION_COMMANDS_MAX = 64 * 1024
+};
+
+/* Whether the command may be among those of a transaction. */
+static inline bool kv_transaction_takes(enum kv_command command)
+{
+    return command != KV_WATCH && command != KV_RAFT_SESSION && command != KV_RAFT_DO &&
+           command != KV_RAFT_USER;
+}
+
+/* Appends a command to those of a transaction; the arguments are borrowed. `user`: as for
+ * kv_command_encode_of. Thread: any. */
+void kv_transaction_add_of(struct buffer *commands, const struct kv_limits *limits,
+                           const struct kv_argument *user, enum kv_command command,
+                           const struct kv_argument *arguments, u32 count);
+static inline void kv_transaction_add(struct buffer *commands, const struct kv_limits *limits,
+                                      enum kv_command command, const struct kv_argument *arguments,
+                                      u32 count)
+{
+    kv_transaction_add_of(commands, limits, &(const struct kv_argument){0}, command, arguments,
+                          count);
+}
+/* The same for one that has its answer, a value. */
+void kv_transaction_add_answered(struct buffer *commands, const void *value, size_t size);
+
+/* Adds what KV_WATCH has answered to what was watched before. A key that is watched again is not
+ * kept twice, as long as there are few. Thread: any. */
+void kv_watched_add(struct buffer *watched, const u8 *more, size_t size);
+
+/* Bytes of the transaction with these commands under that condition, and its encoding (`to` has
+ * that room). Thread: any. */
+size_t kv_transaction_size(const struct buffer *watched, const struct buffer *commands);
+void kv_transaction_encode(const struct kv_limits *limits, const struct buffer *watched,
+                           const struct buffer *commands, u8 *to);
+
+/* Whether the bytes say that they are a transaction. */
+static inline bool kv_transaction_is(const u8 *data, size_t size)
+{
+    return size >= KV_TRANSACTION_HEAD_SIZE && data[0] == KV_TRANSACTION;
+}
+
+/* Where the first command of a transaction begins. */
+size_t kv_transaction_first(const u8 *data, size_t size);
+/* Goes through the commands: `*at` is where the next one begins. Sets `command` to its bytes within
+ * the transaction's. Returns false at the end, and where the bytes are wrong: then `*at` is not
+ * `size`. */
+bool kv_transaction_next(const u8 *data, size_t size, size_t *at, struct kv_argument *command);
+
+#endif

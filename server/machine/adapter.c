@@ -1,0 +1,382 @@
+/* adapter.c - see adapter.h.
+ *
+ * A taken state, little-endian: ADAPTER_MAGIC, u64 digest, then what the machine has written. */
+#include "server/machine/adapter.h"
+
+#include "common/crc32c.h"
+#include "common/memory.h"
+#include "common/value.h"
+
+#define ADAPTER_MAGIC "ownstat1"
+
+enum { MAGIC_SIZE = 8, HEAD_SIZE = 16 };
+
+struct adapter {
+    struct machine machine;
+    struct mailraft_machine own; /* a copy; what its version does not know yet is NULL */
+    void *state;
+    u64 digest;
+    struct buffer answer; /* the one that is being made */
+
+    /* While a state is taken. */
+    bool saving;         /* save_begin was called, and save_end was not */
+    bool more;           /* save_next has not come to the end */
+    struct buffer taken; /* bytes of it, of which the first `given` were handed on */
+    size_t given;
+
+    /* While one is restored. */
+    u8 head[HEAD_SIZE];
+    u32 head_size;          /* bytes of it that have come */
+    struct buffer restored; /* for `restore`: all that came behind it */
+};
+
+/* ---- where a thread is ---- */
+
+static _Thread_local u32 depth;
+
+bool adapter_is_inside(void)
+{
+    return depth > 0;
+}
+
+/* ---- writers and readers ---- */
+
+struct answer_writer {
+    struct mailraft_writer writer;
+    struct buffer *to; /* NULL: nobody waits for it */
+    u64 size;          /* of all that was written, even if it was too much to keep */
+    u32 checksum;
+};
+
+static void write_answer(struct mailraft_writer *writer, const void *data, size_t size)
+{
+    struct answer_writer *self = CONTAINER_OF(writer, struct answer_writer, writer);
+    self->size += size;
+    self->checksum = crc32c(self->checksum, data, size);
+    if (size > 0 && self->to != NULL && self->size <= ADAPTER_ANSWER_MAX)
+        buffer_append(self->to, data, size);
+}
+
+/* Appends what was written to `answer`, as one value. */
+static void give_answer(const struct answer_writer *writer, const char *whose,
+                        struct buffer *answer)
+{
+    if (writer->size > ADAPTER_ANSWER_MAX)
+        value_error(answer, "ERR %s answer is larger than %d MiB", whose,
+                    ADAPTER_ANSWER_MAX / (1024 * 1024));
+    else
+        value_bytes(answer, writer->to->data, writer->to->size);
+}
+
+struct state_writer {
+    struct mailraft_writer writer;
+    struct buffer *to;
+};
+
+static void write_state(struct mailraft_writer *writer, const void *data, size_t size)
+{
+    if (size > 0)
+        buffer_append(CONTAINER_OF(writer, struct state_writer, writer)->to, data, size);
+}
+
+struct state_reader {
+    struct mailraft_reader reader;
+    const struct buffer *from;
+    size_t at;
+};
+
+static size_t read_state(struct mailraft_reader *reader, void *data, size_t size)
+{
+    struct state_reader *self = CONTAINER_OF(reader, struct state_reader, reader);
+    size_t count = u64_min(size, self->from->size - self->at);
+    if (count > 0)
+        memcpy(data, self->from->data + self->at, count);
+    self->at += count;
+    return count;
+}
+
+/* ---- commands ---- */
+
+static struct adapter *adapter_of(struct machine *machine)
+{
+    return CONTAINER_OF(machine, struct adapter, machine);
+}
+
+static const struct adapter *adapter_of_const(const struct machine *machine)
+{
+    const void *start = (const char *)machine - offsetof(struct adapter, machine);
+    return start;
+}
+
+static struct mailraft_entry entry_of(const struct machine_context *context)
+{
+    return (struct mailraft_entry){.size = sizeof(struct mailraft_entry),
+                                   .term = context->id.term,
+                                   .index = context->id.index,
+                                   .time_ns = context->time_ns,
+                                   .server = context->taker};
+}
+
+static struct answer_writer begin_answer(struct adapter *self, bool awaited)
+{
+    buffer_clear(&self->answer);
+    return (struct answer_writer){.writer = {sizeof(struct mailraft_writer), write_answer},
+                                  .to = awaited ? &self->answer : NULL};
+}
+
+/* A large answer must not stay in memory for ever. */
+static void end_answer(struct adapter *self)
+{
+    enum { KEPT = 1024 * 1024 };
+    if (self->answer.capacity > KEPT)
+        buffer_deinit(&self->answer);
+}
+
+/* Depends on all that went into it and on its order (the last steps of splitmix64). */
+static u64 digest_add(u64 digest, u64 more)
+{
+    u64 mixed = (digest ^ more) + 0x9e3779b97f4a7c15;
+    mixed = (mixed ^ mixed >> 30) * 0xbf58476d1ce4e5b9;
+    mixed = (mixed ^ mixed >> 27) * 0x94d049bb133111eb;
+    return mixed ^ mixed >> 31;
+}
+
+static void apply(struct machine *machine, const struct machine_context *context, const u8 *command,
+                  size_t size, struct buffer *answer)
+{
+    struct adapter *self = adapter_of(machine);
+    struct mailraft_entry entry = entry_of(context);
+    struct answer_writer writer = begin_answer(self, answer != NULL);
+    depth++;
+    self->own.apply(self->state, &entry, command, size, &writer.writer);
+    depth--;
+    self->digest = digest_add(self->digest, (u64)crc32c(0, command, size) << 32 | writer.checksum);
+    if (answer != NULL)
+        give_answer(&writer, "the command was executed, but its", answer);
+    end_answer(self);
+}
+
+static void answer_question(struct machine *machine, const struct machine_context *context,
+                            const u8 *question, size_t size, struct buffer *answer)
+{
+    struct adapter *self = adapter_of(machine);
+    struct mailraft_entry entry = entry_of(context);
+    if (size == 0) {
+        value_bytes(answer, NULL, 0);
+        return;
+    }
+    if (self->own.read == NULL) {
+        value_error(answer, "ERR this machine answers no questions");
+        return;
+    }
+    struct answer_writer writer = begin_answer(self, true);
+    depth++;
+    self->own.read(self->state, &entry, question, size, &writer.writer);
+    depth--;
+    give_answer(&writer, "the", answer);
+    end_answer(self);
+}
+
+static u64 digest(const struct machine *machine)
+{
+    return adapter_of_const(machine)->digest;
+}
+
+/* ---- taking the state ---- */
+
+static void snapshot_begin(struct machine *machine)
+{
+    struct adapter *self = adapter_of(machine);
+    u8 head[HEAD_SIZE];
+    memcpy(head, ADAPTER_MAGIC, MAGIC_SIZE);
+    store_u64(head + MAGIC_SIZE, self->digest);
+    buffer_append(&self->taken, head, HEAD_SIZE);
+    struct state_writer writer = {{sizeof(struct mailraft_writer), write_state}, &self->taken};
+    self->saving = self->more = self->own.save_begin != NULL;
+    depth++;
+    if (self->saving)
+        self->own.save_begin(self->state);
+    else
+        self->own.save(self->state, &writer.writer);
+    depth--;
+}
+
+/* Machines may write more at once than is wanted: it is handed on in pieces. */
+static bool snapshot_next(struct machine *machine, u64 bytes_max, struct buffer *to)
+{
+    struct adapter *self = adapter_of(machine);
+    if (self->given == self->taken.size && self->more) {
+        struct state_writer writer = {{sizeof(struct mailraft_writer), write_state}, &self->taken};
+        buffer_clear(&self->taken);
+        self->given = 0;
+        depth++;
+        self->more = self->own.save_next(self->state, bytes_max, &writer.writer);
+        depth--;
+    }
+    size_t size = u64_min(bytes_max, self->taken.size - self->given);
+    if (size > 0)
+        buffer_append(to, self->taken.data + self->given, size);
+    self->given += size;
+    return self->more || self->given < self->taken.size;
+}
+
+static void snapshot_end(struct machine *machine)
+{
+    struct adapter *self = adapter_of(machine);
+    if (self->saving) {
+        depth++;
+        self->own.save_end(self->state);
+        depth--;
+    }
+    self->saving = self->more = false;
+    buffer_deinit(&self->taken);
+    self->given = 0;
+}
+
+/* ---- restoring ---- */
+
+/* Takes what belongs to the head, and returns how many bytes that were. */
+static size_t take_head(struct adapter *self, const u8 *data, size_t size)
+{
+    size_t count = u64_min(HEAD_SIZE - self->head_size, size);
+    if (count == 0)
+        return 0;
+    memcpy(self->head + self->head_size, data, count);
+    self->head_size += (u32)count;
+    self->digest = load_u64(self->head + MAGIC_SIZE);
+    return count;
+}
+
+static bool head_is_right(const struct adapter *self)
+{
+    return self->head_size == HEAD_SIZE && memcmp(self->head, ADAPTER_MAGIC, MAGIC_SIZE) == 0;
+}
+
+static bool restore(struct machine *machine, const u8 *data, size_t size)
+{
+    struct adapter *self = adapter_of(machine);
+    size_t taken = take_head(self, data, size);
+    if (taken == size)
+        return true;
+    if (!head_is_right(self))
+        return false;
+    if (self->own.restore_next == NULL) {
+        buffer_append(&self->restored, data + taken, size - taken);
+        return true;
+    }
+    depth++;
+    bool right = self->own.restore_next(self->state, data + taken, size - taken);
+    depth--;
+    return right;
+}
+
+/* A machine that leaves bytes over has not understood them. */
+static bool restore_all(struct adapter *self)
+{
+    struct state_reader reader = {{sizeof(struct mailraft_reader), read_state}, &self->restored, 0};
+    bool right = self->own.restore(self->state, &reader.reader);
+    right = right && reader.at == self->restored.size;
+    buffer_deinit(&self->restored);
+    return right;
+}
+
+static bool restore_end(struct machine *machine)
+{
+    struct adapter *self = adapter_of(machine);
+    if (!head_is_right(self))
+        return false;
+    depth++;
+    bool right = self->own.restore_next != NULL ? self->own.restore_next(self->state, NULL, 0)
+                                                : restore_all(self);
+    depth--;
+    return right;
+}
+
+/* ---- life ---- */
+
+static struct machine *create_empty(const struct machine *machine)
+{
+    return adapter_create(&adapter_of_const(machine)->own);
+}
+
+static void destroy(struct machine *machine)
+{
+    struct adapter *self = adapter_of(machine);
+    snapshot_end(machine);
+    depth++;
+    self->own.destroy(self->state);
+    depth--;
+    buffer_deinit(&self->restored);
+    buffer_deinit(&self->answer);
+    memory_free(self);
+}
+
+static const struct machine_ops ops_without_snapshots = {
+    .apply = apply, .read = answer_question, .digest = digest, .destroy = destroy, .insists = true};
+
+static const struct machine_ops ops = {
+    .apply = apply,
+    .read = answer_question,
+    .digest = digest,
+    .destroy = destroy,
+    .snapshot_begin = snapshot_begin,
+    .snapshot_next = snapshot_next,
+    .snapshot_end = snapshot_end,
+    .restore = restore,
+    .restore_end = restore_end,
+    .insists = true,
+    .create_empty = create_empty,
+};
+
+/* As this version knows it: an older program's is shorter. */
+static struct mailraft_machine copy_of(const struct mailraft_machine *machine)
+{
+    struct mailraft_machine copy = {0};
+    memcpy(&copy, machine, u64_min(machine->size, sizeof(copy)));
+    copy.size = sizeof(copy);
+    return copy;
+}
+
+/* Whether a newer program has set something that this version does not know. */
+static bool asks_for_more(const struct mailraft_machine *machine)
+{
+    const u8 *bytes = (const u8 *)machine;
+    for (size_t i = sizeof(*machine); i < machine->size; i++) {
+        if (bytes[i] != 0)
+            return true;
+    }
+    return false;
+}
+
+const char *adapter_check(const struct mailraft_machine *machine)
+{
+    if (machine->size < offsetof(struct mailraft_machine, read))
+        return "has no size: it begins with .size = sizeof(struct mailraft_machine)";
+    if (asks_for_more(machine))
+        return "was made for a newer version of the library";
+    struct mailraft_machine own = copy_of(machine);
+    if (own.create == NULL || own.destroy == NULL || own.apply == NULL)
+        return "lacks a function: create, destroy and apply must be there";
+    bool begins = own.save_begin != NULL;
+    if (begins != (own.save_next != NULL) || begins != (own.save_end != NULL))
+        return "has only some of save_begin, save_next and save_end: they go together";
+    if ((own.save != NULL || begins) != (own.restore != NULL || own.restore_next != NULL))
+        return "can save its state or restore it, but not both: snapshots need both, or neither";
+    return NULL;
+}
+
+struct machine *adapter_create(const struct mailraft_machine *machine)
+{
+    struct adapter *self = memory_alloc_zero(1, sizeof(*self));
+    ASSERT(adapter_check(machine) == NULL);
+    self->own = copy_of(machine);
+    bool has_snapshots = self->own.save != NULL || self->own.save_begin != NULL;
+    self->machine.ops = has_snapshots ? &ops : &ops_without_snapshots;
+    buffer_init(&self->answer);
+    buffer_init(&self->taken);
+    buffer_init(&self->restored);
+    depth++;
+    self->state = self->own.create(self->own.context);
+    depth--;
+    return &self->machine;
+}

@@ -1,0 +1,342 @@
+/* main.c - raftd: a key-value store of mailraft.h as a program, with a command line and signals.
+ *
+ * main waits for signals; the server has threads of its own, and is started by another one, so that
+ * a signal can end it before it runs. */
+#include <stdio.h>
+#include <string.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+#include "common/process.h"
+#include "common/progress_bar.h"
+#include "common/report.h"
+#include "common/sync.h"
+#include "server/include/mailraft.h"
+#include "server/raftd/arguments.h"
+#include "server/raftd/crash.h"
+#include "server/raftd/heap.h"
+#include "server/raftd/log_file.h"
+#include "server/raftd/signals.h"
+#include "server/raftd/supervisor.h"
+#include "server/raftd/web.h"
+
+struct raftd {
+    struct arguments arguments;
+    struct mailraft_options options;
+    char data[DATA_PATH_SIZE];
+    char settings[256]; /* the command line's */
+    struct signals signals;
+    struct supervisor supervisor;
+    struct mailraft *server;
+    struct web *web;              /* NULL: nothing is answered by HTTP */
+    struct mailraft_error error;  /* why it does not run */
+    struct progress_bar progress; /* of a restore */
+};
+
+/* What a process that ends so gives to exit(). */
+static int exit_code(enum mailraft_result result)
+{
+    switch (result) {
+    case MAILRAFT_OK:
+    case MAILRAFT_STOPPED: /* by a signal, before it ran */
+        return EX_OK;
+    case MAILRAFT_CORRUPT:
+        return EX_DATAERR;
+    case MAILRAFT_MISSING:
+        return EX_NOINPUT;
+    case MAILRAFT_UNAVAILABLE:
+    case MAILRAFT_NO_LEADER:
+        return EX_UNAVAILABLE;
+    case MAILRAFT_SYSTEM:
+        return EX_OSERR;
+    case MAILRAFT_EXISTS:
+        return EX_CANTCREAT;
+    case MAILRAFT_IO:
+    case MAILRAFT_NO_SPACE:
+        return EX_IOERR;
+    case MAILRAFT_LOCKED:
+    case MAILRAFT_BUSY:
+        return EX_TEMPFAIL;
+    case MAILRAFT_REMOVED:
+        return EX_NOPERM;
+    case MAILRAFT_WRONG:
+    case MAILRAFT_MISMATCH:
+        return EX_CONFIG;
+    case MAILRAFT_REFUSED:
+    case MAILRAFT_MISUSE:
+        return EX_USAGE;
+    case MAILRAFT_TOO_LARGE:
+    case MAILRAFT_UNKNOWN:
+        break; /* results of commands */
+    }
+    return EX_SOFTWARE;
+}
+
+static int fail(const struct raftd *raftd)
+{
+    if (exit_code(raftd->error.result) != EX_OK) {
+        char text[sizeof(raftd->error.text) + 16];
+        int size = snprintf(text, sizeof(text), "raftd: %s\n", raftd->error.text);
+        check_last_words(text, (size_t)size);
+    }
+    return exit_code(raftd->error.result);
+}
+
+/* ---- the command line ---- */
+
+static bool take_words(struct raftd *raftd)
+{
+    const struct arguments *arguments = &raftd->arguments;
+    enum report_level level;
+    const char *format = arguments->log_format;
+    struct mailraft_error *error = &raftd->error;
+    if (arguments->log_level != NULL && !report_level_parse(arguments->log_level, &level)) {
+        error->result = MAILRAFT_MISUSE;
+        (void)snprintf(error->text, sizeof(error->text),
+                       "--log-level %s: expected error, warn, info or debug", arguments->log_level);
+        return false;
+    }
+    if (format != NULL && strcmp(format, "logfmt") != 0 && strcmp(format, "json") != 0) {
+        error->result = MAILRAFT_MISUSE;
+        (void)snprintf(error->text, sizeof(error->text), "--log-format %s: expected logfmt or json",
+                       format);
+        return false;
+    }
+    (void)snprintf(raftd->settings, sizeof(raftd->settings), "%s%s\n%s%s\n",
+                   arguments->log_level != NULL ? "log-level " : "",
+                   arguments->log_level != NULL ? arguments->log_level : "",
+                   format != NULL ? "log-format " : "", format != NULL ? format : "");
+    return true;
+}
+
+static void tell_end(void *context)
+{
+    struct raftd *raftd = context;
+    signals_ended(&raftd->signals);
+}
+
+static void show_progress(void *context, uint64_t done, uint64_t total)
+{
+    struct raftd *raftd = context;
+    if (raftd->progress.total != total)
+        progress_bar_begin(&raftd->progress, "restore", 0, total);
+    progress_bar_note(&raftd->progress, done);
+}
+
+static void choose(struct raftd *raftd)
+{
+    const struct arguments *arguments = &raftd->arguments;
+    struct mailraft_options *options = &raftd->options;
+    options->id = (uint32_t)arguments->id;
+    options->config_file = arguments->config;
+    options->config = raftd->settings;
+    options->data = arguments->data;
+    options->design = arguments->design;
+    options->trace = arguments->trace;
+    options->allow_faults = arguments->allow_faults;
+    options->consent = arguments->consent;
+    options->say = mailraft_say_stderr;
+    options->ended = tell_end;
+    options->progress = show_progress;
+    options->context = raftd;
+    if (arguments->bootstrap)
+        options->founding = MAILRAFT_FOUND;
+    if (arguments->init)
+        options->founding = MAILRAFT_JOIN;
+    if (arguments->restore != NULL)
+        options->founding = MAILRAFT_RESTORE;
+    if (arguments->force_new_cluster != NULL)
+        options->founding = MAILRAFT_SALVAGE;
+    options->from = arguments->restore != NULL ? arguments->restore : arguments->force_new_cluster;
+}
+
+/* data/N, unless the command line names another. */
+static void choose_data(struct raftd *raftd)
+{
+    if (raftd->options.data == NULL) {
+        (void)snprintf(raftd->data, sizeof(raftd->data), "data/%u", raftd->options.id);
+        raftd->options.data = raftd->data;
+    }
+}
+
+/* ---- making ---- */
+
+static int make(struct raftd *raftd)
+{
+    struct mailraft_answer told = MAILRAFT_ANSWER;
+    choose_data(raftd);
+    (void)mailraft_make(&raftd->options, &told, &raftd->error);
+    progress_bar_end(&raftd->progress);
+    if (told.data_size > 0)
+        (void)fwrite(told.data, told.data_size, 1, stdout);
+    mailraft_answer_free(&told);
+    return fail(raftd);
+}
+
+/* Makes this server a member, and then its directory. */
+static int join(struct raftd *raftd)
+{
+    const struct arguments *arguments = &raftd->arguments;
+    struct mailraft_options *options = &raftd->options;
+    if (arguments->id != 0)
+        choose_data(raftd);
+    bool has_config = access(arguments->config, F_OK) == 0;
+    struct mailraft_answer told = MAILRAFT_ANSWER;
+    if (mailraft_join(options, arguments->join, arguments->listen, arguments->learner, &options->id,
+                      &told, &raftd->error) != MAILRAFT_OK)
+        return fail(raftd);
+    printf("%s, and %s when it runs: raftd --config %s --id %u", (const char *)told.data,
+           arguments->learner ? "follows it" : "gets a vote as soon as it has caught up,",
+           arguments->config, options->id);
+    mailraft_answer_free(&told);
+    choose_data(raftd);
+    printf(" --data %s\n", options->data);
+    if (!has_config)
+        printf("%s names the members, and nothing else: if theirs has cluster-secret, requirepass "
+               "or lines that begin with tls-, client-tls or peer-tls, copy those first\n",
+               arguments->config);
+    return make(raftd);
+}
+
+/* The password goes to the one who asks, and nowhere else. */
+static int make_rescue(struct raftd *raftd)
+{
+    struct mailraft_answer password = MAILRAFT_ANSWER;
+    choose_data(raftd);
+    if (mailraft_rescue(&raftd->options, &password, &raftd->error) == MAILRAFT_OK)
+        printf(
+            "start server %u (again): then user rescue may do everything there, with the password "
+            "%s\n",
+            raftd->options.id, (const char *)password.data);
+    mailraft_answer_free(&password);
+    return fail(raftd);
+}
+
+/* ---- running ---- */
+
+static void start(void *argument)
+{
+    struct raftd *raftd = argument;
+    struct error error;
+    if (mailraft_start(raftd->server, &raftd->error) != MAILRAFT_OK)
+        signals_ended(&raftd->signals);
+    else if (supervisor_ready(&raftd->supervisor, raftd->server, &error) != ERROR_NONE)
+        mailraft_say(raftd->server, MAILRAFT_SAY_ERROR, error.text);
+}
+
+static void read_again(struct raftd *raftd)
+{
+    supervisor_reloading(&raftd->supervisor, true);
+    (void)mailraft_reload(raftd->server, NULL); /* what became of it is said */
+    supervisor_reloading(&raftd->supervisor, false);
+}
+
+static void open_log_again(struct raftd *raftd)
+{
+    struct error error;
+    const char *path = raftd->arguments.log_file;
+    if (log_file_open(path, &error) != ERROR_NONE)
+        mailraft_say(raftd->server, MAILRAFT_SAY_ERROR, error.text);
+    else
+        mailraft_say(raftd->server, MAILRAFT_SAY_INFO, "SIGUSR1: the log file was opened again");
+}
+
+/* Until a signal ends it, or it ends by itself. */
+static void attend(struct raftd *raftd)
+{
+    int number = 0;
+    enum signal_event event;
+    do {
+        event = signals_wait(&raftd->signals, raftd->server, &number);
+        if (event == SIGNAL_READ_AGAIN)
+            read_again(raftd);
+        else if (event == SIGNAL_OPEN_LOG)
+            open_log_again(raftd);
+    } while (event == SIGNAL_READ_AGAIN || event == SIGNAL_OPEN_LOG);
+    supervisor_stopping(&raftd->supervisor);
+    if (event != SIGNAL_STOP)
+        return;
+    char sentence[160];
+    (void)snprintf(sentence, sizeof(sentence),
+                   "stopping because of SIG%s: what is under way is answered first; another "
+                   "SIGTERM or SIGINT ends it at once",
+                   sigabbrev_np(number));
+    mailraft_say(raftd->server, MAILRAFT_SAY_INFO, sentence);
+}
+
+static bool open_log(struct raftd *raftd)
+{
+    struct error error;
+    if (raftd->arguments.log_file == NULL ||
+        log_file_open(raftd->arguments.log_file, &error) == ERROR_NONE)
+        return true;
+    raftd->error.result = MAILRAFT_IO;
+    (void)snprintf(raftd->error.text, sizeof(raftd->error.text), "%s", error.text);
+    return false;
+}
+
+static bool open_web(struct raftd *raftd)
+{
+    struct error error;
+    enum error_code code = web_open(raftd->server, raftd->options.id, &raftd->web, &error);
+    if (code == ERROR_NONE)
+        return true;
+    raftd->error.result = code == ERROR_UNAVAILABLE ? MAILRAFT_UNAVAILABLE
+                          : code == ERROR_SYSTEM    ? MAILRAFT_SYSTEM
+                                                    : MAILRAFT_WRONG;
+    (void)snprintf(raftd->error.text, sizeof(raftd->error.text), "%s", error.text);
+    return false;
+}
+
+static int serve(struct raftd *raftd)
+{
+    struct thread starter = {0};
+    struct error error;
+    choose_data(raftd);
+    supervisor_begin(&raftd->supervisor);
+    if (!open_log(raftd))
+        return fail(raftd);
+    raftd->signals.has_log_file = raftd->arguments.log_file != NULL;
+    if (mailraft_create(&raftd->options, &raftd->server, &raftd->error) != MAILRAFT_OK)
+        return fail(raftd);
+    if (!open_web(raftd)) {
+        mailraft_destroy(raftd->server);
+        return fail(raftd);
+    }
+    if (thread_start(&starter, "start", start, raftd, &error) != ERROR_NONE) {
+        raftd->error.result = MAILRAFT_SYSTEM;
+        (void)snprintf(raftd->error.text, sizeof(raftd->error.text), "%s", error.text);
+        return fail(raftd);
+    }
+    attend(raftd);
+    signals_release(&raftd->signals);
+    struct mailraft_error end = MAILRAFT_ERROR;
+    (void)mailraft_stop(raftd->server, &end);
+    thread_join(&starter);
+    supervisor_end(&raftd->supervisor);
+    if (raftd->error.result == MAILRAFT_OK)
+        raftd->error = end;
+    web_close(raftd->web);
+    mailraft_destroy(raftd->server);
+    return fail(raftd);
+}
+
+int main(int argc, char **argv)
+{
+    static struct raftd raftd = {.arguments = {.config = "cluster.conf"},
+                                 .options = MAILRAFT_OPTIONS,
+                                 .error = MAILRAFT_ERROR};
+    heap_begin(argv);
+    process_begin("raftd");
+    arguments_parse(argc, argv, &raftd.arguments);
+    crash_begin(raftd.arguments.full_core);
+    signals_begin(&raftd.signals);
+    if (!take_words(&raftd))
+        return fail(&raftd);
+    choose(&raftd);
+    if (raftd.arguments.rescue)
+        return make_rescue(&raftd);
+    if (raftd.arguments.join != NULL)
+        return join(&raftd);
+    return raftd.options.founding != MAILRAFT_EXISTING ? make(&raftd) : serve(&raftd);
+}

@@ -1,0 +1,136 @@
+/* reread.c - see reread.h. */
+#include "server/settings/reread.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "common/memory.h"
+
+enum { CHANGES_MAX = CONFIG_KEYS_MAX };
+
+struct change {
+    const char *key;
+    char *wanted; /* NULL: done with */
+};
+
+struct changes {
+    struct report *report;
+    const char *path;
+    const char *given;
+    u32 count;
+    struct change change[CHANGES_MAX];
+};
+
+/* ---- what the file says otherwise ---- */
+
+bool reread_is_given(const char *lines, const char *key)
+{
+    size_t size = strlen(key);
+    for (const char *at = lines; at != NULL && *at != '\0'; at = strchr(at, '\n')) {
+        at += strspn(at, " \t\n");
+        if (strncasecmp(at, key, size) == 0 && strchr(" \t", at[size]) != NULL)
+            return true;
+    }
+    return false;
+}
+
+static const char *shown(const char *value)
+{
+    return value[0] == '\0' ? "\"\"" : value;
+}
+
+static void note_difference(void *context, const struct config_key *key, const char *now,
+                            const char *wanted)
+{
+    struct changes *changes = context;
+    if (strcmp(key->name, "user") == 0) {
+        REPORT(
+            changes->report, REPORT_WARN, "raftd",
+            "%s has other user lines now: they count only for --bootstrap, later use ACL SETUSER",
+            changes->path);
+    } else if (now == NULL) {
+        REPORT(
+            changes->report, REPORT_WARN, "raftd",
+            "%s has another %s now: the one before it holds until this server is started again%s",
+            changes->path, key->name,
+            strcmp(key->name, "requirepass") == 0
+                ? "; clients' passwords that were set by ACL SETUSER are changed by that alone"
+                : "");
+    } else if (reread_is_given(changes->given, key->name)) {
+        REPORT(changes->report, REPORT_INFO, "raftd",
+               "%s says %s %s; it stays %s, as the command line has it", changes->path, key->name,
+               shown(wanted), shown(now));
+    } else if ((key->flags & CONFIG_RUNTIME) == 0) {
+        REPORT(changes->report, REPORT_WARN, "raftd",
+               "%s says %s %s now; it stays %s until this server is started again", changes->path,
+               key->name, shown(wanted), shown(now));
+    } else {
+        changes->change[changes->count++] = (struct change){key->name, memory_copy_string(wanted)};
+    }
+}
+
+/* ---- one key ---- */
+
+static enum error_code check_one(struct settings *settings, const struct change *change,
+                                 struct error *error)
+{
+    struct buffer text;
+    const char *key;
+    buffer_init(&text);
+    settings_change(&text, change->key, change->wanted, "");
+    enum error_code code =
+        settings_check(settings, (const char *)text.data, text.size, &key, error);
+    buffer_deinit(&text);
+    return code;
+}
+
+/* Sets what can be set now; values must fit together at each moment, so that the order in which
+ * they change may matter. Returns how many were. */
+static u32 set_some(struct settings *settings, struct changes *changes,
+                    const struct reread_set *set)
+{
+    u32 count = 0;
+    for (u32 i = 0; i < changes->count; i++) {
+        struct change *change = &changes->change[i];
+        struct error error;
+        if (change->wanted == NULL || check_one(settings, change, &error) != ERROR_NONE)
+            continue;
+        bool done = set->set(set->context, change->key, change->wanted, &error) == ERROR_NONE;
+        if (!done)
+            REPORT(changes->report, REPORT_ERROR, "raftd", "%s: %s %s: %s", changes->path,
+                   change->key, change->wanted, error.text);
+        memory_free(change->wanted);
+        change->wanted = NULL;
+        count += done;
+    }
+    return count;
+}
+
+enum error_code reread(struct settings *settings, const char *path, const char *given,
+                       const struct reread_set *set, struct report *report, struct error *error)
+{
+    struct changes changes = {.report = report, .path = path, .given = given};
+    if (settings_compare(settings, path, note_difference, &changes, error) != ERROR_NONE) {
+        REPORT(report, REPORT_ERROR, "raftd", "SIGHUP: nothing changes: %s", error->text);
+        return error->code;
+    }
+    u32 count = 0;
+    u32 more;
+    do {
+        more = set_some(settings, &changes, set);
+        count += more;
+    } while (more > 0);
+    for (u32 i = 0; i < changes.count; i++) {
+        struct change *change = &changes.change[i];
+        if (change->wanted == NULL || check_one(settings, change, error) == ERROR_NONE)
+            continue;
+        REPORT(report, REPORT_ERROR, "raftd", "%s: %s %s was not taken: %s", path, change->key,
+               change->wanted, error->text);
+        memory_free(change->wanted);
+    }
+    REPORT(report, REPORT_INFO, "raftd", "SIGHUP: %s was read again, and changed %u settings", path,
+           count);
+    error_clear(error);
+    return ERROR_NONE;
+}

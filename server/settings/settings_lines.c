@@ -1,0 +1,203 @@
+/* settings_lines.c - what takes several words: keys of cluster.conf, and a change of settings. */
+#include <stdio.h>
+#include <string.h>
+
+#include "server/clients/keyspace.h"
+#include "server/clients/written_users.h"
+#include "server/settings/settings.h"
+
+static enum error_code check_form(const char *address, struct error *error)
+{
+    const char *colon = strrchr(address, ':');
+    u64 port;
+    if (colon == NULL || colon == address || !quantity_parse_u64(colon + 1, &port) || port == 0 ||
+        port > 65535)
+        return error_set(error, ERROR_CONFIG, "\"%s\" is not HOST:PORT with a port of 1..65535",
+                         address);
+    return ERROR_NONE;
+}
+
+/* Every address has one listener: a port given twice would be noticed late, and by one server only.
+ * (The same one under two names, "localhost" and "127.0.0.1", is found when it is bound.) */
+static enum error_code check_address(const struct configuration *configuration, const char *address,
+                                     struct error *error)
+{
+    if (check_form(address, error) != ERROR_NONE)
+        return error->code;
+    for (u32 i = 0; i < configuration->count; i++) {
+        const struct member *member = &configuration->members[i];
+        if (strcmp(member->peer_address, address) == 0 ||
+            strcmp(member->client_address, address) == 0)
+            return error_set(error, ERROR_CONFIG,
+                             "\"%s\" is an address of server %u already; expected another", address,
+                             member->id);
+    }
+    return ERROR_NONE;
+}
+
+/* `server 1 127.0.0.1:7001 client=127.0.0.1:6001` */
+static enum error_code take_server(struct settings_values *values, const struct config_line *line,
+                                   struct error *error)
+{
+    static const char form[] = "expected: server NUMBER HOST:PORT client=HOST:PORT";
+    u64 id;
+    bool peers_alone = values->no_clients && line->count == 3;
+    if ((line->count != 4 && !peers_alone) || !quantity_parse_u64(line->words[1], &id) || id == 0 ||
+        id > UINT32_MAX)
+        return error_set(error, ERROR_CONFIG, "%s, with a number from 1 up", form);
+    const char *peer = line->words[2];
+    const char *client = peers_alone ? "" : config_word_value(line->words[3], "client");
+    if (client == NULL)
+        return error_set(error, ERROR_CONFIG, "\"%s\" is not client=HOST:PORT; %s", line->words[3],
+                         form);
+    enum error_code code = check_address(&values->configuration, peer, error);
+    if (code == ERROR_NONE && !peers_alone)
+        code = check_address(&values->configuration, client, error);
+    if (code != ERROR_NONE)
+        return code;
+    if (strcmp(peer, client) == 0)
+        return error_set(error, ERROR_CONFIG,
+                         "\"%s\" stands for peers and for clients; expected two addresses", peer);
+    return configuration_add(&values->configuration, (server_id)id, peer, client, error);
+}
+
+static enum error_code take_dial(struct dials *dials, const char *number, const char *address,
+                                 struct error *error)
+{
+    u64 id;
+    if (!quantity_parse_u64(number, &id) || id == 0 || id > UINT32_MAX)
+        return error_set(error, ERROR_CONFIG, "\"%s\" is not the number of a server", number);
+    if (check_form(address, error) != ERROR_NONE)
+        return error->code;
+    if (strlen(address) >= ADDRESS_SIZE)
+        return error_set(error, ERROR_CONFIG, "server %s: address is longer than %d bytes", number,
+                         ADDRESS_SIZE - 1);
+    for (u32 i = 0; i < dials->count; i++) {
+        if (dials->dial[i].id == id)
+            return error_set(error, ERROR_CONFIG, "server %s is there twice", number);
+    }
+    if (dials->count == SERVERS_MAX)
+        return error_set(error, ERROR_CONFIG, "server %s is one too many: at most %d", number,
+                         SERVERS_MAX);
+    dials->dial[dials->count].id = (server_id)id;
+    (void)snprintf(dials->dial[dials->count].address, ADDRESS_SIZE, "%s", address);
+    dials->count++;
+    return ERROR_NONE;
+}
+
+/* `dial 3 10.0.0.3:7003`; several pairs may stand in one line, and `dial ""` names nobody. */
+static enum error_code take_dials(struct settings_values *values, const struct config_line *line,
+                                  struct error *error)
+{
+    bool none =
+        line->count == 1 ? line->number == 0 : line->words[1][0] == '\0' && line->count == 2;
+    if (line->number == 0)
+        values->dials = (struct dials){0};
+    if (none)
+        return ERROR_NONE;
+    if (line->count % 2 == 0 || line->count == 1)
+        return error_set(error, ERROR_CONFIG, "expected: dial NUMBER HOST:PORT");
+    for (size_t i = 1; i < line->count; i += 2) {
+        if (take_dial(&values->dials, line->words[i], line->words[i + 1], error) != ERROR_NONE)
+            return error->code;
+    }
+    return ERROR_NONE;
+}
+
+/* `3 cut 2 delay=5ms..20ms`: all there are; "" heals. */
+static enum error_code take_faults(struct settings_values *values, const struct config_line *line,
+                                   struct error *error)
+{
+    bool none = line->count == 1 || (line->count == 2 && line->words[1][0] == '\0');
+    if (line->number != 0 && !none)
+        return error_set(error, ERROR_CONFIG,
+                         "faults are ordered while the server runs: raftctl fault");
+    if (!values->faults_allowed && !none)
+        return error_set(error, ERROR_CONFIG,
+                         "this server takes no faults: start it with --allow-faults");
+    return faults_parse(line->words + 1, none ? 0 : line->count - 1, &values->faults, error);
+}
+
+/* `notify-keyspace-events KEA` */
+static enum error_code take_keyspace_classes(struct settings_values *values,
+                                             const struct config_line *line, struct error *error)
+{
+    if (line->count > 2 ||
+        !keyspace_classes_parse(line->count == 2 ? line->words[1] : "", &values->keyspace_classes))
+        return error_set(error, ERROR_CONFIG, "%s", KEYSPACE_LETTERS_ERROR);
+    return ERROR_NONE;
+}
+
+/* `slowlog-log-slower-than 10000` */
+static enum error_code take_slow(struct settings_values *values, const struct config_line *line,
+                                 struct error *error)
+{
+    const char *word = line->count == 2 ? line->words[1] : "";
+    if (!kv_number_parse((const u8 *)word, strlen(word), &values->slow_us) || values->slow_us < -1)
+        return error_set(error, ERROR_CONFIG,
+                         "slowlog-log-slower-than takes a number of microseconds, or -1");
+    return ERROR_NONE;
+}
+
+/* `cluster-secret NEW [OLD]`. What was given is never said. */
+static enum error_code take_secrets(struct settings_values *values, const struct config_line *line,
+                                    struct error *error)
+{
+    values->secrets = (struct peer_secrets){0};
+    bool is_good = line->count == 2 || line->count == 3;
+    for (size_t i = 1; i < line->count; i++) {
+        if (strpbrk(line->words[i], " \t") != NULL)
+            return error_set(
+                error, ERROR_CONFIG,
+                "a secret has no blanks; two secrets stand without quotes around them");
+    }
+    for (size_t i = 1; i < line->count && is_good; i++)
+        is_good = peer_secrets_add(&values->secrets, line->words[i]);
+    return is_good ? ERROR_NONE
+                   : error_set(error, ERROR_CONFIG,
+                               "expected: cluster-secret SECRET, and perhaps another one that is "
+                               "taken as well");
+}
+
+enum error_code settings_take_line(void *context, const struct config_key *key,
+                                   const struct config_line *line, struct error *error)
+{
+    struct settings_values *values = context;
+    if (strcmp(key->name, "dial") == 0)
+        return take_dials(values, line, error);
+    if (strcmp(key->name, "fault") == 0)
+        return take_faults(values, line, error);
+    if (strcmp(key->name, "notify-keyspace-events") == 0)
+        return take_keyspace_classes(values, line, error);
+    if (strcmp(key->name, "slowlog-log-slower-than") == 0)
+        return take_slow(values, line, error);
+    if (strcmp(key->name, "cluster-secret") == 0)
+        return take_secrets(values, line, error);
+    if (strcmp(key->name, "user") == 0)
+        return written_users_add(&values->users, line, error);
+    return take_server(values, line, error);
+}
+
+bool settings_secret_differs(struct settings *settings, const struct settings_values *file,
+                             const struct config_key *key)
+{
+    bool differs = false;
+    mutex_lock(&settings->lock);
+    const struct settings_values *now = &settings->values;
+    if (strcmp(key->name, "requirepass") == 0)
+        differs = strcmp(now->requirepass, file->requirepass) != 0;
+    else if (strcmp(key->name, "cluster-secret") == 0)
+        differs = !peer_secrets_are_equal(&now->secrets, &file->secrets);
+    else if (strcmp(key->name, "user") == 0)
+        differs = (now->users != NULL ? now->users->digest : 0) !=
+                  (file->users != NULL ? file->users->digest : 0);
+    mutex_unlock(&settings->lock);
+    return differs;
+}
+
+void settings_change(struct buffer *change, const char *key, const char *value, const char *who)
+{
+    buffer_append(change, key, strlen(key) + 1);
+    buffer_append(change, value, strlen(value) + 1);
+    buffer_append(change, who, strlen(who) + 1);
+}

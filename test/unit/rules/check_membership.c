@@ -1,0 +1,346 @@
+/* check_membership.c - how a leader changes who the members are (§6, thesis chapter 4). */
+#include "server/rules/membership.h"
+
+#include "server/rules/catch_up.h"
+#include "server/rules/reconfigure.h"
+#include "test/unit/support/leader_unit.h"
+
+static u64 now_ns;
+static u64 index_of_change;
+static server_id who;
+
+static void commit_all(void)
+{
+    log_saved(&raft.log, raft.log.last_index);
+    raft.commit_index = raft.log.last_index;
+    raft.last_applied = raft.commit_index;
+    leadership.uncommitted_bytes = 0;
+}
+
+/* A leader of so many, all of whom hold everything and answer. */
+static void lead_changing(u32 servers)
+{
+    now_ns = T_BEGIN;
+    lead(servers, "1", 2);
+    raft.configuration.feature = FEATURE_NEWEST;
+    raft.configuration.incarnation = 7;
+    for (u32 p = 0; p < servers; p++)
+        raft.configuration.members[p].directory_id = 101 + p;
+    for (server_id id = 2; id <= servers; id++)
+        catch_up(id);
+    commit_all();
+}
+
+static enum transfer_result order(struct membership_order wanted)
+{
+    return membership_begin(&raft, &leadership, &wanted, now_ns, &index_of_change, &who);
+}
+
+static struct membership_order joining(enum membership_kind kind, server_id replaced)
+{
+    struct membership_order wanted = {.kind = kind, .replaced = replaced, .directory_id = 900};
+    (void)snprintf(wanted.peer_address, sizeof(wanted.peer_address), "new:1");
+    return wanted;
+}
+
+static void settle(void)
+{
+    (void)membership_settle(&raft, &leadership, now_ns);
+}
+
+/* The server has everything, and answers now. */
+static void catches_up(server_id id)
+{
+    settle(); /* its round begins */
+    struct progress *progress = peer(id);
+    progress->match_index = raft.log.last_index;
+    progress->mode = PROGRESS_PIPELINE;
+    progress->contact_ns = now_ns;
+    settle();
+}
+
+/* "1 2 (3 4) -5": voters of both sets, of the new one, learners ~, and the old one. */
+static const char *members(void)
+{
+    static char text[256];
+    size_t used = 0;
+    const struct configuration *newest = &raft.configuration;
+    text[0] = '\0';
+    for (u32 p = 0; p < newest->count; p++) {
+        bool voter = (newest->voters >> p & 1) != 0;
+        bool old = (newest->voters_old >> p & 1) != 0;
+        const char *mark = newest->joint == 0 ? (voter ? "" : "~")
+                           : voter && old     ? ""
+                           : voter            ? "+"
+                           : old              ? "-"
+                                              : "~";
+        used += (size_t)snprintf(text + used, sizeof(text) - used, "%s%s%u", used == 0 ? "" : " ",
+                                 mark, newest->members[p].id);
+    }
+    return text;
+}
+
+START_TEST(add__a_learner_first_and_a_voter_when_it_has_caught_up)
+{
+    lead_changing(3);
+    ck_assert_int_eq(order(joining(MEMBERSHIP_ADD, 0)), TRANSFER_BEGUN);
+    ck_assert_uint_eq(who, 4);
+    ck_assert_str_eq(members(), "1 2 3 ~4");
+    ck_assert_uint_eq(raft.configuration.highest_id, 4);
+    commit_all();
+    settle();
+    ck_assert_str_eq(members(), "1 2 3 ~4");
+    catches_up(4);
+    ck_assert_str_eq(members(), "1 2 3 +4"); /* [Changes 3, §6] */
+    ck_assert_uint_eq(raft.configuration.joint, index_of_change);
+    settle();
+    ck_assert_str_eq(members(), "1 2 3 +4"); /* not before that is committed */
+    ck_assert(!membership_is_due(&raft, &leadership));
+    commit_all();
+    ck_assert(membership_is_due(&raft, &leadership));
+    settle();
+    ck_assert_str_eq(members(), "1 2 3 4"); /* [Changes 4, §6] */
+    ck_assert_uint_eq(raft.configuration.ended.change, index_of_change);
+    ck_assert_int_eq(raft.configuration.ended.how, CHANGE_DONE);
+    ck_assert(raft.configuration_complete);
+    release();
+}
+END_TEST
+
+START_TEST(add__asked_again_gets_the_same_id)
+{
+    lead_changing(3);
+    ck_assert_int_eq(order(joining(MEMBERSHIP_ADD, 0)), TRANSFER_BEGUN);
+    commit_all();
+    u64 last = raft.log.last_index;
+    ck_assert_int_eq(order(joining(MEMBERSHIP_ADD, 0)), TRANSFER_DONE);
+    ck_assert_uint_eq(who, 4);
+    ck_assert_uint_eq(raft.log.last_index, last);
+    release();
+}
+END_TEST
+
+START_TEST(add__refusals)
+{
+    lead_changing(3);
+    struct membership_order wanted = joining(MEMBERSHIP_ADD, 0);
+    wanted.server = 3;
+    ck_assert_int_eq(order(wanted), MEMBER_ID_USED);
+    wanted.server = 0;
+    (void)snprintf(wanted.peer_address, sizeof(wanted.peer_address), "host:7002");
+    ck_assert_int_eq(order(wanted), MEMBER_ADDRESS_TAKEN);
+    wanted.peer_address[0] = '\0';
+    ck_assert_int_eq(order(wanted), MEMBER_ADDRESS_BAD);
+    raft.configuration.feature = FEATURE_IDENTITY;
+    ck_assert_int_eq(order(joining(MEMBERSHIP_ADD, 0)), MEMBER_TOO_OLD);
+    release();
+}
+END_TEST
+
+/* [Changes 1, §6] The mistake of 2015: a leader that has nothing of its own term committed may lack
+ * a configuration that its predecessor's quorum counts by. */
+START_TEST(begin__waits_for_an_entry_of_its_own_term)
+{
+    lead_changing(3);
+    raft.commit_index = 1;
+    ck_assert(!reconfigure_may(&raft, &leadership));
+    ck_assert_int_eq(order((struct membership_order){.kind = MEMBERSHIP_REMOVE, .server = 3}),
+                     MEMBER_WAIT);
+    raft.commit_index = 2;
+    ck_assert_int_eq(order((struct membership_order){.kind = MEMBERSHIP_REMOVE, .server = 3}),
+                     TRANSFER_BEGUN);
+    ck_assert_str_eq(members(), "1 2 -3");
+    ck_assert_int_eq(order((struct membership_order){.kind = MEMBERSHIP_DEMOTE, .server = 2}),
+                     MEMBER_WAIT);
+    commit_all(); /* both sets are still in force */
+    ck_assert_int_eq(order((struct membership_order){.kind = MEMBERSHIP_DEMOTE, .server = 2}),
+                     MEMBER_WAIT);
+    release();
+}
+END_TEST
+
+START_TEST(remove__one_that_could_not_be_spared)
+{
+    struct membership_order wanted = {.kind = MEMBERSHIP_REMOVE, .server = 2};
+    lead_changing(3);
+    peer(3)->contact_ns = T_BEGIN - 200 * T_MS;
+    ck_assert_int_eq(order(wanted), MEMBER_NO_QUORUM); /* 1 of {1, 3} answers */
+    wanted.force = true;
+    ck_assert_int_eq(order(wanted), TRANSFER_BEGUN);
+    release();
+    lead_changing(1);
+    wanted = (struct membership_order){.kind = MEMBERSHIP_REMOVE, .server = 1};
+    ck_assert_int_eq(order(wanted), MEMBER_LAST);
+    wanted.server = 9;
+    ck_assert_int_eq(order(wanted), MEMBER_UNKNOWN);
+    release();
+}
+END_TEST
+
+/* The others seem to be there when a leader begins, since their silence does not count yet. */
+START_TEST(remove__before_it_is_known_who_answers)
+{
+    struct membership_order wanted = {.kind = MEMBERSHIP_REMOVE, .server = 2};
+    lead_changing(3);
+    adopt_term(&raft, 3);
+    leadership_begin(&raft, &leadership, now_ns);
+    commit_all();
+    peer(2)->contact_ns = ++now_ns;
+    ck_assert_int_eq(order(wanted), MEMBER_WAIT); /* 3 was killed, or its answer is on its way */
+    now_ns = T_BEGIN + raft.election_timeout_ns_min;
+    ck_assert_int_eq(order(wanted), MEMBER_NO_QUORUM);
+    peer(3)->contact_ns = now_ns;
+    ck_assert_int_eq(order(wanted), TRANSFER_BEGUN);
+    release();
+}
+END_TEST
+
+START_TEST(replace__takes_the_place_in_one_joint_change)
+{
+    lead_changing(3);
+    peer(3)->contact_ns = 0; /* it is dead */
+    ck_assert_int_eq(order(joining(MEMBERSHIP_REPLACE, 3)), TRANSFER_BEGUN);
+    ck_assert_str_eq(members(), "1 2 3 ~4");
+    commit_all();
+    /* Nobody else may change it meanwhile; other changes go on. */
+    ck_assert_int_eq(order((struct membership_order){.kind = MEMBERSHIP_REMOVE, .server = 3}),
+                     MEMBER_IN_CHANGE);
+    struct membership_order moved = {.kind = MEMBERSHIP_MOVE, .server = 2, .peer_address = "x:1"};
+    ck_assert_int_eq(order(moved), TRANSFER_BEGUN);
+    ck_assert_str_eq(configuration_member(&raft.configuration, 2)->peer_address, "x:1");
+    commit_all();
+    catches_up(4);
+    ck_assert_str_eq(members(), "1 2 -3 +4");
+    commit_all();
+    settle();
+    ck_assert_str_eq(members(), "1 2 4");
+    release();
+}
+END_TEST
+
+START_TEST(remove__who_is_waited_for_ends_the_change)
+{
+    lead_changing(3);
+    ck_assert_int_eq(order(joining(MEMBERSHIP_REPLACE, 3)), TRANSFER_BEGUN);
+    u64 change = index_of_change;
+    commit_all();
+    ck_assert_int_eq(order((struct membership_order){.kind = MEMBERSHIP_REMOVE, .server = 4}),
+                     TRANSFER_BEGUN);
+    ck_assert_str_eq(members(), "1 2 3");
+    ck_assert_uint_eq(configuration_member(&raft.configuration, 3)->plan.change, 0);
+    ck_assert_uint_ne(change, index_of_change);
+    commit_all();
+    settle();
+    ck_assert_str_eq(members(), "1 2 3");
+    release();
+}
+END_TEST
+
+START_TEST(set__all_at_once)
+{
+    lead_changing(2);
+    struct membership_order wanted = joining(MEMBERSHIP_ADD, 0);
+    wanted.learner = true;
+    ck_assert_int_eq(order(wanted), TRANSFER_BEGUN);
+    commit_all();
+    struct membership_order all = {.kind = MEMBERSHIP_SET, .voter_count = 1, .voters = {3}};
+    ck_assert_int_eq(order(all), TRANSFER_BEGUN);
+    ck_assert_str_eq(members(), "1 2 ~3");
+    commit_all();
+    catches_up(3);
+    ck_assert_str_eq(members(), "-1 -2 +3");
+    /* Each set by itself: 1 and 3 are a majority of neither old voters nor... of the old ones. */
+    ck_assert(!quorum(&raft.configuration, 5));
+    ck_assert(!quorum(&raft.configuration, 3));
+    ck_assert(quorum(&raft.configuration, 7));
+    commit_all();
+    settle();
+    ck_assert_str_eq(members(), "3");
+    ck_assert(configuration_has_removed(&raft.configuration, raft.self));
+    release();
+}
+END_TEST
+
+START_TEST(settle__who_never_catches_up_stays_a_learner)
+{
+    lead_changing(3);
+    struct membership_order wanted = joining(MEMBERSHIP_REPLACE, 3);
+    wanted.patience_ns = 1000;
+    ck_assert_int_eq(order(wanted), TRANSFER_BEGUN);
+    commit_all();
+    peer(4)->match_index = 1;
+    leadership_note_poll(&raft, &leadership, now_ns + 999);
+    ck_assert_uint_eq(membership_settle(&raft, &leadership, now_ns), 0);
+    leadership_note_poll(&raft, &leadership, now_ns + 1000);
+    ck_assert_uint_ne(membership_settle(&raft, &leadership, now_ns), 0);
+    ck_assert_str_eq(members(), "1 2 3 ~4");
+    const struct ended_change *ended = &raft.configuration.ended;
+    ck_assert_int_eq(ended->how, CHANGE_LATE);
+    ck_assert_uint_eq(ended->who, 4);
+    ck_assert_uint_eq(ended->reached, 1);
+    ck_assert(raft.configuration_complete);
+    release();
+}
+END_TEST
+
+/* Any leader goes on with what it finds, whatever the phase. */
+START_TEST(settle__another_leader_goes_on)
+{
+    lead_changing(3);
+    ck_assert_int_eq(order(joining(MEMBERSHIP_ADD, 0)), TRANSFER_BEGUN);
+    commit_all();
+    for (u64 term = 3; term < 5; term++) {
+        adopt_term(&raft, term);
+        leadership_begin(&raft, &leadership, now_ns);
+        settle();
+        ck_assert_str_eq(members(), term == 3 ? "1 2 3 ~4" : "1 2 3 +4");
+        commit_all();
+        now_ns++;
+        for (server_id id = 2; id <= 3; id++)
+            peer(id)->contact_ns = now_ns;
+        if (term == 3)
+            catches_up(4);
+        ck_assert_str_eq(members(), "1 2 3 +4");
+        commit_all();
+    }
+    settle();
+    ck_assert_str_eq(members(), "1 2 3 4");
+    release();
+}
+END_TEST
+
+/* [Changes 5, §6] */
+START_TEST(transfer_without_vote__hands_over_when_the_new_set_is_committed)
+{
+    struct transfer transfer;
+    lead_changing(3);
+    transfer_init(&transfer);
+    ck_assert_int_eq(order((struct membership_order){.kind = MEMBERSHIP_REMOVE, .server = 1}),
+                     TRANSFER_BEGUN);
+    commit_all();
+    ck_assert(!transfer_without_vote(&raft, &leadership, &transfer, now_ns));
+    settle();
+    ck_assert_str_eq(members(), "2 3");
+    ck_assert(!transfer_without_vote(&raft, &leadership, &transfer, now_ns));
+    commit_all();
+    ck_assert(transfer_must_part(&raft, &transfer));
+    ck_assert(transfer_without_vote(&raft, &leadership, &transfer, now_ns));
+    ck_assert(transfer_goes_on(&transfer));
+    /* Nobody takes over: in the end it steps down, and they elect one. */
+    for (int i = 0; i < 3; i++) {
+        ck_assert(!transfer.over);
+        transfer.target = SERVER_NONE;
+        (void)transfer_without_vote(&raft, &leadership, &transfer, now_ns);
+    }
+    ck_assert(transfer.over);
+    release();
+}
+END_TEST
+
+UNIT_MAIN("membership", add__a_learner_first_and_a_voter_when_it_has_caught_up,
+          add__asked_again_gets_the_same_id, add__refusals,
+          begin__waits_for_an_entry_of_its_own_term, remove__one_that_could_not_be_spared,
+          remove__before_it_is_known_who_answers, replace__takes_the_place_in_one_joint_change,
+          remove__who_is_waited_for_ends_the_change, set__all_at_once,
+          settle__who_never_catches_up_stays_a_learner, settle__another_leader_goes_on,
+          transfer_without_vote__hands_over_when_the_new_set_is_committed)

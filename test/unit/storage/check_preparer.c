@@ -1,0 +1,82 @@
+/* check_preparer.c - in which order segments are made and removed. What becomes of them:
+ * check_storage.c and its neighbours. */
+#include <check.h>
+
+#include "server/storage/preparer.h"
+#include "test/unit/support/storage_story.h"
+
+/* What the job did, a letter each: R a segment was removed, M one was made. */
+static char done[32];
+
+static enum error_code remove_and_note(struct vfs *vfs, const char *path, struct error *error)
+{
+    if (strstr(path, ".seg") != NULL)
+        strcat(done, "R");
+    return memory_remove(vfs, path, error);
+}
+
+static enum error_code rename_and_note(struct vfs *vfs, const char *from, const char *to,
+                                       struct error *error)
+{
+    strcat(done, "M");
+    return memory_rename(vfs, from, to, error);
+}
+
+static void make_segments(struct memory_vfs *memory, u64 count)
+{
+    struct error error;
+    ck_assert_int_eq(vfs_make_directory(&memory->vfs, "log", &error), ERROR_NONE);
+    for (u64 id = 1; id <= count; id++) {
+        struct segment_info info = {.id = id, .size = SMALL_SEGMENT, .directory_id = 7};
+        struct vfs_file *file;
+        bool reserved;
+        ck_assert_int_eq(segment_make(&memory->vfs, &info, NULL, &file, &reserved, &error),
+                         ERROR_NONE);
+        ck_assert_int_eq(segment_publish(&memory->vfs, id, &error), ERROR_NONE);
+        vfs_close(file);
+    }
+}
+
+/* Of segments 1 to 5 the first four are to go, and there is no spare. */
+static void must_do(bool hurry, const char *expected)
+{
+    struct memory_vfs *memory = memory_create();
+    static struct report report; /* threads of the storage go on with it */
+    report = story_report(NULL);
+    struct preparer preparer;
+    struct error error;
+    u64 segments = 0, disk_bytes;
+    bool fills;
+    make_segments(memory, 5);
+    struct vfs_ops ops = memory_ops;
+    ops.remove = remove_and_note;
+    ops.rename = rename_and_note;
+    memory->vfs.ops = &ops;
+    done[0] = '\0';
+    preparer_init(&preparer, &memory->vfs, &report, 7, SMALL_SEGMENT, 1, 6, 5 * SMALL_SEGMENT);
+    preparer_remove_before(&preparer, 5);
+    if (hurry)
+        preparer_hurry(&preparer);
+    ck_assert_int_eq(preparer_start(&preparer, &error), ERROR_NONE);
+    while (segments != 2 || preparer_largest(&preparer) == 0)
+        preparer_figures(&preparer, &segments, &disk_bytes, &fills);
+    ck_assert_uint_eq(disk_bytes, 2 * SMALL_SEGMENT);
+    preparer_deinit(&preparer);
+    ck_assert_str_eq(done, expected);
+    memory_destroy(memory);
+}
+
+START_TEST(preparer_run__removes_what_is_to_go_and_makes_a_spare)
+{
+    must_do(false, "RRRRM");
+}
+END_TEST
+
+START_TEST(preparer_run__who_is_short_of_a_segment_waits_for_one_removal)
+{
+    must_do(true, "RMRRR");
+}
+END_TEST
+
+UNIT_MAIN("preparer", preparer_run__removes_what_is_to_go_and_makes_a_spare,
+          preparer_run__who_is_short_of_a_segment_waits_for_one_removal)

@@ -1,0 +1,473 @@
+/* explain.c - see explain.h. What an error means that a client got: refusals.c. How a question is
+ * read: question.c. */
+#include "tools/lib/explain/explain.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/quantity.h"
+#include "server/mail/health.h"
+#include "tools/lib/explain/refusals.h"
+#include "tools/lib/explain/slowness.h"
+
+enum { HEARD_MS = 2000 }; /* a candidate asks more often than that */
+
+static const struct target *find(const struct raftctl *raftctl, server_id id)
+{
+    for (u32 i = 0; i < raftctl->target_count; i++) {
+        if (target_known_id(&raftctl->targets[i]) == id)
+            return &raftctl->targets[i];
+    }
+    return NULL;
+}
+
+/* "raft_peer_N" of what a server says; "" when it does not. */
+static const char *row_of(const struct target *by, const char *list, u64 id, char value[WORD_SIZE])
+{
+    char key[40];
+    (void)snprintf(key, sizeof(key), "%s%" PRIu64, list, id);
+    return info_value(by, key, value);
+}
+
+static u64 row_number(const char *row, const char *name)
+{
+    u64 number = 0;
+    (void)field_number(row, name, &number);
+    return number;
+}
+
+/* Whoever can say who the members are. */
+static const struct target *witness(const struct raftctl *raftctl, const struct verdict *verdict)
+{
+    for (u32 i = 0; verdict->leader == NULL && i < raftctl->target_count; i++) {
+        if (target_is_valid(&raftctl->targets[i]))
+            return &raftctl->targets[i];
+    }
+    return verdict->leader;
+}
+
+static bool is_learner(const struct raftctl *raftctl, const struct verdict *verdict, server_id id)
+{
+    char row[WORD_SIZE];
+    const struct target *by = witness(raftctl, verdict);
+    return by != NULL && row_of(by, "raft_member_", id, row)[0] != '\0' &&
+           row_number(row, "voter") == 0;
+}
+
+/* ---- one server ---- */
+
+static void explain_silence(const struct target *target, struct reasons *reasons)
+{
+    server_id id = target_known_id(target);
+    if (target->info != NULL)
+        (void)reasons_add(reasons, REASON_STRANGER, id, "%s", target->trouble);
+    else if (target->refuses)
+        (void)reasons_add(reasons, REASON_REFUSES, id, "it answers, and refuses to talk to us: %s",
+                          target->trouble);
+    else
+        (void)reasons_add(reasons, REASON_SILENT, id, "it does not answer%s%s: %s",
+                          target->address[0] != '\0' ? " at " : "", target->address,
+                          target->trouble);
+}
+
+void explain_server(const struct raftctl *raftctl, const struct verdict *verdict,
+                    const struct target *target, struct reasons *reasons)
+{
+    server_id id = target_known_id(target);
+    char word[WORD_SIZE];
+    char lasts[24];
+    char age[24];
+    if (!target_is_valid(target)) {
+        explain_silence(target, reasons);
+        return;
+    }
+    if (stalled_ms(target) != 0) {
+        bool disk = strcmp(info_value(target, "raft_stalled_on", word), "disk") == 0;
+        struct reason *reason = reasons_add(reasons, disk ? REASON_STALLED : REASON_BUSY, id,
+                                            disk ? HEALTH_DISK_STALLED : HEALTH_WORK_STALLED,
+                                            reason_ms(stalled_ms(target), lasts));
+        size_t used = strlen(reason->text);
+        (void)snprintf(reason->text + used, sizeof(reason->text) - used, "; this is of %s ago",
+                       reason_ms(info_number(target, "raft_status_age_ms"), age));
+    }
+    if (is_full(target))
+        (void)reasons_add(reasons, REASON_FULL, id, "%s", HEALTH_FULL);
+    if (verdict->leader != NULL && !answers_leader(target, verdict->leader))
+        (void)reasons_add(reasons, REASON_UNHEARD, id, "the leader gets no answer from it");
+    if (!is_recognised(raftctl, verdict, target))
+        (void)reasons_add(reasons, REASON_UNRECOGNISED, id, HEALTH_UNRECOGNISED, id);
+    if (info_value(target, "raft_certificate_warning", word)[0] != '\0')
+        (void)reasons_add(reasons, REASON_CERTIFICATE, id, "its certificate %s", word);
+}
+
+/* What its own checks say that has not been said. */
+static void explain_check(const char *line, size_t size, server_id id, struct reasons *reasons)
+{
+    static const struct {
+        const char *check;
+        enum reason_kind said;
+    } twice[] = {{"thread", REASON_BUSY},
+                 {"disk", REASON_STALLED},
+                 {"room", REASON_FULL},
+                 {"vote", REASON_UNRECOGNISED}};
+    const char *colon = memchr(line, ':', size);
+    if (colon == NULL || (strncmp(colon, ":warn ", 6) != 0 && strncmp(colon, ":fail ", 6) != 0))
+        return;
+    for (size_t i = 0; i < ARRAY_LENGTH(twice); i++) {
+        if (strlen(twice[i].check) == (size_t)(colon - line) &&
+            strncmp(twice[i].check, line, (size_t)(colon - line)) == 0 &&
+            reasons_have(reasons, twice[i].said, id))
+            return;
+    }
+    (void)reasons_add(reasons, colon[1] == 'f' ? REASON_HEALTH : REASON_WARNING, id, "%.*s",
+                      (int)(line + size - colon - 6), colon + 6);
+}
+
+static void explain_faults(const struct target *target, struct reasons *reasons)
+{
+    if (target->faults != NULL && !reasons_have(reasons, REASON_FAULTS, target_known_id(target)))
+        (void)reasons_add(reasons, REASON_FAULTS, target_known_id(target),
+                          "faults are in force (as raftctl fault makes and heals them): %s",
+                          target->faults);
+}
+
+/* All that is wrong with a server, by whoever says it. */
+static void explain_wholly(const struct raftctl *raftctl, const struct verdict *verdict,
+                           const struct target *target, struct reasons *reasons)
+{
+    server_id id = target_known_id(target);
+    explain_server(raftctl, verdict, target, reasons);
+    for (const char *at = target->health; at != NULL && *at != '\0';) {
+        size_t size = strcspn(at, "\r\n");
+        explain_check(at, size, id, reasons);
+        at += size + strspn(at + size, "\r\n");
+    }
+    explain_faults(target, reasons);
+    char row[WORD_SIZE] = "";
+    if (verdict->leader != NULL)
+        (void)row_of(verdict->leader, "raft_peer_", id, row);
+    if (reasons->count < REASONS_MAX / 4) /* remarks must not crowd out complaints */
+        slowness_explain(target, row, reasons);
+}
+
+static void explain_all(const struct raftctl *raftctl, const struct verdict *verdict,
+                        struct reasons *reasons)
+{
+    for (u32 i = 0; i < raftctl->target_count; i++)
+        explain_wholly(raftctl, verdict, &raftctl->targets[i], reasons);
+}
+
+/* ---- who leads ---- */
+
+void explain_cluster(const struct verdict *verdict, struct reasons *reasons)
+{
+    const struct target *leader = verdict->leader;
+    if (leader != NULL)
+        (void)reasons_add(reasons, verdict->agreed ? REASON_LEADS : REASON_NOT_FOLLOWED,
+                          SERVER_NONE,
+                          "server %" PRIu32 " leads in term %" PRIu64 "; %" PRIu32 " of %" PRIu32
+                          " voters follow it%s",
+                          leader->answered_id, leader->term, verdict->following, verdict->voters,
+                          verdict->agreed ? "" : ", which is no majority");
+    else if (verdict->voters == 0)
+        (void)reasons_add(reasons, REASON_NO_LEADER, SERVER_NONE, "no leader");
+    else
+        (void)reasons_add(
+            reasons, verdict->counted * 2 > verdict->voters ? REASON_NO_LEADER : REASON_NO_QUORUM,
+            SERVER_NONE,
+            "no leader; %" PRIu32 " of %" PRIu32 " voters answer and count, and one needs %" PRIu32,
+            verdict->counted, verdict->voters, verdict->voters / 2 + 1);
+    if (verdict->agreed && !verdict->writable)
+        (void)reasons_add(reasons, REASON_NOT_WRITABLE, SERVER_NONE,
+                          "writes are refused: the disks of %" PRIu32 " voters are full",
+                          verdict->full);
+}
+
+/* What `voter` said when that server asked for its vote last; false: nothing. */
+static bool explain_answer(const struct target *voter, server_id candidate, struct reasons *reasons)
+{
+    char row[WORD_SIZE];
+    char ago[24];
+    if (row_of(voter, "raft_vote_", candidate, row)[0] == '\0')
+        return false;
+    const char *why = strstr(row, ",why=");
+    why = why != NULL ? why + strlen(",why=") : "";
+    bool granted = row_number(row, "granted") != 0;
+    reasons_add(
+        reasons, granted ? REASON_VOTED : REASON_REFUSED_VOTE, target_known_id(voter),
+        "asked by server %" PRIu32 " for its %s in term %" PRIu64 ", %s ago, it said %s: %s",
+        candidate, row_number(row, "pre_vote") != 0 ? "pre-vote" : "vote", row_number(row, "term"),
+        reason_ms(row_number(row, "ago_ms"), ago), granted ? "yes" : "no", why)
+        ->rule = reason_rule_of_vote(why);
+    return true;
+}
+
+/* What a voter has said to one who campaigns, if it was no, or that it has heard nothing. */
+static void explain_campaign(const struct target *candidate, const struct target *voter,
+                             struct reasons *reasons)
+{
+    char row[WORD_SIZE];
+    u64 since_ms = info_number(candidate, "raft_state_seconds") * 1000;
+    (void)row_of(voter, "raft_vote_", candidate->answered_id, row);
+    bool heard = row[0] != '\0' && row_number(row, "ago_ms") <= since_ms + HEARD_MS;
+    if (heard && row_number(row, "granted") == 0)
+        (void)explain_answer(voter, candidate->answered_id, reasons);
+    else if (!heard && since_ms >= HEARD_MS)
+        (void)reasons_add(reasons, REASON_UNHEARD, voter->answered_id,
+                          "no request for its vote has come from server %" PRIu32
+                          ": the network between them is cut, or loses much",
+                          candidate->answered_id);
+}
+
+/* There is no leader: who campaigns, and how that goes; or why nobody does yet. */
+static void explain_campaigns(const struct raftctl *raftctl, const struct verdict *verdict,
+                              struct reasons *reasons)
+{
+    char why[WORD_SIZE];
+    u32 candidates = 0;
+    for (u32 i = 0; i < raftctl->target_count; i++) {
+        const struct target *candidate = &raftctl->targets[i];
+        if (!target_is_valid(candidate) || strcmp(candidate->state, "candidate") != 0)
+            continue;
+        candidates++;
+        (void)reasons_add(reasons, REASON_ELECTION, candidate->answered_id,
+                          "it asks for votes, in term %" PRIu64 ": %s", candidate->term,
+                          info_value(candidate, "raft_state_why", why));
+        for (u32 j = 0; j < raftctl->target_count; j++) {
+            if (j != i && target_is_valid(&raftctl->targets[j]))
+                explain_campaign(candidate, &raftctl->targets[j], reasons);
+        }
+    }
+    if (candidates == 0 && verdict->counted * 2 > verdict->voters)
+        (void)reasons_add(reasons, REASON_ELECTION, SERVER_NONE,
+                          "enough voters are there, and nobody asks for their votes yet: the first "
+                          "one will whose election timeout passes");
+}
+
+/* Who leads, and whether all that answer are one cluster. */
+static void explain_whole(const struct verdict *verdict, struct reasons *reasons)
+{
+    if (verdict->clusters > 1)
+        (void)reasons_add(reasons, REASON_CLUSTERS, SERVER_NONE,
+                          "%" PRIu32 " clusters answer under one name, and refuse each other",
+                          verdict->clusters);
+    explain_cluster(verdict, reasons);
+}
+
+static void explain_leader(const struct raftctl *raftctl, const struct verdict *verdict,
+                           struct reasons *reasons)
+{
+    char why[WORD_SIZE];
+    explain_whole(verdict, reasons);
+    if (verdict->leader != NULL)
+        (void)reasons_add(reasons, REASON_LEADS, verdict->leader->answered_id,
+                          "it has led for %" PRIu64 " s: %s",
+                          info_number(verdict->leader, "raft_state_seconds"),
+                          info_value(verdict->leader, "raft_state_why", why));
+    if (verdict->agreed)
+        return;
+    explain_all(raftctl, verdict, reasons);
+    if (verdict->leader == NULL)
+        explain_campaigns(raftctl, verdict, reasons);
+}
+
+/* ---- votes ---- */
+
+static void explain_not_asked(const struct raftctl *raftctl, const struct verdict *verdict,
+                              const struct target *voter, const struct target *candidate,
+                              struct reasons *reasons)
+{
+    server_id id = target_known_id(candidate);
+    (void)reasons_add(reasons, REASON_NOT_ASKED, id,
+                      "it has not asked server %" PRIu32 " for its vote since that one started",
+                      target_known_id(voter));
+    if (is_learner(raftctl, verdict, id))
+        (void)reasons_add(reasons, REASON_LEARNER, id, "it is a learner, and never campaigns");
+    else if (target_is_valid(candidate) && candidate->leader == id)
+        (void)reasons_add(reasons, REASON_LEADS, id, "it leads by the votes of others");
+    else if (target_is_valid(candidate) && candidate->leader != SERVER_NONE)
+        (void)reasons_add(reasons, REASON_FOLLOWS, id, "it follows server %" PRIu32,
+                          candidate->leader);
+    explain_wholly(raftctl, verdict, candidate, reasons);
+}
+
+static void explain_no_member(const struct raftctl *raftctl, const struct verdict *verdict, u64 id,
+                              struct reasons *reasons)
+{
+    const struct target *by = witness(raftctl, verdict);
+    if (by == NULL)
+        (void)reasons_add(reasons, REASON_SILENT, SERVER_NONE,
+                          "no server answers that could say who server %" PRIu64 " is", id);
+    else
+        (void)reasons_add(reasons, REASON_NO_MEMBER, SERVER_NONE,
+                          "server %" PRIu64 " is no member of this cluster", id);
+}
+
+static void explain_vote(const struct raftctl *raftctl, const struct verdict *verdict,
+                         const struct question *question, struct reasons *reasons)
+{
+    const struct target *voter = find(raftctl, (server_id)question->number);
+    const struct target *candidate = find(raftctl, question->other);
+    if (voter == NULL || candidate == NULL)
+        explain_no_member(raftctl, verdict, voter == NULL ? question->number : question->other,
+                          reasons);
+    else if (voter == candidate)
+        (void)reasons_add(reasons, REASON_VOTED, question->other,
+                          "a candidate begins with its own vote");
+    else if (!target_is_valid(voter))
+        explain_server(raftctl, verdict, voter, reasons);
+    else if (!explain_answer(voter, question->other, reasons))
+        explain_not_asked(raftctl, verdict, voter, candidate, reasons);
+}
+
+/* ---- a server that trails ---- */
+
+/* By what the leader knows of it; says at least one thing. */
+static void explain_progress(const struct target *leader, const struct target *target,
+                             struct reasons *reasons)
+{
+    char row[WORD_SIZE];
+    server_id id = target_known_id(target);
+    (void)row_of(leader, "raft_peer_", id, row);
+    u64 trails = row_number(row, "trails");
+    if (row[0] == '\0') {
+        (void)reasons_add(reasons, REASON_NO_MEMBER, id, "the leader sends it nothing");
+        return;
+    }
+    if (trails == 0) {
+        (void)reasons_add(reasons, REASON_FOLLOWS, id, "it has all that the leader has");
+        return;
+    }
+    if (row_number(row, "match") == 0 && strstr(row, "mode=snapshot") == NULL)
+        (void)reasons_add(reasons, REASON_LAGS, id, "the leader does not know yet what it has");
+    else
+        (void)reasons_add(reasons, REASON_LAGS, id, "it lacks %" PRIu64 " %s, from %" PRIu64 " on",
+                          trails, trails == 1 ? "entry" : "entries", row_number(row, "match") + 1);
+    if (strstr(row, "mode=snapshot") != NULL)
+        (void)reasons_add(reasons, REASON_SNAPSHOT, id,
+                          "the log does not reach back so far: it gets a snapshot, and has %" PRIu64
+                          " of %" PRIu64 " bytes",
+                          row_number(row, "snapshot_offset"), row_number(row, "snapshot_bytes"));
+    else if (strstr(row, "mode=probe") != NULL)
+        (void)reasons_add(reasons, REASON_PROBE, id,
+                          "the leader looks for where their logs part, and tries entry %" PRIu64,
+                          row_number(row, "next"));
+    if (row_number(row, "no_space") != 0 && !reasons_have(reasons, REASON_FULL, id))
+        (void)reasons_add(reasons, REASON_FULL, id, "%s", HEALTH_FULL);
+}
+
+static void explain_lag(const struct raftctl *raftctl, const struct verdict *verdict, u64 id,
+                        struct reasons *reasons)
+{
+    const struct target *target = find(raftctl, (server_id)id);
+    if (target == NULL) {
+        explain_no_member(raftctl, verdict, id, reasons);
+        return;
+    }
+    if (verdict->leader == NULL)
+        explain_leader(raftctl, verdict, reasons);
+    else if (target == verdict->leader)
+        (void)reasons_add(reasons, REASON_LEADS, (server_id)id, "it leads, and trails nobody");
+    else
+        explain_progress(verdict->leader, target, reasons);
+    if (verdict->leader != NULL) {
+        explain_wholly(raftctl, verdict, target, reasons);
+        explain_faults(verdict->leader, reasons);
+    }
+    if (is_learner(raftctl, verdict, (server_id)id))
+        (void)reasons_add(reasons, REASON_WARNING, (server_id)id,
+                          "it is a learner: no write waits for it");
+}
+
+/* ---- an entry ---- */
+
+/* A line for each voter that lacks it; returns how many have it. */
+static u32 explain_holders(const struct raftctl *raftctl, const struct verdict *verdict, u64 index,
+                           struct reasons *reasons)
+{
+    u32 holders = info_number(verdict->leader, "raft_durable_index") >= index;
+    for (u32 i = 0; i < raftctl->target_count; i++) {
+        const struct target *target = &raftctl->targets[i];
+        char row[WORD_SIZE];
+        if (target == verdict->leader || is_learner(raftctl, verdict, target_known_id(target)))
+            continue;
+        (void)row_of(verdict->leader, "raft_peer_", target_known_id(target), row);
+        if (row_number(row, "match") >= index && row_number(row, "recognised") != 0) {
+            holders++;
+            continue;
+        }
+        explain_progress(verdict->leader, target, reasons);
+        explain_wholly(raftctl, verdict, target, reasons);
+    }
+    return holders;
+}
+
+static void explain_index(const struct raftctl *raftctl, const struct verdict *verdict, u64 index,
+                          struct reasons *reasons)
+{
+    for (u32 i = 0; i < raftctl->target_count; i++) {
+        const struct target *target = &raftctl->targets[i];
+        if (!target_is_valid(target) || target->commit < index)
+            continue;
+        (void)reasons_add(reasons, REASON_COMMITTED, target->answered_id,
+                          "entry %" PRIu64 " is committed, and all through %" PRIu64, index,
+                          target->commit);
+        return;
+    }
+    if (verdict->leader == NULL || !verdict->agreed) {
+        explain_leader(raftctl, verdict, reasons);
+        return;
+    }
+    u64 last = info_number(verdict->leader, "raft_last_index");
+    if (last < index) {
+        (void)reasons_add(reasons, REASON_NO_ENTRY, verdict->leader->answered_id,
+                          "there is no entry %" PRIu64 ": the leader's log ends at %" PRIu64, index,
+                          last);
+        return;
+    }
+    struct reason *head = reasons_add(reasons, REASON_MAJORITY_LACKS, SERVER_NONE, "%s", "");
+    u32 holders = explain_holders(raftctl, verdict, index, reasons);
+    bool held = holders * 2 > verdict->voters;
+    (void)snprintf(head->text, sizeof(head->text),
+                   "entry %" PRIu64 " is on the disks of %" PRIu32 " of %" PRIu32 " voters%s",
+                   index, holders, verdict->voters,
+                   !held ? "" : ", and no entry of this leader's term is on a majority yet");
+    if (held)
+        head->rule = OWN_TERM_ONLY;
+}
+
+/* ---- all questions ---- */
+
+void explain(const struct raftctl *raftctl, const struct verdict *verdict,
+             const struct question *question, struct reasons *reasons)
+{
+    switch (question->kind) {
+    case WHY_ANYTHING:
+        explain_whole(verdict, reasons);
+        explain_all(raftctl, verdict, reasons);
+        if (verdict->leader == NULL)
+            explain_campaigns(raftctl, verdict, reasons);
+        if (!reasons_complain(reasons))
+            (void)reasons_add(reasons, REASON_FINE, SERVER_NONE, "all is as it should be");
+        return;
+    case WHY_LEADER:
+        explain_leader(raftctl, verdict, reasons);
+        return;
+    case WHY_VOTE:
+        explain_vote(raftctl, verdict, question, reasons);
+        return;
+    case WHY_INDEX:
+        explain_index(raftctl, verdict, question->number, reasons);
+        return;
+    case WHY_LAG:
+        explain_lag(raftctl, verdict, question->number, reasons);
+        return;
+    case WHY_REFUSED:
+        if (refusal_explain(question->error, reasons))
+            explain_all(raftctl, verdict, reasons);
+        explain_whole(verdict, reasons);
+        return;
+    }
+    UNREACHABLE();
+}

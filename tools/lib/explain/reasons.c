@@ -1,0 +1,103 @@
+/* reasons.c - see reasons.h. */
+#include "tools/lib/explain/reasons.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "server/rules/election.h"
+#include "tools/lib/explain/json.h"
+
+static const struct {
+    const char *word;
+    bool wrong;
+    const char *rule;
+} kinds[] = {
+#define X(name, word, wrong, rule) [name] = {word, wrong, rule},
+    REASONS(X)
+#undef X
+};
+
+struct reason *reasons_add(struct reasons *reasons, enum reason_kind kind, server_id server,
+                           const char *format, ...)
+{
+    static struct reason left_out;
+    struct reason *reason =
+        reasons->count < REASONS_MAX ? &reasons->list[reasons->count++] : &left_out;
+    va_list arguments;
+    reason->kind = kind;
+    reason->server = server;
+    reason->rule = kinds[kind].rule;
+    va_start(arguments, format);
+    (void)vsnprintf(reason->text, sizeof(reason->text), format, arguments);
+    va_end(arguments);
+    return reason;
+}
+
+bool reasons_have(const struct reasons *reasons, enum reason_kind kind, server_id server)
+{
+    for (u32 i = 0; i < reasons->count; i++) {
+        if (reasons->list[i].kind == kind && reasons->list[i].server == server)
+            return true;
+    }
+    return false;
+}
+
+bool reasons_complain(const struct reasons *reasons)
+{
+    for (u32 i = 0; i < reasons->count; i++) {
+        if (kinds[reasons->list[i].kind].wrong)
+            return true;
+    }
+    return false;
+}
+
+void reasons_write(const struct reasons *reasons, struct buffer *to)
+{
+    for (u32 i = 0; i < reasons->count; i++) {
+        const struct reason *reason = &reasons->list[i];
+        if (reason->server != SERVER_NONE)
+            buffer_append_format(to, "server %" PRIu32 ": ", reason->server);
+        buffer_append_string(to, reason->text);
+        if (reason->rule[0] != '\0')
+            buffer_append_format(to, " [%s]", reason->rule);
+        buffer_append_string(to, "\n");
+    }
+}
+
+void reasons_write_json(const struct reasons *reasons, struct buffer *to)
+{
+    buffer_append_format(to, "{\"wrong\":%s,\"reasons\":[",
+                         reasons_complain(reasons) ? "true" : "false");
+    for (u32 i = 0; i < reasons->count; i++) {
+        const struct reason *reason = &reasons->list[i];
+        buffer_append_format(
+            to,
+            "%s{\"reason\":\"%s\",\"wrong\":%s,\"server\":%" PRIu32 ",\"text\":", i > 0 ? "," : "",
+            kinds[reason->kind].word, kinds[reason->kind].wrong ? "true" : "false", reason->server);
+        json_append_string(to, reason->text, REASON_SIZE);
+        buffer_append_string(to, ",\"rule\":");
+        json_append_string(to, reason->rule, REASON_SIZE);
+        buffer_append_string(to, "}");
+    }
+    buffer_append_string(to, "]}\n");
+}
+
+const char *reason_rule_of_vote(const char *why)
+{
+    for (size_t i = 0; i < ARRAY_LENGTH(vote_reasons); i++) {
+        if (strcmp(vote_reasons[i].words, why) == 0)
+            return vote_reasons[i].rule;
+    }
+    return "";
+}
+
+const char *reason_ms(u64 ms, char text[24])
+{
+    if (ms < 1000)
+        (void)snprintf(text, 24, "%" PRIu64 "ms", ms);
+    else
+        (void)snprintf(text, 24, "%" PRIu64 ".%" PRIu64 "s", ms / 1000, ms % 1000 / 100);
+    return text;
+}

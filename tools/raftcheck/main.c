@@ -1,0 +1,266 @@
+/* main.c - says whether a recorded history is linearizable.
+ *
+ * Reads JSON lines (tools/lib/history/history_json.h), judges them
+ * (tools/lib/history/linearizability.h) and prints the verdict: exit 0 linearizable, 1 not, with
+ * the smallest contradicting part found, 2 gave up at a limit. Other exits as in sysexits.h. One
+ * thread.
+ *
+ * Memory is bounded as a whole: while the file is read, what it has become is compared with the
+ * bound; what is left then is the judge's. */
+#include <argp.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/clock.h"
+#include "common/process.h"
+#include "common/version.h"
+#include "tools/lib/history/history_json.h"
+#include "tools/lib/history/linearizability.h"
+
+enum {
+    SECONDS_DEFAULT = 60,
+    MEMORY_MIB_DEFAULT = 1024,
+    EXIT_NOT_LINEARIZABLE = 1,
+    EXIT_GAVE_UP = 2,
+    KEY_SECONDS = 's',
+    KEY_MEMORY = 'm',
+    KEY_VERBOSE = 'v',
+    KEY_PROGRESS = 'p'
+};
+
+struct options {
+    const char *file;
+    u64 seconds_max;
+    u64 memory_mib_max;
+    bool verbose;
+    bool progress;
+};
+
+/* What was done so far, told twice a second on a terminal, else every five seconds. */
+struct run {
+    const struct options *options;
+    struct history history;
+    u64 start_ns;
+    u64 deadline_ns; /* of the judge */
+    bool terminal;
+    u64 told_ns;
+    char doing[80];
+};
+
+const char *argp_program_version = "mailraft " MAILRAFT_VERSION;
+
+static const struct argp_option option_table[] = {
+    {"max-seconds", KEY_SECONDS, "N", 0, "Give up after N seconds (default 60; 0: never)", 0},
+    {"max-memory", KEY_MEMORY, "MIB", 0,
+     "Give up when the history and its judge need more than MIB mebibytes (default 1024; 0: no "
+     "bound)",
+     0},
+    {"progress", KEY_PROGRESS, NULL, 0,
+     "Say on standard error how far it is, also when that is no terminal", 0},
+    {"verbose", KEY_VERBOSE, NULL, 0, "Say how much there was to do", 0},
+    {0}};
+
+static const char documentation[] =
+    "Say whether the history in FILE (\"-\": standard input) is linearizable.\n\n"
+    "FILE holds one operation a line, as JSON:\n"
+    "  {\"c\":client, \"op\":\"get|put|append|cas|del|incr\", \"k\":key, \"v\":value,\n"
+    "   \"old\":expected, \"out\":read, \"found\":bool, \"ok\":bool, \"t0\":ns, \"t1\":ns,\n"
+    "   \"st\":\"ok|unknown|fail\"}\n"
+    "A put of null takes the key away, whether or not it was there.\n"
+    "Lines with the same \"tx\":number are one transaction, in their order.\n"
+    "\v"
+    "When it is not, the answer is named that nothing explains, with what the key can have held "
+    "and where the two differ, and the few operations that contradict each other; those answered "
+    "before may be shown as the one value that they leave. \"any time, or never\" stands behind "
+    "an operation whose end and answer do not matter for it.\n\n"
+    "Exit status: 0 linearizable; 1 not, and the smallest contradicting part found is shown; "
+    "2 gave up; 64 wrong usage; 65 a line is no operation; 66 no such file.";
+
+static u64 number_parse(const char *text, struct argp_state *state)
+{
+    char *end;
+    errno = 0;
+    unsigned long long number = strtoull(text, &end, 10);
+    if (*text < '0' || *text > '9' || *end != '\0' || errno != 0 || number > UINT32_MAX)
+        argp_error(state, "not a number from 0 to %" PRIu32 ": %s", UINT32_MAX, text);
+    return number;
+}
+
+static error_t option_parse(int key, char *argument, struct argp_state *state)
+{
+    struct options *options = state->input;
+    switch (key) {
+    case KEY_SECONDS:
+        options->seconds_max = number_parse(argument, state);
+        return 0;
+    case KEY_MEMORY:
+        options->memory_mib_max = number_parse(argument, state);
+        return 0;
+    case KEY_VERBOSE:
+        options->verbose = true;
+        return 0;
+    case KEY_PROGRESS:
+        options->progress = true;
+        return 0;
+    case ARGP_KEY_ARG:
+        if (options->file != NULL)
+            argp_error(state, "one file at a time");
+        options->file = argument;
+        return 0;
+    case ARGP_KEY_END:
+        if (options->file == NULL)
+            argp_error(state, "which file?");
+        return 0;
+    default:
+        return ARGP_ERR_UNKNOWN;
+    }
+}
+
+/* ---- progress ---- */
+
+static void progress_show(struct run *run)
+{
+    u64 now_ns = clock_monotonic_ns();
+    u64 rest_ns = run->terminal ? NS_PER_S / 2 : 5 * NS_PER_S;
+    if ((!run->terminal && !run->options->progress) || now_ns - run->told_ns < rest_ns)
+        return;
+    run->told_ns = now_ns;
+    fprintf(stderr, "%sraftcheck: %" PRIu64 " s: %s%s", run->terminal ? "\r" : "",
+            (now_ns - run->start_ns) / NS_PER_S, run->doing, run->terminal ? "\033[K" : "\n");
+}
+
+static void progress_end(struct run *run)
+{
+    if (run->terminal && run->told_ns != run->start_ns)
+        fputs("\r\033[K", stderr);
+}
+
+static void judge_progress(void *context, size_t done, size_t all, bool together)
+{
+    struct run *run = context;
+    (void)snprintf(run->doing, sizeof(run->doing), "%zu of %zu operations judged%s", done, all,
+                   together ? ", those of transactions together" : "");
+    progress_show(run);
+}
+
+static bool judge_is_late(void *context)
+{
+    struct run *run = context;
+    progress_show(run);
+    return clock_monotonic_ns() >= run->deadline_ns;
+}
+
+/* ---- reading ---- */
+
+static size_t memory_max(const struct run *run)
+{
+    return run->options->memory_mib_max == 0 ? SIZE_MAX : run->options->memory_mib_max * MIB;
+}
+
+static bool reader_goes_on(void *context, const struct history *history)
+{
+    struct run *run = context;
+    (void)snprintf(run->doing, sizeof(run->doing), "%zu operations read", history->count);
+    progress_show(run);
+    return history_memory(history) < memory_max(run);
+}
+
+static enum error_code file_read(struct run *run, struct error *error)
+{
+    const char *name = run->options->file;
+    bool standard = strcmp(name, "-") == 0;
+    FILE *file = standard ? stdin : fopen(name, "r");
+    struct history_reader reader = {.go_on = reader_goes_on, .context = run};
+    if (file == NULL)
+        return error_set_errno(error, errno == ENOENT ? ERROR_MISSING : ERROR_IO, errno, "%s",
+                               name);
+    enum error_code code =
+        history_json_read(&run->history, file, standard ? "standard input" : name, &reader, error);
+    if (!standard)
+        fclose(file);
+    return code;
+}
+
+/* ---- the verdict ---- */
+
+static int verdict_print(const struct linearizability_result *result)
+{
+    switch (result->verdict) {
+    case LINEARIZABLE:
+        puts("linearizable");
+        return EXIT_SUCCESS;
+    case NOT_LINEARIZABLE:
+        puts("not linearizable");
+        fwrite(result->text.data, 1, result->text.size, stdout);
+        return EXIT_NOT_LINEARIZABLE;
+    case GAVE_UP:
+        if (result->keys == 0)
+            printf("gave up at the limit of %s before a key was judged\n", result->limit);
+        else
+            printf("gave up at the limit of %s on %zu of %zu keys; the others are linearizable\n",
+                   result->limit, result->keys_given_up, result->keys);
+        return EXIT_GAVE_UP;
+    }
+    UNREACHABLE();
+}
+
+static int history_judge(struct run *run)
+{
+    const struct options *options = run->options;
+    u64 start_ns = clock_monotonic_ns();
+    run->deadline_ns =
+        options->seconds_max == 0 ? UINT64_MAX : start_ns + options->seconds_max * NS_PER_S;
+    struct linearizability_limits limits = {
+        .memory_max =
+            options->memory_mib_max == 0 ? 0 : memory_max(run) - history_memory(&run->history),
+        .stop = judge_is_late,
+        .progress = judge_progress,
+        .context = run};
+    struct linearizability_result result;
+    judge_progress(run, 0, run->history.count, false);
+    linearizability_check(&run->history, &limits, &result);
+    u64 took_ms = (clock_monotonic_ns() - start_ns) / NS_PER_MS;
+    progress_end(run);
+    int code = verdict_print(&result);
+    if (options->verbose)
+        fprintf(stderr,
+                "raftcheck: %zu operations, %zu keys, %" PRIu64 " steps, %zu MiB, %" PRIu64 " ms\n",
+                run->history.count, result.keys, result.steps,
+                (history_memory(&run->history) + result.memory_peak) / MIB, took_ms);
+    linearizability_result_deinit(&result);
+    return code;
+}
+
+static int run_end(struct run *run, const struct error *error)
+{
+    progress_end(run);
+    if (error->code == ERROR_BUSY) {
+        printf("gave up at the limit of memory: %zu operations alone need more than %" PRIu64
+               " MiB\n",
+               run->history.count, run->options->memory_mib_max);
+        return EXIT_GAVE_UP;
+    }
+    fprintf(stderr, "raftcheck: %s\n", error->text);
+    return error_exit_code(error->code);
+}
+
+int main(int argc, char **argv)
+{
+    static const struct argp parser = {
+        .options = option_table, .parser = option_parse, .args_doc = "FILE", .doc = documentation};
+    struct options options = {.seconds_max = SECONDS_DEFAULT, .memory_mib_max = MEMORY_MIB_DEFAULT};
+    struct run run = {.options = &options, .terminal = isatty(STDERR_FILENO) == 1};
+    struct error error;
+    process_begin("raftcheck");
+    argp_err_exit_status = error_exit_code(ERROR_USAGE);
+    argp_parse(&parser, argc, argv, 0, NULL, &options);
+    error_clear(&error);
+    history_init(&run.history);
+    run.start_ns = run.told_ns = clock_monotonic_ns();
+    int code = file_read(&run, &error) == ERROR_NONE ? history_judge(&run) : run_end(&run, &error);
+    history_deinit(&run.history);
+    return code;
+}

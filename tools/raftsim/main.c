@@ -1,0 +1,565 @@
+/* raftsim - plays scenarios and random chaos on simulated clusters of the shipped servers.
+ *
+ * Everything happens in virtual time and follows from one seed; see tools/raftsim/sim/README.md.
+ * Exit: 0 all held, 1 something failed, 64 wrong usage, 65 a scenario that cannot be read, 130
+ * interrupted before anything failed. */
+#include <argp.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/process.h"
+#include "common/quantity.h"
+#include "common/version.h"
+#include "tools/page/page.h"
+#include "tools/raftsim/live/live.h"
+#include "tools/raftsim/predict.h"
+#include "tools/raftsim/sim/again.h"
+#include "tools/raftsim/sim/differential.h"
+#include "tools/raftsim/sim/guest.h"
+#include "tools/raftsim/sim/scenario_play.h"
+#include "tools/raftsim/sim/sweep.h"
+#include "tools/raftsim/sim/world.h"
+#include "tools/raftsim/why.h"
+
+const char *argp_program_version = "mailraft " MAILRAFT_VERSION;
+
+enum { LEFT_OUT_MAX = 4096, EXIT_INTERRUPTED = 130 };
+enum {
+    OPTION_SHRINK = 256,
+    OPTION_WITHOUT,
+    OPTION_LOAD,
+    OPTION_SCHEDULE,
+    OPTION_MACHINE,
+    OPTION_ONCE,
+    OPTION_AT
+};
+
+struct arguments {
+    struct sweep_options sweep;
+    struct play_request play;
+    struct differ_sweep differ;
+    const char *command;
+    bool designs[CLUSTER_MIXED + 1]; /* chaos, replay: which */
+    const char *trace;
+    const char *html;
+    const char *machine; /* a shared object; NULL: the key-value store */
+    struct guest guest;
+    bool once;
+    char **words; /* the command line, before it was read */
+    int word_count;
+    bool story;
+    bool json;
+    bool left_out[LEFT_OUT_MAX];
+    char **files;
+    u32 file_count;
+};
+
+/* ---- numbers on the command line ---- */
+
+static u64 parse_number(struct argp_state *state, const char *text, u64 least, u64 most)
+{
+    char *end = NULL;
+    unsigned long long number = strtoull(text, &end, 10);
+    if (*text < '0' || *text > '9' || *end != '\0' || number < least || number > most)
+        argp_error(state, "\"%s\" is not a number from %" PRIu64 " to %" PRIu64, text, least, most);
+    return number;
+}
+
+/* "7" or "1..20" */
+static void parse_seeds(struct argp_state *state, const char *text, u64 *first, u64 *last)
+{
+    char copy[64];
+    (void)snprintf(copy, sizeof(copy), "%s", text);
+    char *dots = strstr(copy, "..");
+    if (dots != NULL)
+        *dots = '\0';
+    *first = parse_number(state, copy, 0, UINT64_MAX);
+    *last = dots != NULL ? parse_number(state, dots + 2, *first, UINT64_MAX) : *first;
+}
+
+/* "1,4-6" */
+static void parse_left_out(struct argp_state *state, struct arguments *arguments, char *text)
+{
+    char *rest = NULL;
+    for (char *item = strtok_r(text, ",", &rest); item != NULL; item = strtok_r(NULL, ",", &rest)) {
+        char *dash = strchr(item, '-');
+        if (dash != NULL)
+            *dash = '\0';
+        u64 first = parse_number(state, item, 0, LEFT_OUT_MAX - 1);
+        u64 last = dash != NULL ? parse_number(state, dash + 1, first, LEFT_OUT_MAX - 1) : first;
+        for (u64 i = first; i <= last; i++)
+            arguments->left_out[i] = true;
+    }
+    arguments->sweep.chaos.left_out = arguments->left_out;
+    arguments->sweep.chaos.left_out_count = LEFT_OUT_MAX;
+}
+
+static void parse_design(struct argp_state *state, struct arguments *arguments, const char *word)
+{
+    arguments->play.design_given = true;
+    if (!scenario_design_parse(word, &arguments->play.design))
+        argp_error(state, "\"%s\" is not a design: per-state, dispatch, step, mixed or all", word);
+    bool all = strcmp(word, "all") == 0; /* as in a scenario: each by itself */
+    for (u32 design = 0; design <= CLUSTER_MIXED; design++)
+        arguments->designs[design] =
+            all ? design != CLUSTER_MIXED
+                : strcmp(word, play_design_word((enum cluster_design)design)) == 0;
+}
+
+static const struct argp_option options[] = {
+    {"design", 'd', "D", 0,
+     "play, chaos, replay: per-state (chaos, replay: default), dispatch, step, mixed, or all: the "
+     "first three, one after the other",
+     0},
+    {"seeds", 's', "A..B", 0, "which seeds to run; one number is one seed", 0},
+    {"seed", 's', NULL, OPTION_ALIAS, NULL, 0},
+    {"trace", 't', "FILE", 0, "play, replay: write the event trace, JSON lines, to FILE", 0},
+    {"html", 'H', "FILE", 0,
+     "play, replay: show the run on a page for a browser, FILE; play: of several seeds the first",
+     0},
+    {"story", 'S', NULL, 0,
+     "play, replay, differ: print the run, play and replay a column a server", 0},
+    {"servers", 'n', "N", 0, "servers (chaos, replay: default 5; differ: 3)", 1},
+    {"seconds", 'T', "N", 0, "chaos, replay: virtual seconds of faults (default 30)", 1},
+    {"load", OPTION_LOAD, "N", 0, "chaos, replay: commands a second (default 100)", 1},
+    {"jobs", 'j', "N", 0, "chaos: processes (default 1)", 1},
+    {"keep-going", 'k', NULL, 0, "chaos: go on after a failure", 1},
+    {"no-shrink", OPTION_SHRINK, NULL, 0, "chaos, differ: do not look for the smallest failure", 1},
+    {"events", 'e', "N", 0, "differ: events in a schedule (default 300)", 2},
+    {"pile", 'p', "N", 0, "differ: events at once, at most (default 1)", 2},
+    {"schedule", OPTION_SCHEDULE, "TEXT", 0, "differ: play this one", 2},
+    {"machine", OPTION_MACHINE, "FILE", 0,
+     "play, chaos, replay: run the state machine of this shared object (mailraft_machine.h)", 3},
+    {"at", OPTION_AT, "TIME", 0, "why: ask at this time of the play (default: at its end)", 4},
+    {"json", 'J', NULL, 0, "why: one JSON object", 4},
+    {"once", OPTION_ONCE, NULL, 0,
+     "with --machine: do not run all again in another process, to compare", 3},
+    {"without", OPTION_WITHOUT, "LIST", 0, "replay: leave out these faults, \"1,4-6\"", 1},
+    {0}};
+
+/* Which options a command has a use for; any other is refused, and not passed over. */
+static const struct {
+    const char *command;
+    const char *keys; /* those below 256 */
+    bool load, shrink, schedule, without, machine, at;
+} uses[] = {
+    {"play", "dstSH", false, false, false, false, true, false},
+    {"why", "dsJnT", true, false, false, true, false, true},
+    {"chaos", "dsnTjk", true, true, false, false, true, false},
+    {"replay", "dstSnTH", true, false, false, true, true, false},
+    {"differ", "sSnep", false, true, true, false, false, false},
+};
+
+static bool is_command(const char *word)
+{
+    for (size_t i = 0; i < ARRAY_LENGTH(uses); i++) {
+        if (strcmp(uses[i].command, word) == 0)
+            return true;
+    }
+    return false;
+}
+
+static const char *option_word(int key)
+{
+    for (const struct argp_option *option = options; option->name != NULL; option++) {
+        if (option->key == key && (option->flags & OPTION_ALIAS) == 0)
+            return option->name;
+    }
+    UNREACHABLE();
+}
+
+static void check_use(struct argp_state *state, const struct arguments *arguments, int key)
+{
+    for (size_t i = 0; i < ARRAY_LENGTH(uses); i++) {
+        if (strcmp(arguments->command, uses[i].command) != 0)
+            continue;
+        bool used = key == OPTION_LOAD       ? uses[i].load
+                    : key == OPTION_SHRINK   ? uses[i].shrink
+                    : key == OPTION_SCHEDULE ? uses[i].schedule
+                    : key == OPTION_WITHOUT  ? uses[i].without
+                    : key == OPTION_MACHINE  ? uses[i].machine
+                    : key == OPTION_ONCE     ? uses[i].machine
+                    : key == OPTION_AT       ? uses[i].at
+                                             : strchr(uses[i].keys, key) != NULL;
+        if (used)
+            continue;
+        bool one = strcmp(arguments->command, "chaos") == 0 && strchr("tSH", key) != NULL;
+        argp_error(state, "%s has no use for --%s%s", arguments->command, option_word(key),
+                   one ? ", since it runs many seeds, some at a time: raftsim replay --seed N (and "
+                         "the same --servers, --seconds, --load, --design) repeats one of them"
+                       : "");
+    }
+}
+
+/* The options that only why has. */
+static error_t parse_why(int key, const char *value, struct argp_state *state)
+{
+    struct arguments *arguments = state->input;
+    if (key == 'J')
+        arguments->json = true;
+    else if (key != OPTION_AT)
+        return ARGP_ERR_UNKNOWN;
+    else if (!quantity_parse_duration(value, &arguments->play.look.time_ns))
+        argp_error(state, "--at %s: expected a time, such as 2300ms", value);
+    return 0;
+}
+
+static error_t parse_option(int key, char *value, struct argp_state *state)
+{
+    struct arguments *arguments = state->input;
+    struct chaos_options *chaos = &arguments->sweep.chaos;
+    if (key < ARGP_KEY_END && key != ARGP_KEY_ARG)
+        check_use(state, arguments, key);
+    switch (key) {
+    case 'd':
+        parse_design(state, arguments, value);
+        return 0;
+    case 's':
+        parse_seeds(state, value, &arguments->sweep.seed_first, &arguments->sweep.seed_last);
+        if (strcmp(arguments->command, "replay") == 0 &&
+            arguments->sweep.seed_first != arguments->sweep.seed_last)
+            argp_error(state, "replay repeats one seed, not several: raftsim chaos runs many");
+        arguments->play.seed_given = true;
+        arguments->play.seed_first = arguments->sweep.seed_first;
+        arguments->play.seed_last = arguments->sweep.seed_last;
+        return 0;
+    case 't':
+        arguments->trace = value;
+        return 0;
+    case 'H':
+        arguments->html = value;
+        return 0;
+    case 'S':
+        arguments->story = true;
+        return 0;
+    case 'n':
+        chaos->servers = (u32)parse_number(state, value, 1, CLUSTER_SERVERS_MAX);
+        arguments->differ.options.servers = chaos->servers;
+        return 0;
+    case 'T':
+        chaos->duration_ns = parse_number(state, value, 1, 1000000) * NS_PER_S;
+        return 0;
+    case 'j':
+        arguments->sweep.jobs = (u32)parse_number(state, value, 1, 256);
+        return 0;
+    case 'k':
+        arguments->sweep.keep_going = true;
+        return 0;
+    case OPTION_LOAD:
+        chaos->load_per_second = parse_number(state, value, 0, 100000);
+        return 0;
+    case OPTION_SHRINK:
+        arguments->sweep.shrink = false;
+        return 0;
+    case 'e':
+        arguments->differ.options.events = (u32)parse_number(state, value, 1, DIFFER_EVENTS_MAX);
+        return 0;
+    case 'p':
+        arguments->differ.options.pile_max = (u32)parse_number(state, value, 1, DIFFER_EVENTS_MAX);
+        return 0;
+    case OPTION_SCHEDULE:
+        arguments->differ.schedule = value;
+        return 0;
+    case OPTION_WITHOUT:
+        parse_left_out(state, arguments, value);
+        return 0;
+    case OPTION_MACHINE:
+        arguments->machine = value;
+        return 0;
+    case OPTION_ONCE:
+        arguments->once = true;
+        return 0;
+    case ARGP_KEY_ARGS:
+        arguments->files = state->argv + state->next;
+        arguments->file_count = (u32)(state->argc - state->next);
+        return 0;
+    default:
+        return parse_why(key, value, state);
+    }
+}
+
+static const char description[] =
+    "Plays scenarios and random chaos on simulated clusters of the shipped servers.\v"
+    "play FILE...  plays scenario files and judges them\n"
+    "why [FILE] [QUESTION]  plays one, or repeats a run of chaos (--seed N and the\n"
+    "              rest, as replay), and says in sentences what is not as it should be,\n"
+    "              or answers: vote 2 3, index 17, lag 3, leader, vote 2 3 in term 4,\n"
+    "              leader in term 4 (see raftctl why)\n"
+    "live [FILE]   shows a cluster in a browser, in slow motion, with faults by\n"
+    "              mouse click; raftsim live --help has its options\n"
+    "chaos         runs random work and faults, then heals and demands progress\n"
+    "replay        repeats one run of chaos from the line that a failure printed\n"
+    "differ        runs random schedules of single events on clusters of each\n"
+    "              design, and compares all that they do; --schedule \"timeout 1;\n"
+    "              deliver 1 2 0\" runs that one\n"
+    "predict       says how fast a cluster would be on other networks and disks;\n"
+    "              raftsim predict --help has its options\n"
+    "\n"
+    "With --machine ./mine.so the servers run a state machine of your own, which is\n"
+    "judged as well: it must answer alike on all of them, after every restart, from\n"
+    "every snapshot, and when all is run again in another process. Clients say what\n"
+    "its mailraft_draw() writes, or random bytes; scenarios say: do TEXT, get TEXT.\n"
+    "\n"
+    "Exit status: 0 all held; 1 something failed; 64 wrong usage; 65 a scenario\n"
+    "cannot be read; 130 interrupted before anything failed.";
+
+static const struct argp parser = {options,
+                                   parse_option,
+                                   "play FILE...\nwhy [FILE] [QUESTION...]\nchaos "
+                                   "[OPTION...]\nreplay [OPTION...]\ndiffer [OPTION...]\n"
+                                   "predict [OPTION...]\nlive [OPTION...] [FILE]",
+                                   description,
+                                   NULL,
+                                   NULL,
+                                   NULL};
+
+/* ---- what it does ---- */
+
+static void write_line(void *context, const char *line, size_t size)
+{
+    (void)fwrite(line, 1, size, context);
+}
+
+static int play(struct arguments *arguments, FILE *trace)
+{
+    arguments->play.trace = trace;
+    arguments->play.one_seed = arguments->html != NULL;
+    arguments->play.story = arguments->story ? stdout : NULL;
+    arguments->play.complaints = stdout;
+    int worst = 0;
+    for (u32 i = 0; i < arguments->file_count; i++) {
+        int code = scenario_play_file(arguments->files[i], &arguments->play);
+        if (arguments->file_count > 1)
+            (void)printf("%s %s\n", code == 0 ? "ok    " : "FAILED", arguments->files[i]);
+        worst = code > worst ? code : worst;
+    }
+    if (worst == 0)
+        (void)fprintf(arguments->play.story != NULL ? stderr : stdout,
+                      "%" PRIu64 " played, all held\n", arguments->play.plays);
+    return worst;
+}
+
+static int chaos_of_design(struct arguments *arguments, bool *interrupted)
+{
+    struct sweep_result result;
+    sweep_run(&arguments->sweep, &result);
+    *interrupted = result.interrupted;
+    u64 count = arguments->sweep.seed_last - arguments->sweep.seed_first + 1;
+    if (result.interrupted)
+        (void)printf("interrupted: %" PRIu64 " of ", result.seeds);
+    (void)printf("%" PRIu64 " seeds, %" PRIu64 " failed, %" PRIu64 " virtual s, %" PRIu64
+                 " operations, %" PRIu64 " events (%" PRIu64 " a second), %" PRIu64
+                 " histories not settled\n",
+                 result.interrupted ? count : result.seeds, result.failures,
+                 result.virtual_ns / NS_PER_S, result.operations, result.events,
+                 result.events * 1000 / u64_max(1, result.wall_ns / NS_PER_MS), result.gave_up);
+    (void)fflush(stdout);
+    return result.failures == 0 ? 0 : 1;
+}
+
+static int replay_of_design(struct arguments *arguments, FILE *trace)
+{
+    struct chaos_options *chaos_options = &arguments->sweep.chaos;
+    char line[4096];
+    chaos_options->seed = arguments->sweep.seed_first;
+    sweep_replay_line(chaos_options, line, sizeof(line));
+    chaos_options->complaints = stdout;
+    chaos_options->replay = line;
+    chaos_options->trace = trace != NULL ? write_line : NULL;
+    chaos_options->trace_context = trace;
+    chaos_options->story = arguments->story ? write_line : NULL;
+    chaos_options->story_context = stdout;
+    if (trace != NULL)
+        play_trace_begin(trace, "chaos", chaos_options->design, chaos_options->seed);
+    struct chaos_result result;
+    chaos_run(chaos_options, &result);
+    if (result.held && arguments->machine != NULL)
+        again_note(line, result.digest);
+    (void)printf("%s: %" PRIu64 " virtual s, %" PRIu64 " events\n", result.held ? "held" : "failed",
+                 result.virtual_ns / NS_PER_S, result.events);
+    return result.held ? 0 : 1;
+}
+
+/* Chaos, or the repetition of one run of it, in each of the designs. Like the seeds of one, they
+ * end with the first failure, unless chaos is to keep going. */
+static int in_designs(struct arguments *arguments, bool replays, FILE *trace)
+{
+    u32 count = 0;
+    int worst = 0;
+    bool interrupted = false;
+    for (u32 design = 0; design <= CLUSTER_MIXED; design++)
+        count += arguments->designs[design];
+    for (u32 design = 0; design <= CLUSTER_MIXED && !interrupted; design++) {
+        if (!arguments->designs[design] || (worst != 0 && !replays && !arguments->sweep.keep_going))
+            continue;
+        arguments->sweep.chaos.design = (enum cluster_design)design;
+        if (count > 1)
+            (void)printf("%s:\n", play_design_word((enum cluster_design)design));
+        int code =
+            replays ? replay_of_design(arguments, trace) : chaos_of_design(arguments, &interrupted);
+        worst = code > worst ? code : worst;
+    }
+    return interrupted && worst == 0 ? EXIT_INTERRUPTED : worst;
+}
+
+static int differ(struct arguments *arguments)
+{
+    struct differ_sweep *sweep = &arguments->differ;
+    sweep->seed_first = arguments->sweep.seed_first;
+    sweep->seed_last = arguments->sweep.seed_last;
+    sweep->shrink = arguments->sweep.shrink;
+    sweep->to = stdout;
+    sweep->options.story = arguments->story ? stdout : NULL;
+    if (sweep->schedule != NULL)
+        sweep->options.events = 0;
+    return differ_sweep(sweep);
+}
+
+/* ---- a machine of somebody's own ---- */
+
+/* Returns what the program is to end with, or 0. */
+static int load_machine(struct arguments *arguments)
+{
+    struct error error = {0};
+    if (arguments->machine == NULL)
+        return 0;
+    if (guest_load(arguments->machine, stderr, &arguments->guest, &error) != ERROR_NONE) {
+        (void)fprintf(stderr, "raftsim: %s\n", error.text);
+        return error_exit_code(error.code);
+    }
+    arguments->sweep.chaos.guest = &arguments->guest;
+    arguments->sweep.played = again_note;
+    arguments->play.guest = &arguments->guest;
+    arguments->play.played = again_note;
+    if (arguments->once)
+        arguments->sweep.progress_ns = 0;
+    return 0;
+}
+
+/* Who looks at one run's story or trace has no use for a second one. */
+static bool is_same_again(const struct arguments *arguments)
+{
+    if (arguments->machine == NULL || arguments->trace != NULL || arguments->html != NULL ||
+        arguments->story)
+        return true;
+    if (!arguments->once)
+        return again_run(arguments->words, arguments->word_count, stdout);
+    again_print(stdout);
+    return true;
+}
+
+/* Of a scenario, or of the run of chaos that these options repeat. */
+static int why(struct arguments *arguments)
+{
+    struct cluster_look *look = &arguments->play.look;
+    u32 files = arguments->file_count > 0 && access(arguments->files[0], R_OK) == 0;
+    if (!why_begin(files > 0 ? arguments->files[0] : NULL,
+                   (const char *const *)arguments->files + files, arguments->file_count - files,
+                   arguments->json, look))
+        return error_exit_code(ERROR_USAGE);
+    arguments->play.complaints = stderr;
+    if (files > 0)
+        return why_end(scenario_play_file(arguments->files[0], &arguments->play));
+    struct chaos_options *chaos = &arguments->sweep.chaos;
+    struct chaos_result result;
+    chaos->seed = arguments->sweep.seed_first;
+    chaos->look = *look;
+    for (u32 design = 0; design <= CLUSTER_MIXED; design++) {
+        if (arguments->designs[design])
+            chaos->design = (enum cluster_design)design;
+    }
+    chaos_run(chaos, &result);
+    return why_end(0);
+}
+
+static void set_defaults(struct arguments *arguments)
+{
+    arguments->sweep = (struct sweep_options){
+        .chaos = {.servers = 5, .duration_ns = 30 * NS_PER_S, .load_per_second = 100},
+        .seed_first = 1,
+        .seed_last = 100,
+        .jobs = 1,
+        .shrink = true,
+        .terminal = isatty(STDERR_FILENO) != 0,
+    };
+    arguments->sweep.progress_ns = arguments->sweep.terminal ? NS_PER_S / 2 : 10 * NS_PER_S;
+    arguments->designs[CLUSTER_PER_STATE] = true;
+    arguments->differ.options = (struct differ_options){.servers = 3, .events = 300, .pile_max = 1};
+}
+
+int main(int argc, char **argv)
+{
+    static struct arguments arguments; /* large, and zero */
+    set_defaults(&arguments);
+    process_begin("raftsim");
+    argp_err_exit_status = 64;
+    const char *command = argc > 1 ? argv[1] : "";
+    if (strcmp(command, "predict") == 0)
+        return predict_main(argc - 1, argv + 1);
+    if (strcmp(command, "live") == 0)
+        return live_main(argc - 1, argv + 1);
+    arguments.word_count = argc;
+    arguments.words = calloc((size_t)argc + 1, sizeof(*arguments.words));
+    ASSERT(arguments.words != NULL);
+    memcpy(arguments.words, argv, (size_t)argc * sizeof(*arguments.words));
+    arguments.command = command;
+    bool asks_why = strcmp(command, "why") == 0;
+    bool known = is_command(command);
+    bool asks = argc > 1 && command[0] == '-'; /* --help and the like */
+    if (!known && !asks) {
+        argp_help(&parser, stderr, ARGP_HELP_STD_USAGE, argv[0]);
+        return 64;
+    }
+    char name[32]; /* for advice that can be followed */
+    (void)snprintf(name, sizeof(name), "raftsim %s", command);
+    struct argp parser_of_command = parser;
+    if (known) {
+        argv[1] = name;
+        parser_of_command.args_doc = strcmp(command, "play") == 0 ? "FILE..."
+                                     : asks_why                   ? "[FILE] [QUESTION...]"
+                                                                  : "";
+    }
+    (void)argp_parse(&parser_of_command, known ? argc - 1 : argc, known ? argv + 1 : argv, 0, NULL,
+                     &arguments);
+    bool plays = strcmp(command, "play") == 0;
+    if (!known || (plays && arguments.file_count == 0) ||
+        (!plays && !asks_why && arguments.file_count > 0)) {
+        argp_help(&parser, stderr, ARGP_HELP_STD_USAGE, argv[0]);
+        return 64;
+    }
+    if (asks_why)
+        return why(&arguments);
+    int code = load_machine(&arguments);
+    if (code != 0)
+        return code;
+    FILE *trace = NULL;
+    struct error error;
+    if (arguments.trace != NULL && arguments.html != NULL) {
+        (void)fprintf(stderr, "raftsim: --trace, --html: one of them\n");
+        return 64;
+    }
+    if (arguments.trace != NULL && (trace = fopen(arguments.trace, "we")) == NULL) {
+        (void)fprintf(stderr, "raftsim: cannot write %s\n", arguments.trace);
+        return 74;
+    }
+    if (arguments.html != NULL && page_open(arguments.html, &trace, &error) != ERROR_NONE) {
+        error_print("raftsim", &error);
+        return error_exit_code(error.code);
+    }
+    code = plays ? play(&arguments, trace)
+           : strcmp(command, "differ") == 0
+               ? differ(&arguments)
+               : in_designs(&arguments, strcmp(command, "replay") == 0, trace);
+    if (arguments.html != NULL && page_close(trace, arguments.html, &error) != ERROR_NONE) {
+        error_print("raftsim", &error);
+        return error_exit_code(error.code);
+    }
+    if (arguments.trace != NULL)
+        (void)fclose(trace);
+    if (code == 0 && !is_same_again(&arguments))
+        code = 1;
+    free(arguments.words);
+    return code;
+}

@@ -1,0 +1,125 @@
+/* client_bodies.c - what simulated clients ask, in the words of the machine. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "server/kv/kv_transaction.h"
+#include "tools/raftsim/sim/inside.h"
+
+static const struct kv_limits limits = {
+    .key_bytes_max = 64 * 1024, .value_bytes_max = 1024 * 1024, .answer_bytes_max = 1024 * 1024};
+
+/* With record room, as the client port gives it to writes. */
+static struct span body_create(size_t size, u8 **to)
+{
+    struct block *block = block_create((u32)(RECORD_HEADER_SIZE + size));
+    record_room_clear(block->data);
+    *to = block->data + RECORD_HEADER_SIZE;
+    struct span body = span_of(block, *to, (u32)size);
+    block_release(block);
+    return body;
+}
+
+static struct span body_of_transaction(const struct kv_argument first[2],
+                                       const struct kv_argument second[2])
+{
+    static const struct buffer no_keys_watched;
+    struct buffer commands;
+    u8 *to;
+    buffer_init(&commands);
+    kv_transaction_add(&commands, &limits, KV_APPEND, first, 2);
+    kv_transaction_add(&commands, &limits, KV_GET, second, 1);
+    kv_transaction_add(&commands, &limits, KV_APPEND, second, 2);
+    struct span body = body_create(kv_transaction_size(&no_keys_watched, &commands), &to);
+    kv_transaction_encode(&limits, &no_keys_watched, &commands, to);
+    buffer_deinit(&commands);
+    return body;
+}
+
+/* A guest's commands and questions are bytes. */
+static struct span guest_body(struct cluster *cluster, const struct asked *request)
+{
+    struct buffer drawn;
+    u8 *to;
+    buffer_init(&drawn);
+    if (request->drawn != 0)
+        guest_draw(cluster->config.guest, request->drawn, request->op == CLIENT_GET, &drawn);
+    else
+        buffer_append_string(&drawn, request->key);
+    struct span body = body_create(drawn.size, &to);
+    if (drawn.size > 0)
+        memcpy(to, drawn.data, drawn.size);
+    buffer_deinit(&drawn);
+    return body;
+}
+
+struct span client_body(struct cluster *cluster, const struct asked *request)
+{
+    if (cluster->config.guest != NULL && request->op != CLIENT_TRANSFER)
+        return guest_body(cluster, request);
+    const struct kv_argument key = {(const u8 *)request->key, (u32)strlen(request->key)};
+    const struct kv_argument value = {(const u8 *)request->value, (u32)strlen(request->value)};
+    const struct kv_argument old = {(const u8 *)request->old, (u32)strlen(request->old)};
+    struct kv_argument arguments[4] = {key, value, value, value};
+    static const struct kv_argument whole_scan[] = {
+        {(const u8 *)"0", 1}, {(const u8 *)"COUNT", 5}, {(const u8 *)"10000", 5}};
+    char life[24];
+    u32 count = 1;
+    enum kv_command code = KV_NONE;
+    switch (request->op) {
+    case CLIENT_GET:
+        code = KV_GET;
+        break;
+    case CLIENT_SET:
+        code = KV_SET;
+        count = request->life_ms != 0 ? 4 : 2;
+        arguments[2] = (struct kv_argument){(const u8 *)"px", 2};
+        arguments[3] = (struct kv_argument){
+            (const u8 *)life, (u32)snprintf(life, sizeof(life), "%" PRIu64, request->life_ms)};
+        break;
+    case CLIENT_APPEND:
+        code = KV_APPEND;
+        count = 2;
+        break;
+    case CLIENT_CAS:
+        code = KV_CAS;
+        arguments[1] = old;
+        count = 3;
+        break;
+    case CLIENT_INCR:
+        code = KV_INCR;
+        break;
+    case CLIENT_DEL:
+        code = KV_DEL;
+        break;
+    case CLIENT_GETDEL:
+        code = KV_GETDEL;
+        break;
+    case CLIENT_MSET:
+        code = KV_MSET;
+        arguments[2] = old; /* the second key, with the same value */
+        count = 4;
+        break;
+    case CLIENT_MULTI:
+        return body_of_transaction(arguments, (const struct kv_argument[]){old, value});
+    case CLIENT_FLUSHALL:
+        code = KV_FLUSHALL;
+        count = 0;
+        break;
+    case CLIENT_SCAN:
+        code = KV_SCAN;
+        memcpy(arguments, whole_scan, sizeof(whole_scan));
+        count = 3;
+        break;
+    case CLIENT_DO:
+        UNREACHABLE();
+    case CLIENT_TRANSFER:
+        if (request->change.kind != 0)
+            return members_order(cluster, &request->change);
+        return request->value[0] != '\0' ? command_readmit_body(request->target)
+                                         : command_order_body(request->target);
+    }
+    u8 *to;
+    struct span body = body_create(kv_command_size(arguments, count), &to);
+    kv_command_encode(&limits, code, arguments, count, to);
+    return body;
+}

@@ -1,0 +1,162 @@
+/* members.c - who belongs to the cluster, as the judge has seen it, and orders to change that. */
+#include <stdio.h>
+
+#include "server/rules/lineage.h"
+#include "server/rules/membership.h"
+#include "tools/raftsim/sim/inside.h"
+
+/* ---- who they are ---- */
+
+void members_init(struct cluster *cluster)
+{
+    cluster_set first = (cluster_set_of(cluster->config.servers) << 1) - 2;
+    cluster->members = (struct sim_members){.all = first, .voters = first};
+}
+
+static cluster_set set_of(const struct configuration *configuration, member_set members)
+{
+    cluster_set set = 0;
+    for (u32 p = 0; p < configuration->count; p++) {
+        if ((members >> p & 1) != 0)
+            set |= cluster_set_of(configuration->members[p].id);
+    }
+    return set;
+}
+
+void members_look(struct cluster *cluster, const struct sim_server *server)
+{
+    const struct raft *raft = &server->server->raft;
+    struct sim_members *members = &cluster->members;
+    const struct configuration *committed = lineage_at(raft, raft->commit_index);
+    if (committed->index <= members->index || committed->count == 0)
+        return;
+    members->index = committed->index;
+    members->all = set_of(committed, ~(member_set)0);
+    members->voters = set_of(committed, committed->voters);
+    members->leaving = set_of(committed, committed->voters_old);
+    checks_faults_changed(cluster);
+}
+
+cluster_set cluster_members_now(const struct cluster *cluster)
+{
+    return cluster->members.all;
+}
+
+cluster_set cluster_voters(const struct cluster *cluster)
+{
+    return cluster->members.voters;
+}
+
+static u32 fewer(u32 count, cluster_set voters)
+{
+    return voters != 0 && cluster_set_count(voters) < count ? cluster_set_count(voters) : count;
+}
+
+u32 cluster_fewest_voters(const struct cluster *cluster)
+{
+    u32 count = fewer(cluster_set_count(cluster->members.voters), cluster->members.leaving);
+    for (server_id id = 1; id <= cluster->count; id++) {
+        const struct server *live = cluster->servers[id].server;
+        if (live != NULL && live->raft.configuration.index > cluster->members.index)
+            count =
+                fewer(count, set_of(&live->raft.configuration, live->raft.configuration.voters));
+    }
+    return count;
+}
+
+bool cluster_is_changing(const struct cluster *cluster)
+{
+    server_id leader = cluster_leader(cluster);
+    if (leader == SERVER_NONE)
+        return true;
+    const struct configuration *newest = &cluster->servers[leader].server->raft.configuration;
+    return newest->index > cluster->members.index || newest->joint != 0;
+}
+
+server_id cluster_pick(struct rng *rng, cluster_set set)
+{
+    u64 nth = rng_range(rng, 1, (u64)cluster_set_count(set));
+    for (server_id id = 1;; id++) {
+        if (cluster_set_has(set, id) && --nth == 0)
+            return id;
+    }
+}
+
+/* ---- whether they could elect a leader ---- */
+
+static bool has_majority(cluster_set voters, cluster_set well)
+{
+    return voters == 0 || cluster_set_count(voters & well) * 2 > cluster_set_count(voters);
+}
+
+bool members_could_lead(const struct cluster *cluster, cluster_set well)
+{
+    const struct sim_members *members = &cluster->members;
+    if (!has_majority(members->voters, well) || !has_majority(members->leaving, well))
+        return false;
+    /* Whatever somebody holds that is not committed yet may be what counts next. */
+    for (server_id id = 1; id <= cluster->count; id++) {
+        const struct server *live = cluster->servers[id].server;
+        if (live == NULL || live->raft.configuration.index <= members->index)
+            continue;
+        const struct configuration *newest = &live->raft.configuration;
+        if (!has_majority(set_of(newest, newest->voters), well) ||
+            !has_majority(set_of(newest, newest->voters_old), well))
+            return false;
+    }
+    return true;
+}
+
+/* ---- who was removed ---- */
+
+static void stop(void *object, u64 incarnation)
+{
+    const struct sim_server *server = object;
+    if (server->incarnation == incarnation && server->process != NULL)
+        cluster_stop(server->cluster, server->id);
+}
+
+void members_removed(void *context)
+{
+    struct sim_server *server = context;
+    struct cluster *cluster = server->cluster;
+    u64 timeout_ns = cluster->config.election_timeout.max_ns;
+    u64 while_ns = timeout_ns + world_stream(&cluster->world, "removed", server->id) % timeout_ns;
+    world_at(&cluster->world, cluster->world.now_ns + while_ns, stop, server, server->incarnation);
+}
+
+/* ---- orders ---- */
+
+u64 sim_directory_id(struct cluster *cluster, server_id id, u64 disks)
+{
+    return world_stream(&cluster->world, "directory", id * 1000 + disks);
+}
+
+void cluster_start_spare(struct cluster *cluster, server_id id)
+{
+    if (cluster->servers[id].state == PROCESS_OFF)
+        cluster_restart(cluster, id);
+}
+
+struct span members_order(struct cluster *cluster, const struct cluster_change *change)
+{
+    struct membership_order order = {.kind = (enum membership_kind)change->kind,
+                                     .server = change->server,
+                                     .replaced = change->replaced,
+                                     .learner = change->learner,
+                                     .force = change->force,
+                                     .patience_ns = change->patience_ns};
+    for (server_id id = 1; id <= cluster->count; id++) {
+        if (cluster_set_has(change->voters, id))
+            order.voters[order.voter_count++] = id;
+    }
+    if (order.kind == MEMBERSHIP_ADD || order.kind == MEMBERSHIP_REPLACE)
+        order.directory_id =
+            sim_directory_id(cluster, change->server, cluster->servers[change->server].disks);
+    u64 moves = order.kind == MEMBERSHIP_MOVE ? ++cluster->members.moves : 0;
+    (void)snprintf(order.peer_address, sizeof(order.peer_address), "sim-%u:%llu", change->server,
+                   7000 + (unsigned long long)moves);
+    (void)snprintf(order.client_address, sizeof(order.client_address), "sim-%u:%llu",
+                   change->server, 16379 + (unsigned long long)moves);
+    return command_member_body(&order);
+}
