@@ -54,7 +54,8 @@ enum {
                              * state (kv/kv_users.h) */
     FEATURE_OWNERS = 6,     /* clients' sessions belong to users: the machine's commands for them
                              * say who gives them, and a section of its state whose they are */
-    FEATURE_NEWEST = FEATURE_OWNERS
+    FEATURE_QUOTAS = 7,     /* release 0.2.0; docs/formats.md lists what it changes */
+    FEATURE_NEWEST = FEATURE_QUOTAS
 };
 
 typedef u32 member_set; /* bit p: members[p] */
