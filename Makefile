@@ -446,7 +446,6 @@ book: $(B)/raftsim ## "Raft in three control flows": build/book/index.html (tool
 # ---- lint ----
 C_FILES := $(filter-out $(if $(HTTP),,$(HTTP_SOURCES)) $(if $(MICROHTTPD),,server/raftd/web.c tools/page/site.c),$(shell find common server test tools -name '*.[ch]' 2>/dev/null))
 C_SOURCES := $(filter %.c,$(C_FILES))
-SHELL_FILES := $(shell grep -lE '^.!(/bin/sh|/usr/bin/env bash|/bin/bash)' .ci/* test/* test/fuzz/* tools/* 2>/dev/null)
 PYTHON_FILES := $(shell grep -lE '^.!/usr/bin/python3' test/* test/fuzz/* test/planted/* tools/* 2>/dev/null) \
 	$(wildcard test/process/*.py test/planted/*.py tools/*/*.py)
 lint: $(B)/proto/raft.pb.h ## format, static analysis, rule tags, rules in every design, sizes
@@ -456,7 +455,7 @@ lint: $(B)/proto/raft.pb.h ## format, static analysis, rule tags, rules in every
 	@echo "clang -Wthread-safety: clean"
 	cppcheck --quiet --error-exitcode=1 --inline-suppr --std=c11 -I. -I$(B)/proto \
 	    --enable=warning,portability --suppress=missingIncludeSystem -j $(JOBS) common server test tools
-	shellcheck $(SHELL_FILES)
+	test/lint-new
 	pyflakes3 $(PYTHON_FILES)
 	test/lint-tags
 	tools/raftcompare --check

@@ -22,7 +22,7 @@ import redis
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.append(os.path.join(TOP, "tools", "stress"))
-import patience  # noqa: E402 (found by the line above)
+from patience import free_ports  # noqa: E402 (found by the line above)
 
 BUILD = os.path.abspath(os.environ.get("BUILD_DIR", "build/release"))
 RAFTD = os.path.join(BUILD, "raftd")
@@ -67,12 +67,6 @@ def die_with_parent():
     """In the child: when the test runner dies, however it dies, so does this process."""
     PR_SET_PDEATHSIG = 1
     _libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
-
-
-def free_ports(count):
-    """Ports that nobody listens on. Each of the workers of test/run-process has its part of them."""
-    return patience.free_ports(count, int(os.environ.get("TEST_WORKER", 0)),
-                               int(os.environ.get("TEST_WORKERS", 1)))
 
 
 def wait_until(what, condition, seconds=None):
@@ -315,15 +309,13 @@ class Case(unittest.TestCase):
         self.addCleanup(self.end_clusters)
 
     def end_clusters(self):
-        result = self._outcome.result
-        failed = any(test is self for test, _ in result.failures + result.errors)
         for cluster in self.clusters:
             cluster.end_all()
             for server in cluster.servers:
                 log = server.log()
                 bad = re.search(r".*(broken invariant|Sanitizer|runtime error:).*", log)
-                if failed or bad:
-                    print("---- the end of server %d's log\n%s" % (server.number, log[-3000:]))
+                # pytest shows this only for a test that fails.
+                print("---- the end of server %d's log\n%s" % (server.number, log[-3000:]))
                 self.assertIsNone(bad, bad and bad.group(0))
 
     def cluster(self, count=3, settings="", name="cluster", cluster_id="test"):

@@ -44,12 +44,11 @@ def claim(port):
     return True
 
 
-def free_ports(count, part=0, parts=1):
-    """Ports that nobody listens on, outside of those that the kernel gives to outgoing connections; of
-    these, from one of so many parts."""
-    size, ports = (31000 - 12000) // parts, []
+def free_ports(count):
+    """Ports that nobody listens on, outside of those that the kernel gives to outgoing connections."""
+    ports = []
     while len(ports) < count:
-        port = 12000 + part * size + random.randrange(size)
+        port = random.randrange(12000, 31000)
         with socket.socket() as probe:
             try:
                 probe.bind(("127.0.0.1", port))

@@ -1,0 +1,78 @@
+"""Selects process tests by name and tier, and turns unexpected skips into failures."""
+import os
+import re
+import resource
+import signal
+import subprocess
+
+import pytest
+
+from cluster import SLOW, die_with_parent
+
+# A skip is expected only for what no package can supply. A missing program is a failure.
+SANITIZER_SKIPS = r"sanitizer|loaded first|uses the release build"
+PRIVILEGE_SKIPS = r"\broot\b|can be mounted|no name server can be played"
+HOST_SKIPS = r"core files|no IPv6|no address but loopback"
+
+
+def pytest_addoption(parser):
+    parser.addoption("--select", action="append", default=[], metavar="NAME",
+                     help="run the tests whose test_file.Class.test_case contains NAME")
+    parser.addoption("--tier", action="append", default=[], help="standard, extended or nightly")
+
+
+def full_name(item):
+    return os.path.basename(item.nodeid).replace(".py::", ".").replace("::", ".")
+
+
+def tier_of(item):
+    return next((tier for tier in ("nightly", "extended") if item.get_closest_marker(tier)), "standard")
+
+
+def fail_unmatched(name):
+    pytest.fail("no test matches %r" % name, pytrace=False)
+
+
+def pytest_collection_modifyitems(session, config, items):
+    names = config.getoption("select")
+    tiers = config.getoption("tier") or ([] if names else ["standard"])
+    items[:] = [item for item in items if not tiers or tier_of(item) in tiers]
+    selected = set()
+    for name in names:
+        matches = [item for item in items if name in full_name(item)]
+        if not matches:
+            # Reported as a test, because pytest-xdist hides the text of a worker's usage error.
+            items[:] = [pytest.Function.from_parent(session, name="selection", callobj=lambda: fail_unmatched(name))]
+            return
+        # A nightly test runs only if its tier is requested or the name matches nothing else.
+        selected.update([item for item in matches if tiers or tier_of(item) != "nightly"] or matches)
+    if names:
+        items[:] = [item for item in items if item in selected]
+
+
+def pytest_runtest_setup():
+    die_with_parent()
+    # A shell ignores these in a background job, and raftd would inherit that.
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    signal.signal(signal.SIGHUP, signal.SIG_DFL)
+    # A thousand connections need as many descriptors on both sides.
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard, max(soft, 20000)), hard))
+
+
+def is_privileged():
+    return os.path.exists("/dev/net/tun") and subprocess.run(["unshare", "-nm", "true"],
+                                                             capture_output=True).returncode == 0
+
+
+def is_expected(reason):
+    return (re.search(HOST_SKIPS, reason) or (SLOW > 1 and re.search(SANITIZER_SKIPS, reason))
+            or (re.search(PRIVILEGE_SKIPS, reason) and not is_privileged()))
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport():
+    report = (yield).get_result()
+    if report.skipped and not is_expected(report.longrepr[2]):
+        report.outcome = "failed"
+        report.longrepr = "unexpected skip: " + report.longrepr[2]
