@@ -114,7 +114,7 @@ static void place_command_locked(struct connection *connection, struct command *
     enum command_class class = command->class;
     command->owner = connection;
     command->slot = give_place_locked(connection);
-    command->after_write = class == COMMAND_READ && connection->writes > 0;
+    ordering_submit(&connection->ordering, command);
     struct place *place = place_at(connection, command->slot);
     place->shape = shape;
     place->details = details;
@@ -122,10 +122,6 @@ static void place_command_locked(struct connection *connection, struct command *
     connection->flying_bytes += place->flying;
     place->class = (u8) class;
     place->given_ms = (u32)(command->arrived_ns / NS_PER_MS);
-    if (class == COMMAND_READ)
-        connection->reads++;
-    if (class == COMMAND_WRITE)
-        connection->writes++;
 }
 
 void connection_give_places(struct connection *connection, struct command *first, u8 shape,
@@ -260,13 +256,9 @@ static void settle_overflow_locked(struct connection *connection, u64 number,
 
 static void note_answer_locked(struct connection *connection, enum command_class class, size_t size)
 {
-    if (class == COMMAND_WRITE) {
-        connection->writes--;
-        return;
-    }
+    ordering_complete(&connection->ordering, class);
     if (class != COMMAND_READ)
         return;
-    connection->reads--;
     u64 typical = connection->answer_typical;
     connection->answer_typical = u64_max(size, typical - typical / 8);
 }

@@ -26,6 +26,7 @@
 
 #include "common/bytes.h"
 #include "common/sync.h"
+#include "server/clients/ordering.h"
 #include "server/clients/output.h"
 #include "server/clients/resp_parser.h"
 #include "server/clients/subscribers.h"
@@ -199,8 +200,7 @@ struct connection {
     u32 capacity;         /* a power of two */
     u64 first;            /* number of the oldest place not yet in the output */
     u64 end;              /* number of the next place to be given */
-    u32 reads;            /* unanswered */
-    u32 writes;
+    struct ordering ordering;
     u32 statuses;       /* places in PLACE_STATUS */
     u64 stored_bytes;   /* answers in places */
     u64 answer_typical; /* bytes: rises at once, falls slowly */

@@ -11,14 +11,13 @@ u64 connection_unsent_locked(const struct connection *connection)
 static bool output_is_full_locked(const struct connection *connection, u64 max)
 {
     u64 unsent = connection_unsent_locked(connection);
-    return unsent > max ||
-           (connection->reads > 0 && unsent + connection->reads * connection->answer_typical > max);
+    return unsent + connection->ordering.reads * connection->answer_typical > max;
 }
 
 static enum connection_wait wait_for_locked(const struct connection *connection,
                                             enum connection_take take)
 {
-    if (take == TAKE_WRITE && connection->reads > 0)
+    if (take == TAKE_WRITE && !ordering_may_write(&connection->ordering))
         return WAIT_READS;
     if (take == TAKE_ALONE && connection->first != connection->end)
         return WAIT_ALL;
@@ -41,7 +40,7 @@ static u32 row_locked(const struct connection *connection, enum connection_take 
     u64 max = connection_output_max(connection);
     u64 room = max - u64_min(max, connection_unsent_locked(connection));
     u64 answers = room / u64_max(connection->answer_typical, 1);
-    u64 more = answers > connection->reads ? answers - connection->reads : 0;
+    u64 more = answers - u64_min(answers, connection->ordering.reads);
     return (u32)u64_min(places, more + 1);
 }
 
@@ -62,7 +61,7 @@ bool connection_wait_is_over_locked(const struct connection *connection)
     case WAIT_NOTHING:
         return false;
     case WAIT_READS:
-        return connection->reads == 0;
+        return ordering_may_write(&connection->ordering);
     case WAIT_ALL:
         return connection->first == connection->end;
     case WAIT_PLACES:

@@ -1,0 +1,38 @@
+/* ordering.h - the client port's part in executing one connection's commands in order.
+ *
+ * Writes go through the log and reads do not, so either could overtake the other. The port holds a
+ * write until all earlier reads are answered, and marks a read that has to wait for an earlier
+ * write. The simulator's connections use the same functions.
+ *
+ * Thread: any; the caller serialises access. */
+#ifndef MAILRAFT_CLIENTS_ORDERING_H
+#define MAILRAFT_CLIENTS_ORDERING_H
+
+#include "server/mail/command.h"
+
+/* Commands submitted to the server and not yet answered. */
+struct ordering {
+    u32 reads;
+    u32 writes;
+};
+
+static inline bool ordering_may_write(const struct ordering *ordering)
+{
+    return ordering->reads == 0;
+}
+
+/* Counts the command as in flight and sets its `after_write`. */
+static inline void ordering_submit(struct ordering *ordering, struct command *command)
+{
+    command->after_write = command->class == COMMAND_READ && ordering->writes > 0;
+    ordering->reads += command->class == COMMAND_READ;
+    ordering->writes += command->class == COMMAND_WRITE;
+}
+
+static inline void ordering_complete(struct ordering *ordering, enum command_class class)
+{
+    ordering->reads -= class == COMMAND_READ;
+    ordering->writes -= class == COMMAND_WRITE;
+}
+
+#endif
