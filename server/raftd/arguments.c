@@ -12,45 +12,26 @@
 const char *argp_program_version = "mailraft " MAILRAFT_VERSION;
 
 static const char doc[] =
-    "A replicated, durable, linearizable key-value server: one member of a Raft cluster.\v"
-    "A data directory is made once, and used by one server ever after. A new cluster is founded by "
-    "ONE of its servers, whose directory is made with --bootstrap; those of all others are made "
-    "with "
-    "--init: they are blank, and join it when they meet it. (tools/raftcluster start does all that "
-    "on "
-    "one machine.) A server whose directory was lost, in a cluster that goes on, gets a new one "
-    "with "
-    "--init, never with --bootstrap: that would found another cluster, which the others refuse to "
-    "talk to.\n\n"
-    "With --init --join HOST:PORT a server joins a cluster that runs, and needs nothing but the "
-    "address at which any member takes clients: it gets its number, the configuration file is "
-    "written, and it is a learner until it runs and has caught up. Where there are passwords or "
-    "certificates, give it a copy of a member's file: it gets this server's line.\n\n"
-    "With --restore FILE instead of --bootstrap the new cluster begins with the state in a "
-    "snapshot "
-    "file, such as one that raftctl backup has made; again on ONE server, and the others, made "
-    "with "
-    "--init, get the state from it. The cluster's id and members are those of the "
-    "configuration.\n\n"
-    "When a majority of the servers is lost for good, --force-new-cluster DIR makes a new cluster "
-    "of "
-    "one that is left: README.md has the whole procedure.\n\n"
-    "SIGTERM and SIGINT end it in an orderly way: it hands leadership over, answers what is under "
-    "way, and lets its clients go (stop-timeout and stop-grace in the configuration); a second "
-    "one ends it at once.\n\n"
-    "SIGHUP makes it read the configuration again: keys that can change at run time take effect as "
-    "if by CONFIG SET, the others are named; where SIGHUP or SIGINT was ignored at the start, as "
-    "by nohup, "
-    "it "
-    "stays so. SIGUSR1 makes it open the file of --log-file again, after that was renamed. SIGXCPU "
-    "is as SIGTERM. SIGPIPE and SIGXFSZ do nothing, SIGQUIT ends it with a core "
-    "file, job control works as ever, and any other signal is said and does nothing.\n\n"
-    "Exit status: 0 after SIGTERM or SIGINT; 64 wrong usage; 65 damaged data; 66 a file is "
-    "missing; "
-    "69 an address cannot be used; 71 the system refused memory, a thread or a descriptor; 73 "
-    "--bootstrap, --init, --restore or --force-new-cluster found data; 74 the disk failed; 75 the "
-    "data directory is in "
-    "use; 77 it was removed from the cluster; 78 wrong "
+    "Run one server of a replicated, durable, linearizable key-value store.\v"
+    "Create each data directory once: with --bootstrap on ONE server and with --init on all "
+    "others. To replace a lost directory use --init; --bootstrap would create a separate cluster. "
+    "Recovery procedures are in docs/backup-recovery.md, installed under share/doc/mailraft.\n\n"
+    "Examples:\n"
+    "  $ raftd --id 1 --bootstrap            # prepare the first server\n"
+    "  $ raftd --id 2 --init                 # prepare each other server\n"
+    "  $ raftd --id 1                        # run a server\n"
+    "  $ raftd --init --join 10.0.0.1:6001   # join a running cluster\n"
+    "  $ raftd --id 1 --restore backup.snap  # create a cluster from a backup\n\n"
+    "Signals:\n"
+    "SIGTERM, SIGINT and SIGXCPU shut down gracefully: the server transfers leadership and "
+    "completes commands in flight (see stop-timeout and stop-grace). A second signal stops it "
+    "immediately. SIGHUP reloads run-time settings and certificates. SIGUSR1 reopens the log file. "
+    "SIGQUIT dumps core. SIGHUP and SIGINT stay ignored if they were at startup, as under nohup. "
+    "SIGPIPE and SIGXFSZ are ignored, job control works as usual, and other signals are logged and "
+    "ignored.\n\n"
+    "Exit status: 0 success; 64 usage error; 65 corrupt data; 66 missing file; 69 address "
+    "unavailable; 71 out of memory, threads or file descriptors; 73 data directory not empty; 74 "
+    "disk failure; 75 data directory in use; 77 removed from the cluster; 78 invalid "
     "configuration, or data of another cluster or server.";
 
 enum {
@@ -75,53 +56,54 @@ enum {
 };
 
 static const struct argp_option argp_options[] = {
-    {"config", 'c', "FILE", 0, "the cluster's configuration (default: cluster.conf)", 0},
-    {"id", 'i', "N", 0, "which of the servers in it this one is", 0},
-    {"data", 'd', "DIR", 0, "the data directory (default: data/N)", 0},
-    {"bootstrap", OPTION_BOOTSTRAP, NULL, 0,
-     "make the data directory, which must be empty, and end: on ONE server, which founds the "
-     "cluster",
-     0},
-    {"init", OPTION_INIT, NULL, 0,
-     "make the data directory and end: on all other servers, which join that cluster", 0},
+    {NULL, 0, NULL, 0, "Running a server:", 1},
+    {"config", 'c', "FILE", 0, "configuration file (default: cluster.conf)", 0},
+    {"id", 'i', "N", 0, "this server's ID in the configuration file", 0},
+    {"data", 'd', "DIR", 0, "data directory (default: data/N)", 0},
+    {"design", OPTION_DESIGN, "NAME", 0, "control flow: per-state (default), dispatch or step", 0},
+    {NULL, 0, NULL, 0, "Creating a data directory (raftd exits afterwards):", 2},
+    {"bootstrap", OPTION_BOOTSTRAP, NULL, 0, "create a new cluster; use on ONE server only", 0},
+    {"init", OPTION_INIT, NULL, 0, "create an empty server that joins the cluster when started", 0},
+    {NULL, 0, NULL, 0, "Joining a running cluster (with --init):", 3},
     {"join", OPTION_JOIN, "HOST:PORT,...", 0,
-     "with --init: become a member of the cluster that runs, through any of these addresses for "
-     "clients. It gives the number, if --id does not, and this server's line in the configuration "
-     "FILE, which is made if there is none",
+     "register with the cluster through any of these client addresses. Assigns an ID unless --id "
+     "is given, and adds this server to the configuration file, creating it if needed. If the "
+     "cluster uses passwords or TLS, copy a member's file first",
      0},
     {"listen", OPTION_LISTEN, "PEER,CLIENT", 0,
-     "with --join: where this server is to be, as HOST:PORT,HOST:PORT for the others and for "
-     "clients (default: this machine's address, and the ports of the member that answers)",
+     "this server's peer and client addresses, each HOST:PORT (default: this host, with the ports "
+     "of the member contacted)",
      0},
-    {"learner", OPTION_LEARNER, NULL, 0, "with --join: get no vote", 0},
-    {"voter", OPTION_VOTER, NULL, 0, "with --join: get one when it has caught up (default)", 0},
+    {"learner", OPTION_LEARNER, NULL, 0, "join as a non-voting member", 0},
+    {"voter", OPTION_VOTER, NULL, 0, "become a voter after catching up (default)", 0},
+    {NULL, 0, NULL, 0, "Recovery (raftd exits afterwards):", 4},
     {"restore", OPTION_RESTORE, "FILE", 0,
-     "as --bootstrap, and end; the new cluster begins with the state in this backup or snapshot",
+     "create a new cluster from a backup or snapshot, with the name and members in the "
+     "configuration file",
      0},
     {"force-new-cluster", OPTION_FORCE_NEW_CLUSTER, "DIR", 0,
-     "when a majority is lost for good: make the data directory of a new cluster, which is this "
-     "server alone, and begins with all that is in DIR, its old one; and end",
+     "after permanent loss of a majority, create a one-server cluster from the old data directory "
+     "DIR",
      0},
-    {"yes", OPTION_YES, NULL, 0, "do it: without this, only say what may be lost", 0},
-    {"incomplete", OPTION_INCOMPLETE, NULL, 0, "also if DIR is known to lack what was acknowledged",
-     0},
+    {"yes", OPTION_YES, NULL, 0,
+     "confirm --force-new-cluster, which otherwise only reports what may be lost", 0},
+    {"incomplete", OPTION_INCOMPLETE, NULL, 0,
+     "allow --force-new-cluster from a directory known to lack acknowledged writes", 0},
     {"rescue", OPTION_RESCUE, NULL, 0,
-     "when no administrator's password is known: make one, print it, and end. User rescue has it "
-     "at "
-     "this server from its next start until the one after that",
+     "print a password for the administrator \"rescue\", valid on this server during its next run "
+     "only",
      0},
-    {"design", OPTION_DESIGN, "NAME", 0, "the control flow: per-state (default), dispatch or step",
-     0},
+    {NULL, 0, NULL, 0, "Logging:", 5},
     {"log-level", OPTION_LOG_LEVEL, "LEVEL", 0, "error, warn, info or debug", 0},
     {"log-format", OPTION_LOG_FORMAT, "FORMAT", 0, "logfmt or json", 0},
-    {"log-file", OPTION_LOG_FILE, "FILE", 0,
-     "append to this file what else goes to standard error; SIGUSR1 opens it again", 0},
-    {"verbose", 'v', NULL, 0, "the same as --log-level debug", 0},
-    {"trace", OPTION_TRACE, "FILE", 0, "append the event trace to this file, as JSON lines", 0},
+    {"log-file", OPTION_LOG_FILE, "FILE", 0, "append the log to FILE instead of standard error", 0},
+    {"verbose", 'v', NULL, 0, "same as --log-level debug", 0},
+    {NULL, 0, NULL, 0, "Testing and debugging:", 6},
+    {"trace", OPTION_TRACE, "FILE", 0, "append an event trace to FILE as JSON lines", 0},
     {"allow-faults", OPTION_ALLOW_FAULTS, NULL, 0,
-     "obey raftctl fault: for lessons and trials, never for what matters", 0},
+     "accept fault injection by raftctl fault; never use in production", 0},
     {"full-core", OPTION_FULL_CORE, NULL, 0,
-     "a core file is to have all memory, with keys, values and passwords in it", 0},
+     "include all memory in core dumps, exposing keys, values and passwords", 0},
     {0}};
 
 static void check_ways(const struct arguments *arguments, const struct argp_state *state)

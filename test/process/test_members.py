@@ -95,7 +95,7 @@ class Members(Case):
         self.assertEqual(code, 69, text)
         self.assertIn("no id is used twice", text)
         # All that there is, at once; and who is not named leaves for good, as the help says.
-        self.assertIn("every other voter leaves the cluster for good",
+        self.assertIn("every other voter leaves the cluster permanently",
                       " ".join(run(RAFTCTL, "member", "--help")[1].split()))
         self.change(cluster, "set", ",".join(str(server.number) for server in rest[1:]))
         self.await_removed(rest[0])

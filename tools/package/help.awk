@@ -51,6 +51,7 @@ function option(line,    at) {
 /^ +-/ { verbatim(0); option($0); after_options = 1; next }
 /^ [A-Z].*:$/ { verbatim(0); if (!in_options) section("OPTIONS"); print ".SS " escape(substr($0, 2)); next }
 $0 == "" { if (is_verbatim) print ""; else blank = 1; next }
+/^(Commands|Examples|Signals|Environment):$/ { section(toupper(substr($0, 1, length($0) - 1))); blank = 0; next }
 /^Exit status: / {
     section("EXIT STATUS")
     sub(/^Exit status: /, "")

@@ -69,39 +69,37 @@ enum {
 };
 
 static const struct argp_option common_options[] = {
-    {"config", 'c', "FILE", 0, "the cluster's configuration (default: cluster.conf)", 0},
-    {"server", 's', "HOST:PORT", 0, "ask this client port instead; may be repeated", 0},
-    {"timeout", 't', "TIME", 0, "how long to wait for a server's answer (default: 1s)", 0},
+    {"config", 'c', "FILE", 0, "configuration file (default: cluster.conf)", 0},
+    {"server", 's', "HOST:PORT", 0,
+     "client address to use instead of the configuration file; repeatable", 0},
+    {"timeout", 't', "TIME", 0, "reply timeout (default: 1s)", 0},
     {0}};
 
 static const struct argp_option status_options[] = {
-    {"write-out", 'w', "FORMAT", 0, "table (default), or json: one object on one line", 0},
+    {"write-out", 'w', "FORMAT", 0, "output format: table (default) or json", 0},
     {"wait", OPTION_WAIT, "TIME", OPTION_ARG_OPTIONAL,
-     "ask again until a majority follows one leader, for TIME at most (default: 10s)", 0},
-    {"with", OPTION_WITH, "N", 0, "server N must follow it too; may be repeated", 0},
+     "wait up to TIME for a majority to follow one leader (default: 10s)", 0},
+    {"with", OPTION_WITH, "N", 0, "also require server N to follow the leader; repeatable", 0},
     {0}};
 
 static const struct argp_option member_options[] = {
-    {"learner", OPTION_LEARNER, NULL, 0, "add: it gets the data, and never a vote", 0},
+    {"learner", OPTION_LEARNER, NULL, 0, "add the server as a non-voting member", 0},
     {"force", 'f', NULL, 0,
-     "also when too few of the voters that are left answer now: then nothing can be written until "
-     "more do",
+     "proceed even if the remaining voters have no reachable majority; writes fail until they do",
      0},
-    {"no-wait", OPTION_NO_WAIT, NULL, 0, "do not wait for the end of the change", 0},
-    {"write-out", 'w', "FORMAT", 0, "list: table (default), or json", 0},
+    {"no-wait", OPTION_NO_WAIT, NULL, 0, "do not wait for the change to complete", 0},
+    {"write-out", 'w', "FORMAT", 0, "output format of list: table (default) or json", 0},
     {0}};
 
 static const struct argp_option backup_options[] = {
-    {"force", 'f', NULL, 0, "replace FILE if it is there", 0},
-    {"every", OPTION_EVERY, "TIME", 0,
-     "FILE is a directory: make a backup in it now, and so often from then on", 0},
-    {"keep", OPTION_KEEP, "N", 0, "the same; with each new one, remove all but the newest N", 0},
-    {"verify", OPTION_VERIFY, NULL, 0,
-     "ask no server: read all of FILE, and restore it in memory, for a trial", 0},
+    {"force", 'f', NULL, 0, "overwrite FILE", 0},
+    {"every", OPTION_EVERY, "TIME", 0, "write a backup to DIR now and at this interval", 0},
+    {"keep", OPTION_KEEP, "N", 0, "keep only the newest N backups in DIR", 0},
+    {"verify", OPTION_VERIFY, NULL, 0, "verify FILE offline by restoring it in memory", 0},
     {0}};
 
-static const struct argp_option line_options[] = {{"json", 'j', NULL, 0, "a JSON object a line", 0},
-                                                  {0}};
+static const struct argp_option line_options[] = {
+    {"json", 'j', NULL, 0, "print one JSON object per line", 0}, {0}};
 
 static void add_address(struct raftctl *raftctl, server_id id, const char *address,
                         struct argp_state *state)
@@ -149,7 +147,7 @@ static error_t parse_common(int key, char *value, struct argp_state *state)
 
 static const struct argp common_argp = {common_options, parse_common, NULL, NULL,
                                         secure_options, NULL,         NULL};
-static const struct argp_child children[] = {{&common_argp, 0, "Which cluster:", 1}, {0}};
+static const struct argp_child children[] = {{&common_argp, 0, "Connection:", 1}, {0}};
 
 static void add_with(struct raftctl *raftctl, const char *text, struct argp_state *state)
 {
@@ -353,121 +351,131 @@ static const struct command_row commands[] = {
     {"status",
      status_run,
      {status_options, parse_status, NULL,
-      "Shows every server: its state and term, the leader it follows, its commit index, and, from "
-      "the leader, by how many entries it trails and when it was last heard of.\vWith -s the "
-      "members are asked, too, that those servers name. Exit status: 0 a majority follows one "
-      "leader, has room for writes, and no server has stalled; 69 not so, or one of --with does "
-      "not follow; 64 wrong usage; 78 wrong configuration.",
+      "Show each server's state, term, leader, commit index and lag.\v"
+      "With -s, the other members are discovered from the given servers.\n\n"
+      "Examples:\n"
+      "  $ raftctl status --wait=20s\n"
+      "  $ raftctl status -s 10.0.0.1:6001 -w json\n\n"
+      "Exit status: 0 a majority follows one leader and has free space, and no server is stalled; "
+      "69 otherwise, or a --with server does not follow; 64 usage error; 78 invalid configuration.",
       children, NULL, NULL}},
     {"health",
      health_run,
      {NULL, parse_snapshot, "[SERVER]",
-      "Asks SERVER (HOST:PORT, or its number; else all) how well it is, and prints what is wrong."
-      "\vExit status: 0 it serves as it should, though there may be warnings; 69 it does not, or "
-      "does not answer; 64 wrong usage; 78 wrong configuration.",
+      "Run health checks and print any problems.\v"
+      "SERVER is an ID or HOST:PORT (default: all servers).\n\n"
+      "Exit status: 0 healthy, possibly with warnings; 69 a server is unhealthy or unreachable; 64 "
+      "usage error; 78 invalid configuration.",
       children, NULL, NULL}},
     {"why",
      why_run,
      {why_options, why_parse, "[leader]\nvote 2 3\nindex 17\nlag 3\nrefused [ERROR]\nQUESTION...",
-      "Says in sentences what is not as it should be, or answers one question, each with the rule "
-      "behind it.\vThe questions are: why is there no leader, why did server 2 not vote for server "
-      "3, why is index 17 not committed, why does server 3 lag, why was a command refused (with "
-      "the error that came). With --trace, the first two may end with \"in term 4\". "
-      "Exit status: 0 nothing is wrong there; 69 something is, and was said; "
-      "64 wrong usage; 78 wrong configuration.",
+      "Diagnose the cluster or answer one question, citing the Raft rule involved.\v"
+      "With --trace, questions about leaders and votes may end with \"in term N\".\n\n"
+      "Examples:\n"
+      "  $ raftctl why is there no leader\n"
+      "  $ raftctl why did server 2 not vote for server 3\n"
+      "  $ raftctl why is index 17 not committed\n"
+      "  $ raftctl why does server 3 lag\n"
+      "  $ raftctl why refused CLUSTERDOWN\n\n"
+      "Exit status: 0 no problem found; 69 a problem was reported; 64 usage error; 78 invalid "
+      "configuration.",
       children, NULL, NULL}},
     {"transfer",
      transfer_run,
      {NULL, parse_transfer, "[N]",
-      "Hands leadership to server N, or to the one that can take over soonest; waits until it "
-      "leads, and says who does.\vWrites wait meanwhile, mostly some milliseconds. Exit status: 0 "
-      "done; 69 refused, or it did not take over: then the old leader leads on; 64 wrong usage; 78 "
-      "wrong configuration.",
+      "Transfer leadership to server N, or to the follower that can take over soonest.\v"
+      "Writes pause during the transfer. If it fails, the old leader continues.\n\n"
+      "Exit status: 0 success; 69 the transfer was rejected or failed; 64 usage error; 78 invalid "
+      "configuration.",
       children, NULL, NULL}},
     {"member",
      member_run,
      {member_options, parse_member,
       "list\nadd [N] HOST:PORT [HOST:PORT]\nreplace N M [HOST:PORT [HOST:PORT]]\nremove N\n"
       "promote N\ndemote N\nmove N HOST:PORT [HOST:PORT]\nset N...\nreadmit N",
-      "Shows the members, or changes who they are while the cluster works, and prints how far that "
-      "is.\vThe addresses are those for its peers and for its clients; when they are left out, "
-      "those of cluster.conf count. A new server, on a directory made with raftd --init, gets the "
-      "data first and its vote when it has them; \"replace 3 6\" gives 6 the place of 3 in one "
-      "step, dead or alive. No number is used twice. A change goes on when this command is "
-      "interrupted.\n\n\"set 1 2 6\" makes these the voters, all at once. WARNING: every other "
-      "voter leaves the cluster for good, ends, and its number is used up. \"demote N\" takes a "
-      "server's vote, and keeps the server.\n\n\"readmit N\" makes server N a voter again, on the "
-      "data directory that it runs on now: one that was not recognised any more, because its "
-      "directory was lost and made anew with raftd --init, set back to an older copy, or lacks "
-      "entries. When its own newest directory still exists, put that one back instead. Where a "
-      "copy of its directory ran somewhere, end that first, then restart server N.\n\n"
-      "Exit status: 0 done; 69 refused, no leader, or the change came to nothing; 64 wrong usage; "
-      "78 wrong configuration.",
+      "List or change the members of a running cluster.\v"
+      "Addresses are the peer address, then the client address; both default to those in the "
+      "configuration file. A new server catches up as a learner before it votes. \"replace N M\" "
+      "swaps server N, running or not, for M in one step. Server IDs are never reused. A change "
+      "continues if raftctl is interrupted.\n\n"
+      "\"set\" names the complete set of voters. WARNING: every other voter leaves the cluster "
+      "permanently. Use \"demote\" to keep a server as a learner.\n\n"
+      "\"readmit\" restores the vote of a server whose data directory was wiped, rolled back or "
+      "lost entries. If its latest directory still exists, put that back instead. If a copy of the "
+      "directory ran elsewhere, first stop the copy and restart the server.\n\n"
+      "Examples:\n"
+      "  $ raftctl member add 4 10.0.0.4:7001 10.0.0.4:6001\n"
+      "  $ raftctl member replace 3 4\n"
+      "  $ raftctl member readmit 2\n\n"
+      "Exit status: 0 success; 69 no leader, or the change was rejected or failed; 64 usage error; "
+      "78 invalid configuration.",
       children, NULL, NULL}},
     {"top",
      top_run,
      {NULL, parse_plain, NULL,
-      "Shows the servers, what their commands cost, and what happens to them, on a page that is "
-      "new "
-      "each second. q ends it.\vExit status: 0 ended; 64 wrong usage, or no terminal; 78 wrong "
-      "configuration.",
+      "Show a live dashboard of servers, command latencies and events. Press q to quit.\v"
+      "Exit status: 0 success; 64 usage error or no terminal; 78 invalid configuration.",
       children, NULL, NULL}},
     {"web",
      web_run,
      {web_options, web_parse, "[PORT]",
-      "Shows the cluster on a page for browsers of this machine, at PORT (default: 8080), until "
-      "Ctrl-C: who leads, each log, what is wrong and why.\vThe page is always new, and changes "
-      "nothing without --allow-faults. Exit status: 69 this raftctl has no page; 71 the port is "
-      "taken; 64 wrong usage; 78 wrong configuration.",
+      "Serve a live cluster dashboard on a loopback port (default: 8080).\v"
+      "The dashboard is read-only without --allow-faults. Press Ctrl-C to stop.\n\n"
+      "Exit status: 69 built without the dashboard; 71 port in use; 64 usage error; 78 invalid "
+      "configuration.",
       children, NULL, NULL}},
     {"slowlog",
      slow_run,
      {NULL, parse_snapshot, "[SERVER]",
-      "Prints the newest commands that took long at SERVER (HOST:PORT, or its number; else at "
-      "all): "
-      "when, where, how long, who sent it (its name, if it has one), and the command.\v"
-      "\"redis-cli config set slowlog-log-slower-than N\" says what is long, in microseconds. Exit "
-      "status: 0 done; 69 a server does not answer; 64 wrong usage; 78 wrong configuration.",
+      "List recent slow commands with their time, server, duration and client.\v"
+      "SERVER is an ID or HOST:PORT (default: all servers). The setting slowlog-log-slower-than is "
+      "the threshold.\n\n"
+      "Exit status: 0 success; 69 a server is unreachable; 64 usage error; 78 invalid "
+      "configuration.",
       children, NULL, NULL}},
     {"watch",
      watch_run,
      {line_options, parse_watch, "[KIND...]",
-      "Prints what happens to the servers, a line each, as it happens: events of these kinds, or "
-      "all but commit and heartbeat, which come many times a second (\"all\": these, too).\v"
+      "Stream cluster events until interrupted.\v"
       "Kinds: state, leader, term, commit, member-added, member-removed, change-begun, "
       "change-done, change-failed, connected, disconnected, heartbeat, heartbeat-late, silent, "
-      "snapshot-taken, snapshot-installed, disk-slow, disk-full, lost. A server that cannot be "
-      "reached is tried until it is back. Ends with Ctrl-C. Exit status: 64 wrong usage; 78 wrong "
-      "configuration.",
+      "snapshot-taken, snapshot-installed, disk-slow, disk-full, lost. The default omits commit "
+      "and heartbeat; \"all\" includes them. Unreachable servers are retried.\n\n"
+      "Exit status: 64 usage error; 78 invalid configuration.",
       children, NULL, NULL}},
     {"log",
      log_run,
      {line_options, parse_log, "[FROM..TO] [SERVER]",
-      "Prints entries of the log of SERVER (HOST:PORT, or its number; else the leader), the last "
-      "20 if it is not said which: index, term, the log's time in seconds, by way of which server "
-      "it came, and what it is.\vWhat a snapshot stands for may be gone. Of a server that is "
-      "stopped \"raftdump log DIR\" shows the same. Exit status: 0 done; 69 no such server, or the "
-      "entries are gone; 65 what came is damaged; 64 wrong usage; 78 wrong configuration.",
+      "Print log entries: index, term, log time in seconds, origin server and content.\v"
+      "The default range is the last 20 entries. SERVER is an ID or HOST:PORT (default: the "
+      "leader). For a stopped server, use \"raftdump log DIR\".\n\n"
+      "Exit status: 0 success; 65 corrupt data; 69 no such server, or the entries were compacted; "
+      "64 usage error; 78 invalid configuration.",
       children, NULL, NULL}},
     {"snapshot",
      snapshot_run,
      {NULL, parse_snapshot, "[SERVER]",
-      "Makes SERVER (HOST:PORT, or its number; else the leader) write its state to a file in its "
-      "data directory, and waits until it is on disk.\vThe file stands for the log before it, "
-      "which may then go. Exit status: 0 done; 69 no such server, or it could not; 64 wrong usage; "
-      "78 wrong configuration.",
+      "Take a snapshot in a server's data directory, allowing log compaction.\v"
+      "SERVER is an ID or HOST:PORT (default: the leader). Returns when the snapshot is "
+      "durable.\n\n"
+      "Exit status: 0 success; 69 no such server, or the snapshot failed; 64 usage error; 78 "
+      "invalid configuration.",
       children, NULL, NULL}},
     {"backup",
      backup_run,
      {backup_options, parse_backup,
       "FILE [SERVER]\n--every TIME [--keep N] DIR [SERVER]\n--verify FILE",
-      "Writes the state of the running cluster to FILE, with everything in it that was "
-      "acknowledged before; from SERVER (HOST:PORT, or its number; else the leader).\vThe servers "
-      "go on serving. \"raftd --restore FILE\" makes a new cluster of it. In a DIR each has a name "
-      "of its own, which says when it was made, and its checksum; nothing is fetched when nothing "
-      "was written since. Exit status: 0 FILE is there, whole and synced; 69 no leader, or the "
-      "server is gone; 73 FILE is there already; 65 what came, or FILE, is damaged; 66 no such "
-      "file or directory; 74 the disk failed or is full; 64 wrong usage; 78 wrong configuration.",
+      "Back up a running cluster, including every write acknowledged so far.\v"
+      "SERVER is an ID or HOST:PORT (default: the leader). Backups in DIR are named by time, index "
+      "and checksum, and are skipped while nothing changes. Restore with \"raftd --restore "
+      "FILE\".\n\n"
+      "Examples:\n"
+      "  $ raftctl backup backup.snap\n"
+      "  $ raftctl backup --every 1h --keep 24 backups\n\n"
+      "Exit status: 0 the backup is complete and synced; 65 corrupt data; 66 no such file or "
+      "directory; 69 no leader, or server unreachable; 73 FILE exists; 74 disk failed or full; 64 "
+      "usage error; 78 invalid configuration.",
       children, NULL, NULL}},
     {"fault",
      fault_run,
@@ -475,27 +483,26 @@ static const struct command_row commands[] = {
       "[status]\npartition 1,2 / 3,4,5\nisolate leader\ncut 1 to 3\njoin 1 to 3\nring\nbridge 3\n"
       "delay all 5ms..20ms\nloss 2 to 4 10%\nduplicate all 2%\nreorder all 10%\ncorrupt 2 1%\n"
       "clock 2 rate 1.2\n-- clock 2 jump -10s\nheal",
-      "Makes the network between the servers worse, and their clocks, and all well again, while "
-      "they run; shows what is in force.\vFor lessons and trials: the servers must have been "
-      "started with --allow-faults "
-      "(raftcluster start --allow-faults). The words are those of the scenarios that raftsim "
-      "plays; servers are named by number, or as leader, followers, majority, minority, random and "
-      "all. Clients still reach every server. Exit status: 0 done; 69 a server does not answer, or "
-      "takes no faults; 64 wrong usage; 78 wrong configuration.",
+      "Inject, list or clear network and clock faults in a test cluster.\v"
+      "The servers must run with --allow-faults. The syntax is that of raftsim scenarios. Name "
+      "servers by ID, or as leader, followers, majority, minority, random or all. Client "
+      "connections are unaffected.\n\n"
+      "Exit status: 0 success; 69 a server is unreachable or does not allow faults; 64 usage "
+      "error; 78 invalid configuration.",
       children, NULL, NULL}},
     {"trace",
      trace_run,
      {trace_options, trace_parse, "--html PAGE TRACE...",
-      "Shows what servers did on a page for a browser: who led, every message, each log at any "
-      "time.\vEach TRACE is a file that \"raftd --trace FILE\" has written; they may come from "
-      "several machines. No server is asked. Exit status: 0 PAGE is there; 66 a TRACE is missing; "
-      "74 PAGE cannot be written; 64 wrong usage.",
+      "Render event traces as an HTML timeline of leaders, messages and logs.\v"
+      "Each TRACE is a file written by \"raftd --trace FILE\", on any host. No server is "
+      "contacted.\n\n"
+      "Exit status: 0 success; 64 usage error; 66 missing TRACE; 74 cannot write PAGE.",
       children, NULL, NULL}},
     {"servers",
      run_servers,
      {NULL, parse_plain, NULL,
-      "Prints the servers of the configuration: number, peer address, client address.", children,
-      NULL, NULL}},
+      "Print the ID, peer address and client address of each configured server.", children, NULL,
+      NULL}},
 };
 
 struct choice {
@@ -539,29 +546,33 @@ static void parse_arguments(int argc, char **argv, struct choice *choice)
         NULL,
         parse_main,
         "COMMAND [OPTION...]",
-        "Asks a running cluster about itself.\vCommands:\n"
-        "  status     who leads, who follows, how far behind (-w json, --wait)\n"
-        "  health     whether they serve as they should, for scripts\n"
-        "  why        what is not as it should be, and why\n"
-        "  transfer   hands leadership to another server\n"
-        "  member     shows the members; adds, removes, replaces and moves them\n"
-        "  top        all of that, on a page of the terminal that is always new\n"
-        "  web        the same on a page for a browser\n"
-        "  slowlog    which commands took long\n"
-        "  watch      what happens to the servers, as it happens\n"
-        "  log        entries of a running server's log\n"
-        "  snapshot   makes a server write its state to a file\n"
-        "  backup     fetches the state of the running cluster into a file\n"
-        "  fault      makes the network between the servers worse, for trials\n"
-        "  trace      shows what servers did, on a page for a browser\n"
-        "  servers    the servers of the configuration, for scripts\n\n"
-        "\"raftctl COMMAND --help\" tells more.\n\n"
-        "A password comes from REDISCLI_AUTH in the environment, or from the first line of the "
-        "file "
-        "that MAILRAFT_PASSWORD_FILE names, or else from cluster.conf (requirepass); its user from "
-        "MAILRAFT_USER. Likewise MAILRAFT_CACERT, MAILRAFT_CERT and MAILRAFT_KEY stand for "
-        "--cacert, "
-        "--cert and --key.",
+        "Inspect and administer a mailraft cluster.\v"
+        "Commands:\n"
+        "  status     show the leader, followers and replication lag\n"
+        "  health     run health checks\n"
+        "  why        diagnose a problem\n"
+        "  top        live cluster dashboard in the terminal\n"
+        "  web        live cluster dashboard in a browser\n"
+        "  watch      stream cluster events\n"
+        "  slowlog    list slow commands\n"
+        "  log        print log entries\n"
+        "  servers    list the configured servers\n"
+        "  member     list, add, remove, replace or move members\n"
+        "  transfer   transfer leadership\n"
+        "  snapshot   take a snapshot on one server\n"
+        "  backup     create or verify a backup\n"
+        "  fault      inject network and clock faults\n"
+        "  trace      render event traces as an HTML timeline\n\n"
+        "Run \"raftctl COMMAND --help\" for a command's options and exit status.\n\n"
+        "Examples:\n"
+        "  $ raftctl status\n"
+        "  $ raftctl -s 10.0.0.1:6001 member list\n"
+        "  $ raftctl -c /etc/mailraft/cluster.conf backup backup.snap\n\n"
+        "Environment:\n"
+        "The password comes from REDISCLI_AUTH, else from the first line of the file named by "
+        "MAILRAFT_PASSWORD_FILE, else from requirepass in the configuration file. MAILRAFT_USER "
+        "names the user. MAILRAFT_CACERT, MAILRAFT_CERT and MAILRAFT_KEY are the defaults of the "
+        "TLS options.",
         children,
         NULL,
         NULL};

@@ -8,13 +8,13 @@ static bool at_once;    /* it is used before a server asks for it */
 
 static const struct argp_option options[] = {
     {"cacert", OPTION_CACERT, "FILE", 0,
-     "use TLS; who has signed the servers' certificates (default: as the configuration has it, "
-     "and TLS if client-tls is require there, or the server wants it)",
+     "use TLS and trust this CA (default: the configured CA, if the configuration or the server "
+     "requires TLS)",
      0},
     {"cert", OPTION_CERT, "FILE", 0,
-     "the certificate to show, for tls-auth-clients (default: MAILRAFT_CERT in the environment)",
+     "client certificate, for tls-auth-clients (default: $MAILRAFT_CERT)", 0},
+    {"key", OPTION_KEY, "FILE", 0, "private key of the client certificate (default: $MAILRAFT_KEY)",
      0},
-    {"key", OPTION_KEY, "FILE", 0, "its key (default: MAILRAFT_KEY in the environment)", 0},
     {0}};
 
 static error_t parse(int key, char *value, struct argp_state *state)

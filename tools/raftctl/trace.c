@@ -6,7 +6,7 @@
 enum { TRACE_OPTION_HTML = 0x200 };
 
 const struct argp_option trace_options[] = {
-    {"html", TRACE_OPTION_HTML, "PAGE", 0, "the file to write", 0}, {0}};
+    {"html", TRACE_OPTION_HTML, "PAGE", 0, "output file", 0}, {0}};
 
 error_t trace_parse(int key, char *value, struct argp_state *state)
 {

@@ -10,9 +10,9 @@
 enum { OPTION_TRACE = 512 };
 
 const struct argp_option why_options[] = {
-    {"json", 'j', NULL, 0, "one JSON object", 0},
+    {"json", 'j', NULL, 0, "print one JSON object", 0},
     {"trace", OPTION_TRACE, "FILE", 0,
-     "also use what raftd --trace has written; give it once for each server", 0},
+     "also read a trace from raftd --trace; repeat for each server", 0},
     {0}};
 
 error_t why_parse(int key, char *value, struct argp_state *state)

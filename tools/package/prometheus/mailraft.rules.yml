@@ -1,5 +1,4 @@
-# Alert rules for Prometheus (rule_files). Each says what is wrong, and what to look at first. "for" is how
-# long it must be so: elections and restarts take seconds, and are nobody's business at night.
+# Prometheus alert rules (rule_files). The "for" durations keep routine elections and restarts from alerting.
 groups:
   - name: mailraft
     rules:
@@ -8,77 +7,77 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          description: "The cluster goes on while a majority does. raftctl status says who is left."
+          summary: "{{ $labels.instance }} is unreachable"
+          description: "The cluster stays available while a majority runs. Check the others with raftctl status."
 
       - alert: MailraftNoLeader
         expr: max(mailraft_leader_id) == 0
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "no server of the cluster knows a leader"
-          description: "Nothing is read or written. raftctl status says which voters a quorum lacks, and why."
+          summary: "The cluster has no leader"
+          description: "Reads and writes fail. raftctl status shows which voters are missing, and why."
 
       - alert: MailraftNotReady
         expr: mailraft_ready == 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not serve clients as it should"
-          description: "raftctl health says why."
+          summary: "{{ $labels.instance }} is not ready to serve clients"
+          description: "Run raftctl health to see the failing check."
 
       - alert: MailraftDiskStalled
         expr: mailraft_check{check="disk"} == 2
         for: 5s
         labels: {severity: critical}
         annotations:
-          summary: "the disk of {{ $labels.instance }} does not answer"
-          description: "This server saves and acknowledges nothing until it does."
+          summary: "The disk of {{ $labels.instance }} is stalled"
+          description: "The server cannot persist or acknowledge entries until the disk responds."
 
       - alert: MailraftDiskFull
         expr: mailraft_disk_full == 1
         for: 10s
         labels: {severity: critical}
         annotations:
-          summary: "no space on the disk of {{ $labels.instance }}"
-          description: "Make room: the server goes on by itself. Writes are refused while a majority is full."
+          summary: "The disk of {{ $labels.instance }} is full"
+          description: "Free disk space; the server resumes automatically. Writes fail while a majority is full."
 
       - alert: MailraftPeerSilent
         expr: mailraft_peer_silent_seconds > 10
         for: 30s
         labels: {severity: warning}
         annotations:
-          summary: "the leader does not hear server {{ $labels.peer }}"
-          description: "It is dead, has stalled, or the network between the two is broken, perhaps one way only."
+          summary: "The leader receives nothing from server {{ $labels.peer }}"
+          description: "The server is down, stalled or partitioned from the leader, possibly in one direction only."
 
       - alert: MailraftManyElections
         expr: sum(increase(mailraft_leader_changes_total[10m])) / count(mailraft_leads) > 3
         for: 0s
         labels: {severity: warning}
         annotations:
-          summary: "leadership changes again and again"
-          description: "mailraft_transitions_total says why: a slow disk, a busy machine, a bad network."
+          summary: "The leader changes frequently"
+          description: "See the reasons in mailraft_transitions_total. Check for slow disks, CPU load and packet loss."
 
       - alert: MailraftClockWrong
         expr: mailraft_check{check="clock"} > 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "the clock of {{ $labels.instance }} goes at another rate than the leader's"
-          description: "Keys and leases end at the wrong time. If all followers say so, it is the leader's."
+          summary: "The clock of {{ $labels.instance }} drifts from the leader's"
+          description: "Keys and leases may expire at the wrong time. If all followers alert, check the leader's clock."
 
       - alert: MailraftCertificateExpires
         expr: mailraft_certificate_expiry_timestamp_seconds - time() < 30 * 86400
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "the certificate of {{ $labels.instance }} is valid for less than 30 days"
-          description: "Put a new one in its place: the server takes it without a restart. raftctl health says more."
+          summary: "The certificate of {{ $labels.instance }} expires within 30 days"
+          description: "Replace the certificate file. The server reloads it without a restart."
 
       - alert: MailraftNotRecognised
         expr: mailraft_may_vote == 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "the others do not recognise {{ $labels.instance }}"
-          description: "Its vote does not count: put its own directory back, or raftctl member readmit."
+          summary: "{{ $labels.instance }} cannot vote because of an identity mismatch"
+          description: "Put back the server's latest data directory, or run raftctl member readmit."

@@ -4,9 +4,7 @@
 
 const struct argp_option web_options[] = {
     {"allow-faults", 'f', NULL, 0,
-     "the page has buttons for what raftctl fault can do; only whoever sees the address that is "
-     "printed can use them",
-     0},
+     "add fault injection controls, usable only through the printed URL", 0},
     {0}};
 
 error_t web_parse(int key, char *value, struct argp_state *state)
