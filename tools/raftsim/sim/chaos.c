@@ -349,7 +349,7 @@ static struct cluster_change draw_change(struct cluster *cluster, struct rng *rn
     bool may_join = next <= cluster->count && !cluster_is_misplaced(cluster);
     u64 dice = rng_range(rng, 0, 99);
     /* What is a minority of many may be half of fewer: then nobody could make good what it lost. */
-    if (dice >= 50 && checks_damaged_count(cluster, SERVER_NONE) > 0)
+    if ((dice >= 50 || !may_join) && checks_damaged_count(cluster, SERVER_NONE) > 0)
         dice = 86;
     struct cluster_change change = {.server = cluster_pick(rng, members)};
     if (dice < 35 && may_join && cluster_set_count(members) < MEMBERS_MAX) {

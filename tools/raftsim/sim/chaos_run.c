@@ -57,6 +57,18 @@ struct waiting {
     struct cluster *cluster;
 };
 
+/* A removed server still receives the log up to the entry that removes it. */
+static bool is_draining(const struct cluster *cluster, server_id leader)
+{
+    const struct leader_pending *lead = cluster->servers[leader].server->lead;
+    for (u32 p = 0; lead != NULL && p < lead->leadership.count; p++) {
+        const struct progress *peer = &lead->leadership.peers[p];
+        if (peer->leaves_at > peer->match_index && cluster_is_live(cluster, peer->id))
+            return true;
+    }
+    return false;
+}
+
 static bool is_calm(void *context)
 {
     const struct waiting *waiting = context;
@@ -66,7 +78,7 @@ static bool is_calm(void *context)
     if (leader == SERVER_NONE || cluster_is_loaded(cluster) || cluster_has_leases(cluster))
         return false;
     u64 last = cluster_last_index(cluster, leader);
-    if (cluster_is_changing(cluster))
+    if (cluster_is_changing(cluster) || is_draining(cluster, leader))
         return false;
     for (server_id id = 1; id <= cluster->count; id++) {
         if (cluster_set_has(cluster->members.all, id) &&

@@ -184,6 +184,8 @@ struct sim_server {
     u64 last_applied;
     u64 last_digest;
     cluster_set last_members;
+    u64 last_configuration; /* index of its newest configuration */
+    u32 last_staying;       /* members_staying of that configuration */
 };
 
 /* ---- clients ---- */
@@ -519,6 +521,8 @@ void frames_clear(struct frame_list *list);
 void members_init(struct cluster *cluster);
 /* A server knows more to be committed than before. */
 void members_look(struct cluster *cluster, const struct sim_server *server);
+/* Number of voters that no planned change removes or demotes. */
+u32 members_staying(const struct configuration *configuration);
 /* Whether these servers alone could elect a leader, whichever configuration counts. */
 bool members_could_lead(const struct cluster *cluster, cluster_set well);
 struct span members_order(struct cluster *cluster, const struct cluster_change *change);

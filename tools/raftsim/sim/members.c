@@ -52,16 +52,28 @@ static u32 fewer(u32 count, cluster_set voters)
     return voters != 0 && cluster_set_count(voters) < count ? cluster_set_count(voters) : count;
 }
 
-u32 cluster_fewest_voters(const struct cluster *cluster)
+u32 members_staying(const struct configuration *configuration)
 {
-    u32 count = fewer(cluster_set_count(cluster->members.voters), cluster->members.leaving);
-    for (server_id id = 1; id <= cluster->count; id++) {
-        const struct server *live = cluster->servers[id].server;
-        if (live != NULL && live->raft.configuration.index > cluster->members.index)
-            count =
-                fewer(count, set_of(&live->raft.configuration, live->raft.configuration.voters));
+    u32 count = 0;
+    for (u32 p = 0; p < configuration->count; p++) {
+        enum member_goal goal = configuration->members[p].plan.goal;
+        count += (configuration->voters >> p & 1) != 0 && goal != GOAL_LEARNER && goal != GOAL_GONE;
     }
     return count;
+}
+
+u32 cluster_fewest_voters(const struct cluster *cluster)
+{
+    u64 count = fewer(cluster_set_count(cluster->members.voters), cluster->members.leaving);
+    for (server_id id = 1; id <= cluster->count; id++) {
+        const struct sim_server *server = &cluster->servers[id];
+        const struct server *live = server->server;
+        u64 index = live != NULL ? live->raft.configuration.index : server->last_configuration;
+        if (index != 0 && index >= cluster->members.index)
+            count = u64_min(count, live != NULL ? members_staying(&live->raft.configuration)
+                                                : server->last_staying);
+    }
+    return (u32)count;
 }
 
 bool cluster_is_changing(const struct cluster *cluster)
