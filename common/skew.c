@@ -15,6 +15,8 @@ u64 skewed_clock_local_ns(const struct skewed_clock *clock, u64 true_ns)
 {
     u64 passed = true_ns - clock->true_ns;
     u64 rate = clock->rate_ppm;
+    if (rate == CLOCK_RATE_TRUE)
+        return clock->local_ns + passed;
     return clock->local_ns + passed / CLOCK_RATE_TRUE * rate +
            passed % CLOCK_RATE_TRUE * rate / CLOCK_RATE_TRUE;
 }

@@ -166,6 +166,19 @@ static void body_to_wire(const struct message *message, mailraft_Message *wire)
     }
 }
 
+static mailraft_Message message_to_wire(const struct message *message)
+{
+    mailraft_Message wire = {
+        .kind = (mailraft_Kind)message->kind,
+        .from = message->from,
+        .to = message->to,
+        .term = message->term,
+        .call = message->call,
+    };
+    body_to_wire(message, &wire);
+    return wire;
+}
+
 void message_encode(const struct message *message, struct frame_head *head)
 {
     message_encode_for(message, PROTOCOL_VERSION_MAX, head);
@@ -177,14 +190,7 @@ void message_encode_for(const struct message *message, u32 protocol_version,
     u32 version = frame_version_for(protocol_version);
     u32 prefix_size = frame_prefix_size(version);
     ASSERT(message->kind > MESSAGE_NONE && message->kind < MESSAGE_KIND_END);
-    mailraft_Message wire = {
-        .kind = (mailraft_Kind)message->kind,
-        .from = message->from,
-        .to = message->to,
-        .term = message->term,
-        .call = message->call,
-    };
-    body_to_wire(message, &wire);
+    mailraft_Message wire = message_to_wire(message);
     pb_ostream_t stream = pb_ostream_from_buffer(head->bytes + prefix_size, FRAME_HEADER_MAX);
     bool encoded = pb_encode(&stream, mailraft_Message_fields, &wire);
     ASSERT(encoded);
@@ -473,15 +479,33 @@ enum error_code message_decode(struct block *frame, u32 size, struct message *me
     return code;
 }
 
+static void copy_payload(const struct frame_parts *parts, struct message *message)
+{
+    if (parts->payload_size == 0)
+        return;
+    struct block *block = block_create_copy(parts->payload, parts->payload_size);
+    message->spans[message->span_count++] =
+        (struct span){.block = block, .data = block->data, .size = parts->payload_size};
+}
+
 enum error_code message_decode_copy(const u8 *frame, u32 size, struct message *message,
                                     struct error *error)
 {
     struct frame_parts parts;
     enum error_code code = message_open(frame, size, message, &parts, error);
-    if (code == ERROR_NONE && parts.payload_size > 0) {
-        struct block *block = block_create_copy(parts.payload, parts.payload_size);
-        message->spans[message->span_count++] =
-            (struct span){.block = block, .data = block->data, .size = parts.payload_size};
-    }
+    if (code == ERROR_NONE)
+        copy_payload(&parts, message);
+    return code;
+}
+
+enum error_code message_loop_back(struct message *message, const u8 *payload, u32 payload_size,
+                                  struct error *error)
+{
+    const struct frame_parts parts = {.payload = payload, .payload_size = payload_size};
+    mailraft_Message wire = message_to_wire(message);
+    memset(message, 0, offsetof(struct message, spans));
+    enum error_code code = message_from_wire(&wire, &parts, message, error);
+    if (code == ERROR_NONE)
+        copy_payload(&parts, message);
     return code;
 }

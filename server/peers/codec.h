@@ -101,6 +101,12 @@ WARN_UNUSED enum error_code message_decode(struct block *frame, u32 size, struct
 WARN_UNUSED enum error_code message_decode_copy(const u8 *frame, u32 size, struct message *message,
                                                 struct error *error);
 
+/* Turns `message`, whose spans are ignored, into what a receiver would decode if it were sent with
+ * this payload. Runs the same field conversion and validation, but skips protobuf and the frame
+ * checksum. For the simulator. */
+WARN_UNUSED enum error_code message_loop_back(struct message *message, const u8 *payload,
+                                              u32 payload_size, struct error *error);
+
 /* All of a publication's frame but its bytes. */
 void publication_encode(const struct publication *publication, struct frame_head *head);
 

@@ -264,11 +264,11 @@ void checks_received(struct cluster *cluster, struct sim_server *server,
         cluster->checks.servers[server->id].contact_ns[message->from] = cluster->world.now_ns;
 }
 
-static int compare_times(const void *a, const void *b)
+static void insert_descending(u64 *times, u32 count, u64 time_ns)
 {
-    const u64 *left = a;
-    const u64 *right = b;
-    return *left < *right ? 1 : *left > *right ? -1 : 0;
+    for (; count > 0 && times[count - 1] < time_ns; count--)
+        times[count] = times[count - 1];
+    times[count] = time_ns;
 }
 
 u64 checks_quorum_heard_ns(const struct cluster *cluster, const struct sim_server *server)
@@ -284,11 +284,11 @@ u64 checks_quorum_heard_ns(const struct cluster *cluster, const struct sim_serve
             if ((sets[s] >> position & 1) == 0)
                 continue;
             server_id id = configuration->members[position].id;
-            heard[voters++] = id == server->id ? TIME_NEVER : judged->contact_ns[id];
+            insert_descending(heard, voters++,
+                              id == server->id ? TIME_NEVER : judged->contact_ns[id]);
         }
         if (voters == 0)
             continue;
-        qsort(heard, voters, sizeof(heard[0]), compare_times);
         oldest = u64_min(oldest, heard[voters / 2]);
     }
     return oldest == TIME_NEVER ? cluster->world.now_ns : u64_max(oldest, judged->led_since_ns);

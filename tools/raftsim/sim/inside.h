@@ -46,7 +46,8 @@ struct frame {
     u64 sent_ns;
     enum message_kind kind;
     bool corrupted;
-    u32 entries; /* in it */
+    bool serialized; /* false: `bytes` holds the fields of struct message, then the payload */
+    u32 entries;     /* in it */
     u32 size;
     u8 bytes[];
 };
@@ -355,6 +356,11 @@ u64 range_draw(struct rng *rng, const struct cluster_range *range);
 
 /* ---- frames.c ---- */
 
+/* The message as a frame on this link. The caller frees the frame with sim_free. */
+struct frame *frame_encode(struct link *link, const struct message *message);
+/* The payload is copied into memory of the current process. */
+enum error_code frame_decode(const struct frame *frame, struct message *message,
+                             struct error *error);
 /* One to three of its bits are turned over, at random. */
 void frame_corrupt(struct rng *rng, struct frame *frame);
 struct frame *frame_copy(const struct frame *frame);

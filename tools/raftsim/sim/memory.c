@@ -9,6 +9,8 @@
 
 #include "tools/raftsim/sim/world.h"
 
+enum { SMALL_BYTES = 1024 * 1024 };
+
 /* In front of each piece of memory. Keeps malloc's alignment. */
 struct header {
     struct memory_link link; /* next NULL: the world's own, in no ring */
@@ -65,6 +67,8 @@ void *memory_alloc_zero(size_t count, size_t size)
     size_t all = 0;
     ASSERT(!__builtin_mul_overflow(count, size, &all));
     ASSERT(all < SIZE_MAX - sizeof(struct header));
+    if (all <= SMALL_BYTES) /* calloc bypasses glibc's per-thread cache */
+        return memset(memory_alloc(all), 0, all);
     count_allocation();
     struct header *header = sim_alloc_zero(1, sizeof(struct header) + all);
     return charge(header);

@@ -5,7 +5,6 @@
  * the real checksum, and the receiver holds nothing of the sender's memory. */
 #include <string.h>
 
-#include "server/peers/codec.h"
 #include "tools/raftsim/sim/inside.h"
 
 enum {
@@ -176,13 +175,11 @@ static bool deliver(struct link *link, const struct frame *frame)
 {
     struct cluster *cluster = link->cluster;
     struct sim_server *to = &cluster->servers[link->to];
-    struct error error = {0};
+    struct error error;
+    error_clear(&error);
     struct process *before;
     struct mail *mail = sim_mail_begin(to, (enum mail_kind)frame->kind, &before);
-    struct block *block = block_create_copy(frame->bytes, frame->size);
-    enum error_code code = message_decode(block, frame->size, &mail->as.message, &error);
-    block_release(block);
-    if (code != ERROR_NONE) {
+    if (frame_decode(frame, &mail->as.message, &error) != ERROR_NONE) {
         mail->as.message.span_count = 0;
         mail_destroy(mail);
         (void)process_enter(&cluster->world, before);
@@ -307,29 +304,6 @@ static void launch(struct link *link, struct frame *frame)
     if (by_chance(rng, link->corrupt_ppm))
         frame_corrupt(rng, frame);
     schedule(link, frame, !by_chance(rng, link->reorder_ppm));
-}
-
-static struct frame *frame_encode(struct link *link, const struct message *message)
-{
-    struct frame_head head;
-    message_encode(message, &head);
-    u32 size = head.size + (u32)message_payload_size(message);
-    struct frame *frame = sim_alloc(sizeof(*frame) + size);
-    *frame = (struct frame){.link = link,
-                            .epoch = link->epoch,
-                            .number = ++link->cluster->next_frame,
-                            .sent_ns = link->cluster->world.now_ns,
-                            .kind = message->kind,
-                            .size = size};
-    if (message->kind == MESSAGE_APPEND_ENTRIES)
-        frame->entries = message->as.append_request.count;
-    memcpy(frame->bytes, head.bytes, head.size);
-    u32 at = head.size;
-    for (u32 i = 0; i < message->span_count; i++) {
-        memcpy(frame->bytes + at, message->spans[i].data, message->spans[i].size);
-        at += message->spans[i].size;
-    }
-    return frame;
 }
 
 bool network_send(struct transport *transport, struct message *message)

@@ -19,8 +19,8 @@ bool sim_mail_post(struct sim_server *server, struct mail *mail, server_id sourc
     bool posted = true;
     timed_mail(server, mail);
     if (reader->coroutine == NULL) {
-        struct mail head =
-            *mail; /* of which nothing is borrowed but its kind, and a message's term */
+        struct mail head; /* the checks need no payload, and posting consumes the mail */
+        memcpy(&head, mail, offsetof(struct mail, as.message.spans));
         posted = mail_try_post(server_slot(server->server), mail);
         if (posted)
             checks_delivered(server->cluster, server, &head);
