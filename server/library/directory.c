@@ -13,6 +13,7 @@
 #include "common/rng.h"
 #include "server/clients/written_users.h"
 #include "server/library/salvage.h"
+#include "server/rules/bootstrap.h"
 #include "server/storage/snapshot.h"
 
 enum { PATH_BYTES = 4096 };
@@ -37,8 +38,8 @@ enum error_code making_check_empty(const char *data, struct error *error)
     const struct dirent *entry;
     bool empty = true;
     while ((entry = readdir(directory)) != NULL)
-        empty = empty && entry->d_name[0] == '.' &&
-                (entry->d_name[1] == '\0' || strcmp(entry->d_name, "..") == 0);
+        empty = empty && (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 ||
+                          strcmp(entry->d_name, "lost+found") == 0);
     (void)closedir(directory);
     return empty ? ERROR_NONE : error_set(error, ERROR_EXISTS, "%s is not empty", data);
 }
@@ -227,6 +228,21 @@ static enum error_code try_snapshot(const struct machine *empty, struct vfs *vfs
     return code;
 }
 
+/* Chooses the index at which the recovered cluster continues, and warns if the clock is behind. */
+static u64 recovery_index(const struct making *making, u64 last_index)
+{
+    u64 wall_ns = clock_wall_ns();
+    u64 index = bootstrap_recovery_index(last_index, wall_ns);
+    if (index != wall_ns / NS_PER_US)
+        buffer_append_format(making->told,
+                             "Warning: the system clock in microseconds is not above log index "
+                             "%" PRIu64 ", so the log continues at %" PRIu64
+                             ". Recovering from the same data again would repeat session IDs and "
+                             "fencing tokens; check the clock.\n",
+                             last_index, index);
+    return index;
+}
+
 static enum error_code restore_from(struct making *making, struct vfs *from, const char *name,
                                     struct error *error)
 {
@@ -236,8 +252,10 @@ static enum error_code restore_from(struct making *making, struct vfs *from, con
     struct storage_options options = {.segment_bytes = values->segment_bytes};
     struct snapshot_info info;
     enum error_code code = try_snapshot(making->empty, from, name, &info, error);
-    if (code == ERROR_NONE)
-        code = open_new_directory(making, error);
+    if (code != ERROR_NONE)
+        return code;
+    configuration.index = recovery_index(making, info.last.index);
+    code = open_new_directory(making, error);
     if (code == ERROR_NONE)
         code = storage_restore(making->vfs, &options, &identity, &configuration, from, name, &info,
                                error);
@@ -426,6 +444,7 @@ static enum error_code found_alone(struct making *making, const struct salvage *
     struct metadata identity = new_identity(making);
     identity.current_term = salvage->metadata.current_term;
     struct snapshot_head head = salvage->head;
+    head.last.index = recovery_index(making, head.last.index);
     head.configuration = configuration_of_one(making, &salvage->head.configuration, &identity);
     head.configuration.index = head.last.index;
     head.sessions = (struct sessions){0}; /* they were of servers that are no more */

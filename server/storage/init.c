@@ -17,8 +17,8 @@
  * A restored one has no entry 1: what was in the old cluster's log stays there. Its snapshot is the
  * old one's with two changes in the head: the new cluster's id, and the new cluster's configuration
  * as if it had come in the snapshot's last entry (its members are others, and the old configuration
- * may be in the middle of a change). The last entry's id and time stay as they were, since the
- * machine's state goes on from them: a client's clock and positions do not go back. The first batch
+ * may be in the middle of a change). The last entry keeps its term and time, because the state
+ * machine continues from them; its index jumps forward (rules/bootstrap.h). The first batch
  * is a *beginning* behind the last entry (segment.c), so that the log's base is its id; the term is
  * its term, and nobody has voted in it. The first election is for the term after it, so no entry of
  * the new cluster has a term that the old one had given to that index or to one before.
@@ -52,6 +52,8 @@ struct census {
 static void count_name(void *context, const char *name)
 {
     struct census *census = context;
+    if (strcmp(name, "lost+found") == 0) /* the root of a fresh ext4 volume */
+        return;
     if (strcmp(name, "metadata.new") == 0) {
         census->metadata_new = true;
     } else if (strcmp(name, "LOCK") == 0 || strcmp(name, "peers") == 0 ||
@@ -248,6 +250,7 @@ struct source {
     const struct snapshot_info *info;
     const struct metadata *metadata; /* of the new directory */
     const struct configuration *configuration;
+    struct entry_id last; /* replaces the last entry ID in the file's head */
 };
 
 /* A copy under way. */
@@ -263,10 +266,10 @@ struct copy {
 static bool copy_head(void *context, const struct snapshot_head *head)
 {
     struct copy *copy = context;
-    struct snapshot_head changed = {.last = head->last,
+    struct snapshot_head changed = {.last = copy->source->last,
                                     .time_ns = head->time_ns,
                                     .configuration = *copy->source->configuration};
-    changed.configuration.index = head->last.index;
+    changed.configuration.index = changed.last.index;
     memcpy(changed.cluster_id, copy->source->metadata->cluster_id, CLUSTER_ID_SIZE);
     copy->failed =
         snapshot_writer_create(copy->to, &changed, &copy->writer, &copy->error) != ERROR_NONE;
@@ -398,12 +401,15 @@ enum error_code storage_restore(struct vfs *vfs, const struct storage_options *o
 {
     struct metadata metadata = fresh_metadata(identity, info->last.term);
     metadata.incarnation = configuration->incarnation;
-    struct source source = {.from = from,
+    struct entry_id last = {.term = info->last.term,
+                            .index = u64_max(configuration->index, info->last.index)};
+    struct source source = {.last = last,
+                            .from = from,
                             .path = path,
                             .info = info,
                             .metadata = &metadata,
                             .configuration = configuration};
-    struct beginning beginning = {.base = info->last};
+    struct beginning beginning = {.base = last};
     enum error_code code = make_all(vfs, options, &metadata, &source, &beginning, error);
     return code == ERROR_NONE ? code : error_add(error, "restore %s", vfs->root);
 }

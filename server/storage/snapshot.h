@@ -133,7 +133,7 @@ WARN_UNUSED enum error_code snapshot_clean(struct vfs *vfs, struct error *error)
 /* ---- a new cluster from an old one's snapshot ---- */
 
 /* As storage_init (storage.h), but the new cluster begins with the state in the snapshot file
- * `path` of `from`: every server of it must be made with the same file and the same configuration.
+ * `path` of `from`: its log continues after configuration->index, or the file's index if higher.
  * What that means is at the head of init.c. `info` is what snapshot_load_file found when the file
  * was looked at before; one that is another by now is refused. identity->seed_crc is the checksum
  * of the configuration, as for storage_init; what is saved depends on the snapshot too.

@@ -1,0 +1,55 @@
+"""Session IDs and revisions never repeat or fall after disaster recovery."""
+import os
+import shutil
+
+import redis
+
+from cluster import RAFTCTL, Case, run
+
+SMALL = "segment-bytes 2MiB\nclient-input-bytes 1MiB\nmax-value-bytes 512KiB\n"
+
+
+class RecoveryNumbers(Case):
+    def setUp(self):
+        super().setUp()
+        self.servers = self.cluster(count=1, settings=SMALL).start()
+        self.server = self.servers[1]
+
+    def open_sessions(self):
+        with self.server.client() as client:
+            return [client.execute_command("RAFT.SESSION", "OPEN") for _ in range(20)]
+
+    def check_recovery(self, *how):
+        """Recovers twice from the same stale data, losing twenty sessions each time."""
+        lost = self.open_sessions()
+        for _ in range(2):
+            self.server.kill()
+            shutil.rmtree(self.server.data)
+            os.makedirs(os.path.join(self.server.data, "lost+found"))
+            code, text = run(*self.server.words(*how))
+            self.assertEqual(code, 0, text)
+            self.server.start()
+            self.servers.wait_for_leader()
+            fresh = self.open_sessions()
+            self.assertGreater(min(fresh), max(lost))
+            self.assertLess(max(fresh), 2 ** 53)
+            with self.server.client() as client:
+                with self.assertRaisesRegex(redis.ResponseError, "^NOSESSION"):
+                    client.execute_command("RAFT.DO", lost[-1], 1, "INCR", "n")
+                self.assertEqual(client.execute_command("RAFT.DO", fresh[-1], 1, "INCR", "n"), 1)
+                with self.assertRaisesRegex(redis.ResponseError, "^COMPACTED"):
+                    client.execute_command("RAFT.WATCH", "n", "FROM", lost[-1])
+            lost = fresh
+
+    def test_restore(self):
+        backup = os.path.join(self.directory, "backup.snap")
+        code, text = run(RAFTCTL, "backup", backup, "-c", self.servers.config)
+        self.assertEqual(code, 0, text)
+        self.check_recovery("--restore", backup)
+
+    def test_force_new_cluster(self):
+        self.server.kill()
+        stale = shutil.copytree(self.server.data, self.server.data + ".stale")
+        self.server.start()
+        self.servers.wait_for_leader()
+        self.check_recovery("--force-new-cluster", stale, "--yes")
