@@ -115,21 +115,7 @@ const struct kv_user *access_admit(const struct access *access, const struct kv_
     return user->needs_no_password && (!is_asked || is_right) ? user : NULL;
 }
 
-bool access_is_for_strangers(const char *command)
-{
-    static const char *const commands[] = {"auth", "hello", "quit", "reset"};
-    for (size_t i = 0; i < ARRAY_LENGTH(commands); i++)
-        if (strcmp(command, commands[i]) == 0)
-            return true;
-    return false;
-}
-
 /* ---- commands of the machine ---- */
-
-u8 access_rights_of_machine(const struct kv_command_info *info)
-{
-    return info->command == KV_RAFT_USER ? KV_MAY_ADMIN : info->writes ? KV_MAY_WRITE : KV_MAY_READ;
-}
 
 /* SCAN cursor [MATCH pattern] ...: the last pattern counts. */
 static const struct kv_argument *scanned(const struct kv_argument *arguments, u32 count)
@@ -159,10 +145,9 @@ struct kv_argument access_name(const struct access *access, const struct kv_user
 static bool may_touch_keys(const struct kv_user *user, const struct kv_command_info *info,
                            const struct kv_argument *arguments, u32 count)
 {
-    switch ((int)info->command) {
-    case KV_FLUSHALL:
-    case KV_RANDOMKEY:
+    if ((info->flags & KV_ALL_KEYS) != 0)
         return kv_user_may_match(user, &everything);
+    switch ((int)info->command) {
     case KV_KEYS:
         return count == 0 || kv_user_may_match(user, &arguments[0]);
     case KV_SCAN:
@@ -190,7 +175,7 @@ enum access_answer access_to_machine(const struct access *access, const struct k
         if (answer != ACCESS_GRANTED)
             return answer;
     }
-    if ((user->rights & access_rights_of_machine(info)) == 0)
+    if ((user->rights & info->right) == 0)
         return ACCESS_NO_COMMAND;
     if (!access->knows_owners && kv_command_is_of_sessions(info->command) &&
         !kv_user_may_match(user, &everything))
@@ -200,80 +185,12 @@ enum access_answer access_to_machine(const struct access *access, const struct k
 
 /* ---- commands of the port ---- */
 
-struct port_right {
-    const char *command;
-    u8 right;
-};
-
-/* What stands here, and what is about the connection itself; all else is for administrators. */
-static const struct port_right port_rights[] = {
-    {"acl whoami", 0},
-    {"asking", 0},
-    {"auth", 0},
-    {"client getname", 0},
-    {"client getredir", 0},
-    {"client id", 0},
-    {"client info", 0},
-    {"client no-touch", 0},
-    {"client reply", 0},
-    {"client setinfo", 0},
-    {"client setname", 0},
-    {"client tracking", 0},
-    {"cluster", 0},
-    {"command", 0},
-    {"discard", 0},
-    {"echo", 0},
-    {"exec", 0},
-    {"hello", 0},
-    {"host:", 0},
-    {"multi", 0},
-    {"ping", 0},
-    {"post", 0},
-    {"punsubscribe", 0},
-    {"quit", 0},
-    {"raft.redirect", 0},
-    {"raft.unwatch", 0},
-    {"readonly", 0},
-    {"readwrite", 0},
-    {"reset", 0},
-    {"select", 0},
-    {"time", 0},
-    {"unsubscribe", 0},
-    {"unwatch", 0},
-    {"raft.health", 0},
-    {"info", KV_MAY_READ},
-    {"psubscribe", KV_MAY_READ},
-    {"pubsub", KV_MAY_READ},
-    {"raft.events", KV_MAY_READ},
-    {"raft.status", KV_MAY_READ},
-    {"raft.watch", KV_MAY_READ},
-    {"subscribe", KV_MAY_READ},
-    {"memory", KV_MAY_READ},
-    {"publish", KV_MAY_WRITE},
-};
-
-u8 access_rights_of_port(const char *command)
+static u8 right_of(const struct port_access *rule, const struct kv_argument *arguments, u32 count)
 {
-    for (size_t i = 0; i < ARRAY_LENGTH(port_rights); i++)
-        if (strcmp(port_rights[i].command, command) == 0)
-            return port_rights[i].right;
-    return KV_MAY_ADMIN;
-}
-
-/* "client" and "KILL" are "client kill". */
-static u8 right_of(const char *command, const struct kv_argument *arguments, u32 count)
-{
-    char whole[32];
-    size_t size = strlen(command);
-    bool is_container = strcmp(command, "client") == 0 || strcmp(command, "acl") == 0;
-    if (!is_container || count == 0 || size + 1 + arguments[0].size >= sizeof(whole))
-        return access_rights_of_port(command);
-    memcpy(whole, command, size);
-    whole[size++] = ' ';
-    for (u32 i = 0; i < arguments[0].size; i++)
-        whole[size++] = (char)(arguments[0].data[i] | 0x20);
-    whole[size] = '\0';
-    return access_rights_of_port(whole);
+    for (const char *const *name = rule->except; count > 0 && name != NULL && *name != NULL; name++)
+        if (kv_word_is(&arguments[0], *name))
+            return 0;
+    return rule->right;
 }
 
 /* Where clients hear of changes of keys: the channel names one, or the messages do. */
@@ -308,19 +225,19 @@ static bool may_hear(const struct kv_user *user, const struct kv_argument *chann
     return is_any ? kv_user_may_match(user, &key) : kv_user_may_touch(user, &key);
 }
 
-enum access_answer access_to_port(const struct kv_user *user, const char *command,
+enum access_answer access_to_port(const struct kv_user *user, const struct port_access *rule,
                                   const struct kv_argument *arguments, u32 count)
 {
-    u8 right = right_of(command, arguments, count);
+    u8 right = right_of(rule, arguments, count);
     if (right != 0 && (user->rights & right) == 0)
         return ACCESS_NO_COMMAND;
-    if (strcmp(command, "memory") == 0 && count > 1)
+    if (rule->keys == PORT_KEYS_SECOND && count > 1)
         return kv_user_may_touch(user, &arguments[1]) ? ACCESS_GRANTED : ACCESS_NO_KEY;
-    if (strcmp(command, "raft.watch") == 0 && count > 0)
+    if (rule->keys == PORT_KEYS_PREFIX && count > 0)
         return kv_user_may_touch_all(user, &arguments[0]) ? ACCESS_GRANTED : ACCESS_NO_KEY;
-    bool is_pattern = strcmp(command, "psubscribe") == 0;
-    bool publishes = strcmp(command, "publish") == 0;
-    if (!is_pattern && !publishes && strcmp(command, "subscribe") != 0)
+    bool is_pattern = rule->keys == PORT_KEYS_PATTERNS;
+    bool publishes = rule->keys == PORT_KEYS_CHANNEL;
+    if (!is_pattern && !publishes && rule->keys != PORT_KEYS_CHANNELS)
         return ACCESS_GRANTED;
     for (u32 i = 0; i < (publishes && count > 1 ? 1 : count); i++)
         if (!may_hear(user, &arguments[i], is_pattern))

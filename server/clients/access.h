@@ -73,15 +73,27 @@ enum access_answer access_to_machine(const struct access *access, const struct k
 struct kv_argument access_name(const struct access *access, const struct kv_user *user,
                                const struct kv_command_info *info,
                                const struct kv_argument *arguments);
-/* The same of one of the port's own (lower case). */
-enum access_answer access_to_port(const struct kv_user *user, const char *command,
-                                  const struct kv_argument *arguments, u32 count);
-/* What each command's category is; 0: it needs no right. */
-u8 access_rights_of_machine(const struct kv_command_info *info);
-u8 access_rights_of_port(const char *command);
 
-/* Whether a client may give this command (lower case) before it has said who it is. */
-bool access_is_for_strangers(const char *command);
+/* Which arguments of a port command are matched against the user's key patterns. */
+enum port_keys {
+    PORT_KEYS_NONE,
+    PORT_KEYS_SECOND,   /* the key that follows a subcommand */
+    PORT_KEYS_PREFIX,   /* the first is a key prefix */
+    PORT_KEYS_CHANNEL,  /* the first is a channel */
+    PORT_KEYS_CHANNELS, /* all are channels */
+    PORT_KEYS_PATTERNS  /* all are channel patterns */
+};
+
+/* The ACL column of the port's command table. */
+struct port_access {
+    u8 right; /* enum kv_right; 0: any authenticated user */
+    enum port_keys keys;
+    const char *const *except; /* subcommands that need no right, NULL-terminated; may be NULL */
+};
+
+/* Whether the user may run a port command with these arguments. */
+enum access_answer access_to_port(const struct kv_user *user, const struct port_access *rule,
+                                  const struct kv_argument *arguments, u32 count);
 
 /* Whether the other end of the connection is on this machine, by a loopback address. */
 bool access_is_local(int fd);

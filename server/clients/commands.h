@@ -46,13 +46,29 @@ struct call {
     bool rejected;    /* the command was refused for its form */
 };
 
+enum local_flag {
+    LOCAL_NO_AUTH = 1,    /* allowed before authentication */
+    LOCAL_SUBSCRIBED = 2, /* allowed on a subscribed RESP2 connection */
+    LOCAL_INSTANT = 4,    /* not timed; inside MULTI it runs at once and its reply is queued */
+    LOCAL_UNQUEUED = 8    /* inside MULTI it runs as usual */
+};
+
+/* A command that the port handles itself. Store commands are in kv/kv_command_table.h. */
 struct local_command {
     const char *name; /* lower case */
     int arity;        /* as in Redis: with the name; negative: at least that many */
     enum connection_take take;
+    struct port_access access;
+    u32 flags; /* enum local_flag */
     void (*run)(struct call *call);
-    const char *summary;
+    const char *summary; /* NULL: hidden from COMMAND */
 };
+
+/* `command` may be NULL. */
+static inline bool command_has(const struct local_command *command, enum local_flag flag)
+{
+    return command != NULL && (command->flags & flag) != 0;
+}
 
 /* ---- the table ---- */
 
@@ -166,9 +182,7 @@ void command_run_raft_watch(struct call *call);
 void command_run_raft_unwatch(struct call *call);
 /* raft_events.c */
 void command_run_raft_events(struct call *call);
-/* Whether the client listens to anything. */
-bool connection_listens(const struct connection *connection);
-/* Whether it does, and cannot tell messages from answers: it may not ask for much then. */
+/* Whether it listens, and cannot tell messages from answers: it may not ask for much then. */
 bool command_is_restricted(const struct connection *connection);
 /* What HELLO answers, in the reply's protocol; the status says who leads. */
 void hello_shape(const struct connection *connection, const struct server_status *status,
@@ -178,13 +192,9 @@ void command_run_client(struct call *call);
 /* For the log: "client ADDRESS", and "as USER" unless that is the default one. Returns `who`. */
 enum { WHO_SIZE = SOCKET_NAME_SIZE + KV_USER_NAME_MAX + 16 };
 const char *call_who(const struct call *call, char who[WHO_SIZE]);
-/* Where the client is, or which of our addresses it has called. */
-void connection_address(const struct connection *connection, bool peer, char *text, size_t size);
 bool connection_set_name(struct call *call, const struct kv_argument *name);
 
 /* ---- MULTI: transaction_commands.c ---- */
-/* Whether the command looks at nothing but its words, and changes nothing. */
-bool command_is_answered_at_once(const struct local_command *command);
 void command_run_multi(struct call *call);
 void command_run_exec(struct call *call);
 void command_run_discard(struct call *call);

@@ -1,7 +1,9 @@
 /* connection.c - see connection.h. */
 #include "server/clients/connection_account.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
+#include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -9,6 +11,7 @@
 #include "common/tls.h"
 #include "common/value.h"
 #include "server/clients/reply.h"
+#include "server/kv/kv_transaction.h"
 
 enum {
     LINGER_READS = 16, /* reads that empty the socket of a client that is being closed */
@@ -576,4 +579,158 @@ void connection_close(struct connection *connection)
     atomic_fetch_sub_explicit(&connection->bounds->connections, 1, memory_order_relaxed);
     connection_charge_locked(connection, 0);
     mutex_unlock(&connection->lock);
+}
+
+/* ---- TLS ---- */
+
+enum connection_sent connection_send_tls_locked(struct connection *connection, u64 *sent_bytes)
+{
+    for (;;) {
+        if (!tls_send(connection->tls, connection->fd)) {
+            bool full = errno == EAGAIN;
+            connection->port_sends = full;
+            connection->broken = !full;
+            connection_charge_locked(connection, 0);
+            return full ? SENT_PARTLY : SENT_NOT_MORE;
+        }
+        if (connection->output.size == 0)
+            break;
+        size_t size;
+        const u8 *bytes = output_peek(&connection->output, &size);
+        if (!tls_write(connection->tls, bytes, size)) {
+            connection->broken = true; /* there was a command, and so a handshake: it is over */
+            return SENT_NOT_MORE;
+        }
+        output_drop(&connection->output, size);
+        connection->sent += size;
+        *sent_bytes += size;
+    }
+    connection->port_sends = false;
+    connection_charge_locked(connection, 0);
+    return SENT_ALL;
+}
+
+/* ---- push messages ---- */
+
+bool connection_push(struct connection *connection, const u8 *bytes, size_t size)
+{
+    mutex_lock(&connection->lock);
+    u64 unsent = connection_unsent_locked(connection);
+    bool fits = !connection->closed && !connection->broken &&
+                (unsent == 0 || unsent + size <= connection->bounds->output_max) &&
+                !connection_is_over_its_share_locked(connection);
+    if (fits) {
+        output_append(&connection->output, bytes, size);
+        connection_charge_locked(connection, CHARGE_STEP);
+    }
+    mutex_unlock(&connection->lock);
+    return fits;
+}
+
+u64 connection_unread(struct connection *connection)
+{
+    mutex_lock(&connection->lock);
+    u64 unread = connection->output.size;
+    mutex_unlock(&connection->lock);
+    return unread;
+}
+
+/* ---- draining ---- */
+
+void connection_begin_leaving(struct connection *connection)
+{
+    mutex_lock(&connection->lock);
+    connection->leaving = true;
+    mutex_unlock(&connection->lock);
+}
+
+bool connection_has_last_answer(struct connection *connection)
+{
+    mutex_lock(&connection->lock);
+    bool last = connection->first == connection->end && connection->output.size > 0;
+    mutex_unlock(&connection->lock);
+    return last;
+}
+
+bool connection_is_in_transaction(struct connection *connection)
+{
+    mutex_lock(&connection->lock);
+    bool watches = connection->watched.size > 0;
+    mutex_unlock(&connection->lock);
+    return watches || connection->transaction != NULL;
+}
+
+/* ---- WATCH ---- */
+
+enum { WATCHED_MAX = 1024 * 1024 /* bytes: each transaction carries them into the log */ };
+
+void connection_watch_locked(struct connection *connection, const u8 **answer, size_t *size)
+{
+    static const char ok[] = "+OK\r\n";
+    static const char too_much[] =
+        "-ERR all watched keys together have more than 1MiB: see UNWATCH\r\n";
+    struct value value;
+    size_t whole = value_read(*answer, *size, &value);
+    if (whole != *size || value.kind != VALUE_BYTES) {
+        connection->watch_failed = true;
+        return;
+    }
+    kv_watched_add(&connection->watched, value.data, value.size);
+    bool fits = connection->watched.size <= WATCHED_MAX;
+    if (!fits) {
+        buffer_deinit(&connection->watched);
+        connection->watch_failed = true;
+    }
+    *answer = (const u8 *)(fits ? ok : too_much);
+    *size = fits ? sizeof(ok) - 1 : sizeof(too_much) - 1;
+}
+
+bool connection_take_watched(struct connection *connection, struct buffer *watched)
+{
+    mutex_lock(&connection->lock);
+    bool known = !connection->watch_failed;
+    *watched = connection->watched;
+    buffer_init(&connection->watched);
+    connection->watch_failed = false;
+    mutex_unlock(&connection->lock);
+    return known;
+}
+
+/* ---- introspection ---- */
+
+void connection_usage_locked(u32 key_size, const u8 **answer, size_t *size,
+                             u8 text[USAGE_TEXT_SIZE])
+{
+    struct value value;
+    if (value_read(*answer, *size, &value) != *size || value.kind != VALUE_BYTES)
+        return; /* there is no such key, or no answer */
+    u64 bytes = kv_memory_usage(key_size, (u32)value.size);
+    *size = (size_t)snprintf((char *)text, USAGE_TEXT_SIZE, ":%llu\r\n", (unsigned long long)bytes);
+    *answer = text;
+}
+
+void connection_address(const struct connection *connection, bool peer, char *text, size_t size)
+{
+    int fd = connection->fd;
+    struct sockaddr_storage address = {0};
+    socklen_t address_size = sizeof(address);
+    char host[INET6_ADDRSTRLEN] = "?";
+    int code = peer ? getpeername(fd, (struct sockaddr *)&address, &address_size)
+                    : getsockname(fd, (struct sockaddr *)&address, &address_size);
+    const struct sockaddr_in *v4 = (const void *)&address;
+    const struct sockaddr_in6 *v6 = (const void *)&address;
+    u16 port = 0;
+    if (code == 0 && address.ss_family == AF_INET) {
+        (void)inet_ntop(AF_INET, &v4->sin_addr, host, sizeof(host));
+        port = ntohs(v4->sin_port);
+    } else if (code == 0 && address.ss_family == AF_INET6) {
+        (void)inet_ntop(AF_INET6, &v6->sin6_addr, host, sizeof(host));
+        port = ntohs(v6->sin6_port);
+    }
+    (void)snprintf(text, size, address.ss_family == AF_INET6 ? "[%s]:%u" : "%s:%u", host, port);
+}
+
+bool connection_listens(const struct connection *connection)
+{
+    return connection->listens.count[TOPIC_CHANNEL] + connection->listens.count[TOPIC_PATTERN] > 0;
 }

@@ -336,6 +336,11 @@ bool connection_has_last_answer(struct connection *connection);
 /* Whether a WATCH or a MULTI waits for its EXEC. Thread: port. */
 bool connection_is_in_transaction(struct connection *connection);
 
+/* Whether the client listens to anything. */
+bool connection_listens(const struct connection *connection);
+/* Where the client is, or which of our addresses it has called. */
+void connection_address(const struct connection *connection, bool peer, char *text, size_t size);
+
 /* Closes the socket, drops all answers. Thread: port. */
 void connection_close(struct connection *connection);
 

@@ -49,27 +49,6 @@ static void watch_listener(struct clients *clients, bool listening)
 
 /* ---- the end of a connection ---- */
 
-void port_close(struct clients *clients, struct connection *connection)
-{
-    if (connection->closed)
-        return;
-    bounds_forget(clients, connection);
-    subscribers_remove_all(&clients->subscribers, &connection->listens);
-    watch_forget(clients, connection);
-    raft_events_forget(clients, connection);
-    connection_close(connection);
-    hosts_leave(&clients->hosts, connection->host);
-    if (connection->previous != NULL)
-        connection->previous->next = connection->next;
-    else
-        clients->connections = connection->next;
-    if (connection->next != NULL)
-        connection->next->previous = connection->previous;
-    clients->connection_count--;
-    connection->next = clients->buried;
-    clients->buried = connection;
-}
-
 /* Events of this round may have named the closed ones; now nobody does. */
 static void release_buried(struct clients *clients)
 {
@@ -340,6 +319,11 @@ static void serve_event(struct clients *clients, struct connection *connection, 
 
 /* ---- accepting ---- */
 
+int clients_spare(const struct clients *clients)
+{
+    return fcntl(clients->wake_fd, F_DUPFD_CLOEXEC, 0);
+}
+
 static void refuse_connection(struct clients *clients, int fd)
 {
     static const char text[] = "-ERR max number of clients reached\r\n";
@@ -564,6 +548,10 @@ void port_run(void *context)
         round_of_events(clients, events, count);
         end = serve_handed_over(clients);
         watch_work(clients, count == 0);
+        if (clients->watches.slice_ns != 0) {
+            push_work(clients);
+            watch_end_slice(&clients->watches);
+        }
         keyspace_work(clients);
         raft_events_work(clients);
         push_work(clients);

@@ -1,9 +1,13 @@
 /* port.h - the port's insides, shared by the files of this room and by nobody else.
  *
- * clients.c opens and ends the port and is the command sink; port.c is its thread: epoll, reading,
- * parsing, closing; dispatch.c decides what becomes of a command; bounds.c ends those who cost too
- * much or do not get on; secure.c deals with TLS; stall.c answers for a server that has stalled;
- * drain.c empties the port before the end. */
+ * Calls go down these layers (test/lint-cycles):
+ *   clients.c                            opens and ends the port
+ *   port.c, deliver.c, drain.c, stall.c  the event loop
+ *   run_command.c, commands/             dispatch, the command table and the handlers
+ *   close.c, bounds.c                    closing connections, and enforcing their limits
+ *   watch.c, keyspace.c, raft_events.c   sources of push messages
+ *   submit.c, push.c, sink.c             commands to the server thread, messages and replies back
+ *   connection.c                         one client's reply slots and buffers */
 #ifndef MAILRAFT_CLIENTS_PORT_H
 #define MAILRAFT_CLIENTS_PORT_H
 
@@ -217,6 +221,8 @@ void watch_take_state(struct clients *clients, struct connection *connection, co
 void watch_note_room(struct clients *clients, struct connection *connection);
 /* Each round: tells some of those who watch; `idle`: nobody else has wanted anything. */
 void watch_work(struct clients *clients, bool idle);
+/* The slice that watch_work began has been sent: schedules the next one. */
+void watch_end_slice(struct watches *watches);
 /* When it has something to do without an event; -1: never. */
 int watch_timeout_ms(const struct clients *clients);
 /* There are changes. `context`: the clients. Thread: any. */
@@ -271,6 +277,9 @@ void clients_note_answers(struct clients *clients, const struct command_list *co
                           const u8 *answers);
 void clients_note_answer(struct clients *clients, const struct command *command, bool failed);
 
+/* sink.c: where the server thread delivers replies. */
+extern const struct command_sink_ops clients_sink_ops;
+
 /* Puts the connection into the list that the notice names. Thread: any. */
 void clients_notice(struct clients *clients, struct connection *connection, u32 notice);
 
@@ -301,6 +310,15 @@ enum dispatched dispatch_command(struct clients *clients, struct connection *con
 /* Sends a read of the port's own for that connection; what comes has that shape. Thread: port. */
 void dispatch_read(struct clients *clients, struct connection *connection, enum kv_command kind,
                    const struct kv_argument *arguments, u32 count, enum status_shape shape);
+
+/* Encodes a store command. `user`: as for kv_command_encode_of. Thread: port. */
+struct span dispatch_encode(struct clients *clients, const struct kv_argument *user,
+                            const struct kv_timed *timed);
+
+/* Whether the cluster has reached this feature level, as far as this server knows. If not, appends
+ * an error to `reply`. Apply checks again, and has the last word. Thread: port. */
+bool dispatch_check_level(struct clients *clients, const char *name, u32 level,
+                          struct buffer *reply);
 
 /* Takes over who the members are. Thread: port. */
 void dispatch_take_members(struct clients *clients);

@@ -1,7 +1,4 @@
-/* dispatch.c - what becomes of a parsed command: answered here, or sent to the server.
- *
- * The commands of one round are places in one block, or few (command.h), and their bodies stand one
- * behind the other in chunks: a round costs few allocations, and one message. */
+/* run_command.c - what becomes of a parsed command: answered here, or sent to the server. */
 #include "common/clock.h"
 #include "common/memory.h"
 #include "server/clients/commands.h"
@@ -10,47 +7,11 @@
 #include "server/mail/health.h"
 
 enum {
-    UNKNOWN_ARGUMENTS_MAX = 128,
     CAPACITY_KEPT = 64 * 1024,
     LOCAL_ARGUMENTS_MAX = 1024 /* each may make the port look through all connections or commands */
 };
 
-static const struct kv_argument nobody = {0}; /* who gives a command need not be known */
-
 /* ---- to the server ---- */
-
-void command_time(const struct kv_command_info *info, const struct kv_argument *arguments,
-                  u32 count, struct kv_timed *timed)
-{
-    u64 wall_ms = kv_command_needs_time(info, count) ? clock_wall_ns() / NS_PER_MS : 0;
-    kv_command_time(info, arguments, count, wall_ms, timed);
-}
-
-/* A body for the machine. A write's comes with record room: should this server lead, its log takes
- * the record where it stands. */
-static struct span encode_body(struct clients *clients, const struct kv_argument *user,
-                               const struct kv_timed *timed)
-{
-    u32 size = (u32)(kv_command_size(timed->arguments, timed->count) + kv_user_name_size(user));
-    bool writes = timed->info->writes;
-    u32 room = writes ? RECORD_HEADER_SIZE : 0;
-    u8 *to;
-    struct span body = writes ? chunk_take(&clients->writes, room + size, WRITES_SIZE, &to)
-                              : chunk_take(&clients->reads, size, READS_SIZE, &to);
-    if (writes)
-        record_room_clear(to);
-    kv_command_encode_of(&clients->options.limits, user, timed->info->command, timed->arguments,
-                         timed->count, to + room);
-    return (struct span){body.block, to + room, size};
-}
-
-void dispatch_row_ends(struct clients *clients)
-{
-    struct row *row = &clients->row;
-    if (row->first != NULL)
-        connection_give_places(row->connection, row->first, SHAPE_NONE, 0);
-    *row = (struct row){0};
-}
 
 /* Whether the next command may be taken; if not, the connection knows what for it waits. */
 static bool may_take(struct clients *clients, struct connection *connection,
@@ -90,19 +51,6 @@ static void send_to_server(struct clients *clients, struct connection *connectio
         dispatch_post(clients);
 }
 
-void dispatch_read(struct clients *clients, struct connection *connection, enum kv_command kind,
-                   const struct kv_argument *arguments, u32 count, enum status_shape shape)
-{
-    struct kv_timed timed;
-    command_time(kv_command_info(kind), arguments, count, &timed);
-    struct span body = encode_body(clients, &nobody, &timed);
-    struct command *command = command_create(COMMAND_READ, body, &clients->sink);
-    dispatch_row_ends(clients);
-    command->arrived_ns = clients->now_ns;
-    command_list_put(&clients->commands, command);
-    connection_give_places(connection, command, (u8)shape, 0);
-}
-
 /* Whether nothing goes to the server any more; the reply says so then. */
 static bool refused(struct clients *clients)
 {
@@ -112,52 +60,6 @@ static bool refused(struct clients *clients)
     buffer_clear(&clients->reply);
     failure_value(&(struct failure){.why = why}, &clients->reply);
     return true;
-}
-
-/* The status as it is known here, in place of the server's answer. */
-static void answer_known_status(struct clients *clients, struct command *command)
-{
-    struct server_status status;
-    status_take_stalled(clients->options.liveness, clients->now_ns, &status);
-    command_tell_status(command, &status);
-}
-
-/* The server took none of these. */
-static void fail_unposted(struct clients *clients, struct command_list *list)
-{
-    struct command *command;
-    stall_look(clients);
-    while ((command = command_list_take(list)) != NULL) {
-        if (clients->stalled && command->class == COMMAND_STATUS)
-            answer_known_status(clients, command);
-        else
-            command_fail(command, clients->stalled ? COMMAND_STALLED : COMMAND_BUSY);
-    }
-}
-
-void dispatch_post(struct clients *clients)
-{
-    if (clients->commands.count == 0)
-        return;
-    dispatch_row_ends(clients);
-    command_block_close(&clients->block);
-    struct command_list rest = {0};
-    if (clients->stopping) {
-        command_list_move(&rest, &clients->commands);
-        command_list_fail(&rest, COMMAND_STOPPING);
-    } else if (clients->stalled) { /* only who asks for the status came so far */
-        command_list_move(&rest, &clients->commands);
-        fail_unposted(clients, &rest);
-    } else {
-        struct mail *mail = mail_create(MAIL_COMMANDS);
-        command_list_move(&mail->as.commands, &clients->commands);
-        if (mail_try_post(clients->slot, mail))
-            return;
-        command_list_move(&rest, &mail->as.commands);
-        mail_destroy(mail);
-        fail_unposted(clients, &rest);
-    }
-    clients_flush(clients);
 }
 
 /* ---- one command ---- */
@@ -180,7 +82,10 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
 {
     buffer_clear(&clients->reply);
     bool good = kv_command_check(&clients->options.limits, info, arguments, count, &clients->reply);
-    good = good && !refused(clients);
+    good = good &&
+           dispatch_check_level(clients, info->name, kv_command_level(info, arguments, count),
+                                &clients->reply) &&
+           !refused(clients);
     enum connection_take take = !good ? TAKE_LOCAL : info->writes ? TAKE_WRITE : TAKE_READ;
     if (!may_take(clients, connection, take))
         return DISPATCH_WAIT;
@@ -196,7 +101,7 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
     const struct kv_argument user =
         access_name(&clients->access, connection->user, info, arguments);
     send_to_server(clients, connection, info->writes ? COMMAND_WRITE : COMMAND_READ,
-                   encode_body(clients, &user, &timed),
+                   dispatch_encode(clients, &user, &timed),
                    info->command == KV_WATCH ? SHAPE_WATCH : SHAPE_NONE, 0);
     return DISPATCH_DONE;
 }
@@ -320,7 +225,7 @@ static enum dispatched dispatch_local(struct clients *clients, struct connection
         .count = count,
         .reply = {&clients->reply, connection->protocol},
     };
-    u64 began_ns = command_is_answered_at_once(command) ? 0 : clock_monotonic_ns();
+    u64 began_ns = command_has(command, LOCAL_INSTANT) ? 0 : clock_monotonic_ns();
     clients->number = command_table_number(command);
     if (count > LOCAL_ARGUMENTS_MAX)
         reply_error(&call.reply, "ERR '%s' takes at most %d arguments", command->name,
@@ -330,24 +235,6 @@ static enum dispatched dispatch_local(struct clients *clients, struct connection
     else
         command_refuse_arity(&call, command->name);
     return finish_call(&call, began_ns);
-}
-
-void command_write_unknown(const struct kv_argument *arguments, u32 count, struct reply *reply)
-{
-    char shown[2 * UNKNOWN_ARGUMENTS_MAX];
-    size_t size = 0;
-    for (u32 i = 1; i < count && size < UNKNOWN_ARGUMENTS_MAX; i++) {
-        size_t part = u64_min(arguments[i].size, UNKNOWN_ARGUMENTS_MAX - size);
-        shown[size++] = '\'';
-        memcpy(shown + size, arguments[i].data, part);
-        size += part;
-        shown[size++] = '\'';
-        shown[size++] = ' ';
-    }
-    shown[size] = '\0';
-    char name[UNKNOWN_ARGUMENTS_MAX + 1];
-    (void)argument_text(&arguments[0], name, sizeof(name));
-    reply_error(reply, "ERR unknown command '%s', with args beginning with: %s", name, shown);
 }
 
 static enum dispatched dispatch_unknown(struct clients *clients, struct connection *connection,
@@ -375,18 +262,12 @@ static enum dispatched dispatch_queued(struct clients *clients, struct connectio
 
 /* A client of RESP2 that listens to something could not tell answers from messages. Returns whether
  * the command is refused for that. */
-static bool is_restricted(const struct connection *connection, const char *name, int arity,
-                          u32 count)
+static bool is_restricted(const struct connection *connection, const struct local_command *local,
+                          int arity, u32 count)
 {
-    static const char *const allowed[] = {"subscribe",    "unsubscribe",  "psubscribe",
-                                          "punsubscribe", "ping",         "quit",
-                                          "reset",        "raft.unwatch", "raft.events"};
     if (!command_is_restricted(connection) || !command_arity_fits(arity, count))
         return false; /* a wrong number of arguments is said first */
-    for (size_t i = 0; i < ARRAY_LENGTH(allowed); i++)
-        if (strcmp(name, allowed[i]) == 0)
-            return false;
-    return true;
+    return !command_has(local, LOCAL_SUBSCRIBED);
 }
 
 static enum dispatched dispatch_restricted(struct clients *clients, struct connection *connection,
@@ -433,7 +314,7 @@ static enum dispatched dispatch_one(struct clients *clients, struct connection *
         if (command_is_queued(connection, &arguments[0]))
             return dispatch_queued(clients, connection, arguments, count);
     }
-    if (name != NULL && is_restricted(connection, name, arity, count))
+    if (name != NULL && is_restricted(connection, local, arity, count))
         return dispatch_restricted(clients, connection, name);
     if (info != NULL)
         return dispatch_machine(clients, connection, info, arguments + 1, count - 1);
@@ -462,15 +343,6 @@ enum dispatched dispatch_command(struct clients *clients, struct connection *con
 }
 
 /* ---- answers made of the server's status ---- */
-
-void dispatch_take_members(struct clients *clients)
-{
-    mutex_lock(&clients->lock);
-    if (clients->members_changed)
-        clients->configuration = clients->newest;
-    clients->members_changed = false;
-    mutex_unlock(&clients->lock);
-}
 
 static void write_health(struct clients *clients, const struct server_status *status,
                          struct buffer *to)

@@ -11,12 +11,6 @@
 /* Who has asked for the status before the stall was known has waited long enough. */
 #define STATUS_PATIENCE_NS (200 * NS_PER_MS)
 
-void stall_look(struct clients *clients)
-{
-    /* Once clients_stop has returned the server may go, and its liveness with it. */
-    clients->stalled = !clients->stopping && liveness_stalled_ns(clients->options.liveness) != 0;
-}
-
 void stall_work(struct clients *clients)
 {
     if (!clients->stalled || clients->stopping)

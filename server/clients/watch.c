@@ -354,12 +354,16 @@ void watch_work(struct clients *clients, bool idle)
     }
     if (!idle && clients->now_ns < watches->rest_ns)
         return;
-    u64 begin_ns = clock_monotonic_ns();
+    watches->slice_ns = clock_monotonic_ns();
     for (u32 i = 0; i < SLICE_WATCHES && watches->first[WATCH_READY] != NULL; i++)
         serve(clients, watches->first[WATCH_READY]);
-    push_work(clients);
+}
+
+void watch_end_slice(struct watches *watches)
+{
     u64 end_ns = clock_monotonic_ns();
-    watches->rest_ns = end_ns + REST_FACTOR * (end_ns - begin_ns);
+    watches->rest_ns = end_ns + REST_FACTOR * (end_ns - watches->slice_ns);
+    watches->slice_ns = 0;
 }
 
 int watch_timeout_ms(const struct clients *clients)

@@ -53,6 +53,7 @@ struct watches {
     u64 through;           /* of the history, when it was last looked at */
     bool awaits;           /* the history wakes the port when there is more */
     u64 look_ns;           /* when the blocked ones are looked at again */
+    u64 slice_ns;          /* when the current slice began; 0: none */
     u64 rest_ns;           /* until then others go first */
     struct buffer changes; /* scratch: those of one revision */
 };

@@ -18,69 +18,12 @@
 #ifndef MAILRAFT_MACHINE_KV_H
 #define MAILRAFT_MACHINE_KV_H
 
+#include "server/kv/kv_command_table.h"
 #include "server/machine/machine.h"
-
-/* X(NAME, name, class, min arguments, max arguments (-1: any), key step)
- * Arguments are counted without the name. Key step: 0 no key, 1 the first argument alone,
- * 2 every other argument (MSET), -1 every argument, -2 the first two (RENAME). The numbers of
- * commands are in logs: a new one goes to the end. */
-#define KV_COMMANDS(X)                              \
-    X(GET, "get", READ, 1, 1, 1)                    \
-    X(SET, "set", WRITE, 2, -1, 1)                  \
-    X(MGET, "mget", READ, 1, -1, -1)                \
-    X(MSET, "mset", WRITE, 2, -1, 2)                \
-    X(DEL, "del", WRITE, 1, -1, -1)                 \
-    X(EXISTS, "exists", READ, 1, -1, -1)            \
-    X(INCR, "incr", WRITE, 1, 1, 1)                 \
-    X(INCRBY, "incrby", WRITE, 2, 2, 1)             \
-    X(DECR, "decr", WRITE, 1, 1, 1)                 \
-    X(DECRBY, "decrby", WRITE, 2, 2, 1)             \
-    X(APPEND, "append", WRITE, 2, 2, 1)             \
-    X(STRLEN, "strlen", READ, 1, 1, 1)              \
-    X(GETDEL, "getdel", WRITE, 1, 1, 1)             \
-    X(CAS, "cas", WRITE, 3, 3, 1)                   \
-    X(DBSIZE, "dbsize", READ, 0, 0, 0)              \
-    X(SCAN, "scan", READ, 1, -1, 0)                 \
-    X(FLUSHALL, "flushall", WRITE, 0, -1, 0)        \
-    X(GETSET, "getset", WRITE, 2, 2, 1)             \
-    X(GETRANGE, "getrange", READ, 3, 3, 1)          \
-    X(SUBSTR, "substr", READ, 3, 3, 1)              \
-    X(SETRANGE, "setrange", WRITE, 3, 3, 1)         \
-    X(MSETNX, "msetnx", WRITE, 2, -1, 2)            \
-    X(INCRBYFLOAT, "incrbyfloat", WRITE, 2, 2, 1)   \
-    X(COPY, "copy", WRITE, 2, -1, -2)               \
-    X(RENAME, "rename", WRITE, 2, 2, -2)            \
-    X(RENAMENX, "renamenx", WRITE, 2, 2, -2)        \
-    X(UNLINK, "unlink", WRITE, 1, -1, -1)           \
-    X(TOUCH, "touch", READ, 1, -1, -1)              \
-    X(TYPE, "type", READ, 1, 1, 1)                  \
-    X(KEYS, "keys", READ, 1, 1, 0)                  \
-    X(RANDOMKEY, "randomkey", READ, 0, 0, 0)        \
-    X(EXPIRE, "expire", WRITE, 2, -1, 1)            \
-    X(PEXPIRE, "pexpire", WRITE, 2, -1, 1)          \
-    X(EXPIREAT, "expireat", WRITE, 2, -1, 1)        \
-    X(PEXPIREAT, "pexpireat", WRITE, 2, -1, 1)      \
-    X(PERSIST, "persist", WRITE, 1, 1, 1)           \
-    X(TTL, "ttl", READ, 1, 1, 1)                    \
-    X(PTTL, "pttl", READ, 1, 1, 1)                  \
-    X(EXPIRETIME, "expiretime", READ, 1, 1, 1)      \
-    X(PEXPIRETIME, "pexpiretime", READ, 1, 1, 1)    \
-    X(SETEX, "setex", WRITE, 3, 3, 1)               \
-    X(PSETEX, "psetex", WRITE, 3, 3, 1)             \
-    X(SETNX, "setnx", WRITE, 2, 2, 1)               \
-    X(GETEX, "getex", WRITE, 1, -1, 1)              \
-    X(RAFT_GET, "raft.get", READ, 1, 1, 1)          \
-    X(RAFT_CAS, "raft.cas", WRITE, 3, 3, 1)         \
-    X(WATCH, "watch", READ, 1, -1, -1)              \
-    X(RAFT_SESSION, "raft.session", WRITE, 1, 4, 0) \
-    X(RAFT_DO, "raft.do", WRITE, 3, -1, 0)          \
-    X(STATE, "raft.scan", READ, 2, 2, 0)            \
-    X(RAFT_BIND, "raft.bind", WRITE, 2, 2, 1)       \
-    X(RAFT_USER, "raft.user", WRITE, 2, -1, 0)
 
 enum kv_command {
     KV_NONE = 0,
-#define X(NAME, name, class, min, max, keys) KV_##NAME,
+#define X(NAME, name, ...) KV_##NAME,
     KV_COMMANDS(X)
 #undef X
         KV_COMMAND_END
@@ -92,11 +35,14 @@ enum {
     KV_LEVEL_LIVES = 4,
     KV_LEVEL_USERS = 5,                 /* the same of KV_RAFT_USER */
     KV_LEVEL_OWNERS = 6,                /* the same of commands that name who gives them */
+    KV_LEVEL_QUOTAS = 7,                /* quotas, SET with SESSION, WATCH of expiry changes */
     KV_ARGUMENTS_MAX = 1024 * 1024 - 1, /* of one command, behind its name: Redis' bound */
     KV_ENCODING_HEADER_SIZE = 8,
     KV_NAMES_USER = 0x80, /* in the byte with the count's high bits */
     KV_TIMED_ARGUMENTS_MAX = 9
 };
+
+#define KV_LEVEL_ERROR "ERR not all servers of this cluster know this command yet"
 
 struct kv_limits {
     u32 key_bytes_max;    /* 64 KiB */
@@ -110,13 +56,20 @@ struct kv_argument {
     u32 size;
 };
 
+/* A row of kv_command_table.h. */
 struct kv_command_info {
     enum kv_command command;
     const char *name; /* "get" */
     bool writes;
     int arguments_min;
     int arguments_max;
-    int key_step;
+    int key_step; /* enum kv_key_step */
+    u8 right;     /* enum kv_right */
+    u32 flags;    /* enum kv_flag */
+    enum kv_cost cost;
+    u32 level;
+    const char *syntax;
+    const char *summary;
 };
 
 /* The command with this name, in any case, or NULL. */
@@ -132,6 +85,15 @@ bool kv_command_check(const struct kv_limits *limits, const struct kv_command_in
  * when it executes the command: so it is with Redis' transactions. */
 bool kv_command_check_sizes(const struct kv_limits *limits, const struct kv_command_info *info,
                             const struct kv_argument *arguments, u32 count, struct buffer *answer);
+
+/* The feature level that a call needs, and whether it can enlarge the state. Both look inside
+ * RAFT.DO. The number of arguments must be valid. Thread: any. */
+u32 kv_command_level(const struct kv_command_info *info, const struct kv_argument *arguments,
+                     u32 count);
+bool kv_command_grows(const struct kv_command_info *info, const struct kv_argument *arguments,
+                      u32 count);
+/* Whether an encoded command or transaction can enlarge the state. Thread: any. */
+bool kv_can_grow(const u8 *data, size_t size);
 
 /* Whether the argument at that position is a key. */
 bool kv_command_is_key(const struct kv_command_info *info, u32 position);
@@ -175,7 +137,7 @@ struct kv_argument kv_command_user(const u8 *data);
 /* Whether it is about clients' sessions, which belong to users. */
 static inline bool kv_command_is_of_sessions(enum kv_command command)
 {
-    return command == KV_RAFT_SESSION || command == KV_RAFT_DO || command == KV_RAFT_BIND;
+    return (kv_command_info(command)->flags & KV_SESSIONS) != 0;
 }
 /* How many arguments the encoding claims to have; at least its header must be there. */
 u32 kv_command_count(const u8 *data);

@@ -8,29 +8,15 @@
 #include "server/kv/kv_store.h"
 #include "server/kv/kv_users.h"
 
-#define CLASS_READ  false
-#define CLASS_WRITE true
-
-static const struct kv_command_info infos[KV_COMMAND_END] = {
-    [KV_NONE] = {KV_NONE, "", false, 0, 0, 0},
-#define X(NAME, name, class, min, max, keys) \
-    [KV_##NAME] = {KV_##NAME, name, CLASS_##class, min, max, keys},
-    KV_COMMANDS(X)
+static const struct kv_command_info infos[KV_COMMAND_END] = {[KV_NONE] = {.name = ""},
+#define X(NAME, name, min, max, keys, acl, flags, cost, level, handler, syntax, summary) \
+    [KV_##NAME] = {KV_##NAME,    name,   KV_MAY_##acl != KV_MAY_READ,                    \
+                   min,          max,    KV_STEP_##keys,                                 \
+                   KV_MAY_##acl, flags,  KV_COST_##cost,                                 \
+                   level,        syntax, summary},
+                                                             KV_COMMANDS(X)
 #undef X
 };
-
-static u8 lower(u8 c)
-{
-    return c >= 'A' && c <= 'Z' ? (u8)(c + ('a' - 'A')) : c;
-}
-
-bool kv_word_is(const struct kv_argument *argument, const char *word)
-{
-    u32 i = 0;
-    while (i < argument->size && word[i] != '\0' && lower(argument->data[i]) == (u8)word[i])
-        i++;
-    return i == argument->size && word[i] == '\0';
-}
 
 const struct kv_command_info *kv_command_find(const u8 *name, size_t size)
 {
@@ -64,6 +50,43 @@ static bool count_is_encoded(const struct kv_command_info *info, u32 count)
     return kv_command_takes(info, count);
 }
 
+/* Neither what changes nothing, nor what has no keys, but FLUSHALL: so no other RAFT.DO. */
+static bool may_be_done(const struct kv_command_info *info)
+{
+    return info->writes && (info->key_step != 0 || (info->flags & KV_ALL_KEYS) != 0);
+}
+
+const char *kv_do_parse(const struct kv_argument *arguments, u32 count, struct kv_do *call)
+{
+    *call = (struct kv_do){.arguments = arguments + 3, .count = count - 3};
+    if (!kv_positive_parse(&arguments[0], &call->session) ||
+        !kv_positive_parse(&arguments[1], &call->serial))
+        return "ERR RAFT.DO session serial command...: the first two are numbers of 1 and up";
+    call->info = kv_command_find(arguments[2].data, arguments[2].size);
+    if (call->info == NULL || !may_be_done(call->info))
+        return "ERR RAFT.DO takes a command that writes keys; one that only reads can be repeated "
+               "as it is";
+    return NULL;
+}
+
+u32 kv_command_level(const struct kv_command_info *info, const struct kv_argument *arguments,
+                     u32 count)
+{
+    struct kv_do call;
+    if (info->command == KV_RAFT_DO && kv_do_parse(arguments, count, &call) == NULL)
+        return (u32)u64_max(info->level, kv_command_level(call.info, call.arguments, call.count));
+    return info->level;
+}
+
+bool kv_command_grows(const struct kv_command_info *info, const struct kv_argument *arguments,
+                      u32 count)
+{
+    struct kv_do call;
+    if (info->command == KV_RAFT_DO && kv_do_parse(arguments, count, &call) == NULL)
+        info = call.info;
+    return (info->flags & KV_GROWS) != 0;
+}
+
 /* ---- what only checking needs ---- */
 
 static bool refuse_size(struct buffer *answer, const char *what, u32 limit, const char *setting)
@@ -75,13 +98,13 @@ static bool refuse_size(struct buffer *answer, const char *what, u32 limit, cons
 bool kv_command_is_key(const struct kv_command_info *info, u32 position)
 {
     switch (info->key_step) {
-    case 0:
+    case KV_STEP_NONE:
         return false;
-    case 1:
+    case KV_STEP_FIRST:
         return position == 0;
-    case 2:
+    case KV_STEP_PAIRS:
         return position % 2 == 0;
-    case -2:
+    case KV_STEP_TWO:
         return position < 2;
     default:
         return true;
@@ -108,6 +131,21 @@ static const char *number_error(const struct kv_argument *argument, bool negated
     if (!kv_number_parse(argument->data, argument->size, &number))
         return "ERR value is not an integer or out of range";
     return negated && number == INT64_MIN ? "ERR decrement would overflow" : NULL;
+}
+
+const char *kv_user_call_check(const struct kv_argument *arguments, u32 count)
+{
+    bool deletes = kv_word_is(&arguments[0], "delete");
+    if (!deletes && !kv_word_is(&arguments[0], "set") && !kv_word_is(&arguments[0], "seed"))
+        return "ERR syntax error: RAFT.USER SET|SEED name word..., DELETE name...";
+    for (u32 i = 1; i < count; i++) {
+        bool is_name = deletes || i == 1;
+        if (is_name && !kv_user_name_is_sound(&arguments[i]))
+            return "ERR Usernames can't contain spaces or null characters";
+        if (!is_name && kv_user_check(&arguments[i]) != NULL)
+            return "ERR RAFT.USER takes words of the log alone: ACL SETUSER makes them";
+    }
+    return NULL;
 }
 
 /* The first error that the arguments show without a look at any value, or NULL. */
@@ -195,160 +233,6 @@ bool kv_command_check(const struct kv_limits *limits, const struct kv_command_in
     if (error != NULL)
         value_error(answer, "%s", error);
     return error == NULL;
-}
-
-/* ---- numbers and options ---- */
-
-bool kv_number_parse(const u8 *data, size_t size, i64 *number)
-{
-    size_t at = 0;
-    bool negative = size > 0 && data[0] == '-';
-    if (negative)
-        at++;
-    if (at == size || data[at] < '0' || data[at] > '9')
-        return false;
-    if (data[at] == '0') {
-        *number = 0;
-        return size == 1; /* neither "-0" nor "01" */
-    }
-
-    u64 limit = negative ? (u64)INT64_MAX + 1 : (u64)INT64_MAX;
-    u64 value = 0;
-    for (; at < size; at++) {
-        if (data[at] < '0' || data[at] > '9')
-            return false;
-        u64 digit = (u64)(data[at] - '0');
-        if (value > (limit - digit) / 10)
-            return false;
-        value = value * 10 + digit;
-    }
-    *number = (i64)(negative ? 0 - value : value);
-    return true;
-}
-
-/* Redis reads a cursor with strtoul: nothing at all is 0, and there may be a sign. */
-static bool cursor_parse(const struct kv_argument *argument, u64 *cursor)
-{
-    bool negative = argument->size > 0 && argument->data[0] == '-';
-    u32 first = negative || (argument->size > 0 && argument->data[0] == '+') ? 1 : 0;
-    *cursor = 0;
-    if (first == 1 && argument->size == 1)
-        return false;
-    for (u32 i = first; i < argument->size; i++) {
-        u8 c = argument->data[i];
-        if (c < '0' || c > '9')
-            return false;
-        u64 digit = (u64)(c - '0');
-        if (*cursor > (UINT64_MAX - digit) / 10)
-            return false;
-        *cursor = *cursor * 10 + digit;
-    }
-    if (negative)
-        *cursor = 0 - *cursor;
-    return true;
-}
-
-const char *kv_scan_options_parse(const struct kv_argument *arguments, u32 count,
-                                  struct kv_scan_options *options)
-{
-    *options = (struct kv_scan_options){.count = 10};
-    if (!cursor_parse(&arguments[0], &options->cursor))
-        return "ERR invalid cursor";
-    for (u32 i = 1; i < count; i += 2) {
-        if (i + 1 == count)
-            return "ERR syntax error";
-        const struct kv_argument *value = &arguments[i + 1];
-        i64 number;
-        if (kv_word_is(&arguments[i], "count")) {
-            if (!kv_number_parse(value->data, value->size, &number))
-                return "ERR value is not an integer or out of range";
-            if (number < 1)
-                return "ERR syntax error";
-            options->count = (u64)number;
-        } else if (kv_word_is(&arguments[i], "match")) {
-            options->match = value;
-        } else if (kv_word_is(&arguments[i], "type")) {
-            options->none = !kv_word_is(value, "string");
-        } else {
-            return "ERR syntax error";
-        }
-    }
-    return NULL;
-}
-
-const char *kv_flushall_parse(const struct kv_argument *arguments, u32 count)
-{
-    if (count == 0)
-        return NULL;
-    if (count == 1 && (kv_word_is(&arguments[0], "async") || kv_word_is(&arguments[0], "sync")))
-        return NULL;
-    return "ERR syntax error";
-}
-
-const char *kv_pairs_check(enum kv_command command, u32 count)
-{
-    if (count % 2 == 0)
-        return NULL;
-    return command == KV_MSET ? "ERR wrong number of arguments for 'mset' command"
-                              : "ERR wrong number of arguments for 'msetnx' command";
-}
-
-const char *kv_range_parse(const struct kv_argument arguments[2], struct kv_range *range)
-{
-    if (!kv_number_parse(arguments[0].data, arguments[0].size, &range->first) ||
-        !kv_number_parse(arguments[1].data, arguments[1].size, &range->last))
-        return "ERR value is not an integer or out of range";
-    return NULL;
-}
-
-const char *kv_offset_parse(const struct kv_argument *argument, u64 *offset)
-{
-    i64 number;
-    if (!kv_number_parse(argument->data, argument->size, &number))
-        return "ERR value is not an integer or out of range";
-    if (number < 0)
-        return "ERR offset is out of range";
-    *offset = (u64)number;
-    return NULL;
-}
-
-const char *kv_revision_parse(const struct kv_argument *argument, u64 *revision)
-{
-    i64 number;
-    if (!kv_number_parse(argument->data, argument->size, &number) || number < 0)
-        return "ERR revision is not an integer or out of range";
-    *revision = (u64)number;
-    return NULL;
-}
-
-/* Redis reads the number of a database as an int, and says so. */
-static const char *database_error(const struct kv_argument *argument)
-{
-    i64 number;
-    if (!kv_number_parse(argument->data, argument->size, &number))
-        return "ERR value is not an integer or out of range";
-    if (number < INT32_MIN || number > INT32_MAX)
-        return "ERR value is out of range, value must between -2147483648 and 2147483647";
-    return number == 0 ? NULL : "ERR DB index is out of range";
-}
-
-const char *kv_copy_options_parse(const struct kv_argument *arguments, u32 count, bool *replaces)
-{
-    *replaces = false;
-    for (u32 i = 2; i < count; i++) {
-        if (kv_word_is(&arguments[i], "replace")) {
-            *replaces = true;
-        } else if (kv_word_is(&arguments[i], "db") && i + 1 < count) {
-            const char *error = database_error(&arguments[++i]);
-            if (error != NULL)
-                return error;
-        } else {
-            return "ERR syntax error";
-        }
-    }
-    return kv_argument_equals(&arguments[0], &arguments[1])
-               ? "ERR source and destination objects are the same"
-               : NULL;
 }
 
 /* ---- the encoding ---- */
@@ -457,4 +341,34 @@ int kv_command_decode(const u8 *data, size_t size, enum kv_command *command,
         return -1;
     *command = (enum kv_command)data[0];
     return (int)(count < capacity ? count : capacity);
+}
+
+u32 kv_encoding_level(const u8 *data)
+{
+    return infos[data[0]].level;
+}
+
+bool kv_decode(struct kv *kv, const u8 *data, size_t size, enum kv_command *command, u32 *count)
+{
+    /* No more than the bytes can hold, whatever they say. */
+    u64 fitting = size >= KV_ENCODING_HEADER_SIZE ? (size - KV_ENCODING_HEADER_SIZE) / 4 : 0;
+    u32 wanted = fitting > 0 ? (u32)u64_min(fitting, kv_command_count(data)) : 0;
+    if (wanted > kv->arguments_capacity) {
+        kv->arguments = memory_resize(kv->arguments, wanted * sizeof(*kv->arguments));
+        kv->arguments_capacity = wanted;
+    }
+    int decoded = kv_command_decode(data, size, command, kv->arguments, kv->arguments_capacity);
+    *count = decoded < 0 ? 0 : (u32)decoded;
+    kv->user = (struct kv_argument){0};
+    if (decoded >= 0)
+        kv->user = kv_command_user(data);
+    return decoded >= 0;
+}
+
+bool kv_knows(const struct kv *kv, u32 level, struct buffer *answer)
+{
+    if (kv->now.level >= level)
+        return true;
+    value_error(answer, KV_LEVEL_ERROR);
+    return false;
 }

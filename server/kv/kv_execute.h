@@ -44,52 +44,14 @@ static inline void kv_place_put(const struct execution *execution, const struct 
 /* Answers the item's value, or null for none. */
 void kv_answer_value(struct buffer *answer, const struct kv_item *item);
 
-/* kv_execute_values.c */
-void kv_execute_getset(struct execution *execution);
-void kv_execute_getrange(struct execution *execution);
-void kv_execute_setrange(struct execution *execution);
-void kv_execute_msetnx(struct execution *execution);
-void kv_execute_incrbyfloat(struct execution *execution);
-void kv_execute_raft_get(struct execution *execution);
-void kv_execute_raft_cas(struct execution *execution);
+/* Finds a session that the current user may use, and renews it. Otherwise replies with an error and
+ * returns NULL. `serial` is for that error; 0: none. */
+struct kv_session *kv_session_use(struct kv *kv, u64 number, u64 serial, struct buffer *answer);
 
-/* kv_execute_keys.c */
-void kv_execute_copy(struct execution *execution);
-void kv_execute_rename(struct execution *execution);
-void kv_execute_renamenx(struct execution *execution);
-void kv_execute_type(struct execution *execution);
-void kv_execute_randomkey(struct execution *execution);
-
-/* kv_execute_lives.c */
-void kv_execute_expire(struct execution *execution);
-void kv_execute_pexpire(struct execution *execution);
-void kv_execute_expireat(struct execution *execution);
-void kv_execute_pexpireat(struct execution *execution);
-void kv_execute_persist(struct execution *execution);
-void kv_execute_ttl(struct execution *execution);
-void kv_execute_pttl(struct execution *execution);
-void kv_execute_setex(struct execution *execution);
-void kv_execute_psetex(struct execution *execution);
-void kv_execute_setnx(struct execution *execution);
-void kv_execute_getex(struct execution *execution);
-
-/* kv_execute_sessions.c */
-void kv_execute_session(struct execution *execution);
-void kv_execute_do(struct execution *execution);
-void kv_execute_bind(struct execution *execution);
-
-/* kv_execute_users.c */
-void kv_execute_user(struct execution *execution);
-
-/* kv_execute_state.c */
-void kv_execute_state(struct execution *execution);
-
-/* kv_execute_scan.c: the table that a cursor names, and the other way round; 0 at the end. */
-u64 kv_cursor_table(const struct kv *kv, u64 cursor);
-u64 kv_cursor_of(const struct kv *kv, u64 table);
-void kv_execute_keys(struct execution *execution);
-
-/* kv_transaction.c */
-void kv_execute_watch(struct execution *execution);
+/* The command table declares the handlers. */
+#define X(NAME, name, min, max, keys, acl, flags, cost, level, handler, ...) \
+    void handler(struct execution *execution);
+KV_COMMANDS(X)
+#undef X
 
 #endif

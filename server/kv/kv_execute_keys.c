@@ -76,3 +76,41 @@ void kv_execute_randomkey(struct execution *execution)
     const struct kv_item *item = kv_table_at(table, place);
     value_bytes(execution->answer, item->data, item->key_size);
 }
+
+void kv_execute_exists(struct execution *execution)
+{
+    i64 found = 0;
+    for (u32 i = 0; i < execution->count; i++)
+        found += kv_place_of(execution, i).item != NULL;
+    value_integer(execution->answer, found);
+}
+
+void kv_execute_del(struct execution *execution)
+{
+    i64 removed = 0;
+    for (u32 i = 0; i < execution->count; i++) {
+        u64 hash = kv_hash_here(execution->kv, &execution->arguments[i]);
+        struct kv_item *item = kv_find(execution->kv, &execution->arguments[i], hash);
+        if (item == NULL)
+            continue;
+        kv_remove(execution->kv, item, hash);
+        removed++;
+    }
+    value_integer(execution->answer, removed);
+}
+
+void kv_execute_flushall(struct execution *execution)
+{
+    const char *error = kv_flushall_parse(execution->arguments, execution->count);
+    if (error != NULL) {
+        value_error(execution->answer, "%s", error);
+        return;
+    }
+    kv_clear(execution->kv);
+    value_ok(execution->answer);
+}
+
+void kv_execute_dbsize(struct execution *execution)
+{
+    value_integer(execution->answer, (i64)execution->kv->count);
+}

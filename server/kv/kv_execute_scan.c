@@ -1,4 +1,4 @@
-/* kv_execute_scan.c - SCAN and KEYS, and the patterns that they may look for.
+/* kv_execute_scan.c - SCAN, KEYS and RAFT.SCAN.
  *
  * A cursor is the number of the next table to look into, with a mark of the seed above it (none
  * without a seed); 0 at the start and at the end. Each call looks through whole tables until it has
@@ -48,12 +48,12 @@ static u64 mark_of(u64 seed)
     return seed == 0 ? 0 : 1 + kv_hash_pair(seed, seed) % MARKS;
 }
 
-u64 kv_cursor_table(const struct kv *kv, u64 cursor)
+static u64 kv_cursor_table(const struct kv *kv, u64 cursor)
 {
     return cursor >> KV_TABLE_BITS == mark_of(kv->machine.seed) ? cursor % KV_TABLES : 0;
 }
 
-u64 kv_cursor_of(const struct kv *kv, u64 table)
+static u64 kv_cursor_of(const struct kv *kv, u64 table)
 {
     return table < KV_TABLES ? mark_of(kv->machine.seed) << KV_TABLE_BITS | table : 0;
 }
@@ -64,11 +64,12 @@ static void note_scan(struct kv *kv, const struct scan *scan)
     kv_note_work(kv, (KV_SCAN_STEPS_MAX - scan->steps_left) * KV_GLOB_WORK);
 }
 
-void kv_execute_scan(struct kv *kv, const struct kv_argument *arguments, u32 count,
-                     struct buffer *answer)
+void kv_execute_scan(struct execution *execution)
 {
+    struct kv *kv = execution->kv;
+    struct buffer *answer = execution->answer;
     struct kv_scan_options options;
-    const char *error = kv_scan_options_parse(arguments, count, &options);
+    const char *error = kv_scan_options_parse(execution->arguments, execution->count, &options);
     if (error != NULL) {
         value_error(answer, "%s", error);
         return;
@@ -144,95 +145,83 @@ void kv_execute_keys(struct execution *execution)
     buffer_deinit(&gathered);
 }
 
-/* ---- patterns ---- */
+/* ---- RAFT.SCAN ---- */
 
-/* Reads the class behind a '[' at `*at`, and moves `*at` behind its ']'. Says whether `c` is in it.
- * As in Redis: '^' in front inverts, '\' takes the next character as it is, a range may be written
- * backwards, an immediate ']' ends an empty class, and the end of the pattern ends any. */
-static bool class_has(const struct kv_argument *pattern, u32 *at, u8 c)
+/* The keys that begin with a prefix, with their values and
+ * revisions, a piece at a time.
+ *
+ * It goes through the tables as SCAN does. Each piece is whole tables as they
+ * are at one revision, which it names: whoever then hears of all later changes, one piece after the
+ * other, has the state as it is. That is how RAFT.WATCH begins. */
+
+struct state_piece {
+    struct kv *kv;
+    const struct kv_argument *prefix;
+    struct buffer *gathered;
+    u64 seen;
+    u32 matches;
+};
+
+static void take_key(void *context, const struct kv_argument *key)
 {
-    const u8 *p = pattern->data;
-    u32 size = pattern->size;
-    u32 i = *at;
-    bool inverted = i < size && p[i] == '^';
-    if (inverted)
-        i++;
-    bool found = false;
-    while (i < size && p[i] != ']') {
-        if (p[i] == '\\' && size - i >= 2) {
-            found |= p[i + 1] == c;
-            i += 2;
-        } else if (size - i >= 3 && p[i + 1] == '-') {
-            u8 low = p[i] < p[i + 2] ? p[i] : p[i + 2];
-            u8 high = p[i] < p[i + 2] ? p[i + 2] : p[i];
-            found |= c >= low && c <= high;
-            i += 3;
-        } else {
-            found |= p[i] == c;
-            i++;
+    struct state_piece *piece = context;
+    piece->seen++;
+    if (key->size < piece->prefix->size ||
+        (piece->prefix->size > 0 &&
+         memcmp(key->data, piece->prefix->data, piece->prefix->size) != 0))
+        return;
+    const struct kv_item *item = kv_find(piece->kv, key, kv_hash(piece->kv->machine.seed, key));
+    piece->matches++;
+    value_bytes(piece->gathered, key->data, key->size);
+    value_bytes(piece->gathered, kv_value_data(item), item->size);
+    value_integer(piece->gathered, (i64)item->revision);
+}
+
+/* Gathers whole tables from this one on. Returns the next one. */
+static u64 gather(struct state_piece *piece, u64 table, u64 bytes_max)
+{
+    u64 first = table;
+    while (table < KV_TABLES && piece->seen < KV_SCAN_KEYS_MAX &&
+           piece->gathered->size < KV_STATE_BYTES_MAX) {
+        size_t size_before = piece->gathered->size;
+        u32 matches_before = piece->matches;
+        kv_table_visit(piece->kv, (u32)table, take_key, piece);
+        if (piece->gathered->size > bytes_max && table > first) { /* for the next piece */
+            piece->gathered->size = size_before;
+            piece->matches = matches_before;
+            break;
         }
+        table++;
     }
-    *at = i < size ? i + 1 : i;
-    return found != inverted;
+    return table;
 }
 
-/* Whether the element of the pattern at `*at`, which is no '*', matches `c`; moves behind it. */
-static bool element_matches(const struct kv_argument *pattern, u32 *at, u8 c)
+void kv_execute_state(struct execution *execution)
 {
-    u8 element = pattern->data[(*at)++];
-    if (element == '?')
-        return true;
-    if (element == '[')
-        return class_has(pattern, at, c);
-    if (element == '\\' && *at < pattern->size)
-        element = pattern->data[(*at)++];
-    return element == c;
-}
-
-static void take_steps(u64 *steps_left, u64 steps)
-{
-    *steps_left -= u64_min(*steps_left, steps);
-}
-
-bool kv_glob_match(const struct kv_argument *pattern, const struct kv_argument *text,
-                   u64 *steps_left)
-{
-    u32 p = 0;
-    u32 t = 0;
-    /* Every other element takes exactly one character, so that when the rest fails only the last
-     * '*' has to take one more: earlier ones can gain nothing. That bounds the time by the product
-     * of the sizes, where trying all of them again would take for ever. */
-    bool starred = false;
-    u32 p_star = 0;
-    u32 t_star = 0;
-    while (t<text->size && * steps_left> 0) {
-        u32 at = p;
-        bool star = p < pattern->size && pattern->data[p] == '*';
-        bool matches = !star && p < pattern->size && element_matches(pattern, &p, text->data[t]);
-        take_steps(steps_left, 1 + (u64)(p - at)); /* a class may be long */
-        if (star) {
-            starred = true;
-            p_star = ++p;
-            t_star = t;
-        } else if (matches) {
-            t++;
-        } else if (starred) {
-            p = p_star;
-            t = ++t_star;
-        } else {
-            return false;
-        }
+    struct kv *kv = execution->kv;
+    const struct kv_argument *cursor = &execution->arguments[0];
+    i64 number;
+    if (!kv_number_parse(cursor->data, cursor->size, &number) || number < 0) {
+        value_error(execution->answer, "ERR invalid cursor");
+        return;
     }
-    u32 at = p;
-    while (p < pattern->size && pattern->data[p] == '*')
-        p++;
-    take_steps(steps_left, p - at);
-    return p == pattern->size && t == text->size;
-}
-
-bool kv_glob_match_word(const struct kv_argument *pattern, const char *word)
-{
-    u64 steps_left = 16 * 1024;
-    struct kv_argument text = {(const u8 *)word, (u32)strlen(word)};
-    return kv_glob_match(pattern, &text, &steps_left) && steps_left > 0;
+    if (execution->answer == NULL)
+        return;
+    struct buffer gathered; /* of its own, since it may be large */
+    buffer_init(&gathered);
+    struct state_piece piece = {
+        .kv = kv, .prefix = &execution->arguments[1], .gathered = &gathered};
+    u64 next = gather(&piece, kv_cursor_table(kv, (u64)number), execution->limit);
+    kv_note_work(kv, piece.seen * KV_KEY_WORK + gathered.size);
+    if (gathered.size > execution->limit) {
+        value_error(execution->answer,
+                    "ERR keys that stand together have more than %u bytes (max-answer-bytes)",
+                    execution->limit);
+    } else {
+        value_array(execution->answer, 2 + 3 * (size_t)piece.matches);
+        value_integer(execution->answer, (i64)kv_cursor_of(kv, next));
+        value_integer(execution->answer, (i64)kv->now.id.index);
+        buffer_append(execution->answer, gathered.data, gathered.size);
+    }
+    buffer_deinit(&gathered);
 }

@@ -1,105 +1,16 @@
-/* kv_execute_sessions.c - RAFT.SESSION, RAFT.DO and RAFT.BIND: what clients do with their sessions
- * (kv_sessions.h).
- *
- * Whatever can be refused is refused before it costs a serial: nothing that stands here before
- * kv_execute is called has changed a key, or says that the serial was executed. */
+/* kv_execute_sessions.c - RAFT.SESSION and RAFT.BIND, session ownership and expiry (kv_sessions.h).
+ */
 #include "server/kv/kv_execute.h"
 
 enum {
-    TTL_MS_DEFAULT = 60 * 1000,
-    TTL_MS_MAX = 24 * 60 * 60 * 1000,
     LIST_MAX = 100, /* sessions that one answer names */
     /* Ending a session costs something for each answer and each key, so an entry ends no more when
      * it has ended those with so many. */
     ENDED_PARTS_MAX = 1024,
     ENDED_MAX = 16,
-    /* What is kept of the memory for answers that nobody waits for. */
-    UNHEARD_KEPT = 64 * 1024,
     /* Bytes touched for a session that is looked up. */
     SESSION_WORK = 1024
 };
-
-/* ---- what the arguments say ---- */
-
-#define SESSION_SYNTAX                                         \
-    "ERR syntax error: RAFT.SESSION OPEN [TTL milliseconds], " \
-    "KEEPALIVE session [ACKED serial], CLOSE session, LIST [AFTER session]"
-
-/* A number of 1 and up. */
-static bool parse_number(const struct kv_argument *argument, u64 *number)
-{
-    i64 parsed;
-    if (!kv_number_parse(argument->data, argument->size, &parsed) || parsed < 1)
-        return false;
-    *number = (u64)parsed;
-    return true;
-}
-
-/* Reads `word number` at the end, if there is anything. */
-static bool parse_option(const struct kv_argument *arguments, u32 count, const char *word,
-                         u64 *number)
-{
-    return count == 0 ||
-           (count == 2 && kv_word_is(&arguments[0], word) && parse_number(&arguments[1], number));
-}
-
-static bool parse_verb(const struct kv_argument *arguments, u32 count, struct kv_session_call *call)
-{
-    const struct kv_argument *verb = &arguments[0];
-    if (kv_word_is(verb, "open")) {
-        call->verb = KV_SESSION_OPEN;
-        call->number = TTL_MS_DEFAULT;
-        return parse_option(arguments + 1, count - 1, "ttl", &call->number);
-    }
-    if (kv_word_is(verb, "list")) {
-        call->verb = KV_SESSION_LIST;
-        return parse_option(arguments + 1, count - 1, "after", &call->session);
-    }
-    if (count < 2 || !parse_number(&arguments[1], &call->session))
-        return false;
-    if (kv_word_is(verb, "keepalive")) {
-        call->verb = KV_SESSION_KEEPALIVE;
-        return parse_option(arguments + 2, count - 2, "acked", &call->number);
-    }
-    call->verb = KV_SESSION_CLOSE;
-    return count == 2 && kv_word_is(verb, "close");
-}
-
-const char *kv_session_parse(const struct kv_argument *arguments, u32 count,
-                             struct kv_session_call *call)
-{
-    *call = (struct kv_session_call){0};
-    if (!parse_verb(arguments, count, call))
-        return SESSION_SYNTAX;
-    if (call->verb == KV_SESSION_OPEN && call->number > TTL_MS_MAX)
-        return "ERR a session's TTL is at most a day: 86400000 milliseconds";
-    return NULL;
-}
-
-/* Neither what changes nothing, nor what has no keys, but FLUSHALL: so no other RAFT.DO. */
-static bool may_be_done(const struct kv_command_info *info)
-{
-    return info->writes && (info->key_step != 0 || info->command == KV_FLUSHALL);
-}
-
-const char *kv_do_parse(const struct kv_argument *arguments, u32 count, struct kv_do *call)
-{
-    *call = (struct kv_do){.arguments = arguments + 3, .count = count - 3};
-    if (!parse_number(&arguments[0], &call->session) || !parse_number(&arguments[1], &call->serial))
-        return "ERR RAFT.DO session serial command...: the first two are numbers of 1 and up";
-    call->info = kv_command_find(arguments[2].data, arguments[2].size);
-    if (call->info == NULL || !may_be_done(call->info))
-        return "ERR RAFT.DO takes a command that writes keys; one that only reads can be repeated "
-               "as it is";
-    return NULL;
-}
-
-const char *kv_bind_parse(const struct kv_argument *arguments, u64 *session)
-{
-    return parse_number(&arguments[1], session)
-               ? NULL
-               : "ERR RAFT.BIND key session: the session is a number of 1 and up";
-}
 
 /* ---- their ends ---- */
 
@@ -173,6 +84,17 @@ static struct kv_session *find_session(const struct kv *kv, u64 number, u64 seri
                     "executed is not known any more",
                     (unsigned long long)number, (unsigned long long)serial);
     return NULL;
+}
+
+struct kv_session *kv_session_use(struct kv *kv, u64 number, u64 serial, struct buffer *answer)
+{
+    kv_note_work(kv, SESSION_WORK);
+    if (!knows_user(kv, answer))
+        return NULL;
+    struct kv_session *session = find_session(kv, number, serial, answer);
+    if (session != NULL)
+        kv_sessions_renew(&kv->sessions, session, kv->now.time_ns);
+    return session;
 }
 
 /* ---- RAFT.SESSION ---- */
@@ -254,73 +176,6 @@ void kv_execute_session(struct execution *execution)
     value_ok(answer);
 }
 
-/* ---- RAFT.DO ---- */
-
-/* Answers a serial that has been executed, or of which that is not known any more. Returns false
- * for one that never was. */
-static bool answer_again(const struct kv_session *session, u64 serial, struct buffer *answer)
-{
-    struct kv_answer kept;
-    if (serial <= session->floor) {
-        value_error(answer,
-                    "FORGOTTEN session %llu has forgotten its serials up to %llu: whether %llu was "
-                    "executed is not known any more",
-                    (unsigned long long)session->number, (unsigned long long)session->floor,
-                    (unsigned long long)serial);
-        return true;
-    }
-    if (!kv_answers_find(&session->answers, serial, &kept))
-        return false;
-    if (kept.is_missing)
-        value_error(answer,
-                    "EXECUTED serial %llu was executed; its answer was too large to be kept",
-                    (unsigned long long)serial);
-    else if (answer != NULL)
-        buffer_append(answer, kept.data, kept.size);
-    return true;
-}
-
-/* Executes the command, and keeps its answer, whether or not anybody here waits for it: all servers
- * must know the same. */
-static void execute_first(const struct execution *execution, const struct kv_do *call,
-                          struct kv_session *session)
-{
-    struct kv *kv = execution->kv;
-    struct buffer unheard;
-    buffer_init(&unheard);
-    struct buffer *to = execution->answer != NULL ? execution->answer : &unheard;
-    size_t before = to->size;
-    kv_execute(kv, call->info->command, execution->limit, call->arguments, call->count, to);
-    kv_sessions_keep(&kv->sessions, session, call->serial, to->data + before, to->size - before);
-    kv_note_work(kv, to->size - before);
-    buffer_deinit(&unheard);
-}
-
-void kv_execute_do(struct execution *execution)
-{
-    struct kv *kv = execution->kv;
-    struct buffer *answer = execution->answer;
-    struct kv_do call;
-    const char *error = kv_do_parse(execution->arguments, execution->count, &call);
-    if (error != NULL) {
-        value_error(answer, "%s", error);
-        return;
-    }
-    if (!kv_command_takes(call.info, call.count)) {
-        value_error(answer, "ERR wrong number of arguments for '%s' command", call.info->name);
-        return;
-    }
-    kv_note_work(kv, SESSION_WORK);
-    if (!knows_user(kv, answer))
-        return;
-    struct kv_session *session = find_session(kv, call.session, call.serial, answer);
-    if (session == NULL)
-        return;
-    kv_sessions_renew(&kv->sessions, session, kv->now.time_ns);
-    if (!answer_again(session, call.serial, answer))
-        execute_first(execution, &call, session);
-}
-
 /* ---- RAFT.BIND ---- */
 
 /* Like a due time, it ends when the key is set anew, or is given another one. */
@@ -333,12 +188,9 @@ void kv_execute_bind(struct execution *execution)
         value_error(execution->answer, "%s", error);
         return;
     }
-    if (!knows_user(kv, execution->answer))
-        return;
-    struct kv_session *session = find_session(kv, number, 0, execution->answer);
+    struct kv_session *session = kv_session_use(kv, number, 0, execution->answer);
     if (session == NULL)
         return;
-    kv_sessions_renew(&kv->sessions, session, kv->now.time_ns);
     const struct kv_place place = kv_place_of(execution, 0);
     u64 due_ms = KV_DUE_BOUND + number;
     bool is_new = place.item != NULL && kv_item_due(place.item) != due_ms;

@@ -10,21 +10,6 @@
 
 static const struct kv_argument default_name = {(const u8 *)"default", 7};
 
-const char *kv_user_call_check(const struct kv_argument *arguments, u32 count)
-{
-    bool deletes = kv_word_is(&arguments[0], "delete");
-    if (!deletes && !kv_word_is(&arguments[0], "set") && !kv_word_is(&arguments[0], "seed"))
-        return "ERR syntax error: RAFT.USER SET|SEED name word..., DELETE name...";
-    for (u32 i = 1; i < count; i++) {
-        bool is_name = deletes || i == 1;
-        if (is_name && !kv_user_name_is_sound(&arguments[i]))
-            return "ERR Usernames can't contain spaces or null characters";
-        if (!is_name && kv_user_check(&arguments[i]) != NULL)
-            return "ERR RAFT.USER takes words of the log alone: ACL SETUSER makes them";
-    }
-    return NULL;
-}
-
 /* Puts another table in the place of the one in force; its reference is taken over. */
 static void take_table(struct kv *kv, struct kv_users *users)
 {
@@ -100,8 +85,6 @@ void kv_execute_user(struct execution *execution)
         value_error(execution->answer, "%s", error);
         return;
     }
-    if (!kv_knows(kv, KV_LEVEL_USERS, execution->answer))
-        return;
     if (kv_word_is(&execution->arguments[0], "delete")) {
         delete_users(execution);
         return;

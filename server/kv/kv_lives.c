@@ -10,8 +10,7 @@
 static const char not_an_integer[] = "ERR value is not an integer or out of range";
 
 static const char *const invalid_time[KV_COMMAND_END] = {
-#define X(NAME, name, class, min, max, keys) \
-    [KV_##NAME] = "ERR invalid expire time in '" name "' command",
+#define X(NAME, name, ...) [KV_##NAME] = "ERR invalid expire time in '" name "' command",
     KV_COMMANDS(X)
 #undef X
 };

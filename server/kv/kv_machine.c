@@ -45,6 +45,7 @@ static const struct machine_ops kv_ops = {.apply = kv_apply,
                                           .destroy = kv_destroy,
                                           .items = kv_key_count,
                                           .name = kv_name,
+                                          .can_grow = kv_can_grow,
                                           .snapshot_begin = kv_snapshot_begin,
                                           .snapshot_next = kv_snapshot_next,
                                           .snapshot_end = kv_snapshot_end,
@@ -145,31 +146,6 @@ static void kv_replace(struct machine *machine, struct machine *old_machine)
     }
     kv_garbage_items(kv, &old->garbage);
     free_shell(old);
-}
-
-bool kv_decode(struct kv *kv, const u8 *data, size_t size, enum kv_command *command, u32 *count)
-{
-    /* No more than the bytes can hold, whatever they say. */
-    u64 fitting = size >= KV_ENCODING_HEADER_SIZE ? (size - KV_ENCODING_HEADER_SIZE) / 4 : 0;
-    u32 wanted = fitting > 0 ? (u32)u64_min(fitting, kv_command_count(data)) : 0;
-    if (wanted > kv->arguments_capacity) {
-        kv->arguments = memory_resize(kv->arguments, wanted * sizeof(*kv->arguments));
-        kv->arguments_capacity = wanted;
-    }
-    int decoded = kv_command_decode(data, size, command, kv->arguments, kv->arguments_capacity);
-    *count = decoded < 0 ? 0 : (u32)decoded;
-    kv->user = (struct kv_argument){0};
-    if (decoded >= 0)
-        kv->user = kv_command_user(data);
-    return decoded >= 0;
-}
-
-bool kv_knows(const struct kv *kv, u32 level, struct buffer *answer)
-{
-    if (kv->now.level >= level)
-        return true;
-    value_error(answer, "ERR not all servers of this cluster know this command yet");
-    return false;
 }
 
 static void kv_apply(struct machine *machine, const struct machine_context *context, const u8 *data,

@@ -272,6 +272,9 @@ const char *kv_range_parse(const struct kv_argument arguments[2], struct kv_rang
 const char *kv_revision_parse(const struct kv_argument *argument, u64 *revision);
 const char *kv_offset_parse(const struct kv_argument *argument, u64 *offset);
 
+/* Parses an integer of 1 or more. */
+bool kv_positive_parse(const struct kv_argument *argument, u64 *number);
+
 /* RAFT.SESSION */
 struct kv_session_call {
     enum kv_session_verb {
@@ -310,12 +313,11 @@ bool kv_command_takes(const struct kv_command_info *info, u32 count);
 /* Executes a decoded command; `limit` came with it, `answer` may be NULL. */
 void kv_execute(struct kv *kv, enum kv_command command, u32 limit,
                 const struct kv_argument *arguments, u32 count, struct buffer *answer);
-/* kv_execute_scan.c */
-void kv_execute_scan(struct kv *kv, const struct kv_argument *arguments, u32 count,
-                     struct buffer *answer);
 /* Executes what kv_transaction_is. */
 void kv_execute_transaction(struct kv *kv, const u8 *data, size_t size, struct buffer *answer);
 
+/* The feature level at which every server can decode this valid encoding. */
+u32 kv_encoding_level(const u8 *data);
 /* Decodes into kv->arguments. Returns false when the bytes are no command. */
 bool kv_decode(struct kv *kv, const u8 *data, size_t size, enum kv_command *command, u32 *count);
 /* Whether all servers know what that level brought; if not, the answer says so. */

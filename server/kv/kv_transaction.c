@@ -69,6 +69,25 @@ bool kv_transaction_next(const u8 *data, size_t size, size_t *at, struct kv_argu
     return true;
 }
 
+static bool encoding_grows(const u8 *data, size_t size)
+{
+    enum kv_command command;
+    struct kv_argument arguments[3]; /* up to the name of RAFT.DO's command */
+    int count = kv_command_decode(data, size, &command, arguments, ARRAY_LENGTH(arguments));
+    return count >= 0 && kv_command_grows(kv_command_info(command), arguments, (u32)count);
+}
+
+bool kv_can_grow(const u8 *data, size_t size)
+{
+    struct kv_argument part;
+    if (!kv_transaction_is(data, size))
+        return encoding_grows(data, size);
+    for (size_t at = kv_transaction_first(data, size); kv_transaction_next(data, size, &at, &part);)
+        if (encoding_grows(part.data, part.size))
+            return true;
+    return false;
+}
+
 /* ---- watched keys ---- */
 
 struct watched {
@@ -127,8 +146,6 @@ void kv_execute_watch(struct execution *execution)
 {
     const struct kv *kv = execution->kv;
     struct buffer all;
-    if (!kv_knows_newer(kv, execution->answer))
-        return; /* revisions were not kept */
     buffer_init(&all);
     for (u32 i = 0; i < execution->count; i++) {
         const struct kv_place place = kv_place_of(execution, i);
@@ -154,6 +171,7 @@ struct transaction {
     size_t size;
     size_t first;    /* where its first command begins */
     u32 count;       /* of its commands */
+    u32 level;       /* the highest that one of them needs */
     u64 values_left; /* bytes of values that may still be answered or copied */
     bool any_value;  /* one was: the first always may be, for it was set in one piece */
     u64 names;       /* bytes of keys' names that were answered */
@@ -181,7 +199,8 @@ static bool begin(struct transaction *transaction, const u8 *data, size_t size)
     u64 answers = 0;
     size_t first = kv_transaction_first(data, size);
     size_t at = KV_TRANSACTION_HEAD_SIZE;
-    *transaction = (struct transaction){.data = data, .size = size, .first = first};
+    *transaction =
+        (struct transaction){.data = data, .size = size, .first = first, .level = KV_LEVEL_LIVES};
     while (next_watched(data, first, &at, &watched))
         continue;
     if (at != first || first != KV_TRANSACTION_HEAD_SIZE + (size_t)load_u32(data + 8))
@@ -190,6 +209,8 @@ static bool begin(struct transaction *transaction, const u8 *data, size_t size)
         if (!is_sound(&part))
             return false;
         answers += is_answered(&part) ? part.size : SMALL_ANSWER;
+        if (!is_answered(&part))
+            transaction->level = (u32)u64_max(transaction->level, kv_encoding_level(part.data));
         transaction->count++;
     }
     u64 max = load_u32(data + 4);
@@ -250,72 +271,27 @@ static u64 bytes_wanted(struct kv *kv, enum kv_command command, const struct kv_
                         u32 count)
 {
     struct kv_set_options set;
-    switch (command) {
-    case KV_GET:
-    case KV_GETDEL:
-    case KV_RAFT_GET:
-    case KV_GETSET:
-    case KV_GETEX:
-    case KV_SETRANGE:
-    case KV_INCRBYFLOAT:
-    case KV_COPY:
-    case KV_RENAME:
-    case KV_RENAMENX:
+    switch (kv_command_info(command)->cost) {
+    case KV_COST_SMALL:
+    case KV_COST_NAME:
+        return 0;
+    case KV_COST_VALUE:
+    case KV_COST_PADDED:
         return bytes_of_values(kv, arguments, 1);
-    case KV_MGET:
+    case KV_COST_VALUES:
         return bytes_of_values(kv, arguments, count);
-    case KV_GETRANGE:
-    case KV_SUBSTR:
+    case KV_COST_RANGE:
         return bytes_of_range(kv, arguments);
-    case KV_SET:
+    case KV_COST_SET:
         return kv_set_options_parse(arguments + 2, count - 2, &set) == NULL && set.get
                    ? bytes_of_values(kv, arguments, 1)
                    : 0;
-    case KV_SCAN:
+    case KV_COST_SCAN:
         return bytes_of_scan(kv, arguments, count);
-    case KV_KEYS:
+    case KV_COST_KEYS:
         return bytes_of_keys(kv, KV_KEYS_MAX);
-    case KV_STATE:
+    case KV_COST_CHUNK:
         return KV_STATE_BYTES_MAX;
-    case KV_MSET:
-    case KV_MSETNX:
-    case KV_DEL:
-    case KV_UNLINK:
-    case KV_EXISTS:
-    case KV_TOUCH:
-    case KV_INCR:
-    case KV_INCRBY:
-    case KV_DECR:
-    case KV_DECRBY:
-    case KV_APPEND:
-    case KV_STRLEN:
-    case KV_CAS:
-    case KV_RAFT_CAS:
-    case KV_TYPE:
-    case KV_DBSIZE:
-    case KV_RANDOMKEY:
-    case KV_FLUSHALL:
-    case KV_RAFT_BIND:
-    case KV_EXPIRE:
-    case KV_PEXPIRE:
-    case KV_EXPIREAT:
-    case KV_PEXPIREAT:
-    case KV_PERSIST:
-    case KV_TTL:
-    case KV_PTTL:
-    case KV_EXPIRETIME:
-    case KV_PEXPIRETIME:
-    case KV_SETEX:
-    case KV_PSETEX:
-    case KV_SETNX:
-        return 0;
-    case KV_WATCH:
-    case KV_RAFT_USER:
-    case KV_RAFT_SESSION:
-    case KV_RAFT_DO:
-    case KV_NONE:
-    case KV_COMMAND_END:
-        break;
     }
     UNREACHABLE();
 }
@@ -343,7 +319,9 @@ static bool may_execute(struct transaction *transaction, u64 size)
 static void bound_names(struct transaction *transaction, enum kv_command command, size_t start,
                         struct buffer *answer)
 {
-    if (answer == NULL || (command != KV_SCAN && command != KV_KEYS && command != KV_STATE))
+    enum kv_cost cost = kv_command_info(command)->cost;
+    if (answer == NULL || (cost != KV_COST_NAME && cost != KV_COST_SCAN && cost != KV_COST_KEYS &&
+                           cost != KV_COST_CHUNK))
         return;
     transaction->names += answer->size - start;
     if (transaction->names <= load_u32(transaction->data + 4))
@@ -382,7 +360,8 @@ void kv_execute_transaction(struct kv *kv, const u8 *data, size_t size, struct b
         value_error(answer, "ERR the committed bytes are no transaction");
         return;
     }
-    if (!kv_knows_newer(kv, answer))
+    /* An older server rejects the whole transaction if it cannot decode one part. */
+    if (!kv_knows(kv, transaction.level, answer))
         return;
     if (!may_begin(kv, &transaction)) {
         value_null_array(answer);

@@ -38,8 +38,7 @@ enum {
 /* Whether the command may be among those of a transaction. */
 static inline bool kv_transaction_takes(enum kv_command command)
 {
-    return command != KV_WATCH && command != KV_RAFT_SESSION && command != KV_RAFT_DO &&
-           command != KV_RAFT_USER;
+    return (kv_command_info(command)->flags & KV_NO_MULTI) == 0;
 }
 
 /* Appends a command to those of a transaction; the arguments are borrowed. `user`: as for

@@ -97,6 +97,8 @@ struct machine_ops {
     /* What people call this command, a constant ("set"); NULL: these bytes are none. May be NULL.
      * Thread: any. */
     const char *(*name)(const u8 *command, size_t size);
+    /* Whether this command can enlarge the state. May be NULL: any command can. Thread: any. */
+    bool (*can_grow)(const u8 *command, size_t size);
 
     /* From here to snapshot_end the machine keeps the state of this moment readable, while commands
      * go on changing it. At most one at a time. Costs nothing by itself. */

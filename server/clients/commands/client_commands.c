@@ -1,8 +1,5 @@
 /* client_commands.c - CLIENT: connections, their names, and what they do. */
-#include <arpa/inet.h>
-#include <netinet/in.h>
 #include <stdio.h>
-#include <sys/socket.h>
 
 #include "common/memory.h"
 #include "server/clients/commands.h"
@@ -69,27 +66,6 @@ static void set_info(struct call *call)
 }
 
 /* ---- LIST, INFO, KILL ---- */
-
-void connection_address(const struct connection *connection, bool peer, char *text, size_t size)
-{
-    int fd = connection->fd;
-    struct sockaddr_storage address = {0};
-    socklen_t address_size = sizeof(address);
-    char host[INET6_ADDRSTRLEN] = "?";
-    int code = peer ? getpeername(fd, (struct sockaddr *)&address, &address_size)
-                    : getsockname(fd, (struct sockaddr *)&address, &address_size);
-    const struct sockaddr_in *v4 = (const void *)&address;
-    const struct sockaddr_in6 *v6 = (const void *)&address;
-    u16 port = 0;
-    if (code == 0 && address.ss_family == AF_INET) {
-        (void)inet_ntop(AF_INET, &v4->sin_addr, host, sizeof(host));
-        port = ntohs(v4->sin_port);
-    } else if (code == 0 && address.ss_family == AF_INET6) {
-        (void)inet_ntop(AF_INET6, &v6->sin6_addr, host, sizeof(host));
-        port = ntohs(v6->sin6_port);
-    }
-    (void)snprintf(text, size, address.ss_family == AF_INET6 ? "[%s]:%u" : "%s:%u", host, port);
-}
 
 static const char *text_or_empty(const char *text)
 {
@@ -422,19 +398,22 @@ static void no_touch(struct call *call)
 void command_run_client(struct call *call)
 {
     static const struct subcommand subcommands[] = {
-        {"getname", 2, get_name, "GETNAME", "Answers this connection's name."},
-        {"getredir", 2, get_redirection, "GETREDIR", "Answers -1: there is no tracking."},
-        {"id", 2, get_id, "ID", "Answers this connection's number."},
-        {"info", 2, info, "INFO", "Tells of this connection."},
+        {"getname", 2, get_name, "GETNAME", "Returns this connection's name."},
+        {"getredir", 2, get_redirection, "GETREDIR", "Returns -1; tracking is not supported."},
+        {"id", 2, get_id, "ID", "Returns this connection's ID."},
+        {"info", 2, info, "INFO", "Describes this connection."},
         {"kill", -3, kill_client, "KILL <address> | (ID|ADDR|LADDR|TYPE|USER|SKIPME) <value> [...]",
-         "Ends the connections that are all of this."},
-        {"list", -2, list, "LIST [TYPE <type> | ID <id> ...]", "Tells of connections."},
-        {"no-evict", 3, no_evict, "NO-EVICT (ON|OFF)", "Makes this connection one of the last."},
-        {"no-touch", 3, no_touch, "NO-TOUCH (ON|OFF)", "Accepted; keys have no times of use."},
-        {"reply", 3, reply_mode, "REPLY (ON|OFF|SKIP)", "Chooses what is answered."},
-        {"setinfo", 4, set_info, "SETINFO (LIB-NAME|LIB-VER) <value>", "Names the library."},
-        {"setname", 3, set_name, "SETNAME <name>", "Names this connection."},
-        {"tracking", -3, tracking, "TRACKING OFF", "Accepted; ON is not supported."},
+         "Closes the connections that match all filters."},
+        {"list", -2, list, "LIST [TYPE <type> | ID <id> ...]", "Lists client connections."},
+        {"no-evict", 3, no_evict, "NO-EVICT (ON|OFF)",
+         "Evicts this connection last when client memory is short."},
+        {"no-touch", 3, no_touch, "NO-TOUCH (ON|OFF)",
+         "Has no effect; access times are not recorded."},
+        {"reply", 3, reply_mode, "REPLY (ON|OFF|SKIP)", "Turns replies on or off."},
+        {"setinfo", 4, set_info, "SETINFO (LIB-NAME|LIB-VER) <value>",
+         "Sets the client library's name or version."},
+        {"setname", 3, set_name, "SETNAME <name>", "Sets this connection's name."},
+        {"tracking", -3, tracking, "TRACKING OFF", "Has no effect; ON is not supported."},
     };
     static const struct container container = {"CLIENT", subcommands, ARRAY_LENGTH(subcommands)};
     call_subcommand(call, &container);

@@ -248,12 +248,12 @@ static void key_slot(struct call *call)
 void command_run_cluster(struct call *call)
 {
     static const struct subcommand subcommands[] = {
-        {"info", 2, info, "INFO", "Tells how the cluster is."},
-        {"keyslot", 3, key_slot, "KEYSLOT <key>", "Answers the slot of a key."},
-        {"myid", 2, my_id, "MYID", "Answers this server's name."},
-        {"nodes", 2, nodes, "NODES", "Tells who the servers are, a line for each."},
-        {"shards", 2, shards, "SHARDS", "Tells who the servers are, as maps."},
-        {"slots", 2, slots, "SLOTS", "Tells who the servers are, by slots."},
+        {"info", 2, info, "INFO", "Returns the state of the cluster."},
+        {"keyslot", 3, key_slot, "KEYSLOT <key>", "Returns the hash slot of a key."},
+        {"myid", 2, my_id, "MYID", "Returns this server's node ID."},
+        {"nodes", 2, nodes, "NODES", "Lists the servers, one per line."},
+        {"shards", 2, shards, "SHARDS", "Lists the servers by shard."},
+        {"slots", 2, slots, "SLOTS", "Lists the servers by slot range."},
     };
     static const struct container container = {"CLUSTER", subcommands, ARRAY_LENGTH(subcommands)};
     call_subcommand(call, &container);

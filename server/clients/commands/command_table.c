@@ -4,110 +4,104 @@
  * its hints. The machine's commands come from the machine's own table. */
 #include "server/clients/commands.h"
 
+/* clang-format off */
+#define ANY_USER                   {0, PORT_KEYS_NONE, NULL}
+#define NEEDS(category)            {KV_MAY_##category, PORT_KEYS_NONE, NULL}
+#define NEEDS_KEYS(category, keys) {KV_MAY_##category, PORT_KEYS_##keys, NULL}
+#define ADMIN_EXCEPT(subcommands)  {KV_MAY_ADMIN, PORT_KEYS_NONE, subcommands}
+/* clang-format on */
+
+static const char *const open_acl[] = {"whoami", NULL};
+static const char *const open_client[] = {"getname", "getredir", "id",      "info",     "no-touch",
+                                          "reply",   "setinfo",  "setname", "tracking", NULL};
+
+/* Columns: name, arity, ordering within the connection, ACL, flags, handler, summary. */
 static const struct local_command local_commands[] = {
-    {"ping", -1, TAKE_LOCAL, command_run_ping, "Answers PONG, or its argument."},
-    {"echo", 2, TAKE_LOCAL, command_run_echo, "Answers its argument."},
-    {"hello", -1, TAKE_ALONE, command_run_hello, "Chooses the protocol's version."},
-    {"auth", -2, TAKE_LOCAL, command_run_auth, "Authenticates the connection."},
-    {"acl", -2, TAKE_WRITE, command_run_acl, "Tells and changes who may do what."},
-    {"select", 2, TAKE_LOCAL, command_run_select, "Chooses a database; there is only 0."},
-    {"quit", -1, TAKE_LOCAL, command_run_quit, "Closes the connection."},
-    {"reset", 1, TAKE_ALONE, command_run_reset, "Makes the connection as new."},
-    {"client", -2, TAKE_ALONE, command_run_client, "Commands about connections."},
-    {"command", -1, TAKE_LOCAL, command_run_command, "Commands about commands."},
-    {"info", -1, TAKE_STATUS, command_run_info, "Tells what the server is doing."},
-    {"slowlog", -2, TAKE_LOCAL, command_run_slowlog, "Tells which commands took long."},
-    {"latency", -2, TAKE_LOCAL, command_run_latency, "Tells how long commands take."},
-    {"memory", -2, TAKE_READ, command_run_memory, "Tells how much memory a key takes."},
-    {"config", -2, TAKE_STATUS, command_run_config, "Reads and sets parameters."},
-    {"cluster", -2, TAKE_STATUS, command_run_cluster, "Tells who the servers are."},
-    {"readonly", 1, TAKE_LOCAL, command_run_ok, "Accepted; reads work on every server."},
-    {"readwrite", 1, TAKE_LOCAL, command_run_ok, "Accepted; reads work on every server."},
-    {"asking", 1, TAKE_LOCAL, command_run_ok, "Accepted; slots never move."},
-    {"unwatch", 1, TAKE_WRITE, command_run_unwatch, "Forgets what was watched."},
-    {"multi", 1, TAKE_LOCAL, command_run_multi, "Begins a transaction: what follows is queued."},
-    {"exec", 1, TAKE_WRITE, command_run_exec, "Executes what was queued, as one write."},
-    {"discard", 1, TAKE_WRITE, command_run_discard, "Forgets what was queued."},
-    {"time", 1, TAKE_LOCAL, command_run_time, "Answers this server's time."},
-    {"subscribe", -2, TAKE_ALONE, command_run_subscribe, "Listens to channels."},
-    {"unsubscribe", -1, TAKE_ALONE, command_run_unsubscribe, "Stops listening to channels."},
-    {"psubscribe", -2, TAKE_ALONE, command_run_psubscribe, "Listens to patterns of channels."},
-    {"punsubscribe", -1, TAKE_ALONE, command_run_punsubscribe, "Stops listening to patterns."},
-    {"publish", 3, TAKE_ALONE, command_run_publish, "Tells all who listen to a channel."},
-    {"pubsub", -2, TAKE_LOCAL, command_run_pubsub, "Tells who listens to what."},
-    {"raft.status", 1, TAKE_STATUS, command_run_status, "This server's Raft state."},
-    {"raft.health", 1, TAKE_STATUS, command_run_health,
-     "Whether this server serves clients as it should, and what is wrong."},
-    {"raft.snapshot", 1, TAKE_STATUS, command_run_snapshot,
-     "Takes a snapshot on this server; answers the index of its last entry."},
-    {"raft.backup", 7, TAKE_STATUS, command_run_backup,
-     "A piece of a snapshot's file: index, term, size and checksum as in INFO, offset, count."},
-    {"raft.log", 3, TAKE_STATUS, command_run_log,
-     "Entries of this server's log, as records: RAFT.LOG index bytes."},
-    {"raft.transfer", -1, TAKE_STATUS, command_run_transfer,
-     "Hands leadership over, to a server or to whoever can take over soonest; answers who leads."},
-    {"raft.member", -2, TAKE_STATUS, command_run_member,
-     "Changes who the members are, and answers the number of the change; see raftctl member."},
-    {"raft.watch", -2, TAKE_ALONE, command_run_raft_watch,
-     "Tells of all changes to keys that begin so: RAFT.WATCH prefix [FROM revision]."},
-    {"raft.unwatch", 1, TAKE_ALONE, command_run_raft_unwatch, "Ends RAFT.WATCH."},
-    {"raft.events", -1, TAKE_ALONE, command_run_raft_events,
-     "Tells what happens to this server: RAFT.EVENTS [kind ...], or off."},
-    {"raft.redirect", 2, TAKE_LOCAL, command_run_redirect,
-     "on: answer -MOVED instead of forwarding to the leader."},
+    {"ping", -1, TAKE_LOCAL, ANY_USER, LOCAL_SUBSCRIBED | LOCAL_INSTANT, command_run_ping,
+     "Returns PONG, or the given message."},
+    {"echo", 2, TAKE_LOCAL, ANY_USER, LOCAL_INSTANT, command_run_echo,
+     "Returns the given message."},
+    {"hello", -1, TAKE_ALONE, ANY_USER, LOCAL_NO_AUTH, command_run_hello,
+     "Selects the protocol version and optionally authenticates."},
+    {"auth", -2, TAKE_LOCAL, ANY_USER, LOCAL_NO_AUTH | LOCAL_INSTANT, command_run_auth,
+     "Authenticates the connection."},
+    {"acl", -2, TAKE_WRITE, ADMIN_EXCEPT(open_acl), 0, command_run_acl,
+     "Manages users and their permissions."},
+    {"select", 2, TAKE_LOCAL, ANY_USER, LOCAL_INSTANT, command_run_select,
+     "Selects a database; only database 0 exists."},
+    {"quit", -1, TAKE_LOCAL, ANY_USER, LOCAL_NO_AUTH | LOCAL_SUBSCRIBED | LOCAL_UNQUEUED,
+     command_run_quit, "Closes the connection."},
+    {"reset", 1, TAKE_ALONE, ANY_USER, LOCAL_NO_AUTH | LOCAL_SUBSCRIBED | LOCAL_UNQUEUED,
+     command_run_reset, "Resets the connection to its initial state."},
+    {"client", -2, TAKE_ALONE, ADMIN_EXCEPT(open_client), 0, command_run_client,
+     "Inspects and manages client connections."},
+    {"command", -1, TAKE_LOCAL, ANY_USER, 0, command_run_command,
+     "Describes the available commands."},
+    {"info", -1, TAKE_STATUS, NEEDS(READ), 0, command_run_info,
+     "Returns server information and statistics."},
+    {"slowlog", -2, TAKE_LOCAL, NEEDS(ADMIN), 0, command_run_slowlog,
+     "Reads or clears the log of slow commands."},
+    {"latency", -2, TAKE_LOCAL, NEEDS(ADMIN), 0, command_run_latency,
+     "Returns command latency histograms."},
+    {"memory", -2, TAKE_READ, NEEDS_KEYS(READ, SECOND), 0, command_run_memory,
+     "Estimates the memory usage of a key."},
+    {"config", -2, TAKE_STATUS, NEEDS(ADMIN), 0, command_run_config, "Reads and changes settings."},
+    {"cluster", -2, TAKE_STATUS, ANY_USER, 0, command_run_cluster,
+     "Describes the cluster in Redis Cluster format."},
+    {"readonly", 1, TAKE_LOCAL, ANY_USER, LOCAL_INSTANT, command_run_ok,
+     "Has no effect; every server accepts reads."},
+    {"readwrite", 1, TAKE_LOCAL, ANY_USER, LOCAL_INSTANT, command_run_ok,
+     "Has no effect; every server accepts writes."},
+    {"asking", 1, TAKE_LOCAL, ANY_USER, LOCAL_INSTANT, command_run_ok,
+     "Has no effect; slots never migrate."},
+    {"unwatch", 1, TAKE_WRITE, ANY_USER, LOCAL_INSTANT, command_run_unwatch,
+     "Clears the keys watched for a transaction."},
+    {"multi", 1, TAKE_LOCAL, ANY_USER, LOCAL_UNQUEUED, command_run_multi,
+     "Starts a transaction; later commands are queued until EXEC."},
+    {"exec", 1, TAKE_WRITE, ANY_USER, LOCAL_UNQUEUED, command_run_exec,
+     "Executes the queued commands atomically."},
+    {"discard", 1, TAKE_WRITE, ANY_USER, LOCAL_UNQUEUED, command_run_discard,
+     "Discards the queued commands."},
+    {"time", 1, TAKE_LOCAL, ANY_USER, 0, command_run_time,
+     "Returns this server's wall-clock time."},
+    {"subscribe", -2, TAKE_ALONE, NEEDS_KEYS(READ, CHANNELS), LOCAL_SUBSCRIBED,
+     command_run_subscribe, "Subscribes to channels."},
+    {"unsubscribe", -1, TAKE_ALONE, ANY_USER, LOCAL_SUBSCRIBED, command_run_unsubscribe,
+     "Unsubscribes from channels."},
+    {"psubscribe", -2, TAKE_ALONE, NEEDS_KEYS(READ, PATTERNS), LOCAL_SUBSCRIBED,
+     command_run_psubscribe, "Subscribes to channels that match patterns."},
+    {"punsubscribe", -1, TAKE_ALONE, ANY_USER, LOCAL_SUBSCRIBED, command_run_punsubscribe,
+     "Unsubscribes from channel patterns."},
+    {"publish", 3, TAKE_ALONE, NEEDS_KEYS(WRITE, CHANNEL), 0, command_run_publish,
+     "Publishes a message to a channel."},
+    {"pubsub", -2, TAKE_LOCAL, NEEDS(READ), 0, command_run_pubsub,
+     "Inspects this server's pub/sub subscriptions."},
+    {"raft.status", 1, TAKE_STATUS, NEEDS(READ), 0, command_run_status,
+     "Returns this server's Raft state."},
+    {"raft.health", 1, TAKE_STATUS, ANY_USER, 0, command_run_health,
+     "Returns the results of this server's health checks."},
+    {"raft.snapshot", 1, TAKE_STATUS, NEEDS(ADMIN), 0, command_run_snapshot,
+     "Takes a snapshot on this server and returns its last log index."},
+    {"raft.backup", 7, TAKE_STATUS, NEEDS(ADMIN), 0, command_run_backup,
+     "Returns a chunk of a snapshot: RAFT.BACKUP index term size checksum offset count."},
+    {"raft.log", 3, TAKE_STATUS, NEEDS(ADMIN), 0, command_run_log,
+     "Returns raw records from this server's log: RAFT.LOG index bytes."},
+    {"raft.transfer", -1, TAKE_STATUS, NEEDS(ADMIN), 0, command_run_transfer,
+     "Transfers leadership and returns the new leader's ID: RAFT.TRANSFER [id]."},
+    {"raft.member", -2, TAKE_STATUS, NEEDS(ADMIN), 0, command_run_member,
+     "Starts a membership change and returns its number; see raftctl member."},
+    {"raft.watch", -2, TAKE_ALONE, NEEDS_KEYS(READ, PREFIX), 0, command_run_raft_watch,
+     "Streams changes to keys with a prefix: RAFT.WATCH prefix [FROM revision]."},
+    {"raft.unwatch", 1, TAKE_ALONE, ANY_USER, LOCAL_SUBSCRIBED, command_run_raft_unwatch,
+     "Cancels RAFT.WATCH."},
+    {"raft.events", -1, TAKE_ALONE, NEEDS(READ), LOCAL_SUBSCRIBED, command_run_raft_events,
+     "Streams this server's events: RAFT.EVENTS [kind ...|off]."},
+    {"raft.redirect", 2, TAKE_LOCAL, ANY_USER, 0, command_run_redirect,
+     "Replies -MOVED instead of forwarding to the leader: RAFT.REDIRECT on|off."},
     /* The first word of HTTP, by which web pages try to make a browser speak to us. */
-    {"post", -1, TAKE_LOCAL, command_run_http, NULL},
-    {"host:", -1, TAKE_LOCAL, command_run_http, NULL},
+    {"post", -1, TAKE_LOCAL, ANY_USER, 0, command_run_http, NULL},
+    {"host:", -1, TAKE_LOCAL, ANY_USER, 0, command_run_http, NULL},
 };
-
-/* ---- words ---- */
-
-static u8 lower(u8 byte)
-{
-    return byte >= 'A' && byte <= 'Z' ? byte | 0x20 : byte;
-}
-
-bool argument_is(const struct kv_argument *argument, const char *word)
-{
-    for (u32 i = 0; i < argument->size; i++)
-        if (word[i] == '\0' || lower(argument->data[i]) != (u8)word[i])
-            return false;
-    return word[argument->size] == '\0';
-}
-
-bool argument_integer(const struct kv_argument *argument, i64 *number)
-{
-    return kv_number_parse(argument->data, argument->size, number);
-}
-
-bool argument_number(const struct kv_argument *argument, u64 *number)
-{
-    i64 integer;
-    if (!argument_integer(argument, &integer) || integer < 0)
-        return false;
-    *number = (u64)integer;
-    return true;
-}
-
-bool argument_text(const struct kv_argument *argument, char *text, size_t size)
-{
-    size_t fits = u64_min(argument->size, size - 1);
-    if (fits > 0)
-        memcpy(text, argument->data, fits);
-    text[fits] = '\0';
-    return strlen(text) == argument->size;
-}
-
-void call_wrong_arity(struct call *call, const char *name)
-{
-    call->rejected = true;
-    reply_error(&call->reply, "ERR wrong number of arguments for '%s' command", name);
-}
-
-bool command_takes(const struct local_command *command, u32 count)
-{
-    return command_arity_fits(command->arity, count);
-}
 
 const struct local_command *command_table_find(const struct kv_argument *name)
 {
@@ -154,12 +148,6 @@ static struct key_places key_places_of(const struct kv_command_info *info)
     default:
         return (struct key_places){1, -1, info->key_step};
     }
-}
-
-int command_arity(const struct kv_command_info *info)
-{
-    int count = info->arguments_min + 1;
-    return info->arguments_max == info->arguments_min ? count : -count;
 }
 
 static void put_entry(struct reply *reply, const char *name, int arity, const char *flag,
@@ -227,7 +215,7 @@ static size_t put_wanted(const struct name_filter *filter, struct reply *reply)
     size_t count = 0;
     for (int k = KV_NONE + 1; k < KV_COMMAND_END; k++) {
         const struct kv_command_info *info = kv_command_info((enum kv_command)k);
-        if (is_wanted(filter, info->name, access_rights_of_machine(info))) {
+        if (is_wanted(filter, info->name, info->right)) {
             reply_string(reply, info->name);
             count++;
         }
@@ -235,7 +223,7 @@ static size_t put_wanted(const struct name_filter *filter, struct reply *reply)
     for (size_t i = 0; i < ARRAY_LENGTH(local_commands); i++) {
         const char *name = local_commands[i].name;
         if (local_commands[i].summary != NULL &&
-            is_wanted(filter, name, access_rights_of_port(name))) {
+            is_wanted(filter, name, local_commands[i].access.right)) {
             reply_string(reply, name);
             count++;
         }
@@ -361,12 +349,13 @@ static void put_count(struct call *call)
 void command_run_command(struct call *call)
 {
     static const struct subcommand subcommands[] = {
-        {"count", 2, put_count, "COUNT", "Answers how many commands there are."},
-        {"docs", -2, put_docs, "DOCS [<command-name> ...]", "Tells what commands do."},
-        {"getkeys", -4, put_keys, "GETKEYS <full-command>", "Answers the keys of a command."},
-        {"info", -2, put_named, "INFO [<command-name> ...]", "Tells how commands are called."},
+        {"count", 2, put_count, "COUNT", "Returns the number of commands."},
+        {"docs", -2, put_docs, "DOCS [<command-name> ...]", "Returns command documentation."},
+        {"getkeys", -4, put_keys, "GETKEYS <full-command>", "Returns the keys of a command."},
+        {"info", -2, put_named, "INFO [<command-name> ...]",
+         "Returns arity, flags and key positions."},
         {"list", -2, list_names, "LIST [FILTERBY (MODULE|ACLCAT|PATTERN) <what>]",
-         "Answers the names of commands."},
+         "Returns command names."},
     };
     static const struct container container = {"COMMAND", subcommands, ARRAY_LENGTH(subcommands)};
     if (call->count == 1)

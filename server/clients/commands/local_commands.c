@@ -391,13 +391,13 @@ static void config_rewrite(struct call *call)
 void command_run_config(struct call *call)
 {
     static const struct subcommand subcommands[] = {
-        {"get", -3, config_get, "GET <pattern>",
-         "Answers the parameters that match, and their values."},
+        {"get", -3, config_get, "GET <pattern>", "Returns the matching settings and their values."},
         {"set", -4, config_set, "SET <parameter> <value> [<parameter> <value> ...]",
-         "Sets parameters while the server runs, all of them or none."},
-        {"resetstat", 2, config_reset_statistics, "RESETSTAT", "Begins INFO's statistics anew."},
+         "Changes settings at run time, atomically."},
+        {"resetstat", 2, config_reset_statistics, "RESETSTAT",
+         "Resets the statistics shown by INFO."},
         {"rewrite", 2, config_rewrite, "REWRITE",
-         "Writes parameters that were set into the configuration's file."},
+         "Saves changed settings to the configuration file."},
     };
     static const struct container container = {"CONFIG", subcommands, ARRAY_LENGTH(subcommands)};
     call_subcommand(call, &container);

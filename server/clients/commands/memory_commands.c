@@ -2,11 +2,7 @@
  *
  * The machine is asked for the value, as by GET, and the port says what both hold: so the servers
  * need not agree on another command, and the answer is as fresh as any read's. */
-#include <stdio.h>
-
-#include "common/value.h"
 #include "server/clients/commands.h"
-#include "server/clients/connection_account.h"
 
 /* MEMORY USAGE key [SAMPLES count]: there is nothing to take samples of. */
 static void usage(struct call *call)
@@ -43,19 +39,8 @@ void command_run_memory(struct call *call)
 {
     static const struct subcommand subcommands[] = {
         {"usage", -3, usage, "USAGE <key> [SAMPLES <count>]",
-         "Answers how many bytes the key and its value take in memory."},
+         "Returns the bytes of memory used by a key and its value."},
     };
     static const struct container container = {"MEMORY", subcommands, ARRAY_LENGTH(subcommands)};
     call_subcommand(call, &container);
-}
-
-void connection_usage_locked(u32 key_size, const u8 **answer, size_t *size,
-                             u8 text[USAGE_TEXT_SIZE])
-{
-    struct value value;
-    if (value_read(*answer, *size, &value) != *size || value.kind != VALUE_BYTES)
-        return; /* there is no such key, or no answer */
-    u64 bytes = kv_memory_usage(key_size, (u32)value.size);
-    *size = (size_t)snprintf((char *)text, USAGE_TEXT_SIZE, ":%llu\r\n", (unsigned long long)bytes);
-    *answer = text;
 }

@@ -12,11 +12,6 @@ static u32 topics_of(const struct connection *connection)
     return connection->listens.count[TOPIC_CHANNEL] + connection->listens.count[TOPIC_PATTERN];
 }
 
-bool connection_listens(const struct connection *connection)
-{
-    return topics_of(connection) > 0;
-}
-
 bool command_is_restricted(const struct connection *connection)
 {
     return connection->protocol < 3 &&
@@ -184,11 +179,11 @@ void command_run_pubsub(struct call *call)
 {
     static const struct subcommand subcommands[] = {
         {"channels", -2, list_channels, "CHANNELS [<pattern>]",
-         "Answers the channels that clients of this server listen to."},
+         "Lists the channels with subscribers on this server."},
         {"numpat", 2, count_patterns, "NUMPAT",
-         "Answers how many patterns clients of this server listen to."},
+         "Returns the number of subscribed patterns on this server."},
         {"numsub", -2, count_subscribers, "NUMSUB [<channel> ...]",
-         "Answers how many clients of this server listen to the channels."},
+         "Returns each channel's number of subscribers on this server."},
     };
     static const struct container container = {"PUBSUB", subcommands, ARRAY_LENGTH(subcommands)};
     call_subcommand(call, &container);

@@ -136,10 +136,10 @@ void command_run_slowlog(struct call *call)
 {
     static const struct subcommand subcommands[] = {
         {"get", -2, slowlog_get, "GET [<count>]",
-         "Answers the newest slow commands (10; -1: all): number, time, microseconds, words, "
-         "client and its name."},
-        {"len", 2, slowlog_length, "LEN", "Answers how many there are."},
-        {"reset", 2, slowlog_reset, "RESET", "Forgets them."},
+         "Returns the newest entries (default 10; -1 for all): ID, time, microseconds, arguments, "
+         "client address and name."},
+        {"len", 2, slowlog_length, "LEN", "Returns the number of entries."},
+        {"reset", 2, slowlog_reset, "RESET", "Clears the slow log."},
     };
     static const struct container container = {"SLOWLOG", subcommands, ARRAY_LENGTH(subcommands)};
     call_subcommand(call, &container);
@@ -213,7 +213,7 @@ void command_run_latency(struct call *call)
 {
     static const struct subcommand subcommands[] = {
         {"histogram", -2, latency_histogram, "HISTOGRAM [<command> ...]",
-         "Answers how many calls of each command took at most how many microseconds."},
+         "Returns each command's cumulative latency distribution in microseconds."},
     };
     static const struct container container = {"LATENCY", subcommands, ARRAY_LENGTH(subcommands)};
     call_subcommand(call, &container);

@@ -7,11 +7,6 @@
 
 enum { WORD_SHOWN_MAX = 128 };
 
-bool command_arity_fits(int arity, u32 count)
-{
-    return arity >= 0 ? count == (u32)arity : count >= (u32)-arity;
-}
-
 static void help(struct call *call, const struct container *container)
 {
     reply_array(&call->reply, 2 * container->count + 3);

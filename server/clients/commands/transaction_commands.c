@@ -17,13 +17,8 @@
 
 bool command_is_queued(const struct connection *connection, const struct kv_argument *name)
 {
-    static const char *const carried_out[] = {"exec", "discard", "multi", "reset", "quit"};
-    if (connection->transaction == NULL)
-        return false;
-    for (size_t i = 0; i < ARRAY_LENGTH(carried_out); i++)
-        if (argument_is(name, carried_out[i]))
-            return false;
-    return true;
+    return connection->transaction != NULL &&
+           !command_has(command_table_find(name), LOCAL_UNQUEUED);
 }
 
 /* Whether one more command of so many words fits; if not, the reply says so. */
@@ -55,6 +50,9 @@ static bool queue_machine(struct clients *clients, const struct connection *conn
         reply_error(reply, "ERR Command not allowed inside a transaction");
         return false;
     }
+    if (!dispatch_check_level(clients, info->name, kv_command_level(info, arguments, count),
+                              reply->to))
+        return false;
     struct kv_timed timed;
     command_time(info, arguments, count, &timed);
     const struct kv_argument user =
@@ -62,18 +60,6 @@ static bool queue_machine(struct clients *clients, const struct connection *conn
     kv_transaction_add_of(&transaction->commands, limits, &user, timed.info->command,
                           timed.arguments, timed.count);
     return true;
-}
-
-/* UNWATCH comes too late to change anything. */
-bool command_is_answered_at_once(const struct local_command *command)
-{
-    static void (*const all[])(struct call *) = {command_run_ping,   command_run_echo,
-                                                 command_run_select, command_run_auth,
-                                                 command_run_ok,     command_run_unwatch};
-    for (size_t i = 0; i < ARRAY_LENGTH(all); i++)
-        if (command->run == all[i])
-            return true;
-    return false;
 }
 
 /* The same of the port's own. */
@@ -84,14 +70,14 @@ static bool queue_local(struct call *call, struct transaction *transaction,
         reply_error(reply, "ERR wrong number of arguments for '%s' command", command->name);
         return false;
     }
-    if (!command_is_answered_at_once(command)) {
+    if (!command_has(command, LOCAL_INSTANT)) {
         reply_error(reply, "ERR Command not allowed inside a transaction");
         return false;
     }
     struct buffer answer;
     buffer_init(&answer);
     call->reply = (struct reply){&answer, 3}; /* the client's protocol comes in at the end */
-    if (command->run == command_run_unwatch)
+    if (command->run == command_run_unwatch)  /* too late to change anything */
         command_run_ok(call);
     else
         command->run(call);

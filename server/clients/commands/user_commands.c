@@ -98,7 +98,7 @@ bool command_is_allowed(struct clients *clients, const struct connection *connec
                         const struct kv_argument *arguments, u32 count, struct reply *reply)
 {
     const char *name = info != NULL ? info->name : local != NULL ? local->name : "";
-    if (connection->user == NULL && !access_is_for_strangers(name)) {
+    if (connection->user == NULL && !command_has(local, LOCAL_NO_AUTH)) {
         reply_error(reply, "NOAUTH Authentication required.");
         return false;
     }
@@ -111,7 +111,7 @@ bool command_is_allowed(struct clients *clients, const struct connection *connec
     enum access_answer answer =
         info != NULL
             ? access_to_machine(&clients->access, connection->user, info, arguments + 1, count - 1)
-            : access_to_port(connection->user, name, arguments + 1, count - 1);
+            : access_to_port(connection->user, &local->access, arguments + 1, count - 1);
     switch (answer) {
     case ACCESS_GRANTED:
         return true;
@@ -502,17 +502,17 @@ void command_run_acl(struct call *call)
 {
     static const struct subcommand subcommands[] = {
         {"cat", -2, show_categories, "CAT [<category>]",
-         "Names the categories, or the commands of one."},
+         "Lists the ACL categories, or the commands in one."},
         {"deluser", -3, delete_users, "DELUSER <username> [<username> ...]",
-         "Removes users, and ends their connections."},
-        {"genpass", -2, generate, "GENPASS [<bits>]", "Answers a password that nobody guesses."},
-        {"getuser", 3, get_user, "GETUSER <username>", "Tells what a user may do."},
-        {"list", 2, list_users, "LIST", "Tells what all users may do."},
+         "Deletes users and closes their connections."},
+        {"genpass", -2, generate, "GENPASS [<bits>]", "Generates a random password."},
+        {"getuser", 3, get_user, "GETUSER <username>", "Returns a user's permissions."},
+        {"list", 2, list_users, "LIST", "Lists all users with their permissions."},
         {"setuser", -3, set_user, "SETUSER <username> <word> [<word> ...]",
          "Changes a user: on off >PASSWORD <PASSWORD nopass resetpass ~PATTERN allkeys resetkeys "
          "+@CATEGORY -@CATEGORY reset."},
-        {"users", 2, name_users, "USERS", "Names all users."},
-        {"whoami", 2, who_am_i, "WHOAMI", "Names the user that this connection is."},
+        {"users", 2, name_users, "USERS", "Lists all user names."},
+        {"whoami", 2, who_am_i, "WHOAMI", "Returns this connection's user name."},
     };
     static const struct container container = {"ACL", subcommands, ARRAY_LENGTH(subcommands)};
     call_subcommand(call, &container);

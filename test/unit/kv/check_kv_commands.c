@@ -62,7 +62,7 @@ static const struct kv_command_info *find_shouted(const char *name)
 
 START_TEST(kv_command_find__in_any_case)
 {
-#define X(NAME, word, class, min, max, keys)                                     \
+#define X(NAME, word, ...)                                                       \
     {                                                                            \
         const struct kv_command_info *info = find_shouted(word);                 \
         ck_assert_ptr_nonnull(info);                                             \

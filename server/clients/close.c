@@ -1,0 +1,24 @@
+/* close.c - closes a connection and cancels all that it is registered for. Command handlers may
+ * call this; the event loop frees the connection at the end of its round. */
+#include "server/clients/port.h"
+
+void port_close(struct clients *clients, struct connection *connection)
+{
+    if (connection->closed)
+        return;
+    bounds_forget(clients, connection);
+    subscribers_remove_all(&clients->subscribers, &connection->listens);
+    watch_forget(clients, connection);
+    raft_events_forget(clients, connection);
+    connection_close(connection);
+    hosts_leave(&clients->hosts, connection->host);
+    if (connection->previous != NULL)
+        connection->previous->next = connection->next;
+    else
+        clients->connections = connection->next;
+    if (connection->next != NULL)
+        connection->next->previous = connection->previous;
+    clients->connection_count--;
+    connection->next = clients->buried;
+    clients->buried = connection;
+}

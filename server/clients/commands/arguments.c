@@ -1,0 +1,72 @@
+/* arguments.c - argument parsing and the standard errors that all command handlers share. */
+#include "server/clients/commands.h"
+
+enum { UNKNOWN_ARGUMENTS_MAX = 128 };
+
+bool argument_is(const struct kv_argument *argument, const char *word)
+{
+    return kv_word_is(argument, word);
+}
+
+bool argument_integer(const struct kv_argument *argument, i64 *number)
+{
+    return kv_number_parse(argument->data, argument->size, number);
+}
+
+bool argument_number(const struct kv_argument *argument, u64 *number)
+{
+    i64 integer;
+    if (!argument_integer(argument, &integer) || integer < 0)
+        return false;
+    *number = (u64)integer;
+    return true;
+}
+
+bool argument_text(const struct kv_argument *argument, char *text, size_t size)
+{
+    size_t fits = u64_min(argument->size, size - 1);
+    if (fits > 0)
+        memcpy(text, argument->data, fits);
+    text[fits] = '\0';
+    return strlen(text) == argument->size;
+}
+
+void call_wrong_arity(struct call *call, const char *name)
+{
+    call->rejected = true;
+    reply_error(&call->reply, "ERR wrong number of arguments for '%s' command", name);
+}
+
+int command_arity(const struct kv_command_info *info)
+{
+    int count = info->arguments_min + 1;
+    return info->arguments_max == info->arguments_min ? count : -count;
+}
+
+bool command_takes(const struct local_command *command, u32 count)
+{
+    return command_arity_fits(command->arity, count);
+}
+
+bool command_arity_fits(int arity, u32 count)
+{
+    return arity >= 0 ? count == (u32)arity : count >= (u32)-arity;
+}
+
+void command_write_unknown(const struct kv_argument *arguments, u32 count, struct reply *reply)
+{
+    char shown[2 * UNKNOWN_ARGUMENTS_MAX];
+    size_t size = 0;
+    for (u32 i = 1; i < count && size < UNKNOWN_ARGUMENTS_MAX; i++) {
+        size_t part = u64_min(arguments[i].size, UNKNOWN_ARGUMENTS_MAX - size);
+        shown[size++] = '\'';
+        memcpy(shown + size, arguments[i].data, part);
+        size += part;
+        shown[size++] = '\'';
+        shown[size++] = ' ';
+    }
+    shown[size] = '\0';
+    char name[UNKNOWN_ARGUMENTS_MAX + 1];
+    (void)argument_text(&arguments[0], name, sizeof(name));
+    reply_error(reply, "ERR unknown command '%s', with args beginning with: %s", name, shown);
+}

@@ -1,0 +1,131 @@
+/* submit.c - encodes commands and posts them to the server thread.
+ *
+ * The commands of one round are places in one block, or few (command.h), and their bodies stand one
+ * behind the other in chunks: a round costs few allocations, and one message. */
+#include "common/clock.h"
+#include "common/value.h"
+#include "server/clients/commands.h"
+
+static const struct kv_argument nobody = {0}; /* who gives a command need not be known */
+
+void dispatch_take_members(struct clients *clients)
+{
+    mutex_lock(&clients->lock);
+    if (clients->members_changed)
+        clients->configuration = clients->newest;
+    clients->members_changed = false;
+    mutex_unlock(&clients->lock);
+}
+
+bool dispatch_check_level(struct clients *clients, const char *name, u32 level,
+                          struct buffer *reply)
+{
+    const struct configuration *known = &clients->configuration;
+    if (known->feature < level)
+        dispatch_take_members(clients);
+    if (known->feature >= level || known->index == 0) /* 0: nothing was read from the log yet */
+        return true;
+    value_error(reply,
+                KV_LEVEL_ERROR ": '%s' needs feature level %u and the cluster is at level %u; "
+                               "upgrade every server to this release",
+                name, level, known->feature);
+    return false;
+}
+
+void command_time(const struct kv_command_info *info, const struct kv_argument *arguments,
+                  u32 count, struct kv_timed *timed)
+{
+    u64 wall_ms = kv_command_needs_time(info, count) ? clock_wall_ns() / NS_PER_MS : 0;
+    kv_command_time(info, arguments, count, wall_ms, timed);
+}
+
+/* A body for the machine. A write's comes with record room: should this server lead, its log takes
+ * the record where it stands. */
+struct span dispatch_encode(struct clients *clients, const struct kv_argument *user,
+                            const struct kv_timed *timed)
+{
+    u32 size = (u32)(kv_command_size(timed->arguments, timed->count) + kv_user_name_size(user));
+    bool writes = timed->info->writes;
+    u32 room = writes ? RECORD_HEADER_SIZE : 0;
+    u8 *to;
+    struct span body = writes ? chunk_take(&clients->writes, room + size, WRITES_SIZE, &to)
+                              : chunk_take(&clients->reads, size, READS_SIZE, &to);
+    if (writes)
+        record_room_clear(to);
+    kv_command_encode_of(&clients->options.limits, user, timed->info->command, timed->arguments,
+                         timed->count, to + room);
+    return (struct span){body.block, to + room, size};
+}
+
+void dispatch_row_ends(struct clients *clients)
+{
+    struct row *row = &clients->row;
+    if (row->first != NULL)
+        connection_give_places(row->connection, row->first, SHAPE_NONE, 0);
+    *row = (struct row){0};
+}
+
+void dispatch_read(struct clients *clients, struct connection *connection, enum kv_command kind,
+                   const struct kv_argument *arguments, u32 count, enum status_shape shape)
+{
+    struct kv_timed timed;
+    command_time(kv_command_info(kind), arguments, count, &timed);
+    struct span body = dispatch_encode(clients, &nobody, &timed);
+    struct command *command = command_create(COMMAND_READ, body, &clients->sink);
+    dispatch_row_ends(clients);
+    command->arrived_ns = clients->now_ns;
+    command_list_put(&clients->commands, command);
+    connection_give_places(connection, command, (u8)shape, 0);
+}
+
+void stall_look(struct clients *clients)
+{
+    /* Once clients_stop has returned the server may go, and its liveness with it. */
+    clients->stalled = !clients->stopping && liveness_stalled_ns(clients->options.liveness) != 0;
+}
+
+/* The status as it is known here, in place of the server's answer. */
+static void answer_known_status(struct clients *clients, struct command *command)
+{
+    struct server_status status;
+    status_take_stalled(clients->options.liveness, clients->now_ns, &status);
+    command_tell_status(command, &status);
+}
+
+/* The server took none of these. */
+static void fail_unposted(struct clients *clients, struct command_list *list)
+{
+    struct command *command;
+    stall_look(clients);
+    while ((command = command_list_take(list)) != NULL) {
+        if (clients->stalled && command->class == COMMAND_STATUS)
+            answer_known_status(clients, command);
+        else
+            command_fail(command, clients->stalled ? COMMAND_STALLED : COMMAND_BUSY);
+    }
+}
+
+void dispatch_post(struct clients *clients)
+{
+    if (clients->commands.count == 0)
+        return;
+    dispatch_row_ends(clients);
+    command_block_close(&clients->block);
+    struct command_list rest = {0};
+    if (clients->stopping) {
+        command_list_move(&rest, &clients->commands);
+        command_list_fail(&rest, COMMAND_STOPPING);
+    } else if (clients->stalled) { /* only who asks for the status came so far */
+        command_list_move(&rest, &clients->commands);
+        fail_unposted(clients, &rest);
+    } else {
+        struct mail *mail = mail_create(MAIL_COMMANDS);
+        command_list_move(&mail->as.commands, &clients->commands);
+        if (mail_try_post(clients->slot, mail))
+            return;
+        command_list_move(&rest, &mail->as.commands);
+        mail_destroy(mail);
+        fail_unposted(clients, &rest);
+    }
+    clients_flush(clients);
+}

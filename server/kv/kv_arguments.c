@@ -1,0 +1,236 @@
+/* kv_arguments.c - parses the words, numbers and options of commands. The client port and the
+ * handlers share these parsers, so that both report the same errors. Thread: any. */
+#include "server/kv/kv_store.h"
+
+enum { TTL_MS_DEFAULT = 60 * 1000, TTL_MS_MAX = 24 * 60 * 60 * 1000 }; /* of a session */
+
+static u8 lower(u8 c)
+{
+    return c >= 'A' && c <= 'Z' ? (u8)(c + ('a' - 'A')) : c;
+}
+
+bool kv_word_is(const struct kv_argument *argument, const char *word)
+{
+    u32 i = 0;
+    while (i < argument->size && word[i] != '\0' && lower(argument->data[i]) == (u8)word[i])
+        i++;
+    return i == argument->size && word[i] == '\0';
+}
+
+/* ---- numbers and options ---- */
+
+bool kv_number_parse(const u8 *data, size_t size, i64 *number)
+{
+    size_t at = 0;
+    bool negative = size > 0 && data[0] == '-';
+    if (negative)
+        at++;
+    if (at == size || data[at] < '0' || data[at] > '9')
+        return false;
+    if (data[at] == '0') {
+        *number = 0;
+        return size == 1; /* neither "-0" nor "01" */
+    }
+
+    u64 limit = negative ? (u64)INT64_MAX + 1 : (u64)INT64_MAX;
+    u64 value = 0;
+    for (; at < size; at++) {
+        if (data[at] < '0' || data[at] > '9')
+            return false;
+        u64 digit = (u64)(data[at] - '0');
+        if (value > (limit - digit) / 10)
+            return false;
+        value = value * 10 + digit;
+    }
+    *number = (i64)(negative ? 0 - value : value);
+    return true;
+}
+
+/* Redis reads a cursor with strtoul: nothing at all is 0, and there may be a sign. */
+static bool cursor_parse(const struct kv_argument *argument, u64 *cursor)
+{
+    bool negative = argument->size > 0 && argument->data[0] == '-';
+    u32 first = negative || (argument->size > 0 && argument->data[0] == '+') ? 1 : 0;
+    *cursor = 0;
+    if (first == 1 && argument->size == 1)
+        return false;
+    for (u32 i = first; i < argument->size; i++) {
+        u8 c = argument->data[i];
+        if (c < '0' || c > '9')
+            return false;
+        u64 digit = (u64)(c - '0');
+        if (*cursor > (UINT64_MAX - digit) / 10)
+            return false;
+        *cursor = *cursor * 10 + digit;
+    }
+    if (negative)
+        *cursor = 0 - *cursor;
+    return true;
+}
+
+const char *kv_scan_options_parse(const struct kv_argument *arguments, u32 count,
+                                  struct kv_scan_options *options)
+{
+    *options = (struct kv_scan_options){.count = 10};
+    if (!cursor_parse(&arguments[0], &options->cursor))
+        return "ERR invalid cursor";
+    for (u32 i = 1; i < count; i += 2) {
+        if (i + 1 == count)
+            return "ERR syntax error";
+        const struct kv_argument *value = &arguments[i + 1];
+        i64 number;
+        if (kv_word_is(&arguments[i], "count")) {
+            if (!kv_number_parse(value->data, value->size, &number))
+                return "ERR value is not an integer or out of range";
+            if (number < 1)
+                return "ERR syntax error";
+            options->count = (u64)number;
+        } else if (kv_word_is(&arguments[i], "match")) {
+            options->match = value;
+        } else if (kv_word_is(&arguments[i], "type")) {
+            options->none = !kv_word_is(value, "string");
+        } else {
+            return "ERR syntax error";
+        }
+    }
+    return NULL;
+}
+
+const char *kv_flushall_parse(const struct kv_argument *arguments, u32 count)
+{
+    if (count == 0)
+        return NULL;
+    if (count == 1 && (kv_word_is(&arguments[0], "async") || kv_word_is(&arguments[0], "sync")))
+        return NULL;
+    return "ERR syntax error";
+}
+
+const char *kv_pairs_check(enum kv_command command, u32 count)
+{
+    if (count % 2 == 0)
+        return NULL;
+    return command == KV_MSET ? "ERR wrong number of arguments for 'mset' command"
+                              : "ERR wrong number of arguments for 'msetnx' command";
+}
+
+const char *kv_range_parse(const struct kv_argument arguments[2], struct kv_range *range)
+{
+    if (!kv_number_parse(arguments[0].data, arguments[0].size, &range->first) ||
+        !kv_number_parse(arguments[1].data, arguments[1].size, &range->last))
+        return "ERR value is not an integer or out of range";
+    return NULL;
+}
+
+const char *kv_offset_parse(const struct kv_argument *argument, u64 *offset)
+{
+    i64 number;
+    if (!kv_number_parse(argument->data, argument->size, &number))
+        return "ERR value is not an integer or out of range";
+    if (number < 0)
+        return "ERR offset is out of range";
+    *offset = (u64)number;
+    return NULL;
+}
+
+const char *kv_revision_parse(const struct kv_argument *argument, u64 *revision)
+{
+    i64 number;
+    if (!kv_number_parse(argument->data, argument->size, &number) || number < 0)
+        return "ERR revision is not an integer or out of range";
+    *revision = (u64)number;
+    return NULL;
+}
+
+/* Redis reads the number of a database as an int, and says so. */
+static const char *database_error(const struct kv_argument *argument)
+{
+    i64 number;
+    if (!kv_number_parse(argument->data, argument->size, &number))
+        return "ERR value is not an integer or out of range";
+    if (number < INT32_MIN || number > INT32_MAX)
+        return "ERR value is out of range, value must between -2147483648 and 2147483647";
+    return number == 0 ? NULL : "ERR DB index is out of range";
+}
+
+const char *kv_copy_options_parse(const struct kv_argument *arguments, u32 count, bool *replaces)
+{
+    *replaces = false;
+    for (u32 i = 2; i < count; i++) {
+        if (kv_word_is(&arguments[i], "replace")) {
+            *replaces = true;
+        } else if (kv_word_is(&arguments[i], "db") && i + 1 < count) {
+            const char *error = database_error(&arguments[++i]);
+            if (error != NULL)
+                return error;
+        } else {
+            return "ERR syntax error";
+        }
+    }
+    return kv_argument_equals(&arguments[0], &arguments[1])
+               ? "ERR source and destination objects are the same"
+               : NULL;
+}
+
+/* ---- sessions ---- */
+
+#define SESSION_SYNTAX                                         \
+    "ERR syntax error: RAFT.SESSION OPEN [TTL milliseconds], " \
+    "KEEPALIVE session [ACKED serial], CLOSE session, LIST [AFTER session]"
+
+/* A number of 1 and up. */
+bool kv_positive_parse(const struct kv_argument *argument, u64 *number)
+{
+    i64 parsed;
+    if (!kv_number_parse(argument->data, argument->size, &parsed) || parsed < 1)
+        return false;
+    *number = (u64)parsed;
+    return true;
+}
+
+/* Reads `word number` at the end, if there is anything. */
+static bool parse_option(const struct kv_argument *arguments, u32 count, const char *word,
+                         u64 *number)
+{
+    return count == 0 || (count == 2 && kv_word_is(&arguments[0], word) &&
+                          kv_positive_parse(&arguments[1], number));
+}
+
+static bool parse_verb(const struct kv_argument *arguments, u32 count, struct kv_session_call *call)
+{
+    const struct kv_argument *verb = &arguments[0];
+    if (kv_word_is(verb, "open")) {
+        call->verb = KV_SESSION_OPEN;
+        call->number = TTL_MS_DEFAULT;
+        return parse_option(arguments + 1, count - 1, "ttl", &call->number);
+    }
+    if (kv_word_is(verb, "list")) {
+        call->verb = KV_SESSION_LIST;
+        return parse_option(arguments + 1, count - 1, "after", &call->session);
+    }
+    if (count < 2 || !kv_positive_parse(&arguments[1], &call->session))
+        return false;
+    if (kv_word_is(verb, "keepalive")) {
+        call->verb = KV_SESSION_KEEPALIVE;
+        return parse_option(arguments + 2, count - 2, "acked", &call->number);
+    }
+    call->verb = KV_SESSION_CLOSE;
+    return count == 2 && kv_word_is(verb, "close");
+}
+
+const char *kv_session_parse(const struct kv_argument *arguments, u32 count,
+                             struct kv_session_call *call)
+{
+    *call = (struct kv_session_call){0};
+    if (!parse_verb(arguments, count, call))
+        return SESSION_SYNTAX;
+    if (call->verb == KV_SESSION_OPEN && call->number > TTL_MS_MAX)
+        return "ERR a session's TTL is at most a day: 86400000 milliseconds";
+    return NULL;
+}
+
+const char *kv_bind_parse(const struct kv_argument *arguments, u64 *session)
+{
+    return kv_positive_parse(&arguments[1], session)
+               ? NULL
+               : "ERR RAFT.BIND key session: the session is a number of 1 and up";
+}

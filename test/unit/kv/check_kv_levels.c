@@ -1,0 +1,63 @@
+/* check_kv_levels.c - pins the opcodes and commands of each feature level.
+ *
+ * A released level is frozen. Older servers would not execute a command added to it, so a rolling
+ * upgrade would lose acknowledged writes. Never edit a released level's list: add a level. */
+#include <stdio.h>
+
+#include "server/rules/configuration.h"
+#include "test/unit/support/kv_unit.h"
+
+static const char *const commands_by_level[FEATURE_NEWEST + 1] = {
+    [0] = "1:get 2:set 3:mget 4:mset 5:del 6:exists 7:incr 8:incrby 9:decr 10:decrby 11:append "
+          "12:strlen 13:getdel 14:cas 15:dbsize 16:scan 17:flushall 19:getrange 20:substr 28:touch "
+          "29:type 30:keys 31:randomkey 37:ttl 38:pttl 39:expiretime 40:pexpiretime 45:raft.get "
+          "50:raft.scan ",
+    [4] = "18:getset 21:setrange 22:msetnx 23:incrbyfloat 24:copy 25:rename 26:renamenx 27:unlink "
+          "32:expire 33:pexpire 34:expireat 35:pexpireat 36:persist 41:setex 42:psetex 43:setnx "
+          "44:getex 46:raft.cas 47:watch 48:raft.session 49:raft.do 51:raft.bind ",
+    [5] = "52:raft.user ",
+};
+
+START_TEST(table__each_level_has_exactly_its_commands)
+{
+    for (u32 level = 0; level <= FEATURE_NEWEST; level++) {
+        struct buffer found;
+        buffer_init(&found);
+        for (u32 opcode = KV_NONE + 1; opcode < KV_COMMAND_END; opcode++) {
+            const struct kv_command_info *info = kv_command_info((enum kv_command)opcode);
+            ck_assert_uint_le(info->level, FEATURE_NEWEST);
+            if (info->level == level)
+                buffer_append_format(&found, "%u:%s ", opcode, info->name);
+        }
+        buffer_append(&found, "", 1);
+        const char *pinned = commands_by_level[level];
+        ck_assert_str_eq((const char *)found.data, pinned != NULL ? pinned : "");
+        buffer_deinit(&found);
+    }
+}
+END_TEST
+
+START_TEST(apply__refuses_every_command_below_its_level)
+{
+    struct machine *machine = kv_create();
+    ck_assert_str_eq(run(machine, "set 1 1"), "+OK");
+    for (u32 opcode = KV_NONE + 1; opcode < KV_COMMAND_END; opcode++) {
+        const struct kv_command_info *info = kv_command_info((enum kv_command)opcode);
+        char text[128];
+        if (info->level == 0)
+            continue;
+        (void)snprintf(text, sizeof(text), "%s%.*s", info->name, 2 * info->arguments_min,
+                       " 1 1 1 1 1 1 1 1");
+        u64 digest = machine->ops->digest(machine);
+        context.level = info->level - 1;
+        ck_assert_str_eq(run(machine, text), "-" KV_LEVEL_ERROR);
+        ck_assert_uint_eq(machine->ops->digest(machine), digest);
+        context.level = info->level;
+        ck_assert_str_ne(run(machine, text), "-" KV_LEVEL_ERROR);
+    }
+    machine->ops->destroy(machine);
+}
+END_TEST
+
+UNIT_MAIN("kv_levels", table__each_level_has_exactly_its_commands,
+          apply__refuses_every_command_below_its_level)
