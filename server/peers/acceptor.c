@@ -60,16 +60,18 @@ static bool is_hung_up(int socket)
     return poll(&polled, 1, 0) > 0;
 }
 
-/* Whether an earlier start of the same directory runs at the member's own address: then this is a
+/* Whether another start of the same directory runs at the member's own address: then this is a
  * copy of it, and two that go on from one start cannot both be believed. Where the proof is old our
  * connection there is made anew, and the next try decides: a server that was really started anew
  * answers there itself. Returns which start that is; 0: none. */
 static u64 runs_beside(struct peer *peer, const struct hello *hello)
 {
     mutex_lock(&peer->lock);
+    bool other_start =
+        peer->outgoing_start < hello->start_count || peer->outgoing_start_id != hello->starts[0];
     bool beside = peer->outgoing >= 0 && !peer->outgoing_broken &&
-                  peer->outgoing_directory == hello->directory_id &&
-                  peer->outgoing_start < hello->start_count && !is_hung_up(peer->outgoing);
+                  peer->outgoing_directory == hello->directory_id && other_start &&
+                  !is_hung_up(peer->outgoing);
     u64 start = beside ? peer->outgoing_start : 0;
     bool old = beside && clock_monotonic_ns() - peer->outgoing_since_ns > PROOF_NS;
     peer->outgoing_broken = peer->outgoing_broken || old;

@@ -159,7 +159,9 @@ static void body_to_wire(const struct message *message, mailraft_Message *wire)
         wire->body.unrecognised = (mailraft_Unrecognised){.directory_id = told->directory_id,
                                                           .start_count = told->start_count,
                                                           .why = told->why,
-                                                          .readmitted = told->readmitted};
+                                                          .readmitted = told->readmitted,
+                                                          .start_id = told->start_id,
+                                                          .configuration = told->configuration};
         break;
     default: /* TIMEOUT_NOW: the kind says it all */
         break;
@@ -393,8 +395,9 @@ static enum error_code unrecognised_from_wire(const mailraft_Unrecognised *wire,
         return refuse(error, message, "no reason that is known");
     if (wire->readmitted > MESSAGE_NUMBER_MAX)
         return refuse(error, message, "readmission out of range");
-    message->as.unrecognised = (struct unrecognised){wire->directory_id, wire->start_count,
-                                                     (enum distrust)wire->why, wire->readmitted};
+    message->as.unrecognised =
+        (struct unrecognised){wire->directory_id, wire->start_count, (enum distrust)wire->why,
+                              wire->readmitted,   wire->start_id,    wire->configuration};
     return ERROR_NONE;
 }
 

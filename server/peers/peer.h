@@ -85,6 +85,7 @@ struct peer {
     /* Our connection to it, hands shaken; -1: none. */
     int outgoing;
     u64 outgoing_start;           /* the start counter shown on it */
+    u64 outgoing_start_id;        /* the random ID of that start */
     u64 outgoing_directory;       /* and the directory */
     u64 outgoing_since_ns;        /* when it was: that process lived then */
     u32 outgoing_version;         /* the protocol version agreed on it */

@@ -132,6 +132,7 @@ static void publish(struct peer *peer, int socket, const struct hello *answer)
     mutex_lock(&peer->lock);
     peer->outgoing = socket;
     peer->outgoing_start = answer->start_count;
+    peer->outgoing_start_id = answer->starts[0];
     peer->outgoing_version = answer->version;
     peer->outgoing_frame_bytes_max = u64_min(own_max, its_max);
     peer->outgoing_directory = answer->directory_id;

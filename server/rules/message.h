@@ -74,7 +74,7 @@ struct append_reply {
     /* Refused for a conflict: where to look next (§5.3, last paragraphs). {0, last + 1} when the
      * log is shorter than prev; else the term at prev and the first index of that term. */
     struct entry_id conflict;
-    u64 round;      /* the request's */
+    u64 round;      /* the request's; 0 if refused for its term */
     bool promised;  /* what the request asked for: lease_ns */
     bool full;      /* its disk is, nearly at least: it should not be made the leader */
     bool repairing; /* its log lost entries that it had acknowledged, and knows it (raft.h) */
@@ -105,7 +105,7 @@ enum install_result {
 struct install_reply {
     enum install_result result;
     u64 next_offset; /* the first byte that it lacks */
-    u64 round;       /* the request's */
+    u64 round;       /* the request's; 0 if refused for its term */
 };
 
 /* FORWARD: a follower hands its clients' commands to the leader, writes or reads. The commands are
@@ -143,8 +143,11 @@ struct unrecognised {
     u64 directory_id;
     u64 start_count;
     enum distrust why;
-    u64 readmitted; /* the newest readmission of it that the sender knows of: before another one
-                       this says nothing */
+    u64 readmitted;    /* the newest readmission of it that the sender knows of: before another one
+                          this says nothing */
+    u64 start_id;      /* random ID of that start; 0: not sent, by an older release */
+    u64 configuration; /* index of the sender's committed configuration, of which it is a member;
+                          0: not sent */
 };
 
 enum {

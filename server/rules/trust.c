@@ -1,6 +1,8 @@
 /* trust.c - see trust.h. */
 #include "server/rules/trust.h"
 
+#include "server/rules/lineage.h"
+
 /* ---- the judgement ---- */
 
 enum distrust trust_judge(const struct known_peer *met, const struct identity *shown)
@@ -95,6 +97,13 @@ static bool is_superseded(const struct known_peer *met, const struct member *mem
 static bool is_outdated(const struct member *member, u64 readmitted)
 {
     return member->readmission.entry.index < readmitted;
+}
+
+/* Whether the directory that this server met first is not the one that the log names. */
+static bool met_substitute(const struct known_peer *met, const struct member *member)
+{
+    return member != NULL && member->directory_id != 0 &&
+           member->directory_id != met->directory_id && !is_outdated(member, met->readmitted);
 }
 
 /* What was shown last, against what was seen and against what the log says. */
@@ -222,7 +231,7 @@ static void believe_all(struct raft *raft)
     for (u32 i = 0; i < trust->count; i++) {
         struct known_peer *met = &trust->met[i];
         const struct member *member = configuration_member(&raft->configuration, met->id);
-        if (!is_superseded(met, member))
+        if (!is_superseded(met, member) && !met_substitute(met, member))
             continue;
         believe(met, member);
         met->save = true;
@@ -375,6 +384,12 @@ u64 trust_quorum_value(const struct raft *raft, const u64 *values)
 
 /* ---- telling ---- */
 
+/* Entry 1 is written at bootstrap and never replaced, so it counts as committed. */
+static const struct configuration *committed_configuration(const struct raft *raft)
+{
+    return lineage_at(raft, u64_max(raft->commit_index, 1));
+}
+
 bool trust_tell(struct raft *raft, server_id peer, u64 now_ns, struct message *message)
 {
     if (raft->trust.distrusted == 0)
@@ -383,6 +398,9 @@ bool trust_tell(struct raft *raft, server_id peer, u64 now_ns, struct message *m
     if (met == NULL || met->distrust == DISTRUST_NONE || met->distrust == DISTRUST_READMITTED ||
         met->knows || (met->told_ns != 0 && now_ns < met->told_ns + raft->heartbeat_ns))
         return false;
+    const struct configuration *committed = committed_configuration(raft);
+    if (configuration_member(committed, raft->self) == NULL)
+        return false;
     met->told_ns = now_ns;
     raft_message(raft, MESSAGE_UNRECOGNISED, peer, NULL, message);
     message->as.unrecognised = (struct unrecognised){
@@ -390,6 +408,8 @@ bool trust_tell(struct raft *raft, server_id peer, u64 now_ns, struct message *m
         .start_count = met->shown.start_count,
         .why = met->distrust,
         .readmitted = met->readmitted,
+        .start_id = met->shown.starts[0],
+        .configuration = committed->index,
     };
     return true;
 }
@@ -401,6 +421,24 @@ void trust_tell_again(struct raft *raft, server_id peer)
         met->told_ns = 0;
 }
 
+/* Whether the sender is a member by the newer of the two committed configurations. A server without
+ * any must believe an older release, which sends no index: it may well have been wiped. */
+static bool is_from_member(const struct raft *raft, const struct message *report)
+{
+    const struct configuration *committed = committed_configuration(raft);
+    return committed->index == 0 || report->as.unrecognised.configuration > committed->index ||
+           configuration_member(committed, report->from) != NULL;
+}
+
+/* Whether the log names this very directory. Only a later readmission can name another. */
+static bool log_refutes(const struct raft *raft, const struct unrecognised *told)
+{
+    const struct member *member = configuration_member(committed_configuration(raft), raft->self);
+    return told->why == DISTRUST_OTHER_DIRECTORY && member != NULL &&
+           member->directory_id == raft->trust.own.directory_id &&
+           told->readmitted <= member->readmission.entry.index;
+}
+
 bool trust_unrecognised(struct raft *raft, const struct message *message)
 {
     const struct unrecognised *told = &message->as.unrecognised;
@@ -408,6 +446,10 @@ bool trust_unrecognised(struct raft *raft, const struct message *message)
     /* Who is a stranger here has met strangers only; and who was readmitted since is another. */
     if (!trust_counts(raft, message->from) || told->readmitted < own->readmitted)
         return false;
+    if (!is_from_member(raft, message) || log_refutes(raft, told))
+        return false;
+    if (told->start_id != 0 && told->start_id != own->starts[0])
+        return false; /* about a copy of this directory that was started equally often */
     /* One that was on its way for long is about an earlier start, perhaps of another directory. */
     if (own->non_voter || told->directory_id != own->directory_id ||
         told->start_count != own->start_count)

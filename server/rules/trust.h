@@ -19,9 +19,10 @@
  * needed only for copies that were set back.
  *
  * *Whose word counts.* That a server is not recognised it believes only of one that is itself
- * recognised here, and that belongs to the same incarnation of the cluster: a stranger, or one that
- * was wiped itself, can disable nobody. One such witness is enough: a quorum of those who never met
- * the server before would affirm one another.
+ * recognised here, and that is a member in the newer of the two servers' committed configurations:
+ * a spare, a removed server or a wiped one can disable nobody. One such witness is enough: a quorum
+ * of those who never met the server before would affirm one another. On directory IDs the committed
+ * log outranks what a server met first; on rolled-back starts and lost entries it does not.
  *
  * *The way back* is readmission: a configuration entry that names the server's directory and start,
  * committed by a quorum without that server. It votes and counts again when its log holds that

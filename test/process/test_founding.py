@@ -226,6 +226,23 @@ class Founding(Case):
         self.assertEqual(run("cp", "-a", server.data, copy.data)[0], 0)
         return copy
 
+    def test_copy_of_a_stopped_server_costs_the_original_nothing(self):
+        cluster = self.cluster().start()
+        cluster.wait_until_equal()
+        original = cluster.followers()[0]
+        others = [server for server in cluster.servers if server is not original]
+        self.assertEqual(original.end(signal.SIGTERM), 0)
+        copy = self.clone(cluster, original)
+        connected = "connected to server %d " % original.number
+        before = {server.number: server.log().count(connected) for server in others}
+        original.start()
+        wait_until("the others reconnect", lambda: all(s.log().count(connected) > before[s.number] for s in others))
+        copy.start()
+        wait_until("the copy is refused", lambda: all("start 2 of this data directory runs" in s.log() for s in others))
+        for server in cluster.servers:
+            self.assertEqual(server.info()["raft_unrecognised_servers"], 0)
+        self.assertEqual(original.info()["raft_may_vote"], 1)
+
     def test_copy_beside_its_original(self):
         cluster = self.cluster().start()
         cluster.wait_until_equal()

@@ -364,13 +364,13 @@ START_TEST(trust_unrecognised__minded_by_the_one_it_is_about)
     raft_of(&raft, 3, 1, "1");
     raft.trust.own = start_of(8, 500, 3);
     struct message message = {.kind = MESSAGE_UNRECOGNISED, .from = 2, .to = 1, .term = 99};
-    message.as.unrecognised = (struct unrecognised){8, 2, DISTRUST_SET_BACK, 0};
+    message.as.unrecognised = (struct unrecognised){8, 2, DISTRUST_SET_BACK, 0, 0, 0};
     ck_assert_int_eq(check_term(&raft, &message, true), TERM_CURRENT); /* whatever its term */
     ck_assert(!trust_unrecognised(&raft, &message));
-    message.as.unrecognised = (struct unrecognised){7, 3, DISTRUST_SET_BACK, 0};
+    message.as.unrecognised = (struct unrecognised){7, 3, DISTRUST_SET_BACK, 0, 0, 0};
     ck_assert(!trust_unrecognised(&raft, &message));
     ck_assert(!raft.trust.own.non_voter);
-    message.as.unrecognised = (struct unrecognised){8, 3, DISTRUST_SET_BACK, 0};
+    message.as.unrecognised = (struct unrecognised){8, 3, DISTRUST_SET_BACK, 0, 0, 0};
     /* The word of a stranger is none: of one that was wiped itself, or is no server of ours. */
     (void)meet(2, start_of(7, 100, 3));
     (void)meet(2, start_of(9, 700, 1));
@@ -380,6 +380,80 @@ START_TEST(trust_unrecognised__minded_by_the_one_it_is_about)
     ck_assert(trust_unrecognised(&raft, &message));
     ck_assert(raft.trust.own.non_voter);
     ck_assert(!trust_unrecognised(&raft, &message)); /* it knows already */
+    release();
+}
+END_TEST
+
+/* Makes this server 1 of three, and returns a report about its current start. */
+static struct message report_from(server_id sender, enum distrust why)
+{
+    raft_of(&raft, 3, 1, "1");
+    raft.trust.own = start_of(8, 500, 3);
+    struct message report = {.kind = MESSAGE_UNRECOGNISED, .from = sender, .to = 1};
+    report.as.unrecognised = (struct unrecognised){.directory_id = 8, .start_count = 3, .why = why};
+    return report;
+}
+
+START_TEST(trust_unrecognised__needs_a_member_of_the_newer_configuration)
+{
+    struct message report = report_from(4, DISTRUST_SET_BACK);
+    ck_assert(!trust_unrecognised(&raft, &report)); /* an older release sends no index */
+    report.as.unrecognised.configuration = raft.configuration.index;
+    ck_assert(!trust_unrecognised(&raft, &report));
+    report.as.unrecognised.configuration++;
+    ck_assert(trust_unrecognised(&raft, &report));
+    release();
+}
+END_TEST
+
+START_TEST(trust_unrecognised__the_log_outranks_a_report_until_a_readmission)
+{
+    struct message report = report_from(2, DISTRUST_OTHER_DIRECTORY);
+    raft.configuration.members[0].directory_id = 8;
+    ck_assert(!trust_unrecognised(&raft, &report));
+    report.as.unrecognised.readmitted = 20;
+    ck_assert(trust_unrecognised(&raft, &report));
+    release();
+}
+END_TEST
+
+START_TEST(trust_unrecognised__ignores_a_report_about_a_copy)
+{
+    struct message report = report_from(2, DISTRUST_SET_BACK);
+    raft.configuration.members[0].directory_id = 8;
+    report.as.unrecognised.start_id = 999;
+    ck_assert(!trust_unrecognised(&raft, &report));
+    report.as.unrecognised.start_id = raft.trust.own.starts[0];
+    ck_assert(trust_unrecognised(&raft, &report));
+    release();
+}
+END_TEST
+
+START_TEST(trust_tell__a_non_member_reports_nothing)
+{
+    struct message report;
+    raft_of(&raft, 3, 1, "1");
+    (void)meet(2, start_of(9, 700, 1));
+    (void)meet(2, start_of(7, 100, 3));
+    raft.self = 4;
+    ck_assert(!trust_tell(&raft, 2, T_BEGIN, &report));
+    raft.self = 1;
+    ck_assert(trust_tell(&raft, 2, T_BEGIN, &report));
+    release();
+}
+END_TEST
+
+START_TEST(trust_settle__the_committed_log_outranks_the_directory_met_first)
+{
+    raft_of(&raft, 3, 1, "1");
+    (void)meet(2, start_of(9, 700, 5));
+    (void)meet(2, start_of(7, 100, 3));
+    ck_assert(!trust_counts(&raft, 2));
+    raft.configuration.members[1].directory_id = 7;
+    raft.commit_index = 1;
+    ck_assert_int_eq(trust_settle(&raft), STANDING_SAME);
+    ck_assert(trust_counts(&raft, 2));
+    ck_assert_int_eq(meet(2, start_of(7, 100, 2)).distrust, DISTRUST_SET_BACK);
     release();
 }
 END_TEST
@@ -395,4 +469,8 @@ UNIT_MAIN(
     election__no_vote_from_or_for_who_is_not_recognised,
     election__who_is_not_recognised_neither_votes_nor_campaigns,
     commit_advance__not_by_who_is_not_recognised, replicate_anew__finds_another_log_and_fills_it,
-    trust_tell__until_it_knows, trust_unrecognised__minded_by_the_one_it_is_about)
+    trust_tell__until_it_knows, trust_unrecognised__minded_by_the_one_it_is_about,
+    trust_unrecognised__needs_a_member_of_the_newer_configuration,
+    trust_unrecognised__the_log_outranks_a_report_until_a_readmission,
+    trust_unrecognised__ignores_a_report_about_a_copy, trust_tell__a_non_member_reports_nothing,
+    trust_settle__the_committed_log_outranks_the_directory_met_first)
