@@ -39,6 +39,8 @@
       "ERR another change is about server %u: wait for its end, or remove who it waits for")       \
     X(MEMBER_LAST, "ERR without server %u there is no voter left; nothing changed")                \
     X(MEMBER_NO_QUORUM, "ERR too few voters answer to go on without server %u: start them first")  \
+    X(MEMBER_NO_SPACE,                                                                             \
+      "ERR changing server %u would leave too few voters with free disk space; free space first")  \
     X(MEMBER_TOO_MANY, "ERR server %u is one too many: at most 32, with those who leave")          \
     X(MEMBER_ADDRESS_TAKEN, "ERR the address of server %u is another member's; nothing changed")   \
     X(MEMBER_ADDRESS_BAD, "ERR server %u needs an address for its peers, of at most 127 bytes")    \

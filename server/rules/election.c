@@ -101,11 +101,12 @@ enum { PRE_VOTES_TIMEOUTS = 2 };
 void election_begin_pre_vote(struct raft *raft, struct election *election, u64 now_ns)
 {
     struct ballot *ballot = &raft->ballot;
-    /* Who is alone has promised nobody anything, whatever it thinks after a start. */
+    /* A server that never had a peer has promised nothing, whatever it assumes after a start. The
+     * last voter of a cluster that shrank is bound: the removed leader may still hold a lease. */
+    bool always_alone = raft->configuration.count == 1 && raft->configuration.ended.change == 0;
     *election = (struct election){.first_call = raft->next_call,
                                   .pre_vote = true,
-                                  .is_bound = raft_is_bound(raft, now_ns) &&
-                                              !trust_quorum(raft, own_bit(raft))};
+                                  .is_bound = raft_is_bound(raft, now_ns) && !always_alone};
     ballot->refused = 0;
     if (ballot->pre_votes_ns != 0 &&
         now_ns < ballot->pre_votes_ns + PRE_VOTES_TIMEOUTS * raft->election_timeout_ns_max)

@@ -117,6 +117,9 @@ static server_id next_to_register(const struct raft *raft, const struct leadersh
         return SERVER_NONE;
     for (u32 p = 0; p < configuration->count; p++) {
         server_id id = configuration->members[p].id;
+        /* A handshake from before this leadership may be older than the registered start. */
+        if (id != raft->self && !progress_has_replied(leadership, &leadership->peers[p]))
+            continue;
         const struct session *session = sessions_of(&raft->sessions, id);
         u64 start_id = start_of(raft, id);
         if (start_id != 0 && (session == NULL || session->start_id != start_id))

@@ -292,8 +292,11 @@ void install_reply(struct raft *raft, struct progress *progress, const struct me
                    u64 now_ns)
 {
     const struct install_reply *answer = &reply->as.install_reply;
+    if (answer->result == INSTALL_REFUSED_TERM) /* the request came from an earlier leadership */
+        return;
     progress_answered(progress, reply, now_ns);
     progress->round_acked = u64_max(progress->round_acked, answer->round);
+    progress->snapshot_no_space = answer->result == INSTALL_NO_SPACE;
     /* An answer leads on if what it answers was said since the last turn: heartbeats may follow one
      * another faster than answers come. None from before counts, nor one that another has
      * overtaken: so a piece that was lost leads back once, however many were behind it, and

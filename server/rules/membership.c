@@ -95,19 +95,29 @@ static bool joins(const struct configuration *configuration, u32 position, u64 c
 }
 
 /* A leader that has just begun does not know it yet: it takes nobody's word for the last one's. */
-enum presence { ABSENT, NOT_KNOWN_YET, PRESENT };
+enum presence { ABSENT, DISK_FULL, NOT_KNOWN_YET, PRESENT };
+
+/* A disk that is only nearly full still commits, so that such servers can be replaced. */
+static bool cannot_store(const struct leadership *leadership, const struct progress *progress)
+{
+    if (progress->mode == PROGRESS_SNAPSHOT && progress->snapshot_no_space)
+        return true;
+    return progress->full &&
+           (progress->no_space || progress->match_index < leadership->first_index);
+}
 
 static enum presence presence_of(const struct raft *raft, struct leadership *leadership,
                                  server_id id, u64 now_ns)
 {
     if (id == raft->self)
-        return PRESENT;
+        return raft->room_bytes < ROOM_TO_LEAD ? DISK_FULL : PRESENT;
     const struct progress *progress = leadership_peer(leadership, id);
     if (progress == NULL || progress->gone || !trust_counts(raft, id) ||
         progress_is_silent(raft, progress, now_ns))
         return ABSENT;
-    bool has_answered = progress->match_index != 0 || progress->contact_ns > leadership->began_ns;
-    return has_answered ? PRESENT : NOT_KNOWN_YET;
+    if (cannot_store(leadership, progress))
+        return DISK_FULL;
+    return progress_has_replied(leadership, progress) ? PRESENT : NOT_KNOWN_YET;
 }
 
 /* Whether the voters that a change leaves could go on now. Who is to catch up first counts as if it
@@ -126,9 +136,11 @@ static enum presence could_go_on(const struct raft *raft, struct leadership *lea
                   ? PRESENT
                   : presence_of(raft, leadership, configuration->members[p].id, now_ns)]++;
     }
-    return there[PRESENT] * 2 > voters                            ? PRESENT
-           : (there[PRESENT] + there[NOT_KNOWN_YET]) * 2 > voters ? NOT_KNOWN_YET
-                                                                  : ABSENT;
+    if (there[PRESENT] * 2 > voters)
+        return PRESENT;
+    if ((there[PRESENT] + there[NOT_KNOWN_YET]) * 2 > voters)
+        return NOT_KNOWN_YET;
+    return (voters - there[ABSENT]) * 2 > voters ? DISK_FULL : ABSENT;
 }
 
 /* The first server that the change still waits for; SERVER_NONE: none. */
@@ -376,6 +388,8 @@ enum transfer_result membership_begin(struct raft *raft, struct leadership *lead
     if (voters_after(&making.changed, making.number) == 0)
         return MEMBER_LAST;
     enum presence quorum = could_go_on(raft, leadership, &making.changed, making.number, now_ns);
+    if (!order->force && quorum == DISK_FULL)
+        return MEMBER_NO_SPACE;
     if (!order->force && quorum != PRESENT)
         return quorum == ABSENT ? MEMBER_NO_QUORUM : MEMBER_WAIT;
     if (order->kind != MEMBERSHIP_MOVE &&

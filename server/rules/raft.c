@@ -138,13 +138,11 @@ void raft_refuse(struct raft *raft, const struct message *request, struct messag
         RULE("[AppendEntries 1, §5.1]");
         raft_message(raft, MESSAGE_APPEND_ENTRIES_REPLY, request->from, request, reply);
         reply->as.append_reply.result = APPEND_REFUSED_TERM;
-        reply->as.append_reply.round = request->as.append_request.round;
         return;
     case MESSAGE_INSTALL_SNAPSHOT:
         RULE("[InstallSnapshot 1, §7]");
         raft_message(raft, MESSAGE_INSTALL_SNAPSHOT_REPLY, request->from, request, reply);
         reply->as.install_reply.result = INSTALL_REFUSED_TERM;
-        reply->as.install_reply.round = request->as.install_request.round;
         return;
     case MESSAGE_FORWARD:
         raft_message(raft, MESSAGE_FORWARD_REPLY, request->from, request, reply);

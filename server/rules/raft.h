@@ -176,7 +176,8 @@ bool raft_hears_leader(const struct raft *raft, u64 now_ns);
 bool raft_was_handed_over(const struct raft *raft, u64 now_ns);
 
 /* Fills the refusal of a request that is stale or ignored: same call, our term, "no". ASSERTs that
- * `request` is a request that has a reply. */
+ * `request` is a request that has a reply. The read round is not echoed: the sender may lead again
+ * in our term, and older releases would take the round as confirmed. */
 void raft_refuse(struct raft *raft, const struct message *request, struct message *reply);
 
 /* Whether a FORWARD that this server does not take must not be refused, as if nothing of it had

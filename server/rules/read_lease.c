@@ -25,9 +25,12 @@ void read_lease_ask(const struct raft *raft, const struct leadership *leadership
     if (raft->lease_ns == 0 || leadership->hands_over)
         return;
     request->lease_ns = raft->lease_ns;
-    /* An answer names the round, not the message: what counts is the first message with it. */
-    if (progress->asked_until_ns == 0 || progress->lease_round != leadership->round) {
-        progress->asked_until_ns = now_ns + raft->lease_ns / 100 * SAFE_PERCENT;
+    /* An answer names the round, not the message: the promise that ends first counts. That is
+     * the first message's, unless the lease was lowered during the round. */
+    u64 until_ns = now_ns + raft->lease_ns / 100 * SAFE_PERCENT;
+    if (progress->asked_until_ns == 0 || progress->lease_round != leadership->round ||
+        until_ns < progress->asked_until_ns) {
+        progress->asked_until_ns = until_ns;
         progress->lease_round = leadership->round;
     }
 }

@@ -108,6 +108,11 @@ struct progress *leadership_peer(struct leadership *leadership, server_id id)
     return NULL;
 }
 
+bool progress_has_replied(const struct leadership *leadership, const struct progress *progress)
+{
+    return progress->match_index != 0 || progress->contact_ns > leadership->began_ns;
+}
+
 bool progress_is_silent(const struct raft *raft, const struct progress *progress, u64 now_ns)
 {
     return now_ns >= progress->contact_ns + raft->election_timeout_ns_min;
@@ -369,6 +374,9 @@ void replicate_reply(struct raft *raft, struct progress *progress, const struct 
 {
     RULE("[Leaders 3, §5.3]");
     const struct append_reply *answer = &reply->as.append_reply;
+    /* The reply carries the peer's term, but the request came from an earlier leadership. */
+    if (answer->result == APPEND_REFUSED_TERM)
+        return;
     progress_answered(progress, reply, now_ns);
     progress->round_acked = u64_max(progress->round_acked, answer->round);
     read_lease_answered(progress, answer);
@@ -394,7 +402,6 @@ void replicate_reply(struct raft *raft, struct progress *progress, const struct 
         }
         return;
     case APPEND_REFUSED_TERM:
-        /* In our own term nobody refuses our term; check_term has dealt with the others. */
         return;
     }
 }

@@ -94,6 +94,7 @@ struct progress {
     u64 snapshot_held;             /* how much of the file it said last that it has */
     u64 snapshot_call;             /* replies to calls before this one lead no further */
     bool snapshot_ready;           /* it has said where to go on */
+    bool snapshot_no_space;        /* its last reply reported a full disk */
     struct piece_in_flight pieces[PIECES_IN_FLIGHT_MAX]; /* ring, oldest first */
     u32 piece_first;
     u32 piece_count;
@@ -153,6 +154,9 @@ void leadership_hear_candidate(struct raft *raft, struct leadership *leadership,
 
 /* The progress of the server with this id, or NULL when it is neither a member nor leaving. */
 struct progress *leadership_peer(struct leadership *leadership, server_id id);
+
+/* Whether the peer has replied to a request of this leadership, or was added during it. */
+bool progress_has_replied(const struct leadership *leadership, const struct progress *progress);
 
 /* Whether the peer has not answered for an election timeout. */
 bool progress_is_silent(const struct raft *raft, const struct progress *progress, u64 now_ns);

@@ -60,6 +60,9 @@ static enum stream_verdict take_unnumbered(struct stream *stream,
 static enum stream_verdict take_reads(struct stream *stream, const struct forward_request *forward,
                                       bool closed)
 {
+    if (forward->serial < stream->message)
+        return STREAM_REFUSED; /* overtaken by later reads, perhaps of the same connection */
+    stream->message = forward->serial;
     if (forward->previous_write > stream->taken)
         stream->broken = true;
     return closed || forward->previous_write > stream->taken ? STREAM_REFUSED : STREAM_TAKEN;

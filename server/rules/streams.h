@@ -40,7 +40,7 @@ struct stream {
     u64 session;     /* the taker's, of those writes; 0: none */
     bool resumed;    /* a write of this attempt was taken */
     bool broken;     /* a later one was refused: nothing more of this attempt */
-    u64 message;     /* of a build that does not number attempts: its newest FORWARD */
+    u64 message;     /* its newest FORWARD of reads; of any kind if it numbers no attempts */
 };
 
 struct streams {

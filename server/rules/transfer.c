@@ -67,6 +67,7 @@ bool transfer_may_succeed_later(enum transfer_result result)
     case MEMBER_IN_CHANGE:
     case MEMBER_LAST:
     case MEMBER_NO_QUORUM:
+    case MEMBER_NO_SPACE:
     case MEMBER_TOO_MANY:
     case MEMBER_ADDRESS_TAKEN:
     case MEMBER_ADDRESS_BAD:

@@ -59,7 +59,8 @@
     X(MEMBER_ADDRESS_TAKEN)  \
     X(MEMBER_ADDRESS_BAD)    \
     X(MEMBER_WAIT)           \
-    X(MEMBER_TOO_OLD)
+    X(MEMBER_TOO_OLD)        \
+    X(MEMBER_NO_SPACE)
 
 enum transfer_result {
 #define X(name) name,

@@ -66,6 +66,10 @@ START_TEST(identities_register__each_start_once)
     ck_assert_uint_eq(identities_register(&raft, &leadership), 0); /* nothing is applied */
     apply_all();
     for (server_id id = 1; id <= 3; id++) {
+        if (id != raft.self) { /* not before it has replied to this leader */
+            ck_assert(!identities_must_register(&raft, &leadership));
+            peer(id)->contact_ns++;
+        }
         ck_assert(identities_must_register(&raft, &leadership));
         u64 index = identities_register(&raft, &leadership);
         ck_assert_uint_eq(index, raft.log.last_index);
@@ -288,7 +292,7 @@ START_TEST(trust_settle__its_vote_is_spent_before_it_votes_again)
     ck_assert_int_eq(trust_settle(&raft), STANDING_SAME);
     /* Who does not know of it yet has nothing to say any more; who does may have. */
     struct message told = {.kind = MESSAGE_UNRECOGNISED, .from = 3, .to = 2};
-    told.as.unrecognised = (struct unrecognised){999, 1, DISTRUST_OTHER_DIRECTORY, 0};
+    told.as.unrecognised = (struct unrecognised){999, 1, DISTRUST_SET_BACK, 0, 0, 0};
     ck_assert(!trust_unrecognised(&raft, &told));
     told.as.unrecognised.readmitted = 2;
     ck_assert(trust_unrecognised(&raft, &told));

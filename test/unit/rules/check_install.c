@@ -65,7 +65,7 @@ START_TEST(raft_refuse__a_stale_snapshot)
     ck_assert_int_eq(check_term(&raft, &message, false), TERM_STALE);
     raft_refuse(&raft, &message, &reply);
     ck_assert_int_eq(reply.as.install_reply.result, INSTALL_REFUSED_TERM);
-    ck_assert_uint_eq(reply.as.install_reply.round, 7);
+    ck_assert_uint_eq(reply.as.install_reply.round, 0);
     message_release(&message);
     release();
 }

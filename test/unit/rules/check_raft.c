@@ -228,7 +228,7 @@ START_TEST(raft_refuse__every_request_with_a_reply_gets_a_no_in_our_term)
     ck_assert_int_eq(reply.kind, MESSAGE_APPEND_ENTRIES_REPLY);
     ck_assert_int_eq(reply.as.append_reply.result, APPEND_REFUSED_TERM);
     ck_assert_uint_eq(reply.as.append_reply.match_index, 0);
-    ck_assert_uint_eq(reply.as.append_reply.round, 12);
+    ck_assert_uint_eq(reply.as.append_reply.round, 0);
     reply = refusal_of(MESSAGE_FORWARD);
     ck_assert_int_eq(reply.kind, MESSAGE_FORWARD_REPLY);
     ck_assert_int_eq(reply.as.forward_reply.result, FORWARD_NOT_LEADER);

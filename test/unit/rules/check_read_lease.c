@@ -2,6 +2,7 @@
 #include "server/rules/read_lease.h"
 
 #include "server/rules/election.h"
+#include "server/rules/install.h"
 #include "server/rules/transfer.h"
 #include "test/unit/support/leader_unit.h"
 
@@ -183,9 +184,40 @@ START_TEST(read_lease__no_promise_is_longer_than_a_start_remembers)
 }
 END_TEST
 
+START_TEST(read_lease__lowered_during_a_round)
+{
+    lead_with_leases();
+    (void)sent_to(2, T_BEGIN); /* lost */
+    raft.lease_ns = 10 * T_MS;
+    struct message request = sent_to(2, T_BEGIN + 50 * T_MS);
+    struct message reply = reply_to(&request, APPEND_ACCEPTED);
+    reply.as.append_reply.promised = true;
+    replicate_reply(&raft, peer(2), &reply, T_BEGIN + 51 * T_MS);
+    ck_assert(covered(T_BEGIN + 52 * T_MS));
+    ck_assert(!covered(T_BEGIN + 60 * T_MS));
+    release();
+}
+END_TEST
+
+/* Older releases echo the round of a request that they refuse for its term. */
+START_TEST(reads__a_refusal_of_an_earlier_term_confirms_nothing)
+{
+    lead(3, "1", 2);
+    struct message append = {.as.append_reply = {.result = APPEND_REFUSED_TERM, .round = 30}};
+    struct message install = {.as.install_reply = {.result = INSTALL_REFUSED_TERM, .round = 30}};
+    replicate_reply(&raft, peer(2), &append, T_BEGIN + T_MS);
+    install_reply(&raft, peer(3), &install, T_BEGIN + T_MS);
+    ck_assert_uint_eq(reads_confirmed_round(&raft, &leadership), 0);
+    ck_assert(!progress_has_replied(&leadership, peer(2)));
+    ck_assert(!progress_has_replied(&leadership, peer(3)));
+    release();
+}
+END_TEST
+
 UNIT_MAIN("read_lease", read_lease__counts_from_before_the_question,
           read_lease__counts_from_the_first_message_of_a_round, read_lease__needs_a_quorum,
           read_lease__ends_when_leadership_is_handed_over,
           read_lease__who_has_promised_votes_for_nobody_else,
           read_lease__who_has_promised_does_not_vote_for_itself,
-          read_lease__no_promise_is_longer_than_a_start_remembers)
+          read_lease__no_promise_is_longer_than_a_start_remembers,
+          read_lease__lowered_during_a_round, reads__a_refusal_of_an_earlier_term_confirms_nothing)
