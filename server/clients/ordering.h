@@ -14,6 +14,7 @@
 struct ordering {
     u32 reads;
     u32 writes;
+    bool after_write; /* of the newest read */
 };
 
 static inline bool ordering_may_write(const struct ordering *ordering)
@@ -24,7 +25,11 @@ static inline bool ordering_may_write(const struct ordering *ordering)
 /* Counts the command as in flight and sets its `after_write`. */
 static inline void ordering_submit(struct ordering *ordering, struct command *command)
 {
-    command->after_write = command->class == COMMAND_READ && ordering->writes > 0;
+    if (command->class == COMMAND_READ) {
+        /* A leader may hold a marked read, so the reads that follow it are marked as well. */
+        bool follows_marked = ordering->reads > 0 && ordering->after_write;
+        command->after_write = ordering->after_write = ordering->writes > 0 || follows_marked;
+    }
     ordering->reads += command->class == COMMAND_READ;
     ordering->writes += command->class == COMMAND_WRITE;
 }

@@ -348,6 +348,8 @@ static bool is_later(const struct command *a, const struct command *b)
         return a->serial > b->serial;
     if (a->arrived_ns != b->arrived_ns)
         return a->arrived_ns > b->arrived_ns;
+    if (a->arrival != b->arrival)
+        return a->arrival - b->arrival < UINT32_MAX / 2;
     return !command_goes_once(a) && command_goes_once(b);
 }
 

@@ -58,6 +58,7 @@ struct command {
     u64 wait_index; /* free for whoever holds the command: the log index that it waits for */
     u64 wait_round; /* the same for a confirming round */
     u32 answer_size; /* bytes, for answer_all */
+    u32 arrival;     /* order in which the server took its commands; wraps around */
 };
 
 struct command_sink_ops {

@@ -16,16 +16,27 @@ struct command *own_writes_take_writer(struct server *server, struct leader_pend
     return writer != NULL ? writer : command_list_take_write(&server->parked, serial);
 }
 
+/* Serials deduplicate only within a session, so a write that a leader may already have taken must
+ * never be retried in another. */
+static bool session_has_ended(const struct raft *raft, const struct command *command)
+{
+    return command->again && command->session != raft_own_session(raft);
+}
+
+bool own_writes_is_passed(const struct server *server, const struct command *command)
+{
+    return raft_has_passed(&server->raft, command->serial) ||
+           session_has_ended(&server->raft, command);
+}
+
 bool own_writes_end_passed(struct server *server, struct command *command)
 {
     if (command->class != COMMAND_WRITE || command->forwarded)
         return false;
-    bool passed = raft_has_passed(&server->raft, command->serial);
-    /* Another start of this server id has ended the session: nobody can say any more. */
-    bool ended = command->again && raft_own_session(&server->raft) == 0;
-    if (!passed && !ended)
+    if (!own_writes_is_passed(server, command))
         return false;
-    bool skipped = passed && command->serial <= server->skipped_serial;
+    bool ended = session_has_ended(&server->raft, command);
+    bool skipped = !ended && command->serial <= server->skipped_serial;
     server->answers_lost += skipped;
     /* What was executed has been answered; this one was refused, and its taker was not told. */
     command->again = ended;

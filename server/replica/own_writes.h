@@ -20,4 +20,8 @@ bool own_writes_end_passed(struct server *server, struct command *command);
 /* A snapshot has taken the place of entries that were not applied here. */
 void own_writes_note_skipped(struct server *server);
 
+/* Whether the log can no longer execute this write of a local client: a later write of its session
+ * was applied, or the session has ended. */
+bool own_writes_is_passed(const struct server *server, const struct command *command);
+
 #endif

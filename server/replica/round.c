@@ -77,6 +77,7 @@ static void number_commands(struct server *server, struct command_list *commands
         if (command_goes_once(command))
             server->write_serial++;
         command->serial = server->write_serial;
+        command->arrival = ++server->arrivals;
     }
 }
 

@@ -3,6 +3,7 @@
 
 #include "common/memory.h"
 #include "server/requests/forward_format.h"
+#include "server/requests/parked.h"
 
 enum {
     CLOSED_PART = 4 /* of an election timeout: so long it waits before it takes over */
@@ -226,6 +227,67 @@ static void take_back_writes(struct forwarding *forwarding, u64 serial, struct c
     begin_attempt(forwarding);
 }
 
+/* Takes back the reads of this call and of all later ones, which must not take effect before them.
+ * Deferred reads may precede any batch, so they take all batches with them. */
+static void take_back_reads(struct forwarding *forwarding, u64 call, struct command_list *again)
+{
+    bool all = forwarding->deferred.first != NULL;
+    struct command_list back = {0};
+    struct forward_batch *before = NULL;
+    struct forward_batch *next;
+    for (struct forward_batch *batch = forwarding->first; batch != NULL; batch = next) {
+        next = batch->next;
+        if (batch->writes || (batch->call < call && !all)) {
+            before = batch;
+            continue;
+        }
+        command_list_merge(&back, &batch->commands);
+        memory_free(take_behind(forwarding, before));
+    }
+    command_list_merge(&back, &forwarding->deferred);
+    command_list_merge(again, &back);
+}
+
+/* Whether the list, which is in arrival order, has an earlier command of the read's connection. */
+static bool has_predecessor(const struct command_list *list, const struct command *read)
+{
+    for (const struct command *c = list->first; c != NULL && c->serial <= read->serial;
+         c = c->next) {
+        if (c->owner == read->owner)
+            return c->slot < read->slot;
+    }
+    return false;
+}
+
+/* Whether an earlier command of the read's connection has no reply yet. Searches the batches before
+ * `end`, or all if that is NULL. Without a fault or a transfer, every list searched is empty. */
+static bool is_blocked(const struct forwarding *forwarding, const struct forward_batch *end,
+                       const struct command *read)
+{
+    if (read->owner == NULL)
+        return false;
+    if (has_predecessor(&forwarding->deferred, read) ||
+        (read->after_write && has_predecessor(&forwarding->open, read)))
+        return true;
+    for (const struct forward_batch *batch = forwarding->first; batch != end; batch = batch->next) {
+        if ((!batch->writes || read->after_write) && has_predecessor(&batch->commands, read))
+            return true;
+    }
+    return false;
+}
+
+static bool may_retry_deferred(const struct forwarding *forwarding)
+{
+    const struct command *oldest = forwarding->deferred.first;
+    return oldest != NULL && !is_blocked(forwarding, NULL, oldest);
+}
+
+void forwarding_retry_deferred(struct forwarding *forwarding, struct command_list *again)
+{
+    if (may_retry_deferred(forwarding))
+        take_back_reads(forwarding, 0, again);
+}
+
 /* Ends a batch whose commands may or may not have been executed. */
 static void lose_batch(struct forward_batch *batch, const struct forwarding_outcome *outcome)
 {
@@ -250,6 +312,7 @@ static void lose_all(struct forwarding *forwarding, const struct forwarding_outc
     while (forwarding->first != NULL)
         lose_batch(take_behind(forwarding, NULL), outcome);
     command_list_merge(outcome->again, &forwarding->open);
+    command_list_merge(outcome->again, &forwarding->deferred);
     forwarding_take_back(forwarding, outcome->again); /* these were never in a message */
     begin_attempt(forwarding);
 }
@@ -295,6 +358,8 @@ static bool answer_batch(struct forwarding *forwarding, struct forward_batch *ba
                      at[ANSWER_HEADER_SIZE] != '-';
         if (command != NULL && (is_open || waits)) {
             leave_open(forwarding, command, batch->deadline_ns);
+        } else if (command != NULL && !batch->writes && is_blocked(forwarding, batch, command)) {
+            parked_put(&forwarding->deferred, command);
         } else if (command != NULL) {
             outcome->answer(outcome->context, command, at + ANSWER_HEADER_SIZE, size);
         }
@@ -334,9 +399,7 @@ static void refused_batch(struct forwarding *forwarding, struct forward_batch *b
         take_back_writes(forwarding, from != 0 ? from : batch->commands.first->serial, again);
         return;
     }
-    (void)take_call(forwarding, batch->call);
-    command_list_merge(again, &batch->commands);
-    memory_free(batch);
+    take_back_reads(forwarding, batch->call, again);
     if (from != 0 && of_this_attempt)
         take_back_writes(forwarding, from, again);
 }
@@ -353,6 +416,8 @@ bool forwarding_replied(struct forwarding *forwarding, const struct message *rep
             return true; /* the rest is on its way */
         if (batch->commands.first != NULL && batch->session != 0)
             lose_all(forwarding, outcome); /* what follows must not go before it */
+        else if (batch->commands.first != NULL && !batch->writes)
+            take_back_reads(forwarding, batch->call, outcome->again);
         else
             lose_batch(take_call(forwarding, reply->call), outcome);
         return true;
@@ -368,7 +433,13 @@ void forwarding_unsent(struct forwarding *forwarding, u64 call,
 {
     static const struct forward_reply nothing_known;
     struct forward_batch *batch = find_call(forwarding, call);
-    if (batch != NULL)
+    if (batch == NULL)
+        return;
+    /* If the leader took these writes in an earlier attempt, it sees no gap and may execute the
+     * batches that follow. */
+    if (batch->commands.last->again)
+        lose_all(forwarding, outcome);
+    else
         refused_batch(forwarding, batch, &nothing_known, outcome->again);
 }
 
@@ -394,6 +465,8 @@ void forwarding_expire(struct forwarding *forwarding, u64 now_ns,
 
 u64 forwarding_deadline_ns(const struct forwarding *forwarding)
 {
+    if (may_retry_deferred(forwarding))
+        return 1; /* at once */
     u64 until_ns = forwarding->closed_until_ns != 0 ? forwarding->closed_until_ns : UINT64_MAX;
     if (forwarding->session_until_ns != 0)
         until_ns = u64_min(until_ns, forwarding->session_until_ns);

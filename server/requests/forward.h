@@ -20,6 +20,10 @@
  * a higher attempt, too, so that the one given up can arrive too late only. The message of reads
  * that must see a write names the newest write under way.
  *
+ * A command without a reply may be sent again, and then takes effect later. So the reply to a read
+ * is used only if all earlier commands of its connection have theirs. Otherwise the read is
+ * deferred until they do, and is then sent again, along with the reads that follow it.
+ *
  * How commands and answers lie in a message is said in forward_format.h.
  *
  * Thread: the server's. */
@@ -61,6 +65,8 @@ struct forwarding {
                                    will tell, by wait_round at the latest */
     struct command_list writes; /* of this pile, not yet in a message */
     struct command_list reads;
+    struct command_list deferred; /* reads whose reply overtook a command of their connection */
+    server_id reconnected; /* the leader, between its new connection and the first message on it */
     u64 closed_until_ns; /* nothing more is sent, and what is under way is waited for until then; 0:
                             not so */
     u64 session_until_ns; /* until then nothing is sent, since this start is about to get its
@@ -114,6 +120,9 @@ struct command *forwarding_take_executed(struct forwarding *forwarding, u64 seri
 void forwarding_unsent(struct forwarding *forwarding, u64 call,
                        const struct forwarding_outcome *outcome);
 
+/* Moves the deferred reads into `again` once the oldest has nothing left to wait for. */
+void forwarding_retry_deferred(struct forwarding *forwarding, struct command_list *again);
+
 /* Fails what has waited beyond its deadline. */
 void forwarding_expire(struct forwarding *forwarding, u64 now_ns,
                        const struct forwarding_outcome *outcome);
@@ -152,8 +161,8 @@ bool forward_is_sound(const struct message *request);
 
 /* Turns a FORWARD into commands whose answers, once all are there, become a FORWARD_REPLY, staged
  * in `outbox`: one, or as many as it takes when one may not hold more than `bytes_max`. A single
- * answer larger than that is replaced by an error that says so. On malformed bytes returns false,
- * and no command. */
+ * answer larger than that is left to the sender's own log if it is a write's with a session, and is
+ * otherwise replaced by an error. On malformed bytes returns false, and no command. */
 WARN_UNUSED bool forward_unpack(struct raft *raft, const struct message *request, u64 now_ns,
                                 u64 bytes_max, struct outbox *outbox,
                                 struct command_list *commands);

@@ -101,26 +101,6 @@ static void keep_answer(struct unpacked_batch *batch, u64 slot, const void *answ
     end_answer(batch);
 }
 
-static void batch_answer(struct command_sink *sink, struct command *command, const u8 *answer,
-                         size_t size)
-{
-    struct unpacked_batch *batch = CONTAINER_OF(sink, struct unpacked_batch, sink);
-    if (command->slot < batch->count) { /* else its taker sends it again */
-        struct buffer error;
-        buffer_init(&error);
-        if (size + ANSWER_HEADER_SIZE > batch->bytes_max) {
-            value_error(&error, "ERR the command was executed, but its answer is too large to be "
-                                "forwarded: ask the leader itself");
-            answer = error.data;
-            size = error.size;
-        }
-        keep_answer(batch, command->slot, answer, size);
-        buffer_deinit(&error);
-        send_answers(batch);
-    }
-    batch_done_with(batch, command);
-}
-
 /* The taker of a write with a session finds out by its own log, or from the next leader. */
 static void leave_open(struct unpacked_batch *batch, struct command *command)
 {
@@ -132,6 +112,31 @@ static void leave_open(struct unpacked_batch *batch, struct command *command)
         to->size += ANSWER_HEADER_SIZE;
         if (is_next)
             end_answer(batch);
+        send_answers(batch);
+    }
+    batch_done_with(batch, command);
+}
+
+static void batch_answer(struct command_sink *sink, struct command *command, const u8 *answer,
+                         size_t size)
+{
+    struct unpacked_batch *batch = CONTAINER_OF(sink, struct unpacked_batch, sink);
+    bool too_large = size + ANSWER_HEADER_SIZE > batch->bytes_max;
+    if (too_large && command->class == COMMAND_WRITE && command->session != 0) {
+        leave_open(batch, command); /* an error would suggest that it was not executed */
+        return;
+    }
+    if (command->slot < batch->count) { /* else its taker sends it again */
+        struct buffer error;
+        buffer_init(&error);
+        if (too_large) {
+            value_error(&error, "ERR the command was executed, but its answer is too large to be "
+                                "forwarded: ask the leader itself");
+            answer = error.data;
+            size = error.size;
+        }
+        keep_answer(batch, command->slot, answer, size);
+        buffer_deinit(&error);
         send_answers(batch);
     }
     batch_done_with(batch, command);

@@ -63,8 +63,7 @@ void follow_take_forward_reply(struct server *server, struct forwarding *forward
 static void end_passed(struct server *server, struct forwarding *forwarding)
 {
     struct command *first;
-    while ((first = forwarding->open.first) != NULL &&
-           raft_has_passed(&server->raft, first->serial)) {
+    while ((first = forwarding->open.first) != NULL && own_writes_is_passed(server, first)) {
         first = command_list_take(&forwarding->open);
         if (!own_writes_end_passed(server, first))
             UNREACHABLE();
@@ -76,6 +75,7 @@ void follow_forward(struct server *server, struct forwarding *forwarding, u64 no
     if (forwarding_has_outlived(forwarding, now_ns))
         follow_forwarding_lost(server, forwarding);
     end_passed(server, forwarding);
+    forwarding_retry_deferred(forwarding, &server->parked);
     bool holds = forwarding_awaits_session(forwarding, &server->raft, now_ns) ||
                  server->raft.leader == SERVER_NONE || forwarding_is_closed(forwarding);
     if (!holds && server->parked.first != NULL) {
@@ -111,6 +111,18 @@ void follow_forwarding_lost(struct server *server, struct forwarding *forwarding
 {
     struct forwarding_outcome outcome = outcome_of(server);
     forwarding_lost(forwarding, &outcome);
+}
+
+void follow_note_mail(struct server *server, const struct mail *mail)
+{
+    struct forwarding *forwarding = &server->forwarding;
+    if (mail->kind == MAIL_MET && mail->as.met.peer == server->raft.leader)
+        forwarding->reconnected = mail->as.met.peer;
+    if (!mail_is_message(mail) || mail->as.message.from != forwarding->reconnected)
+        return;
+    if (forwarding->first != NULL && forwarding->reconnected == server->raft.leader)
+        follow_forwarding_lost(server, forwarding);
+    forwarding->reconnected = SERVER_NONE;
 }
 
 void follow_forward_unsent(struct server *server, struct forwarding *forwarding, u64 call)

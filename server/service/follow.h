@@ -35,4 +35,8 @@ void follow_forwarding_lost(struct server *server, struct forwarding *forwarding
 /* The message with this call was certainly never sent. */
 void follow_forward_unsent(struct server *server, struct forwarding *forwarding, u64 call);
 
+/* To be called with every mail. When the leader reconnects, replies may have been lost: the
+ * forwarded commands are sent again once a message shows that the new connection is in use. */
+void follow_note_mail(struct server *server, const struct mail *mail);
+
 #endif

@@ -5,6 +5,7 @@
 #include "server/replica/install.h"
 #include "server/roles/identity.h"
 #include "server/roles/term.h"
+#include "server/service/follow.h"
 
 /* Returns whether that was all that the mail means. */
 static bool is_alike(struct server *server, struct leader_pending *lead, const struct mail *mail,
@@ -66,6 +67,7 @@ static enum term_verdict look_at_message(struct server *server, struct leader_pe
 enum term_verdict housekeeping(struct server *server, struct leader_pending *lead,
                                const struct mail *mail, u64 now_ns)
 {
+    follow_note_mail(server, mail);
     if (mail_is_message(mail))
         return look_at_message(server, lead, &mail->as.message, now_ns);
     return is_alike(server, lead, mail, now_ns) ? TERM_IGNORE : TERM_CURRENT;

@@ -43,7 +43,7 @@ static void pass_on_others(struct server *server, struct command_list *commands)
     struct command *command;
     while ((command = command_list_take(commands)) != NULL) {
         if (!command->forwarded) {
-            command_list_put(&own, command);
+            parked_put(&own, command); /* reads that were held are out of arrival order */
             continue;
         }
         streams_give_back(&server->raft.streams, command->taker, command->serial);

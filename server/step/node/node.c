@@ -188,6 +188,7 @@ static void tell_news(struct step_node *node, const struct snapshot_result *resu
 static void tell_mail(struct step_node *node, struct mail *mail)
 {
     struct step_event event = event_of(node, ON_STOP);
+    follow_note_mail(node->server, mail);
     switch (mail->kind) {
     case MAIL_PRE_VOTE:
     case MAIL_PRE_VOTE_REPLY:

@@ -2,6 +2,7 @@
  * leader is lost, or knows no answer. */
 #include "server/requests/forward.h"
 
+#include "server/clients/ordering.h"
 #include "test/unit/support/rules_unit.h"
 
 enum { SESSION = 9, DEADLINE_NS = 100 };
@@ -42,6 +43,7 @@ static void put_write(u64 serial)
     block_release(block);
     struct command *command = command_create(COMMAND_WRITE, body, &client);
     command->slot = command->serial = serial;
+    command->owner = &client;
     forwarding_put(&forwarding, command);
 }
 
@@ -164,7 +166,97 @@ START_TEST(forwarding_replied__the_own_log_was_first)
 }
 END_TEST
 
+static const u8 one_reply[] = {3, 0, 0, 0, '_', '\r', '\n'};
+
+/* Forwards a read that follows the two writes, in a message of its own. Returns the call. */
+static u64 send_read(void *connection, u32 slot, bool after_write)
+{
+    struct command *read = command_create(COMMAND_READ, command_order_body(0), &client);
+    read->owner = connection;
+    read->slot = read->arrival = slot;
+    read->serial = 2;
+    read->after_write = after_write;
+    forwarding_put(&forwarding, read);
+    stage();
+    return message.call;
+}
+
+static void expect_retried(u64 slot)
+{
+    ck_assert_ptr_nonnull(again.first);
+    ck_assert_uint_eq(again.first->slot, slot);
+    command_destroy(command_list_take(&again));
+}
+
+START_TEST(forwarding_replied__a_read_waits_for_the_writes_of_its_connection)
+{
+    begin();
+    reply_to(send_read(&client, 3, true), 1, one_reply, sizeof(one_reply));
+    ck_assert_uint_ne(answered, 3);
+    reply_to(send_read(&taker, 9, true), 1, one_reply, sizeof(one_reply));
+    ck_assert_uint_eq(answered, 9); /* another connection is not held up */
+    execute(1);
+    ck_assert_uint_eq(forwarding_deadline_ns(&forwarding), DEADLINE_NS);
+    execute(2);
+    ck_assert_uint_eq(forwarding_deadline_ns(&forwarding), 1);
+    forwarding_retry_deferred(&forwarding, &again);
+    expect_retried(3);
+    end();
+}
+END_TEST
+
+START_TEST(forwarding_unsent__later_reads_are_retried_with_an_earlier_one)
+{
+    begin();
+    execute(1);
+    execute(2);
+    u64 first = send_read(&client, 3, false);
+    reply_to(send_read(&client, 4, false), 1, one_reply, sizeof(one_reply));
+    (void)send_read(&client, 5, false);
+    forwarding_unsent(&forwarding, first, &outcome);
+    for (u64 slot = 3; slot <= 5; slot++)
+        expect_retried(slot);
+    end();
+}
+END_TEST
+
+START_TEST(forwarding_unsent__a_write_after_an_unsent_retry_may_be_executed)
+{
+    begin();
+    forwarding_lost(&forwarding, &outcome);
+    command_list_move(&forwarding.writes, &again);
+    stage();
+    u64 retry = message.call;
+    put_write(3);
+    stage();
+    forwarding_unsent(&forwarding, retry, &outcome);
+    ck_assert(again.last->again);
+    for (u64 slot = 1; slot <= 3; slot++)
+        expect_retried(slot);
+    end();
+}
+END_TEST
+
+START_TEST(ordering_submit__marks_the_reads_that_follow_a_marked_read)
+{
+    struct ordering ordering = {.writes = 1};
+    struct command read = {.class = COMMAND_READ};
+    ordering_submit(&ordering, &read);
+    ordering_complete(&ordering, COMMAND_WRITE);
+    ordering_submit(&ordering, &read);
+    ck_assert(read.after_write);
+    ordering_complete(&ordering, COMMAND_READ);
+    ordering_complete(&ordering, COMMAND_READ);
+    ordering_submit(&ordering, &read);
+    ck_assert(!read.after_write);
+}
+END_TEST
+
 UNIT_MAIN("forward_again", forwarding_lost__what_was_open_goes_again_in_order,
           forwarding_lost__writes_go_again_under_their_serials,
           forwarding_replied__what_the_leader_cannot_answer_waits_for_the_own_log,
-          forwarding_replied__the_own_log_was_first)
+          forwarding_replied__the_own_log_was_first,
+          forwarding_replied__a_read_waits_for_the_writes_of_its_connection,
+          forwarding_unsent__later_reads_are_retried_with_an_earlier_one,
+          forwarding_unsent__a_write_after_an_unsent_retry_may_be_executed,
+          ordering_submit__marks_the_reads_that_follow_a_marked_read)
