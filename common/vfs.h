@@ -91,6 +91,8 @@ void vfs_posix_destroy(struct vfs *vfs);
 struct vfs *vfs_memory_create(u64 bytes_max);
 /* NULL is a no-op. */
 void vfs_memory_destroy(struct vfs *vfs);
+/* Releases a lock, as the exit of a process does on a real file system. */
+void vfs_memory_unlock(struct vfs *vfs, const char *path);
 
 /* What an errno means to who uses a file system. */
 enum error_code vfs_error_code(int error_number);

@@ -522,3 +522,13 @@ void vfs_memory_destroy(struct vfs *vfs)
     mutex_deinit(&ram->lock);
     memory_free(ram);
 }
+
+void vfs_memory_unlock(struct vfs *vfs, const char *path)
+{
+    struct ram *ram = ram_of(vfs);
+    mutex_lock(&ram->lock);
+    struct node *node = find(ram, path);
+    if (node != NULL)
+        node->locked = false;
+    mutex_unlock(&ram->lock);
+}

@@ -11,7 +11,7 @@
  *                      "server 2 127.0.0.1:7002\n"
  *                      "server 3 127.0.0.1:7003\n";
  *     options.data = "data/1";
- *     options.founding = MAILRAFT_FOUND;
+ *     options.founding = MAILRAFT_AUTO;
  *     options.machine = &counter;
  *     struct mailraft *server;
  *     if (mailraft_create(&options, &server, &error) == MAILRAFT_OK &&
@@ -111,8 +111,12 @@ enum mailraft_founding {
     MAILRAFT_FOUND,    /* this server founds the cluster. On ONE server, at the very first start */
     MAILRAFT_JOIN,     /* a blank one, which waits for the cluster that another server founds */
     MAILRAFT_RESTORE,  /* as FOUND, with the state in `from`, a file made by raftctl backup */
-    MAILRAFT_SALVAGE   /* as FOUND, a cluster of this server alone, with all that is in `from`: its
+    MAILRAFT_SALVAGE,  /* as FOUND, a cluster of this server alone, with all that is in `from`: its
                         * directory in a cluster that has lost its majority for good */
+    /* The same on every server, at every start. A blank directory joins the cluster that it meets;
+     * if ALL configured servers run and are blank, the lowest ID bootstraps. A single server
+     * bootstraps at once, but mailraft_start allows that only on a loopback address. */
+    MAILRAFT_AUTO
 };
 
 /* To what an operator has agreed, for MAILRAFT_SALVAGE; mailraft_make tells what it means. */

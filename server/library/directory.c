@@ -18,7 +18,7 @@
 
 enum { PATH_BYTES = 4096 };
 
-static u32 seed_crc(const struct configuration *configuration)
+u32 making_seed_crc(const struct configuration *configuration)
 {
     struct buffer encoded;
     buffer_init(&encoded);
@@ -67,7 +67,8 @@ static struct metadata new_identity(const struct making *making)
     const struct settings_values *values = &making->settings->values;
     struct metadata identity = {.self = making->self->id,
                                 .directory_id = rng_entropy(),
-                                .seed_crc = seed_crc(&values->configuration)};
+                                .seed_crc = making_seed_crc(&values->configuration),
+                                .origin.automatic = making->automatic};
     (void)snprintf(identity.cluster_id, sizeof(identity.cluster_id), "%s", values->cluster_id);
     return identity;
 }
@@ -85,15 +86,8 @@ static enum error_code open_new_directory(struct making *making, struct error *e
 static struct configuration new_configuration(const struct configuration *members,
                                               const struct metadata *identity)
 {
-    struct configuration configuration = *members;
-    int position = configuration_position(&configuration, identity->self);
-    ASSERT(position >= 0);
-    configuration.members[position].directory_id = identity->directory_id;
-    configuration.feature = FEATURE_NEWEST;
-    do
-        configuration.incarnation = rng_entropy();
-    while (configuration.incarnation == 0);
-    return configuration;
+    return bootstrap_configuration(members, identity->self, identity->directory_id, FEATURE_NEWEST,
+                                   rng_entropy() | 1);
 }
 
 /* What is still to be done for a cluster that was founded just now. */
@@ -126,6 +120,14 @@ static enum error_code found_with_state(struct making *making, const struct meta
     return code;
 }
 
+void making_initial_users(const void *context, struct machine *machine,
+                          const struct machine_context *entry)
+{
+    const struct settings_values *values = context;
+    machine->ops->pass_time(machine, entry);
+    kv_give_users(machine, written_users_salt(values->users, values->requirepass, entry->id.index));
+}
+
 /* A snapshot takes the place of entry 1, so that there is no moment with only some of the users. */
 static enum error_code found_with_users(struct making *making, struct metadata *identity,
                                         const struct configuration *configuration,
@@ -140,8 +142,7 @@ static enum error_code found_with_users(struct making *making, struct metadata *
     const struct machine_context context = {
         .id = head.last, .time_ns = head.time_ns, .level = configuration->feature};
     struct machine *machine = kv_create();
-    machine->ops->pass_time(machine, &context);
-    kv_give_users(machine, written_users_salt(values->users, values->requirepass, head.last.index));
+    making_initial_users(values, machine, &context);
     enum error_code code = found_with_state(making, identity, &head, machine, error);
     machine->ops->destroy(machine);
     return code;
@@ -171,21 +172,25 @@ static enum error_code bootstrap(struct making *making, struct error *error)
 static enum error_code init(struct making *making, struct error *error)
 {
     const struct settings_values *values = &making->settings->values;
+    if (values->configuration.count == 1 && making->automatic)
+        return bootstrap(making, error);
     if (values->configuration.count == 1)
-        return error_set(error, ERROR_CONFIG,
-                         "the configuration has one server, and a directory made with --init waits "
-                         "for others: make it with --bootstrap");
+        return error_set(
+            error, ERROR_CONFIG,
+            "the configuration has one server, so there is no cluster to join: list the "
+            "other members, or use MAILRAFT_FOUND (--bootstrap)");
     struct metadata identity = new_identity(making);
     struct storage_options options = {.segment_bytes = values->segment_bytes};
     enum error_code code = open_new_directory(making, error);
     if (code == ERROR_NONE)
         code = storage_init(making->vfs, &options, &identity, NULL, error);
     if (code == ERROR_NONE)
-        buffer_append_format(making->told,
-                             "%s is ready for server %" PRIu32
-                             ", and joins cluster %s when it meets it; "
-                             "one of the others must have been made with --bootstrap\n",
-                             making->data, making->self->id, values->cluster_id);
+        buffer_append_format(
+            making->told,
+            "%s is ready for server %" PRIu32 ", and joins cluster %s when it meets it%s\n",
+            making->data, making->self->id, values->cluster_id,
+            making->automatic ? "; if all servers are new, they bootstrap it once all of them run"
+                              : "");
     return code;
 }
 
@@ -255,6 +260,10 @@ static enum error_code restore_from(struct making *making, struct vfs *from, con
     if (code != ERROR_NONE)
         return code;
     configuration.index = recovery_index(making, info.last.index);
+    u8 checksum[sizeof(info.checksum)];
+    store_u32(checksum, info.checksum);
+    identity.origin.restore_id = crc32c(identity.seed_crc, checksum, sizeof(checksum)) | 1;
+    identity.origin.provisional_index = configuration.index;
     code = open_new_directory(making, error);
     if (code == ERROR_NONE)
         code = storage_restore(making->vfs, &options, &identity, &configuration, from, name, &info,
@@ -434,7 +443,10 @@ static struct configuration configuration_of_one(const struct making *making,
     enum error_code code =
         configuration_add(&alone, self->id, self->peer_address, self->client_address, &error);
     ASSERT(code == ERROR_NONE); /* it stands in cluster.conf */
-    return new_configuration(&alone, identity);
+    struct configuration configuration = new_configuration(&alone, identity);
+    configuration.highest_id = alone.highest_id;
+    configuration.unused_count = 0;
+    return configuration;
 }
 
 static enum error_code found_alone(struct making *making, const struct salvage *salvage,

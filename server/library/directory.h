@@ -24,11 +24,20 @@ struct making {
     const struct machine *empty; /* of the kind whose states are read */
     const char *from;            /* a snapshot's file, or the directory of a lost cluster */
     struct consent consent;
+    bool automatic;      /* making_init: with permission to bootstrap (rules/bootstrap.h) */
     struct buffer *told; /* what people should know is appended: sentences, a line each */
     /* restore: how far it is; NULL: nobody wants to know. As options.progress in mailraft.h */
     void (*progress)(void *context, u64 done, u64 total);
     void *context;
 };
+
+/* The checksum by which blank servers compare their `server` lines. */
+u32 making_seed_crc(const struct configuration *configuration);
+
+/* For server_world.initial_state: creates the users of the `user` lines. `context` is a struct
+ * settings_values. */
+void making_initial_users(const void *context, struct machine *machine,
+                          const struct machine_context *entry);
 
 /* Whether a directory can be made there: it is not there yet, or empty. Errors: ERROR_EXISTS,
  * ERROR_IO. */

@@ -43,6 +43,7 @@ struct mailraft {
     u32 posting;      /* so many threads use `server` to post mail, and nothing else */
     bool ended;       /* the server's thread has come to its end */
     bool removed;     /* from its cluster: it serves what is under way, until it is stopped */
+    bool reopening;   /* PHASE_STARTING of its own accord: to the program it is still running */
     bool end_wanted;  /* whoever starts it is to leave off */
     struct error end; /* why the server ended */
 

@@ -12,6 +12,7 @@
 #include "common/rng.h"
 #include "server/kv/kv_history.h"
 #include "server/kv/kv_users.h"
+#include "server/library/directory.h"
 #include "server/library/inside.h"
 #include "server/library/opening.h"
 #include "server/library/rewrite.h"
@@ -44,6 +45,7 @@ static void set_phase(struct mailraft *server, enum phase phase)
 {
     mutex_lock(&server->lock);
     server->phase = phase;
+    server->reopening = false;
     condition_broadcast(&server->changed);
     mutex_unlock(&server->lock);
 }
@@ -51,7 +53,8 @@ static void set_phase(struct mailraft *server, enum phase phase)
 bool mailraft_running(struct mailraft *server)
 {
     mutex_lock(&server->lock);
-    bool runs = server->phase == PHASE_RUNNING && !server->ended && !server->removed;
+    bool runs =
+        server->reopening || (server->phase == PHASE_RUNNING && !server->ended && !server->removed);
     mutex_unlock(&server->lock);
     return runs;
 }
@@ -123,7 +126,11 @@ static enum error_code open_server(struct mailraft *server, struct error *error)
                                  .removed = note_removed,
                                  .removed_context = server,
                                  .tell = tell_event,
-                                 .tell_context = server};
+                                 .tell_context = server,
+                                 .initial_members = &server->settings.values.configuration,
+                                 .initial_context = &server->settings.values};
+    if (server->options.machine == NULL && server->settings.values.users != NULL)
+        world.initial_state = making_initial_users;
     if (server->options.trace != NULL) {
         code = trace_file_open(&server->trace, server->options.trace, error);
         if (code != ERROR_NONE)
@@ -163,7 +170,10 @@ static enum error_code open_peers(struct mailraft *server, struct error *error)
     struct hello *identity = &options.identity;
     (void)snprintf(identity->cluster_id, sizeof(identity->cluster_id), "%s", metadata->cluster_id);
     identity->from = metadata->self;
-    identity->seed_crc = metadata->seed_crc;
+    /* Until the cluster exists, a mistake in the `server` lines can be corrected by a restart. */
+    identity->seed_crc = metadata->blank && metadata->origin.automatic
+                             ? making_seed_crc(options.configuration)
+                             : metadata->seed_crc;
     hello_show(identity, &server->server->raft.trust.own);
     options.newest = &server->server->raft.configuration;
     options.transport = server->options.transport;
@@ -208,11 +218,15 @@ static enum error_code open_clients(struct mailraft *server, struct error *error
                           error);
 }
 
+static bool reopen(struct mailraft *server);
+
 static void run(void *argument)
 {
     struct mailraft *server = argument;
     struct error end;
     (void)server_run(server->server, peers_transport(server->peers), &end);
+    if (server->server->must_reopen && reopen(server))
+        return;
     mutex_lock(&server->lock);
     server->end = end;
     server->ended = true;
@@ -319,6 +333,42 @@ static void close_all(struct mailraft *server)
 }
 
 /* ---- starting ---- */
+
+/* Restarts a server that has yielded to another restore (replica/founding.h). Runs on the old
+ * server thread, which detaches itself. Returns false if the program is stopping the server. */
+static bool reopen(struct mailraft *server)
+{
+    mutex_lock(&server->lock);
+    while (server->phase == PHASE_STARTING)
+        condition_wait(&server->changed, &server->lock);
+    bool may = server->phase == PHASE_RUNNING;
+    if (may)
+        server->phase = PHASE_STARTING;
+    server->reopening = may;
+    mutex_unlock(&server->lock);
+    if (!may)
+        return false;
+    thread_abandon(&server->thread);
+    struct vfs *memory = server->data == NULL ? server->vfs : NULL;
+    if (memory != NULL)
+        server->vfs = NULL;
+    close_all(server);
+    if (memory != NULL)
+        vfs_memory_unlock(memory, "LOCK");
+    server->vfs = memory;
+    struct error failure = {0};
+    enum error_code code = open_all(server, &failure);
+    if (code != ERROR_NONE) {
+        close_all(server);
+        mutex_lock(&server->lock);
+        server->end = failure;
+        server->reopening = false;
+        mutex_unlock(&server->lock);
+        tell_end(server);
+    }
+    set_phase(server, code == ERROR_NONE ? PHASE_RUNNING : PHASE_STOPPED);
+    return true;
+}
 
 enum mailraft_result mailraft_start(struct mailraft *server, struct mailraft_error *error)
 {

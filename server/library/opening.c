@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/address.h"
 #include "common/clock.h"
 #include "common/credentials.h"
 #include "server/kv/kv.h"
@@ -83,6 +84,7 @@ enum error_code opening_make(struct mailraft *server, struct buffer *told, struc
                             .from = options->from,
                             .consent = {(options->consent & MAILRAFT_MAY_LOSE) != 0,
                                         (options->consent & MAILRAFT_MAY_LACK) != 0},
+                            .automatic = options->founding == MAILRAFT_AUTO,
                             .told = told,
                             .progress = options->progress,
                             .context = options->context};
@@ -103,6 +105,7 @@ enum error_code opening_make(struct mailraft *server, struct buffer *told, struc
     case MAILRAFT_FOUND:
         code = making_bootstrap(&making, error);
         break;
+    case MAILRAFT_AUTO:
     case MAILRAFT_JOIN:
         code = making_init(&making, error);
         break;
@@ -123,6 +126,14 @@ enum error_code opening_make(struct mailraft *server, struct buffer *told, struc
 static enum error_code make(struct mailraft *server, struct error *error)
 {
     struct buffer told;
+    if (server->options.founding == MAILRAFT_AUTO &&
+        server->settings.values.configuration.count == 1 &&
+        !address_is_loopback(server->self->peer_address))
+        return error_set(error, ERROR_CONFIG,
+                         "the only configured server is at %s, which is not a loopback address, so "
+                         "it may belong to a larger cluster: list the other members, or confirm a "
+                         "new cluster with --bootstrap (MAILRAFT_FOUND)",
+                         server->self->peer_address);
     buffer_init(&told);
     enum error_code code = opening_make(server, &told, error);
     say_told(server, &told);
@@ -132,6 +143,8 @@ static enum error_code make(struct mailraft *server, struct error *error)
 
 enum error_code opening_directory(struct mailraft *server, struct error *error)
 {
+    if (server->vfs != NULL) /* an in-memory directory that is being reopened */
+        return ERROR_NONE;
     if (server->data == NULL) {
         server->vfs = vfs_memory_create(MEMORY_BYTES);
         REPORT(
@@ -146,8 +159,8 @@ enum error_code opening_directory(struct mailraft *server, struct error *error)
     if (code == ERROR_NONE)
         code = vfs_posix_create(server->data, &server->vfs, error);
     if (code == ERROR_MISSING)
-        return error_add(error, "no data directory (make it once: with --bootstrap on the one "
-                                "server that founds the cluster, with --init on all others)");
+        return error_add(error, "no data directory (start with --auto-init, or create it once "
+                                "with --init or --bootstrap)");
     if (code == ERROR_NONE)
         say_who_may_read(server);
     return code;

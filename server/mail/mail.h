@@ -31,8 +31,7 @@ enum mail_kind {
     MAIL_COMMANDS = 32, /* from the client port: `commands` */
     MAIL_MET,           /* a peer has connected, and shown who it is: `met`. Comes before all
                            messages of that connection */
-    MAIL_JOIN,          /* this server's directory is blank, and a member of a cluster has been met:
-                           it belongs to that one's cluster from now on, `joining` */
+    MAIL_JOIN,          /* a peer that shares no cluster with this server was met: `joining` */
     MAIL_CONNECTED,     /* our connection to `peer` is new: what was on its way may be lost */
     MAIL_ROOM,          /* the way to `peer`, which was full, has room for answers again
                            (transport_ops.room) */
@@ -109,7 +108,7 @@ struct mail {
         struct command_list commands;
         server_id peer;
         struct met met;
-        struct identity joining;
+        struct introduction joining;
         struct entries_read read;
         struct piece_read piece;
         struct snapshot_result snapshot;

@@ -16,8 +16,10 @@ _Static_assert((int)mailraft_Kind_KIND_PRE_VOTE == (int)MESSAGE_PRE_VOTE &&
                    (int)mailraft_Kind_KIND_TIMEOUT_NOW == (int)MESSAGE_TIMEOUT_NOW &&
                    (int)_mailraft_Kind_MAX + 1 == (int)MESSAGE_KIND_END,
                "the kinds of raft.proto are those of message.h");
+/* The three versions and the feature level take one byte each, where nanopb allows for five. */
+enum { HELLO_SLACK = 4 * 4 };
 _Static_assert(mailraft_Message_size + PAYLOAD_MARK_MAX <= FRAME_HEADER_MAX &&
-                   mailraft_Hello_size - (int)ADDRESS_SIZE - 2 <= FRAME_HEADER_MAX,
+                   mailraft_Hello_size - (int)ADDRESS_SIZE - 2 - HELLO_SLACK <= FRAME_HEADER_MAX,
                "the head of every message fits into a frame_head; who refuses says no address");
 _Static_assert(sizeof(((mailraft_Hello *)0)->cluster_id) == CLUSTER_ID_SIZE &&
                    sizeof(((mailraft_Hello *)0)->address) == ADDRESS_SIZE &&

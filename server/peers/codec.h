@@ -136,6 +136,9 @@ struct hello {
     u32 feature;
     u64 readmitted;
     u64 joined_through;
+    u32 restore_id; /* as in struct origin */
+    u64 provisional_index;
+    u64 to_directory_id;        /* what the sender's log names for `to`; 0: nothing */
     char address[ADDRESS_SIZE]; /* where it listens for its peers; "": it does not say,
                                    as in every refusal */
     u32 version_min;            /* range of protocol versions that it speaks */

@@ -71,7 +71,14 @@ struct hello handshake_hello(struct peers *peers, server_id to)
 {
     mutex_lock(&peers->lock);
     struct hello hello = peers->identity;
+    bool is_member = false;
+    for (u32 p = 0; p < peers->kin.count && !is_member; p++) {
+        is_member = peers->kin.members[p].id == to;
+        hello.to_directory_id = is_member ? peers->kin.members[p].directory_id : 0;
+    }
     mutex_unlock(&peers->lock);
+    if (!is_member && hello.provisional_index == 0)
+        hello.restore_id = 0; /* only members may yield to an established cluster */
     hello.to = to;
     return hello;
 }
@@ -86,12 +93,15 @@ static enum kinship kinship_of(struct peers *peers, const struct hello *hello)
     return kinship;
 }
 
-/* This server's directory is blank: it belongs to that cluster from now on, and says so before it
- * says anything else. */
-static void join(struct peers *peers, const struct hello *hello)
+/* The server decides whether to join the peer's cluster or to bootstrap one (rules/bootstrap.h). */
+static void introduce(struct peers *peers, const struct hello *hello)
 {
     struct mail *mail = mail_create(MAIL_JOIN);
-    mail->as.joining = hello_identity(hello);
+    mail->as.joining =
+        (struct introduction){.peer = hello->from,
+                              .identity = hello_identity(hello),
+                              .named_directory = hello->to_directory_id,
+                              .same_members = hello->seed_crc == peers->options.identity.seed_crc};
     /* Nobody waits for room here: it is said again with the next try. */
     if (!mail_try_post(peers->slot, mail))
         mail_destroy(mail);
@@ -102,37 +112,45 @@ static void join(struct peers *peers, const struct hello *hello)
 static enum error_code compare_clusters(struct peers *peers, const struct hello *hello,
                                         bool *joining, struct error *error)
 {
-    u64 own = handshake_hello(peers, hello->from).incarnation;
+    const struct hello own = handshake_hello(peers, hello->from);
     enum kinship kinship = kinship_of(peers, hello);
     *joining = kinship == KIN_WE_JOIN || kinship == KIN_IT_JOINS || kinship == KIN_BOTH_BLANK;
+    if (kinship == KIN_WE_JOIN || kinship == KIN_BOTH_BLANK || kinship == KIN_OTHER_CLUSTER)
+        introduce(peers, hello);
     switch (kinship) {
     case KIN:
         return ERROR_NONE;
     case KIN_OTHER_CLUSTER:
+        if (own.restore_id == hello->restore_id && own.provisional_index != 0 &&
+            hello->provisional_index != 0) {
+            *joining = true;
+            return error_set(error, ERROR_MISMATCH,
+                             "both were restored from one backup; the older restore yields");
+        }
         return error_set(error, ERROR_MISMATCH,
                          "two clusters of this name: %016" PRIx64 " here, %016" PRIx64
                          " there; put that server's own directory back, or make it a new one with "
                          "raftd --init",
-                         own, hello->incarnation);
+                         own.incarnation, hello->incarnation);
     case KIN_NOT_MET:
         return error_set(error, ERROR_MISMATCH,
                          "its directory is of an older cluster of this name, not of %016" PRIx64
                          "; put its own back, or make it a new one with raftd --init",
-                         own);
+                         own.incarnation);
     case KIN_WE_JOIN:
-        join(peers, hello);
         return error_set(error, ERROR_MISMATCH,
                          "the directory here is blank, and joins cluster %016" PRIx64
                          " now: try again",
                          hello->incarnation);
     case KIN_IT_JOINS:
-        return error_set(
-            error, ERROR_MISMATCH,
-            "its directory is blank, and is to join cluster %016" PRIx64 " first: try again", own);
+        return error_set(error, ERROR_MISMATCH,
+                         "its directory is blank, and is to join cluster %016" PRIx64
+                         " first: try again",
+                         own.incarnation);
     case KIN_BOTH_BLANK:
         return error_set(error, ERROR_MISMATCH,
-                         "neither belongs to a cluster yet: found one with raftd --bootstrap on "
-                         "ONE server");
+                         "neither belongs to a cluster yet: waiting until all servers run, or for "
+                         "one created with raftd --bootstrap");
     case KIN_TOO_OLD:
         return error_set(error, ERROR_MISMATCH,
                          "feature level %" PRIu32 " of its program is too low for this cluster: "

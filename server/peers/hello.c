@@ -16,6 +16,8 @@ struct identity hello_identity(const struct hello *hello)
                                 .joined_through = hello->joined_through,
                                 .feature = hello->feature};
     memcpy(identity.starts, hello->starts, sizeof(identity.starts));
+    identity.origin.restore_id = hello->restore_id;
+    identity.origin.provisional_index = hello->provisional_index;
     return identity;
 }
 
@@ -29,6 +31,8 @@ void hello_show(struct hello *hello, const struct identity *identity)
     hello->incarnation = identity->incarnation;
     hello->blank = identity->blank;
     hello->joined_through = identity->joined_through;
+    hello->restore_id = identity->origin.restore_id;
+    hello->provisional_index = identity->origin.provisional_index;
     hello->feature = identity->feature;
 }
 
@@ -47,6 +51,9 @@ void hello_encode(const struct hello *hello, bool answer, struct frame_head *hea
         .feature = hello->feature,
         .readmitted = hello->readmitted,
         .joined_through = hello->joined_through,
+        .restore_id = hello->restore_id,
+        .provisional_index = hello->provisional_index,
+        .to_directory_id = hello->to_directory_id,
         .version_min = hello->version_min,
         .version_max = hello->version_max,
         .version = hello->version,
@@ -112,6 +119,9 @@ enum error_code hello_decode(const u8 *frame, u32 size, bool answer, struct hell
         .feature = wire.feature,
         .readmitted = wire.readmitted,
         .joined_through = wire.joined_through,
+        .restore_id = wire.restore_id,
+        .provisional_index = wire.provisional_index,
+        .to_directory_id = wire.to_directory_id,
         .version_min = wire.version_min,
         .version_max = wire.version_max,
         .version = wire.version,

@@ -19,6 +19,9 @@
 #define LOOK_NS    NS_PER_S       /* between two looks whether the other host is alive */
 #define SILENCE_NS (5 * NS_PER_S) /* after which it is not */
 
+/* The longest pause between the handshakes of a roll call (rules/bootstrap.h). */
+#define JOINING_PAUSE_NS (200 * NS_PER_MS)
+
 /* Says hello, and waits for the answer. */
 static enum error_code say_hello(struct peer *peer, int socket, u64 deadline_ns,
                                  const struct hello *hello, struct hello *answer,
@@ -272,6 +275,8 @@ void writer_run(void *argument)
         /* A connection that did not last is as bad as none. */
         if (clock_monotonic_ns() - since_ns > options->reconnect_ns_max)
             wait_ns = options->reconnect_ns_min;
+        if (peer->joining)
+            wait_ns = u64_min(wait_ns, JOINING_PAUSE_NS);
         if (socket_wait(-1, 0, peer->wake, clock_monotonic_ns() + wait_ns) == SOCKET_WOKEN)
             wait_ns = options->reconnect_ns_min;
         else

@@ -142,7 +142,7 @@ static void choose(struct raftd *raftd)
     if (arguments->bootstrap)
         options->founding = MAILRAFT_FOUND;
     if (arguments->init)
-        options->founding = MAILRAFT_JOIN;
+        options->founding = arguments->join != NULL ? MAILRAFT_JOIN : MAILRAFT_AUTO;
     if (arguments->restore != NULL)
         options->founding = MAILRAFT_RESTORE;
     if (arguments->force_new_cluster != NULL)

@@ -23,6 +23,7 @@ void identity_recover(struct server *server, const struct storage_recovery *reco
                                    .incarnation = metadata->incarnation,
                                    .blank = metadata->blank,
                                    .joined_through = metadata->joined_through,
+                                   .origin = metadata->origin,
                                    .feature = feature_max != 0 ? feature_max : FEATURE_NEWEST};
     memcpy(trust->own.starts, metadata->starts, sizeof(trust->own.starts));
     memcpy(trust->met, recovery->met, recovery->met_count * sizeof(trust->met[0]));
@@ -46,7 +47,10 @@ void identity_log(const struct server *server)
     if (own->blank)
         REPORT(server->world.report, REPORT_INFO, "server",
                "the data directory is blank: it joins the cluster of the first member that it "
-               "meets. One server must have founded it, with raftd --bootstrap");
+               "meets. %s",
+               own->origin.automatic
+                   ? "If all configured servers are blank, the lowest ID bootstraps once all run"
+                   : "One server must have founded it, with raftd --bootstrap");
 }
 
 void identity_seed_machine(struct machine *machine, u64 incarnation)
@@ -72,6 +76,8 @@ void identity_join(struct server *server, const struct identity *through)
         return;
     own->blank = false;
     own->incarnation = through->incarnation;
+    own->origin = (struct origin){.provisional_index = through->origin.provisional_index,
+                                  .restore_id = through->origin.restore_id};
     if (through->incarnation == 0)
         own->joined_through =
             through->joined_through != 0 ? through->joined_through : through->directory_id;
@@ -156,6 +162,10 @@ void identity_save_own(struct server *server, enum own_standing standing)
 void identity_show(struct server *server)
 {
     const struct raft *raft = &server->raft;
+    if (raft->trust.own.origin.provisional_index != 0 && !bootstrap_is_provisional(raft)) {
+        server->raft.trust.own.origin.provisional_index = 0;
+        save_own(server, "save that the restored cluster has had a leader");
+    }
     bool news = server->identity_changed || server->shown_configuration != raft->trust.settled;
     if (!news || server->transport == NULL)
         return;

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 
 #include "server/replica/apply.h"
+#include "server/replica/founding.h"
 #include "server/replica/identity.h"
 #include "server/replica/snapshot.h"
 #include "server/rules/lineage.h"
@@ -204,5 +205,6 @@ enum error_code server_load(struct server *server, struct error *error)
     server->committed_seen = server->raft.commit_index;
     server_note_applied(server);
     identity_recover(server, &recovering.recovery);
-    return identity_check_removed(server, error);
+    code = founding_recover(server, error);
+    return code == ERROR_NONE ? identity_check_removed(server, error) : code;
 }

@@ -27,6 +27,7 @@
 #include "server/requests/forward.h"
 #include "server/requests/pending.h"
 #include "server/requests/way_back.h"
+#include "server/rules/bootstrap.h"
 #include "server/rules/election.h"
 #include "server/rules/replication.h"
 #include "server/rules/transfer.h"
@@ -101,6 +102,12 @@ struct server_world {
      */
     void (*tell)(void *context, const struct mailraft_event *event);
     void *tell_context;
+    /* The members with which a blank server may bootstrap. Borrowed. NULL: it never does. */
+    const struct configuration *initial_members;
+    /* Puts a new cluster's initial state into an empty machine. NULL: it starts empty. */
+    void (*initial_state)(const void *context, struct machine *machine,
+                          const struct machine_context *entry);
+    const void *initial_context;
 };
 
 enum { SERVER_SINKS_MAX = 8 };
@@ -255,6 +262,9 @@ struct server {
     struct command_sink *sinks[SERVER_SINKS_MAX]; /* answered in this pile, flushed at its end */
     u32 sink_count;
     struct gathered_answers gathered; /* for one of those */
+
+    struct roll_call roll_call;
+    bool must_reopen; /* it stops because it has yielded (founding.h), and is to be created again */
 };
 
 /* Puts the options to where they are asked for: at the start, and when one has changed. */

@@ -1,10 +1,53 @@
 /* bootstrap.h - how a cluster comes into being: first start and disaster recovery.
  *
+ * First start. The server with the lowest ID bootstraps when ALL servers of its configuration are
+ * blank. A majority would not do: two wiped servers of three must wait for the third, which has the
+ * data. Blank servers keep no connections but repeat their handshake. The roll call needs a recent
+ * one from each, and then a second one from each, so all were alive and blank at the same moment.
+ *
+ * Restore on every server. Each restore creates its own incarnation and base index. Until it has
+ * known a leader or held an entry, a directory is *provisional*, and yields to another restore of
+ * the same backup and members: to one that has had a leader, otherwise to the highest base index,
+ * because an older restore may have issued numbers above a lower one. Committing needs a majority
+ * that holds an entry and so never yields; at most one of the incarnations ever commits. A vote
+ * does not bind a directory: its candidate may yield, and would strand it.
+ *
+ * A lone server that bootstrapped by itself may be the wiped founder of a cluster that has grown.
+ * It stops permanently when a peer's log names another directory for it.
+ *
  * Thread: as raft.h. */
 #ifndef MAILRAFT_RULES_BOOTSTRAP_H
 #define MAILRAFT_RULES_BOOTSTRAP_H
 
-#include "common/types.h"
+#include "server/rules/raft.h"
+
+/* A handshake older than this no longer shows that its sender is alive. */
+#define ROLL_CALL_FRESH_NS (3 * NS_PER_S)
+
+/* The blank peers, by position in the initial configuration. Starts zeroed. */
+struct roll_call {
+    u64 fresh_until_ns[SERVERS_MAX];
+    u64 directory_id[SERVERS_MAX];
+    member_set confirmed; /* heard again since all have been fresh */
+};
+
+/* Records a handshake, and returns whether this server is to bootstrap a cluster of `members`. */
+bool bootstrap_roll_call(struct roll_call *call, const struct raft *raft,
+                         const struct configuration *members, const struct introduction *from,
+                         u64 now_ns);
+
+/* The first configuration of a new cluster. */
+struct configuration bootstrap_configuration(const struct configuration *members, server_id founder,
+                                             u64 directory_id, u32 feature, u64 incarnation);
+
+/* Whether this server may still yield. Once false, origin.provisional_index must be cleared. */
+bool bootstrap_is_provisional(const struct raft *raft);
+
+/* Whether this server is to discard its restored state and join the peer's incarnation. */
+bool bootstrap_must_yield(const struct raft *raft, const struct introduction *from);
+
+/* Whether this lone server must stop because it belongs in the peer's cluster. */
+bool bootstrap_is_superseded(const struct raft *raft, const struct introduction *from);
 
 /* The log index at which a cluster continues after --restore or --force-new-cluster.
  *

@@ -4,7 +4,8 @@
 enum {
     FORMAT_PLAIN = 1,    /* without identities */
     FORMAT_IDENTITY = 2, /* without changes */
-    FORMAT_VERSION = 3,
+    FORMAT_CHANGES = 3,  /* without unused IDs */
+    FORMAT_VERSION = 4,
     FLAG_VOTER = 1,
     FLAG_VOTER_OLD = 2,
     FLAG_READMITTED = 4,
@@ -41,9 +42,40 @@ bool configuration_keeps_vote(const struct configuration *configuration, server_
     return position >= 0 && (configuration->voters >> position & 1) != 0;
 }
 
+bool configuration_id_is_used(const struct configuration *configuration, server_id id)
+{
+    for (u32 i = 0; i < configuration->unused_count; i++) {
+        if (configuration->unused[i].first <= id && id <= configuration->unused[i].last)
+            return false;
+    }
+    return id <= configuration->highest_id;
+}
+
+void configuration_use_id(struct configuration *configuration, server_id id)
+{
+    struct id_range ranges[UNUSED_RANGES_MAX + 1];
+    u32 count = 0;
+    for (u32 i = 0; i < configuration->unused_count; i++) {
+        struct id_range range = configuration->unused[i];
+        if (range.first < id)
+            ranges[count++] = (struct id_range){range.first, range.last < id ? range.last : id - 1};
+        if (range.last > id)
+            ranges[count++] =
+                (struct id_range){range.first > id ? range.first : id + 1, range.last};
+    }
+    if (id - 1 > configuration->highest_id && configuration->feature >= FEATURE_QUOTAS)
+        ranges[count++] = (struct id_range){configuration->highest_id + 1, id - 1};
+    if (id > configuration->highest_id)
+        configuration->highest_id = id;
+    u32 dropped = count > UNUSED_RANGES_MAX ? 1 : 0;
+    configuration->unused_count = count - dropped;
+    memset(configuration->unused, 0, sizeof(configuration->unused));
+    memcpy(configuration->unused, ranges + dropped, (count - dropped) * sizeof(ranges[0]));
+}
+
 bool configuration_has_removed(const struct configuration *configuration, server_id id)
 {
-    return id != SERVER_NONE && id <= configuration->highest_id &&
+    return id != SERVER_NONE && configuration_id_is_used(configuration, id) &&
            configuration_position(configuration, id) < 0;
 }
 
@@ -190,7 +222,7 @@ enum error_code configuration_add(struct configuration *configuration, server_id
     configuration->voters = set_with_gap(configuration->voters, position) | (member_set)1
                                                                                 << position;
     configuration->voters_old = set_with_gap(configuration->voters_old, position);
-    configuration->highest_id = id > configuration->highest_id ? id : configuration->highest_id;
+    configuration_use_id(configuration, id);
     return ERROR_NONE;
 }
 
@@ -255,7 +287,8 @@ void configuration_encode(const struct configuration *configuration, struct buff
 {
     bool plain = configuration->feature < FEATURE_IDENTITY;
     bool may_change = configuration->feature >= FEATURE_MEMBERSHIP;
-    append_u8(to, plain ? FORMAT_PLAIN : may_change ? FORMAT_VERSION : FORMAT_IDENTITY);
+    u32 newest = configuration->unused_count > 0 ? FORMAT_VERSION : FORMAT_CHANGES;
+    append_u8(to, plain ? FORMAT_PLAIN : may_change ? newest : FORMAT_IDENTITY);
     append_u8(to, configuration->count);
     if (!plain) {
         append_u64(to, configuration->incarnation);
@@ -277,6 +310,12 @@ void configuration_encode(const struct configuration *configuration, struct buff
             append_identity(to, member, may_change);
         append_address(to, member->peer_address);
         append_address(to, member->client_address);
+    }
+    if (configuration->unused_count > 0)
+        append_u8(to, configuration->unused_count);
+    for (u32 i = 0; i < configuration->unused_count; i++) {
+        append_u32(to, configuration->unused[i].first);
+        append_u32(to, configuration->unused[i].last);
     }
 }
 
@@ -437,9 +476,31 @@ static enum error_code decode_head(struct cursor *cursor, u32 *count,
         return error_set(error, ERROR_FORMAT,
                          "configuration of version %u with the impossible feature level %u",
                          (unsigned)head[0], (unsigned)number);
-    if (head[0] == FORMAT_VERSION && !cursor_take_changes(cursor, configuration))
+    if (head[0] >= FORMAT_CHANGES && !cursor_take_changes(cursor, configuration))
         return error_set(error, ERROR_FORMAT, "configuration: bad changes in its head");
     return ERROR_NONE;
+}
+
+static bool cursor_take_unused(struct cursor *cursor, struct configuration *configuration)
+{
+    u32 count;
+    server_id before = SERVER_NONE;
+    if (configuration->feature < FEATURE_QUOTAS ||
+        !cursor_take_below(cursor, UNUSED_RANGES_MAX + 1, &count) || count == 0)
+        return false;
+    configuration->unused_count = count;
+    for (u32 i = 0; i < count; i++) {
+        struct id_range *range = &configuration->unused[i];
+        if (!cursor_take_u32(cursor, &range->first) || !cursor_take_u32(cursor, &range->last) ||
+            range->first <= before || range->last < range->first)
+            return false;
+        before = range->last;
+    }
+    for (u32 p = 0; p < configuration->count; p++) {
+        if (!configuration_id_is_used(configuration, configuration->members[p].id))
+            return false;
+    }
+    return before < configuration->highest_id;
 }
 
 /* What holds of all that a leader writes. */
@@ -474,6 +535,8 @@ enum error_code configuration_decode(const u8 *data, size_t size, u64 index,
     }
     if (code != ERROR_NONE)
         return code;
+    if (data[0] == FORMAT_VERSION && !cursor_take_unused(&cursor, configuration))
+        return error_set(error, ERROR_FORMAT, "configuration: bad list of unused server IDs");
     if (cursor.at != size)
         return error_set(error, ERROR_FORMAT, "configuration has %zu bytes too many",
                          size - cursor.at);

@@ -21,7 +21,9 @@
  *   u32 highest id ever used, u64 the joint change (0: none), and of the change that ended last u64
  *   number, u8 how, u32 which server decided that, u64 through where its log had come
  * and a member with flag 8 has, behind its readmission: u64 number of the change that is to make
- * something of it, u8 what, u64 when that is given up.
+ * something of it, u8 what, u64 when that is given up. Version 4, from level 7 on, is written while
+ * IDs below the highest are unused. After the members it has u8 count, and for each range of such
+ * IDs, ascending, u32 first and u32 last.
  *
  * A member with neither flag 1 nor 2 is a *learner*: it gets entries, and counts in no quorum.
  *
@@ -110,6 +112,13 @@ struct member {
     char client_address[ADDRESS_SIZE]; /* "" when it serves no clients */
 };
 
+enum { UNUSED_RANGES_MAX = SERVERS_MAX }; /* beyond that, the lowest range counts as used */
+
+struct id_range {
+    server_id first;
+    server_id last; /* inclusive */
+};
+
 struct configuration {
     u64 index;       /* of its entry; 0: none yet, and then nobody may campaign */
     u64 incarnation; /* which cluster this is; 0: made before clusters had one */
@@ -121,6 +130,8 @@ struct configuration {
     u64 joint;             /* the number of that change; 0 exactly when voters_old is */
     server_id highest_id;  /* that any member ever had: none is used again */
     struct ended_change ended;
+    u32 unused_count;
+    struct id_range unused[UNUSED_RANGES_MAX]; /* below highest_id, and never a member's */
 };
 
 /* Position of the member with this id, or -1. */
@@ -131,8 +142,11 @@ const struct member *configuration_member(const struct configuration *configurat
 bool configuration_is_voter(const struct configuration *configuration, server_id id);
 /* Whether it votes in the set that is to stay: who does not, is not to be made the leader. */
 bool configuration_keeps_vote(const struct configuration *configuration, server_id id);
-/* Whether it was a member, and is none any more. A server that is not one yet has a higher id than
- * all that were. */
+/* Whether a new server cannot have this ID. Below level 7 that holds for all up to the highest. */
+bool configuration_id_is_used(const struct configuration *configuration, server_id id);
+/* Marks an unused ID as used. From level 7 on, the IDs that it skips stay available. */
+void configuration_use_id(struct configuration *configuration, server_id id);
+/* Whether it was a member, and is none any more. */
 bool configuration_has_removed(const struct configuration *configuration, server_id id);
 
 /* The same servers, as a set of positions in another configuration; who is no member there is left

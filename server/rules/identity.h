@@ -12,6 +12,16 @@ enum {
     KNOWN_PEERS_MAX = SERVERS_MAX * 2 /* members, and some that are members no more */
 };
 
+/* How a data directory came to belong to its cluster (bootstrap.h). Persistent; peers see only the
+ * first two fields. */
+struct origin {
+    u64 provisional_index; /* base index of a restored cluster not known to have had a leader */
+    u32 restore_id;        /* checksum of the backup and the member list; 0: not restored */
+    bool automatic;        /* it may bootstrap, or did, without an explicit --bootstrap */
+    bool discard;          /* it has yielded: its log and snapshots are deleted at the next open */
+    bool superseded;       /* it took the place of a live cluster's lost directory */
+};
+
 /* What a server shows of the data directory that it runs on. */
 struct identity {
     u64 directory_id;
@@ -28,6 +38,15 @@ struct identity {
      * or the one through which that one did; 0: it did not. */
     u64 joined_through;
     u32 feature; /* the newest feature level that the program knows */
+    struct origin origin;
+};
+
+/* The handshake of an authenticated peer that shares no cluster with this server yet. */
+struct introduction {
+    server_id peer;
+    struct identity identity;
+    u64 named_directory; /* the directory that the peer's log names for this server; 0: none */
+    bool same_members;   /* both were given the same `server` lines */
 };
 
 /* X(NAME, words for people). Why nothing of a server counts. The order is the number on the wire;

@@ -206,7 +206,8 @@ static struct member *join(struct making *making, enum transfer_result *result)
     if (has_joined(making))
         return NULL;
     making->who = id;
-    *result = id <= changed->highest_id        ? MEMBER_ID_USED
+    bool is_used = configuration_id_is_used(changed, id);
+    *result = is_used                          ? MEMBER_ID_USED
               : changed->count == SERVERS_MAX  ? MEMBER_TOO_MANY
               : is_taken(changed, NULL, order) ? MEMBER_ADDRESS_TAKEN
                                                : TRANSFER_BEGUN;
@@ -216,7 +217,7 @@ static struct member *join(struct making *making, enum transfer_result *result)
     if (configuration_add(changed, id, order->peer_address, order->client_address, &ignored) !=
         ERROR_NONE)
         return NULL;
-    struct member *joined = &changed->members[changed->count - 1]; /* its id is the highest */
+    struct member *joined = find(changed, id);
     changed->voters &= ~bit_of(changed, id);
     joined->directory_id = order->directory_id;
     *result = TRANSFER_BEGUN;

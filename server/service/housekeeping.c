@@ -1,6 +1,7 @@
 /* housekeeping.c - see housekeeping.h. */
 #include "server/service/housekeeping.h"
 
+#include "server/replica/founding.h"
 #include "server/replica/identity.h"
 #include "server/replica/install.h"
 #include "server/roles/identity.h"
@@ -19,7 +20,7 @@ static bool is_alike(struct server *server, struct leader_pending *lead, const s
         identity_handle_hello(server, lead, &mail->as.met, now_ns);
         return true;
     case MAIL_JOIN:
-        identity_join(server, &mail->as.joining);
+        founding_meet(server, &mail->as.joining, now_ns);
         return true;
     case MAIL_CONNECTED: /* and what else that means in a state */
         identity_notify_again(&server->raft, mail->as.peer, now_ns, &server->outbox);

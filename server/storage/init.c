@@ -23,12 +23,13 @@
  * its term, and nobody has voted in it. The first election is for the term after it, so no entry of
  * the new cluster has a term that the old one had given to that index or to one before.
  *
- * Only one server of a new cluster is made so, and the others get the state from it: two that were
- * restored apart might differ for ever without noticing. Each restoring founds a cluster of its own
- * incarnation, so they refuse one another.
+ * Each restore founds its own incarnation. Restores of one backup converge on one of them
+ * (rules/bootstrap.h); all others refuse each other.
  *
  * The state may come from elsewhere than a file: from all that one server's log holds, when its
  * cluster has lost a majority for good (library/salvage.h). Then the term is that server's, too. */
+#include "server/storage/init.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -307,25 +308,24 @@ static enum error_code copy_snapshot(struct vfs *vfs, const struct source *sourc
     return code;
 }
 
-/* Writes what the giver has as the new directory's snapshot. */
-static enum error_code write_state(struct vfs *vfs, const struct source *source,
-                                   struct error *error)
+enum error_code snapshot_write_all(struct vfs *vfs, const struct snapshot_head *head,
+                                   const struct snapshot_giver *giver,
+                                   struct snapshot_info *written, struct error *error)
 {
     struct snapshot_writer *writer;
-    struct snapshot_info written;
     struct buffer piece;
-    enum error_code code = snapshot_writer_create(vfs, source->head, &writer, error);
+    enum error_code code = snapshot_writer_create(vfs, head, &writer, error);
     if (code != ERROR_NONE)
         return code;
     buffer_init(&piece);
     for (bool more = true; more && code == ERROR_NONE;) {
         buffer_clear(&piece);
-        more = source->giver->next(source->giver->context, SNAPSHOT_BLOCK_SIZE, &piece);
+        more = giver->next(giver->context, SNAPSHOT_BLOCK_SIZE, &piece);
         code = snapshot_writer_add(writer, piece.data, piece.size, error);
     }
     buffer_deinit(&piece);
     if (code == ERROR_NONE)
-        return snapshot_writer_finish(writer, &written, error);
+        return snapshot_writer_finish(writer, written, error);
     snapshot_writer_abandon(writer);
     return code;
 }
@@ -333,8 +333,10 @@ static enum error_code write_state(struct vfs *vfs, const struct source *source,
 static enum error_code make_snapshot(struct vfs *vfs, const struct source *source,
                                      struct error *error)
 {
-    return source->giver != NULL ? write_state(vfs, source, error)
-                                 : copy_snapshot(vfs, source, error);
+    struct snapshot_info written;
+    return source->giver != NULL
+               ? snapshot_write_all(vfs, source->head, source->giver, &written, error)
+               : copy_snapshot(vfs, source, error);
 }
 
 /* ---- all of it ---- */
@@ -426,4 +428,20 @@ enum error_code storage_restore_state(struct vfs *vfs, const struct storage_opti
     struct beginning beginning = {.base = head->last};
     enum error_code code = make_all(vfs, options, &metadata, &source, &beginning, error);
     return code == ERROR_NONE ? code : error_add(error, "make %s", vfs->root);
+}
+
+enum error_code init_discard(struct vfs *vfs, const struct storage_options *options,
+                             struct metadata_file *metadata, struct error *error)
+{
+    struct metadata done = metadata->current;
+    const struct beginning empty = {0};
+    const struct segment_info info = {.id = 1,
+                                      .size = segment_size_for(options->segment_bytes),
+                                      .directory_id = done.directory_id};
+    done.origin.discard = false;
+    done.acked_through = (struct entry_id){0, 0};
+    enum error_code code = clear_snapshots(vfs, error);
+    if (code == ERROR_NONE)
+        code = make_log(vfs, &info, &empty, error);
+    return code == ERROR_NONE ? metadata_save(metadata, &done, error) : code;
 }

@@ -14,7 +14,8 @@
  *      104    8  current term
  *      112    4  voted for, 0: nobody
  *      116    4  checksum of what cluster.conf said of the members when it was made
- *      120    4  flags; bit 0: it may not vote; bit 1: it is blank; the others are zero
+ *      120    4  flags; bit 0: it may not vote; bit 1: it is blank; bits 2, 3, 4: automatic,
+ *               discard, superseded (struct origin); the others are zero
  *      124    4  zero
  *      128    8  promised: term
  *      136    8  promised: index; both 0: the log has lost nothing
@@ -24,7 +25,8 @@
  *      224    8  directory id of the member through which it joined a cluster that had no
  *               incarnation yet; 0: it did not
  *      232    8  index of the committed entry that removed it from the cluster; 0: none has
- *      240   12  zero
+ *      240    8  provisional index (struct origin)
+ *      248    4  restore ID (struct origin)
  *      252    4  crc32c of bytes 0 .. 251
  *      256    -  zeros, without meaning
  *
@@ -71,10 +73,15 @@ enum {
     AT_READMITTED = 216,
     AT_JOINED_THROUGH = 224,
     AT_REMOVED = 232,
+    AT_PROVISIONAL = 240,
+    AT_RESTORE_ID = 248,
     AT_CRC = METADATA_SLOT_SIZE - 4,
     AT_CRC_1 = 124, /* in format version 1 */
     FLAG_NON_VOTER = 1,
-    FLAG_BLANK = 2
+    FLAG_BLANK = 2,
+    FLAG_AUTOMATIC = 4,
+    FLAG_DISCARD = 8,
+    FLAG_SUPERSEDED = 16
 };
 
 bool metadata_cluster_id_valid(const char *cluster_id)
@@ -106,8 +113,11 @@ void metadata_slot_encode(const struct metadata *metadata, u64 version, u8 to[ME
     store_u64(to + 104, metadata->current_term);
     store_u32(to + 112, metadata->voted_for);
     store_u32(to + 116, metadata->seed_crc);
-    store_u32(to + AT_FLAGS,
-              (metadata->non_voter ? FLAG_NON_VOTER : 0U) | (metadata->blank ? FLAG_BLANK : 0U));
+    store_u32(to + AT_FLAGS, (metadata->non_voter ? FLAG_NON_VOTER : 0U) |
+                                 (metadata->blank ? FLAG_BLANK : 0U) |
+                                 (metadata->origin.automatic ? FLAG_AUTOMATIC : 0U) |
+                                 (metadata->origin.discard ? FLAG_DISCARD : 0U) |
+                                 (metadata->origin.superseded ? FLAG_SUPERSEDED : 0U));
     store_u64(to + AT_PROMISED, metadata->acked_through.term);
     store_u64(to + AT_PROMISED + 8, metadata->acked_through.index);
     for (u32 i = 0; i < METADATA_STARTS; i++)
@@ -116,6 +126,8 @@ void metadata_slot_encode(const struct metadata *metadata, u64 version, u8 to[ME
     store_u64(to + AT_READMITTED, metadata->readmitted);
     store_u64(to + AT_JOINED_THROUGH, metadata->joined_through);
     store_u64(to + AT_REMOVED, metadata->removed);
+    store_u64(to + AT_PROVISIONAL, metadata->origin.provisional_index);
+    store_u32(to + AT_RESTORE_ID, metadata->origin.restore_id);
     store_u32(to + AT_CRC, crc32c(0, to, AT_CRC));
 }
 
@@ -136,6 +148,12 @@ static void decode_identity(const u8 *data, struct metadata *metadata)
     metadata->blank = (load_u32(data + AT_FLAGS) & FLAG_BLANK) != 0;
     metadata->incarnation = load_u64(data + AT_INCARNATION);
     metadata->readmitted = load_u64(data + AT_READMITTED);
+    u32 flags = load_u32(data + AT_FLAGS);
+    metadata->origin = (struct origin){.provisional_index = load_u64(data + AT_PROVISIONAL),
+                                       .restore_id = load_u32(data + AT_RESTORE_ID),
+                                       .automatic = (flags & FLAG_AUTOMATIC) != 0,
+                                       .discard = (flags & FLAG_DISCARD) != 0,
+                                       .superseded = (flags & FLAG_SUPERSEDED) != 0};
 }
 
 enum error_code metadata_slot_decode(const u8 *data, struct metadata *metadata, u64 *version,

@@ -10,6 +10,7 @@
 
 #include "common/clock.h"
 #include "common/memory.h"
+#include "server/storage/init.h"
 #include "server/storage/inside.h"
 #include "server/storage/log_reader.h"
 #include "server/storage/snapshot.h"
@@ -43,11 +44,10 @@ static enum error_code check_initialised(struct vfs *vfs, struct error *error)
     enum error_code code = vfs_open(vfs, "metadata", VFS_READ, &file, error);
     vfs_close(file);
     if (code == ERROR_MISSING)
-        error_set(
-            error, code,
-            "%s is no data directory yet: make it one once, with raftd --bootstrap on the one "
-            "server that founds the cluster, with raftd --init on all others",
-            vfs->root);
+        error_set(error, code,
+                  "%s is no data directory yet: start with --auto-init, or create it once with "
+                  "raftd --init or raftd --bootstrap",
+                  vfs->root);
     return code;
 }
 
@@ -481,6 +481,8 @@ enum error_code storage_open(struct vfs *vfs, const struct storage_options *opti
     mutex_init(&opened->lock);
     log_index_init(&opened->index);
     enum error_code code = open_identity(opened, recovery, error);
+    if (code == ERROR_NONE && opened->metadata.current.origin.discard)
+        code = init_discard(vfs, options, &opened->metadata, error);
     recovery->metadata = opened->metadata.current; /* the loader may look at it */
     if (code == ERROR_NONE)
         code = open_contents(opened, options, loader, recovery, error);

@@ -151,9 +151,14 @@ struct snapshot_giver {
     void *context;
 };
 
-/* The same with the state as of head->last that `giver` has, and the new cluster's configuration in
- * `head`. identity->current_term, at least that of head->last, is the new server's term. Errors:
- * ERROR_EXISTS, ERROR_IO, ERROR_NO_SPACE. */
+/* Writes all that `giver` has as a durable snapshot. Errors: ERROR_IO, ERROR_NO_SPACE. Blocks. */
+WARN_UNUSED enum error_code snapshot_write_all(struct vfs *vfs, const struct snapshot_head *head,
+                                               const struct snapshot_giver *giver,
+                                               struct snapshot_info *written, struct error *error);
+
+/* As storage_restore, with the state as of head->last that `giver` has, and the new cluster's
+ * configuration in `head`. identity->current_term, at least that of head->last, is the new server's
+ * term. Errors: ERROR_EXISTS, ERROR_IO, ERROR_NO_SPACE. */
 WARN_UNUSED enum error_code
 storage_restore_state(struct vfs *vfs, const struct storage_options *options,
                       const struct metadata *identity, const struct snapshot_head *head,

@@ -165,9 +165,16 @@ enum error_code storage_save_own(struct storage *storage, const struct identity 
     changed.readmitted = own->readmitted;
     changed.removed = own->removed;
     changed.joined_through = own->joined_through;
+    changed.origin = own->origin;
     changed.current_term = current_term;
     changed.voted_for = voted_for;
-    return save_metadata(storage, &changed, error);
+    code = save_metadata(storage, &changed, error);
+    if (code == ERROR_NONE && (own->origin.discard || own->origin.superseded)) {
+        struct error closed;
+        (void)error_set(&closed, ERROR_MISMATCH, "the data directory has left its cluster");
+        (void)fail_for_good(storage, &closed);
+    }
+    return code;
 }
 
 enum error_code storage_save_known_peers(struct storage *storage, const struct known_peer *met,

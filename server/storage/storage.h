@@ -54,6 +54,7 @@ struct metadata {
     u64 removed;        /* index of the entry that removed it from the cluster; 0: none has */
     u64 readmitted;     /* index of the newest readmission that it has fulfilled (rules/trust.h) */
     u64 joined_through; /* as in struct identity (rules/trust.h) */
+    struct origin origin;
 };
 
 struct storage_options {
@@ -173,7 +174,7 @@ storage_save_acked_through(struct storage *storage, struct entry_id promised, st
 
 /* Saves what has changed of what this server is to the others (of `own` that it may not vote,
  * whether it is blank, through whom it joined, incarnation and readmission), and term and vote with
- * it. Blocks. */
+ * it. After origin.discard or origin.superseded is saved, every later write fails. Blocks. */
 WARN_UNUSED enum error_code storage_save_own(struct storage *storage, const struct identity *own,
                                              u64 current_term, server_id voted_for,
                                              struct error *error);

@@ -70,7 +70,7 @@ class Founding(Case):
             server.start()
         for server in cluster.servers[1:]:
             wait_until("it says what is missing",
-                       lambda: "found one with raftd --bootstrap on ONE server" in server.log())
+                       lambda: "waiting until all servers run" in server.log())
             info = server.info()
             self.assertEqual((info["raft_blank"], info["raft_current_term"], info["raft_last_index"]),
                              (1, 0, 0))
@@ -98,9 +98,7 @@ class Founding(Case):
     def test_alone_a_server_founds_its_cluster(self):
         cluster = self.cluster(count=1)
         code, text = run(*cluster[1].words("--init"))
-        self.assertEqual(code, 78, text)
-        self.assertIn("--bootstrap", text)
-        cluster[1].bootstrap()
+        self.assertEqual(code, 0, text)
         cluster[1].start()
         cluster.wait_for_leader()
         self.assertEqual(run(*cluster[1].words("--init", "--bootstrap"))[0], 64)

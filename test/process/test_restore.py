@@ -107,11 +107,13 @@ class Restore(Case):
         self.assertNotRegex(text, r"%d\.\.%d" % (last + 1, last))
 
     def test_two_that_were_restored_apart_refuse_each_other(self):
-        """Also from one file: whoever did so learns what to do, and then it goes on."""
-        _, backup = self.old_cluster(count=1)
+        """From different backups: the log says what to do, and that works."""
+        old, backup = self.old_cluster(count=1)
+        with old[1].client() as client:
+            client.set("key-0", "only in the second backup")
         new = self.cluster(count=3, name="new", cluster_id="new", settings=CALM)
         self.restore(new[1], backup)
-        self.restore(new[2], backup)
+        self.restore(new[2], self.take_snapshot(old[1]))
         new[3].init()
         for server in (new[1], new[3]):  # which joins server 1's, since it meets no other
             server.start()

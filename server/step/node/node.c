@@ -8,6 +8,7 @@
 #include "server/replica/compact.h"
 #include "server/replica/elections.h"
 #include "server/replica/events.h"
+#include "server/replica/founding.h"
 #include "server/replica/identity.h"
 #include "server/replica/install.h"
 #include "server/replica/news.h"
@@ -214,7 +215,7 @@ static void tell_mail(struct step_node *node, struct mail *mail)
         event.as.met = &mail->as.met;
         break;
     case MAIL_JOIN: /* a blank server has said nothing yet: its machine need not know */
-        identity_join(node->server, &mail->as.joining);
+        founding_meet(node->server, &mail->as.joining, node->now_ns);
         node->disk_failed = node->disk_failed || node->server->failure.code != ERROR_NONE;
         return;
     case MAIL_CONNECTED: /* what was on its way on the old connection may be lost */

@@ -128,7 +128,7 @@ START_TEST(housekeeping__a_blank_directory_joins)
 {
     begin("1");
     server->raft.trust.own.blank = true;
-    struct mail mail = {.kind = MAIL_JOIN, .as.joining = {.incarnation = 0xabc}};
+    struct mail mail = {.kind = MAIL_JOIN, .as.joining.identity = {.incarnation = 0xabc}};
     ck_assert_int_eq(look(NULL, &mail), TERM_IGNORE);
     ck_assert_uint_eq(server->raft.trust.own.incarnation, 0xabc);
     end();

@@ -1,0 +1,25 @@
+/* address.h - addresses as text: "HOST:PORT", or "[HOST]:PORT" for IPv6. Never uses the name
+ * service. Thread: any. */
+#ifndef MAILRAFT_COMMON_ADDRESS_H
+#define MAILRAFT_COMMON_ADDRESS_H
+
+#include "common/types.h"
+
+/* Whether the host is "localhost" or a loopback address. */
+bool address_is_loopback(const char *address);
+
+/* Whether the host is 0.0.0.0 or ::, in any spelling: good for binding, useless to others. */
+bool address_is_wildcard(const char *address);
+
+/* Whether the host has this host name. A short name matches a qualified one, either way round. */
+bool address_has_name(const char *address, const char *name);
+
+/* Writes `host`, which is HOST or HOST:PORT, with the port of `fallback` unless it has one. An
+ * empty `host` gives `fallback`. */
+void address_complete(const char *host, const char *fallback, char *to, size_t to_size);
+
+/* If the host is a wildcard, replaces it by the host of `other`. If that is empty or a wildcard
+ * too, uses the first network interface that is up, and failing that, loopback. */
+void address_replace_wildcard(char *address, size_t size, const char *other);
+
+#endif

@@ -1,0 +1,176 @@
+/* founding.c - see founding.h.
+ *
+ * A bootstrap writes the term, then the first configuration, then the incarnation. Peers see only
+ * the last, so they never join a cluster whose configuration a crash could still lose. */
+#include "server/replica/founding.h"
+
+#include <inttypes.h>
+
+#include "common/clock.h"
+#include "server/replica/apply.h"
+#include "server/replica/identity.h"
+#include "server/replica/persist.h"
+#include "server/rules/install.h"
+#include "server/rules/lineage.h"
+#include "server/storage/snapshot.h"
+
+static const struct entry_id first_entry = {.term = 1, .index = 1};
+
+static bool store_first_entry(struct server *server, const struct configuration *first)
+{
+    struct raft *raft = &server->raft;
+    struct buffer payload;
+    buffer_init(&payload);
+    configuration_encode(first, &payload);
+    const struct entry entry = {.id = first_entry,
+                                .type = ENTRY_CONFIGURATION,
+                                .version = ENTRY_VERSION,
+                                .time_ns = clock_wall_ns(),
+                                .payload = payload.data,
+                                .payload_size = (u32)payload.size};
+    (void)log_append(&raft->log, &entry, NULL, 0);
+    enum error_code code = lineage_take(raft, &entry, &server->failure);
+    ASSERT(code == ERROR_NONE);
+    buffer_deinit(&payload);
+    if (!server_store_log(server, first_entry.index))
+        return false;
+    log_saved(&raft->log, first_entry.index);
+    return true;
+}
+
+static bool next_chunk(void *context, u64 bytes_max, struct buffer *to)
+{
+    struct machine *machine = context;
+    return machine->ops->snapshot_next(machine, bytes_max, to);
+}
+
+/* A snapshot replaces entry 1, so that no server ever has only a part of the initial state. */
+static bool store_first_snapshot(struct server *server, const struct configuration *first)
+{
+    struct machine *machine = server->machine;
+    struct snapshot_head head = {
+        .last = first_entry, .time_ns = clock_wall_ns(), .configuration = *first};
+    const struct machine_context context = {
+        .id = first_entry, .time_ns = head.time_ns, .level = first->feature};
+    const struct snapshot_giver giver = {next_chunk, machine};
+    struct snapshot_info info;
+    memcpy(head.cluster_id, server->metadata.cluster_id, CLUSTER_ID_SIZE);
+    server->world.initial_state(server->world.initial_context, machine, &context);
+    machine->ops->snapshot_begin(machine);
+    enum error_code code =
+        snapshot_write_all(storage_vfs(server->storage), &head, &giver, &info, &server->failure);
+    machine->ops->snapshot_end(machine);
+    if (code == ERROR_NONE)
+        code = storage_reset(server->storage, first_entry, &server->failure);
+    if (code != ERROR_NONE)
+        return server_disk_failed(server, "save the initial state");
+    const struct snapshot_point point = {.name = {info.last, info.size, info.checksum},
+                                         .time_ns = head.time_ns,
+                                         .configuration = *first};
+    (void)install_swap_state(&server->raft, &point);
+    server_note_applied(server);
+    return true;
+}
+
+static void finish_bootstrap(struct server *server)
+{
+    struct identity *own = &server->raft.trust.own;
+    own->blank = false;
+    own->incarnation = server->raft.configuration.incarnation;
+    identity_save_own(server, STANDING_JOINED);
+}
+
+static void bootstrap(struct server *server)
+{
+    struct raft *raft = &server->raft;
+    const struct identity *own = &raft->trust.own;
+    struct configuration first =
+        bootstrap_configuration(server->world.initial_members, raft->self, own->directory_id,
+                                own->feature, rng_next(&server->rng) | 1);
+    first.index = first_entry.index;
+    REPORT(server->world.report, REPORT_INFO, "server",
+           "all %" PRIu32 " configured servers are uninitialised: bootstrapping a new cluster",
+           first.count);
+    if (raft->current_term == 0)
+        adopt_term(raft, first_entry.term);
+    if (!server_store_state(server, raft->current_term, raft->voted_for))
+        return;
+    if (server->world.initial_state != NULL ? store_first_snapshot(server, &first)
+                                            : store_first_entry(server, &first))
+        finish_bootstrap(server);
+}
+
+/* Saves the identity of the next start. The running server never shows it. */
+static bool save_for_next_start(struct server *server, const struct identity *next)
+{
+    const struct raft *raft = &server->raft;
+    return storage_save_own(server->storage, next, raft->current_term, raft->voted_for,
+                            &server->failure) == ERROR_NONE ||
+           server_disk_failed(server, "save that this server leaves its cluster");
+}
+
+static void yield(struct server *server, const struct introduction *to)
+{
+    struct identity next = server->raft.trust.own;
+    next.incarnation = to->identity.incarnation;
+    next.origin.provisional_index = to->identity.origin.provisional_index;
+    next.origin.discard = true;
+    if (!save_for_next_start(server, &next))
+        return;
+    server->must_reopen = true;
+    (void)error_set(&server->failure, ERROR_BUSY,
+                    "server %" PRIu32 " was restored from the same backup: reopening the data "
+                    "directory to join its cluster %016" PRIx64,
+                    to->peer, next.incarnation);
+    REPORT(server->world.report, REPORT_INFO, "server", "%s", server->failure.text);
+}
+
+static enum error_code refuse_superseded(const struct server *server, struct error *error)
+{
+    return error_set(error, ERROR_MISMATCH,
+                     "this server bootstrapped alone, but an existing cluster lists it as a member "
+                     "with another data directory. Move %s away, and either put the original back, "
+                     "or list all members in the configuration, start with --auto-init and run "
+                     "raftctl member readmit %" PRIu32,
+                     server->world.vfs->root, server->raft.self);
+}
+
+static void stop_superseded(struct server *server)
+{
+    struct identity next = server->raft.trust.own;
+    next.origin.superseded = true;
+    if (!save_for_next_start(server, &next))
+        return;
+    (void)refuse_superseded(server, &server->failure);
+    REPORT(server->world.report, REPORT_ERROR, "server", "stopping: %s", server->failure.text);
+}
+
+void founding_meet(struct server *server, const struct introduction *from, u64 now_ns)
+{
+    const struct raft *raft = &server->raft;
+    const struct configuration *members = server->world.initial_members;
+    if (server->failure.code != ERROR_NONE)
+        return;
+    if (from->identity.blank) {
+        if (members != NULL && bootstrap_roll_call(&server->roll_call, raft, members, from, now_ns))
+            bootstrap(server);
+    } else if (raft->trust.own.blank) {
+        identity_join(server, &from->identity);
+    } else if (bootstrap_must_yield(raft, from)) {
+        yield(server, from);
+    } else if (bootstrap_is_superseded(raft, from)) {
+        stop_superseded(server);
+    }
+}
+
+enum error_code founding_recover(struct server *server, struct error *error)
+{
+    const struct raft *raft = &server->raft;
+    if (raft->trust.own.origin.superseded)
+        return refuse_superseded(server, error);
+    if (raft->trust.own.blank && raft->configuration.index != 0)
+        finish_bootstrap(server);
+    if (server->failure.code != ERROR_NONE)
+        *error = server->failure;
+    return server->failure.code;
+}
