@@ -3,6 +3,7 @@
  * whatever checks an invariant links both, and so the world's archive, which comes last on the
  * linker's command line, finds all that it needs. */
 #include "common/error.h"
+#include "common/text.h"
 
 #include <limits.h>
 #include <poll.h>
@@ -42,10 +43,8 @@ static void mark_cut(char *text, int size)
  * answers, all of which it would break. */
 static void make_one_line(char *text)
 {
-    for (; *text != '\0'; text++) {
-        if ((unsigned char)*text < ' ' || *text == 0x7f)
-            *text = '?';
-    }
+    for (size_t left = strlen(text); left > 0; text++, left--)
+        memset(text, '?', text_control_length((const u8 *)text, left));
 }
 
 /* Makes a text beside the error's, since the arguments may include that. */

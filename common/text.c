@@ -37,6 +37,28 @@ size_t text_utf8_length(const u8 *from, size_t size)
     return length;
 }
 
+size_t text_control_length(const u8 *from, size_t size)
+{
+    if (size > 0 && (from[0] < 0x20 || from[0] == 0x7f))
+        return 1;
+    return size > 1 && from[0] == 0xc2 && from[1] >= 0x80 && from[1] <= 0x9f ? 2 : 0;
+}
+
+bool text_has_controls(const char *text)
+{
+    const u8 *bytes = (const u8 *)text;
+    for (size_t left = strlen(text); left > 0; bytes++, left--) {
+        if (text_control_length(bytes, left) > 0)
+            return true;
+    }
+    return false;
+}
+
+bool text_is_plain_word(const char *text)
+{
+    return !text_has_controls(text) && strpbrk(text, " \"',#") == NULL;
+}
+
 /* The letter that follows the backslash in a short escape, or 0 when the byte has none. */
 static char short_escape(u8 byte)
 {
@@ -70,7 +92,8 @@ size_t text_escape(char *to, const void *from, size_t size)
             memcpy(at, "\\ufffd", 6);
             at += 6;
             length = 1;
-        } else if (byte < 0x20 || byte == 0x7f) {
+        } else if (text_control_length(bytes + i, size - i) > 0) {
+            byte = bytes[i + length - 1];
             memcpy(at, "\\u00", 4);
             at[4] = digits[byte >> 4];
             at[5] = digits[byte & 0xf];

@@ -17,4 +17,13 @@ size_t text_escape(char *to, const void *from, size_t size);
 /* The length of the valid UTF-8 sequence at `from`: 1 to 4, or 0 when the bytes there are none. */
 size_t text_utf8_length(const u8 *from, size_t size);
 
+/* The length of the control character (C0, DEL, or C1 in UTF-8) at `from`; 0 if there is none. */
+size_t text_control_length(const u8 *from, size_t size);
+
+bool text_has_controls(const char *text);
+
+/* Whether `text` can be one unquoted word of cluster.conf and one field of an INFO line. */
+bool text_is_plain_word(const char *text);
+#define TEXT_PLAIN_WORD_RULE "must not contain control characters, blanks, quotes, ',' or '#'"
+
 #endif

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/clock.h"
+#include "common/text.h"
 #include "server/library/opening.h"
 #include "server/settings/reread.h"
 
@@ -223,6 +224,8 @@ enum mailraft_result mailraft_add(struct mailraft *server, uint32_t id, const ch
     if (strlen(address) >= sizeof(order.peer_address))
         return error_say(error, MAILRAFT_WRONG, "an address has at most %zu bytes",
                          sizeof(order.peer_address) - 1);
+    if (text_has_controls(address))
+        return error_say(error, MAILRAFT_WRONG, "an address must not contain control characters");
     memcpy(order.peer_address, address, strlen(address));
     return change_members(server, &order, error);
 }

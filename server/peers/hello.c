@@ -2,6 +2,7 @@
 #include <pb_decode.h>
 #include <pb_encode.h>
 
+#include "common/text.h"
 #include "raft.pb.h"
 #include "server/peers/frame.h"
 
@@ -134,7 +135,7 @@ enum error_code hello_decode(const u8 *frame, u32 size, bool answer, struct hell
     memcpy(hello->challenge, wire.challenge, sizeof(hello->challenge));
     memcpy(hello->proof.bytes, wire.proof, sizeof(hello->proof.bytes));
     memcpy(hello->starts, wire.starts, wire.starts_count * sizeof(wire.starts[0]));
-    if (wire.refusal[0] == '\0')
+    if (wire.refusal[0] == '\0' && !text_has_controls(wire.address))
         memcpy(hello->address, wire.address, sizeof(hello->address));
     memcpy(hello->refusal, wire.refusal, sizeof(hello->refusal));
     return ERROR_NONE;

@@ -67,7 +67,7 @@ def write(source, build, scenario, seed, path, design="all", drawings=True):
     with open(path, encoding="utf-8") as file:
         text = file.read()
     legend = [drawing.LEGEND + " Click a box for its code."] if drawings else []
-    about = "\n".join(description(scenario) + legend).replace("</", "<\\/")
+    about = "\n".join(description(scenario) + legend).replace("</", "<\\/").replace("<!", "<\\!")
     for place, filled in (('id="flows">{}<', json.dumps(flows(source) if drawings else {}).replace("<", "\\u003c")), ('id="description"><', about)):
         text = text.replace(place, place.replace("{}", "")[:-1] + filled + "<", 1)
     with open(path, "w", encoding="utf-8") as file:

@@ -163,7 +163,7 @@ class Grader:
         for path in self.files:
             before, tag, rest = text.partition('data-path="%s">\n' % path)
             if tag:
-                source = read(self.directory, path).replace("</", "<\\/")
+                source = read(self.directory, path).replace("</", "<\\/").replace("<!", "<\\!")
                 text = before + tag + source + rest[rest.index("</script>"):]
         write(page, text)
 

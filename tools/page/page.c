@@ -10,16 +10,42 @@ extern const char _binary_tools_page_timeline_html_end[];
 
 static const char place[] = "@TRACE@\n";
 
+/* The trace is JSON inside a script element, where "</script" and "<!--" change how the rest of the
+ * page is parsed. JSON has '<' only in strings, so every one can be escaped. */
+static ssize_t write_escaped(void *file, const char *bytes, size_t size)
+{
+    for (size_t i = 0; i < size; i++) {
+        if ((bytes[i] == '<' ? fputs("\\u003c", file) : putc(bytes[i], file)) == EOF)
+            return 0;
+    }
+    return (ssize_t)size;
+}
+
+static int finish_page(void *file)
+{
+    const char *begin = _binary_tools_page_timeline_html_start;
+    const char *end = _binary_tools_page_timeline_html_end;
+    const char *at = memmem(begin, (size_t)(end - begin), place, sizeof(place) - 1);
+    at += sizeof(place) - 1;
+    (void)fwrite(at, 1, (size_t)(end - at), file);
+    bool written = ferror(file) == 0;
+    return fclose(file) == 0 && written ? 0 : EOF;
+}
+
 enum error_code page_open(const char *path, FILE **page, struct error *error)
 {
     const char *begin = _binary_tools_page_timeline_html_start;
     const char *end = _binary_tools_page_timeline_html_end;
     const char *at = memmem(begin, (size_t)(end - begin), place, sizeof(place) - 1);
     ASSERT(at != NULL);
-    *page = fopen(path, "we");
-    if (*page == NULL)
+    *page = NULL;
+    FILE *file = fopen(path, "we");
+    if (file == NULL)
         return error_set_errno(error, ERROR_IO, errno, "make %s", path);
-    (void)fwrite(begin, 1, (size_t)(at - begin), *page);
+    (void)fwrite(begin, 1, (size_t)(at - begin), file);
+    const cookie_io_functions_t filter = {.write = write_escaped, .close = finish_page};
+    *page = fopencookie(file, "w", filter);
+    ASSERT(*page != NULL);
     return ERROR_NONE;
 }
 
@@ -31,10 +57,7 @@ enum error_code page_add(FILE *page, const char *path, struct error *error)
                                path);
     int byte;
     int before = '\n';
-    /* Whatever the texts in it say, the end of the trace's element is not among them. */
     while ((byte = getc(trace)) != EOF) {
-        if (before == '<' && byte == '/')
-            (void)putc('\\', page);
         (void)putc(byte, page);
         before = byte;
     }
@@ -48,11 +71,6 @@ enum error_code page_add(FILE *page, const char *path, struct error *error)
 
 enum error_code page_close(FILE *page, const char *path, struct error *error)
 {
-    const char *begin = _binary_tools_page_timeline_html_start;
-    const char *end = _binary_tools_page_timeline_html_end;
-    const char *at = memmem(begin, (size_t)(end - begin), place, sizeof(place) - 1);
-    at += sizeof(place) - 1;
-    (void)fwrite(at, 1, (size_t)(end - at), page);
     bool written = ferror(page) == 0;
     written = fclose(page) == 0 && written;
     return written ? ERROR_NONE : error_set_errno(error, ERROR_IO, errno, "write %s", path);

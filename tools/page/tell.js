@@ -42,7 +42,7 @@ const MAIL = {"pre-vote": ["PRE_VOTE", "PRE_VOTE"], vote: ["REQUEST_VOTE", "VOTE
   snapshot: ["INSTALL_SNAPSHOT", "INSTALL_SNAPSHOT"], forward: ["FORWARD", "FORWARD"], "timeout-now": ["TIMEOUT_NOW", "TIMEOUT_NOW"], unrecognised: ["UNRECOGNISED", "UNRECOGNISED"]};
 
 const sources = new Map();
-for (const element of document.querySelectorAll("script.source")) sources.set(element.dataset.path, element.textContent.replaceAll("<\\/", "</").split("\n").slice(1));
+for (const element of document.querySelectorAll("script.source")) sources.set(element.dataset.path, element.textContent.replace(/<\\([/!])/g, "<$1").split("\n").slice(1));
 
 // Where a rule acts: [path, line], found by its tag.
 function whereIs(tag) {
@@ -168,7 +168,7 @@ function tell(run, event) {
   selected = event;
   const about = by("about");
   about.replaceChildren(); about.scrollTop = 0;
-  if (!event) { for (const text of by("description").textContent.split("\n").filter(Boolean)) make("p", text, about); make("p", "Click an arrow or a mark to see what it is. Space plays, ← and → step, + and − zoom, / finds. Drag to move.", about); return; }
+  if (!event) { for (const text of by("description").textContent.replace(/<\\([/!])/g, "<$1").split("\n").filter(Boolean)) make("p", text, about); make("p", "Click an arrow or a mark to see what it is. Space plays, ← and → step, + and − zoom, / finds. Drag to move.", about); return; }
   make("h2", titleOf(event), about);
   if (run.differs && run.differs.has(event)) make("p", "Not the same in all designs. " + whyDiffers(run, event), about).className = "differs";
   const list = make("dl", "", about), row = (name, value) => { make("dt", name, list); make("dd", value, list); };

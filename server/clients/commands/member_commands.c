@@ -4,6 +4,7 @@
  * the peers' before the clients', and a word is an option. */
 #include <strings.h>
 
+#include "common/text.h"
 #include "server/clients/commands.h"
 #include "server/rules/membership.h"
 
@@ -92,6 +93,10 @@ static void change_members(struct call *call, const struct member_word *word)
     if (!sound || taken.server_count < word->servers_min ||
         taken.address_count < word->addresses_min) {
         reply_error(&call->reply, "ERR RAFT.MEMBER %s takes %s", word->word, word->takes);
+        return;
+    }
+    if (!text_is_plain_word(taken.addresses[0]) || !text_is_plain_word(taken.addresses[1])) {
+        reply_error(&call->reply, "ERR an address " TEXT_PLAIN_WORD_RULE);
         return;
     }
     struct membership_order order = order_of(word, &taken);

@@ -56,6 +56,9 @@ void format_text(struct buffer *to, const struct text *text, size_t shown)
             format_byte(to, text->data[i++]);
         } else if (size == 0 || stands_for_byte(code)) {
             buffer_append_format(to, "\\u%04x", (unsigned)BYTE_CHARACTERS + text->data[i++]);
+        } else if (code <= 0x9f) { /* a C1 control character */
+            buffer_append_format(to, "\\u%04x", code);
+            i += size;
         } else {
             buffer_append(to, text->data + i, size);
             i += size;
