@@ -224,7 +224,7 @@ const struct config_key *config_nearest(const struct config_table *table, const 
 static enum error_code refuse_key(const struct config_table *table, const char *name,
                                   struct error *error)
 {
-    size_t size = strcspn(name, "=: ");
+    size_t size = strcspn(name, "=: \"'");
     if (name[size] != '\0') /* the rest may be a password */
         return error_set(error, ERROR_CONFIG,
                          "unknown key \"%.*s...\"; expected a key, a blank and its value",

@@ -36,8 +36,7 @@ static const char *take_escape(const char *from, char *byte, struct error *error
     const char *letter = from[1] == '\0' ? NULL : strchr(letters, from[1]);
     if (letter == NULL) {
         error_set(error, ERROR_FORMAT,
-                  "bad escape \"\\%.1s\"; expected one of \\\" \\\\ \\n \\r \\t \\a \\b \\xHH",
-                  from + 1);
+                  "bad escape; expected one of \\\" \\\\ \\n \\r \\t \\a \\b \\xHH");
         return NULL;
     }
     *byte = meanings[letter - letters];
@@ -69,7 +68,7 @@ static const char *take_quoted(const char *from, char *to, struct error *error)
     }
     from++;
     if (*from != '\0' && !is_blank(*from)) {
-        error_set(error, ERROR_FORMAT, "\"%.16s\" follows a closing quote; expected a blank", from);
+        error_set(error, ERROR_FORMAT, "text follows a closing quote; expected a blank");
         return NULL;
     }
     /* The terminator goes at most where the closing quote stood, which has been read. */

@@ -4,6 +4,7 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,7 +18,7 @@
 #define LOOK_NS (5 * NS_PER_S) /* between two looks at the files */
 
 enum {
-    FILES = 3,
+    FILES = 4,
     DAY_S = 24 * 3600,
     WARN_DAYS = 30, /* before the end it is said each day */
     ALARM_DAYS = 7  /* and then as an error */
@@ -31,21 +32,27 @@ struct stamp {
 };
 
 struct tls {
-    char *paths[FILES]; /* certificate, key, authorities; "": none */
+    char *paths[FILES]; /* certificate, key, CAs, clients' CAs; "": none */
     char *own_name;     /* "": any */
+    char *client_address;
+    char *peer_address;
+    _Atomic u32 roles;
     struct report *report;
     struct thread thread;
     struct mutex lock;
     struct condition wake;
     /* Guarded by lock. */
-    SSL_CTX *context; /* of new streams */
+    SSL_CTX *context;       /* of new streams */
+    X509_STORE *client_cas; /* NULL: those of the context */
+    struct error unusable;  /* why the files in use fail a handshake; "": they pass */
     u64 expires_s;
     struct error refused; /* why changed files were not taken; "": they were */
     bool asked;           /* to look at once */
     bool stopping;
     /* The thread's alone, and of the beginning. */
     struct stamp stamps[FILES];
-    u64 said_day; /* when the end was last said */
+    u32 checked_roles; /* in which the files in use were last checked */
+    u64 said_day;      /* when the end was last said */
 };
 
 /* ---- reading the files ---- */
@@ -60,14 +67,53 @@ static const char *last_failure(void)
     return reason != NULL ? reason : "failed";
 }
 
+/* OpenSSL's default would prompt for it, and block. */
+static int refuse_passphrase(char *buffer, int size, int writing, void *asked)
+{
+    (void)buffer;
+    (void)size;
+    (void)writing;
+    if (asked != NULL)
+        *(bool *)asked = true;
+    return -1;
+}
+
+static enum error_code load_key(SSL_CTX *context, const char *path, struct error *error)
+{
+    bool encrypted = false;
+    if (SSL_CTX_get_default_passwd_cb(context) != NULL)
+        SSL_CTX_set_default_passwd_cb_userdata(context, &encrypted);
+    int loaded = SSL_CTX_use_PrivateKey_file(context, path, SSL_FILETYPE_PEM);
+    SSL_CTX_set_default_passwd_cb_userdata(context, NULL);
+    if (loaded != 1)
+        return error_set(error, ERROR_CONFIG, "key %s: %s", path,
+                         encrypted ? "it is encrypted; remove the passphrase with openssl pkey"
+                                   : last_failure());
+    /* Loading compares only keys of the certificate's own type. */
+    if (SSL_CTX_check_private_key(context) != 1)
+        return error_set(error, ERROR_CONFIG, "key %s does not match the certificate", path);
+    return ERROR_NONE;
+}
+
+/* The caller frees `*store`, also after an error. */
+static enum error_code load_client_cas(const char *path, X509_STORE **store, struct error *error)
+{
+    if (path[0] == '\0')
+        return ERROR_NONE;
+    *store = X509_STORE_new();
+    ASSERT(*store != NULL);
+    if (X509_STORE_load_file(*store, path) == 1)
+        return ERROR_NONE;
+    return error_set(error, ERROR_CONFIG, "client CA file %s: %s", path, last_failure());
+}
+
 static enum error_code load_files(SSL_CTX *context, char *const paths[FILES], struct error *error)
 {
     ERR_clear_error();
     if (paths[0][0] != '\0' && SSL_CTX_use_certificate_chain_file(context, paths[0]) != 1)
         return error_set(error, ERROR_CONFIG, "certificate %s: %s", paths[0], last_failure());
-    if (paths[1][0] != '\0' &&
-        SSL_CTX_use_PrivateKey_file(context, paths[1], SSL_FILETYPE_PEM) != 1)
-        return error_set(error, ERROR_CONFIG, "key %s: %s", paths[1], last_failure());
+    if (paths[1][0] != '\0' && load_key(context, paths[1], error) != ERROR_NONE)
+        return error->code;
     if (paths[2][0] == '\0')
         (void)SSL_CTX_set_default_verify_paths(context);
     else if (SSL_CTX_load_verify_locations(context, paths[2], NULL) != 1)
@@ -122,6 +168,8 @@ static enum error_code load(const struct tls *tls, SSL_CTX **result, u64 *expire
     (void)SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
     (void)SSL_CTX_set_num_tickets(context, 0);
     (void)SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
+    if (tls->report != NULL) /* a tool may prompt at its terminal */
+        SSL_CTX_set_default_passwd_cb(context, refuse_passphrase);
     enum error_code code = load_files(context, tls->paths, error);
     if (code == ERROR_NONE)
         code = check_chain(context, tls->paths[2], expires_s, error);
@@ -186,6 +234,55 @@ static bool have_changed(struct tls *tls)
     return changed;
 }
 
+static enum error_code verify_handshake(const struct tls *tls, SSL_CTX *context, u32 roles,
+                                        struct error *error)
+{
+    bool has_ca = tls->paths[2][0] != '\0';
+    return tls_verify_handshake(context, has_ca, (roles & TLS_ROLE_PEERS) != 0, error);
+}
+
+static bool identifies_peer(const struct tls *tls, X509 *certificate)
+{
+    return tls_certificate_has_name(certificate, tls->own_name) ||
+           tls_certificate_covers(certificate, tls->peer_address);
+}
+
+static enum error_code verify_roles(const struct tls *tls, SSL_CTX *context, struct error *error)
+{
+    u32 roles = tls->roles;
+    X509 *renewed = SSL_CTX_get0_certificate(context);
+    X509 *old = SSL_CTX_get0_certificate(tls->context);
+    if (verify_handshake(tls, context, roles, error) != ERROR_NONE)
+        return error_add(error, "certificate %s", tls->paths[0]);
+    if ((roles & TLS_ROLE_PEERS) != 0 && identifies_peer(tls, old) &&
+        !identifies_peer(tls, renewed))
+        return error_set(error, ERROR_CONFIG, "certificate %s names neither %s nor the host of %s",
+                         tls->paths[0], tls->own_name, tls->peer_address);
+    if ((roles & TLS_ROLE_CLIENTS) != 0 &&
+        !tls_certificate_keeps_host(renewed, old, tls->client_address, tls->own_name))
+        return error_set(error, ERROR_CONFIG,
+                         "certificate %s is for another host than %s; restart to use it anyway",
+                         tls->paths[0], tls->client_address);
+    return ERROR_NONE;
+}
+
+/* Files given at start-up, or used in a new role, have no fallback: a failure is only reported. */
+static void verify_current(struct tls *tls)
+{
+    u32 roles = tls->roles;
+    struct error error = {0};
+    if (roles == tls->checked_roles && tls->unusable.code == ERROR_NONE)
+        return;
+    tls->checked_roles = roles;
+    if (roles != 0 && verify_handshake(tls, tls->context, roles, &error) != ERROR_NONE &&
+        strcmp(error.text, tls->unusable.text) != 0)
+        REPORT(tls->report, REPORT_ERROR, "tls", "the certificate %s is unusable: %s",
+               tls->paths[0], error.text);
+    mutex_lock(&tls->lock);
+    tls->unusable = error;
+    mutex_unlock(&tls->lock);
+}
+
 /* Whether new files would cut this server off, which the old ones do not. */
 static enum error_code compare(const struct tls *tls, SSL_CTX *context, u64 expires_s,
                                struct error *error)
@@ -199,19 +296,26 @@ static enum error_code compare(const struct tls *tls, SSL_CTX *context, u64 expi
         return error_set(error, ERROR_CONFIG,
                          "certificate %s is for another server, and not for %s", tls->paths[0],
                          tls->own_name);
-    return ERROR_NONE;
+    return verify_roles(tls, context, error);
 }
 
-static void load_again(struct tls *tls)
+/* `changed`: otherwise this is a retry, whose failure is logged only if it is a new one. */
+static void load_again(struct tls *tls, bool changed)
 {
+    X509_STORE *client_cas = NULL;
     SSL_CTX *context = NULL;
     u64 expires_s;
     struct error error;
     enum error_code code = load(tls, &context, &expires_s, &error);
     if (code == ERROR_NONE)
+        code = load_client_cas(tls->paths[3], &client_cas, &error);
+    if (code == ERROR_NONE)
         code = compare(tls, context, expires_s, &error);
     if (code != ERROR_NONE) {
         SSL_CTX_free(context);
+        X509_STORE_free(client_cas);
+        if (!changed && strcmp(error.text, tls->refused.text) == 0)
+            return;
         mutex_lock(&tls->lock);
         tls->refused = error;
         mutex_unlock(&tls->lock);
@@ -222,11 +326,14 @@ static void load_again(struct tls *tls)
     }
     mutex_lock(&tls->lock);
     SSL_CTX *old = tls->context;
+    X509_STORE *old_cas = tls->client_cas;
+    tls->client_cas = client_cas;
     tls->context = context;
     tls->expires_s = expires_s;
     error_clear(&tls->refused);
     mutex_unlock(&tls->lock);
     SSL_CTX_free(old);
+    X509_STORE_free(old_cas);
     tls->said_day = 0;
     REPORT(tls->report, REPORT_INFO, "tls",
            "the certificates have changed: new connections use the new ones");
@@ -264,6 +371,7 @@ static void keep(void *argument)
     bool stopping = false;
     while (!stopping) {
         say_expiry(tls);
+        verify_current(tls);
         u64 until_ns = clock_monotonic_ns() + LOOK_NS;
         mutex_lock(&tls->lock);
         while (!tls->asked && !tls->stopping &&
@@ -272,9 +380,20 @@ static void keep(void *argument)
         tls->asked = false;
         stopping = tls->stopping;
         mutex_unlock(&tls->lock);
-        if (!stopping && have_changed(tls))
-            load_again(tls);
+        bool changed = have_changed(tls);
+        if (!stopping && (changed || tls->refused.code != ERROR_NONE))
+            load_again(tls, changed);
     }
+}
+
+void tls_set_role(struct tls *tls, enum tls_role role, bool active)
+{
+    if (tls == NULL)
+        return;
+    u32 before = active ? atomic_fetch_or(&tls->roles, (u32)role)
+                        : atomic_fetch_and(&tls->roles, ~(u32)role);
+    if (before != tls->roles)
+        tls_look(tls);
 }
 
 void tls_look(struct tls *tls)
@@ -303,6 +422,8 @@ bool tls_has_trouble(struct tls *tls, char *why, size_t size)
     if (tls->refused.code != ERROR_NONE)
         (void)snprintf(why, size, "has changed, and the new one is not taken: %s",
                        tls->refused.text);
+    else if (tls->unusable.code != ERROR_NONE && tls->expires_s > now_s)
+        (void)snprintf(why, size, "is unusable: %s", tls->unusable.text);
     else
         (void)describe_expiry(tls->expires_s, now_s, why, size);
     mutex_unlock(&tls->lock);
@@ -324,7 +445,8 @@ void tls_files_find(struct tls_files *files)
 enum error_code tls_create(const struct tls_files *files, struct report *report,
                            struct tls **result, struct error *error)
 {
-    const char *const paths[FILES] = {files->certificate, files->key, files->authorities};
+    const char *const paths[FILES] = {files->certificate, files->key, files->authorities,
+                                      files->client_authorities};
     struct tls *tls = memory_alloc_zero(1, sizeof(*tls));
     tls->report = report;
     mutex_init(&tls->lock);
@@ -332,8 +454,14 @@ enum error_code tls_create(const struct tls_files *files, struct report *report,
     for (u32 i = 0; i < FILES; i++)
         tls->paths[i] = memory_copy_string(paths[i] != NULL ? paths[i] : "");
     tls->own_name = memory_copy_string(files->own_name != NULL ? files->own_name : "");
+    tls->client_address =
+        memory_copy_string(files->client_address != NULL ? files->client_address : "");
+    tls->peer_address = memory_copy_string(files->peer_address != NULL ? files->peer_address : "");
+    atomic_init(&tls->roles, files->roles);
     (void)have_changed(tls);
     enum error_code code = load(tls, &tls->context, &tls->expires_s, error);
+    if (code == ERROR_NONE)
+        code = load_client_cas(tls->paths[3], &tls->client_cas, error);
     if (code == ERROR_NONE && report != NULL)
         code = thread_start(&tls->thread, "tls", keep, tls, error);
     if (code != ERROR_NONE) {
@@ -357,16 +485,21 @@ void tls_destroy(struct tls *tls)
     for (u32 i = 0; i < FILES; i++)
         memory_free(tls->paths[i]);
     memory_free(tls->own_name);
+    memory_free(tls->client_address);
+    memory_free(tls->peer_address);
+    X509_STORE_free(tls->client_cas);
     condition_deinit(&tls->wake);
     mutex_deinit(&tls->lock);
     memory_free(tls);
 }
 
-SSL *tls_make_ssl(struct tls *tls)
+SSL *tls_make_ssl(struct tls *tls, enum tls_side side)
 {
     mutex_lock(&tls->lock);
     SSL *ssl = SSL_new(tls->context);
-    mutex_unlock(&tls->lock);
     ASSERT(ssl != NULL);
+    if (side == TLS_SERVER_ASKING_CLIENT && tls->client_cas != NULL)
+        (void)SSL_set1_verify_cert_store(ssl, tls->client_cas);
+    mutex_unlock(&tls->lock);
     return ssl;
 }

@@ -2,9 +2,8 @@
  *
  * A *tls* is what this process shows and whom it trusts: a certificate with its key, and
  * authorities. The files are read again when they have changed, by a thread of its own: new
- * connections use the new ones, those that stand go on. Files that do not fit together (one has
- * been written, the other not yet) are said once, and the old ones stay in use; so do they when the
- * new certificate has expired or is for another server, and the old one is better.
+ * connections use the new ones, those that stand go on. New files must pass a handshake in
+ * each active role (tls_verify.c); until they do, the old ones stay in use and the new are retried.
  *
  * A *stream* turns the bytes of a socket into those that the other side has written, and back.
  * Whoever owns it reads the socket and feeds it, takes what has come out, and sends what it has to
@@ -28,6 +27,9 @@ enum tls_mode {
     TLS_REQUIRE /* and refuses all others */
 };
 
+/* What a server uses its certificate for, as bits. */
+enum tls_role { TLS_ROLE_CLIENTS = 1, TLS_ROLE_PEERS = 2 };
+
 struct tls;
 struct tls_stream;
 
@@ -40,6 +42,11 @@ struct tls_files {
     /* As "server-1.mailraft": a certificate that has this name with other numbers alone is another
      * server's. NULL: it may have any. */
     const char *own_name;
+    const char *client_authorities; /* CAs of client certificates; none: `authorities` */
+    /* What a renewed certificate is checked against: this server's "host:port"s and roles. */
+    const char *client_address;
+    const char *peer_address;
+    u32 roles;
 };
 
 /* What a tool shows and whom it trusts, named once for all of them: fills in those files that are
@@ -53,6 +60,9 @@ WARN_UNUSED enum error_code tls_create(const struct tls_files *files, struct rep
                                        struct tls **tls, struct error *error);
 /* Streams that stand may outlive it. NULL is a no-op. Blocks. */
 void tls_destroy(struct tls *tls);
+
+/* Starts or stops checking certificates for a role. NULL is a no-op. Thread: any. */
+void tls_set_role(struct tls *tls, enum tls_role role, bool active);
 
 /* Looks now whether the files have changed. NULL is a no-op. Thread: any. */
 void tls_look(struct tls *tls);
@@ -73,9 +83,10 @@ bool tls_has_trouble(struct tls *tls, char *why, size_t size);
 #define TLS_ONLY "-ERR this server takes clients with TLS only"
 
 enum tls_side {
-    TLS_SERVER,        /* the other side need not show a certificate */
-    TLS_SERVER_ASKING, /* it must, and an authority must have signed it */
-    TLS_CLIENT         /* the same */
+    TLS_SERVER,               /* the other side need not show a certificate */
+    TLS_SERVER_ASKING,        /* it must, and an authority must have signed it */
+    TLS_SERVER_ASKING_CLIENT, /* the same, by a CA of client certificates */
+    TLS_CLIENT                /* as TLS_SERVER_ASKING */
 };
 
 /* `name`: whom a client calls, which a server with several certificates may want to know; NULL:
@@ -116,6 +127,10 @@ size_t tls_memory(const struct tls_stream *stream);
 
 /* Whether the other side's certificate is for this host: a name, or an address in numbers. */
 bool tls_is_for(const struct tls_stream *stream, const char *host);
+/* The same for the host of "host:port" or "[host]:port". */
+bool tls_is_for_address(const struct tls_stream *stream, const char *address);
+/* Whether that certificate's key usage allows it to identify a server. */
+bool tls_is_for_servers(const struct tls_stream *stream);
 /* The i-th name in that certificate; false: there are no more. */
 bool tls_name(const struct tls_stream *stream, u32 i, char name[TLS_NAME_SIZE]);
 /* All of them, for a sentence. Returns `names`. */

@@ -80,7 +80,7 @@ struct tls_stream *tls_stream_create(struct tls *tls, enum tls_side side, const 
     struct tls_stream *stream = memory_alloc_zero(1, sizeof(*stream));
     buffer_init(&stream->in);
     buffer_init(&stream->out);
-    stream->ssl = tls_make_ssl(tls);
+    stream->ssl = tls_make_ssl(tls, side);
     BIO *bio = make_bio(stream);
     SSL_set_bio(stream->ssl, bio, bio);
     if (side != TLS_SERVER)
@@ -237,6 +237,17 @@ bool tls_is_for(const struct tls_stream *stream, const char *host)
                                    X509_check_host(certificate, host, 0, 0, NULL) == 1);
 }
 
+bool tls_is_for_address(const struct tls_stream *stream, const char *address)
+{
+    return tls_certificate_covers(SSL_get0_peer_certificate(stream->ssl), address);
+}
+
+bool tls_is_for_servers(const struct tls_stream *stream)
+{
+    X509 *certificate = SSL_get0_peer_certificate(stream->ssl);
+    return certificate != NULL && X509_check_purpose(certificate, X509_PURPOSE_SSL_SERVER, 0) == 1;
+}
+
 /* A name as text; false for kinds that no server is called by. */
 static bool name_text(const GENERAL_NAME *general, char name[TLS_NAME_SIZE])
 {
@@ -246,9 +257,11 @@ static bool name_text(const GENERAL_NAME *general, char name[TLS_NAME_SIZE])
         value = general->d.dNSName;
         (void)snprintf(name, TLS_NAME_SIZE, "%.*s", ASN1_STRING_length(value),
                        (const char *)ASN1_STRING_get0_data(value));
-        return true;
+        return strlen(name) == (size_t)ASN1_STRING_length(value); /* not cut, by a NUL or by us */
     case GEN_IPADD:
         value = general->d.iPAddress;
+        if (ASN1_STRING_length(value) != 4 && ASN1_STRING_length(value) != 16)
+            return false;
         return inet_ntop(ASN1_STRING_length(value) == 4 ? AF_INET : AF_INET6,
                          ASN1_STRING_get0_data(value), name, TLS_NAME_SIZE) != NULL;
     default:

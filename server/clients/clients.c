@@ -45,6 +45,7 @@ void clients_bound_slow_log(struct clients *clients, const struct slow_log_bound
 
 void clients_set_tls(struct clients *clients, enum tls_mode mode)
 {
+    tls_set_role(clients->options.tls, TLS_ROLE_CLIENTS, mode != TLS_OFF);
     atomic_store(&clients->tls_mode, clients->options.tls != NULL ? mode : TLS_OFF);
 }
 

@@ -43,7 +43,7 @@ enum got secure_take(struct clients *clients, struct connection *connection, u8 
         connection->guard = GUARD_TLS;
         connection->tls = tls_stream_create(
             clients->options.tls,
-            clients->options.tls_clients_show ? TLS_SERVER_ASKING : TLS_SERVER, NULL);
+            clients->options.tls_clients_show ? TLS_SERVER_ASKING_CLIENT : TLS_SERVER, NULL);
     }
     struct error error;
     tls_feed(connection->tls, to, *size);

@@ -327,8 +327,8 @@ enum error_code join_cluster(struct joining *joining, struct error *error)
     struct tls_files files = {0};
     struct tls *tls;
     tls_files_find(&files);
-    if (files.authorities == NULL)
-        return join_with(joining, joining->tls, false, error);
+    if (joining->tls != NULL || files.authorities == NULL)
+        return join_with(joining, joining->tls, joining->tls_at_once, error);
     enum error_code code = tls_create(&files, NULL, &tls, error);
     if (code == ERROR_NONE)
         code = join_with(joining, tls, true, error);

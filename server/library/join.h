@@ -26,7 +26,8 @@ struct joining {
     /* Where the environment names no others; NULL: there are none. */
     char *password;
     struct tls *tls;
-    char cluster_id[CLUSTER_ID_SIZE];   /* "": whichever answers; then that one's */
+    bool tls_at_once;                 /* from the first byte; otherwise when a member demands it */
+    char cluster_id[CLUSTER_ID_SIZE]; /* "": whichever answers; then that one's */
     struct configuration configuration; /* filled in: the members, this server among them */
 };
 

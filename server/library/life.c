@@ -178,6 +178,10 @@ static enum error_code open_peers(struct mailraft *server, struct error *error)
     options.newest = &server->server->raft.configuration;
     options.transport = server->options.transport;
     options.tls = server->tls;
+    options.allow_exposure = settings_allow_exposure;
+    options.exposure_context = &server->settings;
+    settings_warn_of_secrets(&server->settings.values, server->options.config_file,
+                             &server->report);
     return peers_create(&options, server_slot(server->server), &server->report, &server->peers,
                         error);
 }

@@ -4,22 +4,24 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/credentials.h"
 #include "common/memory.h"
 #include "server/library/directory.h"
 #include "server/library/inside.h"
 #include "server/library/join.h"
 
-/* For members that want TLS: who signs their certificates, and this server's own, if it has one. */
-static struct tls *find_tls(const struct settings_values *values, server_id id)
+static enum error_code choose_tls(const struct settings_values *values, struct joining *joining,
+                                  struct error *error)
 {
-    const struct tls_files files = {.authorities = values->tls_ca_cert_file};
-    struct tls *tls = NULL;
-    struct error ignored; /* it may never be needed */
-    if (id != SERVER_NONE)
-        (void)!settings_tls(values, id, NULL, &tls, &ignored);
-    if (tls == NULL && files.authorities[0] != '\0')
-        (void)!tls_create(&files, NULL, &tls, &ignored);
-    return tls;
+    struct credentials credentials;
+    struct tool_tls chosen = {0};
+    enum error_code code = credentials_find(&credentials, values->requirepass, error);
+    if (code == ERROR_NONE)
+        code = settings_tool_tls(values, (struct tls_files){0}, joining->id, credentials.are_given,
+                                 &chosen, error);
+    joining->tls = chosen.tls;
+    joining->tls_at_once = chosen.at_once;
+    return code;
 }
 
 /* Which cluster it is, who may ask it, and where this server is to be, if the file says so already.
@@ -41,7 +43,7 @@ static enum error_code read_file(const struct mailraft_options *options, struct 
         }
         (void)snprintf(joining->cluster_id, sizeof(joining->cluster_id), "%s", values->cluster_id);
         joining->password = memory_copy_string(values->requirepass);
-        joining->tls = find_tls(values, options->id);
+        code = choose_tls(values, joining, error);
     }
     settings_deinit(&settings);
     if (code == ERROR_NONE && !*has_line && access(options->config_file, W_OK) != 0)

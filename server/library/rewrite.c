@@ -82,16 +82,6 @@ static bool write_aside(int fd, const struct buffer *text, const struct stat *as
            fchmod(fd, as->st_mode & 07777) == 0 && write_all(fd, text) && fsync(fd) == 0;
 }
 
-/* Whether what was written would be read at the next start. */
-static enum error_code check_file(const char *path, struct error *error)
-{
-    struct settings settings;
-    settings_init(&settings);
-    enum error_code code = settings_load(&settings, path, error);
-    settings_deinit(&settings);
-    return code;
-}
-
 static bool sync_directory_of(const char *path)
 {
     char *copy = memory_copy_string(path);
@@ -103,7 +93,8 @@ static bool sync_directory_of(const char *path)
     return is_good;
 }
 
-static enum error_code replace(const char *path, const struct buffer *text, const struct stat *as,
+static enum error_code replace(struct settings *settings, const char *path,
+                               const struct rewriting *rewriting, const struct stat *as,
                                struct error *error)
 {
     size_t size = strlen(path) + sizeof(".XXXXXX");
@@ -116,10 +107,10 @@ static enum error_code replace(const char *path, const struct buffer *text, cons
         return error->code;
     }
     enum error_code code = ERROR_NONE;
-    if (!write_aside(fd, text, as))
+    if (!write_aside(fd, &rewriting->text, as))
         code = error_set_errno(error, ERROR_IO, errno, "write %s", aside);
     if (code == ERROR_NONE)
-        code = check_file(aside, error);
+        code = settings_check_restart(settings, aside, rewriting->given, error);
     if (code == ERROR_NONE && rename(aside, path) != 0)
         code = error_set_errno(error, ERROR_IO, errno, "rename %s to %s", aside, path);
     if (code != ERROR_NONE)
@@ -139,7 +130,7 @@ static enum error_code rewrite_locked(struct settings *settings, const char *pat
     if (code == ERROR_NONE)
         code = settings_compare(settings, path, take_difference, rewriting, error);
     return code == ERROR_NONE && rewriting->names.size > 0
-               ? replace(path, &rewriting->text, status, error)
+               ? replace(settings, path, rewriting, status, error)
                : code;
 }
 

@@ -46,6 +46,15 @@ static bool note_locked(struct limits *limits, server_id other, const struct mem
     u32 at = 0;
     while (at < limits->count && limits->others[at] != other)
         at++;
+    static const struct member_limits none;
+    if (memcmp(told, &none, sizeof(none)) == 0) {
+        if (at == limits->count)
+            return false;
+        limits->count--;
+        limits->others[at] = limits->others[limits->count];
+        limits->told[at] = limits->told[limits->count];
+        return true;
+    }
     if (at == SERVERS_MAX)
         return false; /* more have come and gone than a cluster has members */
     if (at == limits->count)

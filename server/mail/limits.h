@@ -44,7 +44,7 @@ struct limits {
 void limits_init(struct limits *limits, const struct member_limits *own);
 void limits_deinit(struct limits *limits);
 
-/* Another member has told its limits. */
+/* Another member has told its limits. All 0 forgets that server. */
 void limits_learn(struct limits *limits, server_id other, const struct member_limits *told,
                   struct report *report);
 

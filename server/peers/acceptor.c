@@ -125,13 +125,29 @@ static bool is_trusted(struct peers *peers, struct pending *pending, const struc
     return false;
 }
 
+/* Whether the caller meets peer-tls; if not, it is refused. */
+static bool is_certified(struct peers *peers, struct pending *pending, const struct hello *hello)
+{
+    struct error error;
+    if (secure_judge(peers, hello->from, pending->tls, &error) == ERROR_NONE)
+        return true;
+    struct hello answer = handshake_hello(peers, hello->from);
+    (void)snprintf(answer.refusal, sizeof(answer.refusal), "%.*s", HELLO_REFUSAL_SIZE - 1,
+                   error.text);
+    (void)!greeting_send(pending->socket, pending->tls, true, &answer, &error);
+    hang_up(pending);
+    say_refused(peers, pending, hello, false, answer.refusal);
+    return false;
+}
+
 /* Its hello is complete: answers it, and hands the connection on or closes it. */
 static void judge_pending(struct peers *peers, struct pending *pending, const struct hello *hello)
 {
     struct hello answer;
     bool joining;
     const struct digest *key;
-    if (!is_trusted(peers, pending, hello, &key))
+    /* Authentication comes first: handshake_judge joins clusters and creates peers. */
+    if (!is_certified(peers, pending, hello) || !is_trusted(peers, pending, hello, &key))
         return;
     struct peer *peer = handshake_judge(peers, hello, &answer, &joining);
     struct error error;
@@ -145,12 +161,6 @@ static void judge_pending(struct peers *peers, struct pending *pending, const st
                        " of this data directory runs at %.50s: end that one, or this "
                        "copy of it (start %" PRIu64 ")",
                        beside, address, hello->start_count);
-        peer = NULL;
-    }
-    if (peer != NULL && secure_judge(peer, pending->tls, &error) != ERROR_NONE) {
-        answer.version = 0;
-        (void)snprintf(answer.refusal, sizeof(answer.refusal), "%.*s", HELLO_REFUSAL_SIZE - 1,
-                       error.text);
         peer = NULL;
     }
     if (key != NULL) {

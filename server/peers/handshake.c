@@ -247,9 +247,3 @@ enum error_code handshake_judge_answer(struct peer *peer, const struct hello *an
                          answer->version);
     return code;
 }
-
-void peer_learn_limits(struct peer *peer, const struct hello *hello)
-{
-    if (peer->peers->options.limits != NULL)
-        limits_learn(peer->peers->options.limits, peer->id, &hello->limits, peer->peers->report);
-}

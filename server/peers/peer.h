@@ -77,6 +77,8 @@ struct peer {
     /* Guarded by lock, as all below. Where it may be: the first by the configuration, the second by
      * its own word or this server's file; "": not known. They are tried by turns. */
     char address[2][ADDRESS_SIZE];
+    char configured[2][ADDRESS_SIZE]; /* its newest and previous address as a member */
+    struct member_limits limits;      /* from its last handshake; in force while it is a member */
     u32 turn;
     char dialled[ADDRESS_SIZE]; /* it is called here, and nowhere else (struct dials); "": it is not
                                  */
@@ -146,6 +148,7 @@ struct peers {
     struct faults faults;
     struct said crowd; /* that a server cannot be called */
     /* Not guarded. */
+    struct configuration file; /* the `server` lines at start-up */
     struct mail_slot *slot;
     struct report *report;
     _Atomic bool stopping;

@@ -28,6 +28,37 @@ static void take_configuration(struct peers *peers, const struct configuration *
         limits_allow_wide(peers->options.limits);
 }
 
+static struct member_limits limits_in_force(struct peer *peer)
+{
+    mutex_lock(&peer->lock);
+    struct member_limits limits = peer->member ? peer->limits : (struct member_limits){0};
+    mutex_unlock(&peer->lock);
+    return limits;
+}
+
+/* Repeats if another thread changed the peer meanwhile: the two locks are never held together. */
+static void apply_limits(struct peer *peer)
+{
+    struct peers *peers = peer->peers;
+    struct member_limits now = limits_in_force(peer);
+    struct member_limits applied;
+    if (peers->options.limits == NULL)
+        return;
+    do {
+        applied = now;
+        limits_learn(peers->options.limits, peer->id, &applied, peers->report);
+        now = limits_in_force(peer);
+    } while (memcmp(&now, &applied, sizeof(now)) != 0);
+}
+
+void peer_learn_limits(struct peer *peer, const struct hello *hello)
+{
+    mutex_lock(&peer->lock);
+    peer->limits = hello->limits;
+    mutex_unlock(&peer->lock);
+    apply_limits(peer);
+}
+
 static void note_member(struct peer *peer, const struct member *member)
 {
     mutex_lock(&peer->lock);
@@ -39,7 +70,12 @@ static void note_member(struct peer *peer, const struct member *member)
         memcpy(peer->address[0], member->peer_address, ADDRESS_SIZE);
         peer->turn = 0;
     }
+    if (member != NULL && strcmp(peer->configured[0], member->peer_address) != 0) {
+        memcpy(peer->configured[1], peer->configured[0], ADDRESS_SIZE);
+        memcpy(peer->configured[0], member->peer_address, ADDRESS_SIZE);
+    }
     mutex_unlock(&peer->lock);
+    apply_limits(peer);
 }
 
 /* Who is a member is called from now on, and who was one is not, unless somebody has to do with it.
@@ -203,6 +239,7 @@ static void end_plain(struct peer *peer)
 void peers_set_tls(struct peers *peers, enum tls_mode mode)
 {
     mode = peers->options.tls != NULL ? mode : TLS_OFF;
+    tls_set_role(peers->options.tls, TLS_ROLE_PEERS, mode != TLS_OFF);
     if (atomic_exchange(&peers->tls_mode, mode) == mode || mode != TLS_REQUIRE)
         return;
     u32 count = atomic_load_explicit(&peers->count, memory_order_acquire);
@@ -315,6 +352,7 @@ static struct peers *peers_alloc(const struct peers_options *options, struct mai
     atomic_init(&peers->tls_mode, options->tls != NULL ? options->tls_mode : TLS_OFF);
     atomic_init(&peers->pulse_ns, options->pulse_ns);
     atomic_init(&peers->pulse_ns_max, options->pulse_ns_max);
+    peers->file = *options->configuration;
     peers->options.configuration = NULL;
     peers->options.identity.to = SERVER_NONE;
     peers->options.identity.version_min = PROTOCOL_VERSION_MIN;
@@ -384,13 +422,9 @@ static enum error_code check_exposure(const struct peers *peers, const char *add
         is_exposed |= strncmp(name, "127.", 4) != 0 && (size != 3 || strncmp(name, "::1", 3) != 0);
         name += size;
     }
-    if (!is_exposed || options->is_insecure || options->secrets.count > 0 ||
-        options->transport != NULL || options->tls_mode == TLS_REQUIRE)
+    if (!is_exposed || options->transport != NULL || options->allow_exposure == NULL)
         return ERROR_NONE;
-    return error_set(error, ERROR_CONFIG,
-                     "other machines reach %s, and whoever does could speak as any server: set "
-                     "cluster-secret, or peer-tls require; or insecure yes, where nobody else is",
-                     address);
+    return options->allow_exposure(options->exposure_context, address, error);
 }
 
 enum error_code peers_create(const struct peers_options *options, struct mail_slot *slot,

@@ -50,7 +50,9 @@ struct peers_options {
                                                   members are if the log does not say; copied */
     const struct configuration *newest;        /* the log's; copied; NULL: none yet */
     const struct dials *dials;                 /* copied; NULL: none */
-    bool is_insecure; /* others may reach the port though nobody has to prove who he is */
+    /* Asked before the first accept if other hosts can reach the port; NULL: they may. */
+    enum error_code (*allow_exposure)(void *context, const char *address, struct error *error);
+    void *exposure_context;
     struct peer_secrets secrets;                /* what they prove to each other */
     const struct mailraft_transport *transport; /* how they are reached; borrowed; NULL: by TCP */
     const struct faults *faults;                /* the same */

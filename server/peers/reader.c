@@ -107,7 +107,10 @@ static enum error_code deliver_publication(struct reader *reader, struct block *
     enum error_code code = publication_decode(block, bytes, size, &publication, error);
     if (code != ERROR_NONE)
         return code;
-    if (publications != NULL)
+    mutex_lock(&reader->peer->lock);
+    bool is_member = reader->peer->member;
+    mutex_unlock(&reader->peer->lock);
+    if (publications != NULL && is_member)
         publications_put(publications, publication);
     else
         publication_destroy(publication);
@@ -258,6 +261,8 @@ static bool next_connection(struct reader *reader)
         peer->incoming_next = -1;
         peer->incoming_tls = peer->incoming_next_tls;
         peer->incoming_next_tls = NULL;
+        if (!secure_allows(peer->peers, peer->incoming_tls))
+            (void)shutdown(peer->incoming, SHUT_RDWR);
         reader->socket = peer->incoming;
         reader->tls = peer->incoming_tls;
         reader->frame_version = frame_version_for(peer->incoming_next_version);

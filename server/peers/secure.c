@@ -37,54 +37,59 @@ static void host_of(const char *address, char host[ADDRESS_SIZE])
     (void)snprintf(host, ADDRESS_SIZE, "%.*s", end != NULL ? (int)(end - from) : 0, from);
 }
 
-static bool is_for_host_of(struct peer *peer, const struct tls_stream *tls)
+/* Only addresses from this server's file and log count, never one that the caller has named. */
+static bool is_for_host_of(struct peers *peers, server_id id, const struct tls_stream *tls)
 {
+    const struct member *written = configuration_member(&peers->file, id);
+    if (written != NULL && tls_is_for_address(tls, written->peer_address))
+        return true;
+    struct peer *peer = peers_find(peers, id);
+    if (peer == NULL)
+        return false;
     char addresses[2][ADDRESS_SIZE];
-    char host[ADDRESS_SIZE];
-    bool found = false;
     mutex_lock(&peer->lock);
-    memcpy(addresses, peer->address, sizeof(addresses));
+    memcpy(addresses, peer->configured, sizeof(addresses));
     mutex_unlock(&peer->lock);
-    for (u32 i = 0; i < ARRAY_LENGTH(addresses); i++) {
-        host_of(addresses[i], host);
-        found = found || (host[0] != '\0' && tls_is_for(tls, host));
-    }
-    return found;
+    return tls_is_for_address(tls, addresses[0]) || tls_is_for_address(tls, addresses[1]);
 }
 
-static enum error_code check_certificate(struct peer *peer, const struct tls_stream *tls,
-                                         struct error *error)
+static enum error_code check_certificate(struct peers *peers, server_id id,
+                                         const struct tls_stream *tls, struct error *error)
 {
-    const char *cluster_id = peer->peers->options.identity.cluster_id;
+    const char *cluster_id = peers->options.identity.cluster_id;
     char name[TLS_NAME_SIZE];
     char names[TLS_NAMES_SIZE];
     bool has_form = false;
+    if (!tls_is_for_servers(tls))
+        return error_set(error, ERROR_MISMATCH,
+                         "the certificate for %.60s is a client's: a server's needs serverAuth",
+                         tls_names(tls, names));
     for (u32 i = 0; tls_name(tls, i, name); i++) {
         size_t size;
         const char *number = number_in(name, cluster_id, &size);
         if (number == NULL)
             continue;
         has_form = true;
-        if (strtoul(number, NULL, 10) == peer->id)
+        if (strtoul(number, NULL, 10) == id)
             return ERROR_NONE;
     }
-    if (!has_form && is_for_host_of(peer, tls))
+    if (!has_form && is_for_host_of(peers, id, tls))
         return ERROR_NONE;
     return error_set(error, ERROR_MISMATCH,
                      "the certificate is for %.80s, and not for server %" PRIu32,
-                     tls_names(tls, names), peer->id);
+                     tls_names(tls, names), id);
 }
 
-enum error_code secure_judge(struct peer *peer, const struct tls_stream *tls, struct error *error)
+enum error_code secure_judge(struct peers *peers, server_id id, const struct tls_stream *tls,
+                             struct error *error)
 {
     if (tls != NULL)
-        return check_certificate(peer, tls, error);
-    if (atomic_load(&peer->peers->tls_mode) != TLS_REQUIRE)
+        return check_certificate(peers, id, tls, error);
+    if (secure_allows(peers, tls))
         return ERROR_NONE;
-    return error_set(error, ERROR_MISMATCH,
-                     "servers here speak TLS only (peer-tls require), and server %" PRIu32
-                     " does not",
-                     peer->id);
+    return error_set(
+        error, ERROR_MISMATCH,
+        "servers here speak TLS only (peer-tls require), and server %" PRIu32 " does not", id);
 }
 
 /* ---- bytes ---- */
@@ -140,7 +145,7 @@ static enum error_code shake_hands(struct peer *peer, int socket, u64 deadline_n
             return error_set(error, ERROR_UNAVAILABLE,
                              "it has hung up instead of speaking TLS (is peer-tls off there?)");
     }
-    return code == ERROR_NONE ? check_certificate(peer, peer->tls, error) : code;
+    return code == ERROR_NONE ? check_certificate(peer->peers, peer->id, peer->tls, error) : code;
 }
 
 enum error_code secure_call(struct peer *peer, int socket, u64 deadline_ns, struct error *error)

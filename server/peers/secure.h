@@ -24,9 +24,15 @@ WARN_UNUSED enum error_code secure_call(struct peer *peer, int socket, u64 deadl
 void secure_expect(struct peers *peers, struct pending *pending);
 /* They may be there. False: not yet. */
 WARN_UNUSED bool secure_decide(struct peers *peers, struct pending *pending);
-/* Whether who says that it is this peer may be it. Errors: ERROR_MISMATCH, a sentence for both. */
-WARN_UNUSED enum error_code secure_judge(struct peer *peer, const struct tls_stream *tls,
-                                         struct error *error);
+/* Whether the connection may speak for server `id`. Changes nothing. Errors: ERROR_MISMATCH. */
+WARN_UNUSED enum error_code secure_judge(struct peers *peers, server_id id,
+                                         const struct tls_stream *tls, struct error *error);
+
+/* Whether peer-tls allows this connection now; it may have changed during the handshake. */
+static inline bool secure_allows(struct peers *peers, const struct tls_stream *tls)
+{
+    return tls != NULL || atomic_load(&peers->tls_mode) != TLS_REQUIRE;
+}
 
 /* As recv, of what the other side has written; `tls`: NULL, it is plain. -1 with EPROTO: TLS has
  * failed, and `error` says why. Thread: the stream's. */

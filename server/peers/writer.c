@@ -80,6 +80,8 @@ static enum error_code shake_hands(struct peer *peer, int socket, u64 deadline_n
         code = say_hello(peer, socket, deadline_ns, &hello, answer, error);
     }
     if (code == ERROR_NONE)
+        code = secure_judge(peer->peers, peer->id, peer->tls, error);
+    if (code == ERROR_NONE)
         code = check_secret(secrets, &hello, answer, error);
     if (code == ERROR_NONE)
         code = handshake_judge_answer(peer, answer, error);
@@ -140,7 +142,7 @@ static void publish(struct peer *peer, int socket, const struct hello *answer)
     peer->outgoing_frame_bytes_max = u64_min(own_max, its_max);
     peer->outgoing_directory = answer->directory_id;
     peer->outgoing_since_ns = clock_monotonic_ns();
-    peer->outgoing_broken = false;
+    peer->outgoing_broken = !secure_allows(peers, peer->tls);
     peer->said = (struct pulse){0};
     mutex_unlock(&peer->lock);
     /* What this server shows may have become another while hands were shaken: once more then. */

@@ -111,7 +111,8 @@ enum error_code reread(struct settings *settings, const char *path, const char *
                        const struct reread_set *set, struct report *report, struct error *error)
 {
     struct changes changes = {.report = report, .path = path, .given = given};
-    if (settings_compare(settings, path, note_difference, &changes, error) != ERROR_NONE) {
+    if (settings_check_restart(settings, path, given, error) != ERROR_NONE ||
+        settings_compare(settings, path, note_difference, &changes, error) != ERROR_NONE) {
         REPORT(report, REPORT_ERROR, "raftd", "SIGHUP: nothing changes: %s", error->text);
         return error->code;
     }

@@ -122,6 +122,8 @@ static const struct config_key keys[] = {
     {"tls-key-file", CONFIG_STRING, 0, AT(tls_key_file), 0, 4095, "", NULL, "the key of that"},
     {"tls-ca-cert-file", CONFIG_STRING, 0, AT(tls_ca_cert_file), 0, 4095, "", NULL,
      "who signs certificates: one authority, or several"},
+    {"tls-client-ca-cert-file", CONFIG_STRING, 0, AT(tls_client_ca_cert_file), 0, 4095, "", NULL,
+     "the CAs of client certificates, if they differ from tls-ca-cert-file"},
     {"client-tls", CONFIG_WORD, CONFIG_RUNTIME, AT(client_tls), 0, 0, "off", tls_words,
      "whether clients may, or must, connect with TLS"},
     {"peer-tls", CONFIG_WORD, CONFIG_RUNTIME, AT(peer_tls), 0, 0, "off", tls_words,
@@ -215,6 +217,9 @@ enum error_code settings_load(struct settings *settings, const char *path, struc
     enum error_code code = config_load(&table, &settings->values, path, error);
     if (code != ERROR_NONE)
         return code;
+    struct settings_values *values = &settings->values;
+    values->file_has_secrets =
+        values->secrets.count > 0 || values->requirepass[0] != '\0' || values->users != NULL;
     code = settings_check_fit(&settings->values, error);
     return code == ERROR_NONE ? code : error_add(error, "%s", path);
 }
@@ -227,6 +232,25 @@ enum error_code settings_read(struct settings *settings, const char *text, struc
         code =
             error_set(error, ERROR_CONFIG, "config: \"server\" is missing; expected a line of it");
     return code == ERROR_NONE ? settings_check_fit(&settings->values, error) : code;
+}
+
+enum error_code settings_check_restart(struct settings *settings, const char *path,
+                                       const char *given, struct error *error)
+{
+    struct settings next;
+    char exposed[ADDRESS_SIZE];
+    settings_init(&next);
+    mutex_lock(&settings->lock);
+    next.values.no_clients = settings->values.no_clients;
+    memcpy(exposed, settings->values.exposed_address, sizeof(exposed));
+    mutex_unlock(&settings->lock);
+    enum error_code code = settings_load(&next, path, error);
+    if (code == ERROR_NONE && given != NULL)
+        code = settings_read(&next, given, error);
+    if (code == ERROR_NONE)
+        code = settings_allow_exposure(&next, exposed, error);
+    settings_deinit(&next);
+    return code;
 }
 
 static void compare_key(struct settings *settings, const struct settings_values *file,
@@ -344,7 +368,6 @@ void settings_peers_options(const struct settings *settings, struct peers_option
         .configuration = &values->configuration,
         .dials = &values->dials,
         .secrets = values->secrets,
-        .is_insecure = values->is_insecure,
         .faults = &values->faults,
         .frame_bytes_max = largest_frame(values),
         .queue_bytes_max = values->peer_queue_bytes,

@@ -12,6 +12,8 @@
 #include "server/peers/peers.h"
 #include "server/replica/replica.h"
 
+enum { SECRET_SIZE_ADVISED = 16 }; /* bytes */
+
 /* The values, one field a key, in the order of the table. */
 struct settings_values {
     char *cluster_id;
@@ -64,6 +66,10 @@ struct settings_values {
     char *tls_cert_file;    /* "": none, as the two below */
     char *tls_key_file;
     char *tls_ca_cert_file;
+    char *tls_client_ca_cert_file;
+    char exposed_address[ADDRESS_SIZE]; /* the peer port, if other hosts can reach it; else "" */
+    bool has_short_secret;
+    bool file_has_secrets;
     u32 client_tls; /* enum tls_mode, as the one below */
     u32 peer_tls;
     bool tls_auth_clients;
@@ -145,10 +151,33 @@ void settings_clients_options(struct settings *settings, struct clients_options 
 WARN_UNUSED enum error_code settings_check_fit(const struct settings_values *values,
                                                struct error *error);
 
-/* Whether what is said of TLS fits together. Errors: ERROR_CONFIG, a file is not named that is
- * needed. */
-WARN_UNUSED enum error_code settings_check_tls(const struct settings_values *values,
-                                               struct error *error);
+/* Records that other hosts can reach the peer port, and validates the settings (`context`) with
+ * that, now and at every change. Errors: ERROR_CONFIG. */
+WARN_UNUSED enum error_code settings_allow_exposure(void *context, const char *address,
+                                                    struct error *error);
+
+/* Whether this server could start from the file at `path` and the lines `given` on its command line
+ * (or NULL). Errors: as settings_load. Blocks. */
+WARN_UNUSED enum error_code settings_check_restart(struct settings *settings, const char *path,
+                                                   const char *given, struct error *error);
+
+/* Logs weak secrets, and a world-readable file (`path`, or NULL) that holds one. */
+void settings_warn_of_secrets(const struct settings_values *values, const char *path,
+                              struct report *report);
+
+/* How a tool connects to client ports. */
+struct tool_tls {
+    struct tls *tls; /* the caller's; NULL: it cannot use TLS */
+    bool at_once;    /* from the first byte; otherwise when a server demands it */
+};
+
+/* Chooses by `files` (the command line), the environment and the settings, in that order. Under
+ * `client-tls offer` a tool stays plain only if it lacks certificates and sends no password. `id`:
+ * the server whose certificate it may show, or SERVER_NONE. Errors: as tls_create. Blocks. */
+WARN_UNUSED enum error_code settings_tool_tls(const struct settings_values *values,
+                                              struct tls_files files, server_id id,
+                                              bool has_password, struct tool_tls *result,
+                                              struct error *error);
 
 /* Reads the certificates that the settings name, for server `id`, and keeps them up to date; NULL:
  * they name none. `report`: as tls_create. Errors: as tls_create. Blocks. */

@@ -1,7 +1,41 @@
-/* settings_fit.c - values that must fit together; see settings.h. */
+/* settings_fit.c - the one validation of settings: for start-up, SIGHUP, CONFIG SET, CONFIG REWRITE
+ * and the library. See settings.h. */
+#include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "server/settings/settings.h"
+
+static enum error_code check_tls(const struct settings_values *values, struct error *error)
+{
+    bool has_certificate = values->tls_cert_file[0] != '\0';
+    if (has_certificate != (values->tls_key_file[0] != '\0'))
+        return error_set(error, ERROR_CONFIG,
+                         "tls-cert-file and tls-key-file belong together: one of them is missing");
+    if (values->client_tls != TLS_OFF && !has_certificate)
+        return error_set(error, ERROR_CONFIG,
+                         "client-tls needs a certificate: tls-cert-file and tls-key-file");
+    if (values->peer_tls != TLS_OFF && (!has_certificate || values->tls_ca_cert_file[0] == '\0'))
+        return error_set(error, ERROR_CONFIG,
+                         "peer-tls needs tls-cert-file, tls-key-file and tls-ca-cert-file: servers "
+                         "show each other certificates");
+    if (values->tls_auth_clients && values->tls_ca_cert_file[0] == '\0' &&
+        values->tls_client_ca_cert_file[0] == '\0')
+        return error_set(error, ERROR_CONFIG,
+                         "tls-auth-clients needs tls-ca-cert-file: who signs their certificates");
+    return ERROR_NONE;
+}
+
+static enum error_code check_exposure(const struct settings_values *values, struct error *error)
+{
+    if (values->exposed_address[0] == '\0' || values->is_insecure || values->secrets.count > 0 ||
+        values->peer_tls == TLS_REQUIRE)
+        return ERROR_NONE;
+    return error_set(error, ERROR_CONFIG,
+                     "other hosts can reach the peer port %s and could act as any server: set "
+                     "cluster-secret, or peer-tls require; or insecure yes, on a trusted network",
+                     values->exposed_address);
+}
 
 enum error_code settings_check_fit(const struct settings_values *values, struct error *error)
 {
@@ -22,7 +56,7 @@ enum error_code settings_check_fit(const struct settings_values *values, struct 
         return error_set(error, ERROR_CONFIG,
                          "notify-keyspace-events needs watch-history-bytes: without a history "
                          "there is nothing to tell");
-    if (settings_check_tls(values, error) != ERROR_NONE)
+    if (check_tls(values, error) != ERROR_NONE || check_exposure(values, error) != ERROR_NONE)
         return error->code;
     u64 record = values->client_input_bytes + 64 * KIB;
     if (values->segment_bytes < record)
@@ -45,4 +79,33 @@ enum error_code settings_check_fit(const struct settings_values *values, struct 
                              "cluster-id may have letters, digits, '.', '_' and '-' only");
     }
     return ERROR_NONE;
+}
+
+enum error_code settings_allow_exposure(void *context, const char *address, struct error *error)
+{
+    struct settings *settings = context;
+    mutex_lock(&settings->lock);
+    (void)snprintf(settings->values.exposed_address, ADDRESS_SIZE, "%s", address);
+    enum error_code code = settings_check_fit(&settings->values, error);
+    mutex_unlock(&settings->lock);
+    return code;
+}
+
+void settings_warn_of_secrets(const struct settings_values *values, const char *path,
+                              struct report *report)
+{
+    struct stat file;
+    if (values->has_short_secret)
+        REPORT(report, REPORT_WARN, "raftd",
+               "cluster-secret is shorter than %d bytes and can be guessed from one handshake; "
+               "generate one with openssl rand -hex 32",
+               SECRET_SIZE_ADVISED);
+    if (values->secrets.is_optional)
+        REPORT(report, REPORT_WARN, "raftd",
+               "cluster-secret also admits peers without a secret; remove the empty one once "
+               "every server has the new one");
+    if (values->file_has_secrets && path != NULL && stat(path, &file) == 0 &&
+        (file.st_mode & S_IROTH) != 0)
+        REPORT(report, REPORT_WARN, "raftd",
+               "%s holds a secret or password and is world-readable; run chmod o-r on it", path);
 }

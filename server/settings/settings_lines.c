@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/text.h"
 #include "server/clients/keyspace.h"
 #include "server/clients/written_users.h"
 #include "server/settings/settings.h"
@@ -10,6 +11,8 @@ static enum error_code check_form(const char *address, struct error *error)
 {
     const char *colon = strrchr(address, ':');
     u64 port;
+    if (text_has_controls(address))
+        return error_set(error, ERROR_CONFIG, "an address must not contain control characters");
     if (colon == NULL || colon == address || !quantity_parse_u64(colon + 1, &port) || port == 0 ||
         port > 65535)
         return error_set(error, ERROR_CONFIG, "\"%s\" is not HOST:PORT with a port of 1..65535",
@@ -69,6 +72,8 @@ static enum error_code take_dial(struct dials *dials, const char *number, const 
         return error_set(error, ERROR_CONFIG, "\"%s\" is not the number of a server", number);
     if (check_form(address, error) != ERROR_NONE)
         return error->code;
+    if (!text_is_plain_word(address)) /* CONFIG REWRITE writes it without quotes */
+        return error_set(error, ERROR_CONFIG, "an address " TEXT_PLAIN_WORD_RULE);
     if (strlen(address) >= ADDRESS_SIZE)
         return error_set(error, ERROR_CONFIG, "server %s: address is longer than %d bytes", number,
                          ADDRESS_SIZE - 1);
@@ -144,15 +149,24 @@ static enum error_code take_secrets(struct settings_values *values, const struct
                                     struct error *error)
 {
     values->secrets = (struct peer_secrets){0};
+    values->has_short_secret = false;
     bool is_good = line->count == 2 || line->count == 3;
     for (size_t i = 1; i < line->count; i++) {
         if (strpbrk(line->words[i], " \t") != NULL)
             return error_set(
                 error, ERROR_CONFIG,
                 "a secret has no blanks; two secrets stand without quotes around them");
+        size_t size = strlen(line->words[i]);
+        if (size > 0 && strspn(line->words[i], "=:") == size)
+            return error_set(error, ERROR_CONFIG,
+                             "expected: cluster-secret SECRET, without '=' or ':' between them");
+        values->has_short_secret |= size > 0 && size < SECRET_SIZE_ADVISED;
     }
     for (size_t i = 1; i < line->count && is_good; i++)
         is_good = peer_secrets_add(&values->secrets, line->words[i]);
+    if (is_good && values->secrets.count == 0)
+        return error_set(error, ERROR_CONFIG,
+                         "the secret is empty; give one (openssl rand -hex 32) or remove the line");
     return is_good ? ERROR_NONE
                    : error_set(error, ERROR_CONFIG,
                                "expected: cluster-secret SECRET, and perhaps another one that is "

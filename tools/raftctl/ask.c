@@ -56,7 +56,7 @@ enum error_code ask_prepare(struct raftctl *raftctl, struct error *error)
     enum error_code code = choose_targets(raftctl, error);
     if (code == ERROR_NONE)
         code = credentials_find(&own, raftctl->settings.values.requirepass, error);
-    return code == ERROR_NONE ? secure_begin(raftctl, error) : code;
+    return code == ERROR_NONE ? secure_begin(raftctl, own.are_given, error) : code;
 }
 
 enum error_code ask_begin(const struct raftctl *raftctl, const struct target *target,

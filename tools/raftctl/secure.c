@@ -3,12 +3,11 @@
 
 enum { OPTION_CACERT = 1024, OPTION_CERT, OPTION_KEY };
 
-static struct tls *tls; /* NULL: nobody is known who signs the servers' certificates */
-static bool at_once;    /* it is used before a server asks for it */
+static struct tool_tls chosen;
 
 static const struct argp_option options[] = {
     {"cacert", OPTION_CACERT, "FILE", 0,
-     "use TLS and trust this CA (default: the configured CA, if the configuration or the server "
+     "use TLS and trust this CA (default: the configured CA, if client-tls is on or the server "
      "requires TLS)",
      0},
     {"cert", OPTION_CERT, "FILE", 0,
@@ -38,27 +37,16 @@ static error_t parse(int key, char *value, struct argp_state *state)
 static const struct argp argp = {options, parse, NULL, NULL, NULL, NULL, NULL};
 const struct argp_child secure_options[] = {{&argp, 0, NULL, 0}, {0}};
 
-enum error_code secure_begin(const struct raftctl *raftctl, struct error *error)
+enum error_code secure_begin(const struct raftctl *raftctl, bool has_password, struct error *error)
 {
-    const struct settings_values *values = &raftctl->settings.values;
-    struct tls_files files = raftctl->tls;
-    tls_files_find(&files);
-    at_once = files.authorities != NULL || values->client_tls == TLS_REQUIRE;
-    if (files.authorities == NULL)
-        files.authorities = values->tls_ca_cert_file;
-    if (at_once)
-        return tls_create(&files, NULL, &tls, error);
-    /* It may never be needed: then it does not matter that files cannot be read. */
-    struct error ignored;
-    if (files.authorities != NULL && files.authorities[0] != '\0')
-        (void)!tls_create(&files, NULL, &tls, &ignored);
-    return ERROR_NONE;
+    return settings_tool_tls(&raftctl->settings.values, raftctl->tls, SERVER_NONE, has_password,
+                             &chosen, error);
 }
 
 void secure_caller(struct caller *caller)
 {
-    if (at_once)
-        caller_secure(caller, tls);
+    if (chosen.at_once)
+        caller_secure(caller, chosen.tls);
     else
-        caller_secure_if_told(caller, tls);
+        caller_secure_if_told(caller, chosen.tls);
 }

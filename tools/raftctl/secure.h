@@ -11,7 +11,8 @@
 extern const struct argp_child secure_options[];
 
 /* From now on secure_caller does what was chosen. Errors: the files are of no use. Blocks. */
-WARN_UNUSED enum error_code secure_begin(const struct raftctl *raftctl, struct error *error);
+WARN_UNUSED enum error_code secure_begin(const struct raftctl *raftctl, bool has_password,
+                                         struct error *error);
 
 /* Lets a new connection speak TLS: from the beginning, or when the server wants it. */
 void secure_caller(struct caller *caller);

@@ -242,8 +242,10 @@ def take_secrets(path):
         values = {words[0]: words[1] for words in (shlex.split(line, comments=True) for line in file) if words[1:]}
     if values.get("requirepass") and "MAILRAFT_PASSWORD_FILE" not in os.environ:
         os.environ.setdefault("REDISCLI_AUTH", values["requirepass"])
-    if values.get("client-tls") == "require" and values.get("tls-ca-cert-file"):
-        os.environ.setdefault("MAILRAFT_CACERT", values["tls-ca-cert-file"])
+    mode = values.get("client-tls", "off").lower()
+    has_password = "REDISCLI_AUTH" in os.environ or "MAILRAFT_PASSWORD_FILE" in os.environ
+    if mode == "require" or (mode == "offer" and has_password):
+        os.environ.setdefault("MAILRAFT_CACERT", values.get("tls-ca-cert-file", ""))  # "": the system's CAs
 
 
 def members(options):

@@ -25,10 +25,12 @@ class Authority:
         done = subprocess.run(["openssl", *words], cwd=self.directory, capture_output=True, text=True, timeout=300)
         assert done.returncode == 0, done.stderr
 
-    def sign(self, name, *names, days=365):
+    def sign(self, name, *names, days=365, usage=None):
         """NAME.crt and NAME.key, for these names."""
         with open(self.path(name + ".names"), "w") as file:
             file.write("subjectAltName=%s\n" % ",".join(names))
+            if usage:
+                file.write("extendedKeyUsage=%s\n" % usage)
         self.openssl("req", *self.new_key(name), "-subj", "/CN=" + name, "-out", name + ".csr")
         self.openssl("x509", "-req", "-in", name + ".csr", "-CA", self.certificate, "-CAkey",
                      self.path(self.name + ".key"), "-CAcreateserial", "-days", str(days), "-extfile",

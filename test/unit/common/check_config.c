@@ -181,14 +181,14 @@ START_TEST(parse__each_refusal_says_where_and_what)
         {"guest anna roof=1", "inn.conf:1: guest: \"roof=1\"; expected room=N"},
         {"sign \"open", "inn.conf:1: a quote is never closed; expected \""},
         {"sign 'open\\'", "inn.conf:1: a quote is never closed; expected '"},
-        {"sign \"a\"b", "inn.conf:1: \"b\" follows a closing quote; expected a blank"},
-        {"sign \"\\q\"", "inn.conf:1: bad escape \"\\q\"; expected one of \\\" \\\\ \\n \\r \\t "
+        {"sign \"a\"b", "inn.conf:1: text follows a closing quote; expected a blank"},
+        {"sign \"\\q\"", "inn.conf:1: bad escape; expected one of \\\" \\\\ \\n \\r \\t "
                          "\\a \\b \\xHH"},
         {"sign \"\\xz0\"",
          "inn.conf:1: bad escape \"\\x\"; expected two hexadecimal digits, not 00"},
         {"sign \"\\x00\"",
          "inn.conf:1: bad escape \"\\x\"; expected two hexadecimal digits, not 00"},
-        {"sign \"\\", "inn.conf:1: bad escape \"\\\"; expected one of \\\" \\\\ \\n \\r \\t "
+        {"sign \"\\", "inn.conf:1: bad escape; expected one of \\\" \\\\ \\n \\r \\t "
                       "\\a \\b \\xHH"},
     };
     for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {

@@ -40,7 +40,7 @@ static struct tls *open_tls(bool shows, const char *authorities)
 {
     struct tls *tls;
     const struct tls_files files = {shows ? paths[0] : NULL, shows ? paths[1] : NULL, authorities,
-                                    NULL};
+                                    .own_name = NULL};
     ck_assert_int_eq(tls_create(&files, NULL, &tls, &error), ERROR_NONE);
     return tls;
 }
@@ -184,10 +184,12 @@ START_TEST(tls_create__files)
     ck_assert_uint_le(tls_expires_s(tls), now_s + 9 * 86400);
     tls_destroy(tls);
     const struct tls_files files[] = {
-        {paths[0], paths[1], paths[3], NULL}, /* the authority is another's */
-        {paths[0], paths[2], paths[2], NULL}, /* no key */
-        {paths[1], paths[1], paths[2], NULL}, /* no certificate */
-        {paths[0], paths[1], directory, NULL},
+        {.certificate = paths[0],
+         .key = paths[1],
+         .authorities = paths[3]}, /* the authority is another's */
+        {.certificate = paths[0], .key = paths[2], .authorities = paths[2]}, /* no key */
+        {.certificate = paths[1], .key = paths[1], .authorities = paths[2]}, /* no certificate */
+        {.certificate = paths[0], .key = paths[1], .authorities = directory},
     };
     for (u32 i = 0; i < ARRAY_LENGTH(files); i++)
         ck_assert_int_eq(tls_create(&files[i], NULL, &tls, &error), ERROR_CONFIG);
