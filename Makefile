@@ -331,7 +331,7 @@ bench-embedded: $(B)/embedded $(B)/embedded_raft ## writes through libmailraft b
 .PHONY: bench figures bench-kv
 bench: all bound ## two minutes: fails if mailraft is slower than it was, beside the bound and Redis (tools/setup bench)
 	tools/raftbench --build $(B) --only quick --seconds 0.5
-figures: all bound ## measures all that README.md and tools/bench/figures show, and writes it there: ten quiet minutes
+figures: all bound ## regenerate the results in docs/performance.md and README.md (ten minutes on an idle machine)
 	rm -f $(B)/figures.json
 	tools/raftbench --build $(B) --seconds 0.5 --data 512 --json $(B)/figures.json
 	tools/bench/publish.py $(B)/figures.json
@@ -440,6 +440,13 @@ pages: all ## an election, a write, ..., Figures 7 and 8 as pages for a browser:
 	tools/raftcompare --build $(B) --pages build/pages
 
 .PHONY: book
+.PHONY: docs check-docs
+docs: $(B)/raftd ## regenerate the command, setting, metric and scenario references in docs/
+	@tools/docs/generate.py $(B)
+check-docs: $(B)/raftd ## fail if a generated reference is stale or a link is broken
+	@tools/docs/generate.py --check $(B)
+	@tools/docs/check_links.py
+
 book: $(B)/raftsim ## "Raft in three control flows": build/book/index.html (tools/setup book)
 	@tools/book/build.py --build $(B) --out build/book
 
@@ -491,6 +498,9 @@ install: all install-library manuals ## install raftd, the tools, the library an
 	install -m 644 $(MANUALS)/zsh/* $(DESTDIR)$(PREFIX)/share/zsh/vendor-completions
 	install -m 755 $(BINARIES) $(addprefix tools/,$(INSTALLED_SCRIPTS)) $(DESTDIR)$(PREFIX)/bin
 	install -m 644 cluster.conf $(DESTDIR)$(PREFIX)/share/mailraft/cluster.conf
+	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/doc/mailraft README.md
+	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/doc/mailraft/docs docs/*.md docs/*.png
+	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/doc/mailraft/docs/figures docs/figures/*.svg
 
 # Where a program finds what it needs to have a server inside.
 .PHONY: install-library

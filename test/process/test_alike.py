@@ -1,5 +1,5 @@
 """The same words to Debian's redis-server and to a server of ours: where both should agree, they do,
-to the last byte of the answer. What differs on purpose stands in README.md: parameters and help of our
+to the last byte of the answer. What differs on purpose stands in docs/redis.md: parameters and help of our
 own."""
 import unittest
 

@@ -179,9 +179,9 @@ class Trial(machine.Case):
             writes, longest, said = self.clients.account()
             print("        %d writes, at most %.1f s without any; clients were told: %s" %
                   (writes, longest, ", ".join("%s (%d)" % item for item in sorted(said.items())) or "no error"))
-            with open(os.path.join(TOP, "README.md")) as readme:
+            with open(os.path.join(TOP, "docs", "clients.md")) as readme:
                 stated = readme.read()
-            self.assertEqual([word for word in said if word not in stated], [], "README.md does not say so")
+            self.assertEqual([word for word in said if word not in stated], [], "docs/clients.md does not say so")
 
     # ---- the steps ----
 

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""publish.py - puts what `raftbench --json FILE` has found where people look: ratios and plots into README.md,
-all tables into tools/bench/figures/README.md.
+"""publish.py - writes the results of `raftbench --json FILE` to docs/performance.md, and the headline figures
+to README.md.
 
     tools/bench/publish.py FILE
 
@@ -26,12 +26,15 @@ import tails  # noqa: E402
 import targets  # noqa: E402
 import turns  # noqa: E402
 
-FIGURES = os.path.join(HERE, "figures")
+FIGURES = os.path.join(TOP, "docs", "figures")
 BEGIN, END = "<!-- make figures: from here -->\n", "<!-- to here -->\n"
 PARTS = {"loads": ("Loads", loads.show), "leases": ("Reads with a lease", loads.show),
-         "tails": ("The slowest answers", tails.show),
-         "kills": ("Fail-over", fail_over.show), "idle": ("Idle servers", idle.show),
+         "tails": ("Tail latency", tails.show),
+         "kills": ("Failover", fail_over.show), "idle": ("Idle servers", idle.show),
          "snapshots": ("Restart, catch-up, snapshots", snapshots.show), "scale": ("Scale", scale.show)}
+PLOTS = {"loads": "![Throughput](figures/loads.svg)\n\n![Latency at a fixed rate](figures/latency.svg)\n\n",
+         "kills": "![Failover time](figures/fail-over.svg)\n\n", "scale": "![Scaling](figures/scale.svg)\n\n"}
+HEADLINE_LOADS = ("SET, 1 client", "SET, 64", "GET, 64")
 COLOURS = {"bound": "#999999", "Redis": "#d62728", "per-state": "#1f77b4", "dispatch": "#17becf",
            "step": "#2ca02c", "etcd": "#ff7f0e"}
 HEAD = """set terminal svg size %d,%d font "sans-serif,13" background "white"
@@ -130,67 +133,35 @@ def said(show, found):
 
 
 def all_tables(found):
-    text = "# What `tools/raftbench` measured\n\n%s, %d cores, Linux %s; values of 256 bytes where nothing" \
-           " else is said, medians of %d rounds. `make figures` writes this page.\n" % (
-               found["when"], found["cores"], found["kernel"], found["rounds"])
+    text = "Measured %s on %d cores, Linux %s; medians of %d rounds. Values have 256 bytes unless noted.\n" % (
+        found["when"], found["cores"], found["kernel"], found["rounds"])
     text += "\n## Targets\n\n%s\n" % said(targets.show, found).strip()
     for part, (title, show) in PARTS.items():
         if part in found:
-            text += "\n## %s\n\n%s\n" % (title, said(show, found[part]).strip())
+            text += "\n## %s\n\n%s%s\n" % (title, PLOTS.get(part, ""), said(show, found[part]).strip())
     return text
 
 
-def ratio_table(found):
-    """What each design reaches, of the bound, of Redis and of etcd in the same rounds."""
-    closed = [row for row in found if not row["open"]]
-    rates = {(row["load"], row["server"]): row for row in closed}
+def headline(found):
+    results = {(row["load"], row["server"]): row for row in found["loads"] if not row["open"]}
     rows = []
-    for load in dict.fromkeys(row["load"] for row in closed):
-        first = rates[load, clusters.DESIGNS[0]]
-        rows.append([load, turns.number(first["rate"]), "%.2f, %.1f" % (first["p50"], first["p99"])] + [
-            turns.number(first[key]) for key in ("of_bound", "of_redis")] + [
-            turns.number(first["rate"] / max(rates[load, "etcd"]["rate"], 1))] + [
-            turns.number(rates[load, design]["of_redis"]) for design in clusters.DESIGNS[1:]])
-    return said(lambda _: turns.table(
-        ["three servers, 256 bytes", "ops/s", "p50, p99 ms", "of the bound", "of one Redis", "of three etcd",
-         "dispatch: of Redis", "step: of Redis"], rows), None)
+    for load in HEADLINE_LOADS:
+        ours = results[load, clusters.DESIGNS[0]]
+        rows.append([load, turns.number(ours["rate"]), "%.1f" % ours["p99"], turns.number(ours["of_redis"]),
+                     turns.number(ours["rate"] / max(results[load, "etcd"]["rate"], 1))])
+    header = ["Workload, clients", "ops/s", "p99 ms", "Relative to one Redis", "Relative to three etcd"]
+    times = found["kills"][clusters.DESIGNS[0]]
+    return "%s\n\nAfter `kill -9` of the leader, writes resume in %.1f ms (median of %d; worst %.1f ms).\n" % (
+        said(lambda _: turns.table(header, rows), None).strip(), times[len(times) // 2], len(times), times[-1])
 
 
-def summary(found):
-    kills, idle_found, large = found["kills"], found["idle"], found["snapshots"]
-    times, (role, cpu, memory) = kills[clusters.DESIGNS[0]], max(idle_found["servers"], key=lambda row: row[1])
-    slowest = next(row for row in found["tails"] if row["server"] == clusters.DESIGNS[0])
-    entries, seconds = large["restart"]
-    missed, took = large["catch_up"]
-    return """![Commands a second](tools/bench/figures/loads.svg)
-
-![Latency at a given rate](tools/bench/figures/latency.svg)
-
-- 64 clients while %d files of the log begin and %d snapshots are taken: p50 %.2f ms, p99 %.1f, p99.9 %.1f.
-- `kill -9` of the leader under load to the next acknowledged write, %d times, default timers: median %.1f ms,
-  worst %.1f ms.
-- Restart: %s entries a second; a follower that lags catches up with %s a second. A snapshot is sent, received
-  and loaded at %.0f MiB a second; this disk takes %.0f.
-- Idle: %.1f MiB, %.2f %% of a core (%s); %.0f bytes for each of %s idle connections.
-
-![Fail-over](tools/bench/figures/fail-over.svg)
-
-![Scale](tools/bench/figures/scale.svg)
-
-All tables, and which targets are met and which missed: [tools/bench/figures](tools/bench/figures/README.md).
-""" % (slowest["segments"], slowest["snapshots"], slowest["p50"], slowest["p99"], slowest["p999"], len(times),
-       times[len(times) // 2], times[-1], format(round(entries / seconds, -3), ",.0f"),
-       format(round(missed / took, -3), ",.0f"), large["installed_mib_s"], large["disk_mib_s"], memory, cpu, role,
-       idle_found["connection_bytes"], format(idle_found["connections"], ","))
-
-
-def put_into_readme(text):
-    path = os.path.join(TOP, "README.md")
+def update_page(name, text):
+    path = os.path.join(TOP, name)
     with open(path) as file:
         before, _, rest = file.read().partition(BEGIN)
     _, end, after = rest.partition(END)
     if not end:
-        sys.exit("publish.py: README.md has no place for figures")
+        sys.exit("publish.py: %s has no markers for the results" % name)
     with open(path, "w") as file:
         file.write(before + BEGIN + "\n" + text + "\n" + END + after)
 
@@ -208,9 +179,8 @@ def main():
     plot_open(found["loads"])
     plot_kills(found["kills"])
     plot_scale(found["scale"])
-    with open(os.path.join(FIGURES, "README.md"), "w") as file:
-        file.write(all_tables(found))
-    put_into_readme(ratio_table(found["loads"]) + summary(found))
+    update_page("docs/performance.md", all_tables(found))
+    update_page("README.md", headline(found))
 
 
 if __name__ == "__main__":

@@ -139,7 +139,7 @@ LABS = {
     ]),
 }
 
-# The names are those of the simulator's judge (tools/raftsim/sim/README.md), and the grader's own.
+# The names are those of the simulator's judge (docs/simulator.md), and the grader's own.
 RULES = {
     "election safety": "at most one leader per term (Figure 3)",
     "leader append-only": "a leader never changes or deletes its entries (Figure 3)",

@@ -1,5 +1,5 @@
 /* check_status.c - what a server tells of itself: each key once, with a value that makes sense, and
- * none that server/README.md does not explain. */
+ * none that docs/info.md does not explain. */
 #include "server/service/status.h"
 
 #include <ctype.h>
@@ -11,7 +11,7 @@
 
 enum { KEYS_MAX = 256, KEY_SIZE = 64 };
 
-/* ---- keys: as the README writes them, "raft_peer_N" and "raft_sync_us_*" ---- */
+/* ---- keys: as the manual writes them, "raft_peer_N" and "raft_sync_us_*" ---- */
 
 struct keys {
     char names[KEYS_MAX][KEY_SIZE];
@@ -57,16 +57,16 @@ static void generalise(char *name)
     }
 }
 
-/* What stands in the first column of the README's first table of keys. */
+/* What stands in the first column of the manual's first table of keys. */
 static struct keys of_readme(void)
 {
     struct keys keys = {0};
     static char line[4096];
-    FILE *file = fopen("server/README.md", "r");
+    FILE *file = fopen("docs/info.md", "r");
     ck_assert_msg(file != NULL, "run it from the repository's root");
     bool inside = false;
     while (fgets(line, sizeof(line), file) != NULL) {
-        if (strncmp(line, "| key | what |", 14) == 0) {
+        if (strncmp(line, "| Field | Meaning |", 19) == 0) {
             inside = true;
             continue;
         }
@@ -463,7 +463,7 @@ START_TEST(server_take_status__durations_are_counted_in_us)
 }
 END_TEST
 
-/* ---- the README ---- */
+/* ---- the manual ---- */
 
 /* Everything that a server may say, said once, against everything that is explained. */
 START_TEST(readme__explains_each_key_and_no_other)
@@ -482,10 +482,10 @@ START_TEST(readme__explains_each_key_and_no_other)
     describe_stall();
     struct keys explained = of_readme();
     for (u32 i = 0; i < so_far.count; i++)
-        ck_assert_msg(keys_have(&explained, so_far.names[i]), "server/README.md lacks %s",
+        ck_assert_msg(keys_have(&explained, so_far.names[i]), "docs/info.md lacks %s",
                       so_far.names[i]);
     for (u32 i = 0; i < explained.count; i++)
-        ck_assert_msg(keys_have(&so_far, explained.names[i]), "server/README.md explains %s",
+        ck_assert_msg(keys_have(&so_far, explained.names[i]), "docs/info.md explains %s",
                       explained.names[i]);
     end_leading();
 }

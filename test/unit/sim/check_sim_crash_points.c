@@ -9,7 +9,7 @@
  * counted by playing it: the first play in which nothing happened at the nth point is the last one,
  * and it must have done what the path is about (its proof). How many there are depends on timing,
  * and on the segments that a job makes meanwhile; a path that has much fewer than it is known to
- * need fails. The counts are printed; test/scenarios/README.md has a table of them. */
+ * need fails. The counts are printed. */
 #include "test/unit/support/unit.h"
 
 #include <stdlib.h>

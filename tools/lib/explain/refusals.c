@@ -14,7 +14,7 @@ static const struct {
     {"CLUSTERDOWN", true,
      NOT_DONE ": the server knew no leader, or could not reach it, or had stalled",
      "§8: clients send their requests to the leader"},
-    {"BUSY", true, NOT_DONE ": a bound was reached (README, Bounds); send it again a little later",
+    {"BUSY", true, NOT_DONE ": a limit was reached (docs/guarantees.md); retry after a short wait",
      ""},
     {"NOSPACE", true, NOT_DONE ": the leader's disk, or those of a majority, are full",
      "§5.3: an entry needs room on a majority"},

@@ -1,0 +1,146 @@
+"""Runs the shell examples of README.md and docs/, each page in a directory of its own.
+
+In a block marked "sh", a line ending in "# prints TEXT" must print that text; every other line must succeed.
+Only addresses, timeouts and the sizes of long runs are changed."""
+import contextlib
+import os
+import re
+import shlex
+import shutil
+import signal
+import subprocess
+from pathlib import Path
+
+from cluster import BUILD, PATIENCE, SLOW, TOP, Case, die_with_parent, free_ports, run
+
+README = Path(TOP, "README.md")
+PORTS = "7777 8080 6001 6002 6003 6004 7001 7002 7003 7004".split()
+REWRITES = ((r"(--seeds 1\.\.)\d+", r"\g<1>2"), (r"(-n )\d{4,}", r"\g<1>200"), (r"(--seconds )\d+", r"\g<1>3"),
+            (r"\b10\.0\.0\.", "127.0.0."), (r"--wait=20s", f"--wait={PATIENCE:.0f}s"),
+            (r"raftcluster start", f"raftcluster --wait {PATIENCE:.0f}s start"))
+PRELUDE = f"""
+set -e
+trap 'echo "failed: $BASH_COMMAND"' ERR
+prints() {{ # TEXT COMMAND
+    out=$(eval "$2" 2>&1) || true
+    echo "$out"
+    [[ $out == *"$1"* ]] || {{ echo "$2: expected to print: $1"; exit 1; }}
+}}
+prints_while_running() {{ # TEXT COMMAND
+    exec 3< <(exec timeout {PATIENCE:.0f} $2 2>&1)
+    grep -m 1 -F -- "$1" <&3 || {{ echo "$2: expected to print: $1"; exit 1; }}
+    kill $!
+}}
+"""
+
+
+def blocks(page, language):
+    return "".join(re.findall(rf"^```{language}\n(.*?)^```$", page.read_text(), re.M | re.S))
+
+
+def output_check(match):
+    timeout, command, text = match.groups()
+    return shlex.join(["prints_while_running" if timeout else "prints", text, command])
+
+
+class Examples(Case):
+    def setUp(self):
+        super().setUp()
+        self.ports = dict(zip(PORTS, free_ports(len(PORTS))))
+        top = Path(self.directory)
+        (top / "build").mkdir()
+        (top / "build/release").symlink_to(BUILD)
+        for name in ("common", "server", "test"):
+            (top / name).symlink_to(Path(TOP, name))
+        # Scripts locate the build relative to their real path, so they must be copies.
+        (top / "tools").mkdir()
+        for path in Path(TOP, "tools").iterdir():
+            (os.symlink if path.is_dir() else shutil.copy)(path, top / "tools" / path.name)
+        # Long timeouts keep the leader stable on a busy machine.
+        (top / "cluster.conf").write_text(self.localise(Path(TOP, "cluster.conf").read_text())
+                                          + f"election-timeout {1000 * SLOW:.0f}ms..{2000 * SLOW:.0f}ms\n")
+        self.addCleanup(self.stop_servers)
+
+    def stop_servers(self):
+        top = Path(self.directory)
+        for config in [top / "cluster.conf", *top.glob("*/cluster.conf")]:
+            run(str(top / "tools/raftcluster"), "stop", cwd=config.parent)
+
+    def localise(self, text):
+        for pattern, replacement in REWRITES:
+            text = re.sub(pattern, replacement, text)
+        return re.sub(rf"\b({'|'.join(PORTS)})\b", lambda port: str(self.ports[port[0]]), text)
+
+    def shell(self, script):
+        script = re.sub(r"^(timeout 2 )?(.*?) +# prints (.*)$", output_check, self.localise(script), flags=re.M)
+        log = Path(self.directory, "output")
+        with log.open("w") as output:
+            process = subprocess.Popen(["bash", "-c", PRELUDE + script], cwd=self.directory, stdout=output,
+                                       stderr=output, stdin=subprocess.DEVNULL, start_new_session=True,
+                                       env=dict(os.environ, TMPDIR=self.directory), preexec_fn=die_with_parent)
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            process.wait(6 * PATIENCE)
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(process.pid, signal.SIGKILL)
+        return process.wait(), log.read_text()
+
+    def check_page(self, page, setup=""):
+        status, output = self.shell(setup + blocks(page, "sh"))
+        print(output)
+        self.assertEqual(status, 0, f"an example in {page} failed")
+
+    def test_readme(self):
+        self.check_page(README, setup="tools/raftcluster start\n")  # the last step of tools/setup run
+
+    def test_wrong_examples_fail(self):
+        for line in ("false", "echo red  # prints green", "timeout 2 echo red  # prints green"):
+            self.assertEqual(self.shell(line + "\ntrue\n")[0], 1, line)
+
+
+for path in sorted(Path(TOP, "docs").glob("*.md")):
+    if blocks(path, "sh"):
+        setattr(Examples, "test_" + path.stem.replace("-", "_"), lambda self, page=path: self.check_page(page))
+
+
+class Contents(Case):
+    def test_readme_is_short_and_has_the_setup_commands(self):
+        lines = README.read_text().splitlines()
+        self.assertLessEqual(len(lines), 130)
+        for command in ("    tools/setup run", "    tools/setup test"):
+            self.assertEqual(lines.count(command), 1)
+
+    def test_readme_excerpt_matches_the_source(self):
+        source = Path(TOP, "server/per_state/follower.c").read_text()
+        fragments = re.split(r"\n|\.\.\.", blocks(README, "c"))
+        self.assertGreater(len(fragments), 10)
+        for fragment in filter(None, map(str.strip, fragments)):
+            _, found, source = source.partition(fragment)
+            self.assertTrue(found, fragment)
+
+    def test_limits_name_existing_settings(self):
+        settings = set(re.findall(r"^#?([a-z][a-z-]+) ", Path(TOP, "cluster.conf").read_text(), re.M))
+        limits = Path(TOP, "docs/guarantees.md").read_text().partition("## Limits")[2]
+        cells = re.findall(r"^\|[^|]*\|[^|]*\|([^|]*)\|[^|]*\|$", limits, re.M)
+        named = set(re.findall(r"`([a-z-]+)`", " ".join(cells)))
+        self.assertGreater(len(named), 10)
+        self.assertEqual(named - settings, set())
+
+    def test_server_error_codes_are_documented(self):
+        codes = set(re.findall(r'"([A-Z]{3,}) [a-z]', Path(TOP, "server/mail/failure.h").read_text()))
+        self.assertIn("TIMEOUT", codes)
+        self.assertEqual(codes - set(re.findall(r"`-([A-Z]+)`", Path(TOP, "docs/clients.md").read_text())), set())
+
+    def test_stale_reference_is_detected(self):
+        docs = shutil.copytree(Path(TOP, "docs"), Path(self.directory, "docs"))
+        page = docs / "metrics.md"
+        page.write_text(page.read_text().replace("mailraft_term", "mailraft_epoch"))
+        status, output = run(os.path.join(TOP, "tools/docs/generate.py"), "--check", "--docs", str(docs), BUILD)
+        self.assertEqual(status, 1, output)
+        self.assertIn("metrics.md is stale", output)
+
+    def test_broken_links_are_detected(self):
+        Path(self.directory, "README.md").write_text("# A title\n[ok](#a-title) [bad](#other) [bad](gone.md)\n")
+        status, output = run(os.path.join(TOP, "tools/docs/check_links.py"), cwd=self.directory)
+        self.assertEqual(status, 1)
+        self.assertEqual(output.splitlines()[:-1],
+                         ["README.md: #other: no such heading", "README.md: gone.md: no such file"])
