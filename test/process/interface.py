@@ -1,0 +1,111 @@
+"""Lists the names that programs can depend on: commands, flags, settings, fields, metrics and exit statuses.
+
+    /usr/bin/python3 test/process/interface.py
+
+adds the names of the current build to test/compat/interface.txt. test_compat.py fails if a listed name is gone."""
+import json
+import os
+import re
+import tempfile
+import urllib.request
+from pathlib import Path
+
+from cluster import BUILD, CALM, RAFTCTL, RAFTDUMP, TOP, Cluster, free_ports, run, wait_until
+from patience import claim
+
+LIST = Path(TOP, "test", "compat", "interface.txt")
+TREE = Path(BUILD).parent.parent
+PROGRAMS = {
+    "raftd": "", "raftdump": "", "raftcheck": "", "raftpipe": "", "raftsim": "", "raftcluster": "", "raftbench": "",
+    "raftcompare": "", "raftrecord": "", "raftlab": "new grade play hint check", "raftstress": "run play summary",
+    "raftctl": "status health why transfer member top web slowlog watch log snapshot backup fault trace servers"}
+ERROR_CODES = """BUSY CLUSTERDOWN COMPACTED DENIED ERR EXECABORT EXECUTED FORGOTTEN LOADING MOVED NOAUTH NOPERM NOPROTO
+    NOSESSION NOSPACE OOM TIMEOUT TRYAGAIN WRONGPASS""".split()
+SUBCOMMANDS = ("ACL", "CLIENT", "CLUSTER", "CONFIG", "LATENCY", "MEMORY", "PUBSUB", "SLOWLOG")
+
+
+def flags():
+    for program, commands in PROGRAMS.items():
+        path = Path(BUILD, program) if Path(BUILD, program).is_file() else TREE / "tools" / program
+        for words in [[]] + [[command] for command in commands.split()]:
+            code, text = run(str(path), *words, "--help")
+            assert code == 0, text
+            for option in re.findall(r"^ {2,6}(-\S.*?)(?:  |$)", text, re.M):
+                for flag in re.findall(r"(?:^|, )(--?[a-zA-Z][\w-]*)", option):
+                    yield " ".join(["flag", program, *words, flag])
+
+
+def fields(value, path):
+    """The paths of all fields in nested JSON, with server numbers replaced by N."""
+    if isinstance(value, list):
+        for element in value:
+            yield from fields(element, path)
+    elif isinstance(value, dict):
+        for name, inner in value.items():
+            field = path + " " + re.sub(r"(^|_)\d$", r"\1N", name)
+            yield field
+            yield from fields(inner, field)
+
+
+def json_fields(label, *words):
+    text = run(*words)[1].strip()
+    while text:
+        value, end = json.JSONDecoder().raw_decode(text)
+        yield from fields(value, "json " + label)
+        text = text[end:].lstrip()
+
+
+def server_names(server, http_port):
+    client = server.client()
+    yield from ("command " + name for name in client.command())
+    for command in SUBCOMMANDS:
+        for line in client.execute_command(command, "HELP"):
+            yield from (f"command {command} {word}".lower() for word in re.findall(r"^[A-Z][A-Z-]+\b", line)
+                        if word != command)
+    yield from ("setting " + name for name in client.config_get("*"))
+    yield from fields(client.info(), "info")
+    yield from fields(client.info("raft"), "info")
+    for route in ("/livez", "/readyz", "/metrics"):
+        with urllib.request.urlopen(f"http://127.0.0.1:{http_port}{route}") as reply:
+            yield "route " + route
+            yield from ("metric " + name for name in re.findall(r"^# TYPE (.*)", reply.read().decode(), re.M))
+
+
+def cluster_names(directory):
+    ports = wait_until("three adjacent ports", lambda: adjacent(free_ports(1)[0]))
+    cluster = Cluster(directory, 3, CALM + "http-base 127.0.0.1:%d\n" % (ports[0] - 1))
+    try:
+        cluster.start().wait_for_leader().client().set("key", "value", ex=1000)
+        cluster.wait_until_equal()
+        for server, port in zip(cluster.servers, ports):
+            yield from server_names(server, port)
+        for words in ("status -w json", "member list -w json", "why --json", "log --json 1"):
+            yield from json_fields("raftctl " + words.split()[0], RAFTCTL, "-c", cluster.config, *words.split())
+        run(RAFTCTL, "-c", cluster.config, "snapshot", "1")
+    finally:
+        cluster.end_all()
+    yield from json_fields("raftdump", RAFTDUMP, "--json", "--entries", cluster[1].data)
+
+
+def adjacent(port):
+    return claim(port + 1) and claim(port + 2) and [port, port + 1, port + 2]
+
+
+def source_names():
+    for word, status in re.findall(r'X\(ERROR_\w+, "(.*?)", (\d+)\)', (TREE / "common/error.h").read_text()):
+        yield f"exit {word} {status}"
+    for key in re.findall(r"^#?([a-z][a-z-]+) ", (TREE / "cluster.conf").read_text(), re.M):
+        yield "setting " + key
+    for path in (TREE / "server").rglob("*.[ch]"):
+        for code in re.findall(r'"-?([A-Z]{3,}) [a-zA-Z%][a-z ]', path.read_text()):
+            if code in ERROR_CODES:
+                yield "error " + code
+
+
+def names(directory):
+    return {*flags(), *cluster_names(os.path.join(directory, "cluster")), *source_names()}
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as scratch:
+        LIST.write_text("".join(name + "\n" for name in sorted({*LIST.read_text().splitlines(), *names(scratch)})))

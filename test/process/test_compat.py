@@ -1,0 +1,81 @@
+"""Data written at every earlier feature level opens whole, and no public name disappears."""
+import json
+import os
+import re
+import subprocess
+from pathlib import Path
+
+import redis
+
+import interface
+from cluster import RAFTCTL, RAFTDUMP, TOP, Case, run, wait_until
+from fixtures import FIXTURES, LEVEL_EXPIRY, LEVEL_USERS, contents, fixture_cluster
+
+
+def newest_level():
+    header = Path(TOP, "server", "rules", "configuration.h").read_text()
+    return max(map(int, re.findall(r"FEATURE_\w+ = (\d+)", header)))
+
+
+class StoredData(Case):
+    def compare(self, server, level, expected):
+        found = contents(server, level)
+        self.assertGreater(len(found), 40)
+        self.assertEqual(set(found), set(expected["keys"]))
+        for key, (value, revision, ttl) in expected["keys"].items():
+            self.assertEqual(found[key][:2], [value, revision], bytes.fromhex(key))
+            self.assertAlmostEqual(found[key][2], ttl, delta=0 if ttl == -1 else 600, msg=bytes.fromhex(key))
+        for prefix, session in expected["sessions"].items():
+            if level >= LEVEL_EXPIRY:
+                retry = ("RAFT.DO", session, 1, "INCRBY", prefix + ":once", 7)
+                self.assertEqual(server.client().execute_command(*retry), 7)
+            if level >= LEVEL_USERS:
+                user = server.client(username=prefix, password="password")
+                self.assertEqual(user.get(prefix + ":once"), "7")
+                self.assertRaises(redis.exceptions.NoPermissionError, user.get, "other")
+                self.assertNotIn("deleted", server.client().acl_users())
+
+    def succeeds(self, *words):
+        code, text = run(*words)
+        self.assertEqual(code, 0, text)
+
+    def check_level(self, level):
+        cluster = fixture_cluster(self.cluster(), level)
+        subprocess.run(["tar", "--no-same-owner", "-xf", os.path.join(FIXTURES, f"level-{level}.tar.xz")],
+                       cwd=cluster.directory, check=True)
+        expected = json.loads(Path(cluster.directory, "expected.json").read_text())
+        for server in cluster.servers:
+            self.succeeds(RAFTDUMP, server.data)
+            server.start()
+        wait_until("the newest level is active",
+                   lambda: all(server.info().get("raft_feature_level") == newest_level() for server in cluster.servers))
+        for server in cluster.servers:  # the leader's copy serves the reads
+            wait_until("it leads", lambda: run(RAFTCTL, "-c", cluster.config, "transfer", str(server.number))[0] == 0)
+            self.compare(server, level, expected["data"])
+        self.succeeds(RAFTCTL, "-c", cluster.config, "snapshot", "1")
+        cluster[1].kill()
+        cluster[1].start()
+        for prefix, session in expected["data"]["sessions"].items() if level >= LEVEL_EXPIRY else ():
+            cluster[3].client().execute_command("RAFT.SESSION", "CLOSE", session)
+            wait_until("the bound key is deleted", lambda: not cluster[3].client().exists(prefix + ":6"))
+        self.assertEqual(len(set(cluster.wait_until_equal())), 1)
+
+        backup = os.path.join(cluster.directory, "backup.snap")
+        self.succeeds(RAFTCTL, "backup", "--verify", backup)
+        restored = self.cluster(count=1, name="restored")
+        self.succeeds(*restored[1].words("--restore", backup))
+        restored[1].start()
+        self.compare(restored.wait_for_leader(), level, expected["backup"])
+
+
+# Raising the feature level without adding the previous level's fixture fails here.
+for number in range(newest_level()):
+    setattr(StoredData, f"test_level_{number}", lambda self, level=number: self.check_level(level))
+
+
+class Interface(Case):
+    def test_no_public_name_is_removed(self):
+        listed = set(interface.LIST.read_text().splitlines())
+        self.assertEqual({name.split()[0] for name in listed},
+                         {"command", "error", "exit", "flag", "info", "json", "metric", "route", "setting"})
+        self.assertEqual(sorted(listed - interface.names(self.directory)), [])
