@@ -280,7 +280,7 @@ check-table: ## fail when server/step/TABLE.md is not what the code does
 
 .PHONY: coverage planted unit process scenarios sim test lint analyze
 .PHONY: unit-programs unit-suites
-unit: unit-suites ## unit tests of this variant (tsan: the suites that can start a thread)
+unit: unit-suites ## unit tests; a folder or suite: UNIT="rules check_log"; one test of it: CK_RUN_CASE=function__case
 # The thread sanitizer makes all slow, and sees nothing in a program that starts no thread. Which do is
 # told by the symbols of the release build's programs, which are there already or quickly made.
 ifeq ($(VARIANT),tsan)
@@ -354,23 +354,36 @@ bench-check: $(B)/raftcheck ## how long raftcheck takes for a million operations
 	$< --verbose $(B)/bench-check.jsonl
 	@rm $(B)/bench-check.jsonl
 
-PROCESS_JOBS ?= $(JOBS)
+# Process tests mostly wait, so more of them run than there are cores.
+PROCESS_JOBS ?= $(shell echo $$((2 * $(JOBS))))
 PROCESS ?=
-process: all $(if $(filter release,$(VARIANT)),library) $(B)/load $(B)/count.so $(B)/test/unit/bench_kv ## whole-process tests: real servers, real clients (PROCESS=names: only these)
-	@test/run-process -j $(PROCESS_JOBS) $(B) $(PROCESS)
+TIER ?=
+process: all $(if $(filter release,$(VARIANT)),library) $(B)/load $(B)/count.so $(B)/test/unit/bench_kv ## process tests; one file: PROCESS=test_tls; one test: PROCESS=test_bash; TIER=extended|nightly
+	@test/run-process -j $(PROCESS_JOBS) $(TIER:%=--tier %) $(B) $(PROCESS)
 
 .PHONY: labs
 labs: all ## the course: the shipped code gets full marks, and each hole and each mistake loses points
 	tools/raftlab check --grade 1 2 3 4
-	@ALL_LABS=yes test/run-process -j 1 $(B) test_lab
+	@ALL_LABS=yes test/run-process -j 1 --tier extended --tier nightly --tier separate $(B) test_lab
 
 .PHONY: examples
 examples: all ## the clients of tools/examples in all languages, while servers are killed (tools/setup examples)
 	@EXAMPLES="py js go" test/run-process $(B) test_sessions
 
-.PHONY: rolling
-rolling: all ## an upgrade from the last build of the feature level before, which it builds from the history
-	@test/run-rolling $(B)
+RELEASE  := 63c6b6f
+PREVIOUS := build/previous/$(RELEASE)
+.PHONY: previous rolling abi
+previous:
+	@test/build-release $(RELEASE) $(PREVIOUS)
+rolling: all previous ## a rolling upgrade from the last release, under load
+	@PREVIOUS_RAFTD=$(CURDIR)/$(PREVIOUS)/build/release/raftd test/run-process -j $(PROCESS_JOBS) $(B) test_rolling
+abi: library previous ## compare the binary interface of the libraries with the last release
+	@for library in $(LIBRARIES:%=lib%.so.0); do \
+	    abidiff --fail-no-debug-info --no-added-syms --leaf-changes-only --suppressions test/compat/abi.suppressions \
+	        --headers-dir1 $(PREVIOUS)/include --headers-dir2 server/include --drop-private-types \
+	        $(PREVIOUS)/build/release/$$library $(B)/$$library || exit; \
+	done
+	@echo "abi: compatible with $(RELEASE)"
 
 scenarios: all ## play every scenario file
 	@test/run-scenarios $(B)
@@ -431,6 +444,13 @@ test: ## unit, scenario and whole-process tests
 	@$(MAKE) --no-print-directory scenarios
 	@$(MAKE) --no-print-directory process
 
+.PHONY: check nightly
+check: lint-quick ## before each commit: lint, unit tests, scenarios and a few process tests
+	@$(MAKE) --no-print-directory unit scenarios
+	@$(MAKE) --no-print-directory process PROCESS="test_alike test_transactions test_fail_over"
+nightly: ## all that CI omits: every mutant, labs, examples, packages, long sweeps (hours, as root)
+	@test/run-nightly
+
 .PHONY: compare
 compare: all ## the designs side by side: build/compare/report.md and report.html
 	tools/raftcompare --build $(B)
@@ -455,7 +475,7 @@ C_FILES := $(filter-out $(if $(HTTP),,$(HTTP_SOURCES)) $(if $(MICROHTTPD),,serve
 C_SOURCES := $(filter %.c,$(C_FILES))
 PYTHON_FILES := $(shell grep -lE '^.!/usr/bin/python3' test/* test/fuzz/* test/planted/* tools/* 2>/dev/null) \
 	$(wildcard test/process/*.py test/planted/*.py tools/*/*.py)
-lint: $(B)/proto/raft.pb.h ## format, static analysis, rule tags, rules in every design, sizes
+lint: lint-structure ## formatting, static analysis and structure of the whole tree (tools/setup lint)
 	clang-format --dry-run -Werror $(C_FILES)
 	@printf '%s\n' $(C_SOURCES) | xargs -P $(JOBS) -n 8 clang -fsyntax-only -Wthread-safety \
 	    -Wno-unknown-warning-option $(STANDARD) $(INCLUDES) -Iserver/include -Wall -Wextra -Werror
@@ -463,7 +483,15 @@ lint: $(B)/proto/raft.pb.h ## format, static analysis, rule tags, rules in every
 	cppcheck --quiet --error-exitcode=1 --inline-suppr --std=c11 -I. -I$(B)/proto \
 	    --enable=warning,portability --suppress=missingIncludeSystem -j $(JOBS) common server test tools
 	test/lint-new
-	pyflakes3 $(PYTHON_FILES)
+
+# The per-file linters are slow, so this gives them only the files with uncommitted changes.
+CHANGED = $(wildcard $(shell git status --porcelain --untracked-files=all --no-renames | cut -c4-))
+.PHONY: lint-quick lint-structure
+lint-quick: lint-structure
+	$(if $(filter %.c %.h,$(CHANGED)),clang-format --dry-run -Werror $(filter %.c %.h,$(CHANGED)))
+	$(if $(CHANGED),test/lint-new $(CHANGED))
+lint-structure: all
+	@pyflakes3 $(PYTHON_FILES)
 	test/lint-tags
 	tools/raftcompare --check
 	tools/raftlab check

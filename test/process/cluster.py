@@ -5,6 +5,7 @@ Deadlines are only there so that a broken server ends a test; nothing passes or 
 except where a test names its bound. Builds with sanitizers get more time and calmer timers."""
 import contextlib
 import ctypes
+import glob
 import os
 import re
 import resource
@@ -175,7 +176,17 @@ class Server:
     def kill(self):
         self.end(signal.SIGKILL)
 
+    def _log_is_written(self):
+        """The server writes its log from a thread of its own, which sleeps when no line is pending."""
+        for path in glob.glob("/proc/%d/task/*/stat" % self.process.pid):
+            with contextlib.suppress(OSError), open(path) as stat:
+                if re.search(r"\(report\) [RD]", stat.read()):
+                    return False
+        return True
+
     def log(self):
+        if self.process is not None:
+            wait_until("the log is written", self._log_is_written)
         if not os.path.exists(self.log_path):
             return ""
         with open(self.log_path, errors="replace") as log:
@@ -216,6 +227,8 @@ class Cluster:
                              (server.number, server.peer_port, server.port))
             if SLOW > 1 and "election-timeout" not in settings:
                 config.write("election-timeout %dms..%dms\n" % (150 * SLOW, 300 * SLOW))
+            if not re.search("segment-bytes|client-input-bytes", settings):
+                config.write("segment-bytes 17MiB\n")  # every start reads its segments to their end
             config.write(settings)
 
     def __getitem__(self, number):

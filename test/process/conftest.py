@@ -18,7 +18,7 @@ HOST_SKIPS = r"core files|no IPv6|no address but loopback"
 def pytest_addoption(parser):
     parser.addoption("--select", action="append", default=[], metavar="NAME",
                      help="run the tests whose test_file.Class.test_case contains NAME")
-    parser.addoption("--tier", action="append", default=[], help="standard, extended or nightly")
+    parser.addoption("--tier", action="append", default=[], help="standard, or a marker of pytest.ini")
 
 
 def full_name(item):
@@ -26,7 +26,7 @@ def full_name(item):
 
 
 def tier_of(item):
-    return next((tier for tier in ("nightly", "extended") if item.get_closest_marker(tier)), "standard")
+    return next((tier for tier in ("separate", "nightly", "extended") if item.get_closest_marker(tier)), "standard")
 
 
 def fail_unmatched(name):
@@ -44,8 +44,9 @@ def pytest_collection_modifyitems(session, config, items):
             # Reported as a test, because pytest-xdist hides the text of a worker's usage error.
             items[:] = [pytest.Function.from_parent(session, name="selection", callobj=lambda: fail_unmatched(name))]
             return
-        # A nightly test runs only if its tier is requested or the name matches nothing else.
-        selected.update([item for item in matches if tiers or tier_of(item) != "nightly"] or matches)
+        # A test of another tier runs only if its tier is requested or the name matches nothing else.
+        selected.update([item for item in matches if tiers or tier_of(item) in ("standard", "extended")]
+                        or matches)
     if names:
         items[:] = [item for item in items if item in selected]
 

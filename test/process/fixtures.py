@@ -60,7 +60,8 @@ def write(server, prefix, level):
             client.execute_command(*line.replace("@", prefix + ":").split())
         except redis.ResponseError:
             assert level < LEVEL_USERS, line  # earlier builds lack some of the commands
-    if level < LEVEL_EXPIRY:
+    wait_until("the short TTL has expired", lambda: not client.exists(prefix + ":short"))
+    if level < LEVEL_USERS:
         return None
     # Whether EXPIRE aborts the transaction depends on the level, and replay must decide as this build did.
     for change in (("EXPIRE", 864000), ("PERSIST",), ("APPEND", "x")):
@@ -72,15 +73,13 @@ def write(server, prefix, level):
                 transaction.append(prefix + ":watched", change[0]).execute()
             except redis.WatchError:
                 pass
-    if level >= LEVEL_USERS:
-        client.execute_command("acl", "setuser", prefix, "on", ">password", f"~{prefix}:*", "+@read", "+@write")
-        client.execute_command("acl", "setuser", "deleted", "on", ">password")
-        client.execute_command("acl", "deluser", "deleted")
+    client.execute_command("acl", "setuser", prefix, "on", ">password", f"~{prefix}:*", "+@read", "+@write")
+    client.execute_command("acl", "setuser", "deleted", "on", ">password")
+    client.execute_command("acl", "deluser", "deleted")
     session = client.execute_command("RAFT.SESSION", "OPEN", "TTL", 86400000)
     client.execute_command("RAFT.DO", session, 1, "INCRBY", prefix + ":once", 7)
     client.execute_command("RAFT.BIND", prefix + ":6", session)
     client.execute_command("RAFT.SESSION", "CLOSE", client.execute_command("RAFT.SESSION", "OPEN"))
-    wait_until("the short TTL has expired", lambda: not client.exists(prefix + ":short"))
     return session
 
 

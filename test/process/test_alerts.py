@@ -9,6 +9,8 @@ import subprocess
 import unittest
 import urllib.request
 
+import pytest
+
 import cluster
 import test_disk_full
 from cluster import CALM, RAFTCTL, Case, die_with_parent, free_ports, run, wait_until
@@ -83,6 +85,7 @@ class Watched(StalledDisks):
 
 @unittest.skipUnless(shutil.which("prometheus"), "Prometheus is not installed: tools/setup metrics")
 @unittest.skipIf(cluster.SLOW > 1, "the disk's library wants to be loaded first")
+@pytest.mark.extended
 class Alerts(Watched, Case):
     def setUp(self):
         super().setUp()
@@ -145,6 +148,7 @@ class Alerts(Watched, Case):
 
 @unittest.skipUnless(shutil.which("prometheus"), "Prometheus is not installed: tools/setup metrics")
 @unittest.skipIf(cluster.SLOW > 1, "the disk's library wants to be loaded first")
+@pytest.mark.extended
 class Certificates(Watched, Tls):
     def test_a_certificate_ends_soon(self):
         base = free_ports(1)[0]
@@ -157,6 +161,7 @@ class Certificates(Watched, Tls):
 
 
 @unittest.skipUnless(shutil.which("prometheus"), "Prometheus is not installed: tools/setup metrics")
+@pytest.mark.extended
 class FullDisk(Watched, Case):
     cluster_on_small_disks = test_disk_full.DiskFull.cluster_on_small_disks
 

@@ -316,22 +316,26 @@ class Backup(Case):
         with cluster[1].client() as client:
             for number in range(60):
                 client.set("large-%d" % number, os.urandom(1000000))
-        ended = []
-        backup = threading.Thread(target=lambda: ended.append(
-            run(RAFTCTL, "backup", "-c", cluster.config, self.path())))
-        backup.start()
-        def has_begun():
-            try:
-                parts = glob.glob(self.path() + ".*.part")
-                return not backup.is_alive() or any(os.path.getsize(path) > 0 for path in parts)
-            except FileNotFoundError:  # it has just got its name
-                return True
-        wait_until("some of it is there", has_begun)
-        cluster[1].kill()
-        backup.join(PATIENCE)
-        code, text = ended[0]
-        if code == 0:
-            self.skipTest("it was faster than the end of the server")
+        for _ in range(10):  # a backup may complete before the kill
+            ended = []
+            backup = threading.Thread(target=lambda: ended.append(
+                run(RAFTCTL, "backup", "-c", cluster.config, self.path())))
+            backup.start()
+            def has_begun():
+                try:
+                    parts = glob.glob(self.path() + ".*.part")
+                    return not backup.is_alive() or any(os.path.getsize(path) > 0 for path in parts)
+                except FileNotFoundError:  # it has just got its name
+                    return True
+            wait_until("some of it is there", has_begun)
+            cluster[1].kill()
+            backup.join(PATIENCE)
+            code, text = ended[0]
+            if code != 0:
+                break
+            os.remove(self.path())
+            cluster[1].start()
+            cluster.wait_for_leader()
         self.assertEqual(code, 69, text)
         self.assertRegex(text, r"raftctl: backup: .*127\.0\.0\.1")
         self.nothing_left()

@@ -9,6 +9,8 @@ import threading
 import time
 import unittest
 
+import pytest
+
 from cluster import BUILD, CALM, RAFTD, SLOW, TOP, Case, run
 from test_tls import Tls
 
@@ -117,6 +119,7 @@ class Reads(Case):
         self.check(server.start().find()[0])
 
     @unittest.skipIf(shutil.which("etcd") is None, "etcd is not installed (tools/setup bench)")
+    @pytest.mark.extended
     def test_etcd(self):
         server = clusters.Etcd(self.directory)
         self.addCleanup(server.end)

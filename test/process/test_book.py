@@ -4,12 +4,15 @@ import os
 import time
 import unittest
 
+import pytest
+
 import chromium
 from cluster import BUILD, TOP, Case, run
 
 
 @unittest.skipUnless(all(map(importlib.util.find_spec, ("markdown_it", "pygments"))),
                      "markdown-it or Pygments is missing: tools/setup book installs them")
+@pytest.mark.extended
 class Book(Case):
     def build(self, *options):
         self.out = os.path.join(self.directory, "book")

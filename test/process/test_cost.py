@@ -237,6 +237,7 @@ class Cost(Case):
         with leader.client() as client:
             for slow in ([leader], followers):
                 client.set("warm", "up")
+                cluster.wait_until_equal()
                 before = offices(cluster)
                 for server in slow:
                     open(flags[server], "w").close()

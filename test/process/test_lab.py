@@ -7,6 +7,8 @@ import shutil
 import subprocess
 import unittest
 
+import pytest
+
 from cluster import BUILD, TOP, Case
 
 RAFTLAB = os.path.join(TOP, "tools", "raftlab")
@@ -16,6 +18,7 @@ ALL_LABS = bool(os.environ.get("ALL_LABS"))
 
 
 @unittest.skipUnless(os.path.basename(BUILD) == "release", "raftlab uses the release build")
+@pytest.mark.extended
 class Lab(Case):
     def raftlab(self, *words, program=RAFTLAB):
         done = subprocess.run([program, *map(str, words)], capture_output=True, text=True, timeout=900)
@@ -168,6 +171,7 @@ class ThroughAPipe(Lab):
             self.assertRegex(done.stderr, "frame 2 .*" + words)
 
     @unittest.skipUnless(shutil.which("go"), "needs Go: tools/setup examples")
+    @pytest.mark.nightly
     def test_the_go_shim_carries_every_frame(self):
         self.new(4, "--language", "go")
         for old, new in (("// TODO lab 3", "Save(state, snapshot); Send(count-me, 5) //"), ("0, false", "7, true"),
@@ -187,6 +191,7 @@ class ThroughAPipe(Lab):
             {"type": "a", "index": 4, "term": 7, "snapshot": "eQ=="}])
 
     @unittest.skipUnless(ALL_LABS, "takes minutes: make labs")
+    @pytest.mark.separate
     def test_both_references_get_full_marks_in_all_labs(self):
         for lab in (1, 2, 3, 4):
             self.paper_raft(lab)

@@ -3,6 +3,8 @@ import os
 import re
 import unittest
 
+import pytest
+
 import chromium
 from cluster import CALM, RAFTCTL, Case, wait_until
 from sites import Sites
@@ -39,6 +41,7 @@ class Live(Sites, Case):
         self.assertEqual(status, 409, text)
 
     @unittest.skipUnless(chromium.BROWSER, "chromium is missing: tools/setup look installs it")
+    @pytest.mark.extended
     def test_a_browser_sees_a_kill_and_makes_a_partition(self):
         cluster = self.start()
         leader = cluster.wait_for_leader()

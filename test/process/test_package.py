@@ -8,6 +8,8 @@ import subprocess
 import time
 import unittest
 
+import pytest
+
 import machine
 from cluster import PATIENCE, TOP, run, wait_until
 
@@ -61,6 +63,7 @@ def later_package(directory):
 
 
 @unittest.skipUnless(PACKAGES, "PACKAGES names no folder with packages: make package-test does")
+@pytest.mark.separate
 class Package(machine.Case):
     def setUp(self):
         super().setUp()

@@ -5,6 +5,8 @@ import signal
 import sys
 import unittest
 
+import pytest
+
 from cluster import BUILD, TOP, Case, run
 
 sys.path.insert(0, os.path.join(TOP, "tools", "page"))
@@ -77,6 +79,7 @@ FOLLOW = HANDS + """
 
 
 @unittest.skipUnless(browser.BROWSER, "chromium is missing: tools/setup look installs it")
+@pytest.mark.extended
 class Page(Case):
     def play(self, scenario, *options):
         path = os.path.join(self.directory, "run.html")

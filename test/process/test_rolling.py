@@ -6,6 +6,7 @@ import shutil
 import signal
 import unittest
 
+import pytest
 import redis
 
 from cluster import BUILD, CALM, RAFTCTL, RAFTD, RAFTDUMP, TOP, Case, Load, run, wait_until
@@ -18,6 +19,7 @@ SMALL_FILES = ("segment-bytes 1MiB\nclient-input-bytes 512KiB\nmax-value-bytes 2
 
 
 @unittest.skipUnless(PREVIOUS, "make rolling builds the version before, and runs this")
+@pytest.mark.separate
 class Rolling(Case):
     def old_cluster(self, settings=CALM):
         """All on the build before, which has made the directories."""

@@ -7,6 +7,8 @@ import random
 import re
 import unittest
 
+import pytest
+
 import chromium
 from cluster import BUILD, TOP, Case, run, wait_until
 from sites import Sites
@@ -147,6 +149,7 @@ class Requests(Session):
 
 
 @unittest.skipUnless(chromium.BROWSER, "chromium is missing: tools/setup look installs it")
+@pytest.mark.extended
 class Browser(Session):
     def value(self, script):
         """Once the page has all its answers."""

@@ -10,6 +10,8 @@ import subprocess
 import sys
 import xml.etree.ElementTree
 
+import pytest
+
 from cluster import BUILD, PATIENCE, TOP, Case, limited, run, wait_until
 
 sys.path.insert(0, os.path.join(TOP, "tools", "stress"))
@@ -75,10 +77,12 @@ class Stress(Case):
                     found[fd] = os.readlink("/proc/%s/fd/%s" % (pid, fd))
         return {fd: name for fd, name in found.items() if name.startswith("net:")}
 
+    @pytest.mark.extended
     def test_each_nemesis_once(self):
         """On a cluster of five, of all designs."""
         self.check_each_nemesis("inside")
 
+    @pytest.mark.extended
     def test_a_scenario(self):
         scenario = os.path.join(TOP, "test", "scenarios", "02-leader-cut-off.scn")
         words = [sys.executable, RAFTSTRESS, "play", "--build", BUILD, "--least", "5"]
@@ -139,6 +143,7 @@ expect value k "two words"
                          env=self.environment, cwd=self.directory, timeout=3 * PATIENCE)
         self.assertEqual(code, 0, text)
 
+    @pytest.mark.nightly
     def test_several_faults_at_a_time(self):
         # So many faults, and not so many seconds: how long one takes is the machine's affair.
         code, text = run(*self.words("--servers", "5", "--together", "3", "--rounds", "1",
@@ -147,9 +152,11 @@ expect value k "two words"
         self.assertEqual(code, 0, text)
         self.assertRegex(text, r"every fault had an effect \| kept \| (9|\d\d) faults")
 
+    @pytest.mark.nightly
     def test_each_nemesis_once_on_real_connections(self):
         self.check_each_nemesis("proxy")
 
+    @pytest.mark.nightly
     def test_each_nemesis_once_between_hosts(self):
         self.needs_hosts()
         self.check_each_nemesis("netns")
@@ -354,6 +361,7 @@ expect value k "two words"
         times = [at for at, _ in skew.right_times("\n".join(lines))]
         self.assertEqual([at - times[0] for at in times], [0, 1, 3, 4, 5])
 
+    @pytest.mark.extended
     def test_what_was_done_is_a_scenario(self):
         """That the simulator plays, and this one, too."""
         path = os.path.join(self.directory, "done.scn")

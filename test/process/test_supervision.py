@@ -7,6 +7,7 @@ import signal
 import socket
 import unittest
 
+import pytest
 import redis
 
 from cluster import PATIENCE, RAFTD, TOP, Case, run, wait_until
@@ -149,6 +150,7 @@ class Supervision(Case):
         self.assertRegex(log, "max-clients 10 now; it stays 20000 until this server is started again")
 
     @unittest.skipUnless(shutil.which("systemd-analyze"), "there is no systemd here")
+    @pytest.mark.extended
     def test_the_unit_is_one_and_leaves_little_open(self):
         """As systemd reads it; only the program stands elsewhere here, and there is no manual."""
         with open(UNIT) as unit:

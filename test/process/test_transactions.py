@@ -35,7 +35,7 @@ class Pairs(threading.Thread):
 class Transactions(Case):
     def setUp(self):
         super().setUp()
-        self.cluster_ = self.cluster(settings=CALM).start()
+        self.cluster_ = self.cluster(settings=CALM + "leader-wait 30s\nforward-timeout 30s\n").start()
         self.leader = self.cluster_.wait_for_leader()
 
     def test_of_redis_py_at_any_server(self):

@@ -10,6 +10,7 @@ import ssl
 import time
 import unittest
 
+import pytest
 import redis
 
 import machine
@@ -150,6 +151,7 @@ class Clients(Load):
 
 
 @unittest.skipUnless(PACKAGES, "PACKAGES names no folder with packages: make trial does")
+@pytest.mark.separate
 class Trial(machine.Case):
     def setUp(self):
         super().setUp()

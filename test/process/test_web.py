@@ -13,6 +13,8 @@ import unittest
 import urllib.error
 import urllib.request
 
+import pytest
+
 from cluster import CALM, PATIENCE, Case, free_ports, run, wait_until
 from test_bad_input import samples, throw
 from test_tls import first_bytes
@@ -102,6 +104,7 @@ class Web(Case):
         self.assertGreaterEqual(found["mailraft_commands_total"], 400)
 
     @unittest.skipUnless(PROMTOOL, "promtool is not installed: tools/setup metrics")
+    @pytest.mark.extended
     def test_metrics_are_as_prometheus_wants_them(self):
         servers = self.start()
         for server in servers.servers:

@@ -19,21 +19,22 @@ enum { UNIT_TIMEOUT_S = 600 };
 #define UNIT_MAIN(module, ...) UNIT_MAIN_TIMES(1, module, __VA_ARGS__)
 
 /* Runs each test so many times, with `_i` from 0 on. */
-#define UNIT_MAIN_TIMES(times, module, ...)                           \
-    int main(void)                                                    \
-    {                                                                 \
-        const TTest *tests[] = {__VA_ARGS__};                         \
-        Suite *suite = suite_create(module);                          \
-        TCase *tcase = tcase_create(module);                          \
-        tcase_set_timeout(tcase, UNIT_TIMEOUT_S);                     \
-        for (size_t i = 0; i < sizeof(tests) / sizeof(tests[0]); i++) \
-            tcase_add_loop_test(tcase, tests[i], 0, times);           \
-        suite_add_tcase(suite, tcase);                                \
-        SRunner *runner = srunner_create(suite);                      \
-        srunner_run_all(runner, CK_ENV);                              \
-        int failed = srunner_ntests_failed(runner);                   \
-        srunner_free(runner);                                         \
-        return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;             \
+#define UNIT_MAIN_TIMES(times, module, ...)                             \
+    int main(void)                                                      \
+    {                                                                   \
+        const TTest *tests[] = {__VA_ARGS__};                           \
+        Suite *suite = suite_create(module);                            \
+        for (size_t i = 0; i < sizeof(tests) / sizeof(tests[0]); i++) { \
+            TCase *tcase = tcase_create(tests[i]->name);                \
+            tcase_set_timeout(tcase, UNIT_TIMEOUT_S);                   \
+            tcase_add_loop_test(tcase, tests[i], 0, times);             \
+            suite_add_tcase(suite, tcase);                              \
+        }                                                               \
+        SRunner *runner = srunner_create(suite);                        \
+        srunner_run_all(runner, CK_ENV);                                \
+        int failed = srunner_ntests_failed(runner);                     \
+        srunner_free(runner);                                           \
+        return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;               \
     }
 
 #endif
