@@ -350,11 +350,10 @@ static int chaos_of_design(struct arguments *arguments, bool *interrupted)
     if (result.interrupted)
         (void)printf("interrupted: %" PRIu64 " of ", result.seeds);
     (void)printf("%" PRIu64 " seeds, %" PRIu64 " failed, %" PRIu64 " virtual s, %" PRIu64
-                 " operations, %" PRIu64 " events (%" PRIu64 " a second), %" PRIu64
-                 " histories not settled\n",
+                 " operations, %" PRIu64 " events (%" PRIu64 " a second)\n",
                  result.interrupted ? count : result.seeds, result.failures,
                  result.virtual_ns / NS_PER_S, result.operations, result.events,
-                 result.events * 1000 / u64_max(1, result.wall_ns / NS_PER_MS), result.gave_up);
+                 result.events * 1000 / u64_max(1, result.wall_ns / NS_PER_MS));
     (void)fflush(stdout);
     return result.failures == 0 ? 0 : 1;
 }

@@ -49,11 +49,11 @@ END_TEST
 START_TEST(judge__two_clients_do_not_share_a_write)
 {
     begin_well();
-    cluster_pause(cluster, 2);
+    cluster_isolate(cluster, cluster_set_of(2));
     struct client *waiting = waiting_client(CLIENT_SET, 2);
     set_key("two"); /* the same command, and it succeeds */
     ck_assert_ptr_null(cluster_failure(cluster));
-    answer_by_hand(3, waiting, "+OK\r\n");
+    answer_by_hand(2, waiting, "+OK\r\n");
     end_violating("acknowledged after it is applied");
 }
 END_TEST
@@ -89,10 +89,11 @@ END_TEST
 /* ---- what machines are given ---- */
 
 /* Gives the machine an entry, through the door or behind the judge's back. */
-static void apply_by_hand(server_id id, bool seen, struct entry_id entry, const char *value)
+static void apply_by_hand(server_id id, bool seen, struct entry_id entry, const char *value,
+                          u32 operation)
 {
-    /* As simulated clients encode it. */
-    const struct kv_limits limits = {64 * 1024, 1024 * 1024, 1024 * 1024};
+    /* As simulated clients encode the operation with this ID; 0: none. */
+    const struct kv_limits limits = {64 * 1024, ORACLE_LIMIT_BASE + operation, 1024 * 1024};
     const struct kv_argument arguments[] = {{(const u8 *)"k", 1},
                                             {(const u8 *)value, (u32)strlen(value)}};
     u8 command[64];
@@ -117,7 +118,7 @@ static struct entry_id last_applied(void)
 START_TEST(judge__another_entry_is_not_applied_in_its_place)
 {
     begin_well();
-    apply_by_hand(2, true, last_applied(), "three");
+    apply_by_hand(2, true, last_applied(), "three", 0);
     end_violating("no acknowledged write is lost");
 }
 END_TEST
@@ -128,7 +129,7 @@ START_TEST(judge__another_entry_is_not_applied_even_if_nobody_was_told)
     struct entry_id entry = last_applied();
     cluster->checks.acknowledged.line[entry.index].claimed = false;
     entry.term++;
-    apply_by_hand(2, true, entry, "two");
+    apply_by_hand(2, true, entry, "two", 2);
     end_violating("state machine safety");
 }
 END_TEST
@@ -136,7 +137,7 @@ END_TEST
 START_TEST(judge__no_entry_is_applied_twice)
 {
     begin_well();
-    apply_by_hand(2, true, last_applied(), "two");
+    apply_by_hand(2, true, last_applied(), "two", 2);
     end_violating("applied in order");
 }
 END_TEST
@@ -147,7 +148,7 @@ START_TEST(judge__no_command_is_applied_more_often_than_it_was_sent)
     set_key("two"); /* sent twice, applied twice */
     ck_assert_ptr_null(cluster_failure(cluster));
     struct entry_id next = {last_applied().term, last_applied().index + 1};
-    apply_by_hand(1, true, next, "two");
+    apply_by_hand(1, true, next, "two", 2);
     end_violating("applied once");
 }
 END_TEST
@@ -156,7 +157,7 @@ START_TEST(judge__what_nobody_sent_is_not_applied)
 {
     begin_well();
     struct entry_id next = {last_applied().term, last_applied().index + 1};
-    apply_by_hand(1, true, next, "nine");
+    apply_by_hand(1, true, next, "nine", 0);
     end_violating("applied once");
 }
 END_TEST
@@ -182,10 +183,10 @@ START_TEST(judge__the_writes_of_a_connection_are_applied_in_order)
     begin_well();
     (void)piping_client(CLIENT_SET);
     struct entry_id next = {last_applied().term, last_applied().index + 1};
-    apply_by_hand(1, true, next, "second");
+    apply_by_hand(1, true, next, "second", 4);
     ck_assert_ptr_null(cluster_failure(cluster));
     next.index++;
-    apply_by_hand(1, true, next, "first");
+    apply_by_hand(1, true, next, "first", 3);
     end_violating("a connection's writes in order");
 }
 END_TEST
@@ -195,9 +196,9 @@ START_TEST(judge__writes_in_order_are_not_complained_of)
     begin_well();
     (void)piping_client(CLIENT_SET);
     struct entry_id next = {last_applied().term, last_applied().index + 1};
-    apply_by_hand(1, true, next, "first");
+    apply_by_hand(1, true, next, "first", 3);
     next.index++;
-    apply_by_hand(1, true, next, "second");
+    apply_by_hand(1, true, next, "second", 4);
     ck_assert_ptr_null(cluster_failure(cluster));
     cluster_destroy(cluster);
 }
@@ -208,9 +209,11 @@ START_TEST(judge__a_read_is_not_answered_before_the_write_that_it_follows)
     begin_well();
     struct client *client = piping_client(CLIENT_GET);
     struct entry_id next = {last_applied().term, last_applied().index + 1};
+    (void)ledger_execute(&cluster->checks.oracle.ledger, 4, last_applied().index,
+                         model_answer_of((const u8 *)"$3\r\ntwo\r\n", 9, false));
     answer_by_hand(2, client, "$3\r\ntwo\r\n");
     ck_assert_ptr_null(cluster_failure(cluster));
-    apply_by_hand(1, true, next, "first");
+    apply_by_hand(1, true, next, "first", 3);
     end_violating("a connection's writes in order");
 }
 END_TEST
@@ -302,7 +305,7 @@ START_TEST(judge__no_entry_is_left_out)
     cluster_isolate(cluster, cluster_set_of(3));
     set_key("three");
     set_key("four");
-    apply_by_hand(3, true, last_applied(), "four");
+    apply_by_hand(3, true, last_applied(), "four", 4);
     end_violating("applied in order");
 }
 END_TEST
@@ -348,7 +351,7 @@ END_TEST
 START_TEST(judge__at_the_end_machines_hold_what_was_acknowledged)
 {
     begin_well();
-    apply_by_hand(2, false, last_applied(), "three");
+    apply_by_hand(2, false, last_applied(), "three", 0);
     cluster_finish(cluster);
     end_violating("no acknowledged write is lost");
 }

@@ -312,9 +312,12 @@ START_TEST(judge__commands_are_applied_once)
 {
     begin_well();
     struct acknowledged *acknowledged = &cluster->checks.acknowledged;
+    const struct client_request request = {.op = CLIENT_SET, .key = "k", .value = "one"};
+    client_send(cluster_client(cluster, "main"), &request);
+    cluster_run(cluster, NS_PER_MS); /* it has arrived, and is not committed yet */
     for (u32 i = 0; i < acknowledged->sent_capacity; i++)
         acknowledged->sent[i].applied += acknowledged->sent[i].sent != 0;
-    set_key("one"); /* for the second time, and the third that it is applied */
+    cluster_run(cluster, 100 * NS_PER_MS);
     end_violating("applied once");
 }
 END_TEST

@@ -109,26 +109,19 @@ static struct applied_entry *line_at(struct acknowledged *acknowledged, u64 inde
     return &acknowledged->line[index];
 }
 
-static void pass_time(struct acknowledged *acknowledged, const struct machine_context *context)
-{
-    if (context->id.index <= acknowledged->passed)
-        return;
-    acknowledged->passed = context->id.index;
-    model_pass_time(&acknowledged->model, context);
-}
-
 /* The first machine to be given this entry. */
-static void extend(struct cluster *cluster, const struct machine_context *context,
+static void extend(struct sim_server *server, const struct machine_context *context,
                    const u8 *command, size_t size)
 {
+    struct cluster *cluster = server->cluster;
     struct acknowledged *acknowledged = &cluster->checks.acknowledged;
     struct entry_id id = context->id;
     struct model_answer answer = {0};
-    pass_time(acknowledged, context);
+    acknowledged->passed = u64_max(acknowledged->passed, id.index);
     if (cluster->config.guest != NULL)
         answer.number = guest_witness(cluster, context, command, size, &answer.refused);
     else
-        answer = model_apply(&acknowledged->model, command, size);
+        answer = oracle_apply(server, context, command, size);
     *line_at(acknowledged, id.index) = (struct applied_entry){.term = id.term,
                                                               .previous = acknowledged->last,
                                                               .answer = answer.number,
@@ -162,7 +155,7 @@ static void see(struct sim_server *server, const struct machine *machine,
     if (server->cluster->failed)
         return;
     if (id.index > acknowledged->last) {
-        extend(server->cluster, context, command, size);
+        extend(server, context, command, size);
         note_applied(server, id.index, acknowledged->line[id.index].crc);
     } else {
         compare(server, &acknowledged->line[id.index], id, command, size);
@@ -207,13 +200,15 @@ static void witness_apply(struct machine *machine, const struct machine_context 
     buffer_deinit(&given);
 }
 
-/* Of a guest's machine alone. */
 static void witness_read(struct machine *machine, const struct machine_context *context,
                          const u8 *question, size_t size, struct buffer *answer)
 {
     struct sim_server *server = server_of(machine);
     server->witness.inner->read(machine, context, question, size, answer);
-    guest_read_note(server->cluster, context, question, size, answer);
+    if (server->cluster->config.guest != NULL)
+        guest_read_note(server->cluster, context, question, size, answer);
+    else if (!server->cluster->failed)
+        oracle_read(server, context, question, size);
 }
 
 static void witness_snapshot_begin(struct machine *machine)
@@ -236,8 +231,11 @@ static u32 witness_apply_batch(struct machine *machine, struct machine_command *
 static void witness_pass_time(struct machine *machine, const struct machine_context *context)
 {
     struct sim_server *server = server_of(machine);
-    if (!server->cluster->failed)
-        pass_time(&server->cluster->checks.acknowledged, context);
+    struct acknowledged *acknowledged = &server->cluster->checks.acknowledged;
+    if (!server->cluster->failed && context->id.index > acknowledged->passed) {
+        acknowledged->passed = context->id.index;
+        (void)oracle_apply(server, context, NULL, 0);
+    }
     if (server->witness.inner->pass_time != NULL)
         server->witness.inner->pass_time(machine, context);
 }
@@ -284,11 +282,9 @@ struct machine *acknowledged_watch(struct sim_server *server, struct machine *ma
         witness->ops.replace = witness_replace;
         witness->ops.create_empty = witness_create_empty;
     }
-    if (server->cluster->config.guest != NULL) {
-        witness->ops.read = witness_read;
-        if (machine->ops->snapshot_begin != NULL)
-            witness->ops.snapshot_begin = witness_snapshot_begin;
-    }
+    witness->ops.read = witness_read;
+    if (server->cluster->config.guest != NULL && machine->ops->snapshot_begin != NULL)
+        witness->ops.snapshot_begin = witness_snapshot_begin;
     machine->ops = &witness->ops;
     return machine;
 }
@@ -303,10 +299,10 @@ void acknowledged_answered(struct sim_server *server, const struct flight *fligh
     const struct asked *request = flight->request;
     if (cluster->config.guest != NULL && request->op == CLIENT_GET)
         guest_read_told(server, flight);
-    if ((answer->kind != ANSWER_OK && answer->kind != ANSWER_NIL) || request->op == CLIENT_GET ||
-        request->op == CLIENT_SCAN || request->op == CLIENT_TRANSFER)
+    if ((answer->kind != ANSWER_OK && answer->kind != ANSWER_NIL) ||
+        request->class != COMMAND_WRITE)
         return;
-    i64 number = flight_answer_number(flight);
+    i64 number = flight->reply.number;
     for (u64 index = flight->sent_after + 1; index <= acknowledged->last; index++) {
         struct applied_entry *entry = &acknowledged->line[index];
         if (entry->term == 0 || entry->claimed || entry->refused ||

@@ -21,8 +21,7 @@
  * its command was sent: if the answers can be matched to places at all, this matches them. So each
  * answer costs a look at what was applied while its client waited, and no search.
  *
- * (A history's linearizability says more, of reads too, but is judged at the end, may be given up
- * when histories are large, and cannot see a promise that was made too early and then kept.) */
+ * These checks also cover guests. For the key-value store, oracle.h adds an exact verdict. */
 #ifndef MAILRAFT_TEST_SIM_ACKNOWLEDGED_H
 #define MAILRAFT_TEST_SIM_ACKNOWLEDGED_H
 

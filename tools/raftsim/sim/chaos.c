@@ -413,6 +413,7 @@ static void strike(void *context)
     struct rng rng;
     rng_init(&rng, fault->seed);
     story_note(cluster, SERVER_NONE, kinds[fault->kind].word);
+    checks_faults_changed(cluster);
     if (fault->kind == CHAOS_FLAP) {
         flap(fault);
         return;

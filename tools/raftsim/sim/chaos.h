@@ -114,7 +114,6 @@ struct chaos_options {
 
 struct chaos_result {
     bool held;
-    bool gave_up; /* the clients' history took too long to settle; all else held */
     struct cluster_failure failure;
     u32 faults; /* in the plan */
     u64 events;

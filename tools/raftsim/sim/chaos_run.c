@@ -4,7 +4,7 @@
 #include "tools/raftsim/sim/chaos.h"
 #include "tools/raftsim/sim/inside.h"
 
-enum { KEYS = 8, CLIENTS = 6, PIPING_CLIENTS = 3, PIPELINE = 8 };
+enum { KEYS = 8, CLIENTS = 6, PIPING_CLIENTS = 3, PIPELINE = 8, SEARCHED_ONE_IN = 16 };
 
 /* What a seed varies besides the faults. */
 static void vary(struct cluster_config *config, struct rng *rng)
@@ -86,7 +86,7 @@ static bool is_calm(void *context)
              cluster_applied_index(cluster, id) != last))
             return false;
     }
-    return true;
+    return clients_are_idle(cluster);
 }
 
 /* Everything works again: all servers come to the same, and every key can be read. */
@@ -210,6 +210,18 @@ static void load_with_leases(const struct chaos_options *options, struct cluster
         cluster_leases(cluster, options->duration_ns + 2 * NS_PER_S);
 }
 
+/* Half of the runs add transactions, sessions and users; half of those add RAFT.WATCH. */
+static void load_with_scripts(const struct chaos_options *options, struct cluster *cluster)
+{
+    struct rng rng;
+    rng_init(&rng, options->seed ^ 0x617069ULL);
+    if (rng_chance(&rng, 1, 2))
+        return;
+    workload_start(cluster, load_of(options), options->duration_ns);
+    if (rng_chance(&rng, 1, 2))
+        subscriber_start(cluster, options->duration_ns + 2 * NS_PER_S);
+}
+
 static void tell_failure(const struct chaos_options *options, const struct cluster *cluster,
                          const struct chaos_plan *plan)
 {
@@ -252,24 +264,29 @@ void chaos_run(const struct chaos_options *options, struct chaos_result *result)
         cluster_at(cluster, options->look.time_ns, see, &looking);
     cluster_load(cluster, load_of(options), options->duration_ns + 2 * NS_PER_S, CLIENTS, KEYS);
     load_with_pipelines(options, cluster);
-    if (options->guest == NULL)
+    if (options->guest == NULL) {
         load_with_leases(options, cluster);
+        load_with_scripts(options, cluster);
+    }
+    cluster->checks.healthy.enabled = true;
+    cluster->skips_search = options->seed % SEARCHED_ONE_IN != 0;
     chaos_carry_out(cluster, &plan, options->duration_ns);
+    if (!cluster->failed)
+        healthy_probe(cluster, load_of(options));
     if (!cluster->failed)
         demand_progress(cluster);
     cluster_finish(cluster);
     if (options->look.see != NULL && options->look.time_ns == 0)
         see(&looking);
     u64 told = cluster->checks.acknowledged.count + cluster->guest.read_count;
-    *result =
-        (struct chaos_result){.held = !cluster->failed,
-                              .gave_up = cluster->gave_up,
-                              .failure = cluster->failure,
-                              .faults = plan.count,
-                              .events = cluster_event_count(cluster),
-                              .virtual_ns = cluster_now_ns(cluster),
-                              .operations = options->guest != NULL ? told : cluster->history.count,
-                              .digest = cluster_guest_digest(cluster)};
+    *result = (struct chaos_result){
+        .held = !cluster->failed,
+        .failure = cluster->failure,
+        .faults = plan.count,
+        .events = cluster_event_count(cluster),
+        .virtual_ns = cluster_now_ns(cluster),
+        .operations = options->guest != NULL ? told : cluster->checks.oracle.ledger.count,
+        .digest = cluster_guest_digest(cluster)};
     if (cluster->failed && options->complaints != NULL)
         tell_failure(options, cluster, &plan);
     cluster_destroy(cluster);

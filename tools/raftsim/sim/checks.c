@@ -376,6 +376,7 @@ void checks_ran(struct cluster *cluster, struct sim_server *server)
         return;
     struct judged *judged = &cluster->checks.servers[server->id];
     const struct raft *raft = &server->server->raft;
+    causes_ran(server);
     if (judged->recovering) {
         if (!judged->forgiven)
             remembers_its_promises(cluster, server, judged);
@@ -425,6 +426,7 @@ void checks_sent(struct cluster *cluster, struct sim_server *server, const struc
         return; /* they promise nothing */
     if (server->stray)
         return;
+    causes_sent(server, message);
     checks_note_saved(server, judged);
     speaks_only_what_is_saved(cluster, server, judged, message);
     judged->promised_term = u64_max(judged->promised_term, message->term);
@@ -483,4 +485,5 @@ void checks_time(struct cluster *cluster)
     for (server_id id = 1; id <= cluster->count; id++)
         cut_off_leader_steps_down(cluster, &cluster->servers[id]);
     progress(cluster);
+    healthy_tick(cluster);
 }

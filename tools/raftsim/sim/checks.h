@@ -11,7 +11,10 @@
 #include "server/rules/message.h"
 #include "server/rules/raft.h"
 #include "tools/raftsim/sim/acknowledged.h"
+#include "tools/raftsim/sim/causes.h"
 #include "tools/raftsim/sim/cluster.h"
+#include "tools/raftsim/sim/healthy.h"
+#include "tools/raftsim/sim/oracle.h"
 #include "tools/raftsim/sim/world.h"
 
 struct mail;
@@ -92,6 +95,9 @@ struct checks {
     u64 *digests;        /* of the machine, by applied index; 0: not seen */
     u64 digest_capacity;
     struct acknowledged acknowledged;
+    struct oracle oracle;
+    struct causes causes[CLUSTER_SERVERS_MAX + 1];
+    struct healthy healthy;
     u64 well_since_ns; /* nothing stands in the way of a leader since then; TIME_NEVER: it does */
     u64 progress_ns;   /* when there last was a leader with an entry of its own committed */
     bool liveness_off;

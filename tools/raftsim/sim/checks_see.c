@@ -257,6 +257,7 @@ void checks_begins_to_lead(struct cluster *cluster, struct judged *judged)
 void checks_received(struct cluster *cluster, struct sim_server *server,
                      const struct message *message)
 {
+    causes_received(server, message);
     if (cluster->checks.servers[message->from].lost)
         return;
     if (message->kind == MESSAGE_APPEND_ENTRIES_REPLY ||
@@ -326,6 +327,7 @@ void checks_faults_changed(struct cluster *cluster)
 {
     struct checks *checks = &cluster->checks;
     cluster_set well = 0;
+    healthy_disturb(cluster);
     for (server_id id = 1; id <= cluster->count; id++) {
         const struct sim_server *server = &cluster->servers[id];
         /* A server that opens its storage is well, too. */
@@ -407,5 +409,8 @@ void checks_deinit(struct cluster *cluster)
     sim_free(checks->committed);
     sim_free(checks->digests);
     acknowledged_deinit(cluster);
+    oracle_deinit(&checks->oracle);
+    for (server_id id = 1; id <= cluster->count; id++)
+        causes_deinit(&checks->causes[id]);
     guest_judge_deinit(cluster);
 }

@@ -5,8 +5,7 @@
 #include "server/kv/kv_transaction.h"
 #include "tools/raftsim/sim/inside.h"
 
-static const struct kv_limits limits = {
-    .key_bytes_max = 64 * 1024, .value_bytes_max = 1024 * 1024, .answer_bytes_max = 1024 * 1024};
+enum { WORDS_MAX = 12 };
 
 /* With record room, as the client port gives it to writes. */
 static struct span body_create(size_t size, u8 **to)
@@ -19,19 +18,73 @@ static struct span body_create(size_t size, u8 **to)
     return body;
 }
 
-static struct span body_of_transaction(const struct kv_argument first[2],
+/* Consumes `commands`, and empties `watched`. */
+static struct span exec_body(const struct kv_limits *limits, struct buffer *watched,
+                             struct buffer *commands)
+{
+    u8 *to;
+    struct span body = body_create(kv_transaction_size(watched, commands), &to);
+    kv_transaction_encode(limits, watched, commands, to);
+    buffer_clear(watched);
+    buffer_deinit(commands);
+    return body;
+}
+
+static struct span body_of_transaction(const struct kv_limits *limits,
+                                       const struct kv_argument first[2],
                                        const struct kv_argument second[2])
 {
-    static const struct buffer no_keys_watched;
     struct buffer commands;
-    u8 *to;
     buffer_init(&commands);
-    kv_transaction_add(&commands, &limits, KV_APPEND, first, 2);
-    kv_transaction_add(&commands, &limits, KV_GET, second, 1);
-    kv_transaction_add(&commands, &limits, KV_APPEND, second, 2);
-    struct span body = body_create(kv_transaction_size(&no_keys_watched, &commands), &to);
-    kv_transaction_encode(&limits, &no_keys_watched, &commands, to);
-    buffer_deinit(&commands);
+    kv_transaction_add(&commands, limits, KV_APPEND, first, 2);
+    kv_transaction_add(&commands, limits, KV_GET, second, 1);
+    kv_transaction_add(&commands, limits, KV_APPEND, second, 2);
+    return exec_body(limits, &(struct buffer){0}, &commands);
+}
+
+struct command_line {
+    enum kv_command code;
+    struct kv_argument user;
+    struct kv_argument arguments[WORDS_MAX];
+    u32 count;
+};
+
+/* Parses up to a comma or the end, and returns where it stopped. */
+static const char *parse_line(const char *at, const char *user, struct command_line *line)
+{
+    size_t size = strcspn(at, " ,");
+    const struct kv_command_info *info = kv_command_find((const u8 *)at, size);
+    ASSERT(info != NULL);
+    *line = (struct command_line){.code = info->command};
+    for (at += size; *at == ' '; at += size) {
+        size = strcspn(++at, " ,");
+        ASSERT(line->count < WORDS_MAX);
+        line->arguments[line->count++] = (struct kv_argument){(const u8 *)at, (u32)size};
+    }
+    if (kv_command_is_of_sessions(line->code))
+        line->user = (struct kv_argument){(const u8 *)user, (u32)strlen(user)};
+    return at;
+}
+
+static struct span line_body(const struct kv_limits *limits, const struct asked *request,
+                             struct buffer *watched)
+{
+    struct command_line line;
+    if (request->code == KV_NONE) {
+        struct buffer commands;
+        buffer_init(&commands);
+        for (const char *at = request->key + strlen("exec"); *at != '\0';) {
+            at = parse_line(at + 1, request->value, &line);
+            kv_transaction_add_of(&commands, limits, &line.user, line.code, line.arguments,
+                                  line.count);
+        }
+        return exec_body(limits, watched, &commands);
+    }
+    u8 *to;
+    (void)parse_line(request->key, request->value, &line);
+    size_t size = kv_command_size(line.arguments, line.count) + kv_user_name_size(&line.user);
+    struct span body = body_create(size, &to);
+    kv_command_encode_of(limits, &line.user, line.code, line.arguments, line.count, to);
     return body;
 }
 
@@ -52,10 +105,8 @@ static struct span guest_body(struct cluster *cluster, const struct asked *reque
     return body;
 }
 
-struct span client_body(struct cluster *cluster, const struct asked *request)
+static struct span fixed_body(const struct kv_limits *limits, const struct asked *request)
 {
-    if (cluster->config.guest != NULL && request->op != CLIENT_TRANSFER)
-        return guest_body(cluster, request);
     const struct kv_argument key = {(const u8 *)request->key, (u32)strlen(request->key)};
     const struct kv_argument value = {(const u8 *)request->value, (u32)strlen(request->value)};
     const struct kv_argument old = {(const u8 *)request->old, (u32)strlen(request->old)};
@@ -100,7 +151,7 @@ struct span client_body(struct cluster *cluster, const struct asked *request)
         count = 4;
         break;
     case CLIENT_MULTI:
-        return body_of_transaction(arguments, (const struct kv_argument[]){old, value});
+        return body_of_transaction(limits, arguments, (const struct kv_argument[]){old, value});
     case CLIENT_FLUSHALL:
         code = KV_FLUSHALL;
         count = 0;
@@ -111,15 +162,46 @@ struct span client_body(struct cluster *cluster, const struct asked *request)
         count = 3;
         break;
     case CLIENT_DO:
-        UNREACHABLE();
+    case CLIENT_COMMAND:
     case CLIENT_TRANSFER:
+        UNREACHABLE();
+    }
+    u8 *to;
+    struct span body = body_create(kv_command_size(arguments, count), &to);
+    kv_command_encode(limits, code, arguments, count, to);
+    return body;
+}
+
+void client_classify(struct asked *request)
+{
+    bool reads = request->op == CLIENT_GET || request->op == CLIENT_SCAN;
+    if (request->op == CLIENT_COMMAND && strncmp(request->key, "exec ", 5) != 0) {
+        const struct kv_command_info *info =
+            kv_command_find((const u8 *)request->key, strcspn(request->key, " "));
+        ASSERT(info != NULL);
+        request->code = info->command;
+        reads = !info->writes;
+    }
+    request->class = reads ? COMMAND_READ : COMMAND_WRITE;
+    if (request->op == CLIENT_TRANSFER)
+        request->class = COMMAND_TRANSFER;
+}
+
+struct span client_body(const struct client_call *call, struct buffer *watched)
+{
+    struct cluster *cluster = call->client->cluster;
+    const struct asked *request = call->request;
+    if (request->op == CLIENT_TRANSFER) {
         if (request->change.kind != 0)
             return members_order(cluster, &request->change);
         return request->value[0] != '\0' ? command_readmit_body(request->target)
                                          : command_order_body(request->target);
     }
-    u8 *to;
-    struct span body = body_create(kv_command_size(arguments, count), &to);
-    kv_command_encode(&limits, code, arguments, count, to);
-    return body;
+    if (cluster->config.guest != NULL)
+        return guest_body(cluster, request);
+    const struct kv_limits limits = {.key_bytes_max = 64 * 1024,
+                                     .value_bytes_max = ORACLE_LIMIT_BASE + call->operation,
+                                     .answer_bytes_max = ORACLE_LIMIT_BASE + call->operation};
+    return request->op == CLIENT_COMMAND ? line_body(&limits, request, watched)
+                                         : fixed_body(&limits, request);
 }

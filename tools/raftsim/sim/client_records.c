@@ -8,7 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/crc32c.h"
 #include "common/value.h"
 #include "tools/raftsim/sim/inside.h"
 
@@ -40,6 +39,7 @@ static enum operation_kind kind_of(enum client_op op)
         return OPERATION_DEL;
     case CLIENT_MULTI:
     case CLIENT_DO:
+    case CLIENT_COMMAND:
     case CLIENT_TRANSFER:
         break;
     }
@@ -78,7 +78,8 @@ void flight_record(struct flight *flight)
 {
     struct cluster *cluster = flight->client->cluster;
     const struct asked *request = flight->request;
-    if (request->op == CLIENT_TRANSFER || request->life_ms != 0 || cluster->config.guest != NULL)
+    if (cluster->skips_search || request->op == CLIENT_COMMAND || request->op == CLIENT_TRANSFER ||
+        request->life_ms != 0 || cluster->config.guest != NULL)
         return;
     struct process *before = process_enter(&cluster->world, NULL);
     char key[LOAD_KEY_SIZE];
@@ -189,6 +190,7 @@ static void record_ok(struct flight *flight, struct operation *operation, u64 nu
         record_part(flight, operation, number);
         return;
     case CLIENT_DO:
+    case CLIENT_COMMAND:
     case CLIENT_TRANSFER:
         break;
     }
@@ -230,6 +232,15 @@ static void keep_value(struct flight *flight, const u8 *data, size_t size)
     client_answer_set_text(&flight->incoming, data, size);
 }
 
+bool client_reply_is_indefinite(const u8 *data, size_t size)
+{
+    static const char *const prefixes[] = {"-TIMEOUT", "-ERR the command was executed"};
+    for (size_t i = 0; i < ARRAY_LENGTH(prefixes); i++)
+        if (size >= strlen(prefixes[i]) && memcmp(data, prefixes[i], strlen(prefixes[i])) == 0)
+            return true;
+    return false;
+}
+
 /* One value of the kinds that these commands have. */
 void flight_take_answer(struct flight *flight, const u8 *data, size_t size)
 {
@@ -260,37 +271,11 @@ void flight_take_answer(struct flight *flight, const u8 *data, size_t size)
         break;
     case VALUE_ERROR:
         client_answer_set_text(answer, value.data, value.size);
-        if (strncmp(answer->text, "TIMEOUT", 7) == 0 ||
-            strncmp(answer->text, "ERR the command was executed", 28) == 0)
+        if (client_reply_is_indefinite(data, size))
             answer->kind = ANSWER_UNKNOWN;
         break;
     case VALUE_NONE:
     case VALUE_OTHER:
         ASSERT(!"an answer of a kind that these commands do not have");
     }
-}
-
-/* A transaction's answers as one number, as the model has it. */
-static i64 number_of_all(const struct flight *flight)
-{
-    i64 number = 0;
-    for (u64 i = 1; i <= flight->operation_count; i++) {
-        const struct value value = answer_in(flight, i);
-        number = model_answer_add(number, value.kind == VALUE_INTEGER ? number_of(&value)
-                                          : value.kind == VALUE_BYTES
-                                              ? (i64)crc32c(0, value.data, value.size)
-                                              : -1);
-    }
-    return number;
-}
-
-i64 flight_answer_number(const struct flight *flight)
-{
-    if (flight->request->op == CLIENT_MULTI)
-        return number_of_all(flight);
-    if (flight->request->op != CLIENT_GETDEL && flight->request->op != CLIENT_DO)
-        return strtoll(flight->incoming.text, NULL, 10); /* "OK" is 0 */
-    if (flight->incoming.kind == ANSWER_NIL)
-        return -1;
-    return crc32c(0, flight->incoming_value, flight->incoming_size);
 }

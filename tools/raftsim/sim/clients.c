@@ -4,14 +4,15 @@
  * a real connection's commands would, and the answer travels back. Who waits too long gives up and
  * never learns.
  *
- * A client's commands to one server, one behind the other, are a connection's: they arrive in the
- * order in which they were sent. A client with a pipeline has several of them in flight, under the
- * rule that the client port enforces for real connections: a write does not follow a read that is
- * not answered yet. */
+ * A client has one connection to each server. Its commands arrive in order, and the server's end
+ * submits them under the client port's rules (server/clients/ordering.h). Every reply is checked,
+ * even one that the client has stopped waiting for. */
 #include <string.h>
 
 #include "common/crc32c.h"
 #include "common/memory.h"
+#include "common/value.h"
+#include "server/kv/kv_transaction.h"
 #include "tools/raftsim/sim/inside.h"
 
 enum {
@@ -60,6 +61,7 @@ static struct asked *asked_copy(const struct client_request *request)
     asked->key = copy_text(&to, request->key);
     asked->value = copy_text(&to, request->value);
     asked->old = copy_text(&to, request->old);
+    client_classify(asked);
     return asked;
 }
 
@@ -86,16 +88,6 @@ void client_calls_free(struct client_call **calls)
 
 /* ---- answers ---- */
 
-static bool op_reads(enum client_op op)
-{
-    return op == CLIENT_GET || op == CLIENT_SCAN;
-}
-
-static bool op_writes(enum client_op op)
-{
-    return !op_reads(op) && op != CLIENT_TRANSFER;
-}
-
 static void send_next(struct client *client);
 
 static struct flight *flight_of(const struct client *client, u64 serial)
@@ -121,8 +113,8 @@ static void conclude(struct flight *flight)
     client->answer.sent_ns = flight->sent_ns;
     client->answer.time_ns = client->cluster->world.now_ns;
     flight_record_answer(flight, flight->incoming.kind);
-    if (client->holder != NULL)
-        lease_answered(client, flight->request);
+    if (client->observe != NULL)
+        client->observe(client->observer, flight);
     struct flight **at = &client->flights;
     while (*at != flight)
         at = &(*at)->next;
@@ -184,11 +176,70 @@ static void answer_leaves(struct sim_server *server, struct client *client, u64 
 static void read_is_answered(const struct client *client, const struct flight *read)
 {
     bool executed = read->incoming.kind == ANSWER_OK || read->incoming.kind == ANSWER_NIL;
-    if (!op_reads(read->request->op) || !executed)
+    if (read->request->class != COMMAND_READ || !executed)
         return;
     for (const struct flight *flight = client->flights; flight != read; flight = flight->next)
-        if (op_writes(flight->request->op) && !flight->answered)
+        if (flight->request->class == COMMAND_WRITE && !flight->answered)
             acknowledged_overtaken(client->cluster, flight, read->serial);
+}
+
+static void resume_connection(void *object, u64 id);
+
+/* Removes the call from its connection; NULL if the connection has closed. */
+static struct client_call *take_call(struct client_connection *connection, u64 serial)
+{
+    struct client_call *previous = NULL;
+    struct client_call **at = &connection->calls;
+    for (; *at != NULL && (*at)->serial != serial; at = &(*at)->next)
+        previous = *at;
+    struct client_call *call = *at;
+    if (call == NULL)
+        return NULL;
+    *at = call->next;
+    if (connection->last == call)
+        connection->last = previous;
+    return call;
+}
+
+static void keep_watched(struct world *world, struct client_connection *connection, const u8 *data,
+                         size_t size)
+{
+    struct value value;
+    (void)value_read(data, size, &value);
+    struct process *before = process_enter(world, NULL);
+    if (value.kind == VALUE_BYTES)
+        kv_watched_add(&connection->watched, value.data, value.size);
+    (void)process_enter(world, before);
+}
+
+/* Consumes the call. */
+static void call_answered(struct sim_server *server, struct client_call *call, const u8 *data,
+                          size_t size)
+{
+    struct world *world = &server->cluster->world;
+    struct client *client = call->client;
+    struct client_connection *connection = &client->connections[server->id];
+    struct flight *flight = flight_of(client, call->serial);
+    struct model_answer reply = model_answer_of(data, size, call->request->op == CLIENT_SCAN);
+    if (flight != NULL) {
+        flight->answered = true;
+        flight->reply = reply;
+        flight_take_answer(flight, data, size);
+        acknowledged_answered(server, flight);
+        read_is_answered(client, flight);
+        answer_leaves(server, client, call->serial);
+    }
+    if (call->operation != 0)
+        oracle_reply(server, call->operation,
+                     client_reply_is_indefinite(data, size) ? NULL : &reply,
+                     flight != NULL ? flight->incoming.text : "(after the client's timeout)");
+    if (call->request->code == KV_WATCH)
+        keep_watched(world, connection, data, size);
+    if (call->connection == connection->number)
+        ordering_complete(&connection->ordering, call->request->class);
+    if (connection->held != NULL && ordering_may_write(&connection->ordering))
+        world_at(world, world->now_ns, resume_connection, client, server->id);
+    call_free(call);
 }
 
 static void sink_answer(struct command_sink *sink, struct command *command, const u8 *data,
@@ -196,29 +247,9 @@ static void sink_answer(struct command_sink *sink, struct command *command, cons
 {
     struct sim_server *server = CONTAINER_OF(sink, struct sim_server, sink);
     struct client *client = command->owner;
-    struct flight *flight = flight_of(client, command->slot);
-    if (flight != NULL) {
-        flight->answered = true;
-        flight_take_answer(flight, data, size);
-        acknowledged_answered(server, flight);
-        read_is_answered(client, flight);
-        answer_leaves(server, client, command->slot);
-    }
-    command_destroy(command);
-}
-
-static void sink_redirect(struct command_sink *sink, struct command *command, server_id leader)
-{
-    struct sim_server *server = CONTAINER_OF(sink, struct sim_server, sink);
-    struct client *client = command->owner;
-    struct flight *flight = flight_of(client, command->slot);
-    if (flight != NULL) {
-        flight->answered = true;
-        flight->incoming = (struct client_answer){.kind = ANSWER_MOVED};
-        flight->incoming.size =
-            (u32)snprintf(flight->incoming.text, CLIENT_TEXT_SIZE, "%u", leader);
-        answer_leaves(server, client, command->slot);
-    }
+    struct client_call *call = take_call(&client->connections[server->id], command->slot);
+    if (call != NULL)
+        call_answered(server, call, data, size);
     command_destroy(command);
 }
 
@@ -228,52 +259,108 @@ static void sink_flush(struct command_sink *sink)
     timed_send_answers(CONTAINER_OF(sink, struct sim_server, sink));
 }
 
-const struct command_sink_ops client_sink_ops = {
-    .answer = sink_answer, .redirect = sink_redirect, .flush = sink_flush};
+/* Simulated clients never ask for redirects. */
+const struct command_sink_ops client_sink_ops = {.answer = sink_answer, .flush = sink_flush};
 
 /* ---- the way there ---- */
 
-/* Whether a write of this client, sent before this one, is under way at its server. */
-static bool comes_after_write(const struct client_call *call)
+static struct command *command_of(struct sim_server *server, struct client_call *call)
 {
-    const struct flight *flight = call->client->flights;
-    for (; flight != NULL && flight->serial < call->serial; flight = flight->next)
-        if (op_writes(flight->request->op) && !flight->answered)
-            return true;
-    return false;
-}
-
-static struct command *command_of(struct sim_server *server, const struct client_call *call)
-{
-    enum client_op op = call->request->op;
-    enum command_class class = op_reads(op)            ? COMMAND_READ
-                               : op == CLIENT_TRANSFER ? COMMAND_TRANSFER
-                                                       : COMMAND_WRITE;
+    struct cluster *cluster = server->cluster;
+    struct client_connection *connection = &call->client->connections[server->id];
+    enum command_class class = call->request->class;
+    const struct ledger_operation operation = {.connection = connection->number,
+                                               .writes = class == COMMAND_WRITE,
+                                               .client = call->client->name,
+                                               .server = server->id,
+                                               .invoked_ns = cluster->world.now_ns};
+    if (class == COMMAND_TRANSFER)
+        healthy_disturb(cluster);
+    else if (cluster->config.guest == NULL)
+        call->operation = ledger_invoke(&cluster->checks.oracle.ledger, &operation);
     struct command *command =
-        command_create(class, client_body(server->cluster, call->request), &server->sink);
+        command_create(class, client_body(call, &connection->watched), &server->sink);
     if (class == COMMAND_WRITE)
         call->request->body_crc =
-            acknowledged_sent(server->cluster, command, call->connection, call->serial);
+            acknowledged_sent(cluster, command, connection->first_number, call->serial);
     else if (class == COMMAND_READ)
         call->request->body_crc = crc32c(0, command->body.data, command->body.size);
-    command->after_write = class == COMMAND_READ && comes_after_write(call);
+    ordering_submit(&connection->ordering, command);
     command->record_room = class == COMMAND_WRITE;
+    command->by_own_log = call->request->code == KV_RAFT_USER;
     command->owner = call->client;
     command->slot = call->serial;
-    command->arrived_ns = skewed_clock_local_ns(&server->clock, server->cluster->world.now_ns);
+    command->arrived_ns = skewed_clock_local_ns(&server->clock, cluster->world.now_ns);
     return command;
+}
+
+static void drop_held(struct client_connection *connection)
+{
+    struct client_call *call = connection->held;
+    connection->held = call->next;
+    (void)take_call(connection, call->serial);
+    call_free(call);
+}
+
+/* Submits a client's held commands to server `id`, as far as the ordering rules allow. */
+static void resume_connection(void *object, u64 id)
+{
+    struct client *client = object;
+    struct sim_server *server = &client->cluster->servers[id];
+    struct client_connection *connection = &client->connections[id];
+    while (connection->held != NULL && sim_server_is_live(server)) {
+        struct client_call *call = connection->held;
+        if (call->request->class == COMMAND_WRITE && !ordering_may_write(&connection->ordering)) {
+            if (flight_of(client, call->serial) != NULL)
+                return;
+            drop_held(connection); /* the client has timed out: bounds the backlog */
+            continue;
+        }
+        connection->held = call->next;
+        struct process *before;
+        struct mail *mail = sim_mail_begin(server, MAIL_COMMANDS, &before);
+        command_list_put(&mail->as.commands, command_of(server, call));
+        /* A mailbox that is full answers -CLUSTERDOWN through mail_destroy. */
+        (void)sim_mail_post(server, mail, SERVER_NONE, before);
+    }
+}
+
+/* The client has timed out on all its commands. Those that were submitted are still checked. */
+static void reconnect(struct cluster *cluster, struct client_connection *connection)
+{
+    while (connection->held != NULL)
+        drop_held(connection);
+    connection->number = ++cluster->connection_count;
+    connection->ordering = (struct ordering){0};
+    buffer_clear(&connection->watched);
 }
 
 /* The server takes the request in. Consumes the call. */
 static void call_enter(struct sim_server *server, struct client_call *call)
 {
-    struct process *before;
-    struct mail *mail = sim_mail_begin(server, MAIL_COMMANDS, &before);
-    struct command *command = command_of(server, call);
-    command_list_put(&mail->as.commands, command);
-    /* A mailbox that is full answers -CLUSTERDOWN through mail_destroy. */
-    (void)sim_mail_post(server, mail, SERVER_NONE, before);
-    call_free(call);
+    struct client_connection *connection = &call->client->connections[server->id];
+    if (connection->number == 0)
+        connection->first_number = connection->number = ++server->cluster->connection_count;
+    if (call->alone && connection->calls != NULL)
+        reconnect(server->cluster, connection);
+    call->connection = connection->number;
+    call->next = NULL;
+    *(connection->last != NULL ? &connection->last->next : &connection->calls) = call;
+    connection->last = call;
+    if (connection->held == NULL)
+        connection->held = call;
+    resume_connection(call->client, server->id);
+}
+
+static void close_connections(struct sim_server *server)
+{
+    client_calls_free(&server->calls);
+    for (struct client *client = server->cluster->clients; client != NULL; client = client->next) {
+        struct client_connection *connection = &client->connections[server->id];
+        client_calls_free(&connection->calls);
+        buffer_deinit(&connection->watched);
+        *connection = (struct client_connection){0};
+    }
 }
 
 static void call_arrives(void *object, u64 argument)
@@ -307,6 +394,8 @@ void client_call_take(struct client_call *call)
 
 void clients_server_resumed(struct sim_server *server)
 {
+    for (struct client *client = server->cluster->clients; client != NULL; client = client->next)
+        resume_connection(client, server->id);
     while (server->calls != NULL && sim_server_is_live(server)) {
         struct client_call *call = server->calls;
         server->calls = call->next;
@@ -317,7 +406,7 @@ void clients_server_resumed(struct sim_server *server)
 void clients_server_down(struct sim_server *server, bool closed)
 {
     struct cluster *cluster = server->cluster;
-    client_calls_free(&server->calls);
+    close_connections(server);
     if (!closed)
         return;
     for (struct client *client = cluster->clients; client != NULL; client = client->next) {
@@ -344,12 +433,9 @@ static bool may_send(const struct client *client, const struct asked *request)
     if (client->flights == NULL)
         return true;
     if (client->flight_count >= client->pipeline || request->op == CLIENT_TRANSFER ||
+        client->flights->request->op == CLIENT_TRANSFER ||
         server_for(client, request) != client->to)
         return false;
-    for (const struct flight *flight = client->flights; flight != NULL; flight = flight->next)
-        if (flight->request->op == CLIENT_TRANSFER ||
-            (op_reads(flight->request->op) && op_writes(request->op)))
-            return false;
     return client->cluster->servers[client->to].incarnation == client->incarnation;
 }
 
@@ -373,12 +459,10 @@ static struct flight *flight_create(struct client *client, struct asked *request
 /* The client speaks to this server, on the connection it has or on a new one. */
 static void connect_to(struct client *client, const struct sim_server *server)
 {
-    if (client->connection != 0 && client->to == server->id &&
-        client->incarnation == server->incarnation)
+    if (client->to == server->id && client->incarnation == server->incarnation)
         return;
     client->to = server->id;
     client->incarnation = server->incarnation;
-    client->connection = ++client->cluster->connection_count;
     client->last_arrival_ns = 0;
 }
 
@@ -390,8 +474,8 @@ static void travel(struct client *client, const struct flight *flight)
     *call = (struct client_call){.client = client,
                                  .serial = flight->serial,
                                  .to = client->to,
+                                 .alone = client->flight_count == 1,
                                  .incarnation = client->incarnation,
-                                 .connection = client->connection,
                                  .request = flight->request};
     call->request->references++;
     client->last_arrival_ns = u64_max(client->last_arrival_ns, now + travel_ns(cluster));
@@ -477,6 +561,14 @@ bool client_is_idle(const struct client *client)
     return client->flights == NULL && client->first == NULL;
 }
 
+bool clients_are_idle(const struct cluster *cluster)
+{
+    for (const struct client *client = cluster->clients; client != NULL; client = client->next)
+        if (!client_is_idle(client))
+            return false;
+    return true;
+}
+
 const struct client_answer *client_answer(const struct client *client)
 {
     return &client->answer;
@@ -513,7 +605,7 @@ void clients_deinit(struct cluster *cluster)
             call_free(cluster->world.heap[i].object);
     }
     for (server_id id = 1; id <= cluster->count; id++)
-        client_calls_free(&cluster->servers[id].calls);
+        close_connections(&cluster->servers[id]);
     while (cluster->clients != NULL) {
         struct client *client = cluster->clients;
         cluster->clients = client->next;

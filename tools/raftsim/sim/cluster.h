@@ -369,6 +369,8 @@ enum client_op {
     CLIENT_FLUSHALL, /* takes all keys; the history knows of load keys alone */
     CLIENT_SCAN,     /* one call that sees all keys; the same */
     CLIENT_DO,       /* a command for a guest (guest.h); in no history. CLIENT_GET asks it */
+    CLIENT_COMMAND,  /* `key` is a command line, or "exec" and command lines separated by commas;
+                        `value` is the user, if any. Not in the history, so use other keys */
     CLIENT_TRANSFER  /* orders leadership to be handed over; in no history */
 };
 

@@ -357,7 +357,9 @@ void guest_read_note(struct cluster *cluster, const struct machine_context *cont
                      const u8 *question, size_t size, const struct buffer *answer)
 {
     struct guest_judge *judge = &cluster->guest;
-    judge->reads[judge->read_count++ % GUEST_READS] =
+    judge->reads =
+        sim_grow(judge->reads, &judge->read_capacity, judge->read_count, sizeof(*judge->reads));
+    judge->reads[judge->read_count++] =
         (struct guest_read){crc32c(0, question, size), checksum_of(answer), context->id.index};
 }
 
@@ -367,10 +369,10 @@ void guest_read_told(const struct sim_server *server, const struct flight *fligh
     const struct guest_judge *judge = &cluster->guest;
     u32 answer = crc32c(0, flight->incoming_value, flight->incoming_size);
     u64 newest = 0;
-    if (flight->incoming.kind != ANSWER_OK || judge->read_count > GUEST_READS)
-        return; /* in more reads than that it may have been forgotten */
-    for (u64 i = 0; i < judge->read_count; i++) {
-        const struct guest_read *read = &judge->reads[i];
+    if (flight->incoming.kind != ANSWER_OK)
+        return;
+    for (u64 i = judge->read_count; i > 0 && newest < flight->claimed_before; i--) {
+        const struct guest_read *read = &judge->reads[i - 1];
         if (read->question == flight->request->body_crc && read->answer == answer)
             newest = u64_max(newest, read->index);
     }
@@ -396,6 +398,7 @@ void guest_judge_init(struct cluster *cluster)
 
 void guest_judge_deinit(struct cluster *cluster)
 {
+    sim_free(cluster->guest.reads);
     struct guest_judge *judge = &cluster->guest;
     for (server_id id = 1; id <= cluster->count; id++)
         guest_end(&cluster->servers[id].guest_host);

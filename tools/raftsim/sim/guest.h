@@ -66,7 +66,7 @@ struct guest_answer {
     char text[24]; /* its beginning */
 };
 
-enum { GUEST_QUESTIONS = 32, GUEST_READS = 4096 };
+enum { GUEST_QUESTIONS = 32 };
 
 /* A state that was taken. */
 struct guest_taken {
@@ -91,7 +91,8 @@ struct guest_judge {
     struct guest_taken *taken;
     u64 taken_capacity;
     u64 taken_count;
-    struct guest_read reads[GUEST_READS]; /* the newest ones, in a ring */
+    struct guest_read *reads;
+    u64 read_capacity;
     u64 read_count;
 };
 

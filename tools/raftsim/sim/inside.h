@@ -24,6 +24,7 @@
 #define MAILRAFT_TEST_SIM_INSIDE_H
 
 #include "common/report.h"
+#include "server/clients/ordering.h"
 #include "server/server.h"
 #include "tools/lib/history/history.h"
 #include "tools/raftsim/sim/checks.h"
@@ -171,6 +172,7 @@ struct sim_server {
     struct command_sink hand_over_sink; /* of the order to hand leadership over before it stops */
     struct witness witness;             /* of what its machines are given */
     struct guest_host guest_host;       /* of its machines, if they are a guest's */
+    struct kv_history *changes; /* for the subscriber; in the process's memory; may be NULL */
     struct error stop_reason;
     enum cluster_design design;
     struct reader readers[CLUSTER_SERVERS_MAX + 1]; /* by peer; [0]: the client port */
@@ -196,6 +198,8 @@ struct asked {
     struct asked *next; /* in the client's queue */
     u32 references;
     enum client_op op;
+    enum command_class class;
+    enum kv_command code; /* of CLIENT_COMMAND; KV_NONE for a transaction */
     server_id via;
     server_id target;
     const char *key; /* all of them lie behind the struct; never NULL */
@@ -215,8 +219,21 @@ struct client_call {
     u64 serial; /* of the client's command */
     server_id to;
     u64 incarnation;
-    u64 connection;
+    bool alone;     /* the client had nothing else in flight */
+    u64 connection; /* that it arrived on */
+    u32 operation;  /* its ID in the ledger; 0: none */
     struct asked *request;
+};
+
+/* The server's end of a client's connection. */
+struct client_connection {
+    u64 number;       /* 0: not open */
+    u64 first_number; /* before any reconnection; a server keeps writes in order across those */
+    struct ordering ordering;
+    struct client_call *calls; /* unanswered, oldest first */
+    struct client_call *last;
+    struct client_call *held; /* the first of them that is not submitted yet */
+    struct buffer watched;    /* WATCH replies since the last EXEC */
 };
 
 /* A command in flight. */
@@ -234,6 +251,7 @@ struct flight {
     struct client_answer incoming; /* this */
     u8 *incoming_value;            /* GET, GETDEL, SCAN: all that it carries */
     u32 incoming_size;
+    struct model_answer reply;
 };
 
 struct client {
@@ -249,10 +267,12 @@ struct client {
     u64 serial;   /* of the newest command sent */
     server_id to; /* whom it was sent to */
     u64 incarnation;
-    u64 connection;      /* the number of its connection to that one; 0: it never had any */
-    u64 last_arrival_ns; /* of what was sent on it */
+    struct client_connection connections[CLUSTER_SERVERS_MAX + 1]; /* by server */
+    u64 last_arrival_ns;                                           /* of what was sent to `to` */
     struct client_answer answer;
-    struct lease_holder *holder; /* leases.c; NULL: it holds none */
+    /* Sees each command with its reply, before the next is sent. May be NULL. */
+    void (*observe)(void *observer, const struct flight *flight);
+    void *observer;
     /* Told of each answer; it may ask again. NULL: nobody is. */
     void (*told)(void *context, struct client *client);
     void *told_context;
@@ -272,6 +292,11 @@ struct lease_holder {
     bool over;    /* it is gone, or nobody knows whether it ever was there */
 };
 
+struct subscriber {
+    u64 until_ns; /* 0: there is none */
+    u64 revision; /* it has seen the changes through this */
+};
+
 struct load {
     struct load *next;
     struct cluster *cluster;
@@ -280,8 +305,9 @@ struct load {
     u64 interval_ns; /* mean, between one client's commands */
     u32 keys;
     u32 client_count;
-    u32 pipeline; /* commands that a client has in flight at most */
-    u64 values;   /* given out so far: each is unlike all others */
+    u32 pipeline;            /* commands that a client has in flight at most */
+    struct client **clients; /* by number - 1; NULL until first used */
+    u64 values;              /* given out so far: each is unlike all others */
     bool over;
 };
 
@@ -323,6 +349,7 @@ struct cluster {
     struct load *loads;
     u64 load_count;
     u64 holder_count;
+    struct subscriber subscriber;
     struct history history;
     u64 history_clock; /* events of clients so far */
     bool timers_on;
@@ -338,7 +365,7 @@ struct cluster {
     const struct client *answered; /* and whose answer it was given last */
     bool failed;
     bool finished;
-    bool gave_up; /* the history was not settled when it was judged last */
+    bool skips_search; /* no history is recorded to cross-check the oracle's verdict */
     struct cluster_failure failure;
 };
 
@@ -475,6 +502,7 @@ void shortages_starved(void *context, struct process *process);
 
 void clients_init(struct cluster *cluster);
 void clients_deinit(struct cluster *cluster);
+bool clients_are_idle(const struct cluster *cluster);
 /* The client port has read it. Consumes it. */
 void client_call_take(struct client_call *call);
 void client_calls_free(struct client_call **calls);
@@ -484,8 +512,10 @@ extern const struct command_sink_ops client_sink_ops;
 
 /* ---- client_bodies.c ---- */
 
-/* The command's body, encoded. The caller releases it. */
-struct span client_body(struct cluster *cluster, const struct asked *request);
+/* Sets the request's `class` and `code`. */
+void client_classify(struct asked *request);
+/* The command's body, encoded. The caller releases it. A transaction empties `watched`. */
+struct span client_body(const struct client_call *call, struct buffer *watched);
 
 /* ---- client_records.c ---- */
 
@@ -495,8 +525,8 @@ void flight_record(struct flight *flight);
 void flight_record_answer(struct flight *flight, enum client_answer_kind kind);
 /* Reads the bytes of an answer into flight->incoming. */
 void flight_take_answer(struct flight *flight, const u8 *data, size_t size);
-/* The answer as the model gives it (model.h). */
-i64 flight_answer_number(const struct flight *flight);
+/* Whether the reply is an error that leaves the outcome unknown. */
+bool client_reply_is_indefinite(const u8 *data, size_t size);
 void client_answer_set_text(struct client_answer *answer, const void *data, size_t size);
 
 /* ---- load.c ---- */
@@ -507,10 +537,20 @@ const char *load_key(u64 number, char *text);
 /* Whether any load has pipelines. */
 bool load_is_pipelined(const struct cluster *cluster);
 
-/* ---- leases.c ---- */
+/* ---- workload.c ---- */
 
-/* A holder's client has its answer. */
-void lease_answered(struct client *client, const struct asked *request);
+void workload_start(struct cluster *cluster, u64 per_second, u64 duration_ns);
+
+/* ---- subscriber.c ---- */
+
+/* Call before the servers take their first step. */
+void subscriber_start(struct cluster *cluster, u64 duration_ns);
+/* Gives a starting server's machine a change history; frees that after the server has stopped. */
+void subscriber_attach(struct sim_server *server, struct machine *machine);
+void subscriber_detach(struct sim_server *server);
+
+/* ---- clients.c, for servers.c ---- */
+
 /* The server's process has ended: `closed`, its clients see their connections end. */
 void clients_server_down(struct sim_server *server, bool closed);
 void clients_server_resumed(struct sim_server *server);
@@ -525,6 +565,8 @@ void frames_clear(struct frame_list *list);
 /* ---- members.c ---- */
 
 void members_init(struct cluster *cluster);
+/* The server IDs at these positions of the configuration. */
+cluster_set members_set(const struct configuration *configuration, member_set members);
 /* A server knows more to be committed than before. */
 void members_look(struct cluster *cluster, const struct sim_server *server);
 /* Number of voters that no planned change removes or demotes. */

@@ -44,12 +44,13 @@ static void look(struct lease_holder *holder, struct client *client)
     client_send(client, &request);
 }
 
-void lease_answered(struct client *client, const struct asked *request)
+static void lease_answered(void *observer, const struct flight *flight)
 {
+    const struct client *client = flight->client;
     struct cluster *cluster = client->cluster;
-    struct lease_holder *holder = client->holder;
+    struct lease_holder *holder = observer;
     const struct checks *checks = &cluster->checks;
-    if (request->op == CLIENT_SET) {
+    if (flight->request->op == CLIENT_SET) {
         holder->over = client->answer.kind != ANSWER_OK;
         return;
     }
@@ -73,7 +74,8 @@ static void turn(void *object, u64 argument)
     char name[32];
     (void)snprintf(name, sizeof(name), "holder-%llu", (unsigned long long)holder->number);
     struct client *client = cluster_client(cluster, name);
-    client->holder = holder;
+    client->observe = lease_answered;
+    client->observer = holder;
     if (cluster->world.now_ns >= holder->until_ns)
         return;
     if (client_is_idle(client) && holder->over)

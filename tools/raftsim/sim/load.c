@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/value.h"
 #include "tools/raftsim/sim/inside.h"
 
 enum { LOAD_CLIENTS = 5, LOAD_KEYS = 8 };
@@ -17,9 +18,17 @@ static server_id load_target(struct cluster *cluster)
 const char *load_key(u64 number, char *text)
 {
     /* Keys of numbers and of texts: INCR on a text is an error, and tells little. */
-    (void)snprintf(text, LOAD_KEY_SIZE, "%s%llu", number % 4 == 0 ? "n" : "k",
-                   (unsigned long long)number);
+    text[0] = number % 4 == 0 ? 'n' : 'k';
+    text[1 + value_format_number((i64)number, (u8 *)text + 1)] = '\0';
     return text;
+}
+
+/* Writes "LOAD.NUMBER". */
+static void load_value(const struct load *load, u64 number, char *text)
+{
+    text += value_format_number((i64)load->number, (u8 *)text);
+    *text++ = '.';
+    text[value_format_number((i64)number, (u8 *)text)] = '\0';
 }
 
 /* Makes it a transaction: always on the first two keys, in either order, so that the judge need not
@@ -63,8 +72,7 @@ static void load_send(struct load *load, struct client *client)
     struct client_request request = {
         .via = load_target(cluster), .key = load_key(key, key_text), .value = value, .old = old};
     bool number = key % 4 == 0;
-    (void)snprintf(value, sizeof(value), "%llu.%llu", (unsigned long long)load->number,
-                   (unsigned long long)++load->values);
+    load_value(load, ++load->values, value);
     if (dice < 35) {
         request.op = CLIENT_GET;
     } else if (dice < 40) {
@@ -76,8 +84,7 @@ static void load_send(struct load *load, struct client *client)
     } else if (dice < 80) {
         request.op = CLIENT_CAS;
         u64 back = rng_range(rng, 0, u64_min(8, load->values - 1));
-        (void)snprintf(old, sizeof(old), "%llu.%llu", (unsigned long long)load->number,
-                       (unsigned long long)(load->values - back));
+        load_value(load, load->values - back, old);
     } else if (dice < 82) {
         make_transaction(&request, load->values, key_text, old);
     } else if (dice < 85) {
@@ -105,8 +112,7 @@ static void load_pipe(struct load *load, struct client *client, server_id via)
                                      .value = value,
                                      .old = load_key(rng_range(rng, 1, load->keys), second),
                                      .keys = load->keys};
-    (void)snprintf(value, sizeof(value), "%llu.%llu", (unsigned long long)load->number,
-                   (unsigned long long)++load->values);
+    load_value(load, ++load->values, value);
     if (dice < 1)
         request.op = CLIENT_FLUSHALL;
     else if (dice < 5)
@@ -146,10 +152,13 @@ static void load_tick(void *object, u64 number)
 {
     struct load *load = object;
     struct cluster *cluster = load->cluster;
-    char name[64];
-    (void)snprintf(name, sizeof(name), "load-%llu-%llu", (unsigned long long)load->number,
-                   (unsigned long long)number);
-    struct client *client = cluster_client(cluster, name);
+    if (load->clients[number - 1] == NULL) {
+        char name[64];
+        (void)snprintf(name, sizeof(name), "load-%llu-%llu", (unsigned long long)load->number,
+                       (unsigned long long)number);
+        load->clients[number - 1] = cluster_client(cluster, name);
+    }
+    struct client *client = load->clients[number - 1];
     if (cluster->world.now_ns >= load->until_ns) {
         load->over = true;
         return;
@@ -168,6 +177,8 @@ static void load_begin(struct cluster *cluster, u64 per_second, u64 duration_ns,
     struct load *load = sim_alloc_zero(1, sizeof(*load));
     *load = *what;
     load->cluster = cluster;
+    load->clients = sim_alloc_zero(load->client_count, sizeof(struct client *));
+    cluster_keep(cluster, load->clients);
     load->number = ++cluster->load_count;
     load->until_ns = cluster->world.now_ns + duration_ns;
     load->interval_ns = u64_max(1, NS_PER_S * load->client_count / u64_max(1, per_second));

@@ -365,17 +365,26 @@ bool cluster_agrees(struct cluster *cluster, struct buffer *why)
     return true;
 }
 
-bool cluster_is_linearizable(struct cluster *cluster, struct buffer *why)
+/* Returns the violated property, or NULL. The oracle always reaches a verdict. The search sees only
+ * what clients saw; it can refute that verdict, and explains a failure in terms of values. */
+static const char *check_history(struct cluster *cluster, struct buffer *why)
 {
-    struct linearizability_limits limits = {.steps_max = 50000000, .joined_steps_max = 1000000};
+    const struct linearizability_limits limits = {.steps_max = 20000 + 4 * cluster->history.count,
+                                                  .joined_steps_max = 20000};
+    const char *violated = oracle_verify(&cluster->checks.oracle, why);
     struct linearizability_result result;
     linearizability_check(&cluster->history, &limits, &result);
-    bool holds = result.verdict != NOT_LINEARIZABLE;
-    cluster->gave_up = result.verdict == GAVE_UP;
-    if (!holds)
+    if (result.verdict == NOT_LINEARIZABLE) {
+        violated = "linearizability";
         buffer_append(why, result.text.data, result.text.size);
+    }
     linearizability_result_deinit(&result);
-    return holds;
+    return violated;
+}
+
+bool cluster_is_linearizable(struct cluster *cluster, struct buffer *why)
+{
+    return check_history(cluster, why) == NULL;
 }
 
 void cluster_finish(struct cluster *cluster)
@@ -386,8 +395,9 @@ void cluster_finish(struct cluster *cluster)
     world_enter(&cluster->world);
     struct buffer why;
     buffer_init(&why);
-    if (!cluster_is_linearizable(cluster, &why))
-        cluster_fail(cluster, "linearizability", 0, "the clients' history has no order:\n%.*s",
+    const char *violated = check_history(cluster, &why);
+    if (violated != NULL)
+        cluster_fail(cluster, violated, 0, "the clients' history has no order:\n%.*s",
                      (int)why.size, (const char *)why.data);
     buffer_deinit(&why);
     acknowledged_finish(cluster);

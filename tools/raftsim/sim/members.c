@@ -13,7 +13,7 @@ void members_init(struct cluster *cluster)
     cluster->members = (struct sim_members){.all = first, .voters = first};
 }
 
-static cluster_set set_of(const struct configuration *configuration, member_set members)
+cluster_set members_set(const struct configuration *configuration, member_set members)
 {
     cluster_set set = 0;
     for (u32 p = 0; p < configuration->count; p++) {
@@ -31,9 +31,9 @@ void members_look(struct cluster *cluster, const struct sim_server *server)
     if (committed->index <= members->index || committed->count == 0)
         return;
     members->index = committed->index;
-    members->all = set_of(committed, ~(member_set)0);
-    members->voters = set_of(committed, committed->voters);
-    members->leaving = set_of(committed, committed->voters_old);
+    members->all = members_set(committed, ~(member_set)0);
+    members->voters = members_set(committed, committed->voters);
+    members->leaving = members_set(committed, committed->voters_old);
     checks_faults_changed(cluster);
 }
 
@@ -112,8 +112,8 @@ bool members_could_lead(const struct cluster *cluster, cluster_set well)
         if (live == NULL || live->raft.configuration.index <= members->index)
             continue;
         const struct configuration *newest = &live->raft.configuration;
-        if (!has_majority(set_of(newest, newest->voters), well) ||
-            !has_majority(set_of(newest, newest->voters_old), well))
+        if (!has_majority(members_set(newest, newest->voters), well) ||
+            !has_majority(members_set(newest, newest->voters_old), well))
             return false;
     }
     return true;

@@ -1,243 +1,209 @@
-/* model.c - see model.h. */
+/* model.c - the model's entry points, with sessions, users and transactions. See model.h. */
 #include "tools/raftsim/sim/model.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
-#include "common/check.h"
-#include "common/crc32c.h"
+#include "common/value.h"
 #include "server/kv/kv_transaction.h"
+#include "tools/raftsim/sim/model_state.h"
 #include "tools/raftsim/sim/world.h"
 
-/* ---- keys ---- */
+/* A watched key as kv_transaction.h encodes it: index, existence, key size, key. */
+enum { WATCH_EXISTED = 8, WATCH_KEY_SIZE = 9, WATCH_KEY = 13 };
 
-static struct model_item *slot_of(struct model_item *items, u32 capacity, const u8 *key, u32 size,
-                                  u32 hash)
+/* ---- sessions and users ---- */
+
+static struct model_answer open_session(struct model *model, const struct model_call *call)
 {
-    u32 at = hash & (capacity - 1);
-    while (items[at].key != NULL && (items[at].hash != hash || items[at].key_size != size ||
-                                     memcmp(items[at].key, key, size) != 0))
-        at = (at + 1) & (capacity - 1);
-    return &items[at];
-}
-
-static void make_room(struct model *model)
-{
-    if (model->used * 2 < model->capacity)
-        return;
-    u32 capacity = model->capacity == 0 ? 64 : model->capacity * 2;
-    struct model_item *items = sim_alloc_zero(capacity, sizeof(*items));
-    for (u32 i = 0; i < model->capacity; i++) {
-        const struct model_item *old = &model->items[i];
-        if (old->key != NULL)
-            *slot_of(items, capacity, old->key, old->key_size, old->hash) = *old;
-    }
-    sim_free(model->items);
-    model->items = items;
-    model->capacity = capacity;
-}
-
-/* The key's item, made when there is none. */
-static struct model_item *item_of(struct model *model, const struct kv_argument *key)
-{
-    make_room(model);
-    u32 hash = crc32c(0, key->data, key->size);
-    struct model_item *item = slot_of(model->items, model->capacity, key->data, key->size, hash);
-    if (item->key == NULL) {
-        *item = (struct model_item){
-            .key = sim_alloc(key->size + 1), .key_size = key->size, .hash = hash};
-        memcpy(item->key, key->data, key->size);
-        model->used++;
-    }
-    return item;
-}
-
-/* ---- values ---- */
-
-static void never_ends(struct model *model, struct model_item *item)
-{
-    model->ending -= item->end_ns != 0;
-    item->end_ns = 0;
-}
-
-static void set(struct model *model, struct model_item *item, const void *value, u32 size)
-{
-    model->present += item->value == NULL;
-    item->value = sim_resize(item->value, size + 1);
-    if (size > 0)
-        memcpy(item->value, value, size);
-    item->value_size = size;
-}
-
-static struct model_answer del(struct model *model, struct model_item *item)
-{
-    bool found = item->value != NULL;
-    never_ends(model, item);
-    model->present -= found;
-    sim_free(item->value);
-    item->value = NULL;
-    item->value_size = 0;
-    return (struct model_answer){.number = found};
-}
-
-static struct model_answer append(struct model *model, struct model_item *item,
-                                  const struct kv_argument *tail, u64 size_max)
-{
-    u32 before = item->value_size;
-    if ((u64)before + tail->size > size_max)
-        return (struct model_answer){.refused = true};
-    model->present += item->value == NULL;
-    item->value = sim_resize(item->value, before + tail->size + 1);
-    if (tail->size > 0)
-        memcpy(item->value + before, tail->data, tail->size);
-    item->value_size = before + tail->size;
-    return (struct model_answer){.number = item->value_size};
-}
-
-/* A number is what printing a number gives: no blanks, no plus, no zeros in front. */
-static struct model_answer incr(struct model *model, struct model_item *item)
-{
-    char text[32] = "0";
-    char again[32];
-    if (item->value != NULL) {
-        if (item->value_size >= sizeof(text))
-            return (struct model_answer){.refused = true};
-        memcpy(text, item->value, item->value_size);
-        text[item->value_size] = '\0';
-    }
-    i64 number = strtoll(text, NULL, 10);
-    (void)snprintf(again, sizeof(again), "%" PRId64, number);
-    if (strcmp(text, again) != 0 || number == INT64_MAX)
-        return (struct model_answer){.refused = true};
-    (void)snprintf(again, sizeof(again), "%" PRId64, number + 1);
-    set(model, item, again, (u32)strlen(again));
-    return (struct model_answer){.number = number + 1};
-}
-
-static struct model_answer cas(struct model *model, struct model_item *item,
-                               const struct kv_argument *expected, const struct kv_argument *value)
-{
-    bool matches = item->value != NULL && item->value_size == expected->size &&
-                   memcmp(item->value, expected->data, expected->size) == 0;
-    if (matches)
-        set(model, item, value->data, value->size);
-    return (struct model_answer){.number = matches};
-}
-
-static struct model_answer getdel(struct model *model, struct model_item *item)
-{
-    struct model_answer answer = {.number = -1};
-    if (item->value != NULL)
-        answer.number = crc32c(0, item->value, item->value_size);
-    (void)del(model, item);
+    struct model_answer answer = model_number((i64)model->now.id.index);
+    if (!model_knows_user(model, call->user, &answer))
+        return answer;
+    u64 ttl_ns = model_argument(call, 2) * NS_PER_MS;
+    model->sessions = sim_grow(model->sessions, &model->session_capacity, model->session_count,
+                               sizeof(*model->sessions));
+    model->sessions[model->session_count++] =
+        (struct model_session){.id = model->now.id.index,
+                               .owner = call->user,
+                               .ttl_ns = ttl_ns,
+                               .end_ns = model->now.time_ns + ttl_ns};
     return answer;
 }
 
-static struct model_answer get(const struct model_item *item)
+static struct model_answer raft_session(struct model *model, const struct model_call *call)
 {
-    i64 number = item->value == NULL ? -1 : (i64)crc32c(0, item->value, item->value_size);
-    return (struct model_answer){.number = number};
+    if (kv_word_is(&call->arguments[0], "open"))
+        return open_session(model, call);
+    struct model_answer answer = model_number(MODEL_OK);
+    struct model_session *session =
+        model_use_session(model, call->user, model_argument(call, 1), &answer);
+    if (session != NULL && kv_word_is(&call->arguments[0], "close"))
+        model_end_session(model, session);
+    else if (session != NULL && call->count == 4)
+        session->acknowledged = u64_max(session->acknowledged, model_argument(call, 3));
+    return answer;
 }
 
-static struct model_answer flushall(struct model *model)
+static struct model_answer raft_do(struct model *model, const struct model_call *call)
 {
-    model->flushes++;
-    for (u32 i = 0; i < model->capacity; i++)
-        if (model->items[i].key != NULL)
-            (void)del(model, &model->items[i]);
-    return (struct model_answer){0};
+    struct model_answer error = {0};
+    struct model_session *session =
+        model_use_session(model, call->user, model_argument(call, 0), &error);
+    u64 sequence = model_argument(call, 1);
+    if (session == NULL)
+        return error;
+    if (sequence <= session->acknowledged)
+        return model_error("FORGOTTEN");
+    session->replies =
+        sim_grow(session->replies, &session->reply_capacity, sequence, sizeof(*session->replies));
+    struct model_reply *reply = &session->replies[sequence];
+    if (reply->executed)
+        return reply->answer;
+    struct model_call inner = *call;
+    inner.code = kv_command_find(call->arguments[2].data, call->arguments[2].size)->command;
+    inner.arguments += 3;
+    inner.count -= 3;
+    *reply = (struct model_reply){true, model_key_command(model, &inner)};
+    return reply->answer;
 }
 
-static struct model_answer mset(struct model *model, const struct kv_argument *arguments, int count)
+static struct model_answer raft_user(struct model *model, const struct model_call *call)
 {
-    for (int i = 0; i + 1 < count; i += 2)
-        set(model, item_of(model, &arguments[i]), arguments[i + 1].data, arguments[i + 1].size);
-    return (struct model_answer){0};
-}
-
-/* With PX and a number of milliseconds, which begin when the next one of the log does. */
-static struct model_answer set_for(struct model *model, struct model_item *item,
-                                   const struct kv_argument *arguments)
-{
-    char life[24] = "";
-    if (model->level < KV_LEVEL_LIVES)
-        return (struct model_answer){.refused = true};
-    ASSERT(arguments[3].size < sizeof(life));
-    memcpy(life, arguments[3].data, arguments[3].size);
-    set(model, item, arguments[1].data, arguments[1].size);
-    model->ending += item->end_ns == 0;
-    item->end_ns = (model->now_ns + NS_PER_MS - 1) / NS_PER_MS * NS_PER_MS +
-                   strtoull(life, NULL, 10) * NS_PER_MS;
-    return (struct model_answer){0};
-}
-
-void model_pass_time(struct model *model, const struct machine_context *context)
-{
-    model->now_ns = context->time_ns;
-    model->level = context->level;
-    for (u32 i = 0; i < model->capacity && model->ending > 0; i++)
-        if (model->items[i].end_ns != 0 && model->items[i].end_ns <= model->now_ns)
-            (void)del(model, &model->items[i]);
-}
-
-static struct model_answer apply_one(struct model *model, const u8 *command, size_t size)
-{
-    enum kv_command code;
-    struct kv_argument arguments[4];
-    int count = kv_command_decode(command, size, &code, arguments, 4);
-    ASSERT(count >= 0);
-    if (code == KV_FLUSHALL)
-        return flushall(model);
-    if (code == KV_MSET)
-        return mset(model, arguments, count);
-    struct model_item *item = item_of(model, &arguments[0]);
-    if (code == KV_SET && count == 4)
-        return set_for(model, item, arguments);
-    if (code == KV_SET && count == 2) {
-        never_ends(model, item);
-        set(model, item, arguments[1].data, arguments[1].size);
-        return (struct model_answer){0};
+    if (model->now.level < KV_LEVEL_USERS)
+        return model_error("ERR");
+    u32 user = crc32c(0, call->arguments[1].data, call->arguments[1].size);
+    u32 *slot = model_user(model, user);
+    if (kv_word_is(&call->arguments[0], "set")) {
+        slot = slot != NULL ? slot : model_user(model, 0);
+        ASSERT(slot != NULL);
+        *slot = user;
+        model->has_users = true;
+        return model_number(MODEL_OK);
     }
-    if (code == KV_APPEND)
-        return append(model, item, &arguments[1], load_u32(command + 4));
-    if (code == KV_CAS)
-        return cas(model, item, &arguments[1], &arguments[2]);
-    if (code == KV_INCR)
-        return incr(model, item);
-    if (code == KV_GETDEL)
-        return getdel(model, item);
-    if (code == KV_GET)
-        return get(item);
-    ASSERT(code == KV_DEL && count == 1);
-    return del(model, item);
+    if (slot == NULL)
+        return model_number(0);
+    *slot = 0;
+    for (u32 i = 0; i < model->session_count; i++)
+        if (model->sessions[i].owner == user)
+            model->sessions[i].end_ns = 0;
+    return model_number(1);
 }
 
-i64 model_answer_add(i64 answers, i64 next)
+/* ---- commands and transactions ---- */
+
+static struct model_answer watch(struct model *model, const struct model_call *call)
 {
-    return (i64)((u64)answers * 1000003 + (u64)next + 1);
+    u32 crc = 0;
+    for (u32 i = 0; i < call->count; i++) {
+        const struct kv_argument *key = &call->arguments[i];
+        u8 head[WATCH_KEY];
+        store_u64(head, model->now.id.index);
+        head[WATCH_EXISTED] = model_item(model, key)->value != NULL;
+        store_u32(head + WATCH_KEY_SIZE, key->size);
+        crc = crc32c(crc32c(crc, head, sizeof(head)), key->data, key->size);
+    }
+    return model_number(crc);
+}
+
+static bool watched_key_changed(struct model *model, const u8 *at, const u8 *end)
+{
+    while (at < end) {
+        const struct kv_argument key = {at + WATCH_KEY, load_u32(at + WATCH_KEY_SIZE)};
+        model_reserve(model);
+        const struct model_item *item = model_item(model, &key);
+        u64 modified = item->value != NULL
+                           ? item->revision
+                           : u64_max(model->cleared, model->removed[model_group(item)]);
+        if (modified > load_u64(at))
+            return true;
+        at += WATCH_KEY + key.size;
+    }
+    return false;
+}
+
+static struct model_answer execute(struct model *model, const u8 *command, size_t size)
+{
+    struct kv_argument arguments[MODEL_ARGUMENTS_MAX];
+    struct model_call call = {.arguments = arguments, .value_bytes_max = load_u32(command + 4)};
+    int count = kv_command_decode(command, size, &call.code, arguments, MODEL_ARGUMENTS_MAX);
+    ASSERT(count >= 0);
+    const struct kv_argument user = kv_command_user(command);
+    call.count = (u32)count;
+    call.user = user.size > 0 ? crc32c(0, user.data, user.size) : 0;
+    model_reserve(model);
+    if (model->now.level < KV_LEVEL_LIVES && call.code > KV_FLUSHALL &&
+        (call.code == KV_WATCH || kv_command_info(call.code)->writes))
+        return model_error("ERR");
+    if (call.code == KV_WATCH)
+        return watch(model, &call);
+    if (call.code == KV_RAFT_SESSION)
+        return raft_session(model, &call);
+    if (call.code == KV_RAFT_DO)
+        return raft_do(model, &call);
+    if (call.code == KV_RAFT_USER)
+        return raft_user(model, &call);
+    return model_key_command(model, &call);
 }
 
 struct model_answer model_apply(struct model *model, const u8 *command, size_t size)
 {
-    struct kv_argument part;
-    struct model_answer all = {0};
     if (!kv_transaction_is(command, size))
-        return apply_one(model, command, size);
-    if (model->level < KV_LEVEL_LIVES)
-        return (struct model_answer){.refused = true};
-    for (size_t at = KV_TRANSACTION_HEAD_SIZE; kv_transaction_next(command, size, &at, &part);)
-        all.number = model_answer_add(all.number, apply_one(model, part.data, part.size).number);
-    return all;
+        return execute(model, command, size);
+    if (model->now.level < KV_LEVEL_LIVES)
+        return model_error("ERR");
+    size_t at = kv_transaction_first(command, size);
+    if (watched_key_changed(model, command + KV_TRANSACTION_HEAD_SIZE, command + at))
+        return model_number(MODEL_ABORTED);
+    struct kv_argument part;
+    i64 all = 0;
+    while (kv_transaction_next(command, size, &at, &part))
+        all = model_answer_add(all, execute(model, part.data, part.size).number);
+    return model_number(all);
 }
 
-void model_deinit(struct model *model)
+struct model_answer model_read(struct model *model, const struct machine_context *context,
+                               const u8 *command, size_t size)
 {
-    for (u32 i = 0; i < model->capacity; i++) {
-        sim_free(model->items[i].key);
-        sim_free(model->items[i].value);
+    model->now = *context;
+    return execute(model, command, size);
+}
+
+/* ---- servers' replies ---- */
+
+/* Consumes one value with all its elements. */
+static i64 fingerprint(const u8 **at, const u8 *end, bool unordered)
+{
+    struct value value;
+    bool is_array = *at < end && **at == '*';
+    *at += value_read(*at, (size_t)(end - *at), &value);
+    const struct kv_argument text = {value.data, (u32)value.size};
+    i64 number = 0;
+    switch (value.kind) {
+    case VALUE_WORD:
+        return kv_word_is(&text, "ok") ? MODEL_OK : INT64_MIN;
+    case VALUE_NULL:
+        return is_array ? MODEL_ABORTED : MODEL_NULL;
+    case VALUE_INTEGER:
+        return model_parse(&text, &number) ? number : INT64_MIN;
+    case VALUE_BYTES:
+        return crc32c(0, text.data, text.size);
+    case VALUE_ERROR: {
+        const u8 *space = memchr(text.data, ' ', text.size);
+        return crc32c(0, text.data, space != NULL ? (size_t)(space - text.data) : text.size);
     }
-    sim_free(model->items);
-    *model = (struct model){0};
+    case VALUE_ARRAY:
+        for (u64 i = 0; i < value.count; i++) {
+            i64 element = fingerprint(at, end, unordered);
+            number = unordered ? number + element : model_answer_add(number, element);
+        }
+        return number;
+    case VALUE_NONE:
+    case VALUE_OTHER:
+        break;
+    }
+    return INT64_MIN;
+}
+
+struct model_answer model_answer_of(const u8 *reply, size_t size, bool unordered)
+{
+    const u8 *at = reply;
+    return (struct model_answer){size > 0 && reply[0] == '-',
+                                 fingerprint(&at, reply + size, unordered)};
 }

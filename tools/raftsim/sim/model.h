@@ -1,13 +1,20 @@
-/* model.h - a key-value store as one would explain it: what the commands that the simulated clients
- * send do, one after the other, and what their answers are.
+/* model.h - a sequential specification of the key-value store.
  *
- * The judge's own: it shares no line with the machine that it is compared with. Slow and simple
- * where that one is fast. Memory is the simulator's. */
+ * It shares only the command encoding with server/kv. It covers the commands and options that
+ * simulated clients send, and asserts on any other. Memory comes from the simulator. */
 #ifndef MAILRAFT_TEST_SIM_MODEL_H
 #define MAILRAFT_TEST_SIM_MODEL_H
 
-#include "common/types.h"
-#include "server/machine/machine.h"
+#include "server/kv/kv.h"
+
+enum { MODEL_KEY_GROUPS = 4096, MODEL_USERS_MAX = 8 };
+
+/* A fingerprint of a reply. */
+struct model_answer {
+    bool refused; /* the reply is an error */
+    i64 number;   /* an integer itself; 0 for OK; -1 for null; a checksum of a string or an error
+                     code; an array's elements combined by model_answer_add */
+};
 
 struct model_item {
     u8 *key; /* NULL: a free slot */
@@ -15,38 +22,64 @@ struct model_item {
     u32 hash;
     u8 *value; /* NULL: the key is absent */
     u32 value_size;
-    u64 end_ns; /* of the log: the first entry of that time or a later one ends it; 0: none does */
+    u64 revision; /* index of the entry that wrote the value */
+    u64 end_ns;   /* expiry in log time; 0: none */
+    u64 session;  /* that the key is bound to; 0: none */
 };
 
+struct model_reply {
+    bool executed;
+    struct model_answer answer;
+};
+
+struct model_session {
+    u64 id;
+    u32 owner; /* checksum of the user's name; 0: none */
+    u64 ttl_ns;
+    u64 end_ns;                  /* 0: its owner was deleted */
+    u64 acknowledged;            /* replies up to this sequence number are evicted */
+    struct model_reply *replies; /* by sequence number */
+    u64 reply_capacity;
+};
+
+/* All zeros is the empty store. */
 struct model {
-    struct model_item
-        *items; /* hash table, a power of two; keys stay in it when they are removed */
+    struct model_item *items; /* hash table, a power of two; removed keys keep their slots */
     u32 capacity;
-    u32 used;    /* slots */
-    u32 present; /* keys that have a value */
-    u32 ending;  /* keys that have an end */
-    u64 flushes; /* so often all keys were removed at once */
-    u64 now_ns;  /* of the newest entry, by the log's clock */
-    u32 level;   /* what the machine may do then */
-};
+    u32 used;        /* slots */
+    u32 present;     /* keys that have a value */
+    u64 next_end_ns; /* no key expires earlier */
+    u64 flushes;     /* FLUSHALL commands executed */
+    u64 changes;     /* sum of model_change over all changes so far */
 
-struct model_answer {
-    bool refused; /* the answer is an error, and nothing has changed */
-    i64 number;   /* the answer; 0 for OK; GET, GETDEL: the value's checksum, -1 for none; of a
-                     transaction: all of them, by model_answer_add */
+    /* WATCH may abort for a change to another key of the same group: server/kv/kv_transaction.h. */
+    u64 removed[MODEL_KEY_GROUPS]; /* index of the latest removal */
+    u64 cleared;                   /* index of the latest FLUSHALL that removed a key */
+
+    struct model_session *sessions; /* by rising ID */
+    u32 session_count;
+    u64 session_capacity;
+    u32 users[MODEL_USERS_MAX]; /* checksums of names; 0: a free slot */
+    bool has_users;             /* a user was created at some time */
+
+    struct machine_context now; /* of the current entry or read */
 };
 
 void model_deinit(struct model *model);
 
-/* An entry comes, with a command or without: first all that ends at its time goes. */
+/* Begins an entry, with or without a command: expires keys and sessions. */
 void model_pass_time(struct model *model, const struct machine_context *context);
-
-/* Carries out a command, encoded as kv.h says: SET without options or with PX, APPEND, CAS, INCR,
- * DEL of one key, GETDEL, MSET of two, FLUSHALL; or a transaction of such commands and GET, none of
- * which fails, without watched keys. Others are not sent here. */
+/* Executes the entry's command or transaction. */
 struct model_answer model_apply(struct model *model, const u8 *command, size_t size);
+/* Executes a read between entries. */
+struct model_answer model_read(struct model *model, const struct machine_context *context,
+                               const u8 *command, size_t size);
 
-/* A transaction's answers so far, as one number, with one more behind them. */
+/* The fingerprint of a server's reply. `unordered` ignores the order of elements, for SCAN. */
+struct model_answer model_answer_of(const u8 *reply, size_t size, bool unordered);
+/* Adds an element to an array's fingerprint. */
 i64 model_answer_add(i64 answers, i64 next);
+/* The fingerprint of a RAFT.WATCH event. `value` is NULL for a removal; FLUSHALL's key is empty. */
+u64 model_change(u64 revision, const struct kv_argument *key, const struct kv_argument *value);
 
 #endif

@@ -212,6 +212,7 @@ static void run_server(struct sim_server *server)
                                  .trace = cluster->config.trace != NULL ? &server->trace : NULL};
     struct server *made = NULL;
     struct machine *machine = acknowledged_watch(server, guest_machine(server));
+    subscriber_attach(server, machine);
     if (server_create(&options, &world, machine, &made, &server->stop_reason) != ERROR_NONE)
         return;
     made->timers_held = !cluster->timers_on;
@@ -245,8 +246,10 @@ static void server_main(void *argument)
         disk_process_ended(&server->disk); /* that was a process of its own: its lock */
     }
     server->process->shortages = server->shortages;
-    if (code == ERROR_NONE)
+    if (code == ERROR_NONE) {
         run_server(server);
+        subscriber_detach(server);
+    }
     /* The coroutine cannot end the process that it lives in: what is left of it is checked. */
     world_at(world, world->now_ns, process_is_over, server, server->incarnation);
 }

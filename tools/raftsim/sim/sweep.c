@@ -21,7 +21,6 @@ struct told {
     u64 seed;
     bool done;
     bool held;
-    bool gave_up;
     u32 faults;
     u64 events;
     u64 virtual_ns;
@@ -103,7 +102,6 @@ static _Noreturn void work(const struct sweep_options *options, u32 number, int 
         chaos_run(&chaos, &result);
         told.done = true;
         told.held = result.held;
-        told.gave_up = result.gave_up;
         told.faults = result.faults;
         told.events = result.events;
         told.virtual_ns = result.virtual_ns;
@@ -252,7 +250,6 @@ static void take(const struct sweep_options *options, struct job *job, const str
     if (!told->done)
         return;
     result->seeds++;
-    result->gave_up += told->gave_up;
     result->events += told->events;
     result->virtual_ns += told->virtual_ns;
     result->operations += told->operations;

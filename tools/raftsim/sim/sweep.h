@@ -24,7 +24,6 @@ struct sweep_options {
 struct sweep_result {
     u64 seeds; /* run to their end */
     u64 failures;
-    u64 gave_up;      /* seeds whose clients' history took too long to settle */
     bool interrupted; /* by SIGINT or SIGTERM */
     u64 first_failed; /* seed; with failures > 0 */
     u64 events;

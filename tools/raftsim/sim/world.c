@@ -40,6 +40,19 @@ void *sim_resize(void *pointer, size_t size)
     return resized;
 }
 
+void *sim_grow(void *table, u64 *capacity, u64 index, size_t size)
+{
+    if (index < *capacity)
+        return table;
+    u64 wanted = *capacity == 0 ? 64 : *capacity;
+    while (wanted <= index)
+        wanted *= 2;
+    u8 *bytes = sim_resize(table, wanted * size);
+    memset(bytes + *capacity * size, 0, (wanted - *capacity) * size);
+    *capacity = wanted;
+    return bytes;
+}
+
 void sim_free(void *pointer)
 {
     free(pointer);

@@ -30,6 +30,8 @@
 void *sim_alloc(size_t size) __attribute__((malloc, returns_nonnull));
 void *sim_alloc_zero(size_t count, size_t size) __attribute__((malloc, returns_nonnull));
 void *sim_resize(void *pointer, size_t size) __attribute__((returns_nonnull));
+/* Grows an array of `size`-byte elements until it includes `index`. New elements are zero. */
+void *sim_grow(void *table, u64 *capacity, u64 index, size_t size);
 void sim_free(void *pointer);
 
 /* ---- clocks ---- */

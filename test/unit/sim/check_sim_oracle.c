@@ -1,0 +1,281 @@
+/* check_sim_oracle.c - each check of replies, causes and healthy periods fails when a running
+ * cluster is tampered with. */
+#include "test/unit/support/judge_unit.h"
+
+#include "server/kv/kv_history.h"
+#include "server/requests/pending.h"
+
+static void run_ms(u64 ms)
+{
+    cluster_run(cluster, ms * NS_PER_MS);
+}
+
+static struct client *send_line(const char *name, server_id via, const char *line)
+{
+    struct client *client = cluster_client(cluster, name);
+    client_pipeline(client, 8);
+    client_send(client, &(struct client_request){.op = CLIENT_COMMAND, .via = via, .key = line});
+    return client;
+}
+
+static const struct client_answer *ask(const char *name, const char *line)
+{
+    struct client *client = send_line(name, 1, line);
+    cluster_client_wait(cluster, client);
+    return client_answer(client);
+}
+
+/* Replies to the client's latest command in the server's place. */
+static void forge_reply(server_id id, struct client *client, const char *reply)
+{
+    struct command *command = command_create(COMMAND_WRITE, (struct span){0}, &nth(id)->sink);
+    command->owner = client;
+    command->slot = client->serial;
+    command_answer(command, (const u8 *)reply, strlen(reply));
+}
+
+static void assert_no_failure(void)
+{
+    ck_assert_msg(!cluster->failed, "%s: %s", cluster->failure.property, cluster->failure.text);
+}
+
+static void end_valid(void)
+{
+    cluster_finish(cluster);
+    assert_no_failure();
+    cluster_destroy(cluster);
+}
+
+static void begin_healthy(void)
+{
+    begin_well();
+    cluster->checks.healthy.enabled = true;
+    run_ms(1000);
+    ck_assert_uint_ne(cluster->checks.healthy.since_ns, 0);
+}
+
+static struct progress *progress_of_2(void)
+{
+    return (struct progress *)(uintptr_t)&nth(1)->server->lead->leadership.peers[1];
+}
+
+/* Makes server 1 believe that a new entry has registered this start of server 3. */
+static void forge_registration(u64 incarnation)
+{
+    struct sessions *sessions = &nth(1)->server->raft.sessions;
+    struct session *newest = &sessions->items[sessions->count - 1];
+    ck_assert_uint_eq(newest->taker, 3);
+    newest->number++;
+    newest->start_id = cluster->checks.causes[3].starts[incarnation];
+    set_key("three");
+}
+
+START_TEST(oracle__wrong_value)
+{
+    begin_well();
+    cluster_hold(cluster, cluster_set_of(1), cluster_set_of(2), CLUSTER_KINDS_ANY);
+    struct client *client = send_line("a", 2, "get k");
+    run_ms(50);
+    forge_reply(2, client, "$3\r\none\r\n");
+    end_violating("linearizability");
+}
+END_TEST
+
+START_TEST(oracle__stale_read_without_the_search)
+{
+    begin_well();
+    cluster_isolate(cluster, cluster_set_of(2));
+    struct client *client = send_line("a", 2, "get k");
+    run_ms(50);
+    struct span body = client_body(client->connections[2].calls, NULL);
+    const struct machine_context context = {.id.index =
+                                                cluster->checks.oracle.ledger.executions[1].index};
+    cluster->checks.causes[2].confirmed_ns = TIME_NEVER;
+    oracle_read(nth(2), &context, body.data, body.size);
+    span_release(&body);
+    forge_reply(2, client, "$3\r\none\r\n");
+    assert_no_failure(); /* that is the value at this index */
+    cluster_finish(cluster);
+    end_violating("linearizability");
+}
+END_TEST
+
+START_TEST(oracle__read_overtakes_read)
+{
+    begin_well();
+    cluster_hold(cluster, cluster_set_of(1), cluster_all(cluster), CLUSTER_KINDS_ANY);
+    struct client *client = send_line("a", 1, "get k");
+    run_ms(1);
+    (void)send_line("a", 1, "get k");
+    run_ms(1);
+    cluster_heal(cluster);
+    cluster_client_wait(cluster, client);
+    struct ledger *ledger = &cluster->checks.oracle.ledger;
+    ledger->executions[ledger->execution_count - 1].index++;
+    cluster_finish(cluster);
+    end_violating("connection order");
+}
+END_TEST
+
+START_TEST(oracle__execution_after_a_definite_error)
+{
+    begin_well();
+    struct client *client = send_line("a", 2, "incr n");
+    run_ms(1);
+    forge_reply(2, client, "-BUSY nothing was executed\r\n");
+    assert_no_failure();
+    run_ms(100);
+    end_violating("definite errors");
+}
+END_TEST
+
+START_TEST(clients__exec_uses_the_watched_keys)
+{
+    begin_well();
+    (void)ask("a", "watch n");
+    ck_assert_str_eq(ask("b", "incr n")->text, "1");
+    ck_assert_int_eq(ask("a", "exec incr n")->kind, ANSWER_NIL);
+    (void)send_line("a", 1, "watch n");
+    ck_assert_int_eq(ask("a", "exec incr n,incr n")->kind, ANSWER_OK);
+    ck_assert_str_eq(ask("b", "get n")->text, "3");
+    end_valid();
+}
+END_TEST
+
+START_TEST(workload__agrees_with_the_model)
+{
+    begin(3);
+    workload_start(cluster, 600, 10 * NS_PER_S);
+    subscriber_start(cluster, 10 * NS_PER_S);
+    run_ms(11000);
+    assert_no_failure();
+    ck_assert_uint_gt(cluster->checks.oracle.ledger.completed_count, 1000);
+    ck_assert_uint_gt(cluster->subscriber.revision, 500);
+    ck_assert(cluster->checks.acknowledged.model.has_users);
+    end_valid();
+}
+END_TEST
+
+START_TEST(subscriber__missing_change)
+{
+    begin(1);
+    subscriber_start(cluster, 10 * NS_PER_S);
+    run_ms(1000);
+    set_key("one");
+    run_ms(1000);
+    assert_no_failure();
+    kv_keep_history(nth(1)->server->machine, NULL);
+    set_key("two");
+    kv_history_publish(nth(1)->changes, cluster_applied_index(cluster, 1));
+    run_ms(1000);
+    end_violating("watches miss no change");
+}
+END_TEST
+
+START_TEST(causes__read_without_a_round)
+{
+    begin_well();
+    progress_of_2()->round_acked += 30;
+    (void)ask("a", "get k");
+    end_violating("reads need a quorum");
+}
+END_TEST
+
+START_TEST(causes__read_after_the_lease)
+{
+    begin_well();
+    nth(1)->server->raft.lease_ns = 100 * NS_PER_MS;
+    (void)ask("a", "get k");
+    run_ms(10);
+    cluster_isolate(cluster, cluster_set_of(1));
+    ck_assert_str_eq(ask("a", "get k")->text, "two");
+    assert_no_failure();
+    progress_of_2()->leased_until_ns += NS_PER_S;
+    run_ms(101);
+    (void)ask("a", "get k");
+    end_violating("reads need a quorum");
+}
+END_TEST
+
+START_TEST(causes__earlier_or_repeated_registration)
+{
+    for (u64 incarnation = 1; incarnation <= 2; incarnation++) {
+        begin_well();
+        cluster_restart(cluster, 3);
+        run_ms(500);
+        assert_no_failure();
+        forge_registration(incarnation);
+        end_violating("registrations move forward");
+    }
+}
+END_TEST
+
+START_TEST(healthy__error)
+{
+    begin_healthy();
+    struct client *client = send_line("a", 2, "get k");
+    run_ms(1);
+    forge_reply(2, client, "-BUSY try again\r\n");
+    end_violating("no error while healthy");
+}
+END_TEST
+
+START_TEST(healthy__long_wait)
+{
+    begin_healthy();
+    cluster_link(cluster, 2, 1)->held_kinds = 1U << MESSAGE_FORWARD; /* not reported as a fault */
+    (void)send_line("a", 2, "get k");
+    run_ms(1000);
+    end_violating("no long wait while healthy");
+}
+END_TEST
+
+START_TEST(healthy__ends_with_a_fault)
+{
+    begin_healthy();
+    cluster_isolate(cluster, cluster_set_of(2));
+    struct client *client = send_line("a", 2, "get k");
+    run_ms(3000);
+    ck_assert_int_eq(client_answer(client)->kind, ANSWER_ERROR);
+    end_valid();
+}
+END_TEST
+
+START_TEST(healthy_probe__changes_membership)
+{
+    begin_healthy();
+    u64 before = cluster->members.index;
+    healthy_probe(cluster, 100);
+    ck_assert_uint_gt(cluster->members.index, before);
+    ck_assert_uint_eq(cluster_set_count(cluster_voters(cluster)), 3);
+    end_valid();
+}
+END_TEST
+
+START_TEST(healthy_probe__abandoned_change)
+{
+    begin_healthy();
+    cluster->checks.healthy.since_ns = TIME_NEVER; /* leaves only the membership check */
+    for (server_id id = 2; id <= 3; id++)
+        cluster_link(cluster, 1, id)->held_kinds = 1U << MESSAGE_APPEND_ENTRIES;
+    healthy_probe(cluster, 1);
+    end_violating("membership changes complete while healthy");
+}
+END_TEST
+
+START_TEST(healthy_probe__no_healthy_period)
+{
+    begin_healthy();
+    cluster_kill(cluster, 3);
+    healthy_probe(cluster, 1);
+    end_violating("progress");
+}
+END_TEST
+
+UNIT_MAIN("sim_oracle", oracle__wrong_value, oracle__stale_read_without_the_search,
+          oracle__read_overtakes_read, oracle__execution_after_a_definite_error,
+          clients__exec_uses_the_watched_keys, workload__agrees_with_the_model,
+          subscriber__missing_change, causes__read_without_a_round, causes__read_after_the_lease,
+          causes__earlier_or_repeated_registration, healthy__error, healthy__long_wait,
+          healthy__ends_with_a_fault, healthy_probe__changes_membership,
+          healthy_probe__abandoned_change, healthy_probe__no_healthy_period)

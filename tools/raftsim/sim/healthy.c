@@ -1,0 +1,84 @@
+/* healthy.c - see healthy.h. */
+#include "tools/raftsim/sim/healthy.h"
+
+#include "tools/raftsim/sim/checks_see.h"
+
+/* The longest acceptable wait: forwarding, queueing, replication and a new log segment. */
+static u64 wait_limit_ns(const struct cluster *cluster)
+{
+    const struct cluster_config *config = &cluster->config;
+    return config->election_timeout.max_ns + 10 * config->latency.max_ns +
+           20 * (config->disk_sync.max_ns + config->disk_read_ns);
+}
+
+void healthy_disturb(struct cluster *cluster)
+{
+    struct healthy *healthy = &cluster->checks.healthy;
+    if (healthy->pinned)
+        return;
+    healthy->disturbed_ns = cluster->world.now_ns;
+    healthy->target_index = 0;
+    healthy->since_ns = 0;
+}
+
+static bool has_recovered(struct cluster *cluster, struct healthy *healthy)
+{
+    u64 grace_ns = cluster->config.election_timeout.max_ns + wait_limit_ns(cluster);
+    if (cluster->checks.well_since_ns == TIME_NEVER ||
+        cluster->world.now_ns < healthy->disturbed_ns + grace_ns || cluster_is_changing(cluster))
+        return false;
+    server_id leader = cluster_leader(cluster);
+    if (healthy->target_index == 0)
+        healthy->target_index = cluster_last_index(cluster, leader);
+    healthy->target_index = u64_min(healthy->target_index, cluster_last_index(cluster, leader));
+    for (server_id id = 1; id <= cluster->count; id++) {
+        const struct sim_server *server = &cluster->servers[id];
+        if (!cluster_set_has(cluster->members.all, id))
+            continue;
+        if (!sim_server_is_healthy(server) || server->stray || server->asked_to_stop ||
+            cluster->checks.servers[id].damaged || server->server->raft.leader != leader ||
+            server->server->raft.last_applied < healthy->target_index)
+            return false;
+    }
+    return true;
+}
+
+static bool is_covered(const struct cluster *cluster, const struct ledger_operation *operation)
+{
+    u64 since_ns = cluster->checks.healthy.since_ns;
+    return since_ns != 0 && operation->invoked_ns >= since_ns &&
+           cluster_set_has(cluster->members.all, operation->server);
+}
+
+void healthy_tick(struct cluster *cluster)
+{
+    struct healthy *healthy = &cluster->checks.healthy;
+    const struct ledger *ledger = &cluster->checks.oracle.ledger;
+    u64 now_ns = cluster->world.now_ns;
+    if (healthy->enabled && healthy->since_ns == 0 && has_recovered(cluster, healthy))
+        healthy->since_ns = now_ns;
+    for (; healthy->checked < ledger->count; healthy->checked++) {
+        const struct ledger_operation *operation = &ledger->operations[healthy->checked + 1];
+        if (operation->outcome != LEDGER_PENDING || !is_covered(cluster, operation))
+            continue;
+        if (now_ns - operation->invoked_ns > wait_limit_ns(cluster))
+            cluster_fail(cluster, "no long wait while healthy", 0,
+                         "a %s of client %s has waited " U64
+                         " ms at server %u; the cluster has been healthy for " U64 " ms",
+                         operation->writes ? "write" : "read", operation->client,
+                         (now_ns - operation->invoked_ns) / NS_PER_MS, operation->server,
+                         (now_ns - healthy->since_ns) / NS_PER_MS);
+        return;
+    }
+}
+
+void healthy_error(struct cluster *cluster, const struct ledger_operation *operation,
+                   const char *text)
+{
+    if (is_covered(cluster, operation))
+        cluster_fail(cluster, "no error while healthy", 0,
+                     "server %u replies \"%s\" to client %s; the cluster has been healthy for " U64
+                     " ms",
+                     operation->server, text, operation->client,
+                     (cluster->world.now_ns - cluster->checks.healthy.since_ns) / NS_PER_MS);
+}

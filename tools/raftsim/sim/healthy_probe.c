@@ -1,0 +1,74 @@
+/* healthy_probe.c - the fault-free phase at the end of a chaos run. See healthy.h. */
+#include "server/rules/membership.h"
+#include "tools/raftsim/sim/checks_see.h"
+
+enum { POLL_MS = 25, LOAD_MS = 500 };
+
+/* The leader's configuration if no change is planned or in progress; else NULL. */
+static const struct configuration *settled_configuration(const struct cluster *cluster)
+{
+    if (cluster_is_changing(cluster))
+        return NULL;
+    const struct configuration *configuration =
+        &cluster->servers[cluster_leader(cluster)].server->raft.configuration;
+    for (u32 i = 0; i < configuration->count; i++)
+        if (configuration->members[i].plan.change != 0)
+            return NULL;
+    return configuration;
+}
+
+/* Lets a little time pass. Returns false after the deadline or a failure. */
+static bool keep_waiting(struct cluster *cluster, u64 deadline_ns)
+{
+    cluster_run(cluster, POLL_MS * NS_PER_MS);
+    return !cluster->failed && cluster->world.now_ns < deadline_ns;
+}
+
+static void change_vote(struct cluster *cluster, server_id id, bool votes)
+{
+    struct client *client = cluster_client(cluster, "probe");
+    const struct client_request request = {
+        .op = CLIENT_TRANSFER,
+        .change = {.kind = votes ? MEMBERSHIP_PROMOTE : MEMBERSHIP_DEMOTE, .server = id}};
+    u64 deadline_ns = cluster->world.now_ns + checks_progress_bound_ns(cluster);
+    client_send(client, &request);
+    cluster_client_wait(cluster, client);
+    while (client_answer(client)->kind == ANSWER_OK && keep_waiting(cluster, deadline_ns))
+        if (settled_configuration(cluster) != NULL &&
+            cluster_set_has(cluster_voters(cluster), id) == votes)
+            return;
+    cluster_fail(cluster, "membership changes complete while healthy", 0,
+                 "server %u was not %s; the reply to the request was \"%s\"", id,
+                 votes ? "promoted" : "demoted", client_answer(client)->text);
+}
+
+void healthy_probe(struct cluster *cluster, u64 load_per_second)
+{
+    struct healthy *healthy = &cluster->checks.healthy;
+    u64 deadline_ns = cluster->world.now_ns + checks_time_to_settle_ns(cluster);
+    /* A server that lost its disk cannot be promoted, and the others' votes may all be needed. */
+    while (healthy->since_ns == 0 ||
+           (cluster_lost(cluster) == 0 && settled_configuration(cluster) == NULL)) {
+        if (keep_waiting(cluster, deadline_ns))
+            continue;
+        if (healthy->since_ns == 0)
+            cluster_fail(cluster, "progress", 0,
+                         "all faults are healed, but no healthy period begins");
+        else
+            cluster_fail(cluster, "membership changes complete while healthy", 0,
+                         "a change requested during the faults neither completes nor fails");
+        return;
+    }
+    const struct configuration *configuration = settled_configuration(cluster);
+    cluster_set followers = cluster_members_now(cluster) & ~cluster_leaders(cluster);
+    cluster_load(cluster, load_per_second, LOAD_MS * NS_PER_MS, 0, 0);
+    if (configuration == NULL || configuration->feature < FEATURE_MEMBERSHIP || followers == 0 ||
+        cluster_lost(cluster) != 0)
+        return;
+    server_id id = cluster_pick(&cluster->load_rng, followers);
+    healthy->pinned = true;
+    if (cluster_set_has(cluster_voters(cluster), id))
+        change_vote(cluster, id, false);
+    change_vote(cluster, id, true);
+    healthy->pinned = false;
+}

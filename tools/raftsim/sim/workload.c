@@ -1,0 +1,197 @@
+/* workload.c - clients that use transactions, sessions, locks, revisions, expiry and users.
+ *
+ * Each client runs short scripts on one connection without waiting for replies. Commands leave in
+ * bursts or about a round trip apart, so that a fault can fall between any two of them. The oracle
+ * predicts every reply, including errors, so a script need not succeed. */
+#include <stdlib.h>
+
+#include "common/value.h"
+#include "tools/raftsim/sim/inside.h"
+
+enum { CLIENTS = 3, KEYS = 4, PIPELINE = 8, PADDING_MAX = 1500, SEQUENCE_MAX = 500 };
+
+/* Commands are separated by ';'. Capital letters are placeholders:
+ *   K, L  two keys     V  a unique value      T  a TTL in ms     R  the last revision read
+ *   S     the session  O  another's session   U  a user
+ *   N     the next sequence number            P  a recent one, to retry or acknowledge */
+static const char *const scripts[] = {
+    "set K V;get K",
+    "set K V;get K;get L;mget K L;exists K L",
+    "set L V;watch K;get K;exec set K V,incr counter",
+    "incr counter;watch counter K;get counter;get K;exec incr counter,raft.get K",
+    "watch K;pttl K;exec del K",
+    "raft.get K;raft.cas K R V;raft.get K;raft.cas K R V",
+    "del K;raft.cas K 0 V",
+    "set K V nx px T;pexpire K T;pttl K",
+    "expire K 1;watch K L;persist L;exec getset K V,incr K",
+    "set K V xx;rename K L;mget K L",
+    "raft.do S N incr counter;raft.do S P incr counter;get counter",
+    "raft.do S P getset K V;raft.do S N set K V px T;raft.session keepalive S",
+    "raft.do S N getdel K;raft.session keepalive S acked P",
+    "set K V nx;raft.bind K S;pttl K",
+    "exec set K V nx,raft.bind K S;get K",
+};
+
+/* These end sessions, and so run less often. */
+static const char *const rare_scripts[] = {
+    "raft.session close S;mget K L",
+    "raft.bind K O;raft.session keepalive O",
+    "raft.user set U on",
+    "raft.user delete U;mget K L",
+};
+
+static const char open_script[] = "raft.session open ttl T";
+static const char *const users[CLIENTS] = {"", "ada", "bob"};
+
+struct actor {
+    struct actor *neighbour;
+    struct client *client;
+    struct rng rng;
+    const char *user;
+    u64 until_ns;
+    u64 interval_ns; /* mean time per command */
+    u64 due_ns;      /* earliest start of the next script */
+    u64 padding_max; /* bytes added to values */
+
+    const char *script; /* what remains of it */
+    server_id via;
+    u64 gap_ns; /* between its commands, at most */
+    u64 keys[2];
+
+    u64 session;  /* the latest that it opened; 1, which is no session, at first */
+    bool reopen;  /* the session has ended */
+    u64 sequence; /* the highest used in the session */
+    u64 revision;
+};
+
+static char *put_number(char *to, u64 number)
+{
+    return to + value_format_number((i64)number, (u8 *)to);
+}
+
+static char *expand(struct actor *actor, char letter, char *to)
+{
+    struct rng *rng = &actor->rng;
+    switch (letter) {
+    case 'K':
+    case 'L':
+        return put_number(stpcpy(to, "api"), actor->keys[letter == 'L']);
+    case 'V': {
+        size_t padding = rng_range(rng, 0, actor->padding_max);
+        memset(to, 'v', padding);
+        return put_number(to + padding, rng_next(rng) >> 24);
+    }
+    case 'T':
+        return put_number(to, rng_range(rng, 1, 2000));
+    case 'R':
+        return put_number(to, actor->revision);
+    case 'S':
+        return put_number(to, actor->session);
+    case 'O':
+        return put_number(to, actor->neighbour->session);
+    case 'N':
+        actor->sequence = u64_min(actor->sequence + 1, SEQUENCE_MAX);
+        return put_number(to, actor->sequence);
+    case 'P':
+        return put_number(to, actor->sequence - rng_range(rng, 0, u64_min(2, actor->sequence - 1)));
+    case 'U':
+        return stpcpy(to, actor->user[0] != '\0' ? actor->user : actor->neighbour->user);
+    default:
+        *to = letter;
+        return to + 1;
+    }
+}
+
+static void send_command(struct actor *actor)
+{
+    char line[2 * PADDING_MAX]; /* a command has one value at most */
+    char *to = line;
+    while (*actor->script != '\0' && *actor->script != ';')
+        to = expand(actor, *actor->script++, to);
+    *to = '\0';
+    actor->script += *actor->script == ';';
+    actor->due_ns += actor->interval_ns;
+    const struct client_request request = {
+        .op = CLIENT_COMMAND, .via = actor->via, .key = line, .value = actor->user};
+    client_send(actor->client, &request);
+}
+
+static void begin_script(struct actor *actor, struct cluster *cluster)
+{
+    struct rng *rng = &actor->rng;
+    if (actor->reopen && rng_chance(rng, 1, 2))
+        actor->script = open_script;
+    else if (rng_chance(rng, 1, 12))
+        actor->script = rare_scripts[rng_range(rng, 0, ARRAY_LENGTH(rare_scripts) - 1)];
+    else
+        actor->script = scripts[rng_range(rng, 0, ARRAY_LENGTH(scripts) - 1)];
+    if (client_is_idle(actor->client))
+        actor->via = cluster_pick(rng, cluster_members_now(cluster));
+    actor->gap_ns = rng_range(rng, 0, 2) *
+                    (2 * cluster->config.latency.max_ns + cluster->config.disk_sync.max_ns);
+    actor->keys[0] = rng_range(rng, 1, KEYS);
+    actor->keys[1] = rng_range(rng, 1, KEYS);
+    actor->due_ns = cluster->world.now_ns;
+}
+
+static void act(void *object, u64 argument)
+{
+    (void)argument;
+    struct actor *actor = object;
+    struct cluster *cluster = actor->client->cluster;
+    u64 now_ns = cluster->world.now_ns;
+    if (now_ns >= actor->until_ns)
+        return;
+    if (*actor->script == '\0' && actor->client->first == NULL)
+        begin_script(actor, cluster);
+    if (*actor->script != '\0')
+        send_command(actor);
+    u64 next_ns = *actor->script != '\0' ? now_ns + rng_range(&actor->rng, 0, actor->gap_ns)
+                                         : u64_max(actor->due_ns, now_ns + actor->interval_ns);
+    world_at(&cluster->world, next_ns, act, actor, 0);
+}
+
+static void observe(void *observer, const struct flight *flight)
+{
+    struct actor *actor = observer;
+    const struct client_answer *answer = &flight->incoming;
+    enum kv_command code = flight->request->code;
+    if (answer->kind == ANSWER_ERROR && strncmp(answer->text, "NOSESSION", 9) == 0)
+        actor->reopen = true;
+    if (answer->kind != ANSWER_OK)
+        return;
+    if (code == KV_RAFT_SESSION && flight->reply.number > 0) {
+        actor->session = (u64)flight->reply.number;
+        actor->sequence = 1;
+        actor->reopen = false;
+    } else if (code == KV_RAFT_GET) {
+        const char *colon = memrchr(flight->incoming_value, ':', flight->incoming_size);
+        actor->revision = colon != NULL ? strtoull(colon + 1, NULL, 10) : 0;
+    }
+}
+
+void workload_start(struct cluster *cluster, u64 per_second, u64 duration_ns)
+{
+    static const char *const names[CLIENTS] = {"api-1", "api-2", "api-3"};
+    struct actor *actors = sim_alloc_zero(CLIENTS, sizeof(*actors));
+    u64 padding_max = rng_chance(&cluster->load_rng, 1, 3) ? PADDING_MAX : 0;
+    cluster_keep(cluster, actors);
+    for (u32 i = 0; i < CLIENTS; i++) {
+        struct actor *actor = &actors[i];
+        *actor = (struct actor){.neighbour = &actors[(i + 1) % CLIENTS],
+                                .client = cluster_client(cluster, names[i]),
+                                .user = users[i],
+                                .until_ns = cluster->world.now_ns + duration_ns,
+                                .interval_ns = 1 + CLIENTS * NS_PER_S / u64_max(1, per_second),
+                                .padding_max = padding_max,
+                                .script = "",
+                                .session = 1,
+                                .reopen = true,
+                                .sequence = 1};
+        rng_init(&actor->rng, world_stream(&cluster->world, "workload", i));
+        actor->client->observe = observe;
+        actor->client->observer = actor;
+        client_pipeline(actor->client, PIPELINE);
+        world_at(&cluster->world, cluster->world.now_ns, act, actor, 0);
+    }
+}
