@@ -131,11 +131,11 @@ static const struct kv_argument *scanned(const struct kv_argument *arguments, u3
  * owner's, and the administrators'. An administrator's name says only whose a new one is. */
 struct kv_argument access_name(const struct access *access, const struct kv_user *user,
                                const struct kv_command_info *info,
-                               const struct kv_argument *arguments)
+                               const struct kv_argument *arguments, u32 count)
 {
     static const struct kv_argument none = {0};
     if (!access->guarded || !access->knows_owners || user == NULL ||
-        !kv_command_is_of_sessions(info->command))
+        !kv_command_uses_session(info, arguments, count))
         return none;
     bool is_rescuer = access->rescuer != NULL && user == kv_users_at(access->rescuer, 0);
     bool opens = info->command == KV_RAFT_SESSION && kv_word_is(&arguments[0], "open");
@@ -177,7 +177,7 @@ enum access_answer access_to_machine(const struct access *access, const struct k
     }
     if ((user->rights & info->right) == 0)
         return ACCESS_NO_COMMAND;
-    if (!access->knows_owners && kv_command_is_of_sessions(info->command) &&
+    if (!access->knows_owners && kv_command_uses_session(info, arguments, count) &&
         !kv_user_may_match(user, &everything))
         return ACCESS_NO_KEY; /* older servers would let him use any */
     return may_touch_keys(user, info, arguments, count) ? ACCESS_GRANTED : ACCESS_NO_KEY;

@@ -72,7 +72,7 @@ enum access_answer access_to_machine(const struct access *access, const struct k
  * user's; of size 0: none, he may use all. Borrowed from the user, who may be NULL. */
 struct kv_argument access_name(const struct access *access, const struct kv_user *user,
                                const struct kv_command_info *info,
-                               const struct kv_argument *arguments);
+                               const struct kv_argument *arguments, u32 count);
 
 /* Which arguments of a port command are matched against the user's key patterns. */
 enum port_keys {

@@ -99,7 +99,7 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
     struct kv_timed timed;
     command_time(info, arguments, count, &timed);
     const struct kv_argument user =
-        access_name(&clients->access, connection->user, info, arguments);
+        access_name(&clients->access, connection->user, info, arguments, count);
     send_to_server(clients, connection, info->writes ? COMMAND_WRITE : COMMAND_READ,
                    dispatch_encode(clients, &user, &timed),
                    info->command == KV_WATCH ? SHAPE_WATCH : SHAPE_NONE, 0);

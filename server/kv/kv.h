@@ -139,6 +139,10 @@ static inline bool kv_command_is_of_sessions(enum kv_command command)
 {
     return (kv_command_info(command)->flags & KV_SESSIONS) != 0;
 }
+/* Whether this call uses a session, as those do and as SET does with SESSION. Any `count` will do.
+ */
+bool kv_command_uses_session(const struct kv_command_info *info,
+                             const struct kv_argument *arguments, u32 count);
 /* How many arguments the encoding claims to have; at least its header must be there. */
 u32 kv_command_count(const u8 *data);
 /* Checks all of the encoding, and stores at most the first `capacity` arguments. Returns how many

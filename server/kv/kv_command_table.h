@@ -53,8 +53,8 @@ enum kv_cost {
       "key", "Returns the value of a key.") \
     X(SET, "set", 2, -1, FIRST, WRITE, KV_GROWS, SET, 0, kv_execute_set, \
       "key value [NX|XX] [GET] [EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT " \
-      "unix-time-milliseconds|KEEPTTL]", \
-      "Sets the value of a key.") \
+      "unix-time-milliseconds|KEEPTTL|SESSION id]", \
+      "Sets the value of a key. With SESSION, the key is deleted when that session ends.") \
     X(MGET, "mget", 1, -1, EACH, READ, 0, VALUES, 0, kv_execute_mget, \
       "key [key ...]", "Returns the values of several keys.") \
     X(MSET, "mset", 2, -1, PAIRS, WRITE, KV_GROWS, SMALL, 0, kv_execute_mset, \

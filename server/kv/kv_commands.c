@@ -69,13 +69,27 @@ const char *kv_do_parse(const struct kv_argument *arguments, u32 count, struct k
     return NULL;
 }
 
+static bool is_session_set(const struct kv_command_info *info, const struct kv_argument *arguments,
+                           u32 count)
+{
+    struct kv_set_options options;
+    return info->command == KV_SET && count > 3 &&
+           kv_set_options_parse(arguments + 2, count - 2, &options) == NULL && options.session != 0;
+}
+
+bool kv_command_uses_session(const struct kv_command_info *info,
+                             const struct kv_argument *arguments, u32 count)
+{
+    return (info->flags & KV_SESSIONS) != 0 || is_session_set(info, arguments, count);
+}
+
 u32 kv_command_level(const struct kv_command_info *info, const struct kv_argument *arguments,
                      u32 count)
 {
     struct kv_do call;
     if (info->command == KV_RAFT_DO && kv_do_parse(arguments, count, &call) == NULL)
         return (u32)u64_max(info->level, kv_command_level(call.info, call.arguments, call.count));
-    return info->level;
+    return is_session_set(info, arguments, count) ? KV_LEVEL_QUOTAS : info->level;
 }
 
 bool kv_command_grows(const struct kv_command_info *info, const struct kv_argument *arguments,
@@ -245,6 +259,11 @@ size_t kv_command_size(const struct kv_argument *arguments, u32 count)
     return size;
 }
 
+static bool may_name_user(enum kv_command command)
+{
+    return command == KV_SET || kv_command_is_of_sessions(command);
+}
+
 static void encode_head(const struct kv_limits *limits, enum kv_command command, u32 count, u8 *to)
 {
     ASSERT((u32)command > KV_NONE && (u32)command < KV_COMMAND_END);
@@ -279,7 +298,7 @@ void kv_command_encode_of(const struct kv_limits *limits, const struct kv_argume
 {
     encode_head(limits, command, count, to);
     if (user->size > 0) {
-        ASSERT(kv_command_is_of_sessions(command));
+        ASSERT(may_name_user(command));
         to[1] |= KV_NAMES_USER;
         encode_arguments(user, 1, to + KV_ENCODING_HEADER_SIZE);
     }
@@ -305,7 +324,7 @@ static size_t first_argument(const u8 *data, size_t size)
     size_t at = KV_ENCODING_HEADER_SIZE;
     if (!kv_command_names_user(data))
         return at;
-    if (!kv_command_is_of_sessions((enum kv_command)data[0]) || size - at < sizeof(u32) ||
+    if (!may_name_user((enum kv_command)data[0]) || size - at < sizeof(u32) ||
         load_u32(data + at) > size - at - sizeof(u32))
         return 0;
     const struct kv_argument user = kv_command_user(data);
@@ -345,7 +364,8 @@ int kv_command_decode(const u8 *data, size_t size, enum kv_command *command,
 
 u32 kv_encoding_level(const u8 *data)
 {
-    return infos[data[0]].level;
+    return data[0] == KV_SET && kv_command_names_user(data) ? KV_LEVEL_QUOTAS
+                                                            : infos[data[0]].level;
 }
 
 bool kv_decode(struct kv *kv, const u8 *data, size_t size, enum kv_command *command, u32 *count)

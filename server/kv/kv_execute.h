@@ -48,6 +48,10 @@ void kv_answer_value(struct buffer *answer, const struct kv_item *item);
  * returns NULL. `serial` is for that error; 0: none. */
 struct kv_session *kv_session_use(struct kv *kv, u64 number, u64 serial, struct buffer *answer);
 
+/* Whether the session may own this key (NULL: a new one). If not, replies with an error. */
+bool kv_session_can_bind(const struct kv_session *session, const struct kv_item *item,
+                         struct buffer *answer);
+
 /* The command table declares the handlers. */
 #define X(NAME, name, min, max, keys, acl, flags, cost, level, handler, ...) \
     void handler(struct execution *execution);

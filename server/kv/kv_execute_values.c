@@ -64,6 +64,16 @@ void kv_execute_strlen(struct execution *execution)
     value_integer(execution->answer, item == NULL ? 0 : (i64)item->size);
 }
 
+/* Checks and renews the session of a SET. Returns false after replying with an error. */
+static bool check_session(const struct execution *execution, u64 number, const struct kv_item *item,
+                          bool sets)
+{
+    if (!kv_knows(execution->kv, KV_LEVEL_QUOTAS, execution->answer))
+        return false;
+    const struct kv_session *session = kv_session_use(execution->kv, number, 0, execution->answer);
+    return session != NULL && (!sets || kv_session_can_bind(session, item, execution->answer));
+}
+
 /* With GET the answer is the old value, whether or not it was replaced. */
 void kv_execute_set(struct execution *execution)
 {
@@ -82,6 +92,8 @@ void kv_execute_set(struct execution *execution)
     bool sets = item == NULL ? !options.if_present : !options.if_absent;
     u64 due_ms;
 
+    if (options.session != 0 && !check_session(execution, options.session, item, sets))
+        return;
     if (options.get)
         kv_answer_value(execution->answer, item);
     else if (sets)
@@ -90,7 +102,11 @@ void kv_execute_set(struct execution *execution)
         value_null(execution->answer);
     if (!sets)
         return;
-    if (kv_due_of(execution->kv, &options.due, item, &due_ms)) {
+    if (options.session != 0) {
+        kv_put_due(execution->kv, key, hash, item, &execution->arguments[1],
+                   KV_DUE_BOUND + options.session);
+        kv_note_due(execution->kv, key, true);
+    } else if (kv_due_of(execution->kv, &options.due, item, &due_ms)) {
         kv_put_due(execution->kv, key, hash, item, &execution->arguments[1], due_ms);
         if (options.due.time != NULL)
             kv_note_due(execution->kv, key, true);

@@ -84,6 +84,7 @@ const char *kv_due_option_error(enum kv_command command, const struct kv_due_opt
 const char *kv_set_options_parse(const struct kv_argument *arguments, u32 count,
                                  struct kv_set_options *options)
 {
+    const struct kv_argument *session = NULL;
     *options = (struct kv_set_options){0};
     for (u32 i = 0; i < count; i++) {
         if (kv_word_is(&arguments[i], "nx"))
@@ -92,11 +93,17 @@ const char *kv_set_options_parse(const struct kv_argument *arguments, u32 count,
             options->if_present = true;
         else if (kv_word_is(&arguments[i], "get"))
             options->get = true;
+        else if (kv_word_is(&arguments[i], "session") && i + 1 < count && session == NULL)
+            session = &arguments[++i];
         else if (!kv_due_option_read(arguments, count, true, &i, &options->due))
             return "ERR syntax error";
     }
     if (options->if_absent && options->if_present)
         return "ERR syntax error";
+    if (session != NULL && options->due.kind != KV_DUE_NONE)
+        return "ERR syntax error: SESSION cannot be combined with EX, PX, EXAT, PXAT or KEEPTTL";
+    if (session != NULL && !kv_positive_parse(session, &options->session))
+        return "ERR SESSION needs a session ID, as returned by RAFT.SESSION OPEN";
     return kv_due_option_error(KV_SET, &options->due);
 }
 

@@ -37,6 +37,7 @@ struct kv_set_options {
     bool if_absent;           /* NX */
     bool if_present;          /* XX */
     bool get;                 /* answer the old value */
+    u64 session;              /* SESSION: the key is bound to it; 0: none */
     struct kv_due_option due; /* when the key ends */
 };
 

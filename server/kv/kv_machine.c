@@ -166,7 +166,8 @@ static void kv_apply(struct machine *machine, const struct machine_context *cont
         value_error(answer, "ERR the committed bytes are no command");
         return;
     }
-    kv_execute(kv, command, load_u32(data + 4), kv->arguments, count, answer);
+    if (kv_knows(kv, kv_encoding_level(data), answer))
+        kv_execute(kv, command, load_u32(data + 4), kv->arguments, count, answer);
     (void)kv_garbage_free(kv, KV_GARBAGE_EACH_COMMAND);
 }
 

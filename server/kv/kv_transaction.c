@@ -251,6 +251,15 @@ static u64 bytes_of_range(struct kv *kv, const struct kv_argument *arguments)
     return u64_min(whole, (u64)(range.last - range.first) + 1 + VALUE_AROUND_SIZE);
 }
 
+static u64 bytes_of_set(struct kv *kv, const struct kv_argument *arguments, u32 count)
+{
+    struct kv_set_options set;
+    /* To an older server SESSION is a syntax error, which costs nothing. */
+    bool valid = kv_set_options_parse(arguments + 2, count - 2, &set) == NULL &&
+                 (set.session == 0 || kv->now.level >= KV_LEVEL_QUOTAS);
+    return valid && set.get ? bytes_of_values(kv, arguments, 1) : 0;
+}
+
 /* What it costs to look through so many keys, and a table more. */
 static u64 bytes_of_keys(const struct kv *kv, u64 count)
 {
@@ -270,7 +279,6 @@ static u64 bytes_of_scan(struct kv *kv, const struct kv_argument *arguments, u32
 static u64 bytes_wanted(struct kv *kv, enum kv_command command, const struct kv_argument *arguments,
                         u32 count)
 {
-    struct kv_set_options set;
     switch (kv_command_info(command)->cost) {
     case KV_COST_SMALL:
     case KV_COST_NAME:
@@ -283,9 +291,7 @@ static u64 bytes_wanted(struct kv *kv, enum kv_command command, const struct kv_
     case KV_COST_RANGE:
         return bytes_of_range(kv, arguments);
     case KV_COST_SET:
-        return kv_set_options_parse(arguments + 2, count - 2, &set) == NULL && set.get
-                   ? bytes_of_values(kv, arguments, 1)
-                   : 0;
+        return bytes_of_set(kv, arguments, count);
     case KV_COST_SCAN:
         return bytes_of_scan(kv, arguments, count);
     case KV_COST_KEYS:

@@ -56,7 +56,7 @@ static bool queue_machine(struct clients *clients, const struct connection *conn
     struct kv_timed timed;
     command_time(info, arguments, count, &timed);
     const struct kv_argument user =
-        access_name(&clients->access, connection->user, info, arguments);
+        access_name(&clients->access, connection->user, info, arguments, count);
     kv_transaction_add_of(&transaction->commands, limits, &user, timed.info->command,
                           timed.arguments, timed.count);
     return true;

@@ -104,7 +104,7 @@ bool command_is_allowed(struct clients *clients, const struct connection *connec
     }
     if (connection->user == NULL || (info == NULL && local == NULL))
         return true;
-    if (info != NULL && kv_command_is_of_sessions(info->command)) {
+    if (info != NULL && kv_command_uses_session(info, arguments + 1, count - 1)) {
         dispatch_take_members(clients);
         clients->access.knows_owners = clients->configuration.feature >= KV_LEVEL_OWNERS;
     }

@@ -19,7 +19,7 @@ static inline void run_arguments_as(struct machine *machine, const struct kv_arg
                                     u32 count, struct buffer *answer)
 {
     static const struct kv_argument nobody = {0};
-    if (!kv_command_is_of_sessions(command))
+    if (!kv_command_uses_session(kv_command_info(command), arguments, count))
         user = &nobody;
     size_t size = kv_command_size(arguments, count) + kv_user_name_size(user);
     u8 *encoded = memory_alloc(size);
