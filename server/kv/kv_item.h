@@ -35,9 +35,12 @@ struct kv_item {
 
 /* When a key ends by itself. Only those that do, or once did, pay for it. */
 struct kv_life {
-    u64 due_ms; /* by the log's clock, at most KV_DUE_MAX; 0: never; else KV_DUE_BOUND */
-    u32 place;  /* while it is in a table and has a due time: where in kv_dues */
-    u32 unused;
+    _Alignas(
+        16) u64 due_ms; /* by the log's clock, at most KV_DUE_MAX; 0: never; else KV_DUE_BOUND */
+    u32 place;          /* while it is in a table and has a due time: where in kv_dues */
+    /* Index of the last entry that changed the expiry alone; 0: none since the value was written.
+     * WATCH needs it, because the revision is a fencing token and must survive a renewal. */
+    u64 retimed;
 };
 
 #define KV_DUE_MAX ((u64)INT64_MAX)
@@ -89,6 +92,17 @@ static inline struct kv_life *kv_item_life(struct kv_item *item)
 static inline u64 kv_item_due(const struct kv_item *item)
 {
     return item->lives ? ((const struct kv_life *)(const void *)item - 1)->due_ms : 0;
+}
+
+static inline u64 kv_item_retimed(const struct kv_item *item)
+{
+    return item->lives ? ((const struct kv_life *)(const void *)item - 1)->retimed : 0;
+}
+
+/* Index of the last entry that changed the value or the expiry. */
+static inline u64 kv_item_modified(const struct kv_item *item)
+{
+    return u64_max(item->revision, kv_item_retimed(item));
 }
 
 /* Where it stands in kv_dues: it is in a table, and has a due time. */

@@ -18,12 +18,23 @@ static u64 wanted_of_head(const u8 *data, size_t size)
     return KV_STATE_HEAD_SIZE + load_u64(data + 24);
 }
 
+static bool is_retimed(const struct kv *kv, const u8 *data)
+{
+    return kv->restoring.with_lives && (load_u32(data) & KV_RECORD_RETIMED) != 0;
+}
+
+static u32 key_size(const struct kv *kv, const u8 *data)
+{
+    return is_retimed(kv, data) ? load_u32(data) & ~KV_RECORD_RETIMED : load_u32(data);
+}
+
 /* What a record has before its key, when its sizes are there. */
 static u32 record_head_size(const struct kv *kv, const u8 *data)
 {
     if (!kv->restoring.with_lives)
         return KV_RECORD_SIZES_SIZE;
-    return KV_RECORD_SIZES_SIZE + ((load_u32(data + 4) & KV_RECORD_ENDS) != 0 ? 16 : 8);
+    return KV_RECORD_SIZES_SIZE + ((load_u32(data + 4) & KV_RECORD_ENDS) != 0 ? 16U : 8U) +
+           (is_retimed(kv, data) ? 8U : 0U);
 }
 
 static u32 value_size(const struct kv *kv, const u8 *data)
@@ -40,7 +51,7 @@ static u64 wanted(const struct kv *kv, const u8 *data, size_t size)
         return wanted_of_head(data, size);
     if (size < KV_RECORD_SIZES_SIZE)
         return KV_RECORD_SIZES_SIZE;
-    return (u64)record_head_size(kv, data) + load_u32(data) + value_size(kv, data);
+    return (u64)record_head_size(kv, data) + key_size(kv, data) + value_size(kv, data);
 }
 
 static bool read_sections(struct kv *kv, const u8 *data)
@@ -92,7 +103,7 @@ static bool read_record(struct kv *kv, const u8 *data)
 {
     if (kv->count == kv->restoring.count)
         return false;
-    const struct kv_argument key = {data + record_head_size(kv, data), load_u32(data)};
+    const struct kv_argument key = {data + record_head_size(kv, data), key_size(kv, data)};
     const struct kv_argument value = {key.data + key.size, value_size(kv, data)};
     u64 due_ms;
     if (value.size > KV_VALUE_SIZE_MAX || key.size > INT32_MAX || !read_life(kv, data, &due_ms))
@@ -101,7 +112,11 @@ static bool read_record(struct kv *kv, const u8 *data)
     if (kv_find(kv, &key, hash) != NULL)
         return false;
     kv_put_due(kv, &key, hash, NULL, &value, due_ms);
-    return true;
+    if (!is_retimed(kv, data))
+        return true;
+    u64 retimed = load_u64(key.data - 8);
+    kv_set_life(kv, hash, kv_find(kv, &key, hash), due_ms, retimed);
+    return retimed != 0;
 }
 
 /* Reads the whole head or record that is here. */

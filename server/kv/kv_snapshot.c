@@ -14,6 +14,9 @@
  * many records, no key is there twice, the digests of what was read have that sum, the sections are
  * as they should be, and nothing follows.
  *
+ * From KV_LEVEL_QUOTAS on, KV_RECORD_RETIMED in the size of a key means that one more u64 precedes
+ * the key: kv_life.retimed.
+ *
  * Until the machine has met an entry of level KV_LEVEL_LIVES, it writes what older servers read:
  *    0  u8[8] "kvstate1"
  *    8  number of keys, sum of digests, as above
@@ -75,11 +78,18 @@ static u32 store_record_head(const struct kv_taking *taking, const struct kv_ite
     if (!taking->with_lives)
         return KV_RECORD_SIZES_SIZE;
     store_u64(head + KV_RECORD_SIZES_SIZE, item->revision);
-    if (due_ms == 0)
-        return KV_RECORD_SIZES_SIZE + 8;
-    store_u32(head + 4, item->size | KV_RECORD_ENDS);
-    store_u64(head + KV_RECORD_SIZES_SIZE + 8, due_ms);
-    return KV_RECORD_HEAD_SIZE_MAX;
+    u32 size = KV_RECORD_SIZES_SIZE + 8;
+    if (due_ms != 0) {
+        store_u32(head + 4, item->size | KV_RECORD_ENDS);
+        store_u64(head + size, due_ms);
+        size += 8;
+    }
+    if (kv_item_retimed(item) != 0) {
+        store_u32(head, item->key_size | KV_RECORD_RETIMED);
+        store_u64(head + size, kv_item_retimed(item));
+        size += 8;
+    }
+    return size;
 }
 
 void kv_snapshot_note_moved(struct kv *kv, u32 table)
@@ -173,7 +183,7 @@ static bool take_item(struct kv *kv, struct kv_item *item, struct piece *piece)
         return true;
     struct kv_item *copy = kv_item_copy(item, item->lives);
     if (item->lives)
-        kv_item_life(copy)->due_ms = kv_item_due(item);
+        *kv_item_life(copy) = *kv_item_life(item);
     kv_items_append(&kv->taking.kept, copy);
     (void)write_kept(kv, piece);
     return false;

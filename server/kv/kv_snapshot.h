@@ -14,10 +14,11 @@ enum {
     KV_STATE_OLD_HEAD_SIZE = 24,
     KV_SECTIONS_SIZE_MAX = 16 * 1024 * 1024, /* they are copied in one go */
     KV_RECORD_SIZES_SIZE = 8,                /* what older records had before the key */
-    KV_RECORD_HEAD_SIZE_MAX = KV_RECORD_SIZES_SIZE + 16
+    KV_RECORD_HEAD_SIZE_MAX = KV_RECORD_SIZES_SIZE + 24
 };
 
-#define KV_RECORD_ENDS ((u32)1 << 31)
+#define KV_RECORD_ENDS    ((u32)1 << 31) /* in the size of the value */
+#define KV_RECORD_RETIMED ((u32)1 << 31) /* in the size of the key */
 
 /* Appends all sections. */
 void kv_sections_write(const struct kv *kv, struct buffer *to);

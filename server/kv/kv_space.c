@@ -82,6 +82,11 @@ static u64 digest_of_due(u64 key_hash, u64 due_ms)
     return due_ms == 0 ? 0 : kv_hash_pair(due_ms, key_hash);
 }
 
+static u64 digest_of_retimed(u64 key_hash, u64 retimed)
+{
+    return retimed == 0 ? 0 : kv_hash_pair(retimed, ~key_hash);
+}
+
 static struct kv_bound *bound_of(const struct kv *kv, u64 due_ms)
 {
     struct kv_session *session = kv_sessions_find(&kv->sessions, due_ms - KV_DUE_BOUND);
@@ -157,6 +162,8 @@ static void note_written(struct kv *kv, const struct kv_item *old, struct kv_ite
 {
     u64 digest_before = old == NULL ? 0 : old->digest;
     item->epoch = kv->epoch;
+    if (item->lives)
+        kv_item_life(item)->retimed = 0;
     item->revision = kv->now.level < KV_LEVEL_LIVES ? KV_REVISION_OLD : kv->now.id.index;
     u64 revision_part = (item->revision - KV_REVISION_OLD) * REVISION_FACTOR;
     item->digest = kv_hash_pair(key_hash, value_hash + revision_part) +
@@ -184,10 +191,17 @@ static void put_item(struct kv *kv, u64 hash, struct kv_item *old, struct kv_ite
 void kv_set_due(struct kv *kv, u64 hash, struct kv_item *item, u64 due_ms)
 {
     const struct kv_argument key = {item->data, item->key_size};
+    if (kv_item_due(item) == 0 && due_ms == 0)
+        return;
+    kv_note_due(kv, &key, due_ms != 0);
+    kv_set_life(kv, hash, item, due_ms, kv->now.level >= KV_LEVEL_QUOTAS ? kv->now.id.index : 0);
+}
+
+void kv_set_life(struct kv *kv, u64 hash, struct kv_item *item, u64 due_ms, u64 retimed)
+{
     u64 due_before = kv_item_due(item);
-    if (due_before != 0 || due_ms != 0)
-        kv_note_due(kv, &key, due_ms != 0);
-    if (due_before == due_ms)
+    u64 retimed_before = kv_item_retimed(item);
+    if (due_before == due_ms && retimed_before == retimed)
         return;
     struct kv_item *target = item;
     if (!item->lives || kv_snapshot_wants(kv, item)) {
@@ -200,6 +214,8 @@ void kv_set_due(struct kv *kv, u64 hash, struct kv_item *item, u64 due_ms)
     live(kv, item, target, due_ms);
     u64 key_hash = XXH3_64bits(item->data, item->key_size);
     u64 change = digest_of_due(key_hash, due_ms) - digest_of_due(key_hash, due_before);
+    change += digest_of_retimed(key_hash, retimed) - digest_of_retimed(key_hash, retimed_before);
+    kv_item_life(target)->retimed = retimed;
     target->digest += change;
     kv->digest_sum += change;
     if (target == item)

@@ -193,6 +193,8 @@ void kv_put_copy(struct kv *kv, const struct kv_argument *key, u64 hash, struct 
 /* Gives the item's key a due time (0: none) and leaves all else of it, its revision as well: who
  * holds a lock and renews it still holds the same. */
 void kv_set_due(struct kv *kv, u64 hash, struct kv_item *item, u64 due_ms);
+/* The same with an explicit kv_life.retimed, and without an event for watchers. */
+void kv_set_life(struct kv *kv, u64 hash, struct kv_item *item, u64 due_ms, u64 retimed);
 /* Notes for the history that a command has said when the key ends, or that it does not any more.
  * kv_set_due does it itself; the others give keys due times that nobody may have asked for. */
 void kv_note_due(struct kv *kv, const struct kv_argument *key, bool ends);

@@ -160,7 +160,8 @@ static bool has_changed(struct kv *kv, const struct watched *watched)
     const struct kv_item *item = kv_find(kv, &watched->key, kv_hash_here(kv, &watched->key));
     if (watched->existed != (item != NULL))
         return true;
-    return (item != NULL ? item->revision : kv_last_removal(kv, &watched->key)) > watched->index;
+    return (item != NULL ? kv_item_modified(item) : kv_last_removal(kv, &watched->key)) >
+           watched->index;
 }
 
 /* ---- executing ---- */
