@@ -78,14 +78,31 @@ struct kv_answer kv_answers_first(const struct kv_answers *answers)
     return answer_at(answers, answers->begin);
 }
 
+/* The limits count cached replies, so the allocation must shrink when they are evicted. */
+static void shrink(struct kv_answers *answers)
+{
+    u32 used = answers->end - answers->begin;
+    if (answers->capacity <= CAPACITY_KEPT || used >= answers->capacity / 4)
+        return;
+    u8 *data = memory_alloc(2 * (size_t)used);
+    memcpy(data, answers->data + answers->begin, used);
+    memory_free(answers->data);
+    answers->data = data;
+    answers->capacity = 2 * used;
+    answers->begin = 0;
+    answers->end = used;
+}
+
 void kv_answers_forget_first(struct kv_answers *answers)
 {
     struct kv_answer first = kv_answers_first(answers);
     answers->cost -= kv_answer_cost(&first);
     answers->begin += record_size(&first);
     answers->count--;
-    if (answers->count > 0)
+    if (answers->count > 0) {
+        shrink(answers);
         return;
+    }
     ASSERT(answers->begin == answers->end);
     answers->begin = answers->end = 0;
     answers->last = 0;

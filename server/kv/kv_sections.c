@@ -18,6 +18,18 @@
 
 enum { SECTION_HEAD_SIZE = 8, REMOVAL_SIZE = 12 };
 
+/* Upper bounds of the encodings. A cached reply takes fewer bytes than its cost. */
+enum {
+    FIXED_SIZE_MAX = 64, /* of the fixed-size fields of a user, a session or a section */
+    USER_SIZE_MAX = FIXED_SIZE_MAX + KV_USER_NAME_MAX +
+                    KV_USER_PASSWORDS_MAX * (KV_SALT_SIZE + SHA256_SIZE) +
+                    KV_USER_PATTERNS_MAX * (2 + KV_USER_PATTERN_MAX),
+    SESSIONS_SIZE_MAX =
+        KV_SESSIONS_MAX * (FIXED_SIZE_MAX + KV_USER_NAME_MAX) + KV_SESSIONS_COST_MAX,
+    CONTENTS_SIZE_MAX =
+        KV_REMOVED_GROUPS * REMOVAL_SIZE + KV_USERS_MAX * USER_SIZE_MAX + SESSIONS_SIZE_MAX
+};
+
 enum section_kind {
     SECTION_REMOVALS = 1,
     SECTION_SESSIONS = 2,
@@ -110,6 +122,9 @@ static const struct section sections[] = {{SECTION_REMOVALS, write_removals, rea
                                           {SECTION_SESSIONS, write_sessions, read_sessions},
                                           {SECTION_USERS, write_users, read_users},
                                           {SECTION_OWNERS, write_owners, read_owners}};
+
+_Static_assert(CONTENTS_SIZE_MAX + ARRAY_LENGTH(sections) * FIXED_SIZE_MAX <= KV_SECTIONS_SIZE_MAX,
+               "a state that reaches all its limits at once must fit in a snapshot");
 
 void kv_sections_write(const struct kv *kv, struct buffer *to)
 {

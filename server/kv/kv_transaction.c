@@ -252,6 +252,17 @@ static u64 bytes_of_range(struct kv *kv, const struct kv_argument *arguments)
     return u64_min(whole, (u64)(range.last - range.first) + 1 + VALUE_AROUND_SIZE);
 }
 
+/* Quotas are checked once per entry, so a transaction must not allocate without limit. */
+static u64 bytes_of_padded(struct kv *kv, u32 limit, const struct kv_argument *arguments)
+{
+    u64 offset;
+    u64 size = bytes_of_values(kv, arguments, 1);
+    if (kv->now.level < KV_LEVEL_QUOTAS || arguments[2].size == 0 ||
+        kv_offset_parse(&arguments[1], &offset) != NULL || offset > limit)
+        return size;
+    return u64_max(size, offset);
+}
+
 static u64 bytes_of_set(struct kv *kv, const struct kv_argument *arguments, u32 count)
 {
     struct kv_set_options set;
@@ -277,16 +288,17 @@ static u64 bytes_of_scan(struct kv *kv, const struct kv_argument *arguments, u32
 
 /* About how many bytes a command would answer or copy that did not come with it. 0: next to none.
  */
-static u64 bytes_wanted(struct kv *kv, enum kv_command command, const struct kv_argument *arguments,
-                        u32 count)
+static u64 bytes_wanted(struct kv *kv, enum kv_command command, u32 limit,
+                        const struct kv_argument *arguments, u32 count)
 {
     switch (kv_command_info(command)->cost) {
     case KV_COST_SMALL:
     case KV_COST_NAME:
         return 0;
     case KV_COST_VALUE:
-    case KV_COST_PADDED:
         return bytes_of_values(kv, arguments, 1);
+    case KV_COST_PADDED:
+        return bytes_of_padded(kv, limit, arguments);
     case KV_COST_VALUES:
         return bytes_of_values(kv, arguments, count);
     case KV_COST_RANGE:
@@ -349,9 +361,10 @@ static void execute_part(struct kv *kv, struct transaction *transaction,
     }
     bool decoded = kv_decode(kv, part->data, part->size, &command, &count);
     ASSERT(decoded);
+    u32 limit = load_u32(part->data + 4);
     size_t start = answer == NULL ? 0 : answer->size;
-    if (may_execute(transaction, bytes_wanted(kv, command, kv->arguments, count))) {
-        kv_execute(kv, command, load_u32(part->data + 4), kv->arguments, count, answer);
+    if (may_execute(transaction, bytes_wanted(kv, command, limit, kv->arguments, count))) {
+        kv_execute(kv, command, limit, kv->arguments, count, answer);
         bound_names(transaction, command, start, answer);
     } else {
         refuse(transaction, answer);
