@@ -77,6 +77,7 @@ struct clients_options {
     struct kv_history *history;        /* of the machine's changes; borrowed; NULL: none is kept */
     u32 keyspace_classes;              /* of notifications (keyspace.h), of changes of */
     u64 keyspace_from;                 /* later revisions than this */
+    struct kv_quota_view *quota;       /* borrowed; NULL: none */
     struct slow_log_bounds slow_log;
     struct tls *tls;           /* borrowed; NULL: there are no certificates, */
     enum tls_mode tls_mode;    /* and this is TLS_OFF */

@@ -186,6 +186,14 @@ u64 kv_memory_usage(u32 key_size, u32 size);
 struct kv_users_board;
 void kv_show_users(struct machine *machine, struct kv_users_board *board);
 
+/* Lets other threads read the memory quota, also of the machine that replaces this one. The view is
+ * borrowed and outlives both. Thread: the machine's. */
+struct kv_quota_view {
+    _Atomic u64 used_bytes;
+    _Atomic u64 maxmemory; /* as enforced; 0: no limit */
+};
+void kv_show_quota(struct machine *machine, struct kv_quota_view *view);
+
 /* Number of keys. Thread: the machine's. */
 u64 kv_key_count(const struct machine *machine);
 

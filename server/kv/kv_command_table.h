@@ -30,7 +30,8 @@ enum kv_flag {
     KV_GROWS = 1,    /* can enlarge the state: refused while a quota is exceeded */
     KV_NO_MULTI = 2, /* not allowed in a transaction */
     KV_SESSIONS = 4, /* uses a client session, so its encoding may name the user */
-    KV_ALL_KEYS = 8  /* needs access to every key */
+    KV_ALL_KEYS = 8, /* needs access to every key */
+    KV_RENAMES = 16  /* as KV_GROWS, if the second key is longer than the first */
 };
 
 /* What a command returns or copies beyond its arguments. A transaction has a budget for the sum. */
@@ -101,9 +102,9 @@ enum kv_cost {
       "key increment", "Increments a floating-point number by the given amount.") \
     X(COPY, "copy", 2, -1, TWO, WRITE, KV_GROWS, VALUE, 4, kv_execute_copy, \
       "source destination [DB destination-db] [REPLACE]", "Copies a value to another key.") \
-    X(RENAME, "rename", 2, 2, TWO, WRITE, 0, VALUE, 4, kv_execute_rename, \
+    X(RENAME, "rename", 2, 2, TWO, WRITE, KV_RENAMES, VALUE, 4, kv_execute_rename, \
       "key newkey", "Renames a key, overwriting the destination.") \
-    X(RENAMENX, "renamenx", 2, 2, TWO, WRITE, 0, VALUE, 4, kv_execute_renamenx, \
+    X(RENAMENX, "renamenx", 2, 2, TWO, WRITE, KV_RENAMES, VALUE, 4, kv_execute_renamenx, \
       "key newkey", "Renames a key if the destination does not exist.") \
     X(UNLINK, "unlink", 1, -1, EACH, WRITE, 0, SMALL, 4, kv_execute_del, \
       "key [key ...]", "Deletes keys; an alias of DEL.") \
@@ -171,7 +172,10 @@ enum kv_cost {
       "Binds an existing key to a session, so that it is deleted when the session ends.") \
     X(RAFT_USER, "raft.user", 2, -1, NONE, ADMIN, KV_NO_MULTI, SMALL, 5, kv_execute_user, \
       "SET|SEED|DELETE name [word ...]", \
-      "Internal form of ACL SETUSER and ACL DELUSER; use those instead.")
+      "Internal form of ACL SETUSER and ACL DELUSER; use those instead.") \
+    X(RAFT_MAXMEMORY, "raft.maxmemory", 1, 1, NONE, ADMIN, KV_NO_MULTI, SMALL, 7, \
+      kv_execute_maxmemory, \
+      "bytes|AUTO", "Internal form of CONFIG SET maxmemory; use that instead.")
 /* clang-format on */
 
 #endif

@@ -97,7 +97,9 @@ bool kv_command_grows(const struct kv_command_info *info, const struct kv_argume
 {
     struct kv_do call;
     if (info->command == KV_RAFT_DO && kv_do_parse(arguments, count, &call) == NULL)
-        info = call.info;
+        return kv_command_grows(call.info, call.arguments, call.count);
+    if ((info->flags & KV_RENAMES) != 0)
+        return count == 2 && arguments[1].size > arguments[0].size;
     return (info->flags & KV_GROWS) != 0;
 }
 

@@ -34,6 +34,8 @@ static void execute_first(const struct execution *execution, const struct kv_do 
                           struct kv_session *session)
 {
     struct kv *kv = execution->kv;
+    if (!kv_admit(kv, call->info->command, call->arguments, call->count, execution->answer))
+        return; /* the sequence number stays unused */
     struct buffer unheard;
     buffer_init(&unheard);
     struct buffer *to = execution->answer != NULL ? execution->answer : &unheard;

@@ -30,6 +30,9 @@ static struct machine *kv_create_empty(const struct machine *machine);
 static bool kv_tidy(struct machine *machine);
 static void kv_replace(struct machine *machine, struct machine *old);
 static u64 kv_work(struct machine *machine);
+static void kv_set_quota(struct machine *machine, const struct machine_context *context,
+                         const struct quota *quota);
+static struct quota_usage kv_usage(const struct machine *machine);
 static const char *kv_name(const u8 *data, size_t size);
 
 static const struct machine_ops kv_ops = {.apply = kv_apply,
@@ -46,6 +49,8 @@ static const struct machine_ops kv_ops = {.apply = kv_apply,
                                           .items = kv_key_count,
                                           .name = kv_name,
                                           .can_grow = kv_can_grow,
+                                          .set_quota = kv_set_quota,
+                                          .usage = kv_usage,
                                           .snapshot_begin = kv_snapshot_begin,
                                           .snapshot_next = kv_snapshot_next,
                                           .snapshot_end = kv_snapshot_end,
@@ -77,6 +82,11 @@ void kv_keep_history(struct machine *machine, struct kv_history *history)
     kv_of(machine)->history_next = history;
 }
 
+void kv_show_quota(struct machine *machine, struct kv_quota_view *view)
+{
+    kv_of(machine)->quota.view = view;
+}
+
 void kv_show_users(struct machine *machine, struct kv_users_board *board)
 {
     kv_of(machine)->board = board;
@@ -86,6 +96,7 @@ static void kv_applied(struct machine *machine, u64 index)
 {
     struct kv *kv = kv_of(machine);
     kv_users_board_show(kv->board, kv->users);
+    kv_quota_publish(&kv->quota);
     if (kv->history != NULL) {
         kv_history_publish(kv->history, index);
     } else if (kv->history_next != NULL) {
@@ -99,6 +110,7 @@ static struct machine *kv_create_empty(const struct machine *machine)
     struct machine *empty = kv_create();
     kv_keep_history(empty, kv_of_const(machine)->history_next);
     kv_show_users(empty, kv_of_const(machine)->board);
+    kv_show_quota(empty, kv_of_const(machine)->quota.view);
     kv_set_seed(empty, kv_of_const(machine)->seed_next);
     return empty;
 }
@@ -148,11 +160,31 @@ static void kv_replace(struct machine *machine, struct machine *old_machine)
     free_shell(old);
 }
 
+static void begin_entry(struct kv *kv, const struct machine_context *context)
+{
+    kv->now = *context;
+    if (context->level < KV_LEVEL_QUOTAS)
+        kv->quota.logged.advisory = true;
+}
+
+static void kv_set_quota(struct machine *machine, const struct machine_context *context,
+                         const struct quota *quota)
+{
+    struct kv *kv = kv_of(machine);
+    begin_entry(kv, context);
+    kv->quota.logged = *quota;
+}
+
+static struct quota_usage kv_usage(const struct machine *machine)
+{
+    return kv_quota_usage(&kv_of_const(machine)->quota);
+}
+
 static void kv_apply(struct machine *machine, const struct machine_context *context, const u8 *data,
                      size_t size, struct buffer *answer)
 {
     struct kv *kv = kv_of(machine);
-    kv->now = *context;
+    begin_entry(kv, context);
     kv_lives_end(kv, KV_END_EACH_COMMAND);
     kv_end_due_sessions(kv);
     if (kv_transaction_is(data, size)) {
@@ -166,7 +198,9 @@ static void kv_apply(struct machine *machine, const struct machine_context *cont
         value_error(answer, "ERR the committed bytes are no command");
         return;
     }
-    if (kv_knows(kv, kv_encoding_level(data), answer))
+    /* RAFT.DO checks the quotas itself: a retry must get its cached reply. */
+    if (kv_knows(kv, kv_encoding_level(data), answer) &&
+        (command == KV_RAFT_DO || kv_admit(kv, command, kv->arguments, count, answer)))
         kv_execute(kv, command, load_u32(data + 4), kv->arguments, count, answer);
     (void)kv_garbage_free(kv, KV_GARBAGE_EACH_COMMAND);
 }
@@ -174,7 +208,7 @@ static void kv_apply(struct machine *machine, const struct machine_context *cont
 static void kv_pass_time(struct machine *machine, const struct machine_context *context)
 {
     struct kv *kv = kv_of(machine);
-    kv->now = *context;
+    begin_entry(kv, context);
     kv_lives_end(kv, KV_END_EACH_TICK);
     kv_end_due_sessions(kv);
 }
@@ -329,7 +363,8 @@ static u64 kv_digest(const struct machine *machine)
 {
     const struct kv *kv = kv_of_const(machine);
     u64 users = kv->users != NULL ? kv->users->digest : 0;
-    return kv_hash_pair(kv->digest_sum + kv->sessions.digest + users, kv->count);
+    return kv_hash_pair(kv->digest_sum + kv->sessions.digest + users + kv_quota_digest(&kv->quota),
+                        kv->count);
 }
 
 u64 kv_key_count(const struct machine *machine)

@@ -176,11 +176,15 @@ bool kv_restore_end(struct machine *machine)
     struct kv_restoring *restoring = &kv->restoring;
     bool right = !restoring->failed && restoring->head_read && restoring->pending.size == 0 &&
                  kv->count == restoring->count && kv->digest_sum == restoring->digest_sum;
-    bool with_lives = restoring->with_lives;
+    u32 level = restoring->with_lives ? KV_LEVEL_LIVES : 0;
+    if (restoring->with_quota)
+        level = KV_LEVEL_QUOTAS;
+    else
+        kv->quota.logged.advisory = true;
     buffer_deinit(&restoring->pending);
     *restoring = (struct kv_restoring){.failed = !right};
     kv->table_keys_expected = 0;
     kv->work = 0; /* nobody waited for that */
-    kv->now = (struct machine_context){.level = with_lives ? KV_LEVEL_LIVES : 0};
+    kv->now = (struct machine_context){.level = level};
     return right;
 }

@@ -9,6 +9,7 @@
  *   2 clients' sessions: kv_sessions.h
  *   3 users: kv_users.h
  *   4 whose the sessions are: kv_sessions.h
+ *   5 quotas, always present from KV_LEVEL_QUOTAS on: u64 maxmemory, struct quota (common/quota.h)
  *
  * A kind that is not known makes the state one that cannot be read: it would be lost. */
 #include "server/kv/kv_snapshot.h"
@@ -34,7 +35,8 @@ enum section_kind {
     SECTION_REMOVALS = 1,
     SECTION_SESSIONS = 2,
     SECTION_USERS = 3,
-    SECTION_OWNERS = 4
+    SECTION_OWNERS = 4,
+    SECTION_QUOTA = 5
 };
 
 struct section {
@@ -116,12 +118,34 @@ static bool read_users(struct kv *kv, const u8 *data, size_t size)
     return kv->users != NULL;
 }
 
+/* ---- quotas ---- */
+
+static void write_quota(const struct kv *kv, struct buffer *to)
+{
+    u8 bytes[8 + QUOTA_SIZE];
+    if (kv->now.level < KV_LEVEL_QUOTAS)
+        return;
+    store_u64(bytes, kv->quota.maxmemory);
+    quota_encode(&kv->quota.logged, bytes + 8);
+    buffer_append(to, bytes, sizeof(bytes));
+}
+
+static bool read_quota(struct kv *kv, const u8 *data, size_t size)
+{
+    if (size < 8)
+        return false;
+    kv->restoring.with_quota = true;
+    kv->quota.maxmemory = load_u64(data);
+    return quota_decode(data + 8, size - 8, &kv->quota.logged);
+}
+
 /* ---- all of them ---- */
 
 static const struct section sections[] = {{SECTION_REMOVALS, write_removals, read_removals},
                                           {SECTION_SESSIONS, write_sessions, read_sessions},
                                           {SECTION_USERS, write_users, read_users},
-                                          {SECTION_OWNERS, write_owners, read_owners}};
+                                          {SECTION_OWNERS, write_owners, read_owners},
+                                          {SECTION_QUOTA, write_quota, read_quota}};
 
 _Static_assert(CONTENTS_SIZE_MAX + ARRAY_LENGTH(sections) * FIXED_SIZE_MAX <= KV_SECTIONS_SIZE_MAX,
                "a state that reaches all its limits at once must fit in a snapshot");

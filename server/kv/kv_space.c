@@ -51,6 +51,18 @@ struct kv_item *kv_find(struct kv *kv, const struct kv_argument *key, u64 hash)
 
 /* ---- items that come and go ---- */
 
+static u64 logical_size(const struct kv_item *item)
+{
+    return item == NULL ? 0 : (u64)item->key_size + item->size + KV_KEY_OVERHEAD;
+}
+
+/* The value has changed in place. */
+static void resize_item(struct kv *kv, struct kv_item *item, u32 size)
+{
+    kv->quota.used_bytes += (u64)size - item->size;
+    item->size = size & INT32_MAX;
+}
+
 static void add_item(struct kv *kv, u64 hash, struct kv_item *item)
 {
     if (kv_garbage_is_any(kv))
@@ -178,6 +190,7 @@ static void put_item(struct kv *kv, u64 hash, struct kv_item *old, struct kv_ite
                      u64 value_hash, u64 due_ms)
 {
     const struct kv_argument key = {item->data, item->key_size};
+    kv->quota.used_bytes += logical_size(item) - logical_size(old);
     live(kv, old, item, due_ms);
     note_written(kv, old, item, XXH3_64bits(key.data, key.size), value_hash);
     if (old == NULL) {
@@ -246,7 +259,7 @@ static void put_small(struct kv *kv, const struct kv_argument *key, u64 hash, st
         put_item(kv, hash, item, target, value_hash, due_ms);
         return;
     }
-    item->size = size & INT32_MAX;
+    resize_item(kv, item, size);
     live(kv, item, item, due_ms);
     note_written(kv, item, item, XXH3_64bits(key->data, key->size), value_hash);
 }
@@ -318,7 +331,7 @@ void kv_put_block(struct kv *kv, const struct kv_argument *key, u64 hash, struct
         return;
     }
     block_release(value->block); /* the item has its own reference */
-    item->size = value->size & INT32_MAX;
+    resize_item(kv, item, value->size);
     note_written(kv, item, item, XXH3_64bits(key->data, key->size), value->hash);
 }
 
@@ -344,6 +357,7 @@ void kv_remove(struct kv *kv, struct kv_item *item, u64 hash)
         kv_snapshot_note_moved(kv, kv_table_of(hash));
     note_removed(kv, item);
     kv->count--;
+    kv->quota.used_bytes -= logical_size(item);
     kv->digest_sum -= item->digest;
     if (kv->history != NULL)
         note_change(kv, kv->executing == KV_NONE ? KV_CHANGE_ENDED : KV_CHANGE_REMOVED, item,
@@ -367,6 +381,7 @@ void kv_clear(struct kv *kv)
         kv_note_work(kv, sizeof(*kv->tables));
         kv_sessions_unbind_all(&kv->sessions);
         kv->count = 0;
+        kv->quota.used_bytes = 0;
         kv->digest_sum = 0;
         if (kv->now.level >= KV_LEVEL_LIVES)
             kv->cleared = kv->now.id.index;

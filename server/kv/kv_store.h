@@ -26,6 +26,7 @@
 #include "server/kv/kv_dues.h"
 #include "server/kv/kv_history.h"
 #include "server/kv/kv_item.h"
+#include "server/kv/kv_quota.h"
 #include "server/kv/kv_sessions.h"
 #include "server/kv/kv_table.h"
 #include "server/kv/kv_users.h"
@@ -96,6 +97,7 @@ struct kv_taking {
 struct kv_restoring {
     bool head_read;
     bool with_lives; /* it has the form of level KV_LEVEL_LIVES */
+    bool with_quota; /* and of KV_LEVEL_QUOTAS */
     bool failed;
     u64 count; /* what its head says */
     u64 digest_sum;
@@ -115,6 +117,7 @@ struct kv {
     u64 removed[KV_REMOVED_GROUPS];
     u32 epoch; /* number of snapshots begun */
     struct kv_taking taking;
+    struct kv_quota quota;
     struct kv_restoring restoring;
     struct kv_sessions sessions;      /* of clients */
     struct kv_users *users;           /* who may do what; NULL: nobody has said anything yet */
@@ -315,6 +318,9 @@ bool kv_command_takes(const struct kv_command_info *info, u32 count);
 /* Executes a decoded command; `limit` came with it, `answer` may be NULL. */
 void kv_execute(struct kv *kv, enum kv_command command, u32 limit,
                 const struct kv_argument *arguments, u32 count, struct buffer *answer);
+/* Whether the quotas allow this command. If not, replies with an error. */
+bool kv_admit(const struct kv *kv, enum kv_command command, const struct kv_argument *arguments,
+              u32 count, struct buffer *answer);
 /* Executes what kv_transaction_is. */
 void kv_execute_transaction(struct kv *kv, const u8 *data, size_t size, struct buffer *answer);
 

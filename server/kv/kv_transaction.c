@@ -72,7 +72,7 @@ bool kv_transaction_next(const u8 *data, size_t size, size_t *at, struct kv_argu
 static bool encoding_grows(const u8 *data, size_t size)
 {
     enum kv_command command;
-    struct kv_argument arguments[3]; /* up to the name of RAFT.DO's command */
+    struct kv_argument arguments[5]; /* enough for a RENAME inside RAFT.DO */
     int count = kv_command_decode(data, size, &command, arguments, ARRAY_LENGTH(arguments));
     return count >= 0 && kv_command_grows(kv_command_info(command), arguments, (u32)count);
 }
@@ -383,6 +383,11 @@ void kv_execute_transaction(struct kv *kv, const u8 *data, size_t size, struct b
     /* An older server rejects the whole transaction if it cannot decode one part. */
     if (!kv_knows(kv, transaction.level, answer))
         return;
+    const char *error = kv_quota_error(&kv->quota);
+    if (error != NULL && kv_can_grow(data, size)) {
+        value_error(answer, "%s", error);
+        return;
+    }
     if (!may_begin(kv, &transaction)) {
         value_null_array(answer);
         return;

@@ -54,6 +54,7 @@ struct mailraft {
     struct publications publications;
     struct kv_history *history;   /* NULL: none is kept */
     struct kv_users_board *users; /* NULL: the machine is the program's own */
+    struct kv_quota_view quota;
     struct server *server;
     struct tls *tls; /* NULL: there are no certificates */
     struct peers *peers;

@@ -9,6 +9,7 @@
 #include "common/clock.h"
 #include "common/credentials.h"
 #include "common/memory.h"
+#include "common/memory_limit.h"
 #include "common/rng.h"
 #include "server/kv/kv_history.h"
 #include "server/kv/kv_users.h"
@@ -137,8 +138,10 @@ static enum error_code open_server(struct mailraft *server, struct error *error)
             return code;
         world.trace = &server->trace.trace;
     }
+    u64 memory_bytes = memory_limit_bytes();
     struct server_options options;
     mutex_lock(&server->settings.lock);
+    server->settings.memory_bytes = memory_bytes;
     settings_server_options(&server->settings, rng_entropy(), &options);
     u64 history_bytes = server->settings.values.watch_history_bytes;
     mutex_unlock(&server->settings.lock);
@@ -150,6 +153,7 @@ static enum error_code open_server(struct mailraft *server, struct error *error)
         kv_keep_history(machine, server->history);
         server->users = kv_users_board_create();
         kv_show_users(machine, server->users);
+        kv_show_quota(machine, &server->quota);
     }
     code = server_create(&options, &world, machine, &server->server, error);
     return code == ERROR_NONE ? opening_check(server, error) : code;
@@ -200,6 +204,7 @@ static enum error_code open_clients(struct mailraft *server, struct error *error
     options.agreed = &server->limits;
     options.history = server->history;
     options.users = server->users;
+    options.quota = &server->quota;
     options.rescue.is_set =
         server->data != NULL && rescue_take(server->data, &options.rescue.digest);
     if (options.rescue.is_set)

@@ -51,6 +51,7 @@ static enum error_code apply(struct salvage *salvage, const struct entry *entry)
     case ENTRY_NOOP:
     case ENTRY_COMMAND:
     case ENTRY_SESSION:
+    case ENTRY_QUOTA:
         apply_unheard(salvage->machine, &salvage->head.sessions, members, entry);
         return ERROR_NONE;
     case ENTRY_CONFIGURATION:

@@ -16,6 +16,7 @@
 #define MAILRAFT_MACHINE_MACHINE_H
 
 #include "common/bytes.h"
+#include "common/quota.h"
 #include "common/types.h"
 
 struct machine;
@@ -99,6 +100,10 @@ struct machine_ops {
     const char *(*name)(const u8 *command, size_t size);
     /* Whether this command can enlarge the state. May be NULL: any command can. Thread: any. */
     bool (*can_grow)(const u8 *command, size_t size);
+    /* Applies an ENTRY_QUOTA, and reports the size of the state. Both may be NULL: no quotas. */
+    void (*set_quota)(struct machine *machine, const struct machine_context *context,
+                      const struct quota *quota);
+    struct quota_usage (*usage)(const struct machine *machine);
 
     /* From here to snapshot_end the machine keeps the state of this moment readable, while commands
      * go on changing it. At most one at a time. Costs nothing by itself. */

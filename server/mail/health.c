@@ -149,6 +149,23 @@ static void judge_room(const struct server_status *status, const struct health_w
             quantity_format_bytes(world->log_file_bytes, next));
 }
 
+/* Only a warning, even above the quota: clients must still reach the server to delete keys. */
+static void judge_memory(const struct server_status *status, struct health *health)
+{
+    u64 quota = status->raft_memory_quota_bytes;
+    u64 used = status->raft_state_bytes;
+    const char *advice = "delete keys or raise maxmemory";
+    if (quota == 0 || used < quota - quota / 5)
+        return;
+    if (strcmp(status->raft_memory_quota_source, "advisory") == 0)
+        advice = "an upgraded cluster does not enforce it; set maxmemory";
+    else if (used > quota)
+        advice = "writes that add data get -OOM; delete keys or raise maxmemory";
+    COMPLAIN(health, HEALTH_MEMORY,
+             "the data uses %" PRIu64 "%% of the memory quota of %" PRIu64 " bytes: %s",
+             used * 100 / quota, quota, advice);
+}
+
 static void judge_clock(const struct server_status *status, struct health *health)
 {
     u64 rate_ppm = status->raft_clock_rate_ppm;
@@ -223,6 +240,7 @@ void health_judge(const struct server_status *status, const struct health_world 
         judge_leader(status, world, health);
         judge_applied(status, health);
         judge_room(status, world, health);
+        judge_memory(status, health);
         judge_clock(status, health);
         judge_identities(status, health);
         judge_members(status, world->written, health);

@@ -12,17 +12,18 @@
 #include "server/rules/configuration.h"
 
 /* X(name, word, whether a server that fails it cannot serve clients as it should) */
-#define HEALTH_CHECKS(X)               \
-    X(THREAD, "thread", true)          \
-    X(DISK, "disk", true)              \
-    X(LEADER, "leader", true)          \
-    X(APPLIED, "applied", true)        \
-    X(ROOM, "room", true)              \
-    X(CLOCK, "clock", false)           \
-    X(VOTE, "vote", false)             \
-    X(RECOGNISED, "recognised", false) \
-    X(MEMBERS, "members", false)       \
-    X(CERTIFICATE, "certificate", false)
+#define HEALTH_CHECKS(X)                 \
+    X(THREAD, "thread", true)            \
+    X(DISK, "disk", true)                \
+    X(LEADER, "leader", true)            \
+    X(APPLIED, "applied", true)          \
+    X(ROOM, "room", true)                \
+    X(CLOCK, "clock", false)             \
+    X(VOTE, "vote", false)               \
+    X(RECOGNISED, "recognised", false)   \
+    X(MEMBERS, "members", false)         \
+    X(CERTIFICATE, "certificate", false) \
+    X(MEMORY, "memory", false)
 
 enum health_kind {
 #define X(name, word, serves) HEALTH_##name,

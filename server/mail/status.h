@@ -71,6 +71,10 @@ enum status_part {
     X(GAUGE, raft_parked_commands, STATUS_PLAIN, STATUS_SERVER)           \
     X(HEX, raft_machine_digest, STATUS_PLAIN, STATUS_SERVER)              \
     X(GAUGE, machine_keys, STATUS_PLAIN, STATUS_SERVER)                   \
+    X(GAUGE, raft_state_bytes, STATUS_BYTES, STATUS_SERVER)               \
+    X(GAUGE, raft_memory_quota_bytes, STATUS_BYTES, STATUS_SERVER)        \
+    X(WORD, raft_memory_quota_source, STATUS_PLAIN, STATUS_SERVER)        \
+    X(GAUGE, raft_disk_quota_bytes, STATUS_BYTES, STATUS_SERVER)          \
     X(GAUGE, raft_commit_index, STATUS_PLAIN, STATUS_SERVER)              \
     X(GAUGE, raft_known_commit_index, STATUS_PLAIN, STATUS_SERVER)        \
     X(GAUGE, raft_trails_ms, STATUS_MS, STATUS_SERVER)                    \

@@ -94,6 +94,9 @@ static mailraft_AppendReply append_reply_to_wire(const struct append_reply *repl
         .repairing = reply->repairing,
         .full = reply->full,
         .non_voter = reply->non_voter,
+        .memory_bytes = reply->capacity.memory_bytes,
+        .maxmemory = reply->capacity.maxmemory,
+        .disk_bytes = reply->capacity.disk_bytes,
         .readmitted = reply->readmitted,
     };
 }
@@ -279,6 +282,7 @@ static enum error_code append_reply_from_wire(const mailraft_AppendReply *wire,
         .round = wire->round,
         .promised = wire->promised,
         .repairing = wire->repairing,
+        .capacity = {wire->memory_bytes, wire->maxmemory, wire->disk_bytes},
         .full = wire->full,
         .non_voter = wire->non_voter,
         .readmitted = wire->readmitted,

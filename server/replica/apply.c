@@ -104,6 +104,7 @@ void apply_unheard(struct machine *machine, struct sessions *sessions,
 {
     struct machine_context context = context_of(members, entry);
     struct admitted admitted;
+    struct quota quota;
     switch (entry->type) {
     case ENTRY_NOOP:
         if (machine->ops->pass_time != NULL)
@@ -114,6 +115,11 @@ void apply_unheard(struct machine *machine, struct sessions *sessions,
             break;
         context = context_of_command(members, entry, &admitted);
         machine->ops->apply(machine, &context, entry->payload, entry->payload_size, NULL);
+        break;
+    case ENTRY_QUOTA:
+        if (machine->ops->set_quota != NULL &&
+            quota_decode(entry->payload, entry->payload_size, &quota))
+            machine->ops->set_quota(machine, &context, &quota);
         break;
     case ENTRY_SESSION:
         sessions_register(sessions, members, entry);
@@ -257,8 +263,20 @@ static bool apply_row(struct server *server, struct leader_pending *lead, struct
     return true;
 }
 
+static void note_usage(struct server *server)
+{
+    struct quota_usage *usage = &server->raft.usage;
+    u64 before = usage->memory_bytes;
+    *usage = server->machine->ops->usage(server->machine);
+    if (usage->memory_bytes != before)
+        REPORT(server->world.report, REPORT_INFO, "server", "maxmemory is %llu bytes (source: %s)",
+               (unsigned long long)usage->memory_bytes, usage->memory_source);
+}
+
 void server_note_applied(struct server *server)
 {
+    if (server->machine->ops->usage != NULL)
+        note_usage(server);
     if (server->machine->ops->applied != NULL)
         server->machine->ops->applied(server->machine, server->raft.last_applied);
 }

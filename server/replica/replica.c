@@ -36,6 +36,8 @@ void server_apply_options(struct server *server)
     raft->election_timeout_ns_max = server->options.election_timeout_ns_max;
     raft->heartbeat_ns = server->options.heartbeat_ns;
     raft->lease_ns = server->options.read_lease_ns;
+    raft->capacity.memory_bytes = server->options.memory_bytes;
+    raft->capacity.maxmemory = server->options.maxmemory;
     raft->message_bytes_max = server->options.message_bytes_max;
     raft->window_bytes_max = server->options.window_bytes_max;
     raft->round_bytes_max = server->options.round_bytes_max;

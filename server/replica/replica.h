@@ -55,6 +55,8 @@ struct server_options {
     u64 election_timeout_ns_min;
     u64 election_timeout_ns_max;
     u64 heartbeat_ns;
+    u64 memory_bytes; /* as in struct capacity */
+    u64 maxmemory;
     u64 read_lease_ns;         /* reads without a round (rules/read_lease.h); 0: none */
     u64 leader_wait_ns;        /* how long a command waits for a leader to be known */
     u64 forward_timeout_ns;    /* how long a forwarded command waits for its answer */

@@ -2,6 +2,7 @@
 #include "server/roles/serve.h"
 
 #include "server/rules/identities.h"
+#include "server/rules/quota.h"
 #include "server/rules/read_lease.h"
 #include "server/rules/ticks.h"
 
@@ -73,6 +74,8 @@ u64 serve_settle(struct raft *raft, struct leadership *leadership, const struct 
         index = identities_settle(raft, leadership);
     if (index == 0)
         index = membership_settle(raft, leadership, now_ns);
+    if (index == 0)
+        index = quota_settle(raft, leadership);
     return index != 0 ? index : ticks_settle(raft, leadership);
 }
 
@@ -80,7 +83,8 @@ u64 serve_next_ns(const struct raft *raft, const struct leadership *leadership,
                   const struct transfer *transfer)
 {
     bool appends = !transfer_goes_on(transfer);
-    bool is_due = membership_is_due(raft, leadership) || identities_must_register(raft, leadership);
+    bool is_due = membership_is_due(raft, leadership) ||
+                  identities_must_register(raft, leadership) || quota_is_due(raft, leadership);
     if ((appends && is_due) || transfer_must_part(raft, transfer))
         return 0;
     u64 next_ns = u64_min(u64_min(leadership_next_heartbeat_ns(raft, leadership),

@@ -159,6 +159,7 @@ bool append_entries(struct raft *raft, const struct message *request, u64 room_b
     read_lease_promise(raft, append, now_ns, answer);
     answer->full = raft_is_full(raft);
     answer->repairing = raft->acked_through.index != 0;
+    answer->capacity = raft->capacity;
     answer->non_voter = raft->trust.own.non_voter;
     answer->readmitted = raft->trust.own.readmitted;
     if (!prev_matches(raft, append->prev, answer)) {

@@ -99,7 +99,7 @@ bool records_check(const u8 *data, size_t size, u64 first, u32 count, const char
 
 bool entry_type_known(u8 type)
 {
-    return type >= ENTRY_NOOP && type <= ENTRY_SESSION;
+    return type >= ENTRY_NOOP && type <= ENTRY_QUOTA;
 }
 
 const char *entry_type_word(enum entry_type type)
@@ -115,6 +115,8 @@ const char *entry_type_word(enum entry_type type)
         return "feature";
     case ENTRY_SESSION:
         return "session";
+    case ENTRY_QUOTA:
+        return "quota";
     }
     return "unknown";
 }

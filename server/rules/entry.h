@@ -30,7 +30,8 @@ enum entry_type {
     ENTRY_CONFIGURATION = 2, /* payload: configuration.h */
     ENTRY_COMMAND = 3,       /* payload: the machine's */
     ENTRY_FEATURE = 4,       /* payload: configuration.h; changes the level in force */
-    ENTRY_SESSION = 5        /* payload: sessions.h; a server's start is registered */
+    ENTRY_SESSION = 5,       /* payload: sessions.h; a server's start is registered */
+    ENTRY_QUOTA = 6          /* payload: common/quota.h */
 };
 
 enum {

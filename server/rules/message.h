@@ -10,6 +10,7 @@
 #define MAILRAFT_RULES_MESSAGE_H
 
 #include "common/bytes.h"
+#include "common/quota.h"
 #include "common/types.h"
 #include "server/rules/identity.h"
 
@@ -80,6 +81,8 @@ struct append_reply {
     bool repairing; /* its log lost entries that it had acknowledged, and knows it (raft.h) */
     bool non_voter; /* it knows that it is unrecognised (trust.h): this is to count nowhere */
     u64 readmitted; /* the newest readmission that it has fulfilled (trust.h) */
+
+    struct capacity capacity; /* the sender's (quota.h) */
 };
 
 /* INSTALL_SNAPSHOT [InstallSnapshot arguments, Figure 13, §7]. A piece of the snapshot's file is in

@@ -124,6 +124,9 @@ struct raft {
     u64 newest_order;             /* number of the newest order to a job; 0: none yet */
     struct streams streams;       /* what it has taken of others' writes, when it last led */
 
+    struct capacity capacity; /* this server's (quota.h) */
+    struct quota_usage usage; /* the state machine's, as of last_applied */
+
     /* The disk, looked at between messages. */
     u64 room_bytes;    /* of records that it can take before it is full; UINT64_MAX: not known */
     u64 refused_bytes; /* of the next entry, when there was no room for it; 0: there was */

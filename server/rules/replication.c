@@ -54,6 +54,7 @@ void leadership_begin(struct raft *raft, struct leadership *leadership, u64 now_
     leadership->began_ns = now_ns;
     leadership->base_time_ns = log_time_at(&raft->log, raft->log.last_index);
     leadership->tick_index = 0;
+    leadership->quota_index = 0;
     leadership->round = 0;
     leadership->round_due = false;
     leadership->hands_over = false;
@@ -382,6 +383,10 @@ void replicate_reply(struct raft *raft, struct progress *progress, const struct 
     read_lease_answered(progress, answer);
     progress->full = answer->full;
     progress->repairing = answer->repairing;
+    if (answer->result != APPEND_REFUSED_TERM) { /* that reply carries no report */
+        progress->capacity = answer->capacity;
+        progress->capacity_known = true;
+    }
     switch (answer->result) {
     case APPEND_ACCEPTED:
         /* Never more than we sent: whatever the peer says, it can hold no entry we do not. */

@@ -87,6 +87,8 @@ struct progress {
     u64 parting_call; /* messages from this one on tell it that; 0: none has gone out yet */
     bool stranger;    /* it had left before, and has asked for votes since */
     bool parted;      /* it has answered one of them: it knows, and is forgotten when it is gone */
+    bool capacity_known; /* it has reported to this leader */
+    struct capacity capacity;
     struct catch_up catch_up;
     /* SNAPSHOT: */
     struct snapshot_name snapshot; /* what it is being sent */
@@ -108,6 +110,7 @@ struct leadership {
     u64 began_ns;
     u64 base_time_ns;      /* of the last entry that the log held then */
     u64 tick_index;        /* of the newest tick (ticks.h); 0: there was none */
+    u64 quota_index;       /* of the newest quota entry (quota.h); 0: none */
     u64 uncommitted_bytes; /* of the records behind commit_index */
     u64 first_index;       /* of this term's first entry; reads wait until it is committed */
     u64 registered_index;  /* of the newest registration that it has appended; 0: none */

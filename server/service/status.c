@@ -32,6 +32,11 @@ static void take_server(const struct server *server, struct server_status *statu
     status->raft_answers_lost = server->answers_lost;
     status->raft_machine_digest = machine->digest(server->machine);
     status->machine_keys = machine->items != NULL ? machine->items(server->machine) : 0;
+    const struct quota_usage *usage = &server->raft.usage;
+    status->raft_state_bytes = usage->used_bytes;
+    status->raft_memory_quota_bytes = usage->memory_bytes;
+    status->raft_memory_quota_source = usage->supported ? usage->memory_source : "none";
+    status->raft_disk_quota_bytes = usage->quota.disk_bytes;
 }
 
 /* Lines for people and of the trace that nobody took in time. */

@@ -81,6 +81,10 @@ static const struct config_key keys[] = {
      "client connections at a time"},
     {"max-clients-per-address", CONFIG_U64, 0, AT(max_host_clients), 0, 1000000, "0", NULL,
      "the same of one address, or of one IPv6 network of 64 bits; 0: no bound of its own"},
+    {"maxmemory", CONFIG_LINE, CONFIG_RUNTIME, 0, 0, 0, NULL, NULL,
+     "data size above which growing writes get -OOM; 0: no limit; auto: derived from memory"},
+    {"maxmemory-policy", CONFIG_LINE, CONFIG_RUNTIME, 0, 0, 0, NULL, NULL,
+     "only noeviction is supported"},
     {"max-key-bytes", CONFIG_BYTES, 0, AT(max_key_bytes), 1, 16 * MIB, "64KiB", NULL,
      "largest key"},
     {"max-value-bytes", CONFIG_BYTES, 0, AT(max_value_bytes), 1, 32 * MIB, "8MiB", NULL,
@@ -199,6 +203,14 @@ static void format(const struct config_key *key, const struct settings_values *v
     }
     if (strcmp(key->name, "notify-keyspace-events") == 0) {
         keyspace_classes_format(values->keyspace_classes, text);
+        return;
+    }
+    if (strcmp(key->name, "maxmemory") == 0) {
+        maxmemory_format(values->maxmemory, text);
+        return;
+    }
+    if (strcmp(key->name, "maxmemory-policy") == 0) {
+        buffer_append_string(text, "noeviction");
         return;
     }
     if (strcmp(key->name, "slowlog-log-slower-than") == 0) {
@@ -338,6 +350,8 @@ void settings_server_options(const struct settings *settings, u64 seed,
         .election_timeout_ns_max = values->election_timeout.high,
         .heartbeat_ns = values->heartbeat,
         .read_lease_ns = values->read_lease,
+        .memory_bytes = settings->memory_bytes,
+        .maxmemory = values->maxmemory,
         .leader_wait_ns = values->leader_wait,
         .forward_timeout_ns = values->forward_timeout,
         .message_bytes_max = values->message_bytes,
@@ -393,6 +407,8 @@ static u32 config_get(void *context, const char *pattern, struct buffer *to)
         const struct config_key *key = &keys[i];
         if (!has_value(key) || !kv_glob_match_word(&wanted, key->name))
             continue;
+        if (strcmp(key->name, "maxmemory") == 0)
+            continue; /* the client port reports the replicated value */
         buffer_clear(&text);
         format(key, &settings->values, &text);
         value_string(to, key->name);

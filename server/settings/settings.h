@@ -52,6 +52,7 @@ struct settings_values {
     u64 max_answer_bytes;
     u64 client_input_bytes;
     u64 client_output_bytes;
+    u64 maxmemory; /* common/quota.h */
     u64 clients_memory_bytes;
     u64 client_stall_timeout;
     u64 watch_history_bytes;
@@ -80,6 +81,8 @@ struct settings_values {
 };
 
 struct settings {
+    u64 memory_bytes; /* available to the process when the server started; 0: unknown */
+
     struct mutex lock;
     struct settings_values values; /* Guarded by lock once the server runs. */
     struct configuration reread;   /* the `server` lines, when the file was read again; none: as

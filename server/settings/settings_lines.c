@@ -134,6 +134,21 @@ static enum error_code take_keyspace_classes(struct settings_values *values,
 }
 
 /* `slowlog-log-slower-than 10000` */
+static enum error_code take_maxmemory(struct settings_values *values,
+                                      const struct config_line *line, struct error *error)
+{
+    if (line->count != 2 || !maxmemory_parse(line->words[1], &values->maxmemory))
+        return error_set(error, ERROR_CONFIG, MAXMEMORY_SYNTAX);
+    return ERROR_NONE;
+}
+
+static enum error_code take_policy(const struct config_line *line, struct error *error)
+{
+    if (line->count != 2 || strcasecmp(line->words[1], "noeviction") != 0)
+        return error_set(error, ERROR_CONFIG, MAXMEMORY_NO_EVICTION);
+    return ERROR_NONE;
+}
+
 static enum error_code take_slow(struct settings_values *values, const struct config_line *line,
                                  struct error *error)
 {
@@ -183,6 +198,10 @@ enum error_code settings_take_line(void *context, const struct config_key *key,
         return take_faults(values, line, error);
     if (strcmp(key->name, "notify-keyspace-events") == 0)
         return take_keyspace_classes(values, line, error);
+    if (strcmp(key->name, "maxmemory") == 0)
+        return take_maxmemory(values, line, error);
+    if (strcmp(key->name, "maxmemory-policy") == 0)
+        return take_policy(line, error);
     if (strcmp(key->name, "slowlog-log-slower-than") == 0)
         return take_slow(values, line, error);
     if (strcmp(key->name, "cluster-secret") == 0)

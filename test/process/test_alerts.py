@@ -103,6 +103,14 @@ class Alerts(Watched, Case):
         self.start_server(dead, "--allow-faults")
         self.ends()
 
+    def test_the_data_nears_maxmemory(self):
+        with self.servers.wait_for_leader().client() as client:
+            client.config_set("maxmemory", 10000)
+            client.set("key", "x" * 8000)
+            self.begins("MailraftMemoryQuota")
+            client.delete("key")
+        self.ends()
+
     def test_a_disk_stalls(self):
         self.ends()
         server = self.servers.followers()[0]

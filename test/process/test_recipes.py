@@ -6,6 +6,8 @@ import sys
 import time
 import unittest
 
+import redis
+
 from cluster import CALM, TOP, Case, die_with_parent, wait_until
 
 EXAMPLES = os.path.join(TOP, "tools", "examples")
@@ -54,6 +56,22 @@ class Recipes(Case):
         wait_until("they go on", lambda: len(self.lines(path)) > count + 30)
         revisions = [int(line) for line in self.lines(path)]
         self.assertEqual(revisions, sorted(set(revisions)))
+
+    def test_a_lock_needs_a_session_of_the_same_user(self):
+        server = self.servers.followers()[0]
+        with server.client() as admin:
+            for name in ("ann", "bob"):
+                admin.execute_command("ACL", "SETUSER", name, "on", ">secret", "~*", "+@read", "+@write")
+        ann, bob = (server.client(username=name, password="secret") for name in ("ann", "bob"))
+        session = ann.execute_command("RAFT.SESSION", "OPEN")
+        take = ("SET", "lock", "mine", "NX", "SESSION", session)
+        with self.assertRaisesRegex(redis.ResponseError, "not this user's"):
+            bob.execute_command(*take)
+        with self.assertRaisesRegex(redis.ResponseError, "not this user's"):
+            bob.pipeline().execute_command(*take).execute()
+        self.assertTrue(ann.execute_command(*take))
+        ann.execute_command("RAFT.SESSION", "CLOSE", session)
+        self.assertIsNone(bob.get("lock"))
 
     def test_a_leader_election(self):
         candidates = [self.start("elect", "boss", "c%d" % first, first=first) for first in range(3)]

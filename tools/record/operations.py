@@ -33,6 +33,9 @@ def options(words, flags):
         word = words.pop(0)
         if word in TIMES and seconds is None and words:
             seconds = int(words.pop(0)) * TIMES[word]
+        elif word == b"SESSION" and seconds is None and words:
+            words.pop(0)
+            seconds = 0  # the session may end at any time
         elif word in flags:
             found.add(word)
         else:

@@ -45,7 +45,7 @@ static const struct local_command local_commands[] = {
      "Returns command latency histograms."},
     {"memory", -2, TAKE_READ, NEEDS_KEYS(READ, SECOND), 0, command_run_memory,
      "Estimates the memory usage of a key."},
-    {"config", -2, TAKE_STATUS, NEEDS(ADMIN), 0, command_run_config, "Reads and changes settings."},
+    {"config", -2, TAKE_WRITE, NEEDS(ADMIN), 0, command_run_config, "Reads and changes settings."},
     {"cluster", -2, TAKE_STATUS, ANY_USER, 0, command_run_cluster,
      "Describes the cluster in Redis Cluster format."},
     {"readonly", 1, TAKE_LOCAL, ANY_USER, LOCAL_INSTANT, command_run_ok,

@@ -185,8 +185,6 @@ static void write_memory(struct clients *clients, const struct server_status *st
                          "used_memory_human:%lluK\r\n"
                          "used_memory_rss:%llu\r\n"
                          "used_memory_rss_human:%lluK\r\n"
-                         "maxmemory:0\r\n"
-                         "maxmemory_policy:noeviction\r\n"
                          "client_input_bytes:%llu\r\n"
                          "client_output_bytes:%llu\r\n"
                          "clients_memory_bytes:%llu\r\n"
@@ -196,6 +194,7 @@ static void write_memory(struct clients *clients, const struct server_status *st
                          (unsigned long long)input, (unsigned long long)output,
                          (unsigned long long)atomic_load(&clients->bounds.memory),
                          (unsigned long long)clients->bounds.memory_max);
+    quota_write_info(clients, to);
 }
 
 /* Some client libraries do not speak before "loading" is 0. */

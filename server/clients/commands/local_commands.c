@@ -261,6 +261,11 @@ static u32 get_redis_parameters(const struct clients *clients, const char *patte
 {
     struct kv_argument wanted = {(const u8 *)pattern, (u32)strlen(pattern)};
     u32 count = 0;
+    if (kv_glob_match_word(&wanted, "maxmemory")) {
+        reply_string(to, "maxmemory");
+        reply_format(to, "%llu", (unsigned long long)quota_maxmemory(clients));
+        count++;
+    }
     if (kv_glob_match_word(&wanted, memory_parameter)) {
         reply_string(to, memory_parameter);
         reply_format(to, "%llu", (unsigned long long)clients->bounds.memory_max);
@@ -348,6 +353,8 @@ static void config_set(struct call *call)
         call_wrong_arity(call, "config|set");
         return;
     }
+    if (quota_config_set(call))
+        return;
     error_clear(&error);
     buffer_init(&change);
     if (take_pairs(call, &change, key, &error) == ERROR_NONE)

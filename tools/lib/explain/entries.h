@@ -2,6 +2,7 @@
 #ifndef MAILRAFT_TOOLS_RAFTDUMP_ENTRIES_H
 #define MAILRAFT_TOOLS_RAFTDUMP_ENTRIES_H
 
+#include "common/quota.h"
 #include "server/rules/sessions.h"
 #include "tools/lib/explain/commands.h"
 
@@ -34,6 +35,16 @@ static server_id takers_find(const struct takers *takers, u64 session)
     return SERVER_NONE;
 }
 
+static void describe_quota(const struct entry *entry, char what[COMMAND_TEXT_SIZE])
+{
+    struct quota quota;
+    if (quota_decode(entry->payload, entry->payload_size, &quota))
+        (void)snprintf(what, COMMAND_TEXT_SIZE,
+                       "%s %" PRIu64 ", configured %" PRIu64 ", disk %" PRIu64,
+                       quota.advisory ? "advisory" : "derived", quota.derived_bytes,
+                       quota.configured_bytes, quota.disk_bytes);
+}
+
 static void describe_configuration(const struct entry *entry, char *to, size_t to_size)
 {
     struct configuration configuration;
@@ -62,6 +73,9 @@ static void describe_entry(const struct entry *entry, char what[COMMAND_TEXT_SIZ
         if (entry->payload_size == SESSION_PAYLOAD_SIZE)
             snprintf(what, COMMAND_TEXT_SIZE, "server %" PRIu32 ", start %016" PRIx64,
                      load_u32(entry->payload), load_u64(entry->payload + 4));
+        break;
+    case ENTRY_QUOTA:
+        describe_quota(entry, what);
         break;
     case ENTRY_COMMAND:
         describe_command(entry->payload, entry->payload_size, what);

@@ -42,6 +42,14 @@ groups:
           summary: "The disk of {{ $labels.instance }} is full"
           description: "Free disk space; the server resumes automatically. Writes fail while a majority is full."
 
+      - alert: MailraftMemoryQuota
+        expr: mailraft_state_bytes / (mailraft_maxmemory_bytes > 0) >= 0.8
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The data on {{ $labels.instance }} uses at least 80% of maxmemory"
+          description: "Delete keys or raise maxmemory. Above the quota, writes that add data fail with -OOM."
+
       - alert: MailraftPeerSilent
         expr: mailraft_peer_silent_seconds > 10
         for: 30s

@@ -1,0 +1,81 @@
+/* memory_limit.c - see memory_limit.h. */
+#include "common/memory_limit.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include "common/quantity.h"
+
+static bool read_line(FILE *file, char *line, int size)
+{
+    if (fgets(line, size, file) == NULL)
+        return false;
+    line[strcspn(line, "\n")] = '\0';
+    return true;
+}
+
+static u64 read_limit(const char *path)
+{
+    char line[32];
+    u64 bytes;
+    FILE *file = fopen(path, "re");
+    if (file == NULL)
+        return UINT64_MAX;
+    bool limited = read_line(file, line, sizeof(line)) && quantity_parse_u64(line, &bytes);
+    (void)fclose(file);
+    return limited ? bytes : UINT64_MAX;
+}
+
+/* Walks up to the root, which in a container is the container's own cgroup. Truncates `group`. */
+static u64 limit_of_hierarchy(const char *root, const char *controller, char *group,
+                              const char *name)
+{
+    u64 limit = UINT64_MAX;
+    for (;;) {
+        char path[PATH_MAX];
+        if (snprintf(path, sizeof(path), "%s%s%s/%s", root, controller, group, name) < PATH_MAX)
+            limit = u64_min(limit, read_limit(path));
+        char *slash = strrchr(group, '/');
+        if (slash == NULL)
+            return limit;
+        *slash = '\0';
+    }
+}
+
+u64 memory_limit_of_cgroups(const char *membership, const char *root)
+{
+    char line[PATH_MAX];
+    u64 limit = UINT64_MAX;
+    FILE *file = fopen(membership, "re");
+    if (file == NULL)
+        return limit;
+    while (read_line(file, line, sizeof(line))) {
+        char *group = strchr(line, '/');
+        if (group == NULL)
+            continue;
+        if (strncmp(line, "0::", 3) == 0)
+            limit = u64_min(limit, limit_of_hierarchy(root, "", group, "memory.max"));
+        else if (strstr(line, ":memory:") != NULL)
+            limit =
+                u64_min(limit, limit_of_hierarchy(root, "/memory", group, "memory.limit_in_bytes"));
+    }
+    (void)fclose(file);
+    return limit;
+}
+
+u64 memory_limit_bytes(void)
+{
+    u64 limit = memory_limit_of_cgroups("/proc/self/cgroup", "/sys/fs/cgroup");
+    long pages = sysconf(_SC_PHYS_PAGES);
+    struct rlimit rlimit;
+    if (pages > 0)
+        limit = u64_min(limit, (u64)pages * (u64)sysconf(_SC_PAGESIZE));
+    if (getrlimit(RLIMIT_AS, &rlimit) == 0 && rlimit.rlim_cur != RLIM_INFINITY)
+        limit = u64_min(limit, rlimit.rlim_cur);
+    if (getrlimit(RLIMIT_DATA, &rlimit) == 0 && rlimit.rlim_cur != RLIM_INFINITY)
+        limit = u64_min(limit, rlimit.rlim_cur);
+    return limit == UINT64_MAX ? 0 : limit;
+}

@@ -1,0 +1,54 @@
+/* quota.h - the limits on the size of the replicated state, as plain data.
+ *
+ * Each server reports its capacity to the leader. The leader derives a quota from the voters'
+ * reports and appends it to the log (server/rules/quota.h). The state machine enforces the quota at
+ * apply, so nothing local to a server ever decides the result of an entry.
+ *
+ * Quotas are in logical bytes, which the state machine counts identically on every build. */
+#ifndef MAILRAFT_COMMON_QUOTA_H
+#define MAILRAFT_COMMON_QUOTA_H
+
+#include "common/bytes.h"
+
+/* Special values of maxmemory. Users write them as "auto" and "0". */
+#define MAXMEMORY_AUTO      ((u64)0)
+#define MAXMEMORY_UNLIMITED UINT64_MAX
+#define MAXMEMORY_SYNTAX    "maxmemory must be a size such as 512mb, 0 (no limit) or auto"
+#define MAXMEMORY_NO_EVICTION \
+    "maxmemory-policy must be noeviction: eviction would discard acknowledged writes and locks"
+
+/* What one server can hold. 0: unknown. */
+struct capacity {
+    u64 memory_bytes; /* available to the process (memory_limit.h) */
+    u64 maxmemory;    /* from its configuration */
+    u64 disk_bytes;   /* the largest state that its disk can carry */
+};
+
+/* The payload of an ENTRY_QUOTA: these fields in order, little-endian. 0: none. */
+struct quota {
+    u64 derived_bytes;    /* from the smallest voter's memory */
+    u64 configured_bytes; /* the smallest maxmemory in a voter's configuration */
+    u64 disk_bytes;
+    bool advisory; /* the state predates quotas, so derived_bytes only warns */
+};
+
+enum { QUOTA_SIZE = 25 };
+
+/* A state machine's report. All zeros: it does not support quotas. */
+struct quota_usage {
+    bool supported;
+    struct quota quota; /* as last applied */
+    u64 used_bytes;
+    u64 memory_bytes;          /* the memory quota, enforced or advisory; 0: none */
+    const char *memory_source; /* "command", "configuration", "derived" or "advisory" */
+};
+
+void quota_encode(const struct quota *quota, u8 to[QUOTA_SIZE]);
+WARN_UNUSED bool quota_decode(const u8 *data, size_t size, struct quota *quota);
+
+/* Accepts what MAXMEMORY_SYNTAX describes. */
+WARN_UNUSED bool maxmemory_parse(const char *text, u64 *maxmemory);
+/* Appends "auto" or a plain number. */
+void maxmemory_format(u64 maxmemory, struct buffer *to);
+
+#endif

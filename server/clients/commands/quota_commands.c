@@ -1,0 +1,71 @@
+/* quota_commands.c - maxmemory in CONFIG and INFO. Unlike other settings it is replicated, so
+ * CONFIG SET becomes a write, which is acknowledged once this server has applied it. */
+#include "server/clients/commands.h"
+
+u64 quota_maxmemory(const struct clients *clients)
+{
+    return clients->options.quota != NULL ? atomic_load(&clients->options.quota->maxmemory) : 0;
+}
+
+void quota_write_info(const struct clients *clients, struct buffer *to)
+{
+    u64 used =
+        clients->options.quota != NULL ? atomic_load(&clients->options.quota->used_bytes) : 0;
+    u64 limit = quota_maxmemory(clients);
+    buffer_append_format(to,
+                         "used_memory_dataset:%llu\r\n"
+                         "maxmemory:%llu\r\n"
+                         "maxmemory_human:%lluK\r\n"
+                         "maxmemory_policy:noeviction\r\n",
+                         (unsigned long long)used, (unsigned long long)limit,
+                         (unsigned long long)(limit / KIB));
+}
+
+/* `position`: of the word "maxmemory". Returns an error message, or NULL. */
+static const char *parse_pairs(const struct call *call, u32 position, u64 *maxmemory)
+{
+    char text[64];
+    for (u32 i = 2; i < call->count; i += 2) {
+        if (i == position)
+            continue;
+        if (!argument_is(&call->arguments[i], "maxmemory-policy"))
+            return "maxmemory applies to the whole cluster; set it in a separate command";
+        if (!argument_is(&call->arguments[i + 1], "noeviction"))
+            return MAXMEMORY_NO_EVICTION;
+    }
+    bool valid = argument_text(&call->arguments[position + 1], text, sizeof(text)) &&
+                 maxmemory_parse(text, maxmemory);
+    return valid ? NULL : MAXMEMORY_SYNTAX;
+}
+
+static void submit(struct call *call, u64 maxmemory)
+{
+    const struct kv_command_info *info = kv_command_info(KV_RAFT_MAXMEMORY);
+    struct buffer text;
+    if (!dispatch_check_level(call->clients, "config set maxmemory", info->level, call->reply.to))
+        return;
+    buffer_init(&text);
+    maxmemory_format(maxmemory, &text);
+    const struct kv_argument argument = {text.data, (u32)text.size};
+    const struct kv_timed command = {.info = info, .arguments = &argument, .count = 1};
+    call->body = dispatch_encode(call->clients, &(const struct kv_argument){0}, &command);
+    call->outcome = CALL_USERS;
+    buffer_deinit(&text);
+}
+
+bool quota_config_set(struct call *call)
+{
+    u32 position = 2;
+    u64 maxmemory = MAXMEMORY_AUTO;
+    while (position < call->count && !argument_is(&call->arguments[position], "maxmemory"))
+        position += 2;
+    if (position == call->count)
+        return false;
+    const char *error = parse_pairs(call, position, &maxmemory);
+    if (error != NULL)
+        reply_error(&call->reply,
+                    "ERR CONFIG SET failed (possibly related to argument 'maxmemory') - %s", error);
+    else
+        submit(call, maxmemory);
+    return true;
+}

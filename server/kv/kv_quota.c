@@ -1,0 +1,90 @@
+/* kv_quota.c - see kv_quota.h. */
+#include "server/kv/kv_quota.h"
+
+#include "server/kv/kv_execute.h"
+
+/* What the operator has chosen, or MAXMEMORY_AUTO. */
+static u64 chosen_limit(const struct kv_quota *quota)
+{
+    return quota->maxmemory != MAXMEMORY_AUTO ? quota->maxmemory : quota->logged.configured_bytes;
+}
+
+/* 0: none. */
+static u64 enforced_limit(const struct kv_quota *quota)
+{
+    u64 chosen = chosen_limit(quota);
+    if (chosen == MAXMEMORY_AUTO)
+        return quota->logged.advisory ? 0 : quota->logged.derived_bytes;
+    return chosen == MAXMEMORY_UNLIMITED ? 0 : chosen;
+}
+
+const char *kv_quota_error(const struct kv_quota *quota)
+{
+    u64 memory_bytes = enforced_limit(quota);
+    if (memory_bytes != 0 && quota->used_bytes > memory_bytes)
+        return "OOM command not allowed when used memory > 'maxmemory'.";
+    if (quota->logged.disk_bytes != 0 && quota->used_bytes > quota->logged.disk_bytes)
+        return "NOSPACE the data exceeds the cluster's disk quota; delete keys or add disk space";
+    return NULL;
+}
+
+bool kv_admit(const struct kv *kv, enum kv_command command, const struct kv_argument *arguments,
+              u32 count, struct buffer *answer)
+{
+    const char *error = kv_quota_error(&kv->quota);
+    if (error == NULL || !kv_command_grows(kv_command_info(command), arguments, count))
+        return true;
+    value_error(answer, "%s", error);
+    return false;
+}
+
+struct quota_usage kv_quota_usage(const struct kv_quota *quota)
+{
+    struct quota_usage usage = {
+        .supported = true, .quota = quota->logged, .used_bytes = quota->used_bytes};
+    if (chosen_limit(quota) == MAXMEMORY_AUTO) {
+        usage.memory_bytes = quota->logged.derived_bytes;
+        usage.memory_source = quota->logged.advisory ? "advisory" : "derived";
+    } else {
+        usage.memory_bytes = enforced_limit(quota);
+        usage.memory_source = quota->maxmemory != MAXMEMORY_AUTO ? "command" : "configuration";
+    }
+    return usage;
+}
+
+void kv_quota_publish(const struct kv_quota *quota)
+{
+    if (quota->view == NULL)
+        return;
+    atomic_store_explicit(&quota->view->used_bytes, quota->used_bytes, memory_order_relaxed);
+    atomic_store_explicit(&quota->view->maxmemory, enforced_limit(quota), memory_order_relaxed);
+}
+
+u64 kv_quota_digest(const struct kv_quota *quota)
+{
+    const struct quota *logged = &quota->logged;
+    /* `advisory` is a local observation until the first quota entry overwrites it. */
+    const u64 fields[] = {quota->maxmemory, logged->derived_bytes, logged->configured_bytes,
+                          logged->disk_bytes, logged->advisory && logged->derived_bytes != 0};
+    u64 digest = 0;
+    for (u32 i = 0; i < ARRAY_LENGTH(fields); i++)
+        digest += fields[i] == 0 ? 0 : kv_hash_pair(i, fields[i]);
+    return digest;
+}
+
+/* Takes no units: the meaning of a log entry must not depend on the configuration parser. */
+void kv_execute_maxmemory(struct execution *execution)
+{
+    struct kv_quota *quota = &execution->kv->quota;
+    const struct kv_argument *limit = &execution->arguments[0];
+    if (kv_word_is(limit, "auto")) {
+        quota->maxmemory = MAXMEMORY_AUTO;
+    } else if (kv_word_is(limit, "0")) {
+        quota->maxmemory = MAXMEMORY_UNLIMITED;
+    } else if (!kv_positive_parse(limit, &quota->maxmemory)) {
+        value_error(execution->answer, "ERR RAFT.MAXMEMORY takes a number of bytes, 0 or auto");
+        return;
+    }
+    kv_quota_publish(quota);
+    value_ok(execution->answer);
+}

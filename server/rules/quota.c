@@ -1,0 +1,82 @@
+/* quota.c - see quota.h. */
+#include "server/rules/quota.h"
+
+#include "server/rules/lineage.h"
+
+/* Memory that a server needs apart from its state: stacks, the log cache, queues and clients. */
+#define MEMORY_RESERVE (256 * MIB)
+
+/* A measured quota is logged again once it has moved by more than 1/DRIFT_DIVISOR. */
+enum { DRIFT_DIVISOR = 16 };
+
+/* Half of what the reserve leaves. The other half absorbs fragmentation, the spare capacity of
+ * appended values, and the old values that a snapshot in progress keeps alive. */
+static u64 derive(u64 memory_bytes)
+{
+    return u64_max(memory_bytes / 8, (memory_bytes - u64_min(memory_bytes, MEMORY_RESERVE)) / 2);
+}
+
+/* 0 means no limit, in both arguments. */
+static void tighten(u64 *limit, u64 other)
+{
+    if (other != 0 && (*limit == 0 || other < *limit))
+        *limit = other;
+}
+
+static struct quota quota_of(const struct capacity *capacity)
+{
+    return (struct quota){.derived_bytes = derive(capacity->memory_bytes),
+                          .configured_bytes = capacity->maxmemory,
+                          .disk_bytes = capacity->disk_bytes};
+}
+
+static struct quota wanted_quota(const struct raft *raft, const struct leadership *leadership)
+{
+    const struct configuration *members = &raft->configuration;
+    struct quota wanted = quota_of(&raft->capacity);
+    wanted.advisory = raft->usage.quota.advisory;
+    for (u32 p = 0; p < members->count; p++) {
+        const struct progress *peer = &leadership->peers[p];
+        if (peer->id == raft->self || !configuration_is_voter(members, peer->id))
+            continue;
+        const struct quota limit =
+            peer->capacity_known ? quota_of(&peer->capacity) : raft->usage.quota;
+        tighten(&wanted.derived_bytes, limit.derived_bytes);
+        tighten(&wanted.configured_bytes, limit.configured_bytes);
+        if (!progress_is_silent(raft, peer, leadership->awake_ns))
+            tighten(&wanted.disk_bytes, limit.disk_bytes);
+    }
+    return wanted;
+}
+
+static bool has_drifted(u64 logged, u64 wanted)
+{
+    return u64_max(logged, wanted) - u64_min(logged, wanted) > logged / DRIFT_DIVISOR;
+}
+
+bool quota_is_due(const struct raft *raft, const struct leadership *leadership)
+{
+    /* raft->usage is current only when every earlier quota entry has been applied. */
+    if (!raft->usage.supported ||
+        raft->last_applied < u64_max(leadership->first_index, leadership->quota_index) ||
+        raft->room_bytes < ROOM_TO_LEAD ||
+        lineage_at(raft, raft->last_applied)->feature < FEATURE_QUOTAS)
+        return false;
+    const struct quota *logged = &raft->usage.quota;
+    const struct quota wanted = wanted_quota(raft, leadership);
+    return logged->configured_bytes != wanted.configured_bytes ||
+           has_drifted(logged->derived_bytes, wanted.derived_bytes) ||
+           has_drifted(logged->disk_bytes, wanted.disk_bytes);
+}
+
+u64 quota_settle(struct raft *raft, struct leadership *leadership)
+{
+    if (!quota_is_due(raft, leadership))
+        return 0;
+    const struct quota wanted = wanted_quota(raft, leadership);
+    u8 payload[QUOTA_SIZE];
+    quota_encode(&wanted, payload);
+    leadership->quota_index =
+        leadership_append_own(raft, leadership, ENTRY_QUOTA, payload, sizeof(payload));
+    return leadership->quota_index;
+}
