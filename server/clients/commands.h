@@ -61,6 +61,8 @@ struct local_command {
     struct port_access access;
     u32 flags; /* enum local_flag */
     void (*run)(struct call *call);
+    const char *group; /* for COMMAND DOCS */
+    const char *syntax;
     const char *summary; /* NULL: hidden from COMMAND */
 };
 

@@ -68,6 +68,7 @@ struct kv_command_info {
     u32 flags;    /* enum kv_flag */
     enum kv_cost cost;
     u32 level;
+    const char *group;
     const char *syntax;
     const char *summary;
 };

@@ -13,7 +13,7 @@
  *   level     the feature level that the cluster must have reached. A new command, even a read,
  *             takes a level that no release knows: EXEC can carry a read into the log.
  *   handler   declared by kv_execute.h
- *   syntax, summary  for COMMAND DOCS */
+ *   group, syntax, summary  for COMMAND DOCS */
 #ifndef MAILRAFT_KV_COMMAND_TABLE_H
 #define MAILRAFT_KV_COMMAND_TABLE_H
 
@@ -51,131 +51,141 @@ enum kv_cost {
 /* clang-format off */
 #define KV_COMMANDS(X) \
     X(GET, "get", 1, 1, FIRST, READ, 0, VALUE, 0, kv_execute_get, \
-      "key", "Returns the value of a key.") \
+      "string", "key", "Returns the value of a key.") \
     X(SET, "set", 2, -1, FIRST, WRITE, KV_GROWS, SET, 0, kv_execute_set, \
+      "string", \
       "key value [NX|XX] [GET] [EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT " \
       "unix-time-milliseconds|KEEPTTL|SESSION id]", \
       "Sets the value of a key. With SESSION, the key is deleted when that session ends.") \
     X(MGET, "mget", 1, -1, EACH, READ, 0, VALUES, 0, kv_execute_mget, \
-      "key [key ...]", "Returns the values of several keys.") \
+      "string", "key [key ...]", "Returns the values of several keys.") \
     X(MSET, "mset", 2, -1, PAIRS, WRITE, KV_GROWS, SMALL, 0, kv_execute_mset, \
-      "key value [key value ...]", "Sets several keys atomically.") \
+      "string", "key value [key value ...]", "Sets several keys atomically.") \
     X(DEL, "del", 1, -1, EACH, WRITE, 0, SMALL, 0, kv_execute_del, \
-      "key [key ...]", "Deletes keys and returns how many existed.") \
+      "generic", "key [key ...]", "Deletes keys and returns how many existed.") \
     X(EXISTS, "exists", 1, -1, EACH, READ, 0, SMALL, 0, kv_execute_exists, \
-      "key [key ...]", "Returns how many of the keys exist.") \
+      "generic", "key [key ...]", "Returns how many of the keys exist.") \
     X(INCR, "incr", 1, 1, FIRST, WRITE, KV_GROWS, SMALL, 0, kv_execute_incr, \
-      "key", "Increments an integer by one.") \
+      "string", "key", "Increments an integer by one.") \
     X(INCRBY, "incrby", 2, 2, FIRST, WRITE, KV_GROWS, SMALL, 0, kv_execute_incrby, \
-      "key increment", "Increments an integer by the given amount.") \
+      "string", "key increment", "Increments an integer by the given amount.") \
     X(DECR, "decr", 1, 1, FIRST, WRITE, KV_GROWS, SMALL, 0, kv_execute_decr, \
-      "key", "Decrements an integer by one.") \
+      "string", "key", "Decrements an integer by one.") \
     X(DECRBY, "decrby", 2, 2, FIRST, WRITE, KV_GROWS, SMALL, 0, kv_execute_decrby, \
-      "key decrement", "Decrements an integer by the given amount.") \
+      "string", "key decrement", "Decrements an integer by the given amount.") \
     X(APPEND, "append", 2, 2, FIRST, WRITE, KV_GROWS, SMALL, 0, kv_execute_append, \
-      "key value", "Appends to a value and returns its new length.") \
+      "string", "key value", "Appends to a value and returns its new length.") \
     X(STRLEN, "strlen", 1, 1, FIRST, READ, 0, SMALL, 0, kv_execute_strlen, \
-      "key", "Returns the length of a value.") \
+      "string", "key", "Returns the length of a value.") \
     X(GETDEL, "getdel", 1, 1, FIRST, WRITE, 0, VALUE, 0, kv_execute_getdel, \
-      "key", "Deletes a key and returns its value.") \
+      "string", "key", "Deletes a key and returns its value.") \
     X(CAS, "cas", 3, 3, FIRST, WRITE, KV_GROWS, SMALL, 0, kv_execute_cas, \
-      "key expected new", \
+      "string", "key expected new", \
       "Sets a key if it holds the expected value; returns 1 if it did, otherwise 0.") \
     X(DBSIZE, "dbsize", 0, 0, NONE, READ, 0, SMALL, 0, kv_execute_dbsize, \
-      "", "Returns the number of keys.") \
+      "server", "", "Returns the number of keys.") \
     X(SCAN, "scan", 1, -1, NONE, READ, 0, SCAN, 0, kv_execute_scan, \
-      "cursor [MATCH pattern] [COUNT count] [TYPE type]", \
+      "generic", "cursor [MATCH pattern] [COUNT count] [TYPE type]", \
       "Iterates over keys; returns the next cursor and a batch of keys.") \
     X(FLUSHALL, "flushall", 0, -1, NONE, WRITE, KV_ALL_KEYS, SMALL, 0, kv_execute_flushall, \
-      "[ASYNC|SYNC]", "Deletes all keys.") \
+      "server", "[ASYNC|SYNC]", "Deletes all keys.") \
     X(GETSET, "getset", 2, 2, FIRST, WRITE, KV_GROWS, VALUE, 4, kv_execute_getset, \
-      "key value", "Sets a key and returns its previous value.") \
+      "string", "key value", "Sets a key and returns its previous value.") \
     X(GETRANGE, "getrange", 3, 3, FIRST, READ, 0, RANGE, 0, kv_execute_getrange, \
-      "key start end", "Returns a substring of a value.") \
+      "string", "key start end", "Returns a substring of a value.") \
     X(SUBSTR, "substr", 3, 3, FIRST, READ, 0, RANGE, 0, kv_execute_getrange, \
-      "key start end", "Returns a substring of a value; an alias of GETRANGE.") \
+      "string", "key start end", "Returns a substring of a value; an alias of GETRANGE.") \
     X(SETRANGE, "setrange", 3, 3, FIRST, WRITE, KV_GROWS, PADDED, 4, kv_execute_setrange, \
-      "key offset value", "Overwrites part of a value and returns its new length.") \
+      "string", "key offset value", "Overwrites part of a value and returns its new length.") \
     X(MSETNX, "msetnx", 2, -1, PAIRS, WRITE, KV_GROWS, SMALL, 4, kv_execute_msetnx, \
-      "key value [key value ...]", "Sets several keys atomically if none of them exists.") \
+      "string", "key value [key value ...]", \
+      "Sets several keys atomically if none of them exists.") \
     X(INCRBYFLOAT, "incrbyfloat", 2, 2, FIRST, WRITE, KV_GROWS, VALUE, 4, kv_execute_incrbyfloat, \
-      "key increment", "Increments a floating-point number by the given amount.") \
+      "string", "key increment", "Increments a floating-point number by the given amount.") \
     X(COPY, "copy", 2, -1, TWO, WRITE, KV_GROWS, VALUE, 4, kv_execute_copy, \
-      "source destination [DB destination-db] [REPLACE]", "Copies a value to another key.") \
+      "generic", "source destination [DB destination-db] [REPLACE]", \
+      "Copies a value to another key.") \
     X(RENAME, "rename", 2, 2, TWO, WRITE, KV_RENAMES, VALUE, 4, kv_execute_rename, \
-      "key newkey", "Renames a key, overwriting the destination.") \
+      "generic", "key newkey", "Renames a key, overwriting the destination.") \
     X(RENAMENX, "renamenx", 2, 2, TWO, WRITE, KV_RENAMES, VALUE, 4, kv_execute_renamenx, \
-      "key newkey", "Renames a key if the destination does not exist.") \
+      "generic", "key newkey", "Renames a key if the destination does not exist.") \
     X(UNLINK, "unlink", 1, -1, EACH, WRITE, 0, SMALL, 4, kv_execute_del, \
-      "key [key ...]", "Deletes keys; an alias of DEL.") \
+      "generic", "key [key ...]", "Deletes keys; an alias of DEL.") \
     X(TOUCH, "touch", 1, -1, EACH, READ, 0, SMALL, 0, kv_execute_exists, \
-      "key [key ...]", "Returns how many of the keys exist; an alias of EXISTS.") \
+      "generic", "key [key ...]", "Returns how many of the keys exist; an alias of EXISTS.") \
     X(TYPE, "type", 1, 1, FIRST, READ, 0, SMALL, 0, kv_execute_type, \
-      "key", "Returns the type of a key: string, or none.") \
+      "generic", "key", "Returns the type of a key: string, or none.") \
     X(KEYS, "keys", 1, 1, NONE, READ, 0, KEYS, 0, kv_execute_keys, \
-      "pattern", "Returns all keys that match a pattern; above 65,536 stored keys, use SCAN.") \
+      "generic", "pattern", \
+      "Returns all keys that match a pattern; above 65,536 stored keys, use SCAN.") \
     X(RANDOMKEY, "randomkey", 0, 0, NONE, READ, KV_ALL_KEYS, NAME, 0, kv_execute_randomkey, \
-      "", "Returns a random key.") \
+      "generic", "", "Returns a random key.") \
     X(EXPIRE, "expire", 2, -1, FIRST, WRITE, 0, SMALL, 4, kv_execute_expire, \
-      "key seconds [NX|XX|GT|LT]", "Sets a key's time to live in seconds.") \
+      "generic", "key seconds [NX|XX|GT|LT]", "Sets a key's time to live in seconds.") \
     X(PEXPIRE, "pexpire", 2, -1, FIRST, WRITE, 0, SMALL, 4, kv_execute_pexpire, \
-      "key milliseconds [NX|XX|GT|LT]", "Sets a key's time to live in milliseconds.") \
+      "generic", "key milliseconds [NX|XX|GT|LT]", "Sets a key's time to live in milliseconds.") \
     X(EXPIREAT, "expireat", 2, -1, FIRST, WRITE, 0, SMALL, 4, kv_execute_expireat, \
-      "key unix-time-seconds [NX|XX|GT|LT]", \
+      "generic", "key unix-time-seconds [NX|XX|GT|LT]", \
       "Sets a key's expiry time as a Unix time in seconds.") \
     X(PEXPIREAT, "pexpireat", 2, -1, FIRST, WRITE, 0, SMALL, 4, kv_execute_pexpireat, \
-      "key unix-time-milliseconds [NX|XX|GT|LT]", \
+      "generic", "key unix-time-milliseconds [NX|XX|GT|LT]", \
       "Sets a key's expiry time as a Unix time in milliseconds.") \
     X(PERSIST, "persist", 1, 1, FIRST, WRITE, 0, SMALL, 4, kv_execute_persist, \
-      "key", "Removes a key's expiry; returns 1 if it had one.") \
+      "generic", "key", "Removes a key's expiry; returns 1 if it had one.") \
     X(TTL, "ttl", 1, 1, FIRST, READ, 0, SMALL, 0, kv_execute_ttl, \
-      "key", \
+      "generic", "key", \
       "Returns the time to live in seconds; -1 if the key has no expiry, -2 if it does not " \
       "exist.") \
     X(PTTL, "pttl", 1, 1, FIRST, READ, 0, SMALL, 0, kv_execute_pttl, \
-      "key", \
+      "generic", "key", \
       "Returns the time to live in milliseconds; -1 if the key has no expiry, -2 if it does not" \
       " exist.") \
     X(EXPIRETIME, "expiretime", 1, 1, FIRST, READ, 0, SMALL, 0, kv_execute_ttl, \
-      "key", "Returns a key's expiry time as a Unix time in seconds.") \
+      "generic", "key", "Returns a key's expiry time as a Unix time in seconds.") \
     X(PEXPIRETIME, "pexpiretime", 1, 1, FIRST, READ, 0, SMALL, 0, kv_execute_pttl, \
-      "key", "Returns a key's expiry time as a Unix time in milliseconds.") \
+      "generic", "key", "Returns a key's expiry time as a Unix time in milliseconds.") \
     X(SETEX, "setex", 3, 3, FIRST, WRITE, KV_GROWS, SMALL, 4, kv_execute_setex, \
-      "key seconds value", "Sets a key with a time to live in seconds.") \
+      "string", "key seconds value", "Sets a key with a time to live in seconds.") \
     X(PSETEX, "psetex", 3, 3, FIRST, WRITE, KV_GROWS, SMALL, 4, kv_execute_psetex, \
-      "key milliseconds value", "Sets a key with a time to live in milliseconds.") \
+      "string", "key milliseconds value", "Sets a key with a time to live in milliseconds.") \
     X(SETNX, "setnx", 2, 2, FIRST, WRITE, KV_GROWS, SMALL, 4, kv_execute_setnx, \
-      "key value", "Sets a key if it does not exist; returns 1 if it was set, otherwise 0.") \
+      "string", "key value", \
+      "Sets a key if it does not exist; returns 1 if it was set, otherwise 0.") \
     X(GETEX, "getex", 1, -1, FIRST, WRITE, 0, VALUE, 4, kv_execute_getex, \
+      "string", \
       "key [EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT " \
       "unix-time-milliseconds|PERSIST]", \
       "Returns the value of a key and optionally changes its expiry.") \
     X(RAFT_GET, "raft.get", 1, 1, FIRST, READ, 0, VALUE, 0, kv_execute_raft_get, \
-      "key", "Returns a key's value and revision, the log index at which the value was written.") \
+      "string", "key", \
+      "Returns a key's value and revision, the log index at which the value was written.") \
     X(RAFT_CAS, "raft.cas", 3, 3, FIRST, WRITE, KV_GROWS, SMALL, 4, kv_execute_raft_cas, \
-      "key revision value", \
+      "string", "key revision value", \
       "Sets a key if it has this revision (0: absent); returns the new revision, a fencing " \
       "token, or null.") \
     X(WATCH, "watch", 1, -1, EACH, READ, KV_NO_MULTI, SMALL, 4, kv_execute_watch, \
-      "key [key ...]", "Makes the next EXEC abort if any of the keys is modified.") \
+      "transactions", "key [key ...]", \
+      "Makes the next EXEC abort if any of the keys is modified.") \
     X(RAFT_SESSION, "raft.session", 1, 4, NONE, WRITE, KV_NO_MULTI | KV_SESSIONS, SMALL, 4, \
       kv_execute_session, \
+      "server", \
       "OPEN|KEEPALIVE|CLOSE|LIST [session] [TTL milliseconds|ACKED serial|AFTER session]", \
       "Opens, renews, closes or lists client sessions.") \
     X(RAFT_DO, "raft.do", 3, -1, NONE, WRITE, KV_NO_MULTI | KV_SESSIONS, SMALL, 4, kv_execute_do, \
-      "session serial command [argument ...]", \
+      "generic", "session serial command [argument ...]", \
       "Executes a write at most once; a retry returns the original reply.") \
     X(STATE, "raft.scan", 2, 2, NONE, READ, 0, CHUNK, 0, kv_execute_state, \
-      "cursor prefix", "Iterates over the keys with a prefix, with their values and revisions.") \
+      "generic", "cursor prefix", \
+      "Iterates over the keys with a prefix, with their values and revisions.") \
     X(RAFT_BIND, "raft.bind", 2, 2, FIRST, WRITE, KV_SESSIONS, SMALL, 4, kv_execute_bind, \
-      "key session", \
+      "generic", "key session", \
       "Binds an existing key to a session, so that it is deleted when the session ends.") \
     X(RAFT_USER, "raft.user", 2, -1, NONE, ADMIN, KV_NO_MULTI, SMALL, 5, kv_execute_user, \
-      "SET|SEED|DELETE name [word ...]", \
+      "server", "SET|SEED|DELETE name [word ...]", \
       "Internal form of ACL SETUSER and ACL DELUSER; use those instead.") \
     X(RAFT_MAXMEMORY, "raft.maxmemory", 1, 1, NONE, ADMIN, KV_NO_MULTI, SMALL, 7, \
       kv_execute_maxmemory, \
-      "bytes|AUTO", "Internal form of CONFIG SET maxmemory; use that instead.")
+      "server", "bytes|AUTO", "Internal form of CONFIG SET maxmemory; use that instead.")
 /* clang-format on */
 
 #endif

@@ -9,11 +9,12 @@
 #include "server/kv/kv_users.h"
 
 static const struct kv_command_info infos[KV_COMMAND_END] = {[KV_NONE] = {.name = ""},
-#define X(NAME, name, min, max, keys, acl, flags, cost, level, handler, syntax, summary) \
-    [KV_##NAME] = {KV_##NAME,    name,   KV_MAY_##acl != KV_MAY_READ,                    \
-                   min,          max,    KV_STEP_##keys,                                 \
-                   KV_MAY_##acl, flags,  KV_COST_##cost,                                 \
-                   level,        syntax, summary},
+#define X(NAME, name, min, max, keys, acl, flags, cost, level, handler, group, syntax, summary) \
+    [KV_##NAME] = {KV_##NAME,    name,  KV_MAY_##acl != KV_MAY_READ,                            \
+                   min,          max,   KV_STEP_##keys,                                         \
+                   KV_MAY_##acl, flags, KV_COST_##cost,                                         \
+                   level,        group, syntax,                                                 \
+                   summary},
                                                              KV_COMMANDS(X)
 #undef X
 };

@@ -60,5 +60,5 @@ void command_put_doc(struct reply *reply, const char *name, const char *summary,
 
 void command_put_machine_doc(struct reply *reply, const struct kv_command_info *info)
 {
-    command_put_doc(reply, info->name, info->summary, "string", info->syntax);
+    command_put_doc(reply, info->name, info->summary, info->group, info->syntax);
 }

@@ -143,9 +143,10 @@ START_TEST(local__command)
     ask(fd, "COMMAND GETKEYS DEL a b\r\n", "*2\r\n$1\r\na\r\n$1\r\nb\r\n");
     ask(fd, "COMMAND DOCS nothing\r\n", "*0\r\n");
     ask(fd, "COMMAND DOCS echo\r\n",
-        "*2\r\n$4\r\necho\r\n*6\r\n$7\r\nsummary\r\n$26\r\nReturns the given "
+        "*2\r\n$4\r\necho\r\n*8\r\n$7\r\nsummary\r\n$26\r\nReturns the given "
         "message.\r\n$5\r\nsince\r\n"
-        "$5\r\n1.0.0\r\n$5\r\ngroup\r\n$6\r\nserver\r\n");
+        "$5\r\n1.0.0\r\n$5\r\ngroup\r\n$10\r\nconnection\r\n$9\r\narguments\r\n"
+        "*1\r\n*4\r\n$4\r\nname\r\n$7\r\nmessage\r\n$4\r\ntype\r\n$6\r\nstring\r\n");
     ask(fd, "COMMAND GETKEYS RENAME a b\r\n", "*2\r\n$1\r\na\r\n$1\r\nb\r\n");
     ask(fd, "COMMAND GETKEYS COPY a b REPLACE\r\n", "*2\r\n$1\r\na\r\n$1\r\nb\r\n");
     /* As many as there are names. */

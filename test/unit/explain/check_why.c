@@ -24,7 +24,8 @@ static void begin(void)
         struct server_status *of = &status[id];
         of->head = (struct status_head){id, STATUS_SERVER | (id == 1 ? STATUS_LEADER : 0)};
         of->raft_id = id;
-        of->raft_design = of->raft_last_entry = of->raft_change_end = "-";
+        of->raft_design = of->raft_memory_quota_source = of->raft_last_entry = of->raft_change_end =
+            "-";
         of->raft_state = id == 1 ? "leader" : "follower";
         of->raft_state_why = "a quorum voted for it";
         of->raft_state_seconds = 60;

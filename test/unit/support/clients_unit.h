@@ -77,6 +77,7 @@ UNIT_HELPER void rig_take_status(struct server_status *status)
     status->raft_state = "follower";
     status->raft_state_why = "it was told to";
     status->raft_last_entry = "noop";
+    status->raft_memory_quota_source = "none";
     status->raft_change_end = "none";
     status->raft_current_term = 7;
     status->raft_leader_id = 2;
