@@ -5,7 +5,7 @@ B       := build/$(VARIANT)
 PREFIX  ?= /usr/local
 LIBDIR  ?= $(PREFIX)/lib
 DESTDIR ?=
-VERSION := $(shell sed -n 's/^#define MAILRAFT_VERSION "\(.*\)"/\1/p' common/version.h)
+VERSION := $(shell sed -n 's/^#define MAILRAFT_VERSION "\(.*\)"/\1/p' server/include/mailraft.h)
 # libFuzzer comes with clang.
 CC_fuzz := clang
 CC      := $(or $(CC_$(VARIANT)),gcc)

@@ -37,7 +37,7 @@
 extern "C" {
 #endif
 
-#define MAILRAFT_VERSION "0.1.0"
+#define MAILRAFT_VERSION "0.2.0"
 /* The version that the program is linked with. */
 const char *mailraft_version(void);
 

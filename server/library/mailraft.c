@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "common/memory.h"
-#include "common/version.h"
 #include "server/library/opening.h"
 
 const char *mailraft_version(void)

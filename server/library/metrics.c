@@ -11,7 +11,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#include "common/version.h"
+#include "server/include/mailraft.h"
 
 static const char gauge[] = "gauge";
 static const char counter[] = "counter";

@@ -6,7 +6,6 @@
 
 #include "common/error.h"
 #include "common/quantity.h"
-#include "common/version.h"
 #include "server/include/mailraft.h"
 
 const char *argp_program_version = "mailraft " MAILRAFT_VERSION;

@@ -1,7 +1,7 @@
 # conf.awk - the manual page of cluster.conf, made of the file itself: a comment explains the keys that
 # stand right below it; "---- a heading ---" begins a section.
 #
-#     awk -f conf.awk -v version=0.1.0 cluster.conf
+#     awk -f conf.awk -v version=VERSION cluster.conf
 
 function escape(line) {
     gsub(/\\/, "\\e", line)

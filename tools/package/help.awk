@@ -1,6 +1,6 @@
 # help.awk - a manual page of what a program says when it is asked for --help:
 #
-#     ARGP_HELP_FMT=rmargin=10000 raftd --help | awk -f help.awk -v name=raftd -v version=0.1.0
+#     ARGP_HELP_FMT=rmargin=10000 raftd --help | awk -f help.awk -v name=raftd -v version=VERSION
 #
 # With so wide a margin each option and paragraph is one line. Lines that are indented or have columns
 # stand as they are; a paragraph "Exit status: ..." becomes a section.

@@ -1,4 +1,4 @@
-# man.awk - a manual page of a header: awk -f man.awk -v name=mailraft -v version=0.1.0 mailraft.h
+# man.awk - a manual page of a header: awk -f man.awk -v name=mailraft -v version=VERSION mailraft.h
 #
 # A comment at the left becomes text, what follows it until the next empty line stands as it is, and
 # "---- a heading ----" is one. In comments, lines that are indented further stand as they are, too.

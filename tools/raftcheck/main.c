@@ -16,7 +16,7 @@
 
 #include "common/clock.h"
 #include "common/process.h"
-#include "common/version.h"
+#include "server/include/mailraft.h"
 #include "tools/lib/history/history_json.h"
 #include "tools/lib/history/linearizability.h"
 

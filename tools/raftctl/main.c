@@ -24,7 +24,7 @@
 #include <string.h>
 
 #include "common/process.h"
-#include "common/version.h"
+#include "server/include/mailraft.h"
 #include "tools/raftctl/backup.h"
 #include "tools/raftctl/fault.h"
 #include "tools/raftctl/health.h"

@@ -11,7 +11,7 @@
 
 #include "common/memory.h"
 #include "common/process.h"
-#include "common/version.h"
+#include "server/include/mailraft.h"
 #include "server/storage/log_reader.h"
 #include "server/storage/scan.h"
 #include "tools/lib/explain/entries.h"

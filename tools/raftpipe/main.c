@@ -34,7 +34,7 @@
 
 #include "common/process.h"
 #include "common/quantity.h"
-#include "common/version.h"
+#include "server/include/mailraft.h"
 #include "server/replica/replica.h"
 #include "server/server.h"
 #include "server/storage/snapshot.h"

@@ -11,7 +11,7 @@
 
 #include "common/process.h"
 #include "common/quantity.h"
-#include "common/version.h"
+#include "server/include/mailraft.h"
 #include "tools/page/page.h"
 #include "tools/raftsim/live/live.h"
 #include "tools/raftsim/predict.h"

@@ -9,9 +9,9 @@
 #include <unistd.h>
 
 #include "common/clock.h"
-#include "common/version.h"
 #include "server/clients/commands.h"
 #include "server/clients/commands/status_text.h"
+#include "server/include/mailraft.h"
 
 typedef void section_function(struct clients *clients, const struct server_status *status,
                               struct buffer *to);
