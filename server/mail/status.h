@@ -2,7 +2,7 @@
  *
  * The server's thread fills it (service/status.h). Whoever shows it goes by the tables below: INFO
  * and RAFT.STATUS print "key:value" lines (clients/commands/status_text.h), raftctl finds in them
- * what type a key has. A field is written once, here; what each key means is in server/README.md.
+ * what type a key has. A field is written once, here; what each key means is in docs/info.md.
  * Keys never change their meaning; new ones are added.
  *
  * A status may be copied as bytes, the first status_size() of them: it owns nothing, and the words

@@ -11,6 +11,8 @@ import signal
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from cluster import BUILD, PATIENCE, SLOW, TOP, Case, die_with_parent, free_ports, run
 
 README = Path(TOP, "README.md")
@@ -92,14 +94,19 @@ class Examples(Case):
     def test_readme(self):
         self.check_page(README, setup="tools/raftcluster start\n")  # the last step of tools/setup run
 
+    @pytest.mark.extended
+    def test_fault_testing(self):
+        self.check_page(Path(TOP, "docs/fault-testing.md"))
+
     def test_wrong_examples_fail(self):
         for line in ("false", "echo red  # prints green", "timeout 2 echo red  # prints green"):
             self.assertEqual(self.shell(line + "\ntrue\n")[0], 1, line)
 
 
 for path in sorted(Path(TOP, "docs").glob("*.md")):
-    if blocks(path, "sh"):
-        setattr(Examples, "test_" + path.stem.replace("-", "_"), lambda self, page=path: self.check_page(page))
+    name = "test_" + path.stem.replace("-", "_")
+    if blocks(path, "sh") and not hasattr(Examples, name):
+        setattr(Examples, name, lambda self, page=path: self.check_page(page))
 
 
 class Contents(Case):

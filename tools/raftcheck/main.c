@@ -53,31 +53,30 @@ struct run {
 const char *argp_program_version = "mailraft " MAILRAFT_VERSION;
 
 static const struct argp_option option_table[] = {
-    {"max-seconds", KEY_SECONDS, "N", 0, "Give up after N seconds (default 60; 0: never)", 0},
+    {"max-seconds", KEY_SECONDS, "N", 0, "give up after N seconds (default: 60; 0: no limit)", 0},
     {"max-memory", KEY_MEMORY, "MIB", 0,
-     "Give up when the history and its judge need more than MIB mebibytes (default 1024; 0: no "
-     "bound)",
+     "give up above this memory use in MiB (default: 1024; 0: no limit)", 0},
+    {"progress", KEY_PROGRESS, NULL, 0, "report progress even if standard error is not a terminal",
      0},
-    {"progress", KEY_PROGRESS, NULL, 0,
-     "Say on standard error how far it is, also when that is no terminal", 0},
-    {"verbose", KEY_VERBOSE, NULL, 0, "Say how much there was to do", 0},
+    {"verbose", KEY_VERBOSE, NULL, 0, "print search statistics", 0},
     {0}};
 
 static const char documentation[] =
-    "Say whether the history in FILE (\"-\": standard input) is linearizable.\n\n"
-    "FILE holds one operation a line, as JSON:\n"
+    "Check a client history for linearizability.\v"
+    "FILE (\"-\" for standard input) has one JSON object per operation and line:\n"
     "  {\"c\":client, \"op\":\"get|put|append|cas|del|incr\", \"k\":key, \"v\":value,\n"
     "   \"old\":expected, \"out\":read, \"found\":bool, \"ok\":bool, \"t0\":ns, \"t1\":ns,\n"
     "   \"st\":\"ok|unknown|fail\"}\n"
-    "A put of null takes the key away, whether or not it was there.\n"
-    "Lines with the same \"tx\":number are one transaction, in their order.\n"
-    "\v"
-    "When it is not, the answer is named that nothing explains, with what the key can have held "
-    "and where the two differ, and the few operations that contradict each other; those answered "
-    "before may be shown as the one value that they leave. \"any time, or never\" stands behind "
-    "an operation whose end and answer do not matter for it.\n\n"
-    "Exit status: 0 linearizable; 1 not, and the smallest contradicting part found is shown; "
-    "2 gave up; 64 wrong usage; 65 a line is no operation; 66 no such file.";
+    "A put of null deletes the key. Lines with the same \"tx\" number form one transaction, in "
+    "file order.\n\n"
+    "On a violation, the report names the first reply that nothing explains, the values that the "
+    "key could have held, and a small set of contradictory operations. Earlier operations may be "
+    "summarised by the value they leave. \"any time, or never\" marks an operation whose outcome "
+    "does not matter.\n\n"
+    "Examples:\n"
+    "  $ raftcheck --max-seconds 600 history.jsonl\n\n"
+    "Exit status: 0 linearizable; 1 not linearizable; 2 gave up; 64 usage error; 65 invalid line; "
+    "66 no such file.";
 
 static u64 number_parse(const char *text, struct argp_state *state)
 {

@@ -464,23 +464,23 @@ static enum error_code show_all(const struct command *command)
 /* ---- the command line ---- */
 
 static const struct argp_option option_table[] = {
-    {"entries", KEY_ENTRIES, NULL, 0, "Show every live entry", 0},
-    {"batches", KEY_BATCHES, NULL, 0, "Show every batch, superseded ones too", 0},
-    {"json", KEY_JSON, NULL, 0, "One JSON object a line instead of text", 0},
+    {"entries", KEY_ENTRIES, NULL, 0, "print every live entry", 0},
+    {"batches", KEY_BATCHES, NULL, 0, "print every batch, including superseded ones", 0},
+    {"json", KEY_JSON, NULL, 0, "print one JSON object per line", 0},
     {0}};
 
 static const char documentation[] =
-    "Verify the data directory DIR of a server, or the snapshot FILE, and print what it holds, "
-    "without changing anything. Of several directories it says at the end, in one line, which has "
-    "the most of the cluster's log. \"log\" is the same as --entries.\n"
-    "\v"
-    "Every damage is a line that begins with DAMAGE (with --json, an object of kind \"damage\") "
-    "and names file, offset and what is wrong. A torn tail, what a crash left of a write that was "
-    "never finished, is no damage.\n\n"
-    "Exit status: 0 all is whole (or has a torn tail, or what is damaged in the log was replaced "
-    "by "
-    "later entries, as after a repair); 65 something is damaged; 64 wrong usage; "
-    "66 DIR is no data directory, or FILE is missing; 74 it cannot be read.";
+    "Verify and print a data directory or snapshot file without changing it.\v"
+    "Given several directories, the last line names the most up-to-date. \"log\" is the same as "
+    "--entries.\n\n"
+    "Each corruption is reported with its file and offset, on a line that starts with DAMAGE (with "
+    "--json, an object of kind \"damage\"). A torn final write after a crash is not corruption.\n\n"
+    "Examples:\n"
+    "  $ raftdump data/1 data/2\n"
+    "  $ raftdump log data/1\n"
+    "  $ raftdump backup.snap\n\n"
+    "Exit status: 0 intact, apart from a torn write or corrupt entries that were superseded; 64 "
+    "usage error; 65 corrupt data; 66 no such data directory or file; 74 read error.";
 
 static error_t option_parse(int key, char *argument, struct argp_state *state)
 {

@@ -62,13 +62,12 @@ enum {
 
 static const struct argp_option options[] = {
     {"design", OPTION_DESIGN, "D", 0, "per-state (default), dispatch or step", 0},
-    {"heartbeat", OPTION_HEARTBEAT, "TIME", 0, "default 100ms", 0},
-    {"election-timeout", OPTION_ELECTION_TIMEOUT, "LOW..HIGH", 0, "default 400ms..900ms", 0},
+    {"heartbeat", OPTION_HEARTBEAT, "TIME", 0, "heartbeat interval (default: 100ms)", 0},
+    {"election-timeout", OPTION_ELECTION_TIMEOUT, "LOW..HIGH", 0,
+     "election timeout range (default: 400ms..900ms)", 0},
     {"no-noop", OPTION_NO_NOOP, 0, 0,
-     "the log has commands alone, with indexes 1, 2, 3, ...: no entry at the start of a term, and "
-     "none for the configuration",
-     0},
-    {"json", OPTION_JSON, 0, 0, "frames are lines of JSON, with bytes in base64", 0},
+     "log only commands, at indexes 1, 2, 3, ..., without no-op or configuration entries", 0},
+    {"json", OPTION_JSON, 0, 0, "use JSON lines as frames, with bytes in base64", 0},
     {0}};
 
 static error_t parse_option(int key, char *value, struct argp_state *state)
@@ -110,8 +109,12 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
 static const struct argp argp = {options,
                                  parse_option,
                                  NULL,
-                                 "One server's Raft over standard input and output.\v"
-                                 "The frames are described at the head of tools/raftpipe/main.c.",
+                                 "Run one Raft server over standard input and output.\v"
+                                 "The parent process provides the network, disk and application. "
+                                 "docs/formats.md describes the frames.\n\n"
+                                 "Examples:\n"
+                                 "  $ raftpipe --json --no-noop\n\n"
+                                 "Exit status: 0 end of input; 64 usage error; 65 invalid frame.",
                                  NULL,
                                  NULL,
                                  NULL};

@@ -110,33 +110,33 @@ static void parse_design(struct argp_state *state, struct arguments *arguments, 
 
 static const struct argp_option options[] = {
     {"design", 'd', "D", 0,
-     "play, chaos, replay: per-state (chaos, replay: default), dispatch, step, mixed, or all: the "
-     "first three, one after the other",
+     "per-state (default for chaos and replay), dispatch, step, mixed, or all to run each design "
+     "in turn",
      0},
-    {"seeds", 's', "A..B", 0, "which seeds to run; one number is one seed", 0},
+    {"seeds", 's', "A..B", 0, "a seed or range of seeds", 0},
     {"seed", 's', NULL, OPTION_ALIAS, NULL, 0},
-    {"trace", 't', "FILE", 0, "play, replay: write the event trace, JSON lines, to FILE", 0},
-    {"html", 'H', "FILE", 0,
-     "play, replay: show the run on a page for a browser, FILE; play: of several seeds the first",
-     0},
-    {"story", 'S', NULL, 0,
-     "play, replay, differ: print the run, play and replay a column a server", 0},
-    {"servers", 'n', "N", 0, "servers (chaos, replay: default 5; differ: 3)", 1},
-    {"seconds", 'T', "N", 0, "chaos, replay: virtual seconds of faults (default 30)", 1},
-    {"load", OPTION_LOAD, "N", 0, "chaos, replay: commands a second (default 100)", 1},
-    {"jobs", 'j', "N", 0, "chaos: processes (default 1)", 1},
-    {"keep-going", 'k', NULL, 0, "chaos: go on after a failure", 1},
-    {"no-shrink", OPTION_SHRINK, NULL, 0, "chaos, differ: do not look for the smallest failure", 1},
-    {"events", 'e', "N", 0, "differ: events in a schedule (default 300)", 2},
-    {"pile", 'p', "N", 0, "differ: events at once, at most (default 1)", 2},
-    {"schedule", OPTION_SCHEDULE, "TEXT", 0, "differ: play this one", 2},
+    {"trace", 't', "FILE", 0, "play, replay: write the event trace as JSON lines", 0},
+    {"html", 'H', "FILE", 0, "play, replay: write an HTML timeline of the first seed", 0},
+    {"story", 'S', NULL, 0, "play, replay, differ: print a text trace", 0},
+    {NULL, 0, NULL, 0, "Random faults (chaos, replay):", 1},
+    {"servers", 'n', "N", 0, "number of servers (default: 5; for differ: 3)", 1},
+    {"seconds", 'T', "N", 0, "virtual seconds of faults (default: 30)", 1},
+    {"load", OPTION_LOAD, "N", 0, "commands per second (default: 100)", 1},
+    {"jobs", 'j', "N", 0, "chaos: parallel processes (default: 1)", 1},
+    {"keep-going", 'k', NULL, 0, "chaos: continue after a failure", 1},
+    {"no-shrink", OPTION_SHRINK, NULL, 0, "chaos, differ: do not minimise a failure", 1},
+    {NULL, 0, NULL, 0, "Comparing designs (differ):", 2},
+    {"events", 'e', "N", 0, "events per schedule (default: 300)", 2},
+    {"pile", 'p', "N", 0, "maximum events delivered at once (default: 1)", 2},
+    {"schedule", OPTION_SCHEDULE, "TEXT", 0, "run this schedule; \"help\" lists the events", 2},
+    {NULL, 0, NULL, 0, "Your own state machine (play, chaos, replay):", 3},
     {"machine", OPTION_MACHINE, "FILE", 0,
-     "play, chaos, replay: run the state machine of this shared object (mailraft_machine.h)", 3},
-    {"at", OPTION_AT, "TIME", 0, "why: ask at this time of the play (default: at its end)", 4},
-    {"json", 'J', NULL, 0, "why: one JSON object", 4},
-    {"once", OPTION_ONCE, NULL, 0,
-     "with --machine: do not run all again in another process, to compare", 3},
-    {"without", OPTION_WITHOUT, "LIST", 0, "replay: leave out these faults, \"1,4-6\"", 1},
+     "test the state machine in this shared object; see docs/library.md", 3},
+    {NULL, 0, NULL, 0, "Diagnosis (why):", 4},
+    {"at", OPTION_AT, "TIME", 0, "virtual time of the question (default: the end of the run)", 4},
+    {"json", 'J', NULL, 0, "print one JSON object", 4},
+    {"once", OPTION_ONCE, NULL, 0, "skip the determinism check in a second process", 3},
+    {"without", OPTION_WITHOUT, "LIST", 0, "replay: omit these faults, such as \"1,4-6\"", 1},
     {0}};
 
 /* Which options a command has a use for; any other is refused, and not passed over. */
@@ -163,7 +163,8 @@ static bool is_command(const char *word)
 
 static const char *option_word(int key)
 {
-    for (const struct argp_option *option = options; option->name != NULL; option++) {
+    for (const struct argp_option *option = options; option->name != NULL || option->doc != NULL;
+         option++) {
         if (option->key == key && (option->flags & OPTION_ALIAS) == 0)
             return option->name;
     }
@@ -281,29 +282,22 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
 }
 
 static const char description[] =
-    "Plays scenarios and random chaos on simulated clusters of the shipped servers.\v"
-    "play FILE...  plays scenario files and judges them\n"
-    "why [FILE] [QUESTION]  plays one, or repeats a run of chaos (--seed N and the\n"
-    "              rest, as replay), and says in sentences what is not as it should be,\n"
-    "              or answers: vote 2 3, index 17, lag 3, leader, vote 2 3 in term 4,\n"
-    "              leader in term 4 (see raftctl why)\n"
-    "live [FILE]   shows a cluster in a browser, in slow motion, with faults by\n"
-    "              mouse click; raftsim live --help has its options\n"
-    "chaos         runs random work and faults, then heals and demands progress\n"
-    "replay        repeats one run of chaos from the line that a failure printed\n"
-    "differ        runs random schedules of single events on clusters of each\n"
-    "              design, and compares all that they do; --schedule \"timeout 1;\n"
-    "              deliver 1 2 0\" runs that one\n"
-    "predict       says how fast a cluster would be on other networks and disks;\n"
-    "              raftsim predict --help has its options\n"
-    "\n"
-    "With --machine ./mine.so the servers run a state machine of your own, which is\n"
-    "judged as well: it must answer alike on all of them, after every restart, from\n"
-    "every snapshot, and when all is run again in another process. Clients say what\n"
-    "its mailraft_draw() writes, or random bytes; scenarios say: do TEXT, get TEXT.\n"
-    "\n"
-    "Exit status: 0 all held; 1 something failed; 64 wrong usage; 65 a scenario\n"
-    "cannot be read; 130 interrupted before anything failed.";
+    "Run mailraft servers in a deterministic simulator.\v"
+    "Commands:\n"
+    "  play       run scenario files (see docs/scenarios.md)\n"
+    "  chaos      inject random faults under load, then heal and check\n"
+    "  replay     repeat one chaos run, as printed by a failure\n"
+    "  why        diagnose a scenario or a chaos run (see raftctl why --help)\n"
+    "  differ     check that the three designs behave identically\n"
+    "  live       interactive cluster in a browser (see raftsim live --help)\n"
+    "  predict    estimate performance (see raftsim predict --help)\n\n"
+    "Examples:\n"
+    "  $ raftsim play test/scenarios/17-figure-8.scn --html figure-8.html\n"
+    "  $ raftsim chaos --servers 5 --seeds 1..1000 -j 2\n"
+    "  $ raftsim why test/scenarios/16-figure-7.scn vote 4 1\n"
+    "  $ raftsim differ --schedule \"timeout 1; deliver 1 2 0\"\n\n"
+    "Exit status: 0 all checks passed; 1 a check failed; 64 usage error; 65 invalid scenario; 130 "
+    "interrupted before any failure.";
 
 static const struct argp parser = {options,
                                    parse_option,

@@ -173,40 +173,45 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
 }
 
 static const struct argp_option known_options[] = {
+    {NULL, 0, NULL, 0, "Parameters to sweep:", 1},
     {"round-trip", OPTION_SWEPT + ROUND_TRIP, "TIME,...", 0,
-     "between servers (default 0ms, which is as fast as on one machine)", 0},
-    {"sync", OPTION_SWEPT + SYNC, "TIME,...", 0, "of the disk (default: as in the costs)", 0},
-    {"clients", OPTION_SWEPT + CLIENTS, "N,...", 0, "that write (default 64)", 0},
-    {"pipeline", OPTION_SWEPT + PIPELINE, "N,...", 0, "writes that each sends at once (1)", 0},
-    {"rate", OPTION_SWEPT + RATE, "N,...", 0,
-     "an open loop: so many writes a second are due, whatever was answered", 0},
-    {"value-bytes", OPTION_SWEPT + VALUE, "SIZE,...", 0, "that each write (default 256)", 0},
-    {"window-bytes", OPTION_SWEPT + WINDOW, "SIZE,...", 0, "as in cluster.conf (8MiB)", 0},
-    {"message-bytes", OPTION_SWEPT + MESSAGE, "SIZE,...", 0, "the same (1MiB)", 0},
+     "round-trip time between servers (default: 0ms, as on one host)", 0},
+    {"sync", OPTION_SWEPT + SYNC, "TIME,...", 0, "disk sync time (default: from the cost table)",
+     0},
+    {"clients", OPTION_SWEPT + CLIENTS, "N,...", 0, "number of writing clients (default: 64)", 0},
+    {"pipeline", OPTION_SWEPT + PIPELINE, "N,...", 0, "pipelined writes per client (default: 1)",
+     0},
+    {"rate", OPTION_SWEPT + RATE, "N,...", 0, "open-loop rate in writes per second", 0},
+    {"value-bytes", OPTION_SWEPT + VALUE, "SIZE,...", 0, "value size (default: 256)", 0},
+    {"window-bytes", OPTION_SWEPT + WINDOW, "SIZE,...", 0,
+     "replication window per peer (default: 8MiB)", 0},
+    {"message-bytes", OPTION_SWEPT + MESSAGE, "SIZE,...", 0,
+     "maximum size of the entries in one message (default: 1MiB)", 0},
+    {NULL, 0, NULL, 0, "Cluster:", 2},
     {"client-trip", OPTION_CLIENT_TRIP, "TIME", 0,
-     "round trip between clients and the leader (default 0ms)", 1},
-    {"bandwidth", OPTION_BANDWIDTH, "SIZE", 0, "bytes a second between two servers", 1},
-    {"servers", 'n', "N", 0, "default 3", 1},
-    {"processors", OPTION_PROCESSORS, "N", 0, "of each server's machine (default 2)", 1},
+     "round-trip time between clients and the leader (default: 0ms)", 0},
+    {"bandwidth", OPTION_BANDWIDTH, "SIZE", 0, "bytes per second between two servers", 0},
+    {"servers", 'n', "N", 0, "number of servers (default: 3)", 0},
+    {"processors", OPTION_PROCESSORS, "N", 0, "CPUs per host (default: 2)", 0},
     {"one-machine", OPTION_ONE_MACHINE, NULL, 0,
-     "all servers and the clients are on the same, as when raftbench measures", 1},
-    {"design", 'd', "D", 0, "per-state (default), dispatch, step or mixed", 1},
-    {"costs", OPTION_COSTS, "FILE", 0, "what raftbench --only costs has measured", 2},
-    {"duration", OPTION_MILLISECONDS, "TIME", 0, "virtual time that is measured (500ms)", 2},
-    {"seed", 's', "N", 0, "the same seed gives the same figures", 2},
-    {"json", OPTION_JSON, "FILE", 0, "all figures, for programs", 3},
+     "put all servers and clients on one host, as raftbench does", 0},
+    {"design", 'd', "D", 0, "per-state (default), dispatch, step or mixed", 0},
+    {NULL, 0, NULL, 0, "Simulation:", 3},
+    {"costs", OPTION_COSTS, "FILE", 0, "cost table from raftbench --only costs", 0},
+    {"duration", OPTION_MILLISECONDS, "TIME", 0, "virtual time to measure (default: 500ms)", 0},
+    {"seed", 's', "N", 0, "random seed", 0},
+    {NULL, 0, NULL, 0, "Output:", 4},
+    {"json", OPTION_JSON, "FILE", 0, "write the results as JSON", 0},
     {"plot", OPTION_PLOT, "FILE", 0,
-     "writes a second against the last of the sweeps, drawn by gnuplot as SVG", 3},
+     "plot throughput against the last swept option as SVG; needs gnuplot", 0},
     {0}};
 
 static const char description[] =
-    "How many writes a second three servers would do, and how long each would take, on "
-    "processors, disks and a network that are as you say.\v"
-    "The shipped servers run in virtual time, and what they do takes the time that it\n"
-    "takes on a real machine: raftbench --only costs measures yours. Several values of\n"
-    "an option are tried one after the other, each with each of the others.\n"
-    "\n"
-    "  raftsim predict --round-trip 0.5ms,30ms --sync 1ms --clients 1,64,256";
+    "Predict write throughput and latency for given CPUs, disks and networks.\v"
+    "The servers run in virtual time, with costs measured on a real host. Every combination of the "
+    "listed values is run.\n\n"
+    "Examples:\n"
+    "  $ raftsim predict --round-trip 0.5ms,30ms --sync 1ms --clients 1,64,256";
 
 /* ---- a sweep ---- */
 

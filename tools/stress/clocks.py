@@ -7,7 +7,7 @@ from patience import ANSWER_SECONDS
 
 
 class Clock(Nemesis):
-    """Clocks that go too fast or too slowly, or are set, once or again and again."""
+    """Clock drift, and single or repeated clock jumps."""
     name = "clock"
     layer = 3
     RATES = (0.5, 0.8, 1.2, 2)

@@ -5,8 +5,7 @@ from nemesis import OnNetwork, choose, numbers
 
 
 class Reset(OnNetwork):
-    """Connections that end, ten times a second: for both sides, or for one, and the other is told when it
-    sends something."""
+    """Ten connection resets per second, seen by one or both sides."""
     name = "reset"
     targets = ("both", "one")
     networks = ("proxy", "netns")
@@ -20,8 +19,7 @@ class Reset(OnNetwork):
 
 
 class Vanish(OnNetwork):
-    """Hosts that are gone without a word: their links are down; or they have no power, and come back with
-    kernels that know of no connection."""
+    """Hosts that disappear silently through link or power failure."""
     name = "vanish"
     networks = ("netns",)
 

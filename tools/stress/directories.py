@@ -47,7 +47,7 @@ class OneDirectory(Nemesis):
 
 
 class Flip(OneDirectory):
-    """Bits that flip on the disk of one server, while it runs or before it starts; the others repair it."""
+    """Bit flips on one server's disk, repaired from the leader."""
     name = "flip"
     explains = (r"storage msg=.*(damaged|is not used|lost entries|the log can be used through)",
                 r"server msg=.*cannot read .* from the disk")
@@ -141,7 +141,7 @@ class Forgetful(OneDirectory):
 
 
 class Wipe(Forgetful):
-    """One server's directory is lost: it comes back with an empty one, without a vote, and is readmitted."""
+    """A data directory is lost; the server restarts empty and is readmitted."""
     name = "wipe"
     words = "a data directory is lost"
 
@@ -152,7 +152,7 @@ class Wipe(Forgetful):
 
 
 class SetBack(Forgetful):
-    """One server's directory is set back to an older copy; it must be found out, and is readmitted."""
+    """A data directory is rolled back; the server must be detected, and is readmitted."""
     name = "set-back"
     words = "a data directory is set back to an older copy"
 

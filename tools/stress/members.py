@@ -6,7 +6,7 @@ from patience import Patience, Stuck
 
 
 class Members(Nemesis):
-    """A new server takes the place of one, which ends; or one has no vote for a while."""
+    """A server is replaced or temporarily demoted."""
     name = "members"
     targets = ("replace", "demote")
     networks = ("inside", "netns")

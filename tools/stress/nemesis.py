@@ -64,7 +64,7 @@ class Nemesis:
 
 
 class Kill(Nemesis):
-    """kill -9, and what was not synced is lost; they are started again when the fault ends."""
+    """SIGKILL with loss of unsynced data; restart when the fault ends."""
     name = "kill"
 
     def begin(self, target):
@@ -91,7 +91,7 @@ class Kill(Nemesis):
 
 
 class Crashes(Kill):
-    """kill -9 again and again, of others each time, as if the power kept failing; each starts at once."""
+    """Repeated SIGKILL of changing servers, each restarted immediately."""
     name = "crashes"
     targets = ("minority", "majority", "all", "random")
 
@@ -130,7 +130,7 @@ class Pause(Nemesis):
 
 
 class Stutter(Nemesis):
-    """SIGSTOP and SIGCONT, again and again, as on a crowded host: who led goes on as if nothing was."""
+    """Repeated short pauses, as on an overloaded host."""
     name = "stutter"
     layer = 5
     targets = ("leader", "one", "minority")
@@ -163,7 +163,7 @@ class Stutter(Nemesis):
 
 
 class Restart(Nemesis):
-    """Told to end (SIGTERM), one after the other, and started again at once."""
+    """SIGTERM and immediate restart, one server at a time."""
     name = "restart"
     layer = 3
     targets = ("leader", "all")
@@ -186,7 +186,7 @@ class Restart(Nemesis):
 
 
 class Disk(Nemesis):
-    """Syncs that take long or do not end, a full disk, and one that fails: then its server ends."""
+    """Slow or stalled syncs, ENOSPC, and I/O errors that stop the server."""
     name = "disk"
     targets = ("slow", "stalled", "full", "failed")
     layer = 2
@@ -294,7 +294,7 @@ class OnNetwork(Nemesis):
 
 
 class Partition(OnNetwork):
-    """Servers that do not hear each other; what was sent is lost, or comes afterwards."""
+    """Network partition; messages are lost or delivered late."""
     name = "partition"
     targets = ("leader", "one", "halves", "ring", "bridge", "one-way", "random", "all")
 
@@ -306,7 +306,7 @@ class Partition(OnNetwork):
 
 
 class Flap(OnNetwork):
-    """Partitions that come and go, ten times a second at most."""
+    """Flapping partitions, up to ten per second."""
     name = "flap"
     targets = ("leader", "one", "halves", "random")
 
@@ -336,7 +336,7 @@ class Everywhere(OnNetwork):
 
 
 class Delay(Everywhere):
-    """Messages take their time, each another."""
+    """Random message delays."""
     name = "delay"
 
     def rule(self):
@@ -345,7 +345,7 @@ class Delay(Everywhere):
 
 
 class Loss(Everywhere):
-    """Lost messages; on real connections lost packets, which TCP sends again 200 ms later, or more."""
+    """Message loss; on real connections, packet loss with TCP retransmission."""
     name = "loss"
 
     def rule(self):
@@ -354,7 +354,7 @@ class Loss(Everywhere):
 
 
 class Duplicate(Everywhere):
-    """Messages that come twice."""
+    """Duplicated messages."""
     name = "duplicate"
     networks = ("inside", "netns")
 
@@ -364,7 +364,7 @@ class Duplicate(Everywhere):
 
 
 class Reorder(Everywhere):
-    """Messages that overtake each other."""
+    """Reordered messages."""
     name = "reorder"
     networks = ("inside", "netns")
 
@@ -374,7 +374,7 @@ class Reorder(Everywhere):
 
 
 class Corrupt(Everywhere):
-    """Flipped bits, in lengths and heads as well, that TCP's checksum does not see (netns: half of them)."""
+    """Bit flips in frames that pass TCP's checksum (with netns, half of them do)."""
     name = "corrupt"
 
     def rule(self):

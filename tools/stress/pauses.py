@@ -1,11 +1,9 @@
-"""How long nobody can write when the leader is killed, or stands still: three servers each of mailraft, of
-etcd (Debian's etcd-server), and of redis-server with three sentinels, one after the other, and the same
-clients for all. There are some at each node, who write one small value after the other, give a node a fifth
-of a second to answer, and know of no leader. What counts is the time from the fault to the first write that
-was begun after it and is acknowledged.
+"""Measure the write pause after the leader is killed or paused, for three servers each of mailraft, etcd, and
+Redis with three sentinels. Clients at every node write small values with a 200 ms timeout. The pause lasts from
+the fault until a write started after it is acknowledged.
 
-All have their default timeouts but for the sentinels, who wait 30 seconds by default: here they take a
-master for dead after one. Redis acknowledges what its replicas may not have yet, and so may lose it."""
+All systems use their default timeouts, except that the sentinels detect a failure after 1 s instead of 30 s.
+Redis replicates asynchronously, and so may lose acknowledged writes."""
 import base64
 import http.client
 import json

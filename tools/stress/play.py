@@ -1,6 +1,5 @@
-"""Plays a scenario of the simulator (*.scn) on real processes, as far as its words make sense there; any
-other is refused by name. Clients work all the time, whatever `load` says, and the checks are those of every
-run. What is expected gets some seconds, since real processes and disks take theirs."""
+"""Run a simulator scenario (*.scn) on real servers. Statements that need the simulator are rejected. Clients run
+throughout, regardless of `load`, and the usual checks apply. Each expectation gets a few seconds to hold."""
 import errno
 import re
 import shutil

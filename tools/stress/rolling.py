@@ -7,8 +7,7 @@ from patience import Patience, Stuck
 
 
 class Rolling(Nemesis):
-    """An orderly restart of one after the other, each when the one before has caught up; where --other-build
-    names a build, the servers begin with that one, and change to this one, and back."""
+    """Rolling restart that waits for catch-up; with --other-build, an upgrade and rollback."""
     name = "rolling"
     targets = ("minority", "majority", "all")
     layer = 0

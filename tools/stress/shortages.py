@@ -50,7 +50,7 @@ class Shortage(Nemesis):
 
 
 class Descriptors(Shortage):
-    """No descriptor is left: nobody is let in, no file is opened."""
+    """File descriptor exhaustion."""
     name = "descriptors"
     words = "no descriptor is left"
     explains = (r"Too many open files",)
@@ -69,7 +69,7 @@ class Descriptors(Shortage):
 
 
 class Memory(Shortage):
-    """No memory is left, and clients ask for some: a server ends then, and is started again."""
+    """Memory exhaustion; the server exits and is restarted."""
     name = "memory"
     words = "no memory is left"
     targets = ("leader", "one", "minority", "majority")
@@ -116,7 +116,7 @@ class Memory(Shortage):
 
 
 class Processor(Shortage):
-    """Others take the processor away: all victims share one with programs that only count."""
+    """CPU starvation by busy processes."""
     name = "processor"
     words = "hardly any processor"
     OTHERS = 6
@@ -167,7 +167,7 @@ class Processor(Shortage):
 
 
 class Sink(Shortage):
-    """Nobody reads what servers say: their standard error is a full pipe from their start on."""
+    """Blocked log output: standard error is a full pipe."""
     name = "sink"
     words = "nobody reads the log"
     layer = 3
@@ -208,7 +208,7 @@ class Sink(Shortage):
 
 
 class Full(Nemesis):
-    """A disk that is really full: the files of some servers lie in a small file system of their own."""
+    """A real, small file system that fills up."""
     name = "full"
     targets = ("leader", "one", "minority")
     takes = "memory"

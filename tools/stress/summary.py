@@ -1,6 +1,5 @@
-"""What several runs have shown together, from the run.json that each leaves beside its report: hours,
-operations, faults by kind, verdicts; and for how long no write was done, by the kind of fault and the
-design of the servers."""
+"""Summarise the run.json files of several runs: duration, operations, faults, verdicts, and write pauses by
+fault and design."""
 import collections
 import html
 import json

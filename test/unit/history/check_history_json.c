@@ -1,4 +1,4 @@
-/* check_history.c - tests of histories as they are kept, written and read. */
+/* check_history_json.c - tests of histories as they are kept, written and read. */
 #include "tools/lib/history/history.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* check_candidate.c - the candidate's loop: each arrow of the table in server/README.md that begins
+/* check_candidate.c - the candidate's loop: each arrow of the table in architecture.md that begins
  * at a candidate. What becomes of votes is check_election.c's and check_roles_votes.c's. */
 #include "server/per_state/per_state.h"
 #include "test/unit/support/server_unit.h"

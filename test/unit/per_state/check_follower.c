@@ -1,4 +1,4 @@
-/* check_follower.c - the follower's loop: each arrow of the table in server/README.md that begins
+/* check_follower.c - the follower's loop: each arrow of the table in architecture.md that begins
  * at a follower. What else the loops do with their mail, in each design, is check_one_server.c's.
  */
 #include "server/per_state/per_state.h"

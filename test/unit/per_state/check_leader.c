@@ -1,4 +1,4 @@
-/* check_leader.c - the leader's loop: each arrow of the table in server/README.md that begins at a
+/* check_leader.c - the leader's loop: each arrow of the table in architecture.md that begins at a
  * leader. What it does for its clients is check_lead.c's. */
 #include "server/per_state/per_state.h"
 #include "test/unit/support/server_unit.h"

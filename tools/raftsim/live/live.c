@@ -150,10 +150,10 @@ struct arguments {
 
 static const struct argp_option options[] = {
     {"design", 'd', "D", 0, "per-state (default), dispatch, step or mixed", 0},
-    {"servers", 'n', "N", 0, "1 to 9 (default 5)", 0},
-    {"seed", 's', "N", 0, "of all random choices (default 1)", 0},
-    {"port", 'p', "PORT", 0, "at 127.0.0.1 (default: any that is free)", 0},
-    {"trace", 't', "FILE", 0, "keep the event trace of the session in FILE", 0},
+    {"servers", 'n', "N", 0, "number of servers, 1 to 9 (default: 5)", 0},
+    {"seed", 's', "N", 0, "random seed (default: 1)", 0},
+    {"port", 'p', "PORT", 0, "port on 127.0.0.1 (default: any free port)", 0},
+    {"trace", 't', "FILE", 0, "write the session's event trace to FILE", 0},
     {0}};
 
 static error_t parse_option(int key, char *value, struct argp_state *state)
@@ -221,10 +221,12 @@ int live_main(int argc, char **argv)
         .options = options,
         .parser = parse_option,
         .args_doc = "[FILE]",
-        .doc =
-            "Shows a simulated cluster in a browser, in slow motion: click its servers to kill, "
-            "pause or cut them off, and send commands. FILE is a session that the page has saved."
-            "\vExit status: 64 wrong usage; 65, 66 FILE cannot be read; 71 the port is taken."};
+        .doc = "Serve an interactive, slow-motion simulated cluster to a browser.\v"
+               "Click servers to kill, pause or isolate them, and send commands. FILE is a session "
+               "saved from the page.\n\n"
+               "Examples:\n"
+               "  $ raftsim live --servers 3 --design mixed\n\n"
+               "Exit status: 64 usage error; 65 invalid FILE; 66 missing FILE; 71 port in use."};
     static char name[] = "raftsim live";
     static struct live_session session; /* large */
     struct arguments arguments = {.servers = 5, .seed = 1};

@@ -1,7 +1,7 @@
 /* costs.h - what things take on a real machine: the table by which simulated servers take time.
  *
  * `raftbench --only costs` measures one here and writes it; the defaults are those of the machine
- * that README.md's figures are of. A thread's work is so much each time it has something to do (a
+ * that docs/performance.md uses. A thread's work is so much each time it has something to do (a
  * *turn*), so much for each command, and so much for each KiB; and a message into a socket costs
  * the same whoever sends it. What a thread waits for (the disk, a processor, being woken) is no
  * work, and is there besides. */

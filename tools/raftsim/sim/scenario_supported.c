@@ -1,7 +1,7 @@
 /* scenario_supported.c - what of the language can be played today.
  *
  * The whole language is parsed. Here stands, in one place, what of it needs a feature that the
- * servers do not have yet; each line goes when its feature comes. */
+ * player does not have yet; each line goes when its feature comes. */
 #include "tools/lib/scenario/scenario.h"
 
 static enum error_code fail(const struct scenario *scenario, u32 line, const char *what,
