@@ -142,6 +142,18 @@ START_TEST(clients__exec_uses_the_watched_keys)
 }
 END_TEST
 
+START_TEST(oracle__predicts_oom)
+{
+    begin_healthy();
+    (void)ask("a", "raft.maxmemory 1");
+    ck_assert_mem_eq(ask("a", "incr n")->text, "OOM ", 4);
+    assert_no_failure();
+    cluster->checks.acknowledged.model.maxmemory = MIB;
+    (void)ask("a", "incr n");
+    end_violating("definite errors");
+}
+END_TEST
+
 START_TEST(workload__agrees_with_the_model)
 {
     begin(3);
@@ -274,8 +286,8 @@ END_TEST
 
 UNIT_MAIN("sim_oracle", oracle__wrong_value, oracle__stale_read_without_the_search,
           oracle__read_overtakes_read, oracle__execution_after_a_definite_error,
-          clients__exec_uses_the_watched_keys, workload__agrees_with_the_model,
-          subscriber__missing_change, causes__read_without_a_round, causes__read_after_the_lease,
-          causes__earlier_or_repeated_registration, healthy__error, healthy__long_wait,
-          healthy__ends_with_a_fault, healthy_probe__changes_membership,
+          clients__exec_uses_the_watched_keys, oracle__predicts_oom,
+          workload__agrees_with_the_model, subscriber__missing_change, causes__read_without_a_round,
+          causes__read_after_the_lease, causes__earlier_or_repeated_registration, healthy__error,
+          healthy__long_wait, healthy__ends_with_a_fault, healthy_probe__changes_membership,
           healthy_probe__abandoned_change, healthy_probe__no_healthy_period)

@@ -240,6 +240,18 @@ static void witness_pass_time(struct machine *machine, const struct machine_cont
         server->witness.inner->pass_time(machine, context);
 }
 
+static void witness_set_quota(struct machine *machine, const struct machine_context *context,
+                              const struct quota *quota)
+{
+    struct sim_server *server = server_of(machine);
+    struct oracle *oracle = &server->cluster->checks.oracle;
+    if (context->id.index > oracle->quota_index && !server->stray) {
+        oracle->quota_index = context->id.index;
+        oracle->quota = *quota;
+    }
+    server->witness.inner->set_quota(machine, context, quota);
+}
+
 /* From here on a machine may be used whose commands came in a snapshot. */
 static bool witness_restore_end(struct machine *machine)
 {
@@ -275,6 +287,8 @@ struct machine *acknowledged_watch(struct sim_server *server, struct machine *ma
     *witness = (struct witness){.ops = *machine->ops, .inner = machine->ops, .known = true};
     witness->ops.apply = witness_apply;
     witness->ops.pass_time = witness_pass_time;
+    if (machine->ops->set_quota != NULL)
+        witness->ops.set_quota = witness_set_quota;
     if (machine->ops->apply_batch != NULL)
         witness->ops.apply_batch = witness_apply_batch;
     if (machine->ops->restore != NULL) {

@@ -61,7 +61,7 @@ static const char *parse_line(const char *at, const char *user, struct command_l
         ASSERT(line->count < WORDS_MAX);
         line->arguments[line->count++] = (struct kv_argument){(const u8 *)at, (u32)size};
     }
-    if (kv_command_is_of_sessions(line->code))
+    if (kv_command_uses_session(info, line->arguments, line->count))
         line->user = (struct kv_argument){(const u8 *)user, (u32)strlen(user)};
     return at;
 }

@@ -72,10 +72,22 @@ void healthy_tick(struct cluster *cluster)
     }
 }
 
+/* A leader that is configured to keep less than a segment of log compacts without waiting for
+ * followers. They then install snapshots, which do not contain replies. */
+static bool is_caused_by_settings(const struct cluster *cluster, const char *text)
+{
+    server_id leader = cluster_leader(cluster);
+    if (leader == SERVER_NONE)
+        return false;
+    const struct server *server = cluster->servers[leader].server;
+    return strcmp(text, failure_words(COMMAND_ANSWER_LOST)) == 0 &&
+           server->options.snapshot_log_bytes < server->options.segment_bytes;
+}
+
 void healthy_error(struct cluster *cluster, const struct ledger_operation *operation,
                    const char *text)
 {
-    if (is_covered(cluster, operation))
+    if (is_covered(cluster, operation) && !is_caused_by_settings(cluster, text))
         cluster_fail(cluster, "no error while healthy", 0,
                      "server %u replies \"%s\" to client %s; the cluster has been healthy for " U64
                      " ms",

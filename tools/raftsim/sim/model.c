@@ -9,6 +9,35 @@
 /* A watched key as kv_transaction.h encodes it: index, existence, key size, key. */
 enum { WATCH_EXISTED = 8, WATCH_KEY_SIZE = 9, WATCH_KEY = 13 };
 
+/* ---- quotas ---- */
+
+/* Returns the error if a quota refuses this command, else OK. RENAME is missing because simulated
+ * clients never rename a key to a longer name. */
+static struct model_answer admit(const struct model *model, enum kv_command code)
+{
+    static const bool grows[KV_COMMAND_END] = {
+        [KV_SET] = true,  [KV_MSET] = true, [KV_GETSET] = true,  [KV_APPEND] = true,
+        [KV_INCR] = true, [KV_CAS] = true,  [KV_RAFT_CAS] = true};
+    const struct quota *quota = &model->quota;
+    u64 limit = model->maxmemory != MAXMEMORY_AUTO ? model->maxmemory : quota->configured_bytes;
+    if (limit == MAXMEMORY_AUTO && !quota->advisory)
+        limit = quota->derived_bytes;
+    if (grows[code] && limit != 0 && model->used_bytes > limit)
+        return model_error("OOM");
+    if (grows[code] && quota->disk_bytes != 0 && model->used_bytes > quota->disk_bytes)
+        return model_error("NOSPACE");
+    return model_number(MODEL_OK);
+}
+
+static struct model_answer raft_maxmemory(struct model *model, const struct model_call *call)
+{
+    if (model->now.level < KV_LEVEL_QUOTAS)
+        return model_error("ERR");
+    bool automatic = kv_word_is(&call->arguments[0], "auto");
+    model->maxmemory = automatic ? MAXMEMORY_AUTO : model_argument(call, 0);
+    return model_number(MODEL_OK);
+}
+
 /* ---- sessions and users ---- */
 
 static struct model_answer open_session(struct model *model, const struct model_call *call)
@@ -60,6 +89,9 @@ static struct model_answer raft_do(struct model *model, const struct model_call 
     inner.code = kv_command_find(call->arguments[2].data, call->arguments[2].size)->command;
     inner.arguments += 3;
     inner.count -= 3;
+    error = admit(model, inner.code);
+    if (error.refused)
+        return error;
     *reply = (struct model_reply){true, model_key_command(model, &inner)};
     return reply->answer;
 }
@@ -109,7 +141,7 @@ static bool watched_key_changed(struct model *model, const u8 *at, const u8 *end
         model_reserve(model);
         const struct model_item *item = model_item(model, &key);
         u64 modified = item->value != NULL
-                           ? item->revision
+                           ? item->modified
                            : u64_max(model->cleared, model->removed[model_group(item)]);
         if (modified > load_u64(at))
             return true;
@@ -139,19 +171,28 @@ static struct model_answer execute(struct model *model, const u8 *command, size_
         return raft_do(model, &call);
     if (call.code == KV_RAFT_USER)
         return raft_user(model, &call);
+    if (call.code == KV_RAFT_MAXMEMORY)
+        return raft_maxmemory(model, &call);
     return model_key_command(model, &call);
 }
 
 struct model_answer model_apply(struct model *model, const u8 *command, size_t size)
 {
-    if (!kv_transaction_is(command, size))
-        return execute(model, command, size);
+    if (!kv_transaction_is(command, size)) {
+        struct model_answer admitted = admit(model, (enum kv_command)command[0]);
+        return admitted.refused ? admitted : execute(model, command, size);
+    }
     if (model->now.level < KV_LEVEL_LIVES)
         return model_error("ERR");
     size_t at = kv_transaction_first(command, size);
+    struct kv_argument part;
+    for (size_t next = at; kv_transaction_next(command, size, &next, &part);) {
+        struct model_answer admitted = admit(model, (enum kv_command)part.data[0]);
+        if (admitted.refused)
+            return admitted;
+    }
     if (watched_key_changed(model, command + KV_TRANSACTION_HEAD_SIZE, command + at))
         return model_number(MODEL_ABORTED);
-    struct kv_argument part;
     i64 all = 0;
     while (kv_transaction_next(command, size, &at, &part))
         all = model_answer_add(all, execute(model, part.data, part.size).number);

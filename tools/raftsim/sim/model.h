@@ -23,6 +23,7 @@ struct model_item {
     u8 *value; /* NULL: the key is absent */
     u32 value_size;
     u64 revision; /* index of the entry that wrote the value */
+    u64 modified; /* the same for the value or the expiry */
     u64 end_ns;   /* expiry in log time; 0: none */
     u64 session;  /* that the key is bound to; 0: none */
 };
@@ -51,6 +52,10 @@ struct model {
     u64 next_end_ns; /* no key expires earlier */
     u64 flushes;     /* FLUSHALL commands executed */
     u64 changes;     /* sum of model_change over all changes so far */
+
+    u64 used_bytes;     /* logical size of all keys */
+    u64 maxmemory;      /* set by RAFT.MAXMEMORY */
+    struct quota quota; /* logged by the leader; the caller sets it */
 
     /* WATCH may abort for a change to another key of the same group: server/kv/kv_transaction.h. */
     u64 removed[MODEL_KEY_GROUPS]; /* index of the latest removal */

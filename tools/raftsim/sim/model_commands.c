@@ -29,6 +29,8 @@ static void replace(struct model *model, struct model_item *item, const struct k
 static void change_expiry(struct model *model, struct model_item *item, u64 end_ns, u64 session)
 {
     model_set_expiry(model, item, end_ns, session);
+    if (model->now.level >= KV_LEVEL_QUOTAS)
+        item->modified = model->now.id.index;
 }
 
 static struct model_answer get(struct model *model, const struct model_call *call)
@@ -68,10 +70,13 @@ static struct model_answer set(struct model *model, const struct model_call *cal
     struct model_item *item = model_item(model, &call->arguments[0]);
     bool wanted = true;
     u64 end_ns = 0;
+    u64 session = 0;
     for (u32 i = 2; i < call->count; i++) {
         const struct kv_argument *option = &call->arguments[i];
         if (kv_word_is(option, "px")) {
             end_ns = expiry_after(model, model_argument(call, ++i));
+        } else if (kv_word_is(option, "session")) {
+            session = model_argument(call, ++i);
         } else {
             ASSERT(kv_word_is(option, "nx") || kv_word_is(option, "xx"));
             wanted = (item->value == NULL) == kv_word_is(option, "nx");
@@ -79,10 +84,16 @@ static struct model_answer set(struct model *model, const struct model_call *cal
     }
     if (end_ns != 0 && model->now.level < KV_LEVEL_LIVES)
         return model_error("ERR");
+    if (session != 0) {
+        struct model_answer error = model_error("ERR");
+        if (model->now.level < KV_LEVEL_QUOTAS ||
+            model_use_session(model, call->user, session, &error) == NULL)
+            return error;
+    }
     if (!wanted)
         return model_number(MODEL_NULL);
     model_write(model, item, 0, &call->arguments[1]);
-    model_set_expiry(model, item, end_ns, 0);
+    model_set_expiry(model, item, end_ns, session);
     return model_number(MODEL_OK);
 }
 

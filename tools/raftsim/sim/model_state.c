@@ -8,7 +8,7 @@
 #include "common/value.h"
 #include "tools/raftsim/sim/world.h"
 
-enum { SESSIONS_EXPIRED_PER_ENTRY = 16 };
+enum { SESSIONS_EXPIRED_PER_ENTRY = 16, KEY_OVERHEAD_BYTES = 80 };
 
 bool model_parse(const struct kv_argument *text, i64 *number)
 {
@@ -94,14 +94,22 @@ static void note_change(struct model *model, const struct model_item *item)
     model->changes += model_change(model->now.id.index, &key, item->value != NULL ? &value : NULL);
 }
 
+static u64 logical_size(const struct model_item *item)
+{
+    return item->value != NULL ? (u64)item->key_size + item->value_size + KEY_OVERHEAD_BYTES : 0;
+}
+
 void model_write(struct model *model, struct model_item *item, u32 offset,
                  const struct kv_argument *data)
 {
     model->present += item->value == NULL;
+    model->used_bytes -= logical_size(item);
     item->value_size = offset + data->size;
     item->value = sim_resize(item->value, item->value_size + 1);
     memcpy(item->value + offset, data->data, data->size);
     item->revision = model->now.level >= KV_LEVEL_LIVES ? model->now.id.index : 1;
+    item->modified = item->revision;
+    model->used_bytes += logical_size(item);
     note_change(model, item);
 }
 
@@ -116,6 +124,7 @@ void model_set_expiry(struct model *model, struct model_item *item, u64 end_ns, 
 static void drop_value(struct model *model, struct model_item *item)
 {
     model->present--;
+    model->used_bytes -= logical_size(item);
     sim_free(item->value);
     *item = (struct model_item){.key = item->key, .key_size = item->key_size, .hash = item->hash};
 }

@@ -48,6 +48,7 @@ static u32 operation_of(const struct oracle *oracle, const u8 *command, size_t s
 static struct model_answer replay(const struct oracle *oracle, const struct oracle_entry *entry,
                                   struct model *model)
 {
+    model->quota = entry->quota;
     model_pass_time(model, &entry->context);
     if (entry->size == 0)
         return (struct model_answer){0};
@@ -62,7 +63,7 @@ struct model_answer oracle_apply(struct sim_server *server, const struct machine
     oracle->entries = sim_grow(oracle->entries, &oracle->entry_capacity, oracle->entry_count,
                                sizeof(*oracle->entries));
     struct oracle_entry *entry = &oracle->entries[oracle->entry_count++];
-    *entry = (struct oracle_entry){*context, oracle->commands_size, size, 0};
+    *entry = (struct oracle_entry){*context, oracle->quota, oracle->commands_size, size, 0};
     oracle->commands_size += size;
     oracle->commands =
         sim_grow(oracle->commands, &oracle->commands_capacity, oracle->commands_size, 1);

@@ -16,15 +16,18 @@ enum { ORACLE_LIMIT_BASE = 1024 * 1024 };
 /* An entry that the model has applied. */
 struct oracle_entry {
     struct machine_context context;
-    u64 offset;  /* of its command in oracle.commands */
-    u64 size;    /* 0: no command */
-    u64 changes; /* model.changes after the entry */
+    struct quota quota; /* in force */
+    u64 offset;         /* of its command in oracle.commands */
+    u64 size;           /* 0: no command */
+    u64 changes;        /* model.changes after the entry */
 };
 
 struct oracle {
     struct ledger ledger;
     struct oracle_entry *entries; /* by rising index */
     u64 entry_count, entry_capacity;
+    struct quota quota; /* from the latest quota entry */
+    u64 quota_index;
     u8 *commands;
     u64 commands_size, commands_capacity;
     struct model past; /* replayed on demand, for reads at a leader that has been succeeded */

@@ -11,7 +11,7 @@
 enum { CLIENTS = 3, KEYS = 4, PIPELINE = 8, PADDING_MAX = 1500, SEQUENCE_MAX = 500 };
 
 /* Commands are separated by ';'. Capital letters are placeholders:
- *   K, L  two keys     V  a unique value      T  a TTL in ms     R  the last revision read
+ *   K, L  two keys     V  a unique value      T  a TTL or size    R  the last revision read
  *   S     the session  O  another's session   U  a user
  *   N     the next sequence number            P  a recent one, to retry or acknowledge */
 static const char *const scripts[] = {
@@ -28,15 +28,19 @@ static const char *const scripts[] = {
     "raft.do S N incr counter;raft.do S P incr counter;get counter",
     "raft.do S P getset K V;raft.do S N set K V px T;raft.session keepalive S",
     "raft.do S N getdel K;raft.session keepalive S acked P",
+    "set K V nx session S;raft.get K;watch K;get K;exec del K",
+    "raft.do S N set K V nx session S;raft.do S P set K V nx session S;pttl K",
     "set K V nx;raft.bind K S;pttl K",
     "exec set K V nx,raft.bind K S;get K",
 };
 
-/* These end sessions, and so run less often. */
+/* These end sessions or block writes, and so run less often. */
 static const char *const rare_scripts[] = {
     "raft.session close S;mget K L",
     "raft.bind K O;raft.session keepalive O",
     "raft.user set U on",
+    "raft.maxmemory T;set K V;raft.do S N incr counter;raft.maxmemory auto",
+    "raft.maxmemory T;exec del K,set L V;del L;raft.maxmemory auto",
     "raft.user delete U;mget K L",
 };
 
