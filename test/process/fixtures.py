@@ -44,8 +44,9 @@ def fixture_cluster(cluster, level):
 def contents(server, level):
     """{key: [value, revision, TTL]}, as far as the level has them."""
     with server.client(decode_responses=False) as client:
-        return {key.hex(): [client.get(key).hex(), *((client.execute_command("RAFT.GET", key)[1], client.ttl(key))
-                                                     if level >= LEVEL_EXPIRY else (None, -1))]
+        return {key.hex(): [client.get(key).hex(),
+                            client.execute_command("RAFT.GET", key)[1] if level >= LEVEL_USERS else None,
+                            client.ttl(key) if level >= LEVEL_EXPIRY else -1]
                 for key in client.scan_iter(count=1000)}
 
 
