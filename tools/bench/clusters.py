@@ -106,7 +106,7 @@ def place(directory, name, counted):
 
 
 class Mailraft(Contender):
-    def __init__(self, directory, build, name="mailraft", design="per-state", count=3, raftd=(),
+    def __init__(self, directory, build, name="mailraft", design=None, count=3, raftd=(),
                  settings=(), counted=False):
         self.directory, counts = place(directory, name, counted)
         super().__init__(name, counts=counts)
@@ -119,7 +119,7 @@ class Mailraft(Contender):
             self.peer_ports.append(peer)
             data = os.path.join(self.directory, str(number))
             words = [os.path.join(build, "raftd"), "--config", self.config, "--id", str(number),
-                     "--data", data, "--design", design, *raftd]
+                     "--data", data, "--design", design or DESIGNS[0], *raftd]
             self.servers[number] = Process(words, data + ".log", port, self.environment(build))
             lines.append("server %d 127.0.0.1:%d client=127.0.0.1:%d" % (number, peer, port))
         with open(self.config, "w") as config:

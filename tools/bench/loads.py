@@ -14,8 +14,8 @@ def contenders(bench, wanted, counted=False, settings=()):
             made.append(clusters.Mailraft(directory, options.build, design, design, raftd=options.raftd,
                                           settings=settings, counted=counted))
     if "lease" in wanted:
-        made.append(clusters.Mailraft(directory, options.build, "per-state, read-lease", raftd=options.raftd,
-                                      settings=["read-lease 100ms"], counted=counted))
+        made.append(clusters.Mailraft(directory, options.build, clusters.DESIGNS[0] + ", read-lease",
+                                      raftd=options.raftd, settings=["read-lease 100ms"], counted=counted))
     if options.versus:
         made.append(clusters.Mailraft(directory, options.versus, "the other build", raftd=options.raftd,
                                       settings=settings, counted=counted))
@@ -50,15 +50,15 @@ def show(found):
 
 
 def small(bench):
-    return measure(bench, ["sync", "per-state"], turns.SMALL)
+    return measure(bench, ["sync", clusters.DESIGNS[0]], turns.SMALL)
 
 
 def bounds(bench):
-    return measure(bench, ["sync", "direct", "uring", "per-state"], turns.SMALL)
+    return measure(bench, ["sync", "direct", "uring", clusters.DESIGNS[0]], turns.SMALL)
 
 
 def leases(bench):
-    return measure(bench, ["per-state", "lease"], [load for load in turns.ALL if load.gets])
+    return measure(bench, [clusters.DESIGNS[0], "lease"], [load for load in turns.ALL if load.gets])
 
 
 def all_loads(bench):

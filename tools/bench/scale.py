@@ -35,7 +35,7 @@ def servers(bench, run):
 def clients_and_values(bench, run):
     """Two lists, of the same servers by turns."""
     of_clients, of_values = [], []
-    with bench.started(*loads.contenders(bench, ["sync", "per-state"])) as contenders:
+    with bench.started(*loads.contenders(bench, ["sync", clusters.DESIGNS[0]])) as contenders:
         run.fill(contenders)
         for count in CLIENTS:
             for contender in contenders:
