@@ -358,6 +358,7 @@ enum error_code member_run(struct raftctl *raftctl, struct error *error)
     if (raftctl->learner)
         order.words[order.count++] = "LEARNER";
     u64 change;
+    ask_members(raftctl); /* the server that was named may be the one that leaves */
     enum error_code code = add_addresses(raftctl, &order, error);
     if (code == ERROR_NONE)
         code = give(raftctl, &order, &change, error);
