@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/memory.h"
+#include "common/text_file.h"
 
 enum { NAME_SIZE = 64 }; /* of a key, with the NUL */
 
@@ -43,6 +44,15 @@ static bool find_word(const char *const *words, const char *text, u32 *which)
     return false;
 }
 
+static bool parse_bool(const char *text, bool *yes)
+{
+    static const char *const words[] = {"no", "yes", "false", "true", "off", "on", NULL};
+    u32 which = 0;
+    bool found = find_word(words, text, &which);
+    *yes = which % 2 == 1;
+    return found;
+}
+
 /* Says whether `text` is a value that the key may have. */
 static bool parse_value(const struct config_key *key, const char *text, union value *value)
 {
@@ -57,8 +67,7 @@ static bool parse_value(const struct config_key *key, const char *text, union va
         return quantity_parse_duration_range(text, &value->range) &&
                is_within(key, value->range.low) && is_within(key, value->range.high);
     case CONFIG_BOOL:
-        value->yes = strcasecmp(text, "yes") == 0;
-        return value->yes || strcasecmp(text, "no") == 0;
+        return parse_bool(text, &value->yes);
     case CONFIG_WORD:
         return find_word(key->words, text, &value->word);
     case CONFIG_STRING:
@@ -336,7 +345,7 @@ static enum error_code take_line(struct reader *reader, const char *file, u32 nu
         if (size > 0)
             memcpy(copy, text, size);
         copy[size] = '\0';
-        code = config_split_words(copy, line.words, CONFIG_WORDS_MAX, &line.count, error);
+        code = config_split_line(copy, &line, error);
         if (code == ERROR_NONE && line.count > 0)
             code = take_words(reader, &line, error);
     }
@@ -351,7 +360,11 @@ static enum error_code take_lines(struct reader *reader, const char *file, const
 {
     const char *end = text + size;
     u32 number = 0;
-    for (const char *at = text; at < end;) {
+    if (text_file_check(file, text, size, error) != ERROR_NONE) {
+        error->code = ERROR_CONFIG;
+        return ERROR_CONFIG;
+    }
+    for (const char *at = text + text_file_bom_size(text, size); at < end;) {
         const char *newline = memchr(at, '\n', (size_t)(end - at));
         const char *line_end = newline != NULL ? newline : end;
         enum error_code code =

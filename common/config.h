@@ -33,7 +33,7 @@ enum config_type {
     CONFIG_BYTES,          /* u64: bytes */
     CONFIG_DURATION,       /* u64: nanoseconds */
     CONFIG_DURATION_RANGE, /* struct quantity_range: nanoseconds */
-    CONFIG_BOOL,           /* bool: "yes" or "no" */
+    CONFIG_BOOL,           /* bool: yes, true, on; no, false, off */
     CONFIG_WORD,           /* u32: which one of `words`, from 0 */
     CONFIG_STRING,         /* char *, owned; freed by config_deinit */
     CONFIG_LINE            /* no field: the words go to the table's take_line. With CONFIG_RUNTIME
@@ -125,6 +125,14 @@ void config_describe(const struct config_key *key, struct buffer *text);
 
 /* The value of a word "name=value", or NULL when the word is not of that name. */
 const char *config_word_value(const char *word, const char *name);
+
+/* The "=" that separates a key from its value, or NULL; `after_key` points just past the key. In
+ * "key =value" it belongs to the value, because a password may start with it. */
+const char *config_separator(const char *after_key, const char *end);
+
+/* As config_split_words for a whole line, which may have the form "key = value". */
+WARN_UNUSED enum error_code config_split_line(char *text, struct config_line *line,
+                                              struct error *error);
 
 /* Cuts `text` into words in place. ERROR_FORMAT says what is wrong with quotes or escapes. */
 WARN_UNUSED enum error_code config_split_words(char *text, char *words[], size_t words_max,

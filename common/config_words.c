@@ -1,5 +1,6 @@
 /* config_words.c - from one line of text to its words, quotes and escapes undone. */
 #include <string.h>
+#include <strings.h>
 
 #include "common/config.h"
 
@@ -105,5 +106,25 @@ enum error_code config_split_words(char *text, char *words[], size_t words_max, 
 const char *config_word_value(const char *word, const char *name)
 {
     size_t size = strlen(name);
-    return strncmp(word, name, size) == 0 && word[size] == '=' ? word + size + 1 : NULL;
+    return strncasecmp(word, name, size) == 0 && word[size] == '=' ? word + size + 1 : NULL;
+}
+
+const char *config_separator(const char *after_key, const char *end)
+{
+    const char *at = after_key;
+    while (at < end && is_blank(*at))
+        at++;
+    bool separates =
+        at < end && *at == '=' && (at == after_key || at + 1 == end || is_blank(at[1]));
+    return separates ? at : NULL;
+}
+
+enum error_code config_split_line(char *text, struct config_line *line, struct error *error)
+{
+    const char *key = text + strspn(text, " \t\r");
+    size_t key_size = strcspn(key, " \t\r=#\"'");
+    const char *separator = config_separator(key + key_size, key + strlen(key));
+    if (key_size > 0 && separator != NULL)
+        text[separator - text] = ' ';
+    return config_split_words(text, line->words, CONFIG_WORDS_MAX, &line->count, error);
 }

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/rng.h"
+#include "common/text_file.h"
 
 static enum error_code copy(char to[CREDENTIAL_SIZE], const char *from, const char *what,
                             struct error *error)
@@ -25,17 +26,11 @@ static enum error_code copy(char to[CREDENTIAL_SIZE], const char *from, const ch
 static enum error_code read_password(const char *path, char to[CREDENTIAL_SIZE],
                                      struct error *error)
 {
-    char line[CREDENTIAL_SIZE + 1] = "";
-    FILE *file = fopen(path, "re");
-    if (file == NULL)
-        return error_set_errno(error, errno == ENOENT ? ERROR_MISSING : ERROR_IO, errno,
-                               "MAILRAFT_PASSWORD_FILE: open %s", path);
-    bool is_read = fgets(line, sizeof(line), file) != NULL;
-    (void)fclose(file);
-    if (!is_read)
-        return error_set(error, ERROR_IO, "MAILRAFT_PASSWORD_FILE: nothing stands in %s", path);
-    line[strcspn(line, "\r\n")] = '\0';
-    return copy(to, line, path, error);
+    if (text_file_first_line(path, to, CREDENTIAL_SIZE, error) != ERROR_NONE)
+        return error_add(error, "MAILRAFT_PASSWORD_FILE");
+    return to[0] != '\0'
+               ? ERROR_NONE
+               : error_set(error, ERROR_IO, "MAILRAFT_PASSWORD_FILE: nothing stands in %s", path);
 }
 
 enum error_code credentials_find(struct credentials *credentials, const char *fallback,

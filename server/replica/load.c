@@ -205,6 +205,7 @@ enum error_code server_load(struct server *server, struct error *error)
     server->committed_seen = server->raft.commit_index;
     server_note_applied(server);
     identity_recover(server, &recovering.recovery);
-    code = founding_recover(server, error);
-    return code == ERROR_NONE ? identity_check_removed(server, error) : code;
+    if (founding_recover(server, error) != ERROR_NONE)
+        return error->code;
+    return identity_check_removed(server, error);
 }

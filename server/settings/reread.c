@@ -29,7 +29,7 @@ bool reread_is_given(const char *lines, const char *key)
     size_t size = strlen(key);
     for (const char *at = lines; at != NULL && *at != '\0'; at = strchr(at, '\n')) {
         at += strspn(at, " \t\n");
-        if (strncasecmp(at, key, size) == 0 && strchr(" \t", at[size]) != NULL)
+        if (strncasecmp(at, key, size) == 0 && strchr(" \t=", at[size]) != NULL)
             return true;
     }
     return false;

@@ -209,8 +209,8 @@ START_TEST(load__each_refusal_says_where_and_what)
         const char *line; /* the first of the file; the rest is good */
         const char *sentence;
     } cases[] = {
-        {"requirepass=hush",
-         ":1: unknown key \"requirepass=...\"; expected a key, a blank and its value"},
+        {"requirepass:hush",
+         ":1: unknown key \"requirepass:...\"; expected a key, a blank and its value"},
         {"tls-port 6380", ":1: unknown key \"tls-port\"; TLS shares the clients' port: write "
                           "client-tls offer, or client-tls require"},
         {"user app on hush",

@@ -96,6 +96,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "common/text_file.h"
 #include "tools/lib/scenario/scenario_words.h"
 
 enum { REPEAT_MAX = 1000000, REPEAT_DEPTH_MAX = 16, SCENARIO_SIZE_MAX = 16 * 1024 * 1024 };
@@ -500,8 +501,11 @@ static struct scenario *scenario_create(const char *file)
 enum error_code scenario_parse(const char *text, size_t size, const char *file,
                                struct scenario **scenario, struct error *error)
 {
-    struct parser parser = {.text = text, .end = text + size};
+    struct parser parser = {.text = text + text_file_bom_size(text, size), .end = text + size};
     error_clear(error);
+    *scenario = NULL;
+    if (text_file_check(file, text, size, error) != ERROR_NONE)
+        return error->code;
     *scenario = scenario_create(file);
     parser.reader.scenario = *scenario;
     parser.reader.error = error;
@@ -533,6 +537,12 @@ enum error_code scenario_load(const char *path, struct scenario **scenario, stru
                          path);
     else
         code = scenario_parse(text, size, path, scenario, error);
+    if (*scenario != NULL && (*scenario)->first == NULL) {
+        scenario_destroy(*scenario);
+        *scenario = NULL;
+        code = error_set(error, ERROR_FORMAT,
+                         "%s:1: the scenario is empty, expected at least one statement", path);
+    }
     free(text);
     fclose(file);
     return code;

@@ -1,0 +1,58 @@
+/* text_file.c - see text_file.h. */
+#include "common/text_file.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+enum { FIRST_LINE_SIZE = 8192 };
+
+size_t text_file_bom_size(const char *text, size_t size)
+{
+    return size >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
+}
+
+static bool is_utf16(const char *text, size_t size)
+{
+    return size >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0);
+}
+
+enum error_code text_file_check(const char *name, const char *text, size_t size,
+                                struct error *error)
+{
+    u32 line = 1;
+    bool after_cr = false;
+    if (is_utf16(text, size))
+        return error_set(error, ERROR_FORMAT, "%s:1: the file is UTF-16; expected UTF-8", name);
+    for (size_t i = 0; i < size; i++) {
+        if (after_cr && strchr(" \t\r\n", text[i]) == NULL)
+            return error_set(error, ERROR_FORMAT,
+                             "%s:%u: a line ends with CR alone; expected LF or CRLF", name, line);
+        line += text[i] == '\n';
+        after_cr = text[i] == '\r' || (after_cr && text[i] != '\n');
+    }
+    return ERROR_NONE;
+}
+
+enum error_code text_file_first_line(const char *path, char *line, size_t line_size,
+                                     struct error *error)
+{
+    char text[FIRST_LINE_SIZE] = "";
+    FILE *file = fopen(path, "re");
+    if (file == NULL)
+        return error_set_errno(error, errno == ENOENT ? ERROR_MISSING : ERROR_IO, errno, "open %s",
+                               path);
+    int failure = fgets(text, sizeof(text), file) == NULL && ferror(file) ? errno : 0;
+    (void)fclose(file);
+    if (failure != 0)
+        return error_set_errno(error, ERROR_IO, failure, "read %s", path);
+    if (is_utf16(text, strlen(text)))
+        return error_set(error, ERROR_USAGE, "%s: the file is UTF-16; expected UTF-8", path);
+    const char *start = text + text_file_bom_size(text, strlen(text));
+    size_t size = strcspn(start, "\r\n");
+    if (size >= line_size)
+        return error_set(error, ERROR_USAGE, "%s: longer than %zu bytes", path, line_size - 1);
+    memcpy(line, start, size);
+    line[size] = '\0';
+    return ERROR_NONE;
+}

@@ -1,0 +1,21 @@
+/* text_file.h - text files as editors save them. Thread: any. */
+#ifndef MAILRAFT_COMMON_TEXT_FILE_H
+#define MAILRAFT_COMMON_TEXT_FILE_H
+
+#include "common/error.h"
+#include "common/types.h"
+
+/* The size of the UTF-8 byte order mark at the start of the text, or 0. */
+size_t text_file_bom_size(const char *text, size_t size);
+
+/* Rejects what a line-based reader would misread: UTF-16, and a CR that ends a line by itself,
+ * which would extend a comment over the next line. Errors: ERROR_FORMAT, with name and line. */
+WARN_UNUSED enum error_code text_file_check(const char *name, const char *text, size_t size,
+                                            struct error *error);
+
+/* Reads the first line of a file that holds a secret, without byte order mark and line ending.
+ * Errors: ERROR_MISSING, ERROR_IO, ERROR_USAGE (too long, or not UTF-8). Blocks. */
+WARN_UNUSED enum error_code text_file_first_line(const char *path, char *line, size_t line_size,
+                                                 struct error *error);
+
+#endif
