@@ -126,6 +126,9 @@ void config_describe(const struct config_key *key, struct buffer *text);
 /* The value of a word "name=value", or NULL when the word is not of that name. */
 const char *config_word_value(const char *word, const char *name);
 
+/* Whether one of these lines, which may be NULL, sets that key. */
+bool config_has_key(const char *lines, const char *key);
+
 /* The "=" that separates a key from its value, or NULL; `after_key` points just past the key. In
  * "key =value" it belongs to the value, because a password may start with it. */
 const char *config_separator(const char *after_key, const char *end);

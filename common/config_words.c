@@ -128,3 +128,14 @@ enum error_code config_split_line(char *text, struct config_line *line, struct e
         text[separator - text] = ' ';
     return config_split_words(text, line->words, CONFIG_WORDS_MAX, &line->count, error);
 }
+
+bool config_has_key(const char *lines, const char *key)
+{
+    size_t size = strlen(key);
+    for (const char *at = lines; at != NULL && *at != '\0'; at = strchr(at, '\n')) {
+        at += strspn(at, " \t\n");
+        if (strncasecmp(at, key, size) == 0 && strchr(" \t=", at[size]) != NULL)
+            return true;
+    }
+    return false;
+}

@@ -210,7 +210,7 @@ enum mailraft_result mailraft_transfer(struct mailraft *server, uint32_t to,
     return ask(server, COMMAND_TRANSFER, command_order_body(to), deadline(server), NULL, error);
 }
 
-static enum mailraft_result change_members(struct mailraft *server,
+enum mailraft_result server_change_members(struct mailraft *server,
                                            const struct membership_order *order,
                                            struct mailraft_error *error)
 {
@@ -227,12 +227,12 @@ enum mailraft_result mailraft_add(struct mailraft *server, uint32_t id, const ch
     if (text_has_controls(address))
         return error_say(error, MAILRAFT_WRONG, "an address must not contain control characters");
     memcpy(order.peer_address, address, strlen(address));
-    return change_members(server, &order, error);
+    return server_change_members(server, &order, error);
 }
 
 enum mailraft_result mailraft_remove(struct mailraft *server, uint32_t id,
                                      struct mailraft_error *error)
 {
     const struct membership_order order = {.kind = MEMBERSHIP_REMOVE, .server = id};
-    return change_members(server, &order, error);
+    return server_change_members(server, &order, error);
 }

@@ -32,6 +32,7 @@ struct mailraft {
     char *data; /* one of them; NULL: all is in memory */
     struct settings settings;
     const struct member *self; /* in the settings */
+    struct member bind;        /* the two addresses that it listens on */
     struct report report;
     struct hand_over hand_over;
     struct requests requests;
@@ -44,6 +45,7 @@ struct mailraft {
     bool ended;       /* the server's thread has come to its end */
     bool removed;     /* from its cluster: it serves what is under way, until it is stopped */
     bool reopening;   /* PHASE_STARTING of its own accord: to the program it is still running */
+    bool announcing;  /* the announcer is to keep trying */
     bool end_wanted;  /* whoever starts it is to leave off */
     struct error end; /* why the server ended */
 
@@ -60,6 +62,7 @@ struct mailraft {
     struct peers *peers;
     struct clients *clients; /* NULL: the machine is the program's own */
     struct thread thread;    /* the server's */
+    struct thread announcer;
     struct watcher watcher;
     _Atomic u32 members; /* of the cluster */
 };
@@ -81,6 +84,11 @@ void server_look(struct mailraft *server, struct server_status *status);
 
 /* What that means, for struct clients_options. Thread: any. Never blocks. */
 void server_judge(void *context, const struct server_status *status, struct health *health);
+
+/* Orders a membership change, and waits until it is committed. Blocks. */
+enum mailraft_result server_change_members(struct mailraft *server,
+                                           const struct membership_order *order,
+                                           struct mailraft_error *error);
 
 /* Whether the server runs, and may be posted to until server_release. */
 bool server_hold(struct mailraft *server);

@@ -12,6 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/address.h"
 #include "common/caller.h"
 #include "common/clock.h"
 #include "server/peers/socket.h"
@@ -184,6 +185,8 @@ static enum error_code split_listen(const char *listen, char peer[], char client
                          listen);
     (void)snprintf(peer, ADDRESS_SIZE, "%.*s", (int)first, listen);
     (void)snprintf(client, ADDRESS_SIZE, "%s", comma + 1);
+    address_replace_wildcard(peer, ADDRESS_SIZE, "");
+    address_replace_wildcard(client, ADDRESS_SIZE, peer);
     return ERROR_NONE;
 }
 
@@ -196,7 +199,8 @@ static enum error_code find_own(struct joining *joining, const char *info, const
     for (const char *at = info; next_seen(&at, &seen) && !*found;) {
         if (strcmp(seen.peer, peer) != 0)
             continue;
-        if (seen.has_run || (joining->id != SERVER_NONE && joining->id != seen.id))
+        bool returns = joining->may_be_member && joining->id == seen.id;
+        if ((seen.has_run && !returns) || (joining->id != SERVER_NONE && joining->id != seen.id))
             return error_set(error, ERROR_EXISTS,
                              "server %" PRIu32 " of the cluster is at %s: say where this one is to "
                              "listen (--listen HOST:PORT,HOST:PORT)",

@@ -21,6 +21,7 @@ struct joining {
     const char *listen;  /* "PEERS,CLIENTS", where this server is to be; NULL: at this machine's
                             address on the way there, with the ports of the member that answers */
     bool learner;        /* it is to stay one */
+    bool may_be_member;  /* succeed if `id` is a member at this address and has lost its data */
     /* SERVER_NONE: the cluster gives one. */
     server_id id;
     /* Where the environment names no others; NULL: there are none. */

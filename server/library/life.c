@@ -13,6 +13,7 @@
 #include "common/rng.h"
 #include "server/kv/kv_history.h"
 #include "server/kv/kv_users.h"
+#include "server/library/announce.h"
 #include "server/library/directory.h"
 #include "server/library/inside.h"
 #include "server/library/opening.h"
@@ -180,6 +181,7 @@ static enum error_code open_peers(struct mailraft *server, struct error *error)
                              : metadata->seed_crc;
     hello_show(identity, &server->server->raft.trust.own);
     options.newest = &server->server->raft.configuration;
+    options.listen_address = server->bind.peer_address;
     options.transport = server->options.transport;
     options.tls = server->tls;
     options.allow_exposure = settings_allow_exposure;
@@ -200,7 +202,7 @@ static enum error_code open_clients(struct mailraft *server, struct error *error
     atomic_store(&server->members, options.configuration->count);
     if (server->options.machine != NULL)
         return ERROR_NONE;
-    options.listen_address = server->self->client_address;
+    options.listen_address = server->bind.client_address;
     options.agreed = &server->limits;
     options.history = server->history;
     options.users = server->users;
@@ -246,7 +248,7 @@ static void run(void *argument)
 
 static enum error_code open_all(struct mailraft *server, struct error *error)
 {
-    struct member named = *server->self;
+    struct member named = server->bind;
     if (server->options.transport != NULL)
         named.peer_address[0] = '\0'; /* what that means is the transport's business */
     enum error_code code = names_await(&named, opening_left_off, server, &server->report, error);
@@ -270,6 +272,8 @@ static enum error_code open_all(struct mailraft *server, struct error *error)
            server->data != NULL ? server->data : "memory alone");
     code = watcher_start(&server->watcher, &server->server->liveness, &server->report, &watcher_ops,
                          server, error);
+    if (code == ERROR_NONE)
+        code = announce_start(server, error);
     if (code == ERROR_NONE)
         code = thread_start(&server->thread, "server", run, server, error);
     return code;
@@ -315,6 +319,7 @@ static void close_all(struct mailraft *server)
         peers_destroy(server->peers);
     if (server->server != NULL)
         server_destroy(server->server);
+    announce_stop(server);
     if (server->clients != NULL)
         clients_destroy(server->clients);
     tls_destroy(server->tls);

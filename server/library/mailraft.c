@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/address.h"
 #include "common/memory.h"
 #include "server/library/opening.h"
 
@@ -115,13 +116,10 @@ static enum error_code read_settings(struct mailraft *server, struct error *erro
     if (options->config == NULL && options->config_file == NULL)
         return error_set(error, ERROR_CONFIG,
                          "there is neither options.config nor options.config_file");
-    enum error_code code = ERROR_NONE;
-    if (options->config_file != NULL)
-        code = settings_load(settings, options->config_file, error);
+    enum error_code code =
+        settings_load_all(settings, options->config_file, options->config, error);
     if (code == ERROR_MISSING)
         return error_add(error, "no configuration (name it with --config FILE)");
-    if (code == ERROR_NONE && options->config != NULL)
-        code = settings_read(settings, options->config, error);
     if (code == ERROR_NONE && options->design != NULL &&
         !server_design_parse(options->design, &settings->design))
         code = error_set(error, ERROR_CONFIG, "design \"%s\": expected per-state, dispatch or step",
@@ -133,8 +131,15 @@ static enum error_code find_self(struct mailraft *server, struct error *error)
 {
     const struct mailraft_options *options = &server->options;
     server->self = configuration_member(&server->settings.values.configuration, options->id);
-    if (server->self != NULL)
+    if (server->self != NULL) {
+        const struct settings_values *values = &server->settings.values;
+        const struct member *written = configuration_member(&server->settings.written, options->id);
+        address_complete(values->peer_bind, written->peer_address, server->bind.peer_address,
+                         ADDRESS_SIZE);
+        address_complete(values->client_bind, written->client_address, server->bind.client_address,
+                         ADDRESS_SIZE);
         return ERROR_NONE;
+    }
     return error_set(error, ERROR_CONFIG,
                      "%s: there is no line \"server %u ...\", and --id says %u",
                      options->config_file != NULL ? options->config_file : "options.config",

@@ -31,7 +31,8 @@ static enum error_code read_file(const struct mailraft_options *options, struct 
 {
     struct settings settings;
     settings_init(&settings);
-    enum error_code code = settings_load(&settings, options->config_file, error);
+    enum error_code code =
+        settings_load_all(&settings, options->config_file, options->config, error);
     if (code == ERROR_NONE) {
         const struct settings_values *values = &settings.values;
         const struct member *self = configuration_member(&values->configuration, options->id);
@@ -46,6 +47,10 @@ static enum error_code read_file(const struct mailraft_options *options, struct 
         code = choose_tls(values, joining, error);
     }
     settings_deinit(&settings);
+    if (code == ERROR_NONE && !*has_line && options->config_file == NULL)
+        return error_set(error, ERROR_CONFIG,
+                         "without a configuration file, this server needs its own \"server\" "
+                         "setting and its ID");
     if (code == ERROR_NONE && !*has_line && access(options->config_file, W_OK) != 0)
         code = error_set(error, ERROR_CONFIG,
                          "%s cannot be written: add this server's line to it yourself, \"server N "
@@ -61,9 +66,10 @@ enum mailraft_result mailraft_join(const struct mailraft_options *options, const
     char own_line[2 * ADDRESS_SIZE];
     struct joining joining = {
         .through = through, .listen = listen, .learner = learner, .id = options->id};
-    if (options->config_file == NULL)
+    joining.may_be_member = options->founding == MAILRAFT_AUTO;
+    if (options->config_file == NULL && !config_has_key(options->config, "server"))
         return error_say(error, MAILRAFT_MISUSE, "options.config_file is missing");
-    bool is_there = access(options->config_file, F_OK) == 0;
+    bool is_there = options->config_file == NULL || access(options->config_file, F_OK) == 0;
     bool has_line = false;
     struct error failure = {0};
     enum error_code code = ERROR_NONE;

@@ -15,7 +15,6 @@
 #include "common/memory.h"
 #include "common/value.h"
 #include "server/library/inside.h"
-#include "server/settings/reread.h"
 
 /* ---- what changes ---- */
 
@@ -31,7 +30,7 @@ static void take_difference(void *context, const struct config_key *key, const c
     struct rewriting *rewriting = context;
     (void)written;
     if ((key->flags & CONFIG_RUNTIME) == 0 || strcmp(key->name, "fault") == 0 ||
-        reread_is_given(rewriting->given, key->name))
+        config_has_key(rewriting->given, key->name))
         return;
     config_edit(&rewriting->text, key->name, now);
     buffer_append_format(&rewriting->names, "%s%s %s", rewriting->names.size == 0 ? "" : ", ",
@@ -128,7 +127,8 @@ static enum error_code rewrite_locked(struct settings *settings, const char *pat
 {
     enum error_code code = config_read(path, &rewriting->text, error);
     if (code == ERROR_NONE)
-        code = settings_compare(settings, path, take_difference, rewriting, error);
+        code =
+            settings_compare(settings, path, rewriting->given, take_difference, rewriting, error);
     return code == ERROR_NONE && rewriting->names.size > 0
                ? replace(settings, path, rewriting, status, error)
                : code;
@@ -158,6 +158,29 @@ enum error_code rewrite(struct settings *settings, const char *path, const char 
                (int)rewriting.names.size, (const char *)rewriting.names.data);
     buffer_deinit(&rewriting.names);
     buffer_deinit(&rewriting.text);
+    free(real);
+    return code;
+}
+
+enum error_code rewrite_with(struct settings *settings, const char *path, const char *given,
+                             rewrite_editor *edit, const void *context, struct error *error)
+{
+    struct rewriting rewriting = {.given = given};
+    struct stat status;
+    char *real = realpath(path, NULL);
+    int fd = open_alone(real != NULL ? real : path, &status, error);
+    if (fd < 0) {
+        free(real);
+        return error->code;
+    }
+    buffer_init(&rewriting.text);
+    enum error_code code = config_read(path, &rewriting.text, error);
+    if (code == ERROR_NONE)
+        code = edit(context, &rewriting.text, error);
+    if (code == ERROR_NONE)
+        code = replace(settings, real != NULL ? real : path, &rewriting, &status, error);
+    buffer_deinit(&rewriting.text);
+    (void)close(fd);
     free(real);
     return code;
 }

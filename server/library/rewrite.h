@@ -22,6 +22,14 @@ struct command;
 WARN_UNUSED enum error_code rewrite(struct settings *settings, const char *path, const char *given,
                                     const char *who, struct report *report, struct error *error);
 
+typedef enum error_code rewrite_editor(const void *context, struct buffer *text,
+                                       struct error *error);
+
+/* As rewrite, but `edit` changes the text. The file stays as it is unless the result loads. */
+WARN_UNUSED enum error_code rewrite_with(struct settings *settings, const char *path,
+                                         const char *given, rewrite_editor *edit,
+                                         const void *context, struct error *error);
+
 /* For struct clients_options: answers the command, whose body says who wants it, when that is done,
  * from a thread of its own, since the port must not wait for a disk. `context`: struct mailraft. */
 void rewrite_answer(void *context, struct command *command);

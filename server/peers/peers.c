@@ -436,10 +436,12 @@ enum error_code peers_create(const struct peers_options *options, struct mail_sl
         return error_set(error, ERROR_CONFIG, "server %u is no member of its configuration",
                          options->identity.from);
     ASSERT(options->frame_bytes_max > FRAME_HEAD_SIZE_MAX);
+    const char *address =
+        options->listen_address != NULL ? options->listen_address : self->peer_address;
     struct peers *peers = peers_alloc(options, slot, report);
-    enum error_code code = door_open(&peers->door, options->transport, self->peer_address, error);
+    enum error_code code = door_open(&peers->door, options->transport, address, error);
     if (code == ERROR_NONE)
-        code = check_exposure(peers, self->peer_address, error);
+        code = check_exposure(peers, address, error);
     if (code == ERROR_NONE)
         code = wake_create(&peers->wake, error);
     if (code == ERROR_NONE)
@@ -450,7 +452,7 @@ enum error_code peers_create(const struct peers_options *options, struct mail_sl
         peers_destroy(peers);
         return error_add(error, "peers");
     }
-    REPORT(report, REPORT_INFO, "peers", "listening for peers at %s (%s)", self->peer_address,
+    REPORT(report, REPORT_INFO, "peers", "listening for peers at %s (%s)", address,
            options->transport != NULL ? "by another transport" : peers->door.listeners.names);
     *result = peers;
     return ERROR_NONE;

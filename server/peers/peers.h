@@ -49,7 +49,8 @@ struct peers_options {
     const struct configuration *configuration; /* this server's file: where it listens, and who the
                                                   members are if the log does not say; copied */
     const struct configuration *newest;        /* the log's; copied; NULL: none yet */
-    const struct dials *dials;                 /* copied; NULL: none */
+    const char *listen_address; /* read by peers_create; NULL: as in `configuration` */
+    const struct dials *dials;  /* copied; NULL: none */
     /* Asked before the first accept if other hosts can reach the port; NULL: they may. */
     enum error_code (*allow_exposure)(void *context, const char *address, struct error *error);
     void *exposure_context;

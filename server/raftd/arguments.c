@@ -2,25 +2,33 @@
 #include "server/raftd/arguments.h"
 
 #include <argp.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/error.h"
 #include "common/quantity.h"
 #include "server/include/mailraft.h"
+#include "server/settings/overrides.h"
+#include "server/settings/settings.h"
 
 const char *argp_program_version = "mailraft " MAILRAFT_VERSION;
 
 static const char doc[] =
     "Run one server of a replicated, durable, linearizable key-value store.\v"
-    "Create each data directory once: with --bootstrap on ONE server and with --init on all "
-    "others. To replace a lost directory use --init; --bootstrap would create a separate cluster. "
+    "Without arguments and without a cluster.conf, raftd runs a single server on loopback. For a "
+    "cluster, start every server with --auto-init. "
     "Recovery procedures are in docs/backup-recovery.md, installed under share/doc/mailraft.\n\n"
     "Examples:\n"
-    "  $ raftd --id 1 --bootstrap            # prepare the first server\n"
-    "  $ raftd --id 2 --init                 # prepare each other server\n"
-    "  $ raftd --id 1                        # run a server\n"
+    "  $ raftd                               # run a single server\n"
+    "  $ raftd --id 2 --auto-init            # run one server of cluster.conf\n"
     "  $ raftd --init --join 10.0.0.1:6001   # join a running cluster\n"
     "  $ raftd --id 1 --restore backup.snap  # create a cluster from a backup\n\n"
+    "Settings:\n"
+    "Every setting of cluster.conf is also a flag of the same name and a variable such as "
+    "MAILRAFT_HEARTBEAT. Flags override variables, which override the file. MAILRAFT_SERVERS takes "
+    "server lines separated by commas. MAILRAFT_ID, MAILRAFT_DATA and MAILRAFT_CONFIG are the "
+    "defaults of those options.\n\n"
     "Signals:\n"
     "SIGTERM, SIGINT and SIGXCPU shut down gracefully: the server transfers leadership and "
     "completes commands in flight (see stop-timeout and stop-grace). A second signal stops it "
@@ -51,19 +59,31 @@ enum {
     OPTION_DESIGN,
     OPTION_ALLOW_FAULTS,
     OPTION_RESCUE,
-    OPTION_FULL_CORE
+    OPTION_FULL_CORE,
+    OPTION_AUTO_INIT,
+    OPTION_SETTING = 1024 /* plus the position in the table of settings */
 };
 
 static const struct argp_option argp_options[] = {
     {NULL, 0, NULL, 0, "Running a server:", 1},
     {"config", 'c', "FILE", 0, "configuration file (default: cluster.conf)", 0},
-    {"id", 'i', "N", 0, "this server's ID in the configuration file", 0},
+    {"id", 'i', "N", 0,
+     "this server's ID in the configuration file (default: the only server, or the one with this "
+     "host's name)",
+     0},
     {"data", 'd', "DIR", 0, "data directory (default: data/N)", 0},
+    {"auto-init", OPTION_AUTO_INIT, NULL, 0,
+     "create the data directory if it is empty, as --init does, and run. Safe on every server at "
+     "every start. Can be combined with --join, or for a single server with --bootstrap",
+     0},
     {"design", OPTION_DESIGN, "NAME", 0, "control flow: per-state (default), dispatch or step", 0},
     {NULL, 0, NULL, 0, "Creating a data directory (raftd exits afterwards):", 2},
     {"bootstrap", OPTION_BOOTSTRAP, NULL, 0, "create a new cluster; use on ONE server only", 0},
-    {"init", OPTION_INIT, NULL, 0, "create an empty server that joins the cluster when started", 0},
-    {NULL, 0, NULL, 0, "Joining a running cluster (with --init):", 3},
+    {"init", OPTION_INIT, NULL, 0,
+     "create an empty server, which joins the cluster when started. If all servers are empty, they "
+     "create the cluster once all of them run",
+     0},
+    {NULL, 0, NULL, 0, "Joining a running cluster (with --init or --auto-init):", 3},
     {"join", OPTION_JOIN, "HOST:PORT,...", 0,
      "register with the cluster through any of these client addresses. Assigns an ID unless --id "
      "is given, and adds this server to the configuration file, creating it if needed. If the "
@@ -111,13 +131,18 @@ static void check_ways(const struct arguments *arguments, const struct argp_stat
     if (arguments->init + arguments->bootstrap + (arguments->restore != NULL) + forced > 1)
         argp_error(state, "--bootstrap, --init, --restore, --force-new-cluster: a data directory "
                           "is made in one of these ways, once");
+    if (arguments->auto_init && (arguments->init || arguments->restore != NULL || forced ||
+                                 (arguments->bootstrap && arguments->join != NULL)))
+        argp_error(state,
+                   "--auto-init goes with either --join or --bootstrap; run --init, --restore "
+                   "and --force-new-cluster once, by themselves");
     if (arguments->consent != 0 && !forced)
         argp_error(state, "--yes, --incomplete: these belong to --force-new-cluster DIR");
     if (arguments->join != NULL
-            ? !arguments->init
+            ? !arguments->init && !arguments->auto_init
             : arguments->listen != NULL || arguments->learner || arguments->voter)
-        argp_error(state,
-                   "--join belongs to --init, and --listen, --learner and --voter to --join");
+        argp_error(state, "--join belongs to --init or --auto-init, and --listen, --learner and "
+                          "--voter to --join");
     if (arguments->learner && arguments->voter)
         argp_error(state, "--learner, --voter: one of them");
 }
@@ -136,6 +161,9 @@ static error_t parse_more(int key, const char *value, struct arguments *argument
         return 0;
     case OPTION_VOTER:
         arguments->voter = true;
+        return 0;
+    case OPTION_AUTO_INIT:
+        arguments->auto_init = true;
         return 0;
     case OPTION_RESCUE:
         arguments->rescue = true;
@@ -224,8 +252,6 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         argp_error(state, "unexpected argument \"%s\"", value);
         return 0;
     case ARGP_KEY_END:
-        if (arguments->id == 0 && arguments->join == NULL)
-            argp_error(state, "--id N is missing: which server of the configuration is this?");
         check_ways(arguments, state);
         return 0;
     default:
@@ -233,9 +259,48 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
     }
 }
 
+static void parse_variable(const char *name, int key, struct argp_state *state)
+{
+    char *value = getenv(name);
+    if (value != NULL && value[0] != '\0')
+        (void)parse_option(key, value, state);
+}
+
+static error_t parse_any(int key, char *value, struct argp_state *state)
+{
+    struct arguments *arguments = state->input;
+    const struct config_table *table = settings_table();
+    struct error error;
+    if (key == ARGP_KEY_END) {
+        if (arguments->config == NULL)
+            parse_variable("MAILRAFT_CONFIG", 'c', state);
+        if (arguments->id == 0)
+            parse_variable("MAILRAFT_ID", 'i', state);
+        if (arguments->data == NULL)
+            parse_variable("MAILRAFT_DATA", 'd', state);
+    }
+    if (key < OPTION_SETTING || key >= OPTION_SETTING + (int)table->count)
+        return parse_option(key, value, state);
+    if (overrides_add(&arguments->settings, &table->keys[key - OPTION_SETTING], value,
+                      "command line", &error) != ERROR_NONE)
+        argp_error(state, "%s", error.text);
+    return 0;
+}
+
 void arguments_parse(int argc, char **argv, struct arguments *arguments)
 {
-    static const struct argp argp = {argp_options, parse_option, NULL, doc, NULL, NULL, NULL};
+    static struct argp_option options[ARRAY_LENGTH(argp_options) + CONFIG_KEYS_MAX];
+    static const struct argp argp = {options, parse_any, NULL, doc, NULL, NULL, NULL};
+    const struct config_table *table = settings_table();
+    size_t count = ARRAY_LENGTH(argp_options) - 1;
+    memcpy(options, argp_options, sizeof(argp_options));
+    for (size_t i = 0; i < table->count; i++) {
+        const char *name = table->keys[i].name;
+        if (strcmp(name, "log-level") != 0 && strcmp(name, "log-format") != 0)
+            options[count++] = (struct argp_option){
+                name, OPTION_SETTING + (int)i, "VALUE", OPTION_HIDDEN, NULL, 0};
+    }
+    buffer_init(&arguments->settings);
     argp_err_exit_status = error_exit_code(ERROR_USAGE);
     (void)argp_parse(&argp, argc, argv, 0, NULL, arguments);
 }

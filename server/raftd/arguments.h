@@ -4,6 +4,7 @@
 #ifndef MAILRAFT_RAFTD_ARGUMENTS_H
 #define MAILRAFT_RAFTD_ARGUMENTS_H
 
+#include "common/bytes.h"
 #include "common/types.h"
 
 enum { DATA_PATH_SIZE = 4096 };
@@ -22,6 +23,9 @@ struct arguments {
     const char *log_file;
     u64 id;
     const char *design;
+    struct buffer settings; /* lines that override the configuration file */
+    bool auto_init;
+    bool standalone; /* there is no configuration: one server on loopback */
     bool init;
     bool learner;
     bool voter;

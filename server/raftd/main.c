@@ -2,7 +2,9 @@
  *
  * main waits for signals; the server has threads of its own, and is started by another one, so that
  * a signal can end it before it runs. */
+#include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
 #include <unistd.h>
@@ -14,17 +16,18 @@
 #include "server/include/mailraft.h"
 #include "server/raftd/arguments.h"
 #include "server/raftd/crash.h"
+#include "server/raftd/defaults.h"
 #include "server/raftd/heap.h"
 #include "server/raftd/log_file.h"
 #include "server/raftd/signals.h"
 #include "server/raftd/supervisor.h"
 #include "server/raftd/web.h"
+#include "server/settings/overrides.h"
 
 struct raftd {
     struct arguments arguments;
     struct mailraft_options options;
     char data[DATA_PATH_SIZE];
-    char settings[256]; /* the command line's */
     struct signals signals;
     struct supervisor supervisor;
     struct mailraft *server;
@@ -102,10 +105,10 @@ static bool take_words(struct raftd *raftd)
                        format);
         return false;
     }
-    (void)snprintf(raftd->settings, sizeof(raftd->settings), "%s%s\n%s%s\n",
-                   arguments->log_level != NULL ? "log-level " : "",
-                   arguments->log_level != NULL ? arguments->log_level : "",
-                   format != NULL ? "log-format " : "", format != NULL ? format : "");
+    if (arguments->log_level != NULL)
+        buffer_append_format(&raftd->arguments.settings, "log-level %s\n", arguments->log_level);
+    if (format != NULL)
+        buffer_append_format(&raftd->arguments.settings, "log-format %s\n", format);
     return true;
 }
 
@@ -129,7 +132,7 @@ static void choose(struct raftd *raftd)
     struct mailraft_options *options = &raftd->options;
     options->id = (uint32_t)arguments->id;
     options->config_file = arguments->config;
-    options->config = raftd->settings;
+    options->config = overrides_text(&raftd->arguments.settings);
     options->data = arguments->data;
     options->design = arguments->design;
     options->trace = arguments->trace;
@@ -139,6 +142,8 @@ static void choose(struct raftd *raftd)
     options->ended = tell_end;
     options->progress = show_progress;
     options->context = raftd;
+    if (arguments->auto_init)
+        options->founding = MAILRAFT_AUTO;
     if (arguments->bootstrap)
         options->founding = MAILRAFT_FOUND;
     if (arguments->init)
@@ -180,14 +185,15 @@ static int join(struct raftd *raftd)
     struct mailraft_options *options = &raftd->options;
     if (arguments->id != 0)
         choose_data(raftd);
-    bool has_config = access(arguments->config, F_OK) == 0;
+    bool has_config = arguments->config == NULL || access(arguments->config, F_OK) == 0;
     struct mailraft_answer told = MAILRAFT_ANSWER;
     if (mailraft_join(options, arguments->join, arguments->listen, arguments->learner, &options->id,
                       &told, &raftd->error) != MAILRAFT_OK)
         return fail(raftd);
-    printf("%s, and %s when it runs: raftd --config %s --id %u", (const char *)told.data,
+    printf("%s, and %s when it runs: raftd%s%s --id %u", (const char *)told.data,
            arguments->learner ? "follows it" : "gets a vote as soon as it has caught up,",
-           arguments->config, options->id);
+           arguments->config != NULL ? " --config " : "",
+           arguments->config != NULL ? arguments->config : "", options->id);
     mailraft_answer_free(&told);
     choose_data(raftd);
     printf(" --data %s\n", options->data);
@@ -196,6 +202,25 @@ static int join(struct raftd *raftd)
                "or lines that begin with tls-, client-tls or peer-tls, copy those first\n",
                arguments->config);
     return make(raftd);
+}
+
+/* For --auto-init --join. The directory never gets the permission to bootstrap. */
+static bool join_if_empty(struct raftd *raftd)
+{
+    const struct arguments *arguments = &raftd->arguments;
+    char metadata[DATA_PATH_SIZE + sizeof("/metadata")];
+    choose_data(raftd);
+    struct mailraft_options options = raftd->options;
+    (void)snprintf(metadata, sizeof(metadata), "%s/metadata", options.data);
+    if (access(metadata, F_OK) == 0)
+        return true;
+    options.data = NULL; /* mailraft_make checks it, and resumes after an interrupted attempt */
+    if (mailraft_join(&options, arguments->join, arguments->listen, arguments->learner, &options.id,
+                      NULL, &raftd->error) != MAILRAFT_OK)
+        return false;
+    options.data = raftd->options.data;
+    options.founding = MAILRAFT_JOIN;
+    return mailraft_make(&options, NULL, &raftd->error) == MAILRAFT_OK;
 }
 
 /* The password goes to the one who asks, and nowhere else. */
@@ -214,6 +239,21 @@ static int make_rescue(struct raftd *raftd)
 
 /* ---- running ---- */
 
+static void print_standalone(const struct raftd *raftd)
+{
+    char path[PATH_MAX];
+    const char *data = realpath(raftd->options.data, path);
+    printf("No cluster.conf here: running server 1 on " STANDALONE_CLIENT_ADDRESS ".\n"
+           "  Data:     %s\n"
+           "  Connect:  redis-cli -p " STANDALONE_CLIENT_PORT "\n"
+           "  Inspect:  raftctl status\n"
+           "  Grow, from another directory:\n"
+           "            raftd --id 2 --auto-init --join " STANDALONE_CLIENT_ADDRESS
+           " --listen 127.0.0.1:7002,127.0.0.1:6002\n",
+           data != NULL ? data : raftd->options.data);
+    (void)fflush(stdout);
+}
+
 static void start(void *argument)
 {
     struct raftd *raftd = argument;
@@ -222,6 +262,8 @@ static void start(void *argument)
         signals_ended(&raftd->signals);
     else if (supervisor_ready(&raftd->supervisor, raftd->server, &error) != ERROR_NONE)
         mailraft_say(raftd->server, MAILRAFT_SAY_ERROR, error.text);
+    else if (raftd->arguments.standalone)
+        print_standalone(raftd);
 }
 
 static void read_again(struct raftd *raftd)
@@ -323,9 +365,7 @@ static int serve(struct raftd *raftd)
 
 int main(int argc, char **argv)
 {
-    static struct raftd raftd = {.arguments = {.config = "cluster.conf"},
-                                 .options = MAILRAFT_OPTIONS,
-                                 .error = MAILRAFT_ERROR};
+    static struct raftd raftd = {.options = MAILRAFT_OPTIONS, .error = MAILRAFT_ERROR};
     heap_begin(argv);
     process_begin("raftd");
     arguments_parse(argc, argv, &raftd.arguments);
@@ -333,9 +373,16 @@ int main(int argc, char **argv)
     signals_begin(&raftd.signals);
     if (!take_words(&raftd))
         return fail(&raftd);
+    struct error error;
+    if (defaults_apply(&raftd.arguments, &error) != ERROR_NONE) {
+        error_print("raftd", &error);
+        return error_exit_code(error.code);
+    }
     choose(&raftd);
     if (raftd.arguments.rescue)
         return make_rescue(&raftd);
+    if (raftd.arguments.auto_init)
+        return raftd.arguments.join == NULL || join_if_empty(&raftd) ? serve(&raftd) : fail(&raftd);
     if (raftd.arguments.join != NULL)
         return join(&raftd);
     return raftd.options.founding != MAILRAFT_EXISTING ? make(&raftd) : serve(&raftd);

@@ -20,6 +20,7 @@
 #include "common/quantity.h"
 #include "common/report.h"
 #include "common/resolver.h"
+#include "common/text_file.h"
 
 enum {
     CALLERS_MAX = 64, /* at one address; whoever has been there longest gives way */
@@ -32,6 +33,7 @@ enum {
 /* Who is connected to one address. Its daemon's thread alone uses it. */
 struct door {
     struct web *web;
+    bool is_loopback;
     struct report_limit refusals;
     int callers[CONNECTIONS_MAX]; /* their sockets, the oldest first */
     u32 count;
@@ -42,6 +44,7 @@ struct web {
     struct MHD_Daemon *daemons[LISTENERS_MAX]; /* one for each address */
     struct door doors[LISTENERS_MAX];          /* of these */
     char token[TOKEN_SIZE];                    /* "": none is asked for */
+    const char *setting;                       /* that gave the address */
 };
 
 /* ---- what is answered ---- */
@@ -155,20 +158,31 @@ static bool is_token(const struct web *web, const char *given)
     return differs == 0;
 }
 
-static bool may_ask(const struct web *web, struct MHD_Connection *connection)
+static bool may_ask(const struct door *door, struct MHD_Connection *connection)
 {
+    const struct web *web = door->web;
     static const char scheme[] = "Bearer ";
     const char *given =
         MHD_lookup_connection_value(connection, MHD_HEADER_KIND, MHD_HTTP_HEADER_AUTHORIZATION);
-    return web->token[0] == '\0' ||
-           (given != NULL && strncmp(given, scheme, sizeof(scheme) - 1) == 0 &&
+    if (web->token[0] == '\0')
+        return door->is_loopback;
+    return (given != NULL && strncmp(given, scheme, sizeof(scheme) - 1) == 0 &&
             is_token(web, given + sizeof(scheme) - 1));
 }
 
-static void choose_page(struct web *web, struct MHD_Connection *connection, const char *url,
-                        const char *method, struct page *page)
+/* Supervisors and load balancers need no token, and get only the status code. */
+static bool is_plain_probe(struct MHD_Connection *connection, const char *url)
 {
-    if (!may_ask(web, connection)) {
+    return (strcmp(url, "/livez") == 0 || strcmp(url, "/readyz") == 0 ||
+            strcmp(url, "/leader") == 0) &&
+           MHD_lookup_connection_value_n(connection, MHD_GET_ARGUMENT_KIND, "verbose",
+                                         strlen("verbose"), NULL, NULL) != MHD_YES;
+}
+
+static void choose_page(struct web *web, bool is_trusted, struct MHD_Connection *connection,
+                        const char *url, const char *method, struct page *page)
+{
+    if (!is_trusted && !is_plain_probe(connection, url)) {
         page->status = MHD_HTTP_UNAUTHORIZED;
         buffer_append_string(&page->text, "The token is missing, or another one.\n");
         return;
@@ -222,7 +236,13 @@ static enum MHD_Result handle(void *context, struct MHD_Connection *connection, 
         return MHD_YES;
     }
     buffer_init(&page.text);
-    choose_page(door->web, connection, url, method, &page);
+    bool is_trusted = may_ask(door, connection);
+    choose_page(door->web, is_trusted, connection, url, method, &page);
+    if (!is_trusted &&
+        (page.status == MHD_HTTP_OK || page.status == MHD_HTTP_SERVICE_UNAVAILABLE)) {
+        buffer_clear(&page.text);
+        buffer_append_string(&page.text, page.status == MHD_HTTP_OK ? "ok\n" : "unavailable\n");
+    }
     if (page.status == MHD_HTTP_UNAUTHORIZED)
         log_refusal(door, connection, "gave no token, or a wrong one");
     enum MHD_Result result = reply(connection, &page);
@@ -306,16 +326,8 @@ static enum error_code own_address(const char *base, u32 id, char address[MAILRA
 
 static enum error_code read_token(struct web *web, const char *path, struct error *error)
 {
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t size = fd >= 0 ? read(fd, web->token, sizeof(web->token) - 1) : -1;
-    int number = errno;
-    if (fd >= 0)
-        (void)close(fd);
-    if (size < 0)
-        return error_set_errno(error, fd < 0 ? ERROR_MISSING : ERROR_IO, number,
-                               "http-token-file %s", path);
-    web->token[size] = '\0';
-    web->token[strcspn(web->token, "\r\n")] = '\0';
+    if (text_file_first_line(path, web->token, sizeof(web->token), error) != ERROR_NONE)
+        return error_add(error, "http-token-file");
     return web->token[0] != '\0' ? ERROR_NONE
                                  : error_set(error, ERROR_CONFIG,
                                              "http-token-file %s: there is no token in it", path);
@@ -326,10 +338,13 @@ static enum error_code serve(struct web *web, struct listeners *listeners, const
                              struct error *error)
 {
     for (u32 i = 0; i < listeners->count; i++) {
-        if (web->token[0] == '\0' && !is_loopback(listeners->fd[i]))
+        web->doors[i].is_loopback = is_loopback(listeners->fd[i]);
+        if (web->token[0] == '\0' && !web->doors[i].is_loopback &&
+            strcmp(web->setting, "http-base") == 0)
             return error_set(error, ERROR_CONFIG,
                              "http-base: %s is no loopback address, so that anybody could ask: "
-                             "http-token-file must name a file with a token",
+                             "http-token-file must name a file with a token; or use http-bind, "
+                             "which without one serves only the probes",
                              address);
     }
     for (u32 i = 0; i < listeners->count; i++) {
@@ -361,11 +376,11 @@ static enum error_code listen_at(struct web *web, const char *address, struct er
                      clock_monotonic_ns() + NAME_PATIENCE_S * NS_PER_S, &found, error);
     resolver_deinit(&resolver);
     if (code != ERROR_NONE)
-        return error_add(error, "http-base");
+        return error_add(error, "%s", web->setting);
     code = listeners_open(&listeners, found, address, CALLERS_MAX, error);
     freeaddrinfo(found);
     if (code != ERROR_NONE)
-        return error_add(error, "http-base");
+        return error_add(error, "%s", web->setting);
     code = serve(web, &listeners, address, error);
     if (code == ERROR_NONE) {
         char sentence[MAILRAFT_ADDRESS_SIZE + 64];
@@ -379,16 +394,18 @@ static enum error_code listen_at(struct web *web, const char *address, struct er
 enum error_code web_open(struct mailraft *server, u32 id, struct web **web, struct error *error)
 {
     char base[MAILRAFT_ADDRESS_SIZE] = "";
-    char address[MAILRAFT_ADDRESS_SIZE];
+    char address[MAILRAFT_ADDRESS_SIZE] = "";
     char token_path[4096] = "";
     *web = NULL;
     (void)mailraft_get(server, "http-base", base, sizeof(base), NULL);
     (void)mailraft_get(server, "http-token-file", token_path, sizeof(token_path), NULL);
-    if (base[0] == '\0')
+    (void)mailraft_get(server, "http-bind", address, sizeof(address), NULL);
+    bool is_fixed = address[0] != '\0';
+    if (base[0] == '\0' && !is_fixed)
         return ERROR_NONE;
     struct web *made = memory_alloc(sizeof(*made));
-    *made = (struct web){.server = server};
-    enum error_code code = own_address(base, id, address, error);
+    *made = (struct web){.server = server, .setting = is_fixed ? "http-bind" : "http-base"};
+    enum error_code code = is_fixed ? ERROR_NONE : own_address(base, id, address, error);
     if (code == ERROR_NONE && token_path[0] != '\0')
         code = read_token(made, token_path, error);
     if (code == ERROR_NONE)

@@ -6,8 +6,8 @@
  *     /metrics    what it knows of itself, for Prometheus
  *
  * It has a thread of its own, and knows of the server what mailraft.h shows to every program. It
- * listens where cluster.conf says (`http-base`): nowhere, if that says nothing; at another address
- * than a loopback one only with a token (`http-token-file`), which every request must give. Of more
+ * listens where cluster.conf says (`http-bind`, `http-base`), or nowhere. Metrics and the reasons
+ * behind a probe need the token (`http-token-file`), or if there is none, loopback. Of more
  * than 64 connections to one address the oldest give way: nobody is kept out by others. There
  * is no TLS: a proxy in front of it can have that. raftd may have been built without it
  * (web_absent.c).

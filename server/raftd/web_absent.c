@@ -7,10 +7,12 @@ enum error_code web_open(struct mailraft *server, u32 id, struct web **web, stru
     (void)id;
     *web = NULL;
     (void)mailraft_get(server, "http-base", base, sizeof(base), NULL);
+    if (base[0] == '\0')
+        (void)mailraft_get(server, "http-bind", base, sizeof(base), NULL);
     return base[0] == '\0'
                ? ERROR_NONE
                : error_set(error, ERROR_CONFIG,
-                           "http-base %s: this raftd was built without libmicrohttpd", base);
+                           "HTTP at %s: this raftd was built without libmicrohttpd", base);
 }
 
 void web_close(struct web *web)

@@ -24,17 +24,6 @@ struct changes {
 
 /* ---- what the file says otherwise ---- */
 
-bool reread_is_given(const char *lines, const char *key)
-{
-    size_t size = strlen(key);
-    for (const char *at = lines; at != NULL && *at != '\0'; at = strchr(at, '\n')) {
-        at += strspn(at, " \t\n");
-        if (strncasecmp(at, key, size) == 0 && strchr(" \t=", at[size]) != NULL)
-            return true;
-    }
-    return false;
-}
-
 static const char *shown(const char *value)
 {
     return value[0] == '\0' ? "\"\"" : value;
@@ -57,7 +46,7 @@ static void note_difference(void *context, const struct config_key *key, const c
             strcmp(key->name, "requirepass") == 0
                 ? "; clients' passwords that were set by ACL SETUSER are changed by that alone"
                 : "");
-    } else if (reread_is_given(changes->given, key->name)) {
+    } else if (config_has_key(changes->given, key->name)) {
         REPORT(changes->report, REPORT_INFO, "raftd",
                "%s says %s %s; it stays %s, as the command line has it", changes->path, key->name,
                shown(wanted), shown(now));
@@ -112,7 +101,7 @@ enum error_code reread(struct settings *settings, const char *path, const char *
 {
     struct changes changes = {.report = report, .path = path, .given = given};
     if (settings_check_restart(settings, path, given, error) != ERROR_NONE ||
-        settings_compare(settings, path, note_difference, &changes, error) != ERROR_NONE) {
+        settings_compare(settings, path, given, note_difference, &changes, error) != ERROR_NONE) {
         REPORT(report, REPORT_ERROR, "raftd", "SIGHUP: nothing changes: %s", error->text);
         return error->code;
     }

@@ -16,9 +16,6 @@ struct reread_set {
     void *context;
 };
 
-/* Whether one of these lines is of that key. */
-bool reread_is_given(const char *lines, const char *key);
-
 /* Reads the file again, and says what became of it. `given` are lines that go before the file's, or
  * NULL: their keys stay as they are. Errors as settings_compare: nothing has changed then. Thread:
  * one at a time. Blocks, for a while where the server does not answer. */

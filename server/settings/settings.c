@@ -26,6 +26,10 @@ static const struct config_key keys[] = {
      "mailraft", NULL, "servers of different clusters refuse each other"},
     {"server", CONFIG_LINE, CONFIG_REPEATED | CONFIG_REQUIRED, 0, 0, 0, NULL, NULL,
      "a member: its number, the address for its peers, and client= the address for clients"},
+    {"peer-bind", CONFIG_STRING, 0, AT(peer_bind), 0, ADDRESS_SIZE - 9, "", NULL,
+     "HOST or HOST:PORT to listen on for peers, instead of the advertised address"},
+    {"client-bind", CONFIG_STRING, 0, AT(client_bind), 0, ADDRESS_SIZE - 9, "", NULL,
+     "HOST or HOST:PORT to listen on for clients, instead of the advertised address"},
     {"dial", CONFIG_LINE, CONFIG_REPEATED | CONFIG_RUNTIME, 0, 0, 0, NULL, NULL,
      "where this server calls a member, whatever address the cluster knows"},
     {"fault", CONFIG_LINE, CONFIG_REPEATED | CONFIG_RUNTIME, 0, 0, 0, NULL, NULL,
@@ -113,10 +117,14 @@ static const struct config_key keys[] = {
      "answer -MOVED instead of forwarding to the leader"},
     {"requirepass", CONFIG_STRING, CONFIG_SECRET, AT(requirepass), 0, CREDENTIAL_SIZE - 1, "", NULL,
      "the password that clients have to give; what it is is shown nowhere"},
+    {"requirepass-file", CONFIG_STRING, 0, AT(requirepass_file), 0, 4095, "", NULL,
+     "a file whose first line is the value of requirepass"},
     {"user", CONFIG_LINE, CONFIG_REPEATED, 0, 0, 0, NULL, NULL,
      "a user that the cluster is founded with, in the words of ACL SETUSER"},
     {"cluster-secret", CONFIG_LINE, 0, 0, 0, 0, NULL, NULL,
      "what servers have to know to be listened to by the others; a second one is taken as well"},
+    {"cluster-secret-file", CONFIG_STRING, 0, AT(cluster_secret_file), 0, 4095, "", NULL,
+     "a file whose first line is the value of cluster-secret"},
     {"insecure", CONFIG_BOOL, 0, AT(is_insecure), 0, 0, "no", NULL,
      "servers listen to each other beyond this machine without any proof of who they are"},
     {"protected-mode", CONFIG_BOOL, CONFIG_RUNTIME, AT(is_protected), 0, 0, "yes", NULL,
@@ -136,6 +144,8 @@ static const struct config_key keys[] = {
      "clients with TLS must show a certificate"},
     {"http-base", CONFIG_STRING, 0, AT(http_base), 0, ADDRESS_SIZE - 1, "", NULL,
      "HOST:PORT; server N answers at PORT + N by HTTP: /livez, /readyz, /leader, /metrics"},
+    {"http-bind", CONFIG_STRING, 0, AT(http_bind), 0, ADDRESS_SIZE - 1, "", NULL,
+     "HOST:PORT for HTTP, with the same port on every server; overrides http-base"},
     {"http-token-file", CONFIG_STRING, 0, AT(http_token_file), 0, 4095, "", NULL,
      "a file with the token that requests by HTTP must have; without it they are local ones"},
     {"log-level", CONFIG_WORD, CONFIG_RUNTIME, AT(log_level), 0, 0, "info", level_words,
@@ -145,6 +155,8 @@ static const struct config_key keys[] = {
 };
 
 static const struct config_hint hints[] = {
+    {"bind", "write client-bind, and peer-bind for the peer port"},
+    {"port", "ports are part of the server line: server 1 HOST:7001 client=HOST:6379"},
     {"tls-port", "TLS shares the clients' port: write client-tls offer, or client-tls require"},
     {"tls-replication", "write peer-tls require"},
     {"tls-cluster", "write peer-tls require"},
@@ -156,6 +168,11 @@ static const struct config_hint hints[] = {
 };
 
 static const struct config_table table = {keys, ARRAY_LENGTH(keys), settings_take_line, hints};
+
+const struct config_table *settings_table(void)
+{
+    return &table;
+}
 
 void settings_init(struct settings *settings)
 {
@@ -224,28 +241,6 @@ static void format(const struct config_key *key, const struct settings_values *v
 
 /* ---- reading ---- */
 
-enum error_code settings_load(struct settings *settings, const char *path, struct error *error)
-{
-    enum error_code code = config_load(&table, &settings->values, path, error);
-    if (code != ERROR_NONE)
-        return code;
-    struct settings_values *values = &settings->values;
-    values->file_has_secrets =
-        values->secrets.count > 0 || values->requirepass[0] != '\0' || values->users != NULL;
-    code = settings_check_fit(&settings->values, error);
-    return code == ERROR_NONE ? code : error_add(error, "%s", path);
-}
-
-enum error_code settings_read(struct settings *settings, const char *text, struct error *error)
-{
-    enum error_code code =
-        config_parse_more(&table, &settings->values, "config", text, strlen(text), error);
-    if (code == ERROR_NONE && settings->values.configuration.count == 0)
-        code =
-            error_set(error, ERROR_CONFIG, "config: \"server\" is missing; expected a line of it");
-    return code == ERROR_NONE ? settings_check_fit(&settings->values, error) : code;
-}
-
 enum error_code settings_check_restart(struct settings *settings, const char *path,
                                        const char *given, struct error *error)
 {
@@ -256,9 +251,8 @@ enum error_code settings_check_restart(struct settings *settings, const char *pa
     next.values.no_clients = settings->values.no_clients;
     memcpy(exposed, settings->values.exposed_address, sizeof(exposed));
     mutex_unlock(&settings->lock);
-    enum error_code code = settings_load(&next, path, error);
-    if (code == ERROR_NONE && given != NULL)
-        code = settings_read(&next, given, error);
+    next.is_tool = settings->is_tool;
+    enum error_code code = settings_load_all(&next, path, given, error);
     if (code == ERROR_NONE)
         code = settings_allow_exposure(&next, exposed, error);
     settings_deinit(&next);
@@ -287,17 +281,26 @@ static void compare_key(struct settings *settings, const struct settings_values 
     buffer_deinit(&wanted);
 }
 
-enum error_code settings_compare(struct settings *settings, const char *path,
+enum error_code settings_compare(struct settings *settings, const char *path, const char *given,
                                  void (*differs)(void *context, const struct config_key *key,
                                                  const char *now, const char *wanted),
                                  void *context, struct error *error)
 {
     struct settings file;
     settings_init(&file);
-    enum error_code code = settings_load(&file, path, error);
+    struct settings overridden; /* the file by itself, which may be incomplete */
+    struct error ignored;
+    settings_init(&overridden);
+    mutex_lock(&settings->lock);
+    file.values.no_clients = overridden.values.no_clients = settings->values.no_clients;
+    mutex_unlock(&settings->lock);
+    (void)!config_load(&table, &overridden.values, path, &ignored);
+    enum error_code code = settings_load_all(&file, path, given, error);
     for (size_t i = 0; code == ERROR_NONE && i < table.count; i++) {
         if (has_value(&keys[i]))
-            compare_key(settings, &file.values, &keys[i], differs, context);
+            compare_key(settings,
+                        config_has_key(given, keys[i].name) ? &overridden.values : &file.values,
+                        &keys[i], differs, context);
         else if (settings_secret_differs(settings, &file.values, &keys[i]))
             differs(context, &keys[i], NULL, NULL);
     }
@@ -306,6 +309,7 @@ enum error_code settings_compare(struct settings *settings, const char *path,
         settings->reread = file.values.configuration;
         mutex_unlock(&settings->lock);
     }
+    settings_deinit(&overridden);
     settings_deinit(&file);
     return code;
 }

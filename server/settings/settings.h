@@ -18,11 +18,17 @@ enum { SECRET_SIZE_ADVISED = 16 }; /* bytes */
 struct settings_values {
     char *cluster_id;
     struct configuration configuration; /* the `server` lines */
-    struct dials dials;                 /* the `dial` lines */
-    struct peer_secrets secrets;        /* `cluster-secret` */
-    struct faults faults;               /* `fault`: a bad network on purpose */
-    bool faults_allowed;                /* by the command line */
-    bool no_clients;                    /* `server` lines need no client= */
+    server_id
+        replaceable[SERVERS_MAX]; /* the file's servers, which one override each may replace */
+    char *peer_bind;              /* "": the address in the `server` line */
+    char *client_bind;
+    char *cluster_secret_file;
+    char *requirepass_file;
+    struct dials dials;          /* the `dial` lines */
+    struct peer_secrets secrets; /* `cluster-secret` */
+    struct faults faults;        /* `fault`: a bad network on purpose */
+    bool faults_allowed;         /* by the command line */
+    bool no_clients;             /* `server` lines need no client= */
     struct quantity_range election_timeout;
     u64 heartbeat;
     u64 read_lease;
@@ -75,6 +81,7 @@ struct settings_values {
     u32 peer_tls;
     bool tls_auth_clients;
     char *http_base;
+    char *http_bind;
     char *http_token_file;
     u32 log_level;
     u32 log_format;
@@ -87,6 +94,8 @@ struct settings {
     struct settings_values values; /* Guarded by lock once the server runs. */
     struct configuration reread;   /* the `server` lines, when the file was read again; none: as
                                     * in the values. Guarded by lock. */
+    struct configuration written;  /* the `server` lines, with their wildcard addresses */
+    bool is_tool;                  /* it keeps wildcards, and needs no access to secret files */
     enum server_design design;     /* chosen on the command line */
     struct report *report;         /* its level follows log-level; NULL: none yet */
     struct peers *peers;           /* call others where `dial` says; borrowed; NULL: none yet */
@@ -96,6 +105,8 @@ struct settings {
 /* For the table of keys: takes the words of one line into `values` (struct settings_values). */
 enum error_code settings_take_line(void *values, const struct config_key *key,
                                    const struct config_line *line, struct error *error);
+
+const struct config_table *settings_table(void);
 
 void settings_init(struct settings *settings);
 void settings_deinit(struct settings *settings);
@@ -108,20 +119,19 @@ void settings_follow(struct settings *settings, struct peers *peers, struct clie
 WARN_UNUSED enum error_code settings_load(struct settings *settings, const char *path,
                                           struct error *error);
 
-/* Reads `text` over what the file has said, or over the defaults, and checks all. At least one
- * `server` line must have been there. Errors: ERROR_CONFIG. */
-WARN_UNUSED enum error_code settings_read(struct settings *settings, const char *text,
-                                          struct error *error);
+/* The same with the lines `given`, which override the file's. Either may be NULL. */
+WARN_UNUSED enum error_code settings_load_all(struct settings *settings, const char *path,
+                                              const char *given, struct error *error);
 
 /* Reads the file once more, and calls `differs` for each key of which it says something else than
  * holds now, with both values as one would write them, or NULL for secrets; keys of the form of a
  * line are left out, as they are compared with the log: `reread` has them. Changes nothing else.
  * Errors as settings_load. Blocks. */
-WARN_UNUSED enum error_code settings_compare(struct settings *settings, const char *path,
-                                             void (*differs)(void *context,
-                                                             const struct config_key *key,
-                                                             const char *now, const char *wanted),
-                                             void *context, struct error *error);
+WARN_UNUSED enum error_code
+settings_compare(struct settings *settings, const char *path, const char *given,
+                 void (*differs)(void *context, const struct config_key *key, const char *now,
+                                 const char *wanted),
+                 void *context, struct error *error);
 
 /* Whether `file` has another secret for this key than holds now. Thread: any. */
 bool settings_secret_differs(struct settings *settings, const struct settings_values *file,

@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "common/address.h"
 #include "common/text.h"
 #include "server/clients/keyspace.h"
 #include "server/clients/written_users.h"
@@ -53,9 +54,17 @@ static enum error_code take_server(struct settings_values *values, const struct 
     if (client == NULL)
         return error_set(error, ERROR_CONFIG, "\"%s\" is not client=HOST:PORT; %s", line->words[3],
                          form);
+    for (u32 i = 0; i < SERVERS_MAX; i++) {
+        if (values->replaceable[i] != id)
+            continue;
+        values->replaceable[i] = SERVER_NONE;
+        configuration_remove(&values->configuration,
+                             (u32)configuration_position(&values->configuration, (server_id)id));
+    }
     enum error_code code = check_address(&values->configuration, peer, error);
-    if (code == ERROR_NONE && !peers_alone)
-        code = check_address(&values->configuration, client, error);
+    if (code == ERROR_NONE && !peers_alone) /* a wildcard stands for each server's own host */
+        code = address_is_wildcard(client) ? check_form(client, error)
+                                           : check_address(&values->configuration, client, error);
     if (code != ERROR_NONE)
         return code;
     if (strcmp(peer, client) == 0)

@@ -9,6 +9,8 @@
 
 #include "common/clock.h"
 #include "common/memory.h"
+#include "server/settings/overrides.h"
+#include "tools/raftctl/conf.h"
 #include "tools/raftctl/secure.h"
 
 enum { ALIVE_MS = 1000 }; /* how often it is tried whether a server that takes its time is alive */
@@ -38,8 +40,12 @@ static enum error_code choose_targets(struct raftctl *raftctl, struct error *err
         return ERROR_NONE;
     if (raftctl->target_count > 0)
         return error_set(error, ERROR_USAGE, "either -c or -s, not both");
-    const char *path = raftctl->config != NULL ? raftctl->config : "cluster.conf";
-    enum error_code code = settings_load(&raftctl->settings, path, error);
+    enum error_code code = conf_load(raftctl, error);
+    if (raftctl->standalone) {
+        (void)snprintf(raftctl->targets[raftctl->target_count++].address, ADDRESS_SIZE, "%s",
+                       STANDALONE_CLIENT_ADDRESS);
+        return code;
+    }
     if (code == ERROR_MISSING)
         (void)error_add(error, "no configuration (name it with -c FILE, or a server with -s)");
     const struct configuration *configuration = &raftctl->settings.values.configuration;

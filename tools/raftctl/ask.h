@@ -39,6 +39,7 @@ struct log_range {
 /* What the command line said, and the servers that it means. */
 struct raftctl {
     const char *config; /* NULL: cluster.conf, if -s names no server */
+    bool standalone;    /* nothing is configured: it tries the address of a bare raftd */
     u64 timeout_ns;
     struct tls_files tls; /* without authorities: cluster.conf decides */
     bool json;

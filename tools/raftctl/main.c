@@ -25,7 +25,9 @@
 
 #include "common/process.h"
 #include "server/include/mailraft.h"
+#include "server/settings/overrides.h"
 #include "tools/raftctl/backup.h"
+#include "tools/raftctl/conf.h"
 #include "tools/raftctl/fault.h"
 #include "tools/raftctl/health.h"
 #include "tools/raftctl/log.h"
@@ -47,6 +49,8 @@ const char *argp_program_version = "mailraft " MAILRAFT_VERSION;
 static enum error_code run_servers(struct raftctl *raftctl, struct error *error)
 {
     const struct configuration *configuration = &raftctl->settings.values.configuration;
+    if (raftctl->standalone)
+        return error_set(error, ERROR_MISSING, "no cluster.conf here; name the file with -c FILE");
     if (configuration->count == 0)
         return error_set(error, ERROR_USAGE, "servers: reads cluster.conf, not -s");
     for (u32 i = 0; i < configuration->count; i++) {
@@ -313,6 +317,18 @@ static error_t parse_plain(int key, char *value, struct argp_state *state)
     return 0;
 }
 
+static error_t parse_conf(int key, char *value, struct argp_state *state)
+{
+    struct raftctl *raftctl = state->input;
+    if (key != ARGP_KEY_ARG)
+        return parse_plain(key, value, state);
+    if (raftctl->word_count == ARRAY_LENGTH(raftctl->words))
+        argp_error(state, "too many arguments");
+    else
+        raftctl->words[raftctl->word_count++] = value;
+    return 0;
+}
+
 static error_t parse_watch(int key, char *value, struct argp_state *state)
 {
     struct raftctl *raftctl = state->input;
@@ -498,6 +514,16 @@ static const struct command_row commands[] = {
       "contacted.\n\n"
       "Exit status: 0 success; 64 usage error; 66 missing TRACE; 74 cannot write PAGE.",
       children, NULL, NULL}},
+    {"conf",
+     conf_run,
+     {NULL, parse_conf,
+      "get KEY\nset KEY VALUE [KEY VALUE...]\nadd-server N PEER CLIENT\nremove-server N\nnext-id",
+      "Read or edit the configuration file, without contacting a server.\v"
+      "An edit keeps all other lines, and is refused if the result is invalid. remove-server turns "
+      "the line into a comment; next-id prints an ID above all servers, including those.\n\n"
+      "Exit status: 0 success; 64 usage error; 66 missing file; 74 cannot write; 78 invalid "
+      "configuration.",
+      children, NULL, NULL}},
     {"servers",
      run_servers,
      {NULL, parse_plain, NULL,
@@ -533,7 +559,7 @@ static error_t parse_main(int key, char *value, struct argp_state *state)
             state,
             "a command is missing: status, health, why, transfer, member, top, web, slowlog, "
             "watch, log, snapshot, "
-            "backup, fault, trace or servers");
+            "backup, fault, trace, conf or servers");
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;
@@ -557,6 +583,7 @@ static void parse_arguments(int argc, char **argv, struct choice *choice)
         "  slowlog    list slow commands\n"
         "  log        print log entries\n"
         "  servers    list the configured servers\n"
+        "  conf       read or edit the configuration file\n"
         "  member     list, add, remove, replace or move members\n"
         "  transfer   transfer leadership\n"
         "  snapshot   take a snapshot on one server\n"
@@ -595,10 +622,17 @@ int main(int argc, char **argv)
     parse_arguments(argc, argv, &choice);
     enum error_code code = ERROR_NONE;
     /* These read files, and ask nobody. */
-    if (choice.command->run != trace_run && !raftctl.verify && raftctl.question.term == 0)
+    if (choice.command->run != trace_run && choice.command->run != conf_run && !raftctl.verify &&
+        raftctl.question.term == 0)
         code = ask_prepare(&raftctl, &error);
     if (code == ERROR_NONE)
         code = choice.command->run(&raftctl, &error);
+    if (code == ERROR_UNAVAILABLE && raftctl.standalone && !raftctl.targets[0].refuses &&
+        !target_is_valid(&raftctl.targets[0]))
+        code =
+            error_set(&error, ERROR_MISSING,
+                      "no configuration (name it with -c FILE, or a server with -s): there is no "
+                      "cluster.conf here, and no server at " STANDALONE_CLIENT_ADDRESS);
     (void)fflush(stdout);
     if (code != ERROR_NONE && error.text[0] != '\0')
         error_print("raftctl", &error);

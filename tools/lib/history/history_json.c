@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/bytes.h"
+#include "common/text_file.h"
 
 /* The line being read. Every helper returns false after it has set the error. */
 struct reader {
@@ -231,8 +232,9 @@ enum error_code history_json_parse(struct history *history, const char *data, si
     json_error_t bad;
     if (size > HISTORY_LINE_MAX)
         return error_set(error, ERROR_FORMAT, "a line is longer than %d bytes", HISTORY_LINE_MAX);
-    json_t *object =
-        json_loadb(data, size, JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL | JSON_DECODE_ANY, &bad);
+    size_t bom = text_file_bom_size(data, size);
+    json_t *object = json_loadb(data + bom, size - bom,
+                                JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL | JSON_DECODE_ANY, &bad);
     if (object == NULL)
         return error_set(error, ERROR_FORMAT, "column %d: %s", bad.column, bad.text);
     struct operation operation = {.line = line};

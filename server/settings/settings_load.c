@@ -1,0 +1,98 @@
+/* settings_load.c - combines the file, overrides and secret files into checked settings. */
+#include <string.h>
+
+#include "common/address.h"
+#include "common/text_file.h"
+#include "server/settings/settings.h"
+
+static enum error_code parse_file(struct settings_values *values, const char *path,
+                                  const char *given, struct error *error)
+{
+    struct buffer text;
+    buffer_init(&text);
+    bool may_be_partial = config_has_key(given, "server") || config_has_key(given, "cluster-id");
+    enum error_code code = config_read(path, &text, error);
+    if (code == ERROR_NONE)
+        code = (may_be_partial ? config_parse_more : config_parse)(
+            settings_table(), values, path, (const char *)text.data, text.size, error);
+    buffer_deinit(&text);
+    values->file_has_secrets =
+        values->secrets.count > 0 || values->requirepass[0] != '\0' || values->users != NULL;
+    for (u32 p = 0; p < values->configuration.count; p++)
+        values->replaceable[p] = values->configuration.members[p].id;
+    return code;
+}
+
+/* Sets `key` from the file that "KEY-file" names, if any. */
+static enum error_code read_secret(struct settings_values *values, const char *key,
+                                   const char *path, bool is_set, struct error *error)
+{
+    const struct config_key *found = config_find(settings_table(), key);
+    char secret[CONFIG_LINE_SIZE];
+    struct config_line line = {.file = path, .number = 1};
+    if (path[0] == '\0')
+        return ERROR_NONE;
+    if (is_set)
+        return error_set(error, ERROR_CONFIG, "%s and %s-file are both set; remove one", key, key);
+    enum error_code code = text_file_first_line(path, secret, sizeof(secret), error);
+    if (code == ERROR_NONE && secret[0] == '\0')
+        code = error_set(error, ERROR_CONFIG, "the first line of %s is empty", path);
+    if (code == ERROR_NONE && found->type != CONFIG_LINE) {
+        code = config_set(settings_table(), values, key, secret, false, error);
+    } else if (code == ERROR_NONE) {
+        code = config_split_words(secret, line.words + 1, CONFIG_WORDS_MAX - 1, &line.count, error);
+        line.count++;
+        if (code == ERROR_NONE)
+            code = settings_take_line(values, found, &line, error);
+    }
+    if (code == ERROR_NONE)
+        return code;
+    error->code = ERROR_CONFIG;
+    return error_add(error, "%s-file", key);
+}
+
+static enum error_code complete(struct settings *settings, struct error *error)
+{
+    struct settings_values *values = &settings->values;
+    if (values->configuration.count == 0)
+        return error_set(error, ERROR_CONFIG, "\"server\" is missing; expected a line of it");
+    enum error_code code = read_secret(values, "requirepass", values->requirepass_file,
+                                       values->requirepass[0] != '\0', error);
+    if (settings->is_tool) /* its user may have a password of their own */
+        return error_forgive(error, code, ERROR_CONFIG);
+    if (code == ERROR_NONE)
+        code = read_secret(values, "cluster-secret", values->cluster_secret_file,
+                           values->secrets.count > 0, error);
+    settings->written = values->configuration;
+    for (u32 p = 0; p < values->configuration.count; p++) {
+        struct member *member = &values->configuration.members[p];
+        address_replace_wildcard(member->peer_address, ADDRESS_SIZE, "");
+        address_replace_wildcard(member->client_address, ADDRESS_SIZE, member->peer_address);
+    }
+    return code;
+}
+
+enum error_code settings_load_all(struct settings *settings, const char *path, const char *given,
+                                  struct error *error)
+{
+    struct settings_values *values = &settings->values;
+    u64 default_memory = values->clients_memory_bytes;
+    values->clients_memory_bytes = 0;
+    enum error_code code = path != NULL ? parse_file(values, path, given, error) : ERROR_NONE;
+    if (code == ERROR_NONE && given != NULL)
+        code = config_parse_more(settings_table(), values, "config", given, strlen(given), error);
+    if (values->clients_memory_bytes == 0)
+        values->clients_memory_bytes = u64_max(
+            default_memory, 2 * u64_max(values->client_input_bytes, values->client_output_bytes));
+    if (code != ERROR_NONE)
+        return code;
+    code = complete(settings, error);
+    if (code == ERROR_NONE)
+        code = settings_check_fit(values, error);
+    return code == ERROR_NONE ? code : error_add(error, "%s", path != NULL ? path : "config");
+}
+
+enum error_code settings_load(struct settings *settings, const char *path, struct error *error)
+{
+    return settings_load_all(settings, path, NULL, error);
+}

@@ -1,0 +1,142 @@
+/* conf.c - see conf.h. */
+#include "tools/raftctl/conf.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/config_edit.h"
+#include "common/text.h"
+#include "server/library/rewrite.h"
+#include "server/settings/overrides.h"
+
+static const char default_path[] = "cluster.conf";
+
+static const char *path_of(const struct raftctl *raftctl)
+{
+    const char *variable = getenv("MAILRAFT_CONFIG");
+    if (raftctl->config != NULL)
+        return raftctl->config;
+    return variable != NULL && variable[0] != '\0' ? variable : default_path;
+}
+
+enum error_code conf_load(struct raftctl *raftctl, struct error *error)
+{
+    struct buffer given;
+    const char *path = path_of(raftctl);
+    if (path == default_path && access(path, F_OK) != 0 && errno == ENOENT)
+        path = NULL;
+    buffer_init(&given);
+    raftctl->settings.is_tool = true;
+    enum error_code code = overrides_add_environment(&given, error);
+    raftctl->standalone = path == NULL && !config_has_key(overrides_text(&given), "server");
+    if (raftctl->standalone)
+        buffer_append_string(&given, STANDALONE_LINE);
+    if (code == ERROR_NONE)
+        code = settings_load_all(&raftctl->settings, path, overrides_text(&given), error);
+    if (raftctl->standalone) /* as with -s, the server says who the members are */
+        raftctl->settings.values.configuration = (struct configuration){0};
+    buffer_deinit(&given);
+    return code;
+}
+
+static enum error_code set_values(const void *context, struct buffer *text, struct error *error)
+{
+    const struct raftctl *raftctl = context;
+    for (u32 i = 1; i < raftctl->word_count; i += 2) {
+        const struct config_key *key = config_find(settings_table(), raftctl->words[i]);
+        const char *value = raftctl->words[i + 1];
+        struct buffer quoted;
+        if (key == NULL || (key->flags & CONFIG_REPEATED) != 0)
+            return error_set(error, ERROR_USAGE, "conf set: \"%.64s\" is not a single-line setting",
+                             raftctl->words[i]);
+        buffer_init(&quoted);
+        config_quote(&quoted, value);
+        bool is_bare = key->type != CONFIG_STRING && text_is_plain_word(value);
+        config_edit(text, key->name, is_bare ? value : overrides_text(&quoted));
+        buffer_deinit(&quoted);
+    }
+    return ERROR_NONE;
+}
+
+static enum error_code add_server(const void *context, struct buffer *text, struct error *error)
+{
+    const char *const *words = ((const struct raftctl *)context)->words;
+    char line[CONFIG_LINE_SIZE];
+    if (!text_is_plain_word(words[1]) || !text_is_plain_word(words[2]) ||
+        !text_is_plain_word(words[3]))
+        return error_set(error, ERROR_USAGE, "conf add-server: expected N HOST:PORT HOST:PORT");
+    (void)snprintf(line, sizeof(line), "server %s %s client=%s", words[1], words[2], words[3]);
+    config_append_line(text, line);
+    return ERROR_NONE;
+}
+
+static enum error_code remove_server(const void *context, struct buffer *text, struct error *error)
+{
+    const struct raftctl *raftctl = context;
+    u64 id;
+    if (quantity_parse_u64(raftctl->words[1], &id) && id > 0 &&
+        config_comment_out(text, "server", id))
+        return ERROR_NONE;
+    return error_set(error, ERROR_USAGE, "%s has no server %.32s", path_of(raftctl),
+                     raftctl->words[1]);
+}
+
+static enum error_code edit(struct raftctl *raftctl, rewrite_editor *editor, struct error *error)
+{
+    struct buffer given;
+    buffer_init(&given);
+    raftctl->settings.is_tool = true;
+    enum error_code code = overrides_add_environment(&given, error);
+    if (code == ERROR_NONE)
+        code = rewrite_with(&raftctl->settings, path_of(raftctl), overrides_text(&given), editor,
+                            raftctl, error);
+    buffer_deinit(&given);
+    return code;
+}
+
+static enum error_code print_value(struct raftctl *raftctl, struct error *error)
+{
+    char value[CONFIG_LINE_SIZE];
+    enum error_code code = conf_load(raftctl, error);
+    if (code == ERROR_NONE)
+        code = settings_get(&raftctl->settings, raftctl->words[1], value, sizeof(value), error);
+    if (code == ERROR_NONE)
+        printf("%s\n", value);
+    return code;
+}
+
+static enum error_code print_next_id(const struct raftctl *raftctl, struct error *error)
+{
+    struct buffer text;
+    buffer_init(&text);
+    enum error_code code = config_read(path_of(raftctl), &text, error);
+    if (code == ERROR_NONE)
+        printf("%" PRIu64 "\n", config_highest_number(&text, "server") + 1);
+    buffer_deinit(&text);
+    return code;
+}
+
+enum error_code conf_run(struct raftctl *raftctl, struct error *error)
+{
+    u32 count = raftctl->word_count;
+    const char *action = count > 0 ? raftctl->words[0] : "";
+    if (raftctl->target_count > 0)
+        return error_set(error, ERROR_USAGE, "conf works on the file; for a server use CONFIG GET");
+    if (strcmp(action, "get") == 0 && count == 2)
+        return print_value(raftctl, error);
+    if (strcmp(action, "next-id") == 0 && count == 1)
+        return print_next_id(raftctl, error);
+    if (strcmp(action, "set") == 0 && count >= 3 && count % 2 == 1)
+        return edit(raftctl, set_values, error);
+    if (strcmp(action, "add-server") == 0 && count == 4)
+        return edit(raftctl, add_server, error);
+    if (strcmp(action, "remove-server") == 0 && count == 2)
+        return edit(raftctl, remove_server, error);
+    return error_set(error, ERROR_USAGE,
+                     "conf: expected get KEY, set KEY VALUE..., add-server N PEER CLIENT, "
+                     "remove-server N or next-id");
+}

@@ -1,0 +1,15 @@
+/* conf.h - raftctl's configuration, and `raftctl conf`: reads and edits cluster.conf with the
+ * server's own parser, for scripts. Thread: main. */
+#ifndef MAILRAFT_RAFTCTL_CONF_H
+#define MAILRAFT_RAFTCTL_CONF_H
+
+#include "tools/raftctl/ask.h"
+
+/* Loads raftctl->settings from the file and the environment, as raftd does. If there is no file and
+ * no server is configured, sets raftctl->standalone. Errors: settings_load's. */
+WARN_UNUSED enum error_code conf_load(struct raftctl *raftctl, struct error *error);
+
+/* Carries out raftctl->words. Errors: ERROR_USAGE, and settings_load's. */
+WARN_UNUSED enum error_code conf_run(struct raftctl *raftctl, struct error *error);
+
+#endif
