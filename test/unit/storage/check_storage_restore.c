@@ -1,5 +1,6 @@
 /* check_storage_restore.c - a new cluster from an old one's snapshot: what its directory holds,
  * what is refused, and what a fault or a power cut leaves at any step. */
+#include "server/storage/init.h"
 #include "server/storage/metadata.h"
 #include "test/unit/support/faulty_vfs.h"
 #include "test/unit/support/snapshot_unit.h"
@@ -425,7 +426,46 @@ START_TEST(storage_restore__power_cut_leaves_all_or_nothing)
 }
 END_TEST
 
-UNIT_MAIN("storage_restore", storage_restore__begins_with_the_snapshots_state,
+START_TEST(init_discard__is_completed_after_a_power_cut)
+{
+    const struct storage_options options = {.segment_bytes = SMALL_SEGMENT};
+    struct report report = story_report(NULL);
+    struct snapshot_info info;
+    struct memory_vfs *old = old_cluster(&info);
+    bool done = false;
+    for (u64 n = 1; !done; n++) {
+        struct memory_vfs *memory = memory_create();
+        struct metadata_file file;
+        struct error error = {0};
+        ck_assert_int_eq(restore_as(&memory->vfs, 7, &old->vfs, &info, &error), ERROR_NONE);
+        ck_assert_int_eq(metadata_open(&file, &memory->vfs, &report, &error), ERROR_NONE);
+        struct metadata yielded = file.current;
+        yielded.incarnation = 99;
+        yielded.voted_for = 7;
+        yielded.origin.discard = true;
+        ck_assert_int_eq(metadata_save(&file, &yielded, &error), ERROR_NONE);
+        memory_fault_after(memory, n, MEMORY_POWER_CUT, ERROR_IO);
+        done = init_discard(&memory->vfs, &options, &file, &error) == ERROR_NONE;
+        metadata_close(&file);
+        for (u64 i = 0; i < 6; i++) {
+            u64 seed = i / 2;
+            struct memory_vfs *image = memory_crash(memory, keep_some, &seed, i % 2 != 0);
+            struct opened result;
+            struct storage_recovery after;
+            ck_assert_msg(open_it(image, &result, &after, &error) == ERROR_NONE, "%s", error.text);
+            ck_assert(result.taken.heads == 0 && after.last.index == 0);
+            ck_assert(after.metadata.incarnation == 99 && after.metadata.voted_for == 7);
+            ck_assert(!after.metadata.origin.discard && after.metadata.acked_through.index == 0);
+            memory_destroy(image);
+        }
+        memory_destroy(memory);
+    }
+    memory_destroy(old);
+}
+END_TEST
+
+UNIT_MAIN("storage_restore", init_discard__is_completed_after_a_power_cut,
+          storage_restore__begins_with_the_snapshots_state,
           storage_restore__the_log_goes_on_behind_the_snapshot, storage_restore__founds_a_cluster,
           storage_restore__refuses_damage_and_another_file,
           storage_restore__touches_no_directory_that_is_used, storage_restore__every_call_fails,

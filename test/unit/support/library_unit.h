@@ -25,7 +25,10 @@ enum { CLUSTER_MAX = 3, TOLD_MAX = 4096 };
 UNIT_HELPER struct mailraft *cluster[CLUSTER_MAX];
 static struct mailraft_machine cluster_machines[CLUSTER_MAX];
 static u32 cluster_count;
-UNIT_HELPER u32 cluster_first_design; /* that server 1 has */
+UNIT_HELPER u32 cluster_first_design;                /* that server 1 has */
+UNIT_HELPER enum mailraft_founding cluster_founding; /* of all; EXISTING: 1 founds, others join */
+UNIT_HELPER const char *cluster_from;
+UNIT_HELPER bool cluster_in_memory;
 static char *cluster_root;
 static char cluster_config[1024];
 
@@ -99,9 +102,12 @@ static struct mailraft *cluster_create(u32 id, const struct mailraft_machine *ma
     (void)snprintf(data, sizeof(data), "%s/%u", cluster_root, id);
     options.id = id;
     options.config = cluster_config;
-    options.data = data;
+    options.data = cluster_in_memory ? NULL : data;
     options.design = designs[(cluster_first_design + id - 1) % ARRAY_LENGTH(designs)];
     options.founding = id == 1 ? MAILRAFT_FOUND : MAILRAFT_JOIN;
+    if (cluster_founding != MAILRAFT_EXISTING)
+        options.founding = cluster_founding;
+    options.from = cluster_from;
     if (machine != NULL) {
         cluster_machines[id - 1] = *machine;
         cluster_machines[id - 1].context = &cluster_told[id - 1];
