@@ -92,6 +92,9 @@ enum comparison { COMPARE_AT_LEAST, COMPARE_AT_MOST, COMPARE_EQUAL, COMPARE_LESS
     X(CORRUPT, "corrupt")               \
     X(HOLD, "hold")                     \
     X(RELEASE, "release")               \
+    X(STALL, "stall")                   \
+    X(UNSTALL, "unstall")               \
+    X(CONFIG, "config")                 \
     X(CRASH, "crash")                   \
     X(KILL, "kill")                     \
     X(RESET, "reset")                   \
@@ -142,6 +145,7 @@ enum disk_action {
     DISK_COPY,
     DISK_SET_BACK,
     DISK_STRAY,
+    DISK_EMPTY,
     DISK_OWN
 };
 
@@ -254,7 +258,7 @@ struct statement {
     u64 per_second; /* LOAD */
     u32 ppm;        /* LOSS ... CORRUPT: chance; CLOCK rate: 1,000,000 is right */
     i64 jump_ns;    /* CLOCK jump; 0: the statement sets the rate */
-    bool on;        /* TIMERS on; RELEASE reverse; EXHAUST once; MEMBER learner, force */
+    bool on;        /* TIMERS on; RELEASE reverse; EXHAUST once; MEMBER learner, force; RESET -> */
     struct duration_range delay; /* DELAY */
     struct server_list who;
     struct link_list links;     /* CUT, JOIN, DELAY ... RELEASE; RESET: both sides */
@@ -268,7 +272,7 @@ struct statement {
     enum member_action member;
     struct server_list by;           /* MEMBER replace: the new one */
     const char *client;              /* ASYNC, PIPE: which; ONCE: session */
-    struct scenario_command command; /* COMMAND, ASYNC, PIPE, ONCE */
+    struct scenario_command command; /* COMMAND, ASYNC, PIPE, ONCE; CONFIG: key and value */
     struct expectation expectation;
 };
 

@@ -25,17 +25,18 @@
  *
  *   fault       = "partition" , servers , { "/" , servers }
  *               | "isolate" , servers | "bridge" , server | "ring" | "heal"
- *               | ( "cut" | "join" ) , arrow
+ *               | ( "cut" | "join" | "stall" | "unstall" ) , arrow
  *               | "delay" , links , times
  *               | ( "loss" | "full" | "duplicate" | "reorder" | "corrupt" ) , links , percent
  *               | "hold" , arrow , kind | "release" , arrow , [ "reverse" ]
  *               | ( "crash" | "kill" | "stop" | "restart" | "pause" | "resume" | "wipe"
  *                 | "upgrade" ) , servers
- *               | "reset" , servers , "-" , servers | "swap" , servers
+ *               | "reset" , servers , ( "-" | "->" ) , servers | "swap" , servers
+ *               | "config" , servers , text , text
  *               | "timers" , ( "on" | "off" )
  *               | "disk" , servers , ( "sync=EIO" | "write=EIO" | "write=ENOSPC" | "slow=" time
  *                                    | "read=" time | "mib=" time | "stall" | "heal"
- *                                    | "copy" | "set-back" | "stray" | "own"
+ *                                    | "copy" | "set-back" | "stray" | "empty" | "own"
  *                                    | ( "flip" | "unreadable" ) , place
  *                                    | ( "tear" | "remove" ) , "snapshot" )
  *               | ( "crash-at-write" | "kill-at-write" ) , servers , ( number | "off" )

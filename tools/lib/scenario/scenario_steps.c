@@ -64,11 +64,20 @@ static bool parse_release(struct line_reader *reader, struct statement *statemen
 
 static bool parse_reset(struct line_reader *reader, struct statement *statement)
 {
-    return take_servers(reader, &statement->links.from) && take_this(reader, "-") &&
-           take_servers(reader, &statement->links.to);
+    if (!take_servers(reader, &statement->links.from))
+        return false;
+    statement->on = line_accept(reader, "->");
+    return (statement->on || take_this(reader, "-")) && take_servers(reader, &statement->links.to);
 }
 
 /* ---- faults of servers, disks and clocks ---- */
+
+static bool parse_config(struct line_reader *reader, struct statement *statement)
+{
+    return take_servers(reader, &statement->who) &&
+           take_text(reader, "a key of cluster.conf", &statement->command.key) &&
+           take_text(reader, "its value", &statement->command.value);
+}
 
 static bool parse_timers(struct line_reader *reader, struct statement *statement)
 {
@@ -123,6 +132,7 @@ static bool parse_disk(struct line_reader *reader, struct statement *statement)
         {"copy", DISK_COPY},
         {"set-back", DISK_SET_BACK},
         {"stray", DISK_STRAY},
+        {"empty", DISK_EMPTY},
         {"own", DISK_OWN},
     };
     static const struct {
@@ -162,7 +172,7 @@ static bool parse_disk(struct line_reader *reader, struct statement *statement)
         reader,
         "a disk does not do \"%s\", expected sync=EIO, write=EIO, "
         "write=ENOSPC, slow=TIME, read=TIME, mib=TIME, stall, heal, flip, unreadable, tear, "
-        "remove, copy, set-back, stray or own",
+        "remove, copy, set-back, stray, empty or own",
         line_peek(reader));
 }
 
@@ -344,6 +354,9 @@ static const struct step_rule step_rules[] = {
     {"corrupt", STATEMENT_CORRUPT, parse_chance},
     {"hold", STATEMENT_HOLD, parse_hold},
     {"release", STATEMENT_RELEASE, parse_release},
+    {"stall", STATEMENT_STALL, parse_directed},
+    {"unstall", STATEMENT_UNSTALL, parse_directed},
+    {"config", STATEMENT_CONFIG, parse_config},
     {"crash", STATEMENT_CRASH, parse_servers},
     {"kill", STATEMENT_KILL, parse_servers},
     {"reset", STATEMENT_RESET, parse_reset},

@@ -1,14 +1,5 @@
-/* chaos_damage.c - see chaos_damage.h. */
-#include "tools/raftsim/sim/chaos_damage.h"
-
-#include "tools/raftsim/sim/inside.h"
-
-static bool may_damage(const struct cluster *cluster, server_id id)
-{
-    const struct sim_server *server = &cluster->servers[id];
-    return !server->stray && !server->swapped && cluster_is_founded(cluster) &&
-           (checks_damaged_count(cluster, id) + 1) * 2 < cluster_fewest_voters(cluster);
-}
+/* chaos_damage.c - faults that corrupt what a disk holds, on a minority at most. */
+#include "tools/raftsim/sim/chaos_fault.h"
 
 static enum cluster_damage flip_or_unreadable(struct rng *rng)
 {
@@ -53,7 +44,7 @@ static void damage_uncommitted(void *context)
     struct rng rng;
     rng_init(&rng, fault->seed + 1);
     cluster_crash(cluster, id);
-    if (may_damage(cluster, id) && last > 0)
+    if (chaos_may_damage(cluster, id) && last > 0)
         damage_place(cluster, id, flip_or_unreadable(&rng), CLUSTER_LOG,
                      last > commit ? rng_range(&rng, commit + 1, last) : last);
     cluster_restart(cluster, id);
@@ -74,25 +65,21 @@ static void take_snapshot(void *context)
     cluster_take_snapshot(fault->cluster, struck_server(fault));
 }
 
-static void later(struct chaos_fault *fault, u64 after_ns, void (*action)(void *context))
-{
-    cluster_at(fault->cluster, cluster_now_ns(fault->cluster) + after_ns, action, fault);
-}
-
-void chaos_damage(struct chaos_fault *fault, struct rng *rng)
+static void damage_begin(struct chaos_fault *fault)
 {
     static const enum cluster_damage any[] = {CLUSTER_FLIP, CLUSTER_UNREADABLE, CLUSTER_TEAR,
                                               CLUSTER_REMOVE};
     struct cluster *cluster = fault->cluster;
-    server_id id = cluster_pick(rng, cluster_all(cluster));
+    struct rng *rng = &fault->rng;
+    server_id id = chaos_one(fault);
     server_id leader = cluster_leader(cluster);
     if (leader != SERVER_NONE && rng_chance(rng, 1, fault->kind == CHAOS_DAMAGE_CUT_OFF ? 1 : 4))
         id = leader;
     fault->struck = cluster_set_of(id);
     if (fault->kind == CHAOS_DAMAGE_CUT_OFF) {
-        cluster_isolate(cluster, fault->struck);
-        later(fault, fault->for_ns / 3, damage_uncommitted);
-        later(fault, fault->for_ns / 3 * 2, crash_and_restart);
+        chaos_links_isolate(fault, fault->struck);
+        chaos_later(fault, fault->for_ns / 3, damage_uncommitted);
+        chaos_later(fault, fault->for_ns / 3 * 2, crash_and_restart);
         return;
     }
     /* A server that runs finds out when it reads, or at its next start. */
@@ -101,22 +88,22 @@ void chaos_damage(struct chaos_fault *fault, struct rng *rng)
         cluster_crash(cluster, id);
     if (fault->kind == CHAOS_DAMAGE_SLOT)
         damage_place(cluster, id, flip_or_unreadable(rng), CLUSTER_SLOT, 0);
-    else if (fault->kind == CHAOS_DAMAGE_LOG && may_damage(cluster, id))
+    else if (fault->kind == CHAOS_DAMAGE_LOG && chaos_may_damage(cluster, id))
         damage_log(cluster, id, rng);
-    else if (fault->kind == CHAOS_DAMAGE_SNAPSHOT && may_damage(cluster, id))
+    else if (fault->kind == CHAOS_DAMAGE_SNAPSHOT && chaos_may_damage(cluster, id))
         damage_place(cluster, id, any[rng_range(rng, 0, ARRAY_LENGTH(any) - 1)], CLUSTER_SNAPSHOT,
                      0);
     if (fault->kind != CHAOS_DAMAGE_SPARE)
         return;
     damage_place(cluster, id, flip_or_unreadable(rng), CLUSTER_SPARE, 0);
     cluster_restart(cluster, id);
-    later(fault, fault->for_ns / 2, take_snapshot);
+    chaos_later(fault, fault->for_ns / 2, take_snapshot);
 }
 
-void chaos_damage_end(struct chaos_fault *fault)
+static void damage_end(struct chaos_fault *fault)
 {
-    if (fault->kind == CHAOS_DAMAGE_CUT_OFF)
-        cluster_heal(fault->cluster);
     if (fault->kind == CHAOS_DAMAGE_SPARE)
         cluster_crash(fault->cluster, struck_server(fault));
 }
+
+const struct chaos_family chaos_damage = {damage_begin, damage_end};

@@ -1,56 +1,31 @@
 /* chaos_run.c - one seed: load and chaos, then healing, progress and judgement. */
 #include <inttypes.h>
 
-#include "tools/raftsim/sim/chaos.h"
-#include "tools/raftsim/sim/inside.h"
+#include "tools/raftsim/sim/chaos_fault.h"
 
 enum { KEYS = 8, CLIENTS = 6, PIPING_CLIENTS = 3, PIPELINE = 8, SEARCHED_ONE_IN = 16 };
 
-/* What a seed varies besides the faults. */
+/* The hardware and the build that a seed runs on. */
 static void vary(struct cluster_config *config, struct rng *rng)
 {
-    static const char *const segments[] = {"16KiB", "32KiB", "128KiB"};
-    static const char *const memories[] = {"1KiB", "8KiB", "64KiB"};
-    static const char *const messages[] = {"512B", "2KiB", "4KiB"};
-    config->options[0] = (struct cluster_option){"segment-bytes", segments[rng_range(rng, 0, 2)]};
-    config->options[1] =
-        (struct cluster_option){"log-memory-bytes", memories[rng_range(rng, 0, 2)]};
-    config->options[2] = (struct cluster_option){"message-bytes", messages[rng_range(rng, 0, 2)]};
-    static const char *const enough[] = {"1KiB", "4KiB", "1024MiB"};
-    static const char *const trailing[] = {"0", "3", "40"};
-    config->options[3] =
-        (struct cluster_option){"snapshot-log-bytes", enough[rng_range(rng, 0, 2)]};
-    config->options[4] =
-        (struct cluster_option){"trailing-entries", trailing[rng_range(rng, 0, 2)]};
-    /* Of a generator of its own: seeds of before this was drawn play as they did, but for this. */
-    static const char *const rounds[] = {"1KiB", "8KiB", "1MiB"};
-    struct rng another;
-    rng_init(&another, config->seed ^ 0x726f756e64ULL);
-    config->options[5] = (struct cluster_option){"round-bytes", rounds[rng_range(&another, 0, 2)]};
-    config->option_count = 6;
-    /* The same: half of the disks read in no time, as from a page cache, and some networks are
-     * wide: a round trip takes longer than a heartbeat, or even than an election timeout. */
-    struct rng times;
-    rng_init(&times, config->seed ^ 0x74696d6573ULL);
-    if (rng_chance(&times, 1, 2))
-        config->disk_read_ns = rng_range(&times, 1, 40) * 100 * NS_PER_US;
-    u64 wide = rng_range(&times, 1, 12);
-    config->disk_fills = rng_chance(&times, 1, 4);
-    if (rng_chance(rng, 1, 3))
-        config->latency = (struct cluster_range){50 * NS_PER_US, 500 * NS_PER_US};
+    if (rng_chance(rng, 1, 2))
+        config->disk_read_ns = rng_range(rng, 1, 40) * 100 * NS_PER_US;
+    config->disk_fills = rng_chance(rng, 1, 4);
     if (rng_chance(rng, 1, 4))
         config->disk_sync = (struct cluster_range){2 * NS_PER_MS, 12 * NS_PER_MS};
-    /* Those who trust clocks get clocks that can be trusted: up to 1 % wrong (read_lease.h). */
-    struct rng leases;
-    rng_init(&leases, config->seed ^ 0x6c6561736573ULL);
-    config->clocks_are_fair = rng_chance(&leases, 1, 3);
-    if (config->clocks_are_fair)
-        config->options[config->option_count++] =
-            (struct cluster_option){"read-lease", rng_chance(&leases, 1, 3) ? "20ms" : "100ms"};
-    if (wide == 1)
+    /* Read leases need clocks that are at most 1 % wrong (read_lease.h). */
+    config->clocks_are_fair = rng_chance(rng, 1, 3);
+    /* On some networks a round trip takes longer than an election timeout, or than a heartbeat. */
+    u64 network = rng_range(rng, 1, 12);
+    if (network == 1)
         config->latency = (struct cluster_range){130 * NS_PER_MS, 150 * NS_PER_MS};
-    else if (wide == 2)
+    else if (network == 2)
         config->latency = (struct cluster_range){27 * NS_PER_MS, 60 * NS_PER_MS};
+    else if (network <= 6)
+        config->latency = (struct cluster_range){50 * NS_PER_US, 500 * NS_PER_US};
+    if (rng_chance(rng, 1, 5))
+        config->feature = (u32)rng_range(rng, FEATURE_IDENTITY, FEATURE_NEWEST - 1);
+    config->observe_events = rng_chance(rng, 1, 4);
 }
 
 struct waiting {
@@ -87,6 +62,17 @@ static bool is_calm(void *context)
             return false;
     }
     return clients_are_idle(cluster);
+}
+
+/* Only a server that has lost data may lose its vote. */
+static void demand_votes(struct cluster *cluster)
+{
+    for (server_id id = 1; id <= cluster->count; id++) {
+        if (cluster_set_has(cluster->members.all & ~cluster_lost(cluster), id) &&
+            cluster_distrusts(cluster, id, id))
+            cluster_fail(cluster, "intact servers keep their vote", cluster_set_of(id),
+                         "server %u runs on its own directory and may not vote", id);
+    }
 }
 
 /* Everything works again: all servers come to the same, and every key can be read. */
@@ -140,6 +126,7 @@ static void demand_progress(struct cluster *cluster)
      * meanwhile has something to append first. */
     for (u32 try = 0; try < 5 && !cluster->failed && (try == 0 || !is_calm(&waiting)); try++)
         cluster_run(cluster, 2 * NS_PER_S);
+    demand_votes(cluster);
     if (!cluster->failed)
         checks_rest(cluster);
 }
@@ -160,14 +147,13 @@ static void prepare(const struct chaos_options *options, struct cluster_config *
     config->founding = options->seed % 3 == 0   ? CLUSTER_FOUNDED_NOW
                        : options->seed % 3 == 1 ? CLUSTER_FOUNDED_BEFORE
                                                 : CLUSTER_FOUNDED;
-    chaos_plan_init(plan, rng_next(&rng), options->duration_ns);
-    /* In half of the runs the members change. */
-    struct rng members;
-    rng_init(&members, options->seed ^ 0x6d656d62657273ULL);
-    if (rng_chance(&members, 1, 2)) {
-        config->spares = CLUSTER_SERVERS_MAX - options->servers;
-        chaos_plan_add_members(plan, rng_next(&members), options->duration_ns);
-    }
+    const struct chaos_scope scope = {.members = rng_chance(&rng, 2, 5),
+                                      .upgrade = config->feature != 0,
+                                      .settings = true,
+                                      .overrun = true};
+    u64 spares = scope.members ? rng_range(&rng, 3, 12) : 1;
+    config->spares = (u32)u64_min(spares, CLUSTER_SERVERS_MAX - options->servers);
+    chaos_plan_init(plan, rng_next(&rng), options->duration_ns, &scope);
     for (u32 i = 0; i < plan->count && i < options->left_out_count; i++)
         plan->faults[i].left_out = options->left_out[i];
 }
@@ -259,6 +245,7 @@ void chaos_run(const struct chaos_options *options, struct chaos_result *result)
     struct cluster *cluster = NULL;
     struct error error = {0};
     ASSERT(cluster_create(&config, &cluster, &error) == ERROR_NONE);
+    chaos_settings_init(cluster);
     struct looking looking = {&options->look, cluster};
     if (options->look.see != NULL && options->look.time_ns != 0)
         cluster_at(cluster, options->look.time_ns, see, &looking);
@@ -270,7 +257,9 @@ void chaos_run(const struct chaos_options *options, struct chaos_result *result)
     }
     cluster->checks.healthy.enabled = true;
     cluster->skips_search = options->seed % SEARCHED_ONE_IN != 0;
-    chaos_carry_out(cluster, &plan, options->duration_ns);
+    if (chaos_plan_end_ns(&plan) > options->duration_ns) /* a trickle outlasts the long fault */
+        cluster_load(cluster, 4, chaos_plan_end_ns(&plan) + 2 * NS_PER_S, 2, KEYS);
+    chaos_carry_out(cluster, &plan);
     if (!cluster->failed)
         healthy_probe(cluster, load_of(options));
     if (!cluster->failed)

@@ -273,7 +273,7 @@ static void quorum_holds(struct cluster *cluster, const struct sim_server *serve
     u32 holders;
     u32 voters;
     /* Who hears of a commit may not have heard of the configuration that was counted in. */
-    if (cluster->config.spares > 0 && server->server->state != RAFT_LEADER)
+    if (cluster->members.requested && server->server->state != RAFT_LEADER)
         return;
     if (majority_holds(cluster, newest, newest->voters, index, &holders, &voters) &&
         majority_holds(cluster, newest, newest->voters_old, index, &holders, &voters))

@@ -75,7 +75,8 @@ static bool parse_amount(const char *text, enum amount kind, u64 *amount)
         return *end == '\0';
     for (size_t i = 0; i < ARRAY_LENGTH(units); i++) {
         if (strcmp(end, units[i].word) == 0 && units[i].time == time)
-            return !__builtin_mul_overflow(number, units[i].factor, amount) && *amount > 0;
+            return !__builtin_mul_overflow(number, units[i].factor, amount) &&
+                   (*amount > 0 || time);
     }
     return false;
 }
@@ -103,6 +104,48 @@ static enum error_code option_set(struct server_options *options, const char *ke
                                                         : "a number");
     }
     return error_set(error, ERROR_CONFIG, "there is no option \"%s\"", key);
+}
+
+enum error_code options_change(struct server_options *options, const char *key, const char *value,
+                               struct error *error)
+{
+    struct server_options changed = *options;
+    char low[32];
+    char high[32];
+    bool valid;
+    if (strcmp(key, "heartbeat") == 0)
+        valid = parse_amount(value, AMOUNT_TIME, &changed.heartbeat_ns);
+    else if (strcmp(key, "election-timeout") == 0)
+        valid = sscanf(value, "%31[^.]..%31s", low, high) == 2 &&
+                parse_amount(low, AMOUNT_TIME, &changed.election_timeout_ns_min) &&
+                parse_amount(high, AMOUNT_TIME, &changed.election_timeout_ns_max);
+    else
+        return option_set(options, key, value, error);
+    if (!valid || changed.heartbeat_ns < NS_PER_MS ||
+        changed.heartbeat_ns > changed.election_timeout_ns_min / 2 ||
+        changed.election_timeout_ns_min > changed.election_timeout_ns_max ||
+        changed.election_timeout_ns_max > 60 * NS_PER_S)
+        return error_set(error, ERROR_CONFIG,
+                         "option %s: \"%s\" is invalid, expected an election-timeout such as "
+                         "150ms..300ms, up to 60s, and a heartbeat from 1ms to half its minimum",
+                         key, value);
+    *options = changed;
+    return ERROR_NONE;
+}
+
+void options_reload(struct server_options *options, const struct server_options *from)
+{
+    const struct server_options fixed = *options;
+#define X(key, field, kind) options->field = from->field;
+    OPTIONS(X)
+#undef X
+    options->heartbeat_ns = from->heartbeat_ns;
+    options->election_timeout_ns_min = from->election_timeout_ns_min;
+    options->election_timeout_ns_max = from->election_timeout_ns_max;
+    options->segment_bytes = fixed.segment_bytes;
+    options->log_memory_bytes_max = fixed.log_memory_bytes_max;
+    options->peer_mail_bytes_max = fixed.peer_mail_bytes_max;
+    options->client_mail_bytes_max = fixed.client_mail_bytes_max;
 }
 
 enum error_code cluster_option_check(const char *key, const char *value, struct error *error)

@@ -53,6 +53,11 @@ static inline u32 cluster_set_count(cluster_set set)
 {
     return (u32)__builtin_popcountll(set);
 }
+/* The lowest ID of a set that is not empty. */
+static inline server_id cluster_set_first(cluster_set set)
+{
+    return (server_id)__builtin_ctzll(set);
+}
 
 /* Both inclusive; min <= max. */
 struct cluster_range {
@@ -101,6 +106,7 @@ struct cluster_config {
     u64 disk_read_ns;             /* what a read takes; 0: no time */
     bool disk_fills;              /* disks cannot reserve space: segments are written with zeros */
     bool clocks_are_fair;         /* chaos makes none more than 1 % fast or slow */
+    bool observe_events;          /* subscribe to the library's events, and check them */
     bool skip_protobuf;           /* serialize only on links that corrupt; see message_loop_back */
     struct cluster_range disk_sync; /* duration of a sync */
     struct cluster_option options[CLUSTER_OPTIONS_MAX];
@@ -224,6 +230,11 @@ u32 cluster_release(struct cluster *cluster, cluster_set from, cluster_set to, c
 /* Closes the connections between each of `from` and each of `to`, in both directions; what is in
  * flight is lost, the servers are told, and the connections are made again. */
 void cluster_reset(struct cluster *cluster, cluster_set from, cluster_set to);
+/* Closes only the connections on which `from` sends to `to`. */
+void cluster_reset_one_way(struct cluster *cluster, cluster_set from, cluster_set to);
+/* A stalled link delivers nothing until the stall ends, then everything in order. Unlike held
+ * messages, stalled ones are lost with their connection. */
+void cluster_stall(struct cluster *cluster, cluster_set from, cluster_set to, bool stalled);
 
 /* ---- process and clock faults: each is a no-op for a server in a state that does not fit ---- */
 
@@ -267,12 +278,20 @@ bool cluster_may_stray(const struct cluster *cluster);
  * alive. Nothing is forgotten, so it is held to all its promises. */
 void cluster_stray(struct cluster *cluster, server_id server);
 bool cluster_own_disk(struct cluster *cluster, server_id server);
+/* As cluster_stray, with an empty directory: the server's volume was not mounted. */
+void cluster_empty_disk(struct cluster *cluster, server_id server);
 /* Each gets the other one's disk; both are killed first if they are alive. */
 void cluster_swap_disks(struct cluster *cluster, server_id a, server_id b);
 /* Makes a copy of its disk, in place of the one made before; and puts it back, as cluster_wipe puts
  * nothing there. Returns false when no copy was made. */
 void cluster_disk_copy(struct cluster *cluster, server_id server);
 WARN_UNUSED bool cluster_set_back(struct cluster *cluster, server_id server);
+
+/* Changes one server's setting, now and for later starts. Settings that a running server cannot
+ * change take effect at its next start. Errors: ERROR_CONFIG. */
+WARN_UNUSED enum error_code cluster_configure(struct cluster *cluster, server_id server,
+                                              const char *key, const char *value,
+                                              struct error *error);
 
 /* Rate of its clocks in parts per million of true time: 1000000 is right. */
 void cluster_clock_rate(struct cluster *cluster, server_id server, u32 ppm);
@@ -301,6 +320,9 @@ enum cluster_disk_fault {
 };
 void cluster_disk(struct cluster *cluster, server_id server, enum cluster_disk_fault fault,
                   u64 value_ns);
+
+/* Ends one fault of the disk and leaves its others in place. */
+void cluster_disk_end(struct cluster *cluster, server_id server, enum cluster_disk_fault fault);
 
 /* What befalls bytes that were written. */
 enum cluster_damage {

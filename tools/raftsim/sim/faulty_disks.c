@@ -4,6 +4,7 @@
 
 #include "server/rules/entry.h"
 #include "server/storage/metadata.h"
+#include "tools/raftsim/sim/disk_inside.h"
 #include "tools/raftsim/sim/inside.h"
 
 /* ---- faults ---- */
@@ -39,6 +40,27 @@ void cluster_disk(struct cluster *cluster, server_id id, enum cluster_disk_fault
         break;
     }
     story_note(cluster, id, fault == CLUSTER_DISK_HEAL ? "DiskHealed" : "DiskFault");
+    checks_faults_changed(cluster);
+}
+
+void cluster_disk_end(struct cluster *cluster, server_id id, enum cluster_disk_fault fault)
+{
+    struct disk *disk = &cluster->servers[id].disk;
+    disk->sync_fails &= fault != CLUSTER_DISK_SYNC_EIO;
+    disk->write_fails &= fault != CLUSTER_DISK_WRITE_EIO;
+    disk->full &= fault != CLUSTER_DISK_WRITE_ENOSPC;
+    if (fault == CLUSTER_DISK_SLOW) {
+        disk->slow_ns = 0;
+    } else if (fault == CLUSTER_DISK_OCCUPIED) {
+        disk->mib_ns = 0;
+    } else if (fault == CLUSTER_DISK_READ) {
+        disk->read_ns = 0;
+        disk_forget_waits(&disk->reading, true);
+    } else if (fault == CLUSTER_DISK_STALL) {
+        disk->stalled = false;
+        disk_forget_waits(&disk->waiting, true);
+    }
+    story_note(cluster, id, "DiskHealed");
     checks_faults_changed(cluster);
 }
 

@@ -68,6 +68,7 @@ struct link {
     server_id to;
 
     bool cut;
+    bool stalled; /* frames queue up in `backlog` */
     struct cluster_range latency;
     u32 loss_ppm;
     u32 full_ppm; /* not taken for sending */
@@ -150,17 +151,20 @@ struct sim_server {
     struct shortage shortages[RESOURCE_COUNT]; /* of this life, or of the next */
     bool starved;                              /* it died because it had no more memory */
     bool asked_to_stop;
-    bool told_to_stop;          /* it has handed leadership over, or could not in time */
-    bool upgraded;              /* its next starts are of the newest build */
-    u64 disks;                  /* wiped that often */
-    struct disk_copy *copy;     /* of an earlier state of its disk; NULL: none was made */
-    struct disk_copy *own_disk; /* put aside while it has another cluster's; NULL: never yet */
-    bool swapped;               /* it has another server's */
-    bool stray;                 /* it has another cluster's now */
-    u64 strays;                 /* how often that was so */
-    bool joined;                /* its own directory was seen not to be blank */
-    u64 copy_start;             /* the start that was the newest then; 0: it was not running */
-    bool killed_at_write;       /* what disk.crash_at means */
+    bool told_to_stop;             /* it has handed leadership over, or could not in time */
+    bool upgraded;                 /* its next starts are of the newest build */
+    u64 disks;                     /* wiped that often */
+    struct disk_copy *copy;        /* of an earlier state of its disk; NULL: none was made */
+    struct disk_copy *own_disk;    /* put aside while it has another cluster's; NULL: never yet */
+    bool swapped;                  /* it has another server's */
+    bool stray;                    /* it has another cluster's now */
+    bool unmounted;                /* stray: that directory began empty instead */
+    u64 strays;                    /* how often that was so */
+    bool joined;                   /* its own directory was seen not to be blank */
+    u64 copy_start;                /* the start that was the newest then; 0: it was not running */
+    bool killed_at_write;          /* what disk.crash_at means */
+    struct server_options options; /* its configuration file */
+    struct command_sink admin_sink;
     struct report report;
     char said[SAID_SIZE]; /* the newest whole lines of its log, warnings and errors */
     size_t said_size;
@@ -329,6 +333,7 @@ struct sim_members {
     cluster_set all; /* learners too */
     cluster_set voters;
     cluster_set leaving; /* the old voters of a joint one; else 0 */
+    bool requested;      /* a membership change has been requested */
     u64 moves;           /* orders to give a server another address */
 };
 
@@ -353,6 +358,7 @@ struct cluster {
     struct history history;
     u64 history_clock; /* events of clients so far */
     bool timers_on;
+    cluster_set constrained; /* servers whose limits are so tight that commands may fail */
     u64 next_frame;
     struct checks checks;
     struct guest_judge guest;
@@ -378,6 +384,11 @@ static inline struct link *cluster_link(const struct cluster *cluster, server_id
 
 /* Keeps sim_alloc'ed memory until the cluster is destroyed. */
 void cluster_keep(struct cluster *cluster, void *memory);
+/* Changes one setting, including the timers. Errors: ERROR_CONFIG. */
+enum error_code options_change(struct server_options *options, const char *key, const char *value,
+                               struct error *error);
+/* Copies the settings that can change at run time. */
+void options_reload(struct server_options *options, const struct server_options *from);
 /* Draws from a range. */
 u64 range_draw(struct rng *rng, const struct cluster_range *range);
 
@@ -407,6 +418,9 @@ void network_server_resumed(struct sim_server *server);
 void network_let_go(struct frame *frame);
 /* Whether the event is the arrival of a frame, which is then its object. */
 bool network_is_arrival(const struct event *event);
+/* Ends the link's faults, except a stall and a hold. */
+void network_link_clear(struct link *link);
+void network_link_stall(struct link *link, bool stalled);
 /* Whether any link has a fault. */
 bool network_is_faulty(const struct cluster *cluster);
 /* The transport's send, for this server. */
@@ -473,6 +487,13 @@ bool sim_server_is_healthy(const struct sim_server *server);
 bool sim_server_is_live(const struct sim_server *server);
 /* Notes what is known of it, for when it is dead. */
 void sim_server_remember(struct sim_server *server);
+
+/* ---- admin.c ---- */
+
+/* Connects the callbacks for settings and events. */
+void admin_attach(struct sim_server *server, struct server_world *world);
+/* Sends a status, snapshot, backup, statistics or barrier command, and checks its reply. */
+void admin_send_random(struct sim_server *server, struct rng *rng);
 
 /* ---- readers.c ---- */
 

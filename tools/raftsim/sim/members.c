@@ -165,6 +165,7 @@ struct span members_order(struct cluster *cluster, const struct cluster_change *
     if (order.kind == MEMBERSHIP_ADD || order.kind == MEMBERSHIP_REPLACE)
         order.directory_id =
             sim_directory_id(cluster, change->server, cluster->servers[change->server].disks);
+    cluster->members.requested = true;
     u64 moves = order.kind == MEMBERSHIP_MOVE ? ++cluster->members.moves : 0;
     (void)snprintf(order.peer_address, sizeof(order.peer_address), "sim-%u:%llu", change->server,
                    7000 + (unsigned long long)moves);

@@ -56,6 +56,10 @@ static void end_arrives(void *object, u64 epoch)
     struct cluster *cluster = link->cluster;
     if (link->epoch != epoch || !link->standing)
         return;
+    if (link->stalled) {
+        world_at(&cluster->world, cluster->world.now_ns + RECONNECT_NS, end_arrives, link, epoch);
+        return;
+    }
     link->standing = false;
     story_note(cluster, link->to, "ConnectionEnded");
     post_peer(&cluster->servers[link->to], MAIL_DISCONNECTED, link->from);
@@ -71,7 +75,7 @@ static void connect_attempt(void *object, u64 argument)
     link->connecting = false;
     if (from->server == NULL || to->server == NULL)
         return; /* when it starts again, new attempts are made */
-    if (!sim_server_is_live(from) || !sim_server_is_live(to) || link->cut ||
+    if (!sim_server_is_live(from) || !sim_server_is_live(to) || link->cut || link->stalled ||
         cluster_link(cluster, link->to, link->from)->cut) {
         connect_begin(link, RECONNECT_NS);
         return;
@@ -207,7 +211,7 @@ static void backlog_drain(struct link *link)
 {
     struct cluster *cluster = link->cluster;
     struct sim_server *to = &cluster->servers[link->to];
-    while (link->backlog.first != NULL && sim_server_is_live(to)) {
+    while (link->backlog.first != NULL && !link->stalled && sim_server_is_live(to)) {
         u64 epoch = link->epoch;
         if (!deliver(link, link->backlog.first)) {
             if (!link->retrying)
@@ -264,7 +268,8 @@ void network_take_in(struct frame *frame)
         sim_free(frame);
         return;
     }
-    if (link->backlog.first == NULL && sim_server_is_live(to) && deliver(link, frame)) {
+    if (link->backlog.first == NULL && !link->stalled && sim_server_is_live(to) &&
+        deliver(link, frame)) {
         sim_free(frame);
         return;
     }
@@ -409,16 +414,37 @@ void cluster_ring(struct cluster *cluster)
     checks_faults_changed(cluster);
 }
 
+void network_link_clear(struct link *link)
+{
+    link->cut = false;
+    link->latency = link->cluster->config.latency;
+    link->loss_ppm = link->duplicate_ppm = link->reorder_ppm = link->corrupt_ppm = 0;
+    link->full_ppm = 0;
+}
+
+void network_link_stall(struct link *link, bool stalled)
+{
+    bool resumes = link->stalled && !stalled;
+    link->stalled = stalled;
+    if (resumes)
+        backlog_drain(link);
+}
+
+void cluster_stall(struct cluster *cluster, cluster_set from, cluster_set to, bool stalled)
+{
+    FOR_LINKS(cluster, link, from, to)
+    network_link_stall(link, stalled);
+    checks_faults_changed(cluster);
+}
+
 void cluster_heal(struct cluster *cluster)
 {
     cluster_set all = everybody(cluster);
     story_note(cluster, SERVER_NONE, "NetworkHealed");
     FOR_LINKS(cluster, link, all, all)
     {
-        link->cut = false;
-        link->latency = cluster->config.latency;
-        link->loss_ppm = link->duplicate_ppm = link->reorder_ppm = link->corrupt_ppm = 0;
-        link->full_ppm = 0;
+        network_link_clear(link);
+        network_link_stall(link, false);
     }
     (void)cluster_release(cluster, all, all, CLUSTER_KINDS_ANY, false);
     checks_faults_changed(cluster);
@@ -504,11 +530,17 @@ u32 cluster_release(struct cluster *cluster, cluster_set from, cluster_set to, c
     return count;
 }
 
-void cluster_reset(struct cluster *cluster, cluster_set from, cluster_set to)
+void cluster_reset_one_way(struct cluster *cluster, cluster_set from, cluster_set to)
 {
     story_note(cluster, SERVER_NONE, "ConnectionsReset");
     FOR_LINKS(cluster, link, from, to)
     connection_reset(link);
+    checks_faults_changed(cluster);
+}
+
+void cluster_reset(struct cluster *cluster, cluster_set from, cluster_set to)
+{
+    cluster_reset_one_way(cluster, from, to);
     FOR_LINKS(cluster, link, to, from)
     connection_reset(link);
 }
@@ -519,7 +551,7 @@ bool network_is_faulty(const struct cluster *cluster)
     cluster_set all = everybody(cluster);
     FOR_LINKS(cluster, link, all, all)
     {
-        if (link->cut || link->loss_ppm != 0 || link->duplicate_ppm != 0 ||
+        if (link->cut || link->stalled || link->loss_ppm != 0 || link->duplicate_ppm != 0 ||
             link->reorder_ppm != 0 || link->corrupt_ppm != 0 || link->full_ppm != 0 ||
             link->held_kinds != 0 || link->latency.max_ns > usual->max_ns)
             return true;

@@ -75,7 +75,14 @@ static void act_on_link(struct player *player, const struct statement *statement
         cluster_release(cluster, from, to, CLUSTER_KINDS_ANY, statement->on);
         break;
     case STATEMENT_RESET:
-        cluster_reset(cluster, from, to);
+        if (statement->on)
+            cluster_reset_one_way(cluster, from, to);
+        else
+            cluster_reset(cluster, from, to);
+        break;
+    case STATEMENT_STALL:
+    case STATEMENT_UNSTALL:
+        cluster_stall(cluster, from, to, statement->kind == STATEMENT_STALL);
         break;
     default:
         UNREACHABLE();
@@ -135,6 +142,9 @@ static void act_on_disk(struct player *player, const struct statement *statement
     case DISK_STRAY:
         cluster_stray(cluster, id);
         break;
+    case DISK_EMPTY:
+        cluster_empty_disk(cluster, id);
+        break;
     case DISK_OWN:
         done = cluster_own_disk(cluster, id);
         break;
@@ -152,6 +162,15 @@ static void act_exhaust(struct cluster *cluster, const struct statement *stateme
         [EXHAUST_DESCRIPTORS] = CLUSTER_DESCRIPTORS,
     };
     cluster_exhaust(cluster, id, resources[statement->resource], statement->count, !statement->on);
+}
+
+static void act_config(struct player *player, const struct statement *statement, server_id id)
+{
+    const struct scenario_command *setting = &statement->command;
+    struct error error = {0};
+    if (cluster_configure(player->cluster, id, setting->key, setting->value, &error) != ERROR_NONE)
+        error_set(player->error, ERROR_FORMAT, "%s:%u: %s", player->scenario->file, statement->line,
+                  error.text);
 }
 
 static void act_on_server(struct player *player, const struct statement *statement, server_id id)
@@ -181,6 +200,9 @@ static void act_on_server(struct player *player, const struct statement *stateme
         break;
     case STATEMENT_UPGRADE:
         cluster_upgrade(cluster, id);
+        break;
+    case STATEMENT_CONFIG:
+        act_config(player, statement, id);
         break;
     case STATEMENT_DISK:
         act_on_disk(player, statement, id);
@@ -359,7 +381,7 @@ static void act_as_client(struct player *player, const struct statement *stateme
 void player_act(struct player *player, const struct statement *statement, bool wait)
 {
     struct cluster *cluster = player->cluster;
-    switch (statement->kind) {
+    switch ((int)statement->kind) {
     case STATEMENT_PARTITION:
         act_partition(player, statement);
         break;
@@ -380,28 +402,9 @@ void player_act(struct player *player, const struct statement *statement, bool w
     case STATEMENT_HOLD:
     case STATEMENT_RELEASE:
     case STATEMENT_RESET:
+    case STATEMENT_STALL:
+    case STATEMENT_UNSTALL:
         act_on_links(player, statement);
-        break;
-    case STATEMENT_ISOLATE:
-    case STATEMENT_BRIDGE:
-    case STATEMENT_CRASH:
-    case STATEMENT_KILL:
-    case STATEMENT_STOP:
-    case STATEMENT_RESTART:
-    case STATEMENT_PAUSE:
-    case STATEMENT_RESUME:
-    case STATEMENT_WIPE:
-    case STATEMENT_UPGRADE:
-    case STATEMENT_SWAP:
-    case STATEMENT_DISK:
-    case STATEMENT_SNAPSHOT:
-    case STATEMENT_CRASH_AT_WRITE:
-    case STATEMENT_KILL_AT_WRITE:
-    case STATEMENT_EXHAUST:
-    case STATEMENT_CLOCK:
-    case STATEMENT_TIMEOUT:
-    case STATEMENT_ELECT:
-        act_on_servers(player, statement);
         break;
     case STATEMENT_TIMERS:
         cluster_timers(cluster, statement->on);
@@ -419,14 +422,7 @@ void player_act(struct player *player, const struct statement *statement, bool w
     case STATEMENT_LEASES:
         act_as_client(player, statement, wait);
         break;
-    /* Time and expectations are the player's own; the rest scenario_supported keeps away. */
-    case STATEMENT_RUN:
-    case STATEMENT_AT:
-    case STATEMENT_AFTER:
-    case STATEMENT_REPEAT:
-    case STATEMENT_UNTIL:
-    case STATEMENT_EXPECT:
-    case STATEMENT_ONCE:
-        UNREACHABLE();
+    default: /* the other actions name servers */
+        act_on_servers(player, statement);
     }
 }

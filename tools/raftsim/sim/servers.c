@@ -120,7 +120,8 @@ static enum error_code make_stray(struct sim_server *server, const struct storag
     identity->directory_id = world_stream(&cluster->world, "stray", number);
     if (!before) {
         configuration->incarnation = world_stream(&cluster->world, "strays", server->strays) | 1;
-        configuration->feature = FEATURE_NEWEST;
+        configuration->feature =
+            cluster->config.feature != 0 ? cluster->config.feature : FEATURE_NEWEST;
         for (u32 p = 0; p < configuration->count; p++)
             configuration->members[p].directory_id = world_stream(
                 &cluster->world, "stray", configuration->members[p].id * 1000 + server->strays);
@@ -133,7 +134,7 @@ static enum error_code make_stray(struct sim_server *server, const struct storag
 static enum error_code init_disk(struct sim_server *server, struct error *error)
 {
     struct cluster *cluster = server->cluster;
-    struct storage_options options = {.segment_bytes = cluster->server_options.segment_bytes,
+    struct storage_options options = {.segment_bytes = server->options.segment_bytes,
                                       .founded_ns = SIM_WALL_BEGIN_NS};
     struct configuration configuration;
     configuration_of(cluster, &configuration);
@@ -146,6 +147,11 @@ static enum error_code init_disk(struct sim_server *server, struct error *error)
                                     sim_directory_id(cluster, server->id, server->disks),
                                 .seed_crc = crc32c(0, payload.data, payload.size)};
     buffer_deinit(&payload);
+    if (server->unmounted) {
+        identity.directory_id =
+            world_stream(&cluster->world, "empty", server->id * 1000 + server->strays);
+        return storage_init(&server->disk.vfs, &options, &identity, NULL, error);
+    }
     if (server->stray)
         return make_stray(server, &options, &identity, &configuration, error);
     found(cluster, &configuration);
@@ -199,7 +205,7 @@ static enum server_design design_of_server(const struct sim_server *server)
 static void run_server(struct sim_server *server)
 {
     struct cluster *cluster = server->cluster;
-    struct server_options options = cluster->server_options;
+    struct server_options options = server->options;
     options.design = design_of_server(server);
     options.self = server->id;
     options.feature_max = server->upgraded ? 0 : cluster->config.feature;
@@ -210,11 +216,14 @@ static void run_server(struct sim_server *server)
                                  .removed = members_removed,
                                  .removed_context = server,
                                  .trace = cluster->config.trace != NULL ? &server->trace : NULL};
+    admin_attach(server, &world);
     struct server *made = NULL;
     struct machine *machine = acknowledged_watch(server, guest_machine(server));
     subscriber_attach(server, machine);
     if (server_create(&options, &world, machine, &made, &server->stop_reason) != ERROR_NONE)
         return;
+    options_reload(&made->options, &server->options); /* they may have changed during startup */
+    server_apply_options(made);
     made->timers_held = !cluster->timers_on;
     server->server = made;
     network_identify(&server->transport, &made->raft.trust.own, &made->raft.configuration);
@@ -499,6 +508,7 @@ void cluster_timers(struct cluster *cluster, bool on)
 void cluster_timeout(struct cluster *cluster, server_id id)
 {
     story_note(cluster, id, "ElectionTimeout");
+    checks_faults_changed(cluster);
     post_bare(&cluster->servers[id], MAIL_ELECTION_TIMEOUT);
 }
 
@@ -553,7 +563,8 @@ bool sim_server_is_healthy(const struct sim_server *server)
     u32 rate = server->clock.rate_ppm;
     return sim_server_is_live(server) && !disk->sync_fails && !disk->write_fails && !disk->full &&
            !disk->stalled && disk->slow_ns == 0 && disk->read_ns == 0 && disk->mib_ns == 0 &&
-           rate >= 900000 && rate <= 1100000 && !shortages_last(server);
+           rate >= 900000 && rate <= 1100000 && !shortages_last(server) &&
+           !cluster_set_has(server->cluster->constrained, server->id);
 }
 
 /* In a mixed cluster the servers take the designs in turn. */
@@ -575,6 +586,7 @@ void servers_init(struct cluster *cluster)
         server->id = id;
         server->cluster = cluster;
         server->state = PROCESS_OFF;
+        server->options = cluster->server_options;
         server->design = design_of(cluster, id);
         faulty_disk_init(server);
         sim_clock_init(&server->clock);

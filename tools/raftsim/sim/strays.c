@@ -39,7 +39,7 @@ static void put_aside(struct sim_server *server)
     server->own_disk = disk_copy_take(&server->disk);
 }
 
-void cluster_stray(struct cluster *cluster, server_id id)
+static void substitute(struct cluster *cluster, server_id id, bool empty)
 {
     struct sim_server *server = &cluster->servers[id];
     cluster_kill(cluster, id);
@@ -49,8 +49,19 @@ void cluster_stray(struct cluster *cluster, server_id id)
     disk_wipe(&server->disk);
     server->stray = true;
     server->strays++;
-    story_note(cluster, id, "DiskOfAnotherCluster");
+    server->unmounted = empty;
+    story_note(cluster, id, empty ? "DiskEmpty" : "DiskOfAnotherCluster");
     checks_faults_changed(cluster);
+}
+
+void cluster_stray(struct cluster *cluster, server_id id)
+{
+    substitute(cluster, id, false);
+}
+
+void cluster_empty_disk(struct cluster *cluster, server_id id)
+{
+    substitute(cluster, id, true);
 }
 
 bool cluster_own_disk(struct cluster *cluster, server_id id)
@@ -60,6 +71,7 @@ bool cluster_own_disk(struct cluster *cluster, server_id id)
         return false;
     cluster_kill(cluster, id);
     server->stray = false;
+    server->unmounted = false;
     disk_copy_put_back(&server->disk, server->own_disk);
     story_note(cluster, id, "OwnDiskAgain");
     checks_faults_changed(cluster);

@@ -26,6 +26,7 @@ struct told {
     u64 virtual_ns;
     u64 operations;
     u64 digest;
+    char failure[200]; /* the property and the start of the message */
 };
 
 struct job {
@@ -107,6 +108,10 @@ static _Noreturn void work(const struct sweep_options *options, u32 number, int 
         told.virtual_ns = result.virtual_ns;
         told.operations = result.operations;
         told.digest = result.digest;
+        if (!result.held)
+            (void)snprintf(
+                told.failure, sizeof(told.failure), "%.40s: %.*s", result.failure.property,
+                (int)u64_min(150, strcspn(result.failure.text, "\n")), result.failure.text);
         tell(pipe, &told);
         if (seed > UINT64_MAX - options->jobs)
             break;
@@ -181,11 +186,11 @@ static void show(const struct chaos_options *chaos)
 }
 
 static void failed(const struct sweep_options *options, struct sweep_result *result, u64 seed,
-                   u32 faults)
+                   u32 faults, const char *why)
 {
     result->failures++;
     if (result->failures > 1) {
-        (void)printf("seed %" PRIu64 " FAILED\n", seed);
+        (void)printf("seed %" PRIu64 " FAILED: %s\n", seed, why);
         return;
     }
     result->first_failed = seed;
@@ -225,7 +230,7 @@ static void job_ended(const struct sweep_options *options, struct job *job, u32 
     /* It died in the middle of a seed: that one has failed, and the others are still to be run. */
     job->busy = false;
     result->seeds++;
-    failed(options, result, job->seed, plan_length(&options->chaos, job->seed));
+    failed(options, result, job->seed, plan_length(&options->chaos, job->seed), "broken invariant");
     if (!options->keep_going || job->seed + options->jobs > options->seed_last)
         return;
     struct sweep_options rest = *options;
@@ -254,7 +259,7 @@ static void take(const struct sweep_options *options, struct job *job, const str
     result->virtual_ns += told->virtual_ns;
     result->operations += told->operations;
     if (!told->held)
-        failed(options, result, told->seed, told->faults);
+        failed(options, result, told->seed, told->faults, told->failure);
     else if (options->played != NULL)
         note_held(options, told);
 }

@@ -1,0 +1,71 @@
+/* chaos_fault.h - what the families of faults share. Private to chaos*.c.
+ *
+ * Faults overlap, and each undoes only its own effect when it ends. To add a fault, add a row to
+ * CHAOS_KINDS and handle the kind in its family. */
+#ifndef MAILRAFT_SIM_CHAOS_FAULT_H
+#define MAILRAFT_SIM_CHAOS_FAULT_H
+
+#include "tools/raftsim/sim/chaos.h"
+#include "tools/raftsim/sim/inside.h"
+
+struct chaos_family {
+    void (*begin)(struct chaos_fault *fault);
+    /* May be NULL. Afterwards the fault's links heal, and the servers it struck are restarted if
+     * they are down. */
+    void (*end)(struct chaos_fault *fault);
+};
+
+extern const struct chaos_family chaos_network;
+extern const struct chaos_family chaos_reset;
+extern const struct chaos_family chaos_outage;
+extern const struct chaos_family chaos_at_write;
+extern const struct chaos_family chaos_restart;
+extern const struct chaos_family chaos_pause;
+extern const struct chaos_family chaos_disk;
+extern const struct chaos_family chaos_shortage;
+extern const struct chaos_family chaos_damage;
+extern const struct chaos_family chaos_clock;
+extern const struct chaos_family chaos_leadership;
+extern const struct chaos_family chaos_loss;
+extern const struct chaos_family chaos_mount;
+extern const struct chaos_family chaos_readmit;
+extern const struct chaos_family chaos_settings;
+extern const struct chaos_family chaos_operator;
+extern const struct chaos_family chaos_upgrade;
+extern const struct chaos_family chaos_members;
+
+/* ---- chaos_fault.c ---- */
+
+/* Targets are current members; rarely, a running server that is joining or was removed. */
+server_id chaos_one(struct chaos_fault *fault);
+cluster_set chaos_some(struct chaos_fault *fault); /* never empty */
+server_id chaos_leader(struct chaos_fault *fault); /* any member if there is no leader */
+/* A member other than `id`, if there is one. */
+server_id chaos_other(struct chaos_fault *fault, server_id id);
+
+/* The servers struck by active faults of the kinds first to last. */
+cluster_set chaos_struck(const struct chaos_plan *plan, enum chaos_kind first,
+                         enum chaos_kind last);
+void chaos_each(struct cluster *cluster, cluster_set set,
+                void (*act)(struct cluster *cluster, server_id server));
+/* Calls action(fault) after that time, unless the fault has ended by then. */
+void chaos_later(struct chaos_fault *fault, u64 after_ns, void (*action)(void *fault));
+/* Whether no request of this client can still take effect. */
+bool chaos_is_answered(struct cluster *cluster, const char *name);
+/* Whether a majority stays intact, in every pending configuration, if this server loses data. */
+bool chaos_may_damage(struct cluster *cluster, server_id id);
+
+/* ---- chaos_network.c ---- */
+
+void chaos_links_add(struct chaos_fault *fault, cluster_set from, cluster_set to);
+/* Cuts the group off from all other servers. */
+void chaos_links_isolate(struct chaos_fault *fault, cluster_set group);
+/* Recomputes the fault's links from all active faults. */
+void chaos_links_update(const struct chaos_fault *fault);
+
+/* ---- chaos_settings.c ---- */
+
+/* Draws the initial settings of all servers, before any has run. */
+void chaos_settings_init(struct cluster *cluster);
+
+#endif
