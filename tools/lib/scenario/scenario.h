@@ -105,6 +105,8 @@ enum comparison { COMPARE_AT_LEAST, COMPARE_AT_MOST, COMPARE_EQUAL, COMPARE_LESS
     X(RESUME, "resume")                 \
     X(WIPE, "wipe")                     \
     X(UPGRADE, "upgrade")               \
+    X(RESTORE, "restore")               \
+    X(FORCE_NEW, "force-new-cluster")   \
     X(SWAP, "swap")                     \
     X(DISK, "disk")                     \
     X(CRASH_AT_WRITE, "crash-at-write") \
@@ -311,6 +313,7 @@ struct scenario {
     u32 spares_line;
     struct statement *first;
     struct scenario_memory *memory;
+    size_t memory_bytes; /* allocated for the tree */
 };
 
 /* Reads a scenario. Errors: ERROR_FORMAT, `file:line: what is wrong, what was expected`. Ownership:

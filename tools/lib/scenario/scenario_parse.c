@@ -32,6 +32,7 @@
  *               | ( "crash" | "kill" | "stop" | "restart" | "pause" | "resume" | "wipe"
  *                 | "upgrade" ) , servers
  *               | "reset" , servers , ( "-" | "->" ) , servers | "swap" , servers
+ *               | ( "restore" | "force-new-cluster" ) , server
  *               | "config" , servers , text , text
  *               | "timers" , ( "on" | "off" )
  *               | "disk" , servers , ( "sync=EIO" | "write=EIO" | "write=ENOSPC" | "slow=" time
@@ -526,7 +527,11 @@ enum error_code scenario_load(const char *path, struct scenario **scenario, stru
         return error_set_errno(error, errno == ENOENT ? ERROR_MISSING : ERROR_IO, errno,
                                "open scenario %s", path);
     char *text = malloc(SCENARIO_SIZE_MAX);
-    ASSERT(text != NULL);
+    if (text == NULL) {
+        fclose(file);
+        return error_set(error, ERROR_SYSTEM, "read scenario %s: out of memory, 16 MiB are needed",
+                         path);
+    }
     size_t size = fread(text, 1, SCENARIO_SIZE_MAX, file);
     enum error_code code;
     if (ferror(file))

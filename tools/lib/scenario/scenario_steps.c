@@ -367,6 +367,8 @@ static const struct step_rule step_rules[] = {
     {"resume", STATEMENT_RESUME, parse_servers},
     {"wipe", STATEMENT_WIPE, parse_servers},
     {"upgrade", STATEMENT_UPGRADE, parse_servers},
+    {"restore", STATEMENT_RESTORE, parse_server},
+    {"force-new-cluster", STATEMENT_FORCE_NEW, parse_server},
     {"swap", STATEMENT_SWAP, parse_servers},
     {"disk", STATEMENT_DISK, parse_disk},
     {"crash-at-write", STATEMENT_CRASH_AT_WRITE, parse_crash_at_write},

@@ -17,7 +17,11 @@ void *scenario_alloc(struct scenario *scenario, size_t count, size_t size)
 {
     ASSERT(size != 0 && count <= (SIZE_MAX - sizeof(struct scenario_memory)) / size);
     struct scenario_memory *piece = calloc(1, sizeof(*piece) + count * size);
-    ASSERT(piece != NULL);
+    if (piece == NULL) {
+        (void)fputs("out of memory while reading the scenario; raise the memory limit\n", stderr);
+        exit(error_exit_code(ERROR_SYSTEM));
+    }
+    scenario->memory_bytes += sizeof(*piece) + count * size;
     piece->next = scenario->memory;
     scenario->memory = piece;
     return piece->data;
@@ -64,6 +68,17 @@ static bool fail_word(struct line_reader *reader, const char *is_no, const char 
     if (reader->at == reader->count)
         return line_fail(reader, "the line ends too early, expected %s", expected);
     return line_fail(reader, "\"%s\" is no %s, expected %s", line_peek(reader), is_no, expected);
+}
+
+/* "text"*N makes a small file expand, so the file's size does not bound the tree's. */
+static bool has_memory(struct line_reader *reader, size_t more_bytes)
+{
+    enum { TREE_MIB_MAX = 40 };
+    return reader->scenario->memory_bytes + more_bytes <= TREE_MIB_MAX * MIB ||
+           line_fail(reader,
+                     "the scenario expands to more than the limit of %d MiB, expected shorter "
+                     "texts or a repeat block",
+                     TREE_MIB_MAX);
 }
 
 /* ---- splitting ---- */
@@ -116,6 +131,8 @@ static bool split_quoted(struct line_reader *reader, const char *text, size_t si
         return line_fail(reader, "a text goes on behind its end, expected a blank");
     if (used != 0 && times > 16 * MIB / used)
         return line_fail(reader, "a text is too long, expected at most 16777216 bytes");
+    if (!has_memory(reader, used * times))
+        return false;
     char *whole = plain;
     if (times > 1) {
         whole = scenario_alloc(reader->scenario, used * times + 1, 1);
@@ -136,7 +153,7 @@ bool line_split(struct line_reader *reader, const char *text, size_t size)
         if (reader->count == 0)
             reader->begin = reader->end = at;
         if (at == size || text[at] == '#')
-            return true;
+            return has_memory(reader, 0);
         if (reader->count == LINE_WORDS_MAX)
             return line_fail(reader, "the line has too many words, expected at most %d",
                              LINE_WORDS_MAX);
@@ -503,6 +520,8 @@ bool take_terms(struct line_reader *reader, u64 **terms, u32 *count)
     size_t size = 0;
     for (u32 i = reader->at; i < reader->count && reader->words[i].quoted; i++)
         size += strlen(reader->words[i].text);
+    if (!has_memory(reader, size * sizeof(u64)))
+        return false;
     *terms = scenario_alloc(reader->scenario, size + 1, sizeof(u64));
     *count = 0;
     do {

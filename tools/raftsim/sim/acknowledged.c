@@ -104,6 +104,7 @@ static void note_applied(const struct sim_server *server, u64 index, u32 crc)
 
 static struct applied_entry *line_at(struct acknowledged *acknowledged, u64 index)
 {
+    index = checks_slot(CONTAINER_OF(acknowledged, struct checks, acknowledged), index);
     acknowledged->line = checks_grown(acknowledged->line, &acknowledged->capacity, index,
                                       sizeof(*acknowledged->line));
     return &acknowledged->line[index];
@@ -156,14 +157,14 @@ static void see(struct sim_server *server, const struct machine *machine,
         return;
     if (id.index > acknowledged->last) {
         extend(server, context, command, size);
-        note_applied(server, id.index, acknowledged->line[id.index].crc);
+        note_applied(server, id.index, line_at(acknowledged, id.index)->crc);
     } else {
-        compare(server, &acknowledged->line[id.index], id, command, size);
+        compare(server, line_at(acknowledged, id.index), id, command, size);
     }
     /* One that came in a snapshot has taken the place of the one before. */
     witness->known = witness->known && witness->machine == machine;
     witness->machine = machine;
-    u64 previous = acknowledged->line[id.index].previous;
+    u64 previous = line_at(acknowledged, id.index)->previous;
     if (witness->known && witness->last != previous)
         cluster_fail(server->cluster, "applied in order", cluster_set_of(server->id),
                      "server %u applies entry " U64 " after entry " U64
@@ -317,8 +318,9 @@ void acknowledged_answered(struct sim_server *server, const struct flight *fligh
         request->class != COMMAND_WRITE)
         return;
     i64 number = flight->reply.number;
-    for (u64 index = flight->sent_after + 1; index <= acknowledged->last; index++) {
-        struct applied_entry *entry = &acknowledged->line[index];
+    for (u64 index = u64_max(flight->sent_after, cluster->checks.base) + 1;
+         index <= acknowledged->last; index++) {
+        struct applied_entry *entry = line_at(&cluster->checks.acknowledged, index);
         if (entry->term == 0 || entry->claimed || entry->refused ||
             entry->crc != request->body_crc || entry->answer != number)
             continue;
@@ -403,8 +405,9 @@ static void keeps_entries(struct cluster *cluster, const struct sim_server *serv
 {
     const struct acknowledged *acknowledged = &cluster->checks.acknowledged;
     const struct log *log = &server->server->raft.log;
-    for (u64 index = log->base.index + 1; index <= acknowledged->claimed_last; index++) {
-        const struct applied_entry *entry = &acknowledged->line[index];
+    for (u64 index = u64_max(log->base.index, cluster->checks.base) + 1;
+         index <= acknowledged->claimed_last; index++) {
+        const struct applied_entry *entry = line_at(&cluster->checks.acknowledged, index);
         /* A leader that was asleep may find its own term settled when a later one is long under
          * way: it knows nothing of that, and commits nothing any more. */
         if (!entry->claimed || entry->term > server->server->raft.current_term)

@@ -68,6 +68,8 @@
     X(SWAP, "swapped disks", 1, mount)                    \
     X(EMPTY, "empty directories", 3, mount)               \
     X(READMIT, "readmit", 3, readmit)                     \
+    X(RESTORE, "restore", 1, recovery)                    \
+    X(FORCE_NEW, "force new cluster", 1, recovery)        \
     X(SETTINGS, "settings change", 5, settings)           \
     X(LIMITS, "tight limits", 3, settings)                \
     X(OPERATOR, "admin commands", 5, operator)            \
@@ -123,7 +125,8 @@ struct chaos_scope {
     bool members; /* needs spares */
     bool upgrade;
     bool settings; /* the values drawn assume the default timeouts */
-    bool overrun;  /* one fault may last a minute, beyond the plan's duration */
+    bool recovery;
+    bool overrun; /* one fault may last a minute, beyond the plan's duration */
 };
 
 /* Each seed enables its own subset of the kinds (swarm testing). The plan for a shorter duration is

@@ -19,7 +19,9 @@ static void damage_log(struct cluster *cluster, server_id id, struct rng *rng)
 {
     enum cluster_damage damage = flip_or_unreadable(rng);
     u64 last = cluster_last_index(cluster, id);
-    u64 index = last > 0 ? rng_range(rng, rng_chance(rng, 1, 2) ? 1 : last - last / 8, last) : 1;
+    u64 count = checks_slot(&cluster->checks, last);
+    u64 index =
+        count > 0 ? last - rng_range(rng, 0, (count - 1) / (rng_chance(rng, 1, 2) ? 1 : 8)) : 1;
     u64 bytes = cluster_log_used_bytes(cluster, id);
     if (rng_chance(rng, 1, 2) || bytes == 0)
         damage_place(cluster, id, damage, CLUSTER_LOG, index);

@@ -128,3 +128,14 @@ static void mount_end(struct chaos_fault *fault)
 }
 
 const struct chaos_family chaos_mount = {mount_begin, mount_end};
+
+/* ---- disaster recovery ---- */
+
+static void recovery_begin(struct chaos_fault *fault)
+{
+    enum cluster_recovery how = fault->kind == CHAOS_RESTORE ? CLUSTER_RESTORE : CLUSTER_FORCE_NEW;
+    if (!cluster_recover(fault->cluster, chaos_one(fault), how))
+        (void)cluster_recover(fault->cluster, chaos_leader(fault), how);
+}
+
+const struct chaos_family chaos_recovery = {recovery_begin, NULL};

@@ -29,6 +29,7 @@ extern const struct chaos_family chaos_leadership;
 extern const struct chaos_family chaos_loss;
 extern const struct chaos_family chaos_mount;
 extern const struct chaos_family chaos_readmit;
+extern const struct chaos_family chaos_recovery;
 extern const struct chaos_family chaos_settings;
 extern const struct chaos_family chaos_operator;
 extern const struct chaos_family chaos_upgrade;

@@ -29,6 +29,15 @@ struct swarm {
     u64 burst_percent; /* of faults, which follow the previous one closely */
 };
 
+static bool is_in_scope(const struct chaos_scope *scope, u32 kind)
+{
+    if (kind == CHAOS_SETTINGS || kind == CHAOS_LIMITS)
+        return scope->settings;
+    if (kind == CHAOS_FORCE_NEW) /* the cluster should be able to grow again */
+        return scope->recovery && scope->members;
+    return kind != CHAOS_RESTORE || scope->recovery;
+}
+
 static void draw_swarm(struct swarm *swarm, struct rng *rng, const struct chaos_scope *scope)
 {
     static const u64 enabled_percent[] = {10, 20, 50, 100};
@@ -36,7 +45,7 @@ static void draw_swarm(struct swarm *swarm, struct rng *rng, const struct chaos_
     u64 percent = enabled_percent[rng_range(rng, 0, ARRAY_LENGTH(enabled_percent) - 1)];
     for (swarm->total = 0; swarm->total == 0;) {
         for (u32 kind = 0; kind < CHAOS_KIND_END; kind++) {
-            bool allowed = scope->settings || (kind != CHAOS_SETTINGS && kind != CHAOS_LIMITS);
+            bool allowed = is_in_scope(scope, kind);
             swarm->weights[kind] =
                 allowed && rng_chance(rng, percent, 100) ? kinds[kind].weight : 0;
             swarm->total += swarm->weights[kind];

@@ -150,6 +150,7 @@ static void prepare(const struct chaos_options *options, struct cluster_config *
     const struct chaos_scope scope = {.members = rng_chance(&rng, 2, 5),
                                       .upgrade = config->feature != 0,
                                       .settings = true,
+                                      .recovery = true,
                                       .overrun = true};
     u64 spares = scope.members ? rng_range(&rng, 3, 12) : 1;
     config->spares = (u32)u64_min(spares, CLUSTER_SERVERS_MAX - options->servers);

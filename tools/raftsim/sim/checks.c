@@ -5,6 +5,11 @@
 #include "server/storage/inside.h"
 #include "tools/raftsim/sim/checks_see.h"
 
+static u64 seen_term(const struct cluster *cluster, const struct judged *judged, u64 index)
+{
+    return judged->terms[checks_slot(&cluster->checks, index)];
+}
+
 /* ---- Figure 3 ---- */
 
 /* Election Safety: at most one leader can be elected in a given term. §5.2 */
@@ -69,17 +74,17 @@ static void leader_completeness(struct cluster *cluster, const struct sim_server
 {
     const struct checks *checks = &cluster->checks;
     u64 index = checks->committed_count;
-    while (index > 0 && checks->committed[index].leader_term >= term)
+    while (index > checks->base && checks_committed(&cluster->checks, index)->leader_term >= term)
         index--;
-    if (index == 0)
+    if (index <= checks->base)
         return;
-    u64 held = index <= judged->last_index ? judged->terms[index] : 0;
-    if (held != checks->committed[index].term)
+    u64 held = index <= judged->last_index ? seen_term(cluster, judged, index) : 0;
+    if (held != checks_committed(&cluster->checks, index)->term)
         cluster_fail(cluster, "leader completeness", cluster_set_of(server->id),
                      "leader %u of term " U64 " lacks entry " U64 " of term " U64
                      ", committed in term " U64 " (it holds term " U64 " there)",
-                     server->id, term, index, checks->committed[index].term,
-                     checks->committed[index].leader_term, held);
+                     server->id, term, index, checks_committed(&cluster->checks, index)->term,
+                     checks_committed(&cluster->checks, index)->leader_term, held);
 }
 
 /* State Machine Safety: if a server has applied a log entry at a given index to its state machine,
@@ -90,7 +95,7 @@ static void state_machine_safety(struct cluster *cluster, const struct sim_serve
                                  const struct judged *judged, u64 index)
 {
     struct committed_entry *committed = checks_committed(&cluster->checks, index);
-    u64 term = judged->terms[index];
+    u64 term = seen_term(cluster, judged, index);
     if (index <= cluster->checks.committed_count) {
         if (committed->term != term)
             cluster_fail(cluster, "state machine safety", cluster_set_of(server->id),
@@ -175,23 +180,25 @@ static void remembers_its_promises(struct cluster *cluster, const struct sim_ser
                      server->id, judged->promised_vote, judged->promised_term, raft->voted_for);
     const struct entry_id base = raft->log.base;
     u64 durable = judged->damaged && judged->resetting ? judged->reset_from : judged->durable_index;
-    for (u64 index = 1; index <= durable; index++) {
+    for (u64 index = cluster->checks.base + 1; index <= durable; index++) {
         /* A snapshot of a committed entry was installed in place of another one: that and all
          * behind it can never be committed. */
         if (index == base.index && index <= cluster->checks.committed_count &&
-            cluster->checks.committed[index].term == base.term && judged->terms[index] != base.term)
+            checks_committed(&cluster->checks, index)->term == base.term &&
+            seen_term(cluster, judged, index) != base.term)
             return;
-        if (index < base.index || (index <= raft->log.last_index &&
-                                   log_term_at(&raft->log, index) == judged->terms[index]))
+        if (index < base.index ||
+            (index <= raft->log.last_index &&
+             log_term_at(&raft->log, index) == seen_term(cluster, judged, index)))
             continue;
-        struct entry_id held = {judged->terms[durable], durable};
+        struct entry_id held = {seen_term(cluster, judged, durable), durable};
         if (judged->damaged && raft->acked_through.index != 0 &&
             entry_id_is_up_to_date(raft->acked_through, held))
             return; /* it lacks some of it, and knows how far it reached */
         cluster_fail(cluster, "promises survive", self,
                      "server %u had synced all through entry " U64
                      ", and after a restart entry " U64 " of term " U64 " is gone",
-                     server->id, durable, index, judged->terms[index]);
+                     server->id, durable, index, seen_term(cluster, judged, index));
         return;
     }
 }
@@ -203,7 +210,7 @@ static void note_reset(struct cluster *cluster, const struct sim_server *server,
     const struct log *log = &server->server->raft.log;
     u64 sequence = server->server->storage->sequence;
     if (log->base.index > judged->durable_index ||
-        (log->base.index > 0 && judged->terms[log->base.index] != log->base.term)) {
+        (log->base.index > 0 && seen_term(cluster, judged, log->base.index) != log->base.term)) {
         judged->resetting = true;
         judged->reset_sequence = sequence;
         judged->reset_from =
@@ -247,7 +254,7 @@ static void speaks_only_what_is_saved(struct cluster *cluster, const struct sim_
 static bool majority_holds(struct cluster *cluster, const struct configuration *configuration,
                            member_set set, u64 index, u32 *holders, u32 *voters)
 {
-    u64 term = cluster->checks.committed[index].term;
+    u64 term = checks_committed(&cluster->checks, index)->term;
     *voters = 0;
     *holders = 0;
     for (u32 position = 0; position < configuration->count; position++) {
@@ -255,7 +262,7 @@ static bool majority_holds(struct cluster *cluster, const struct configuration *
             continue;
         const struct judged *judged = &cluster->checks.servers[configuration->members[position].id];
         (*voters)++;
-        bool holds = checks_holds(judged, index, term);
+        bool holds = checks_holds(&cluster->checks, judged, index, term);
         /* Who has lost the entry and knows of its promise is bound by it all the same. */
         bool owes = !judged->lost && judged->owed.index != 0 &&
                     entry_id_is_up_to_date(judged->owed, (struct entry_id){term, index});
@@ -290,7 +297,8 @@ static void quorum_holds(struct cluster *cluster, const struct sim_server *serve
     cluster_fail(cluster, "commit needs a quorum", cluster_set_of(server->id),
                  "server %u takes entry " U64 " of term " U64
                  " for committed, and %u of %u voters have it on disk",
-                 server->id, index, cluster->checks.committed[index].term, holders, voters);
+                 server->id, index, checks_committed(&cluster->checks, index)->term, holders,
+                 voters);
 }
 
 /* Who knows that it is not recognised begins neither to campaign nor to lead. */
@@ -340,8 +348,8 @@ static void look_at_log(struct cluster *cluster, struct sim_server *server, stru
     checks_set_log(&cluster->checks, judged, &raft->log, common);
     checks_entries(cluster, server, u64_max(common, raft->log.base.index) + 1);
     for (u64 index = u64_max(common, raft->log.base.index) + 1; index <= last; index++)
-        log_matching(cluster, server, index, judged->terms[index],
-                     index == 1 ? 0 : judged->terms[index - 1]);
+        log_matching(cluster, server, index, seen_term(cluster, judged, index),
+                     index == 1 ? 0 : seen_term(cluster, judged, index - 1));
     checks_tell_log(cluster, server, common);
 }
 
@@ -357,7 +365,8 @@ static void look_at_commit(struct cluster *cluster, struct sim_server *server,
         return;
     }
     u64 known = cluster->checks.committed_count;
-    for (u64 index = judged->commit_index + 1; index <= raft->commit_index; index++)
+    for (u64 index = u64_max(judged->commit_index, cluster->checks.base) + 1;
+         index <= raft->commit_index; index++)
         state_machine_safety(cluster, server, judged, index);
     /* Entry 1 is the cluster's founding: nobody campaigns who lacks it. */
     if (raft->commit_index > u64_max(known, 1) && !cluster->failed)

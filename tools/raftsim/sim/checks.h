@@ -81,13 +81,20 @@ struct judged {
     u64 kept_index;
 };
 
+struct term_leader {
+    u64 term;
+    server_id leader;
+};
+
 struct checks {
+    u64 base; /* the log begins after this index: 0, or about 2^51 after disaster recovery */
     struct skewed_clock fastest; /* always as fast as the fastest of the servers' clocks */
     struct judged servers[CLUSTER_SERVERS_MAX + 1];
     struct known_entry *known; /* hash table, a power of two */
     u32 known_count;
     u32 known_capacity;
-    server_id *leaders; /* by term; SERVER_NONE: none seen */
+    struct term_leader *leaders; /* in order of election */
+    u64 leader_count;
     u64 leader_capacity;
     struct committed_entry *committed; /* by index */
     u64 committed_capacity;
@@ -102,6 +109,16 @@ struct checks {
     u64 progress_ns;   /* when there last was a leader with an entry of its own committed */
     bool liveness_off;
 };
+
+/* The position of a log index in every table "by index". Position 0 stands for no entry. */
+static inline u64 checks_slot(const struct checks *checks, u64 index)
+{
+    return index > checks->base ? index - checks->base : 0;
+}
+
+/* Disaster recovery has replaced all logs: `founder` holds a snapshot through `first`, and the
+ * other servers are blank. What clients were promised remains in force. */
+void checks_rebase(struct cluster *cluster, server_id founder, struct entry_id first);
 
 void checks_init(struct cluster *cluster);
 void checks_deinit(struct cluster *cluster);

@@ -21,23 +21,28 @@ void *checks_grown(void *table, u64 *capacity, u64 index, size_t size)
 
 server_id *checks_leader_of(struct checks *checks, u64 term)
 {
-    checks->leaders =
-        checks_grown(checks->leaders, &checks->leader_capacity, term, sizeof(*checks->leaders));
-    return &checks->leaders[term];
+    for (u64 i = checks->leader_count; i > 0; i--) {
+        if (checks->leaders[i - 1].term == term)
+            return &checks->leaders[i - 1].leader;
+    }
+    checks->leaders = checks_grown(checks->leaders, &checks->leader_capacity, checks->leader_count,
+                                   sizeof(*checks->leaders));
+    checks->leaders[checks->leader_count] = (struct term_leader){term, SERVER_NONE};
+    return &checks->leaders[checks->leader_count++].leader;
 }
 
 struct committed_entry *checks_committed(struct checks *checks, u64 index)
 {
-    checks->committed = checks_grown(checks->committed, &checks->committed_capacity, index,
-                                     sizeof(*checks->committed));
-    return &checks->committed[index];
+    checks->committed = checks_grown(checks->committed, &checks->committed_capacity,
+                                     checks_slot(checks, index), sizeof(*checks->committed));
+    return &checks->committed[checks_slot(checks, index)];
 }
 
 u64 *checks_digest(struct checks *checks, u64 index)
 {
-    checks->digests =
-        checks_grown(checks->digests, &checks->digest_capacity, index, sizeof(*checks->digests));
-    return &checks->digests[index];
+    checks->digests = checks_grown(checks->digests, &checks->digest_capacity,
+                                   checks_slot(checks, index), sizeof(*checks->digests));
+    return &checks->digests[checks_slot(checks, index)];
 }
 
 static struct known_entry *known_slot(struct known_entry *table, u32 capacity, u64 index, u64 term)
@@ -84,25 +89,27 @@ static u64 term_of(const struct checks *checks, const struct log *log, u64 index
 {
     if (index >= log->base.index)
         return log_term_at(log, index);
-    return index <= checks->committed_count ? checks->committed[index].term : 0;
+    return index <= checks->committed_count ? checks->committed[checks_slot(checks, index)].term
+                                            : 0;
 }
 
 u64 checks_common_index(const struct checks *checks, const struct judged *judged,
                         const struct log *log)
 {
     u64 index = u64_min(judged->last_index, log->last_index);
-    while (index > 0 && judged->terms[index] != term_of(checks, log, index))
+    while (index > checks->base &&
+           judged->terms[checks_slot(checks, index)] != term_of(checks, log, index))
         index--;
-    return index;
+    return index > checks->base ? index : 0;
 }
 
 void checks_set_log(const struct checks *checks, struct judged *judged, const struct log *log,
                     u64 common)
 {
-    judged->terms = checks_grown(judged->terms, &judged->term_capacity, log->last_index,
-                                 sizeof(*judged->terms));
-    for (u64 index = common + 1; index <= log->last_index; index++)
-        judged->terms[index] = term_of(checks, log, index);
+    judged->terms = checks_grown(judged->terms, &judged->term_capacity,
+                                 checks_slot(checks, log->last_index), sizeof(*judged->terms));
+    for (u64 index = u64_max(common, checks->base) + 1; index <= log->last_index; index++)
+        judged->terms[checks_slot(checks, index)] = term_of(checks, log, index);
     judged->last_index = log->last_index;
 }
 
@@ -202,9 +209,8 @@ void checks_lost(struct cluster *cluster, struct sim_server *server)
     struct judged *judged = &cluster->checks.servers[server->id];
     if (!judged->lost && judged->durable_index > 0) {
         judged->kept_index = judged->durable_index;
-        judged->kept_terms = sim_alloc((judged->kept_index + 1) * sizeof(judged->kept_terms[0]));
-        memcpy(judged->kept_terms, judged->terms,
-               (judged->kept_index + 1) * sizeof(judged->kept_terms[0]));
+        size_t size = (checks_slot(&cluster->checks, judged->kept_index) + 1) * sizeof(u64);
+        judged->kept_terms = memcpy(sim_alloc(size), judged->terms, size);
     }
     judged->lost = true;
     checks_forgive(cluster, server);
@@ -239,11 +245,12 @@ void checks_readmission(struct cluster *cluster, const struct sim_server *server
     checks_faults_changed(cluster);
 }
 
-bool checks_holds(const struct judged *judged, u64 index, u64 term)
+bool checks_holds(const struct checks *checks, const struct judged *judged, u64 index, u64 term)
 {
     if (judged->lost)
-        return judged->kept_index >= index && judged->kept_terms[index] == term;
-    return judged->durable_index >= index && judged->terms[index] == term;
+        return judged->kept_index >= index &&
+               judged->kept_terms[checks_slot(checks, index)] == term;
+    return judged->durable_index >= index && judged->terms[checks_slot(checks, index)] == term;
 }
 
 /* ---- contact ---- */
@@ -394,6 +401,25 @@ void checks_init(struct cluster *cluster)
         judged->terms[1] = 1;
         for (u32 i = 0; i < initial->log_count; i++)
             judged->terms[i + 1] = initial->log_terms[i];
+    }
+}
+
+void checks_rebase(struct cluster *cluster, server_id founder, struct entry_id first)
+{
+    struct checks *checks = &cluster->checks;
+    checks->base = first.index - 1;
+    checks->leader_count = 0;
+    checks->digest_capacity = 0; /* a table is zeroed as it grows again */
+    checks->acknowledged.capacity = 0;
+    *checks_committed(checks, first.index) = (struct committed_entry){first.term, first.term};
+    checks->committed_count = first.index;
+    for (server_id id = 1; id <= cluster->count; id++) {
+        struct judged *judged = &checks->servers[id];
+        sim_free(judged->kept_terms);
+        *judged = (struct judged){
+            .terms = judged->terms, .term_capacity = judged->term_capacity, .recovering = true};
+        judged->terms[1] = first.term;
+        judged->last_index = judged->durable_index = id == founder ? first.index : 0;
     }
 }
 

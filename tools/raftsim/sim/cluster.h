@@ -356,6 +356,20 @@ void cluster_crash_at_write(struct cluster *cluster, server_id server, u32 count
 /* As that, but the process is killed, and nothing that it wrote is lost by it. */
 void cluster_kill_at_write(struct cluster *cluster, server_id server, u32 count);
 
+/* ---- disaster recovery ---- */
+
+enum cluster_recovery {
+    CLUSTER_RECOVERY_NONE,
+    CLUSTER_RESTORE,  /* the voters stay members, and rejoin on blank directories */
+    CLUSTER_FORCE_NEW /* the server is the only member */
+};
+
+/* Destroys the cluster and starts a new one, on the newest build, from everything in this server's
+ * directory. The checks allow no acknowledged write to be lost, so this does nothing and returns
+ * false unless the server is a healthy voter with all committed entries, every directory is in its
+ * place, and the state machine is the key-value store. */
+bool cluster_recover(struct cluster *cluster, server_id server, enum cluster_recovery how);
+
 /* ---- snapshots ---- */
 
 /* Asks the server for a snapshot, now. */

@@ -165,6 +165,7 @@ struct sim_server {
     bool killed_at_write;          /* what disk.crash_at means */
     struct server_options options; /* its configuration file */
     struct command_sink admin_sink;
+    enum cluster_recovery recovery; /* to perform at its next start */
     struct report report;
     char said[SAID_SIZE]; /* the newest whole lines of its log, warnings and errors */
     size_t said_size;
@@ -418,6 +419,8 @@ void network_server_resumed(struct sim_server *server);
 void network_let_go(struct frame *frame);
 /* Whether the event is the arrival of a frame, which is then its object. */
 bool network_is_arrival(const struct event *event);
+/* Nothing that was sent so far will arrive. */
+void network_drop_all(struct cluster *cluster);
 /* Ends the link's faults, except a stall and a hold. */
 void network_link_clear(struct link *link);
 void network_link_stall(struct link *link, bool stalled);
@@ -487,6 +490,13 @@ bool sim_server_is_healthy(const struct sim_server *server);
 bool sim_server_is_live(const struct sim_server *server);
 /* Notes what is known of it, for when it is dead. */
 void sim_server_remember(struct sim_server *server);
+
+/* ---- recovery.c ---- */
+
+/* The configuration that a cluster.conf with these servers gives. */
+void members_configuration(cluster_set voters, struct configuration *configuration);
+/* Performs server->recovery, in the server's process and before it opens its directory. */
+enum error_code recovery_perform(struct sim_server *server, struct error *error);
 
 /* ---- admin.c ---- */
 

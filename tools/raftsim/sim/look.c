@@ -127,7 +127,7 @@ u64 cluster_log_term(const struct cluster *cluster, server_id server, u64 index)
         return 0;
     return s->server != NULL && index >= s->server->raft.log.base.index
                ? log_term_at(&s->server->raft.log, index)
-               : cluster->checks.servers[server].terms[index];
+               : cluster->checks.servers[server].terms[checks_slot(&cluster->checks, index)];
 }
 
 u64 cluster_snapshot_index(const struct cluster *cluster, server_id server)
@@ -233,13 +233,13 @@ static void ask_machine(struct cluster *cluster, server_id server, enum kv_comma
     const struct kv_limits limits = {.key_bytes_max = 64 * 1024,
                                      .value_bytes_max = 1024 * 1024,
                                      .answer_bytes_max = 1024 * 1024};
-    u8 command[CLIENT_TEXT_SIZE + 64];
     size_t size = kv_command_size(argument, 1);
-    ASSERT(size <= sizeof(command));
+    u8 *command = sim_alloc(size);
     kv_command_encode(&limits, read, argument, 1, command);
     struct process *before = process_enter(&cluster->world, s->process);
     const struct machine_context context = {.level = KV_LEVEL_LIVES};
     s->server->machine->ops->read(s->server->machine, &context, command, size, answer);
+    sim_free(command);
     (void)process_enter(&cluster->world, before);
 }
 
@@ -346,7 +346,7 @@ bool cluster_agrees(struct cluster *cluster, struct buffer *why)
                                  a, id, b);
             return false;
         }
-        for (u64 index = 1; index <= a; index++) {
+        for (u64 index = cluster->checks.base + 1; index <= a; index++) {
             u64 left = cluster_log_term(cluster, first, index);
             u64 right = cluster_log_term(cluster, id, index);
             if (left == right)

@@ -545,6 +545,15 @@ void cluster_reset(struct cluster *cluster, cluster_set from, cluster_set to)
     connection_reset(link);
 }
 
+void network_drop_all(struct cluster *cluster)
+{
+    FOR_LINKS(cluster, link, everybody(cluster), everybody(cluster))
+    {
+        frames_clear(&link->held);
+        link->epoch++;
+    }
+}
+
 bool network_is_faulty(const struct cluster *cluster)
 {
     const struct cluster_range *usual = &cluster->config.latency;

@@ -271,6 +271,21 @@ static void act_on_servers(struct player *player, const struct statement *statem
             act_on_server(player, statement, id);
 }
 
+static void act_recover(struct player *player, const struct statement *statement, bool wait)
+{
+    cluster_set set;
+    if (!player_resolve(player, statement, &statement->who, &set))
+        return;
+    if (!cluster_recover(player->cluster, cluster_set_first(set),
+                         statement->kind == STATEMENT_RESTORE ? CLUSTER_RESTORE
+                                                              : CLUSTER_FORCE_NEW))
+        player_fail(player, statement, "action", set,
+                    "recovery needs a healthy key-value voter with all committed entries, and "
+                    "every server on its own directory");
+    if (wait)
+        cluster_run(player->cluster, 0);
+}
+
 /* ---- clients ---- */
 
 static void act_command(struct player *player, const struct statement *statement, bool wait)
@@ -405,6 +420,10 @@ void player_act(struct player *player, const struct statement *statement, bool w
     case STATEMENT_STALL:
     case STATEMENT_UNSTALL:
         act_on_links(player, statement);
+        break;
+    case STATEMENT_RESTORE:
+    case STATEMENT_FORCE_NEW:
+        act_recover(player, statement, wait);
         break;
     case STATEMENT_TIMERS:
         cluster_timers(cluster, statement->on);

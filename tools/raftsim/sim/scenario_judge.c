@@ -289,7 +289,7 @@ static bool judge_log(struct player *player, const struct expectation *expectati
     bool same = last == expectation->term_count;
     buffer_clear(why);
     buffer_append_format(why, "the log of server %u is \"", id);
-    for (u64 index = 1; index <= last; index++) {
+    for (u64 index = 1; index <= last && (same || index <= LOG_TOLD_MAX); index++) {
         u64 term = cluster_log_term(player->cluster, id, index);
         same = same && term == expectation->terms[index - 1];
         if (index <= LOG_TOLD_MAX)

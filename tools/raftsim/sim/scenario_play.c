@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "tools/raftsim/sim/scenario_player.h"
+#include "tools/raftsim/sim/world.h"
 
 enum { READ_AGAIN_MS = 10 };
 
@@ -155,7 +156,7 @@ static void act_timed(void *context)
     struct timed *timed = context;
     const struct statement *statement = timed->statement;
     struct player *player = timed->player;
-    free(timed);
+    sim_free(timed);
     if (!player_goes_on(player))
         return;
     cluster_say(player->cluster, statement->text);
@@ -175,8 +176,7 @@ static void plan(struct player *player, const struct statement *statement, u64 t
                   (u64)(now_ns / NS_PER_US));
         return;
     }
-    struct timed *timed = malloc(sizeof(*timed));
-    ASSERT(timed != NULL);
+    struct timed *timed = sim_alloc(sizeof(*timed));
     *timed = (struct timed){.player = player, .statement = statement->inner};
     player->last_action_ns = u64_max(player->last_action_ns, time_ns);
     cluster_at(player->cluster, time_ns, act_timed, timed);
@@ -280,14 +280,13 @@ enum error_code player_create(const struct scenario *scenario, const struct play
     if (scenario_supported(scenario, error) != ERROR_NONE ||
         set_up(scenario, options, &config, error) != ERROR_NONE)
         return error->code;
-    struct player *player = calloc(1, sizeof(*player));
-    ASSERT(player != NULL);
+    struct player *player = sim_alloc_zero(1, sizeof(*player));
     player->scenario = scenario;
     player->error = error;
     player->look = &options->look;
     if (cluster_create(&config, &player->cluster, error) != ERROR_NONE) {
         error_add(error, "%s:1", scenario->file);
-        free(player);
+        sim_free(player);
         return error->code;
     }
     struct cluster *cluster = player->cluster;
@@ -306,7 +305,7 @@ struct cluster *player_cluster(const struct player *player)
 void player_destroy(struct player *player)
 {
     cluster_destroy(player->cluster);
-    free(player);
+    sim_free(player);
 }
 
 enum error_code scenario_play(const struct scenario *scenario, const struct play_options *options,

@@ -39,19 +39,6 @@ static void trace_line(void *context, const char *line, size_t size)
 
 /* ---- the first start: what raftd --bootstrap and --init do ---- */
 
-static void configuration_of(struct cluster *cluster, struct configuration *configuration)
-{
-    struct error error = {0};
-    *configuration = (struct configuration){0};
-    for (server_id id = 1; id <= cluster->config.servers; id++) {
-        char peer[32];
-        char client[32];
-        (void)snprintf(peer, sizeof(peer), "sim-%u:7000", id);
-        (void)snprintf(client, sizeof(client), "sim-%u:6379", id);
-        ASSERT(configuration_add(configuration, id, peer, client, &error) == ERROR_NONE);
-    }
-}
-
 /* What entry 1 says of this cluster. */
 static void found(struct cluster *cluster, struct configuration *configuration)
 {
@@ -137,7 +124,7 @@ static enum error_code init_disk(struct sim_server *server, struct error *error)
     struct storage_options options = {.segment_bytes = server->options.segment_bytes,
                                       .founded_ns = SIM_WALL_BEGIN_NS};
     struct configuration configuration;
-    configuration_of(cluster, &configuration);
+    members_configuration((cluster_set_of(cluster->config.servers) << 1) - 2, &configuration);
     struct buffer payload;
     buffer_init(&payload);
     configuration_encode(&configuration, &payload);
@@ -254,6 +241,8 @@ static void server_main(void *argument)
         server->disk.instant = false;
         disk_process_ended(&server->disk); /* that was a process of its own: its lock */
     }
+    if (server->recovery != CLUSTER_RECOVERY_NONE)
+        code = recovery_perform(server, &server->stop_reason);
     server->process->shortages = server->shortages;
     if (code == ERROR_NONE) {
         run_server(server);

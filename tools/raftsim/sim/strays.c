@@ -12,7 +12,8 @@ void cluster_upgrade(struct cluster *cluster, server_id id)
 
 bool cluster_is_founded(const struct cluster *cluster)
 {
-    return cluster->config.founding != CLUSTER_FOUNDED_NOW || cluster->checks.committed_count > 1;
+    return cluster->config.founding != CLUSTER_FOUNDED_NOW ||
+           cluster->checks.committed_count > cluster->checks.base + 1;
 }
 
 bool cluster_is_misplaced(const struct cluster *cluster)
@@ -92,4 +93,40 @@ void cluster_swap_disks(struct cluster *cluster, server_id a, server_id b)
     story_note(cluster, a, "DiskSwapped");
     story_note(cluster, b, "DiskSwapped");
     checks_faults_changed(cluster);
+}
+
+static bool has_everything(const struct cluster *cluster, server_id id)
+{
+    const struct checks *checks = &cluster->checks;
+    const struct judged *judged = &checks->servers[id];
+    return sim_server_is_healthy(&cluster->servers[id]) && !judged->lost && !judged->damaged &&
+           !judged->resetting && judged->owed.index == 0 && checks->committed_count > 0 &&
+           judged->durable_index >= checks->committed_count &&
+           judged->commit_index == checks->committed_count;
+}
+
+bool cluster_recover(struct cluster *cluster, server_id founder, enum cluster_recovery how)
+{
+    cluster_set all = cluster_all(cluster);
+    cluster_set voters = cluster_voters(cluster);
+    if (cluster_has_guest(cluster) || cluster_is_misplaced(cluster) ||
+        !cluster_set_has(voters, founder) || !has_everything(cluster, founder))
+        return false;
+    story_note(cluster, founder, how == CLUSTER_RESTORE ? "Restore" : "ForceNewCluster");
+    for (server_id id = 1; id <= cluster->count; id++) {
+        if (id != founder && cluster_set_has(all, id))
+            cluster_wipe(cluster, id);
+        cluster->servers[id].copy_start = 0;
+    }
+    cluster_kill(cluster, founder);
+    network_drop_all(cluster);
+    cluster->config.feature = 0;
+    cluster->config.founding = CLUSTER_FOUNDED_NOW;
+    cluster->members.all = cluster->members.voters =
+        how == CLUSTER_RESTORE ? voters : cluster_set_of(founder);
+    cluster->members.leaving = 0;
+    cluster->servers[founder].recovery = how;
+    for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1)
+        cluster_restart(cluster, cluster_set_first(rest));
+    return true;
 }
