@@ -37,6 +37,8 @@ QUIET_tsan := -Wno-null-dereference
 QUIET_coverage := -Wno-null-dereference -Wno-format-nonliteral
 # clang does not know all of these warnings, and some it means otherwise; `make lint` has its say.
 QUIET_fuzz := -Wno-unknown-warning-option -Wno-conversion -Wno-sign-conversion -Wno-format-nonliteral
+# Forked workers write their counters. Atomic counters would slow the simulator down.
+DEFINES_coverage := -DCOVERAGE -fprofile-update=single
 # In this variant rules tell that they act: server/rules/rule.h.
 DEFINES_table := -DRULE_WITNESS
 OPTIMISE_table := -O0
@@ -402,6 +404,12 @@ sim: scenarios ## all scenarios in all designs, the designs compared, and a swee
 
 coverage: ## what the simulator alone reaches of the rules, the designs and the storage
 	@test/run-coverage
+
+.PHONY: sim-coverage
+COVERAGE_SEEDS ?= 1000
+sim-coverage: ## list the branches of the consensus code that chaos never takes; fail below 90%
+	@$(MAKE) --no-print-directory VARIANT=coverage build/coverage/raftsim
+	@test/sim-coverage --seeds $(COVERAGE_SEEDS) --jobs $(JOBS) build/coverage
 
 PLANTED ?=
 PLANTED_JOBS ?= 1

@@ -274,19 +274,26 @@ END_TEST
  * that the damage was done before this one is what excuses it. */
 START_TEST(chaos_run__damage_during_a_start_is_met_at_the_next_one)
 {
-    bool left_out[12];
-    memset(left_out, true, sizeof(left_out));
-    left_out[0] = left_out[5] = false;
-    struct chaos_options options = {.servers = 3,
-                                    .duration_ns = 10 * NS_PER_S,
-                                    .seed = 2885,
-                                    .load_per_second = 100,
-                                    .design = CLUSTER_MIXED,
-                                    .left_out = left_out,
-                                    .left_out_count = ARRAY_LENGTH(left_out)};
-    struct chaos_result result;
-    chaos_run(&options, &result);
-    ck_assert(result.held);
+    struct cluster_config config;
+    struct cluster *cluster = NULL;
+    struct error error = {0};
+    cluster_config_init(&config);
+    config.disk_sync = (struct cluster_range){10 * NS_PER_MS, 10 * NS_PER_MS};
+    bool starting = true;
+    for (u64 ms = 5; starting; ms += 10) {
+        ck_assert_int_eq(cluster_create(&config, &cluster, &error), ERROR_NONE);
+        cluster_load(cluster, 50, NS_PER_S, 0, 0);
+        cluster_run(cluster, 2 * NS_PER_S);
+        cluster_restart(cluster, 3);
+        cluster_run(cluster, ms * NS_PER_MS);
+        starting = !cluster_is_live(cluster, 3);
+        ck_assert(cluster_disk_damage(cluster, 3, CLUSTER_FLIP, CLUSTER_LOG, 3));
+        cluster_run(cluster, NS_PER_S);
+        cluster_restart(cluster, 3);
+        cluster_run(cluster, NS_PER_S);
+        ck_assert_ptr_null(cluster_failure(cluster));
+        cluster_destroy(cluster);
+    }
 }
 END_TEST
 

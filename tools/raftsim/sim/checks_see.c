@@ -335,14 +335,20 @@ void checks_faults_changed(struct cluster *cluster)
     struct checks *checks = &cluster->checks;
     cluster_set well = 0;
     healthy_disturb(cluster);
+    cluster_set repairing = 0;
     for (server_id id = 1; id <= cluster->count; id++) {
         const struct sim_server *server = &cluster->servers[id];
         /* A server that opens its storage is well, too. */
-        if (!checks->servers[id].lost && !server->stray &&
-            (sim_server_is_healthy(server) ||
-             (server->state == PROCESS_RUNNING && server->server == NULL)))
+        if (!checks->servers[id].lost && !server->stray && server->state == PROCESS_RUNNING &&
+            sim_host_is_healthy(server))
             well |= cluster_set_of(id);
+        if (checks->servers[id].damaged || checks->servers[id].owed.index != 0)
+            repairing |= cluster_set_of(id);
     }
+    /* A server that lost entries refuses candidates that lack them; an absent voter may have them.
+     */
+    if ((cluster->members.all & ~well) != 0)
+        well &= ~repairing;
     bool is_well =
         members_could_lead(cluster, well) && cluster->timers_on && !network_is_faulty(cluster);
     if (!is_well)

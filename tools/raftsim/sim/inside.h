@@ -486,7 +486,8 @@ struct mail *sim_mail_begin(struct sim_server *server, enum mail_kind kind,
 bool sim_mail_post(struct sim_server *server, struct mail *mail, server_id source,
                    struct process *before);
 /* Whether its disk and clock are as they should be, and it lacks nothing. */
-bool sim_server_is_healthy(const struct sim_server *server);
+bool sim_host_is_healthy(const struct sim_server *server);
+bool sim_server_is_healthy(const struct sim_server *server); /* and it is live */
 bool sim_server_is_live(const struct sim_server *server);
 /* Notes what is known of it, for when it is dead. */
 void sim_server_remember(struct sim_server *server);

@@ -240,6 +240,8 @@ static void server_main(void *argument)
         code = init_disk(server, &server->stop_reason);
         server->disk.instant = false;
         disk_process_ended(&server->disk); /* that was a process of its own: its lock */
+        if (code != ERROR_NONE)
+            disk_wipe(&server->disk); /* the operator tries again before the next start */
     }
     if (server->recovery != CLUSTER_RECOVERY_NONE)
         code = recovery_perform(server, &server->stop_reason);
@@ -548,11 +550,16 @@ bool sim_server_is_live(const struct sim_server *server)
 
 bool sim_server_is_healthy(const struct sim_server *server)
 {
+    return sim_server_is_live(server) && sim_host_is_healthy(server);
+}
+
+bool sim_host_is_healthy(const struct sim_server *server)
+{
     const struct disk *disk = &server->disk;
     u32 rate = server->clock.rate_ppm;
-    return sim_server_is_live(server) && !disk->sync_fails && !disk->write_fails && !disk->full &&
-           !disk->stalled && disk->slow_ns == 0 && disk->read_ns == 0 && disk->mib_ns == 0 &&
-           rate >= 900000 && rate <= 1100000 && !shortages_last(server) &&
+    return !disk->sync_fails && !disk->write_fails && !disk->full && !disk->stalled &&
+           disk->slow_ns == 0 && disk->read_ns == 0 && disk->mib_ns == 0 && rate >= 900000 &&
+           rate <= 1100000 && !shortages_last(server) &&
            !cluster_set_has(server->cluster->constrained, server->id);
 }
 

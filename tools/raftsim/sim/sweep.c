@@ -116,7 +116,11 @@ static _Noreturn void work(const struct sweep_options *options, u32 number, int 
         if (seed > UINT64_MAX - options->jobs)
             break;
     }
+#ifdef COVERAGE
+    exit(0); /* writes the counters */
+#else
     _exit(0);
+#endif
 }
 
 static void job_start(const struct sweep_options *options, struct job *job, u32 number)

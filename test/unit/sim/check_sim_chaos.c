@@ -1,0 +1,116 @@
+/* check_sim_chaos.c - what plans contain, and how faults overlap. */
+#include "test/unit/support/unit.h"
+
+#include "tools/raftsim/sim/chaos_fault.h"
+
+static const struct chaos_scope everything = {
+    .members = true, .upgrade = true, .settings = true, .recovery = true, .overrun = true};
+
+static struct cluster *cluster_of(u32 servers)
+{
+    struct cluster_config config;
+    struct cluster *cluster = NULL;
+    struct error error = {0};
+    cluster_config_init(&config);
+    config.servers = servers;
+    ck_assert_int_eq(cluster_create(&config, &cluster, &error), ERROR_NONE);
+    cluster_run(cluster, NS_PER_S);
+    return cluster;
+}
+
+START_TEST(chaos_plan_init__draws_every_kind_in_varying_subsets)
+{
+    u32 plans_with[CHAOS_KIND_END] = {0};
+    u32 narrow = 0;
+    u32 overrunning = 0;
+    for (u64 seed = 1; seed <= 200; seed++) {
+        struct chaos_plan plan;
+        bool seen[CHAOS_KIND_END] = {false};
+        u32 kinds = 0;
+        chaos_plan_init(&plan, seed, 30 * NS_PER_S, &everything);
+        for (u32 i = 0; i < plan.count; i++)
+            seen[plan.faults[i].kind] = true;
+        for (u32 kind = 0; kind < CHAOS_KIND_END; kind++) {
+            kinds += seen[kind];
+            plans_with[kind] += seen[kind];
+        }
+        narrow += kinds <= 8;
+        overrunning += chaos_plan_end_ns(&plan) >= 60 * NS_PER_S;
+        chaos_plan_deinit(&plan);
+    }
+    for (u32 kind = 0; kind < CHAOS_KIND_END; kind++)
+        ck_assert_msg(plans_with[kind] > 0, "%s is never drawn", chaos_kind_word(kind));
+    ck_assert_uint_gt(narrow, 10);
+    ck_assert_uint_gt(overrunning, 5);
+}
+END_TEST
+
+START_TEST(chaos_plan_init__a_shorter_plan_is_a_prefix)
+{
+    struct chaos_plan shorter;
+    struct chaos_plan longer;
+    chaos_plan_init(&shorter, 7, 10 * NS_PER_S, &everything);
+    chaos_plan_init(&longer, 7, 30 * NS_PER_S, &everything);
+    ck_assert(shorter.count > 0 && shorter.count < longer.count);
+    for (u32 i = 0; i < shorter.count; i++)
+        ck_assert_uint_eq(shorter.faults[i].seed, longer.faults[i].seed);
+    chaos_plan_deinit(&shorter);
+    chaos_plan_deinit(&longer);
+}
+END_TEST
+
+static void expect_only_the_cut(void *context)
+{
+    const struct link *there = cluster_link(context, 1, 2);
+    const struct link *back = cluster_link(context, 2, 1);
+    ck_assert(there->cut && back->cut);
+    ck_assert_uint_eq(there->loss_ppm + back->loss_ppm, 0);
+}
+
+static void expect_only_the_full_disk(void *context)
+{
+    const struct cluster *cluster = context;
+    ck_assert(cluster->servers[1].disk.full && !cluster->servers[1].disk.stalled);
+}
+
+static void overlap(u32 servers, enum chaos_kind outer, enum chaos_kind inner,
+                    void (*expect)(void *cluster))
+{
+    struct cluster *cluster = cluster_of(servers);
+    struct chaos_fault faults[] = {{.kind = outer, .for_ns = NS_PER_S},
+                                   {.kind = outer, .at_ns = 1, .for_ns = NS_PER_MS},
+                                   {.kind = inner, .at_ns = 2, .for_ns = NS_PER_MS}};
+    struct chaos_plan plan = {.faults = faults, .count = ARRAY_LENGTH(faults)};
+    cluster_at(cluster, cluster_now_ns(cluster) + NS_PER_S / 2, expect, cluster);
+    chaos_carry_out(cluster, &plan);
+    ck_assert_ptr_null(cluster_failure(cluster));
+    cluster_destroy(cluster);
+}
+
+START_TEST(chaos_carry_out__overlapping_faults_heal_separately)
+{
+    overlap(2, CHAOS_CUT_PAIR, CHAOS_LOSS, expect_only_the_cut);
+    overlap(1, CHAOS_DISK_FULL, CHAOS_DISK_STALL, expect_only_the_full_disk);
+}
+END_TEST
+
+START_TEST(chaos_members__keeps_the_voters_while_one_is_corrupt_and_no_spare_is_left)
+{
+    struct cluster *cluster = cluster_of(3);
+    const struct chaos_plan plan = {0};
+    struct chaos_fault fault = {.kind = CHAOS_MEMBERS, .cluster = cluster, .plan = &plan};
+    rng_init(&fault.rng, 1);
+    ck_assert(cluster_disk_damage(cluster, 1, CLUSTER_FLIP, CLUSTER_LOG, 2));
+    for (u32 i = 0; i < 20; i++) {
+        chaos_members.begin(&fault);
+        cluster_run(cluster, 200 * NS_PER_MS);
+    }
+    ck_assert_uint_eq(cluster_set_count(cluster_voters(cluster)), 3);
+    cluster_destroy(cluster);
+}
+END_TEST
+
+UNIT_MAIN("sim_chaos", chaos_plan_init__draws_every_kind_in_varying_subsets,
+          chaos_plan_init__a_shorter_plan_is_a_prefix,
+          chaos_carry_out__overlapping_faults_heal_separately,
+          chaos_members__keeps_the_voters_while_one_is_corrupt_and_no_spare_is_left)
