@@ -339,8 +339,8 @@ START_TEST(judge__a_leader_s_log_ends_behind_what_was_acknowledged)
     begin_well();
     struct acknowledged *acknowledged = &cluster->checks.acknowledged;
     u64 index = acknowledged->last + 1;
-    acknowledged->line = checks_grown(acknowledged->line, &acknowledged->capacity, index,
-                                      sizeof(struct applied_entry));
+    acknowledged->line =
+        sim_grow(acknowledged->line, &acknowledged->capacity, index, sizeof(struct applied_entry));
     acknowledged->line[index] = (struct applied_entry){.term = 1, .claimed = true};
     acknowledged->claimed_last = index;
     acknowledged_leader(cluster, nth(1));

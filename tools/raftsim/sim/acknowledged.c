@@ -52,8 +52,8 @@ static void in_sending_order(const struct sim_server *server, u64 index,
     struct acknowledged *self = &server->cluster->checks.acknowledged;
     if (sent->sent != 1)
         return;
-    self->connections = checks_grown(self->connections, &self->connection_capacity,
-                                     sent->connection, sizeof(*self->connections));
+    self->connections = sim_grow(self->connections, &self->connection_capacity, sent->connection,
+                                 sizeof(*self->connections));
     struct applied_connection *connection = &self->connections[sent->connection];
     if (sent->number < connection->number)
         cluster_fail(server->cluster, "a connection's writes in order", cluster_set_of(server->id),
@@ -105,8 +105,8 @@ static void note_applied(const struct sim_server *server, u64 index, u32 crc)
 static struct applied_entry *line_at(struct acknowledged *acknowledged, u64 index)
 {
     index = checks_slot(CONTAINER_OF(acknowledged, struct checks, acknowledged), index);
-    acknowledged->line = checks_grown(acknowledged->line, &acknowledged->capacity, index,
-                                      sizeof(*acknowledged->line));
+    acknowledged->line =
+        sim_grow(acknowledged->line, &acknowledged->capacity, index, sizeof(*acknowledged->line));
     return &acknowledged->line[index];
 }
 

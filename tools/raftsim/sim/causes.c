@@ -131,17 +131,20 @@ static void check_registration(struct cluster *cluster, const struct session *se
     causes->registered = incarnation;
 }
 
+void causes_started(struct sim_server *server)
+{
+    struct causes *causes = causes_of(server);
+    causes->term = 0;
+    causes->starts = sim_grow(causes->starts, &causes->start_capacity, server->incarnation,
+                              sizeof(*causes->starts));
+    causes->starts[server->incarnation] = server->server->raft.trust.own.starts[0];
+}
+
 void causes_ran(struct sim_server *server)
 {
     struct causes *causes = causes_of(server);
     const struct judged *judged = &server->cluster->checks.servers[server->id];
     const struct raft *raft = &server->server->raft;
-    if (judged->recovering) {
-        causes->term = 0;
-        causes->starts = sim_grow(causes->starts, &causes->start_capacity, server->incarnation,
-                                  sizeof(*causes->starts));
-        causes->starts[server->incarnation] = raft->trust.own.starts[0];
-    }
     if (!judged->led) /* a follower's configuration can be replaced at the same index */
         causes->configuration_index = causes->voters[0] = 0;
     if (server->server->state == RAFT_LEADER)

@@ -42,6 +42,8 @@ void causes_sent(struct sim_server *server, const struct message *message);
 void causes_received(struct sim_server *server, const struct message *message);
 /* The server executes a read that reached the cluster at `arrived_ns`. */
 void causes_read(struct sim_server *server, u64 arrived_ns);
+/* The server has opened a directory, its own or a substitute. */
+void causes_started(struct sim_server *server);
 /* The server has run a step. Call before its `struct judged` is updated. */
 void causes_ran(struct sim_server *server);
 

@@ -12,6 +12,7 @@ static void begin(void *context)
     struct chaos_fault *fault = context;
     fault->active = true;
     story_note(fault->cluster, SERVER_NONE, chaos_kind_word(fault->kind));
+    healthy_disturb(fault->cluster);
     families[fault->kind]->begin(fault);
     chaos_links_update(fault);
 }

@@ -6,42 +6,29 @@
 
 /* ---- tables ---- */
 
-void *checks_grown(void *table, u64 *capacity, u64 index, size_t size)
-{
-    if (index < *capacity)
-        return table;
-    u64 wanted = *capacity == 0 ? 64 : *capacity;
-    while (wanted <= index)
-        wanted *= 2;
-    u8 *bytes = sim_resize(table, wanted * size);
-    memset(bytes + *capacity * size, 0, (wanted - *capacity) * size);
-    *capacity = wanted;
-    return bytes;
-}
-
 server_id *checks_leader_of(struct checks *checks, u64 term)
 {
     for (u64 i = checks->leader_count; i > 0; i--) {
         if (checks->leaders[i - 1].term == term)
             return &checks->leaders[i - 1].leader;
     }
-    checks->leaders = checks_grown(checks->leaders, &checks->leader_capacity, checks->leader_count,
-                                   sizeof(*checks->leaders));
+    checks->leaders = sim_grow(checks->leaders, &checks->leader_capacity, checks->leader_count,
+                               sizeof(*checks->leaders));
     checks->leaders[checks->leader_count] = (struct term_leader){term, SERVER_NONE};
     return &checks->leaders[checks->leader_count++].leader;
 }
 
 struct committed_entry *checks_committed(struct checks *checks, u64 index)
 {
-    checks->committed = checks_grown(checks->committed, &checks->committed_capacity,
-                                     checks_slot(checks, index), sizeof(*checks->committed));
+    checks->committed = sim_grow(checks->committed, &checks->committed_capacity,
+                                 checks_slot(checks, index), sizeof(*checks->committed));
     return &checks->committed[checks_slot(checks, index)];
 }
 
 u64 *checks_digest(struct checks *checks, u64 index)
 {
-    checks->digests = checks_grown(checks->digests, &checks->digest_capacity,
-                                   checks_slot(checks, index), sizeof(*checks->digests));
+    checks->digests = sim_grow(checks->digests, &checks->digest_capacity,
+                               checks_slot(checks, index), sizeof(*checks->digests));
     return &checks->digests[checks_slot(checks, index)];
 }
 
@@ -106,8 +93,8 @@ u64 checks_common_index(const struct checks *checks, const struct judged *judged
 void checks_set_log(const struct checks *checks, struct judged *judged, const struct log *log,
                     u64 common)
 {
-    judged->terms = checks_grown(judged->terms, &judged->term_capacity,
-                                 checks_slot(checks, log->last_index), sizeof(*judged->terms));
+    judged->terms = sim_grow(judged->terms, &judged->term_capacity,
+                             checks_slot(checks, log->last_index), sizeof(*judged->terms));
     for (u64 index = u64_max(common, checks->base) + 1; index <= log->last_index; index++)
         judged->terms[checks_slot(checks, index)] = term_of(checks, log, index);
     judged->last_index = log->last_index;
@@ -334,8 +321,9 @@ void checks_faults_changed(struct cluster *cluster)
 {
     struct checks *checks = &cluster->checks;
     cluster_set well = 0;
-    healthy_disturb(cluster);
     cluster_set repairing = 0;
+    cluster_set with_log = 0; /* blank servers wait for the one that bootstraps */
+    healthy_disturb(cluster);
     for (server_id id = 1; id <= cluster->count; id++) {
         const struct sim_server *server = &cluster->servers[id];
         /* A server that opens its storage is well, too. */
@@ -344,13 +332,15 @@ void checks_faults_changed(struct cluster *cluster)
             well |= cluster_set_of(id);
         if (checks->servers[id].damaged || checks->servers[id].owed.index != 0)
             repairing |= cluster_set_of(id);
+        if (checks->servers[id].last_index > 0)
+            with_log |= cluster_set_of(id);
     }
     /* A server that lost entries refuses candidates that lack them; an absent voter may have them.
      */
     if ((cluster->members.all & ~well) != 0)
         well &= ~repairing;
-    bool is_well =
-        members_could_lead(cluster, well) && cluster->timers_on && !network_is_faulty(cluster);
+    bool is_well = (well & with_log) != 0 && members_could_lead(cluster, well) &&
+                   cluster->timers_on && !network_is_faulty(cluster);
     if (!is_well)
         checks->well_since_ns = TIME_NEVER;
     else /* whatever has changed, an election may be needed from now on */
@@ -402,8 +392,8 @@ void checks_init(struct cluster *cluster)
         bool blank = id > cluster->config.servers ||
                      (cluster->config.founding == CLUSTER_FOUNDED_NOW && id != 1);
         judged->last_index = judged->durable_index = blank ? 0 : u64_max(1, initial->log_count);
-        judged->terms = checks_grown(NULL, &judged->term_capacity, u64_max(1, judged->last_index),
-                                     sizeof(*judged->terms));
+        judged->terms = sim_grow(NULL, &judged->term_capacity, u64_max(1, judged->last_index),
+                                 sizeof(*judged->terms));
         judged->terms[1] = 1;
         for (u32 i = 0; i < initial->log_count; i++)
             judged->terms[i + 1] = initial->log_terms[i];

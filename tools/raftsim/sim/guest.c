@@ -219,7 +219,7 @@ u32 guest_witness(struct cluster *cluster, const struct machine_context *context
     judge->newest = *context;
     const struct value value = value_of(&answer);
     judge->answers =
-        checks_grown(judge->answers, &judge->capacity, context->id.index, sizeof(*judge->answers));
+        sim_grow(judge->answers, &judge->capacity, context->id.index, sizeof(*judge->answers));
     struct guest_answer *known = &judge->answers[context->id.index];
     known->crc = checksum_of(&answer);
     known->size = (u32)value.size;
@@ -295,8 +295,8 @@ void guest_state_taken(struct cluster *cluster, struct machine *machine)
     struct guest_taken taken = {.digest = machine->ops->digest(machine), .context = judge->newest};
     for (u32 i = 0; i < GUEST_QUESTIONS; i++)
         taken.answers[i] = ask(cluster, machine, &taken.context, taken.digest + i);
-    judge->taken = checks_grown(judge->taken, &judge->taken_capacity, judge->taken_count,
-                                sizeof(*judge->taken));
+    judge->taken =
+        sim_grow(judge->taken, &judge->taken_capacity, judge->taken_count, sizeof(*judge->taken));
     judge->taken[judge->taken_count++] = taken;
 }
 

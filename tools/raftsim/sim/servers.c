@@ -213,6 +213,7 @@ static void run_server(struct sim_server *server)
     server_apply_options(made);
     made->timers_held = !cluster->timers_on;
     server->server = made;
+    causes_started(server);
     network_identify(&server->transport, &made->raft.trust.own, &made->raft.configuration);
     readers_start(server);
     network_server_up(server);
