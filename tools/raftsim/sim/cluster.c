@@ -384,6 +384,19 @@ void cluster_fail(struct cluster *cluster, const char *property, cluster_set ser
     story_failure(cluster, &cluster->failure);
 }
 
+static void print_warnings(const struct sim_server *server, FILE *to)
+{
+    enum { LINES = 3 };
+    size_t begin = server->said_size;
+    for (u32 lines = 0; begin > 0; begin--) {
+        if (server->said[begin - 1] == '\n' && lines++ == LINES)
+            break;
+    }
+    if (server->said_size > 0)
+        (void)fprintf(to, "  last warnings of server %u:\n%.*s", server->id,
+                      (int)(server->said_size - begin), server->said + begin);
+}
+
 void cluster_print_failure(const struct cluster *cluster, FILE *to, const char *replay)
 {
     const struct cluster_failure *failure = cluster_failure(cluster);
@@ -397,6 +410,8 @@ void cluster_print_failure(const struct cluster *cluster, FILE *to, const char *
     story_print_last(cluster, servers, to);
     for (server_id id = 1; id <= cluster->count; id++) {
         const struct error *reason = cluster_stop_reason(cluster, id);
+        if (cluster_set_has(servers, id))
+            print_warnings(&cluster->servers[id], to);
         if (cluster_process(cluster, id) == PROCESS_STOPPED && reason->code != ERROR_NONE)
             (void)fprintf(to, "  server %u has stopped: %s\n", id, reason->text);
     }
