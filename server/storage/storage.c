@@ -500,7 +500,9 @@ static u64 room_with(const struct storage *storage, u64 spare)
     u64 room = batch_capacity(storage->segment.size - storage->offset);
     if (spare != 0)
         room = u64_max(room, batch_capacity(spare - SEGMENT_HEADER_SIZE));
-    u64 reserve = u64_min(RESERVE_BYTES, storage->segment.size / 8);
+    /* After segment-bytes was lowered, the old segment's reserve can exceed a whole spare. */
+    u64 size = spare != 0 ? u64_min(spare, storage->segment.size) : storage->segment.size;
+    u64 reserve = u64_min(RESERVE_BYTES, size / 8);
     return room > reserve ? room - reserve : 0;
 }
 
