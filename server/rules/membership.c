@@ -407,6 +407,9 @@ static void look_at_catch_ups(const struct raft *raft, struct leadership *leader
     const struct configuration *configuration = &raft->configuration;
     for (u32 p = 0; p < configuration->count; p++) {
         u64 change = configuration->members[p].plan.change;
+        struct catch_up *catch_up = &leadership->peers[p].catch_up;
+        if (catch_up->change != change)
+            *catch_up = (struct catch_up){.change = change};
         if (change != 0 && joins(configuration, p, change))
             catch_up_look(raft, &leadership->peers[p], now_ns);
     }
