@@ -1,6 +1,7 @@
 /* healthy.c - see healthy.h. */
 #include "tools/raftsim/sim/healthy.h"
 
+#include "server/storage/inside.h"
 #include "tools/raftsim/sim/checks_see.h"
 
 /* The longest acceptable wait: forwarding, queueing, replication and a new log segment. */
@@ -21,13 +22,28 @@ void healthy_disturb(struct cluster *cluster)
     healthy->since_ns = 0;
 }
 
+/* Storage notices that a shortage is over only at its next attempt, up to a second later. */
+static bool awaits_retry(const struct cluster *cluster)
+{
+    for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1) {
+        const struct server *server = cluster->servers[cluster_set_first(rest)].server;
+        if (server != NULL && server->storage->preparer.problem.code != ERROR_NONE)
+            return true;
+    }
+    return false;
+}
+
 static bool has_recovered(struct cluster *cluster, struct healthy *healthy)
 {
+    if (awaits_retry(cluster))
+        healthy_disturb(cluster);
     u64 grace_ns = cluster->config.election_timeout.max_ns + wait_limit_ns(cluster);
     if (cluster->checks.well_since_ns == TIME_NEVER ||
         cluster->world.now_ns < healthy->disturbed_ns + grace_ns || cluster_is_changing(cluster))
         return false;
     server_id leader = cluster_leader(cluster);
+    if (cluster->world.now_ns < cluster->checks.servers[leader].led_since_ns + grace_ns)
+        return false;
     if (healthy->target_index == 0)
         healthy->target_index = cluster_last_index(cluster, leader);
     healthy->target_index = u64_min(healthy->target_index, cluster_last_index(cluster, leader));
