@@ -143,7 +143,8 @@ static u8 *stack_map(void)
 {
     u8 *base = mmap(NULL, GUARD_SIZE + FIBER_STACK_SIZE, PROT_READ | PROT_WRITE,
                     MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
-    ASSERT(base != MAP_FAILED);
+    if (base == MAP_FAILED)
+        return NULL;
     ASSERT(mprotect(base, GUARD_SIZE, PROT_NONE) == 0);
     return base + GUARD_SIZE;
 }
@@ -153,11 +154,18 @@ static struct fiber_stack *stack_top(u8 *stack)
     return (struct fiber_stack *)(void *)(stack + FIBER_STACK_SIZE - sizeof(struct fiber_stack));
 }
 
+bool fiber_pool_reserve(struct fiber_pool *pool)
+{
+    u8 *stack = pool->free == NULL ? stack_map() : NULL;
+    if (stack != NULL)
+        pool->free = stack_top(stack); /* zeroed, so it ends the list */
+    return pool->free != NULL;
+}
+
 static u8 *stack_take(struct fiber_pool *pool)
 {
+    ASSERT(fiber_pool_reserve(pool));
     struct fiber_stack *top = pool->free;
-    if (top == NULL)
-        return stack_map();
     pool->free = top->next;
     return (u8 *)top + sizeof(struct fiber_stack) - FIBER_STACK_SIZE;
 }

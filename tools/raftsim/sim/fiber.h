@@ -53,5 +53,7 @@ void fiber_switch(struct fiber *from, struct fiber *to, bool last);
 
 /* Unmaps all pooled stacks. */
 void fiber_pool_deinit(struct fiber_pool *pool);
+/* Makes sure that the next fiber_init finds a stack. Returns false when out of memory. */
+bool fiber_pool_reserve(struct fiber_pool *pool);
 
 #endif

@@ -4,6 +4,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
+
+#include "common/memory_limit.h"
 
 /* The simulator's counterpart of "the operating system this thread runs on". */
 static _Thread_local struct world *current_world;
@@ -12,12 +15,33 @@ static _Thread_local struct world *current_world;
 
 static _Noreturn void out_of_memory(void)
 {
-    fputs("raftsim: out of memory\n", stderr);
+    (void)fprintf(stderr,
+                  "raftsim: out of memory: the run does not fit this process's limit of %llu MiB; "
+                  "use fewer servers, less data or a shorter run\n",
+                  (unsigned long long)(memory_limit_bytes() / MIB));
     exit(71);
+}
+
+/* Under a cgroup limit malloc succeeds and the kernel kills the process, so stop before that. */
+static void check_limit(size_t size)
+{
+    static _Thread_local u64 unchecked_bytes;
+    static _Thread_local u64 limit_bytes;
+    unchecked_bytes += size;
+    if (unchecked_bytes < 4 * MIB)
+        return;
+    unchecked_bytes = 0;
+    if (limit_bytes == 0)
+        limit_bytes = memory_limit_bytes();
+    struct rusage usage;
+    if (limit_bytes != 0 && getrusage(RUSAGE_SELF, &usage) == 0 &&
+        (u64)usage.ru_maxrss * KIB + size > limit_bytes / 4 * 3)
+        out_of_memory();
 }
 
 void *sim_alloc(size_t size)
 {
+    check_limit(size);
     void *pointer = malloc(size == 0 ? 1 : size);
     if (pointer == NULL)
         out_of_memory();
@@ -26,6 +50,7 @@ void *sim_alloc(size_t size)
 
 void *sim_alloc_zero(size_t count, size_t size)
 {
+    check_limit(count * size);
     void *pointer = calloc(count == 0 ? 1 : count, size == 0 ? 1 : size);
     if (pointer == NULL)
         out_of_memory();
@@ -34,6 +59,7 @@ void *sim_alloc_zero(size_t count, size_t size)
 
 void *sim_resize(void *pointer, size_t size)
 {
+    check_limit(size);
     void *resized = realloc(pointer, size == 0 ? 1 : size);
     if (resized == NULL)
         out_of_memory();
@@ -271,6 +297,8 @@ struct coroutine *coroutine_start(struct process *process, void (*run)(void *arg
                                     .timer_ns = TIME_NEVER,
                                     .run = run,
                                     .argument = argument};
+    if (!fiber_pool_reserve(&world->stacks))
+        out_of_memory();
     fiber_init(&coroutine->fiber, &world->stacks, coroutine_main, coroutine);
     coroutine->next = process->coroutines;
     if (coroutine->next != NULL)
