@@ -25,7 +25,7 @@ class Limits(unittest.TestCase):
         for text in ('set x "x"*16000000\n' * 350, 'log 1 "1 "*8000000\n'):
             done = play_capped(text)
             self.assertEqual(done.returncode, 65, done.stderr)
-            self.assertRegex(done.stderr, r"scn:\d+: .* limit of 40 MiB")
+            self.assertRegex(done.stdout, r"scn:\d+: .* limit of 40 MiB")
 
     def test_a_run_that_outgrows_the_cap_names_it(self):
         for text in ('elect 1\nrepeat 1000 {\nasync A set x "x"*1000000\n}\n',

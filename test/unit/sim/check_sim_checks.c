@@ -245,7 +245,7 @@ START_TEST(judge__an_entry_on_a_lost_disk_is_on_none)
     struct judged *judged = &cluster->checks.servers[2];
     u64 before = judged->durable_index;
     u64 term = judged->terms[before];
-    ck_assert(checks_holds(judged, before, term));
+    ck_assert(checks_holds(&cluster->checks, judged, before, term));
     cluster_wipe(cluster, 2);
     cluster_restart(cluster, 2);
     cluster_run(cluster, 2000 * NS_PER_MS);
@@ -254,9 +254,9 @@ START_TEST(judge__an_entry_on_a_lost_disk_is_on_none)
     ck_assert(cluster_distrusts(cluster, 1, 2) && cluster_distrusts(cluster, 2, 2));
     ck_assert(!cluster_distrusts(cluster, 1, 3));
     /* What was counted then was so; what it has got since counts nowhere. */
-    ck_assert(checks_holds(judged, before, term));
+    ck_assert(checks_holds(&cluster->checks, judged, before, term));
     ck_assert_uint_ge(judged->durable_index, before);
-    ck_assert(!checks_holds(judged, before + 1, judged->terms[before]));
+    ck_assert(!checks_holds(&cluster->checks, judged, before + 1, judged->terms[before]));
     cluster_destroy(cluster);
 }
 END_TEST

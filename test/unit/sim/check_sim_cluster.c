@@ -275,7 +275,6 @@ END_TEST
 START_TEST(chaos_run__damage_during_a_start_is_met_at_the_next_one)
 {
     struct cluster_config config;
-    struct cluster *cluster = NULL;
     struct error error = {0};
     cluster_config_init(&config);
     config.disk_sync = (struct cluster_range){10 * NS_PER_MS, 10 * NS_PER_MS};
