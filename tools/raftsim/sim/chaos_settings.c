@@ -17,6 +17,7 @@ static const struct {
     {"snapshot-log-bytes", {"1KiB", "4KiB", "32KiB", "1024MiB"}},
     {"snapshot-ratio", {"0", "200", "1000", "3000"}},
     {"trailing-entries", {"0", "0", "3", "40"}},
+    {"maxmemory", {"0", "0", "100000", "1200"}},
     {"slow-sync", {"0ms", "0ms", "20ms", "200ms"}},
     {"heartbeat", {"25ms", "50ms", "50ms", "50ms"}},
     {"election-timeout", {"150ms..300ms", "150ms..300ms", "150ms..240ms", "210ms..300ms"}},

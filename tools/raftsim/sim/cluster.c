@@ -34,6 +34,7 @@ bool cluster_design_supported(enum cluster_design design)
 
 /* X(key, field of struct server_options, what it is) */
 #define OPTIONS(X)                                             \
+    X("maxmemory", maxmemory, AMOUNT_NUMBER)                   \
     X("leader-wait", leader_wait_ns, AMOUNT_TIME)              \
     X("forward-timeout", forward_timeout_ns, AMOUNT_TIME)      \
     X("read-lease", read_lease_ns, AMOUNT_TIME)                \
