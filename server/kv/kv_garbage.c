@@ -78,6 +78,10 @@ static struct kv_item *next_in_tables(struct kv *kv)
             memory_free(tables);
             return NULL;
         }
+        if (tables->tables[tables->freed].memory == NULL) {
+            tables->freed++;
+            continue;
+        }
         struct kv_item *item = next_in_table(tables, &steps_left);
         if (item != NULL)
             return item;

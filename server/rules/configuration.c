@@ -93,10 +93,18 @@ member_set configuration_map_set(member_set set, const struct configuration *fro
 
 /* ---- quorums ---- */
 
+/* __builtin_popcount is a library call on baseline x86-64, and this runs for every reply. */
+static int count_members(member_set set)
+{
+    set -= set >> 1 & 0x55555555;
+    set = (set & 0x33333333) + (set >> 2 & 0x33333333);
+    return (int)(((set + (set >> 4)) & 0x0f0f0f0f) * 0x01010101 >> 24);
+}
+
 static bool has_majority(member_set voters, member_set set)
 {
-    int needed = __builtin_popcount(voters) / 2 + 1;
-    return __builtin_popcount(voters & set) >= needed;
+    int needed = count_members(voters) / 2 + 1;
+    return count_members(voters & set) >= needed;
 }
 
 bool quorum(const struct configuration *configuration, member_set set)
@@ -117,10 +125,8 @@ u64 quorum_value(const struct configuration *configuration, const u64 *values)
         if (values[p] <= best)
             continue;
         member_set reached = 0;
-        for (u32 other = 0; other < configuration->count; other++) {
-            if (values[other] >= values[p])
-                reached |= (member_set)1 << other;
-        }
+        for (u32 other = 0; other < configuration->count; other++)
+            reached |= (member_set)(values[other] >= values[p]) << other;
         if (quorum(configuration, reached))
             best = values[p];
     }

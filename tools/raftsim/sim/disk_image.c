@@ -28,6 +28,7 @@ void image_resize(struct image *image, u64 size)
     image->size = size;
 }
 
+/* Here and in image_read, gcc would expand memcpy to `rep movs`, which is slow for short copies. */
 void image_write(struct image *image, u64 offset, const u8 *bytes, u64 size)
 {
     ASSERT(offset + size <= image->size);
@@ -38,7 +39,7 @@ void image_write(struct image *image, u64 offset, const u8 *bytes, u64 size)
         if (*page == NULL && bytes != NULL)
             *page = sim_alloc_zero(1, DISK_PAGE_SIZE);
         if (bytes != NULL) {
-            memcpy(*page + at, bytes, piece);
+            memmove(*page + at, bytes, piece);
             bytes += piece;
         } else if (*page != NULL && piece == DISK_PAGE_SIZE) {
             sim_free(*page);
@@ -63,7 +64,7 @@ size_t image_read(const struct image *image, u64 offset, u8 *data, size_t size)
         if (page == NULL)
             memset(data + done, 0, piece);
         else
-            memcpy(data + done, page + at, piece);
+            memmove(data + done, page + at, piece);
         done += piece;
         offset += piece;
     }

@@ -9,7 +9,7 @@
 #include "common/memory_limit.h"
 
 /* The simulator's counterpart of "the operating system this thread runs on". */
-static _Thread_local struct world *current_world;
+_Thread_local struct world *current_world;
 
 /* ---- memory of the simulator itself ---- */
 
@@ -110,11 +110,6 @@ void world_deinit(struct world *world)
     sim_free(world->heap);
     if (current_world == world)
         current_world = NULL;
-}
-
-struct world *world_current(void)
-{
-    return current_world;
 }
 
 void world_enter(struct world *world)

@@ -176,7 +176,11 @@ struct world {
 void world_init(struct world *world, u64 seed);
 void world_deinit(struct world *world);
 /* The calling thread's world, or NULL. */
-struct world *world_current(void);
+extern _Thread_local struct world *current_world __attribute__((tls_model("initial-exec")));
+static inline struct world *world_current(void)
+{
+    return current_world;
+}
 /* Makes this world the calling thread's; a thread may hold several and go from one to another,
  * outside of steps. */
 void world_enter(struct world *world);
