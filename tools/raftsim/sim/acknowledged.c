@@ -5,6 +5,7 @@
 
 #include "common/crc32c.h"
 #include "server/kv/kv.h"
+#include "server/rules/lineage.h"
 #include "tools/raftsim/sim/checks_see.h"
 
 static const char lost[] = "no acknowledged write is lost";
@@ -359,7 +360,8 @@ static void read_item(const struct sim_server *server, const struct model_item *
     buffer_clear(answer);
     size_t size = kv_command_size(&key, 1);
     kv_command_encode(&limits, KV_GET, &key, 1, buffer_reserve(command, size));
-    const struct machine_context context = {.level = KV_LEVEL_LIVES};
+    const struct raft *raft = &server->server->raft;
+    const struct machine_context context = {.level = lineage_at(raft, raft->last_applied)->feature};
     machine->ops->read(machine, &context, command->data, size, answer);
 }
 

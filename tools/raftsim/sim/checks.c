@@ -419,8 +419,13 @@ void checks_ran(struct cluster *cluster, struct sim_server *server)
         checks_begins_to_lead(cluster, judged);
     }
     look_at_commit(cluster, server, judged);
-    if (judged->configuration_index != raft->configuration.index)
+    if (judged->configuration_index != raft->configuration.index) {
         checks_faults_changed(cluster); /* others may be needed to elect a leader */
+        /* A forced change can take the leader's quorum away; it notices at its next check. */
+        judged->excused_until_ns =
+            u64_max(judged->excused_until_ns,
+                    cluster->world.now_ns + cluster->config.election_timeout.max_ns);
+    }
     judged->configuration_index = raft->configuration.index;
     if (!cluster->failed)
         leader_holds_what_is_acknowledged(cluster, server, judged);

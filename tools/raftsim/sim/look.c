@@ -5,6 +5,7 @@
 #include "common/crc32c.h"
 #include "common/value.h"
 #include "server/kv/kv.h"
+#include "server/rules/lineage.h"
 #include "server/rules/trust.h"
 #include "tools/lib/history/linearizability.h"
 #include "tools/raftsim/sim/inside.h"
@@ -237,7 +238,8 @@ static void ask_machine(struct cluster *cluster, server_id server, enum kv_comma
     u8 *command = sim_alloc(size);
     kv_command_encode(&limits, read, argument, 1, command);
     struct process *before = process_enter(&cluster->world, s->process);
-    const struct machine_context context = {.level = KV_LEVEL_LIVES};
+    const struct raft *raft = &s->server->raft;
+    const struct machine_context context = {.level = lineage_at(raft, raft->last_applied)->feature};
     s->server->machine->ops->read(s->server->machine, &context, command, size, answer);
     sim_free(command);
     (void)process_enter(&cluster->world, before);
