@@ -1,6 +1,9 @@
-/* kv_quota.c - see kv_quota.h. */
-#include "server/kv/kv_quota.h"
-
+/* kv_quota.c - enforces the replicated memory and disk quotas (common/quota.h).
+ *
+ * An entry is checked once, before its first write, so it is applied whole or not at all. The state
+ * can therefore exceed a quota by what one entry adds.
+ *
+ * Thread: the state machine's. */
 #include "server/kv/kv_execute.h"
 
 /* What the operator has chosen, or MAXMEMORY_AUTO. */

@@ -26,7 +26,6 @@
 #include "server/kv/kv_dues.h"
 #include "server/kv/kv_history.h"
 #include "server/kv/kv_item.h"
-#include "server/kv/kv_quota.h"
 #include "server/kv/kv_sessions.h"
 #include "server/kv/kv_table.h"
 #include "server/kv/kv_users.h"
@@ -102,6 +101,16 @@ struct kv_restoring {
     u64 count; /* what its head says */
     u64 digest_sum;
     struct buffer pending; /* of a record (or the head) that came in part */
+};
+
+/* Logical bytes per key, on top of its name and value. A change needs a feature level. */
+enum { KV_KEY_OVERHEAD = 80 };
+
+struct kv_quota {
+    struct quota logged;        /* by the leader */
+    u64 maxmemory;              /* set by RAFT.MAXMEMORY; takes precedence unless MAXMEMORY_AUTO */
+    u64 used_bytes;             /* of all keys; recomputed when a snapshot is loaded */
+    struct kv_quota_view *view; /* borrowed; may be NULL */
 };
 
 struct kv {
@@ -213,6 +222,19 @@ u64 kv_last_removal(const struct kv *kv, const struct kv_argument *key);
 /* Calls `each` for all keys of a table. The key is borrowed during the call. */
 void kv_table_visit(const struct kv *kv, u32 table,
                     void (*each)(void *context, const struct kv_argument *key), void *context);
+
+/* ---- quotas ---- */
+
+/* The error for a write that can enlarge the state, or NULL if no quota is exceeded. */
+const char *kv_quota_error(const struct kv_quota *quota);
+
+struct quota_usage kv_quota_usage(const struct kv_quota *quota);
+
+/* Updates the view. */
+void kv_quota_publish(const struct kv_quota *quota);
+
+/* The contribution to the state's digest; 0 until a quota is set. */
+u64 kv_quota_digest(const struct kv_quota *quota);
 
 /* ---- garbage ---- */
 

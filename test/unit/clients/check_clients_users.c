@@ -182,6 +182,30 @@ static void rig_knows_owners(struct rig *rig)
     clients_follow_members(rig->clients, &configuration);
 }
 
+#define NEEDS_UPGRADE(name)                                                                 \
+    "-" KV_LEVEL_ERROR ": '" name "' needs feature level 7 and the cluster is at level 6; " \
+    "upgrade every server to this release\r\n"
+
+START_TEST(level__newer_commands_are_refused_before_the_log)
+{
+    struct rig *rig = rig_create_usual();
+    struct configuration configuration = rig->configuration;
+    configuration.index = 1;
+    configuration.feature = KV_LEVEL_OWNERS;
+    clients_follow_members(rig->clients, &configuration);
+    int fd = dial(rig);
+    ask(fd, "SET k v SESSION 1\r\n", NEEDS_UPGRADE("set"));
+    ask(fd, "RAFT.DO 1 1 SET k v SESSION 1\r\n", NEEDS_UPGRADE("raft.do"));
+    ask(fd, "CONFIG SET maxmemory 1gb\r\n", NEEDS_UPGRADE("config set maxmemory"));
+    ask(fd, "MULTI\r\n", "+OK\r\n");
+    ask(fd, "SET k v\r\n", "+QUEUED\r\n");
+    ask(fd, "SET k v SESSION 1\r\n", NEEDS_UPGRADE("set"));
+    ask(fd, "EXEC\r\n", "-EXECABORT Transaction discarded because of previous errors.\r\n");
+    close(fd);
+    rig_destroy(rig);
+}
+END_TEST
+
 /* What has been done in it, and what is bound to it, is its owner's. */
 START_TEST(users__have_their_own_sessions)
 {
@@ -343,6 +367,7 @@ START_TEST(access__which_addresses_are_this_machine)
 END_TEST
 
 UNIT_MAIN("clients_users", users__rights_and_keys, users__have_their_own_sessions,
+          level__newer_commands_are_refused_before_the_log,
           users__sessions_are_for_who_may_touch_all_keys_at_first, users__transactions,
           users__connections_follow_changes, users__passwords_are_not_shown,
           users__default_may_get_a_password, password__nothing_goes_without_it,

@@ -16,6 +16,7 @@ static const struct {
      "§8: clients send their requests to the leader"},
     {"BUSY", true, NOT_DONE ": a limit was reached (docs/guarantees.md); retry after a short wait",
      ""},
+    {"OOM", false, NOT_DONE ": the data exceeds maxmemory; delete keys or raise it", ""},
     {"NOSPACE", true, NOT_DONE ": the leader's disk, or those of a majority, are full",
      "§5.3: an entry needs room on a majority"},
     {"TIMEOUT", true,
