@@ -504,6 +504,7 @@ lint-structure: all
 	tools/raftcompare --check
 	tools/raftlab check
 	test/lint-rooms
+	test/lint-cycles $(B)
 	test/lint-states
 	test/lint-names
 	test/lint-sizes

@@ -501,3 +501,17 @@ void checks_time(struct cluster *cluster)
     progress(cluster);
     healthy_tick(cluster);
 }
+
+void members_look(struct cluster *cluster, const struct sim_server *server)
+{
+    const struct raft *raft = &server->server->raft;
+    struct sim_members *members = &cluster->members;
+    const struct configuration *committed = lineage_at(raft, raft->commit_index);
+    if (committed->index <= members->index || committed->count == 0)
+        return;
+    members->index = committed->index;
+    members->all = members_set(committed, ~(member_set)0);
+    members->voters = members_set(committed, committed->voters);
+    members->leaving = members_set(committed, committed->voters_old);
+    checks_faults_changed(cluster);
+}

@@ -279,3 +279,11 @@ void flight_take_answer(struct flight *flight, const u8 *data, size_t size)
         ASSERT(!"an answer of a kind that these commands do not have");
     }
 }
+
+const char *load_key(u64 number, char *text)
+{
+    /* Keys of numbers and of texts: INCR on a text is an error, and tells little. */
+    text[0] = number % 4 == 0 ? 'n' : 'k';
+    text[1 + value_format_number((i64)number, (u8 *)text + 1)] = '\0';
+    return text;
+}

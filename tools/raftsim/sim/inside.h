@@ -385,11 +385,30 @@ static inline struct link *cluster_link(const struct cluster *cluster, server_id
 
 /* Keeps sim_alloc'ed memory until the cluster is destroyed. */
 void cluster_keep(struct cluster *cluster, void *memory);
+
+/* ---- options.c ---- */
+
+/* The options that servers start with. */
+enum error_code options_of(const struct cluster_config *config, struct server_options *options,
+                           struct error *error);
 /* Changes one setting, including the timers. Errors: ERROR_CONFIG. */
 enum error_code options_change(struct server_options *options, const char *key, const char *value,
                                struct error *error);
 /* Copies the settings that can change at run time. */
 void options_reload(struct server_options *options, const struct server_options *from);
+
+/* ---- conditions.c ---- */
+
+/* Whether its disk and clock are as they should be, and it lacks nothing. */
+bool sim_host_is_healthy(const struct sim_server *server);
+bool sim_server_is_healthy(const struct sim_server *server); /* and it is live */
+bool sim_server_is_live(const struct sim_server *server);
+/* Whether it lacks something until further notice. */
+bool shortages_last(const struct sim_server *server);
+/* Whether any link has a fault. */
+bool network_is_faulty(const struct cluster *cluster);
+/* When the round began that appended last; that is now, where nothing takes time. */
+u64 timed_round_ns(const struct sim_server *server);
 /* Draws from a range. */
 u64 range_draw(struct rng *rng, const struct cluster_range *range);
 
@@ -424,8 +443,6 @@ void network_drop_all(struct cluster *cluster);
 /* Ends the link's faults, except a stall and a hold. */
 void network_link_clear(struct link *link);
 void network_link_stall(struct link *link, bool stalled);
-/* Whether any link has a fault. */
-bool network_is_faulty(const struct cluster *cluster);
 /* The transport's send, for this server. */
 /* handshake.c: what `server` shows from now on, and whether it talks to `peer`. Who is blank is
  * told to join. */
@@ -447,10 +464,6 @@ void timed_deinit(struct cluster *cluster);
 const struct transport_ops *timed_transport(const struct cluster *cluster);
 /* What the processors of its machine have worked so far, altogether. */
 u64 timed_worked_ns(const struct cluster *cluster, server_id server);
-/* When the round began that appended last; that is now, where nothing takes time. */
-u64 timed_round_ns(const struct sim_server *server);
-/* The server's thread will have this mail in its next round. */
-void timed_mail(struct sim_server *server, const struct mail *mail);
 /* It sends a message; how much later that leaves. */
 u64 timed_send(struct sim_server *server);
 /* And for how long the way is occupied until it is on it. */
@@ -475,6 +488,9 @@ void room_take(struct link *link, u64 size);
 
 /* ---- servers.c ---- */
 
+/* A server, the context, was removed (server_world.removed): it answers its clients for a while, as
+ * raftd does, and is stopped then. */
+void members_removed(void *context);
 void servers_init(struct cluster *cluster);
 void servers_deinit(struct cluster *cluster);
 void server_boot(struct sim_server *server);
@@ -485,10 +501,6 @@ struct mail *sim_mail_begin(struct sim_server *server, enum mail_kind kind,
  * current what was. Returns false when it did not go in. */
 bool sim_mail_post(struct sim_server *server, struct mail *mail, server_id source,
                    struct process *before);
-/* Whether its disk and clock are as they should be, and it lacks nothing. */
-bool sim_host_is_healthy(const struct sim_server *server);
-bool sim_server_is_healthy(const struct sim_server *server); /* and it is live */
-bool sim_server_is_live(const struct sim_server *server);
 /* Notes what is known of it, for when it is dead. */
 void sim_server_remember(struct sim_server *server);
 
@@ -508,6 +520,8 @@ void admin_send_random(struct sim_server *server, struct rng *rng);
 
 /* ---- readers.c ---- */
 
+/* The server's thread will have this mail in its next round. */
+void timed_mail(struct sim_server *server, const struct mail *mail);
 /* Starts the reader threads, if the design has any. */
 void readers_start(struct sim_server *server);
 /* The name that raftd gives the thread that is running now, if it is one of them; else NULL. */
@@ -523,8 +537,6 @@ void faulty_disk_init(struct sim_server *server);
 
 /* ---- shortages.c ---- */
 
-/* Whether it lacks something until further notice. */
-bool shortages_last(const struct sim_server *server);
 /* There is enough of all again. */
 void shortages_end(struct sim_server *server);
 /* world.starved */
@@ -551,6 +563,8 @@ struct span client_body(const struct client_call *call, struct buffer *watched);
 
 /* ---- client_records.c ---- */
 
+/* The name of the load's key of this number, 1 and up, in `text` of LOAD_KEY_SIZE. Returns it. */
+const char *load_key(u64 number, char *text);
 /* A command leaves: what it is goes into the history. */
 void flight_record(struct flight *flight);
 /* Its answer has come: flight->incoming, if it is of a kind that has one. */
@@ -564,8 +578,6 @@ void client_answer_set_text(struct client_answer *answer, const void *data, size
 /* ---- load.c ---- */
 
 enum { LOAD_KEY_SIZE = 32 };
-/* The name of the load's key of this number, 1 and up, in `text` of LOAD_KEY_SIZE. Returns it. */
-const char *load_key(u64 number, char *text);
 /* Whether any load has pipelines. */
 bool load_is_pipelined(const struct cluster *cluster);
 
@@ -594,23 +606,37 @@ void frames_put(struct frame_list *list, struct frame *frame);
 struct frame *frames_take(struct frame_list *list);
 void frames_clear(struct frame_list *list);
 
+/* ---- checks.c ---- */
+
+/* A server knows more to be committed than before. */
+void members_look(struct cluster *cluster, const struct sim_server *server);
+
 /* ---- members.c ---- */
 
 void members_init(struct cluster *cluster);
 /* The server IDs at these positions of the configuration. */
 cluster_set members_set(const struct configuration *configuration, member_set members);
-/* A server knows more to be committed than before. */
-void members_look(struct cluster *cluster, const struct sim_server *server);
 /* Number of voters that no planned change removes or demotes. */
 u32 members_staying(const struct configuration *configuration);
 /* Whether these servers alone could elect a leader, whichever configuration counts. */
 bool members_could_lead(const struct cluster *cluster, cluster_set well);
 struct span members_order(struct cluster *cluster, const struct cluster_change *change);
-/* A server, the context, was removed (server_world.removed): it answers its clients for a while, as
- * raftd does, and is stopped then. */
-void members_removed(void *context);
 
 /* Of the directory that a server has at first, or of a later one. */
 u64 sim_directory_id(struct cluster *cluster, server_id id, u64 disks);
+
+/* ---- iterating over links ---- */
+
+static inline cluster_set everybody(const struct cluster *cluster)
+{
+    return (cluster_set_of(cluster->count) << 1) - 2;
+}
+
+/* Calls `each` for every link from a server of `from` to another of `to`. */
+#define FOR_LINKS(cluster, link, from_set, to_set)                                   \
+    for (u32 at_ = 0; at_ < ((cluster)->count + 1) * ((cluster)->count + 1); at_++)  \
+        for (struct link *link = &(cluster)->links[at_]; link != NULL; link = NULL)  \
+            if (link->from != link->to && cluster_set_has((from_set), link->from) && \
+                cluster_set_has((to_set), link->to))
 
 #endif

@@ -15,14 +15,6 @@ static server_id load_target(struct cluster *cluster)
     return cluster_pick(&cluster->load_rng, cluster_members_now(cluster));
 }
 
-const char *load_key(u64 number, char *text)
-{
-    /* Keys of numbers and of texts: INCR on a text is an error, and tells little. */
-    text[0] = number % 4 == 0 ? 'n' : 'k';
-    text[1 + value_format_number((i64)number, (u8 *)text + 1)] = '\0';
-    return text;
-}
-
 /* Writes "LOAD.NUMBER". */
 static void load_value(const struct load *load, u64 number, char *text)
 {

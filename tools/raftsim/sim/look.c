@@ -7,7 +7,6 @@
 #include "server/kv/kv.h"
 #include "server/rules/lineage.h"
 #include "server/rules/trust.h"
-#include "tools/lib/history/linearizability.h"
 #include "tools/raftsim/sim/inside.h"
 
 #define U64 "%" PRIu64
@@ -365,42 +364,4 @@ bool cluster_agrees(struct cluster *cluster, struct buffer *why)
         }
     }
     return true;
-}
-
-/* Returns the violated property, or NULL. The oracle always reaches a verdict. The search sees only
- * what clients saw; it can refute that verdict, and explains a failure in terms of values. */
-static const char *check_history(struct cluster *cluster, struct buffer *why)
-{
-    const struct linearizability_limits limits = {.steps_max = 20000 + 4 * cluster->history.count,
-                                                  .joined_steps_max = 20000};
-    const char *violated = oracle_verify(&cluster->checks.oracle, why);
-    struct linearizability_result result;
-    linearizability_check(&cluster->history, &limits, &result);
-    if (result.verdict == NOT_LINEARIZABLE) {
-        violated = "linearizability";
-        buffer_append(why, result.text.data, result.text.size);
-    }
-    linearizability_result_deinit(&result);
-    return violated;
-}
-
-bool cluster_is_linearizable(struct cluster *cluster, struct buffer *why)
-{
-    return check_history(cluster, why) == NULL;
-}
-
-void cluster_finish(struct cluster *cluster)
-{
-    if (cluster->failed || cluster->finished)
-        return;
-    cluster->finished = true;
-    world_enter(&cluster->world);
-    struct buffer why;
-    buffer_init(&why);
-    const char *violated = check_history(cluster, &why);
-    if (violated != NULL)
-        cluster_fail(cluster, violated, 0, "the clients' history has no order:\n%.*s",
-                     (int)why.size, (const char *)why.data);
-    buffer_deinit(&why);
-    acknowledged_finish(cluster);
 }

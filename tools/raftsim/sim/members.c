@@ -23,20 +23,6 @@ cluster_set members_set(const struct configuration *configuration, member_set me
     return set;
 }
 
-void members_look(struct cluster *cluster, const struct sim_server *server)
-{
-    const struct raft *raft = &server->server->raft;
-    struct sim_members *members = &cluster->members;
-    const struct configuration *committed = lineage_at(raft, raft->commit_index);
-    if (committed->index <= members->index || committed->count == 0)
-        return;
-    members->index = committed->index;
-    members->all = members_set(committed, ~(member_set)0);
-    members->voters = members_set(committed, committed->voters);
-    members->leaving = members_set(committed, committed->voters_old);
-    checks_faults_changed(cluster);
-}
-
 cluster_set cluster_members_now(const struct cluster *cluster)
 {
     return cluster->members.all;
@@ -119,35 +105,11 @@ bool members_could_lead(const struct cluster *cluster, cluster_set well)
     return true;
 }
 
-/* ---- who was removed ---- */
-
-static void stop(void *object, u64 incarnation)
-{
-    const struct sim_server *server = object;
-    if (server->incarnation == incarnation && server->process != NULL)
-        cluster_stop(server->cluster, server->id);
-}
-
-void members_removed(void *context)
-{
-    struct sim_server *server = context;
-    struct cluster *cluster = server->cluster;
-    u64 timeout_ns = cluster->config.election_timeout.max_ns;
-    u64 while_ns = timeout_ns + world_stream(&cluster->world, "removed", server->id) % timeout_ns;
-    world_at(&cluster->world, cluster->world.now_ns + while_ns, stop, server, server->incarnation);
-}
-
 /* ---- orders ---- */
 
 u64 sim_directory_id(struct cluster *cluster, server_id id, u64 disks)
 {
     return world_stream(&cluster->world, "directory", id * 1000 + disks);
-}
-
-void cluster_start_spare(struct cluster *cluster, server_id id)
-{
-    if (cluster->servers[id].state == PROCESS_OFF)
-        cluster_restart(cluster, id);
 }
 
 struct span members_order(struct cluster *cluster, const struct cluster_change *change)

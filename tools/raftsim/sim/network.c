@@ -339,18 +339,6 @@ bool network_send(struct transport *transport, struct message *message)
 
 /* ---- faults ---- */
 
-/* Calls `each` for every link from a server of `from` to another of `to`. */
-#define FOR_LINKS(cluster, link, from_set, to_set)                                   \
-    for (u32 at_ = 0; at_ < ((cluster)->count + 1) * ((cluster)->count + 1); at_++)  \
-        for (struct link *link = &(cluster)->links[at_]; link != NULL; link = NULL)  \
-            if (link->from != link->to && cluster_set_has((from_set), link->from) && \
-                cluster_set_has((to_set), link->to))
-
-static cluster_set everybody(const struct cluster *cluster)
-{
-    return (cluster_set_of(cluster->count) << 1) - 2;
-}
-
 void cluster_cut(struct cluster *cluster, cluster_set from, cluster_set to)
 {
     FOR_LINKS(cluster, link, from, to)
@@ -552,20 +540,6 @@ void network_drop_all(struct cluster *cluster)
         frames_clear(&link->held);
         link->epoch++;
     }
-}
-
-bool network_is_faulty(const struct cluster *cluster)
-{
-    const struct cluster_range *usual = &cluster->config.latency;
-    cluster_set all = everybody(cluster);
-    FOR_LINKS(cluster, link, all, all)
-    {
-        if (link->cut || link->stalled || link->loss_ppm != 0 || link->duplicate_ppm != 0 ||
-            link->reorder_ppm != 0 || link->corrupt_ppm != 0 || link->full_ppm != 0 ||
-            link->held_kinds != 0 || link->latency.max_ns > usual->max_ns)
-            return true;
-    }
-    return false;
 }
 
 cluster_kinds cluster_kinds_parse(const char *word)

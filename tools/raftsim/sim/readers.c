@@ -121,3 +121,20 @@ void readers_forget(struct sim_server *server)
     for (server_id source = 0; source <= server->cluster->count; source++)
         server->readers[source] = (struct reader){0};
 }
+
+void timed_mail(struct sim_server *server, const struct mail *mail)
+{
+    struct timed *timed = &server->timed;
+    if (timed->on == NULL)
+        return;
+    if (mail->kind == MAIL_COMMANDS) {
+        for (const struct command *each = mail->as.commands.first; each != NULL;
+             each = each->next) {
+            timed->commands++;
+            timed->bytes += each->body.size;
+        }
+    } else if (mail->kind == MAIL_APPEND_ENTRIES) {
+        timed->commands += mail->as.message.as.append_request.count;
+        timed->bytes += message_payload_size(&mail->as.message);
+    }
+}

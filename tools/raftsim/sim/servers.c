@@ -544,26 +544,6 @@ bool cluster_elect(struct cluster *cluster, server_id id)
 
 /* ---- all of them ---- */
 
-bool sim_server_is_live(const struct sim_server *server)
-{
-    return server->server != NULL && server->state == PROCESS_RUNNING;
-}
-
-bool sim_server_is_healthy(const struct sim_server *server)
-{
-    return sim_server_is_live(server) && sim_host_is_healthy(server);
-}
-
-bool sim_host_is_healthy(const struct sim_server *server)
-{
-    const struct disk *disk = &server->disk;
-    u32 rate = server->clock.rate_ppm;
-    return !disk->sync_fails && !disk->write_fails && !disk->full && !disk->stalled &&
-           disk->slow_ns == 0 && disk->read_ns == 0 && disk->mib_ns == 0 && rate >= 900000 &&
-           rate <= 1100000 && !shortages_last(server) &&
-           !cluster_set_has(server->cluster->constrained, server->id);
-}
-
 /* In a mixed cluster the servers take the designs in turn. */
 static enum cluster_design design_of(const struct cluster *cluster, server_id id)
 {
@@ -608,4 +588,26 @@ void servers_deinit(struct cluster *cluster)
         disk_copy_destroy(server->own_disk);
         disk_deinit(&server->disk);
     }
+}
+
+static void stop(void *object, u64 incarnation)
+{
+    const struct sim_server *server = object;
+    if (server->incarnation == incarnation && server->process != NULL)
+        cluster_stop(server->cluster, server->id);
+}
+
+void members_removed(void *context)
+{
+    struct sim_server *server = context;
+    struct cluster *cluster = server->cluster;
+    u64 timeout_ns = cluster->config.election_timeout.max_ns;
+    u64 while_ns = timeout_ns + world_stream(&cluster->world, "removed", server->id) % timeout_ns;
+    world_at(&cluster->world, cluster->world.now_ns + while_ns, stop, server, server->incarnation);
+}
+
+void cluster_start_spare(struct cluster *cluster, server_id id)
+{
+    if (cluster->servers[id].state == PROCESS_OFF)
+        cluster_restart(cluster, id);
 }

@@ -31,15 +31,6 @@ bool cluster_is_exhausted(const struct cluster *cluster, server_id id,
     return cluster->servers[id].shortages[resource_of(resource)].came;
 }
 
-bool shortages_last(const struct sim_server *server)
-{
-    for (u32 i = 0; i < RESOURCE_COUNT; i++) {
-        if (server->shortages[i].lasts)
-            return true;
-    }
-    return false;
-}
-
 void shortages_end(struct sim_server *server)
 {
     for (u32 i = 0; i < RESOURCE_COUNT; i++) {

@@ -74,28 +74,6 @@ static void transport_busy(struct transport *transport, bool begins)
     timed->round_ns = now_ns; /* only now: what was appended before is of the round before */
 }
 
-u64 timed_round_ns(const struct sim_server *server)
-{
-    return server->timed.on != NULL ? server->timed.round_ns : server->cluster->world.now_ns;
-}
-
-void timed_mail(struct sim_server *server, const struct mail *mail)
-{
-    struct timed *timed = &server->timed;
-    if (timed->on == NULL)
-        return;
-    if (mail->kind == MAIL_COMMANDS) {
-        for (const struct command *each = mail->as.commands.first; each != NULL;
-             each = each->next) {
-            timed->commands++;
-            timed->bytes += each->body.size;
-        }
-    } else if (mail->kind == MAIL_APPEND_ENTRIES) {
-        timed->commands += mail->as.message.as.append_request.count;
-        timed->bytes += message_payload_size(&mail->as.message);
-    }
-}
-
 u64 timed_send(struct sim_server *server)
 {
     if (server->timed.on == NULL || server->cluster->world.running == NULL)
