@@ -119,6 +119,8 @@ class StartLine(Case):
                 except redis.RedisError as error:
                     return str(error).endswith(" 127.0.0.1:%d" % cluster.wait_for_leader().port)
         wait_until("-MOVED names the leader's new address", redirected)
+        code, text = run(RAFTCTL, "-c", cluster.config, "member", "move", "1")
+        self.assertEqual((code, "0.0.0.0" in text), (0, False), text)
 
     def test_remove_the_server_that_is_asked(self):
         leader = self.cluster().start().wait_for_leader()

@@ -4,6 +4,7 @@
  * the peers' before the clients', and a word is an option. */
 #include <strings.h>
 
+#include "common/address.h"
 #include "common/text.h"
 #include "server/clients/commands.h"
 #include "server/rules/membership.h"
@@ -104,6 +105,8 @@ static void change_members(struct call *call, const struct member_word *word)
         reply_error(&call->reply, "ERR RAFT.MEMBER REPLACE: no server takes its own place");
         return;
     }
+    address_replace_wildcard(order.peer_address, ADDRESS_SIZE, "");
+    address_replace_wildcard(order.client_address, ADDRESS_SIZE, order.peer_address);
     call->body = command_member_body(&order);
     call->outcome = CALL_TRANSFER;
 }
