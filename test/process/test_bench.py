@@ -260,6 +260,14 @@ class Raftbench(Case):
             self.assertIn("| %s | 1 | %.1f |" % (design, times[0]), text)
         self.assertEqual(os.listdir(self.directory), ["found.json"])  # servers' files are gone
 
+    def test_options_of_the_first_release(self):
+        for design in (["--design", "step"], ["--", "--design", "step"]):
+            code, text = run(os.path.join(TOP, "tools", "raftbench"), "--build", BUILD, "--directory", self.directory,
+                             "--only", "kills", "--kills", "1", "--runs", "1", "--divide", "10", *design)
+            self.assertEqual(code, 0, text)
+            self.assertIn("| step | 1 |", text)
+            self.assertNotIn("per-state", text)
+
 
 class Table(Case):
     @unittest.skipIf(shutil.which("redis-server") is None, "redis-server is not installed")
