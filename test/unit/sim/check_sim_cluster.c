@@ -343,7 +343,36 @@ START_TEST(cluster_may_stray__not_while_a_directory_is_blank)
 }
 END_TEST
 
-UNIT_MAIN("sim_cluster", chaos_run__twice_in_one_process_is_the_same_run,
+START_TEST(founded_auto__survives_a_crash_at_every_write)
+{
+    static const enum cluster_design designs[] = {CLUSTER_PER_STATE, CLUSTER_DISPATCH,
+                                                  CLUSTER_STEP};
+    for (u32 i = 0; i < 3 * 14; i++) {
+        struct cluster_config config;
+        struct error error = {0};
+        cluster_config_init(&config);
+        config.servers = 3;
+        config.design = designs[i % 3];
+        config.founding = CLUSTER_FOUNDED_AUTO;
+        ck_assert_int_eq(cluster_create(&config, &cluster, &error), ERROR_NONE);
+        cluster_isolate(cluster, cluster_set_of(3));
+        cluster_run(cluster, 200 * NS_PER_MS);
+        cluster_crash_at_write(cluster, 1, 1 + i / 3);
+        cluster_heal(cluster);
+        cluster_run(cluster, NS_PER_S);
+        ck_assert_int_eq(cluster_process(cluster, 1), PROCESS_DEAD);
+        ck_assert(!cluster_is_founded(cluster));
+        cluster_restart(cluster, 1);
+        cluster_run(cluster, 2 * NS_PER_S);
+        ck_assert(cluster_is_founded(cluster));
+        cluster_finish(cluster);
+        end();
+    }
+}
+END_TEST
+
+UNIT_MAIN("sim_cluster", founded_auto__survives_a_crash_at_every_write,
+          chaos_run__twice_in_one_process_is_the_same_run,
           chaos_run__in_another_process_is_the_same_run, chaos_run__other_seeds_are_other_runs,
           client__each_kind_of_answer, cluster_crash_at_write__every_write_and_sync,
           cluster_hold__delivers_to_a_later_life, cluster_kill__is_heard_and_a_crash_is_not,

@@ -147,6 +147,8 @@ static void prepare(const struct chaos_options *options, struct cluster_config *
     config->founding = options->seed % 3 == 0   ? CLUSTER_FOUNDED_NOW
                        : options->seed % 3 == 1 ? CLUSTER_FOUNDED_BEFORE
                                                 : CLUSTER_FOUNDED;
+    if (options->seed % 9 == 6 && options->servers > 1)
+        config->founding = CLUSTER_FOUNDED_AUTO;
     const struct chaos_scope scope = {.members = rng_chance(&rng, 2, 5),
                                       .upgrade = config->feature != 0,
                                       .settings = true,

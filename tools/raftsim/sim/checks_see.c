@@ -390,6 +390,7 @@ void checks_init(struct cluster *cluster)
         const struct cluster_initial *initial = &cluster->config.initial[id];
         /* What a disk is made with is on it before anybody runs: entry 1 at least, unless blank. */
         bool blank = id > cluster->config.servers ||
+                     cluster->config.founding == CLUSTER_FOUNDED_AUTO ||
                      (cluster->config.founding == CLUSTER_FOUNDED_NOW && id != 1);
         judged->last_index = judged->durable_index = blank ? 0 : u64_max(1, initial->log_count);
         judged->terms = sim_grow(NULL, &judged->term_capacity, u64_max(1, judged->last_index),

@@ -91,6 +91,7 @@ enum cluster_founding {
     CLUSTER_FOUNDED,        /* the cluster stands: each holds entry 1, which names all of them */
     CLUSTER_FOUNDED_NOW,    /* server 1 founds it, and all others are blank */
     CLUSTER_FOUNDED_BEFORE, /* as CLUSTER_FOUNDED, by a program that knew of no incarnations */
+    CLUSTER_FOUNDED_AUTO,   /* all are blank and may bootstrap, as with raftd --auto-init */
 };
 
 struct cluster_config {

@@ -173,6 +173,7 @@ struct sim_server {
     struct transport transport;
     struct identity shown;                    /* in its handshakes */
     struct configuration shown_configuration; /* that it judges those of others by */
+    struct configuration initial_members;
     struct command_sink sink;
     struct command_sink hand_over_sink; /* of the order to hand leadership over before it stops */
     struct witness witness;             /* of what its machines are given */

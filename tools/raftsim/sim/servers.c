@@ -142,7 +142,9 @@ static enum error_code init_disk(struct sim_server *server, struct error *error)
     if (server->stray)
         return make_stray(server, &options, &identity, &configuration, error);
     found(cluster, &configuration);
-    bool blank = server->disks > 0 || server->id > cluster->config.servers ||
+    identity.origin.automatic = cluster->config.founding == CLUSTER_FOUNDED_AUTO;
+    bool blank = identity.origin.automatic || server->disks > 0 ||
+                 server->id > cluster->config.servers ||
                  (cluster->config.founding == CLUSTER_FOUNDED_NOW && server->id != 1);
     enum error_code code =
         storage_init(&server->disk.vfs, &options, &identity, blank ? NULL : &configuration, error);
@@ -203,6 +205,9 @@ static void run_server(struct sim_server *server)
                                  .removed = members_removed,
                                  .removed_context = server,
                                  .trace = cluster->config.trace != NULL ? &server->trace : NULL};
+    members_configuration((cluster_set_of(cluster->config.servers) << 1) - 2,
+                          &server->initial_members);
+    world.initial_members = &server->initial_members;
     admin_attach(server, &world);
     struct server *made = NULL;
     struct machine *machine = acknowledged_watch(server, guest_machine(server));

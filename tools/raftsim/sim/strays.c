@@ -12,7 +12,8 @@ void cluster_upgrade(struct cluster *cluster, server_id id)
 
 bool cluster_is_founded(const struct cluster *cluster)
 {
-    return cluster->config.founding != CLUSTER_FOUNDED_NOW ||
+    return cluster->config.founding == CLUSTER_FOUNDED ||
+           cluster->config.founding == CLUSTER_FOUNDED_BEFORE ||
            cluster->checks.committed_count > cluster->checks.base + 1;
 }
 
