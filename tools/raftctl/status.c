@@ -14,13 +14,13 @@
 #include "tools/lib/explain/json.h"
 
 enum {
-    AGAIN_MS = 20, /* pause between two rounds of --wait */
-    LOG_WIDTH = 21 /* of "first..last" */
+    AGAIN_MS = 20,   /* pause between two rounds of --wait */
+    INDEX_WIDTH = 10 /* at least; indexes have 16 digits after a restore */
 };
 
 /* ---- showing it ---- */
 
-static const char row_format[] = "%3s  %-*s  %-11s  %6s  %6s  %10s  %9s  %12s";
+static const char row_format[] = "%3s  %-*s  %-11s  %6s  %6s  %*s  %*s  %12s";
 
 /* What is wrong with a server that is who it should be. */
 static void print_troubles(const struct raftctl *raftctl, const struct verdict *verdict,
@@ -33,7 +33,7 @@ static void print_troubles(const struct raftctl *raftctl, const struct verdict *
 }
 
 static void print_row(const struct raftctl *raftctl, const struct verdict *verdict,
-                      const struct target *target, int width)
+                      const struct target *target, int width, int digits)
 {
     char id[24] = "?";
     char term[24] = "-";
@@ -57,7 +57,8 @@ static void print_row(const struct raftctl *raftctl, const struct verdict *verdi
         (void)snprintf(trails, sizeof(trails), "%" PRIu64, count);
         (void)reason_ms(ms, contact);
     }
-    printf(row_format, id, width, target->address, state, term, leader, commit, trails, contact);
+    printf(row_format, id, width, target->address, state, term, leader, digits, commit, digits - 1,
+           trails, contact);
     if (target_is_valid(target))
         print_troubles(raftctl, verdict, target);
     else
@@ -67,7 +68,7 @@ static void print_row(const struct raftctl *raftctl, const struct verdict *verdi
 
 /* ---- disks ---- */
 
-static const char disk_format[] = "%3s  %*s  %10s  %10s  %10s  %8s  %12s";
+static const char disk_format[] = "%3s  %*s  %*s  %10s  %10s  %8s  %12s";
 
 static const char *of_bytes(u64 bytes, char text[24])
 {
@@ -106,7 +107,7 @@ static void print_disk_news(const struct target *target)
                info_number(target, "raft_snapshot_incoming_bytes") * 100 / size);
 }
 
-static void print_disk(const struct target *target)
+static void print_disk(const struct target *target, int digits)
 {
     char id[24];
     char log[64];
@@ -127,7 +128,7 @@ static void print_disk(const struct target *target)
     if (info_number(target, "raft_snapshot_index") != 0)
         (void)snprintf(snapshot, sizeof(snapshot), "%" PRIu64,
                        info_number(target, "raft_snapshot_index"));
-    printf(disk_format, id, LOG_WIDTH, log, snapshot,
+    printf(disk_format, id, 2 * digits + 1, log, digits, snapshot,
            of_bytes(info_number(target, "raft_snapshot_bytes"), bytes),
            of_bytes(info_number(target, "raft_disk_bytes"), disk),
            of_us(info_number(target, "raft_sync_us_p99"), usual),
@@ -174,17 +175,21 @@ void status_print(const struct raftctl *raftctl, const struct verdict *verdict)
     int width = (int)strlen("address");
     for (u32 i = 0; i < raftctl->target_count; i++)
         width = (int)u64_max((u64)width, strlen(raftctl->targets[i].address));
-    printf(row_format, "id", width, "address", "state", "term", "leader", "commit", "trails by",
-           "last contact");
+    int digits = INDEX_WIDTH;
+    for (u32 i = 0; i < raftctl->target_count; i++)
+        digits = (int)u64_max((u64)digits,
+                              1 + (u64)snprintf(NULL, 0, "%" PRIu64, raftctl->targets[i].commit));
+    printf(row_format, "id", width, "address", "state", "term", "leader", digits, "commit",
+           digits - 1, "trails by", "last contact");
     printf("\n");
     for (u32 i = 0; i < raftctl->target_count; i++)
-        print_row(raftctl, verdict, &raftctl->targets[i], width);
+        print_row(raftctl, verdict, &raftctl->targets[i], width, digits);
     printf("\n");
-    printf(disk_format, "id", LOG_WIDTH, "log", "snapshot", "its size", "on disk", "sync p99",
-           "slowest sync");
+    printf(disk_format, "id", 2 * digits + 1, "log", digits, "snapshot", "its size", "on disk",
+           "sync p99", "slowest sync");
     printf("\n");
     for (u32 i = 0; i < raftctl->target_count; i++)
-        print_disk(&raftctl->targets[i]);
+        print_disk(&raftctl->targets[i], digits);
     if (verdict->clusters > 1)
         clusters_print(raftctl);
     print_verdict(raftctl, verdict);
