@@ -112,7 +112,8 @@ static void judge_leader(const struct server_status *status, const struct health
     }
     if (status->raft_blank)
         COMPLAIN(health, HEALTH_LEADER,
-                 "no leader: the directory is blank, and no cluster has called yet");
+                 "no leader: the directory is blank, and no cluster has called yet; a first start "
+                 "needs ALL configured servers running, with identical server lines");
     else if (reached * 2 <= voters)
         COMPLAIN(health, HEALTH_LEADER,
                  "no leader, and no quorum: of %" PRIu32 " voters %" PRIu32
