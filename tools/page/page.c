@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <string.h>
+#include <sys/stat.h>
 
 /* The linker makes these of timeline.html. */
 extern const char _binary_tools_page_timeline_html_start[];
@@ -49,15 +50,29 @@ enum error_code page_open(const char *path, FILE **page, struct error *error)
     return ERROR_NONE;
 }
 
+/* Browsers cannot hold a longer string. */
+enum { TRACE_MIB_MAX = 512 };
+
+static enum error_code too_large(const char *path, struct error *error)
+{
+    return error_set(error, ERROR_FORMAT,
+                     "%s is larger than %d MiB, the limit for a page; use a part of the trace",
+                     path, TRACE_MIB_MAX);
+}
+
 enum error_code page_add(FILE *page, const char *path, struct error *error)
 {
+    u64 left = TRACE_MIB_MAX * MIB;
+    struct stat status;
+    if (stat(path, &status) == 0 && (u64)status.st_size > left)
+        return too_large(path, error);
     FILE *trace = fopen(path, "re");
     if (trace == NULL)
         return error_set_errno(error, errno == ENOENT ? ERROR_MISSING : ERROR_IO, errno, "open %s",
                                path);
     int byte;
     int before = '\n';
-    while ((byte = getc(trace)) != EOF) {
+    while ((byte = getc(trace)) != EOF && left-- > 0) {
         (void)putc(byte, page);
         before = byte;
     }
@@ -66,6 +81,8 @@ enum error_code page_add(FILE *page, const char *path, struct error *error)
     bool read = ferror(trace) == 0;
     int why = errno;
     (void)fclose(trace);
+    if (byte != EOF)
+        return too_large(path, error);
     return read ? ERROR_NONE : error_set_errno(error, ERROR_IO, why, "read %s", path);
 }
 

@@ -172,7 +172,8 @@ static enum error_code file_read(struct run *run, struct error *error)
     const char *name = run->options->file;
     bool standard = strcmp(name, "-") == 0;
     FILE *file = standard ? stdin : fopen(name, "r");
-    struct history_reader reader = {.go_on = reader_goes_on, .context = run};
+    struct history_reader reader = {
+        .go_on = reader_goes_on, .context = run, .memory_max = memory_max(run)};
     if (file == NULL)
         return error_set_errno(error, errno == ENOENT ? ERROR_MISSING : ERROR_IO, errno, "%s",
                                name);
@@ -236,6 +237,11 @@ static int history_judge(struct run *run)
 static int run_end(struct run *run, const struct error *error)
 {
     progress_end(run);
+    if (error->code == ERROR_BUSY && history_memory(&run->history) < memory_max(run)) {
+        printf("gave up at the limit of memory (--max-memory %" PRIu64 "): %s\n",
+               run->options->memory_mib_max, error->text);
+        return EXIT_GAVE_UP;
+    }
     if (error->code == ERROR_BUSY) {
         printf("gave up at the limit of memory: %zu operations alone need more than %" PRIu64
                " MiB\n",

@@ -6,6 +6,7 @@
 #include <openssl/evp.h>
 
 #include "common/memory.h"
+#include "tools/lib/json_limit.h"
 
 /* BYTES have their length before them; the REST runs to the end of the payload. */
 enum field_kind { U32, U64, FLAG, BYTES, REST };
@@ -86,10 +87,9 @@ static enum error_code parse_line(struct buffer *line, u8 *type, struct error *e
 {
     if (line->size > PIPE_FRAME_BYTES_MAX)
         return error_set(error, ERROR_FORMAT, "the line is longer than 256 MiB");
-    json_error_t why;
-    json_t *object = json_loadb((const char *)line->data, line->size, 0, &why);
+    json_t *object = json_load_line((const char *)line->data, line->size, 0, error);
     if (object == NULL)
-        return error_set(error, ERROR_FORMAT, "not JSON: column %d: %s", why.column, why.text);
+        return error_add(error, "not JSON");
     line->size = 0;
     enum error_code code = read_object(object, type, line, error);
     json_decref(object);

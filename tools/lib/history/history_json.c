@@ -8,6 +8,7 @@
 
 #include "common/bytes.h"
 #include "common/text_file.h"
+#include "tools/lib/json_limit.h"
 
 /* The line being read. Every helper returns false after it has set the error. */
 struct reader {
@@ -229,14 +230,13 @@ static bool read_operation(struct reader *reader, struct operation *operation)
 enum error_code history_json_parse(struct history *history, const char *data, size_t size, u32 line,
                                    struct error *error)
 {
-    json_error_t bad;
     if (size > HISTORY_LINE_MAX)
         return error_set(error, ERROR_FORMAT, "a line is longer than %d bytes", HISTORY_LINE_MAX);
     size_t bom = text_file_bom_size(data, size);
-    json_t *object = json_loadb(data + bom, size - bom,
-                                JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL | JSON_DECODE_ANY, &bad);
+    json_t *object = json_load_line(
+        data + bom, size - bom, JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL | JSON_DECODE_ANY, error);
     if (object == NULL)
-        return error_set(error, ERROR_FORMAT, "column %d: %s", bad.column, bad.text);
+        return error->code;
     struct operation operation = {.line = line};
     struct reader reader = {.history = history, .object = object, .error = error};
     enum error_code code = ERROR_NONE;
@@ -258,7 +258,7 @@ static bool is_blank(const char *line, size_t size)
 
 /* Reads a line, with its newline if it has one, or as much of it as is too long by a piece. Returns
  * false at the end. */
-static bool line_read(FILE *file, struct buffer *line)
+static bool line_read(FILE *file, size_t size_max, struct buffer *line)
 {
     enum { PIECE = 4096 };
     buffer_clear(line);
@@ -271,9 +271,19 @@ static bool line_read(FILE *file, struct buffer *line)
             return line->size > 0;
         const char *end = memrchr(to, '\0', PIECE);
         line->size += (size_t)(end - to);
-        if (line->size > HISTORY_LINE_MAX || (line->size > 0 && line->data[line->size - 1] == '\n'))
+        if (line->size > size_max || (line->size > 0 && line->data[line->size - 1] == '\n'))
             return true;
     }
+}
+
+/* The longest line that can be parsed in the remaining memory. */
+static size_t line_limit(const struct history *history, const struct history_reader *reader)
+{
+    enum { COPIES = 5 }; /* the line, two in the parser, the decoded text, the stored text */
+    if (reader == NULL || reader->memory_max == 0)
+        return HISTORY_LINE_MAX;
+    size_t left = reader->memory_max - u64_min(history_memory(history), reader->memory_max);
+    return u64_min(u64_max(left / COPIES, 64 * KIB), HISTORY_LINE_MAX);
 }
 
 enum error_code history_json_read(struct history *history, FILE *file, const char *name,
@@ -282,8 +292,16 @@ enum error_code history_json_read(struct history *history, FILE *file, const cha
     struct buffer line;
     enum error_code code = ERROR_NONE;
     buffer_init(&line);
-    for (u32 number = 1; code == ERROR_NONE && line_read(file, &line); number++) {
-        if (is_blank((const char *)line.data, line.size))
+    for (u32 number = 1; code == ERROR_NONE; number++) {
+        size_t limit = line_limit(history, reader);
+        if (!line_read(file, limit, &line))
+            break;
+        if (line.size > limit && limit < HISTORY_LINE_MAX) {
+            code = error_set(error, ERROR_BUSY, "%s:%" PRIu32 ": a line is longer than %zu bytes",
+                             name, number, limit);
+            break;
+        }
+        if (line.size <= limit && is_blank((const char *)line.data, line.size))
             continue;
         code = history_json_parse(history, (const char *)line.data, line.size, number, error);
         if (code == ERROR_NONE && reader != NULL && !reader->go_on(reader->context, history))

@@ -37,13 +37,14 @@ WARN_UNUSED enum error_code history_json_parse(struct history *history, const ch
 struct history_reader {
     bool (*go_on)(void *context, const struct history *history);
     void *context;
+    size_t memory_max; /* bytes for the history and the line being parsed; 0: no limit */
 };
 
 enum { HISTORY_LINE_MAX = 256 * 1024 * 1024 }; /* bytes: three of the largest values, escaped */
 
 /* Adds all operations of a file; empty lines are skipped. `reader` may be NULL. Errors:
  * ERROR_FORMAT, also for a line that is too long, with "name:line: " in front; ERROR_IO;
- * ERROR_BUSY: the reader ended it. */
+ * ERROR_BUSY: the reader ended it, or a line does not fit in its memory_max. */
 WARN_UNUSED enum error_code history_json_read(struct history *history, FILE *file, const char *name,
                                               const struct history_reader *reader,
                                               struct error *error);

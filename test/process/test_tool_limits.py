@@ -1,0 +1,40 @@
+"""Oversized input gets an error that names the limit, within bounded memory."""
+import os
+import pathlib
+import resource
+
+from cluster import BUILD, RAFTCTL, SLOW, Case, limited, run
+
+MIB = 1 << 20
+OPERATION = '{"c":1,"op":"put","k":"x","v":"%s","t0":0,"t1":1,"st":"ok"}'
+ARRAY = "[" + ",".join([OPERATION % 1] * 100000) + "]\n"
+
+
+def capped(tool, *words, text):
+    limits = {resource.RLIMIT_DATA: 48 * MIB} if SLOW == 1 else {}  # sanitizers map terabytes
+    return run(os.path.join(BUILD, tool), *words, input=text, prepare=limited(limits))
+
+
+class ToolLimits(Case):
+    def assert_result(self, result, code, message):
+        self.assertIn(message, result[1])
+        self.assertEqual(result[0], code)
+
+    def test_raftcheck_counts_the_current_line_against_max_memory(self):
+        result = capped("raftcheck", "--max-memory", "32", "-", text=OPERATION % ("x" * 30 * MIB))
+        self.assert_result(result, 2, "(--max-memory 32): standard input:1")
+
+    def test_raftcheck_refuses_a_history_in_one_array(self):
+        self.assert_result(capped("raftcheck", "-", text=ARRAY), 65, "more than 10000 JSON values")
+
+    def test_punctuation_in_strings_is_not_counted(self):
+        self.assert_result(capped("raftcheck", "-", text=OPERATION % ('\\",[{' * 20000)), 0, "linearizable")
+
+    def test_raftpipe_refuses_a_large_array(self):
+        self.assert_result(capped("raftpipe", "--json", text=ARRAY), 65, "more than 10000 JSON values")
+
+    def test_trace_page_refuses_a_large_file(self):
+        trace = pathlib.Path(self.directory, "trace")
+        trace.touch()
+        os.truncate(trace, 513 * MIB)
+        self.assert_result(run(RAFTCTL, "trace", "--html", trace.with_suffix(".html"), trace), 65, "larger than 512 MiB")
