@@ -269,6 +269,25 @@ const struct target *ask_for_leader(struct raftctl *raftctl)
     return ask_leader(raftctl);
 }
 
+void ask_follow_members(struct raftctl *raftctl, u32 named)
+{
+    const struct target *found = ask_for_leader(raftctl);
+    if (found == NULL)
+        return;
+    struct target leader = {.info = memory_copy_string(found->info)};
+    while (raftctl->target_count > named)
+        memory_free(raftctl->targets[--raftctl->target_count].info);
+    for (u32 i = 0; i < named; i++) {
+        struct target *target = &raftctl->targets[i];
+        char address[ADDRESS_SIZE];
+        member_address(&leader, target->id, address);
+        if (!target_is_valid(target) && address[0] != '\0') /* it may have moved */
+            memcpy(target->address, address, sizeof(address));
+    }
+    (void)add_members_of(raftctl, &leader);
+    memory_free(leader.info);
+}
+
 enum error_code ask_for_server(struct raftctl *raftctl, const struct target **chosen,
                                struct error *error)
 {

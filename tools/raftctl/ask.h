@@ -118,6 +118,9 @@ void ask_all(struct raftctl *raftctl);
 /* The same; and where -s named the targets, also the members that they name, who are targets from
  * then on. Blocks. */
 void ask_members(struct raftctl *raftctl);
+/* Replaces the targets after the first `named` with the leader's current members. Changes nothing
+ * while there is no leader. Blocks. */
+void ask_follow_members(struct raftctl *raftctl, u32 named);
 /* Frees the answers. */
 void targets_forget(struct raftctl *raftctl);
 

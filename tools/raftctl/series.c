@@ -4,7 +4,8 @@
  * file's checksum, as in `shop-20260131T120000Z-48211-9f3a01c7.snap`. So they sort by age, a file
  * that was damaged or renamed is found out, and nothing is fetched again that is there.
  *
- * Old ones go only when a new one is there whole. A file of another name is nobody's business. */
+ * Old backups are removed only after a new one is complete, and only those of its incarnation: a
+ * cluster that was bootstrapped again under the same name must not rotate out its predecessor. */
 #include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -25,6 +26,8 @@ enum { PATH_SIZE = 4096, STAMP_SIZE = 17 /* "20260131T120000Z" and a NUL */ };
 
 /* After a failure, if it would not be sooner anyway. */
 #define AGAIN_NS (60 * NS_PER_S)
+/* Between refreshes of the member list: every server may be replaced between two backups. */
+#define REFRESH_NS (5 * NS_PER_S)
 
 static const char suffix[] = ".snap";
 static const char part_prefix[] = "mailraft.new.";
@@ -181,28 +184,72 @@ static void find_newest(const char *directory, struct snapshot_info *newest)
     free_entries(entries, count);
 }
 
-/* Removes those of the same cluster that are older than the newest `keep`. */
+/* The highest index first: within one incarnation that is the true order, whatever the clock did.
+ */
+static int compare_indexes(const struct dirent **one, const struct dirent **other)
+{
+    struct named a;
+    struct named b;
+    if (!read_name((*one)->d_name, &a) || !read_name((*other)->d_name, &b) || a.index == b.index)
+        return compare(one, other);
+    return a.index < b.index ? 1 : -1;
+}
+
+struct backup_origin {
+    bool known; /* false: the file's header is unreadable */
+    char cluster_id[CLUSTER_ID_SIZE];
+    u64 incarnation;
+};
+
+static bool take_origin(void *context, const struct snapshot_head *head)
+{
+    struct backup_origin *origin = context;
+    origin->known = true;
+    origin->incarnation = head->configuration.incarnation;
+    memcpy(origin->cluster_id, head->cluster_id, sizeof(origin->cluster_id));
+    return false; /* stop reading */
+}
+
+static struct backup_origin origin_of(struct vfs *vfs, const char *name)
+{
+    struct backup_origin origin = {0};
+    const struct snapshot_taker taker = {.head = take_origin, .context = &origin};
+    struct snapshot_info info;
+    struct error ignored = {0};
+    (void)!snapshot_load_file(vfs, name, &taker, &info, &ignored);
+    return origin;
+}
+
+static bool same_origin(struct backup_origin a, struct backup_origin b)
+{
+    return a.known && b.known && a.incarnation == b.incarnation &&
+           strcmp(a.cluster_id, b.cluster_id) == 0;
+}
+
+/* Keeps `made` and the newest `keep` - 1 other backups of its incarnation. */
 static enum error_code remove_old(const char *directory, const char *made, u64 keep,
                                   struct error *error)
 {
+    const char *made_name = strrchr(made, '/') + 1;
     struct dirent **entries = NULL;
-    struct named newest;
-    struct named named;
-    enum error_code code = ERROR_NONE;
-    u64 seen = 0;
-    if (keep == 0 || !read_name(strrchr(made, '/') + 1, &newest))
+    struct vfs *vfs;
+    u64 seen = 1;
+    if (keep == 0)
+        return ERROR_NONE;
+    enum error_code code = vfs_posix_create(directory, &vfs, error);
+    if (code != ERROR_NONE)
         return code;
-    int count = scandir(directory, &entries, filter, compare);
-    for (int i = 0; i < count; i++) {
-        char path[PATH_SIZE];
-        if (!read_name(entries[i]->d_name, &named) ||
-            strcmp(named.cluster_id, newest.cluster_id) != 0 || ++seen <= keep)
+    struct backup_origin origin = origin_of(vfs, made_name);
+    int count = scandir(directory, &entries, filter, compare_indexes);
+    for (int i = 0; i < count && code == ERROR_NONE; i++) {
+        const char *name = entries[i]->d_name;
+        if (strcmp(name, made_name) == 0 || !same_origin(origin, origin_of(vfs, name)) ||
+            ++seen <= keep)
             continue;
-        (void)snprintf(path, sizeof(path), "%s/%s", directory, entries[i]->d_name);
-        if (unlink(path) != 0 && errno != ENOENT)
-            code = error_set_errno(error, ERROR_IO, errno, "%s", path);
+        code = error_forgive(error, vfs_remove(vfs, name, error), ERROR_MISSING);
     }
     free_entries(entries, count);
+    vfs_posix_destroy(vfs);
     return code;
 }
 
@@ -258,11 +305,14 @@ static enum error_code make_next(struct raftctl *raftctl, const char *directory,
     return code;
 }
 
-static void rest_until(u64 until_ns)
+static void rest_until(struct raftctl *raftctl, u32 named, u64 until_ns)
 {
-    u64 now_ns;
-    while ((now_ns = clock_monotonic_ns()) < until_ns) {
-        u64 left_ns = until_ns - now_ns;
+    for (;;) {
+        ask_follow_members(raftctl, named);
+        u64 now_ns = clock_monotonic_ns();
+        if (now_ns >= until_ns)
+            return;
+        u64 left_ns = u64_min(until_ns - now_ns, REFRESH_NS);
         struct timespec pause = {.tv_sec = (time_t)(left_ns / NS_PER_S),
                                  .tv_nsec = (long)(left_ns % NS_PER_S)};
         (void)nanosleep(&pause, NULL);
@@ -276,15 +326,16 @@ static enum error_code make_row(struct raftctl *raftctl, struct error *error)
     if (strlen(directory) > PATH_SIZE / 2)
         return error_set(error, ERROR_USAGE, "the directory's name is too long");
     remove_parts(directory);
+    u32 named = raftctl->target_count;
     u64 due_ns = clock_monotonic_ns();
     enum error_code code = make_next(raftctl, directory, error);
     while (code == ERROR_NONE && raftctl->every_ns != 0) {
         due_ns = u64_max(due_ns + raftctl->every_ns, clock_monotonic_ns());
-        rest_until(due_ns);
+        rest_until(raftctl, named, due_ns);
         while (make_next(raftctl, directory, error) != ERROR_NONE) {
             error_print("raftctl", error);
             error_clear(error);
-            rest_until(clock_monotonic_ns() + u64_min(AGAIN_NS, raftctl->every_ns));
+            rest_until(raftctl, named, clock_monotonic_ns() + u64_min(AGAIN_NS, raftctl->every_ns));
         }
     }
     return code;
