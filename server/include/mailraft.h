@@ -395,6 +395,7 @@ struct mailraft_health {
     bool ready; /* it runs, and no check fails */
     uint32_t check_count;
     struct mailraft_check checks[MAILRAFT_CHECKS_MAX];
+    bool voting; /* it is a voter whose vote counts, and has caught up since it started */
 };
 #define MAILRAFT_HEALTH                        \
     {                                          \

@@ -88,6 +88,7 @@ enum mailraft_result mailraft_health(struct mailraft *server, struct mailraft_he
         server_judge(server, &status, &judged);
         server_release(server);
         give(&judged, &found);
+        found.voting = (status.head.parts & STATUS_SERVER) != 0 && status.raft_voting != 0;
     }
     memcpy(health, &found, u64_min(health->size, sizeof(found)));
     return runs ? error_say(error, MAILRAFT_OK, "%s", "")

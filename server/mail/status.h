@@ -144,6 +144,8 @@ enum status_part {
     X(GAUGE, raft_session, STATUS_PLAIN, STATUS_SERVER)                   \
     X(GAUGE, raft_answers_lost, STATUS_PLAIN, STATUS_SERVER)              \
     X(FLAG, raft_may_vote, STATUS_PLAIN, STATUS_SERVER)                   \
+    X(FLAG, raft_voting, STATUS_PLAIN, STATUS_SERVER)                     \
+    X(GAUGE, raft_failures_tolerated, STATUS_PLAIN, STATUS_LEADER)        \
     X(GAUGE, raft_unrecognised_servers, STATUS_PLAIN, STATUS_SERVER)      \
     X(GAUGE, raft_change_joint, STATUS_PLAIN, STATUS_SERVER)              \
     X(GAUGE, raft_change_ended, STATUS_PLAIN, STATUS_SERVER)              \

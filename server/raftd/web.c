@@ -57,10 +57,16 @@ struct page {
 
 static const char plain[] = "text/plain; charset=utf-8";
 
-static void tell_live(struct web *web, bool verbose, struct page *page)
+static bool has_parameter(struct MHD_Connection *request, const char *name)
+{
+    return MHD_lookup_connection_value_n(request, MHD_GET_ARGUMENT_KIND, name, strlen(name), NULL,
+                                         NULL) == MHD_YES;
+}
+
+static void tell_live(struct web *web, struct MHD_Connection *request, struct page *page)
 {
     struct mailraft_health health = MAILRAFT_HEALTH;
-    (void)verbose;
+    (void)request;
     /* One that does not run is starting: when it has ended, so has this process. */
     bool runs = mailraft_health(web->server, &health, NULL) == MAILRAFT_OK;
     bool alive = !runs || health.alive;
@@ -70,13 +76,19 @@ static void tell_live(struct web *web, bool verbose, struct page *page)
                                               : "busy with one thing for too long\n");
 }
 
-static void tell_ready(struct web *web, bool verbose, struct page *page)
+static void tell_ready(struct web *web, struct MHD_Connection *request, struct page *page)
 {
     static const char *const words[] = {
         [MAILRAFT_CHECK_OK] = "ok", [MAILRAFT_CHECK_WARN] = "warn", [MAILRAFT_CHECK_FAIL] = "fail"};
     struct mailraft_health health = MAILRAFT_HEALTH;
     (void)mailraft_health(web->server, &health, NULL);
     bool ready = health.ready && mailraft_running(web->server);
+    bool verbose = has_parameter(request, "verbose");
+    if (has_parameter(request, "voter") && !health.voting) {
+        ready = false;
+        buffer_append_string(&page->text,
+                             "voter fail: this server has no vote, or has not caught up\n");
+    }
     page->status = ready ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE;
     for (u32 i = 0; i < health.check_count; i++) {
         const struct mailraft_check *check = &health.checks[i];
@@ -87,10 +99,10 @@ static void tell_ready(struct web *web, bool verbose, struct page *page)
     buffer_append_string(&page->text, ready ? "ready\n" : "not ready\n");
 }
 
-static void tell_leader(struct web *web, bool verbose, struct page *page)
+static void tell_leader(struct web *web, struct MHD_Connection *request, struct page *page)
 {
     struct mailraft_status status = MAILRAFT_STATUS;
-    (void)verbose;
+    (void)request;
     bool leads = mailraft_status(web->server, &status, NULL) == MAILRAFT_OK &&
                  status.state == MAILRAFT_STATE_LEADER && status.stalled_ns == 0;
     page->status = leads ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE;
@@ -101,10 +113,10 @@ static void tell_leader(struct web *web, bool verbose, struct page *page)
                              status.leader, status.term);
 }
 
-static void tell_metrics(struct web *web, bool verbose, struct page *page)
+static void tell_metrics(struct web *web, struct MHD_Connection *request, struct page *page)
 {
     struct mailraft_answer text = MAILRAFT_ANSWER;
-    (void)verbose;
+    (void)request;
     bool runs = mailraft_metrics(web->server, &text, NULL) == MAILRAFT_OK;
     page->status = runs ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE;
     page->type = "text/plain; version=0.0.4; charset=utf-8";
@@ -114,7 +126,7 @@ static void tell_metrics(struct web *web, bool verbose, struct page *page)
 
 static const struct {
     const char *path;
-    void (*tell)(struct web *web, bool verbose, struct page *page);
+    void (*tell)(struct web *web, struct MHD_Connection *request, struct page *page);
 } pages[] = {{"/livez", tell_live},
              {"/readyz", tell_ready},
              {"/leader", tell_leader},
@@ -192,11 +204,9 @@ static void choose_page(struct web *web, bool is_trusted, struct MHD_Connection 
         buffer_append_string(&page->text, "Only GET and HEAD are answered.\n");
         return;
     }
-    bool verbose = MHD_lookup_connection_value_n(connection, MHD_GET_ARGUMENT_KIND, "verbose",
-                                                 strlen("verbose"), NULL, NULL) == MHD_YES;
     for (size_t i = 0; i < ARRAY_LENGTH(pages); i++) {
         if (strcmp(url, pages[i].path) == 0) {
-            pages[i].tell(web, verbose, page);
+            pages[i].tell(web, connection, page);
             return;
         }
     }

@@ -6,6 +6,7 @@
 #include "common/clock.h"
 #include "server/replica/snapshot.h"
 #include "server/rules/trust.h"
+#include "server/service/tolerance.h"
 
 /* ---- the server itself ---- */
 
@@ -293,6 +294,7 @@ static void take_trust(const struct raft *raft, struct server_status *status)
     status->raft_readmitted = trust->own.readmitted;
     status->raft_session = raft_own_session(raft);
     status->raft_may_vote = trust_may_vote(raft);
+    status->raft_voting = tolerance_is_voting(raft);
     status->raft_unrecognised_servers = trust->distrusted;
     for (u32 i = 0; i < trust->count; i++) {
         const struct known_peer *met = &trust->met[i];
@@ -363,6 +365,8 @@ static void take_leadership(const struct server *server, const struct leader_pen
         status->head.parts |= STATUS_TRANSFER;
         status->raft_transfer_to = lead->transfer.target;
     }
+    status->raft_failures_tolerated =
+        tolerance_of_cluster(&server->raft, &lead->leadership, now_ns);
     status->raft_waiting_writes = lead->writes.count;
     status->raft_waiting_reads = lead->reads.count + ways_back_waiting(&server->ways_back);
     status->raft_uncommitted_bytes = lead->leadership.uncommitted_bytes;

@@ -51,6 +51,7 @@ struct raftctl {
     bool verify;       /* backup: look at the file, and make none */
     u64 every_ns;      /* the same: one after the other, so often, in a directory; 0: one */
     u64 keep;          /* the same: so many of them stay; 0: all */
+    bool voter;        /* health: the server must also be a caught-up voter */
     bool learner;      /* member, as all below */
     bool no_wait;
     char fault[512]; /* fault: the words, with blanks between */

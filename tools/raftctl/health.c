@@ -6,6 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "tools/lib/explain/judge.h"
+
 /* "disk:warn the disk is slow" as "  disk    warn  the disk is slow"; nothing for what is ok. */
 static void print_check(const char *line, size_t size)
 {
@@ -18,10 +20,12 @@ static void print_check(const char *line, size_t size)
 }
 
 /* Whether the server is ready. */
-static bool print_health(const struct target *target, const char *text)
+static bool print_health(const struct target *target, const char *text, bool lacks_vote)
 {
-    bool ready = strstr(text, "\r\nready:1\r\n") != NULL;
+    bool ready = !lacks_vote && strstr(text, "\r\nready:1\r\n") != NULL;
     printf("%s %s\n", target->address, ready ? "ready" : "NOT READY");
+    if (lacks_vote)
+        printf("  voter       fail  this server has no vote, or has not caught up\n");
     for (const char *at = text; *at != '\0';) {
         size_t size = strcspn(at, "\r\n");
         print_check(at, size);
@@ -48,7 +52,7 @@ static bool ask_health(const struct raftctl *raftctl, const struct target *targe
         printf("%s NOT READY\n  it does not answer: %s\n", target->address, error.text);
         return false;
     }
-    bool ready = print_health(target, reply->text);
+    bool ready = print_health(target, reply->text, raftctl->voter && !is_voting(target));
     answer_free(reply);
     return ready;
 }
@@ -57,6 +61,8 @@ enum error_code health_run(struct raftctl *raftctl, struct error *error)
 {
     u32 asked = 0;
     u32 ready = 0;
+    if (raftctl->voter)
+        ask_all(raftctl);
     for (u32 i = 0; i < raftctl->target_count; i++) {
         const struct target *target = &raftctl->targets[i];
         if (!is_meant(raftctl, target))

@@ -2,6 +2,7 @@
  *
  *     raftctl status       who leads, who follows, how far behind; waits for a leader if told to
  *     raftctl health       whether they serve as they should, for scripts
+ *     raftctl ok-to-stop   whether the quorum survives stopping some servers
  *     raftctl why          what is not as it should be, and why, in sentences
  *     raftctl transfer     hands leadership to another server
  *     raftctl member       who the members are, and orders to change that
@@ -32,6 +33,7 @@
 #include "tools/raftctl/health.h"
 #include "tools/raftctl/log.h"
 #include "tools/raftctl/member.h"
+#include "tools/raftctl/ok_to_stop.h"
 #include "tools/raftctl/secure.h"
 #include "tools/raftctl/slow.h"
 #include "tools/raftctl/status.h"
@@ -65,6 +67,7 @@ static enum error_code run_servers(struct raftctl *raftctl, struct error *error)
 enum {
     OPTION_WAIT = 256,
     OPTION_WITH,
+    OPTION_VOTER,
     OPTION_LEARNER,
     OPTION_NO_WAIT,
     OPTION_EVERY,
@@ -84,6 +87,14 @@ static const struct argp_option status_options[] = {
     {"wait", OPTION_WAIT, "TIME", OPTION_ARG_OPTIONAL,
      "wait up to TIME for a majority to follow one leader (default: 10s)", 0},
     {"with", OPTION_WITH, "N", 0, "also require server N to follow the leader; repeatable", 0},
+    {0}};
+
+static const struct argp_option health_options[] = {
+    {"voter", OPTION_VOTER, NULL, 0, "also require a caught-up voter whose vote counts", 0}, {0}};
+
+static const struct argp_option ok_to_stop_options[] = {
+    {"wait", OPTION_WAIT, "TIME", OPTION_ARG_OPTIONAL,
+     "retry until it is safe, for at most TIME (default: 10s)", 0},
     {0}};
 
 static const struct argp_option member_options[] = {
@@ -153,11 +164,16 @@ static const struct argp common_argp = {common_options, parse_common, NULL, NULL
                                         secure_options, NULL,         NULL};
 static const struct argp_child children[] = {{&common_argp, 0, "Connection:", 1}, {0}};
 
-static void add_with(struct raftctl *raftctl, const char *text, struct argp_state *state)
+static void add_with(struct raftctl *raftctl, const char *what, const char *text,
+                     struct argp_state *state)
 {
     u64 id = 0;
     if (!quantity_parse_u64(text, &id) || id == 0 || id > UINT32_MAX)
-        argp_error(state, "--with %s: expected the number of a server", text);
+        argp_error(state, "%s %s: expected the number of a server", what, text);
+    for (u32 i = 0; i < raftctl->with_count; i++) {
+        if (raftctl->with[i] == id)
+            return;
+    }
     if (raftctl->with_count == SERVERS_MAX)
         argp_error(state, "more than %d servers", SERVERS_MAX);
     raftctl->with[raftctl->with_count++] = (server_id)id;
@@ -177,7 +193,7 @@ static error_t parse_status(int key, char *value, struct argp_state *state)
         raftctl->wait_ns = value == NULL ? 10 * NS_PER_S : time_of(value, "--wait", state);
         return 0;
     case OPTION_WITH:
-        add_with(raftctl, value, state);
+        add_with(raftctl, "--with", value, state);
         return 0;
     case ARGP_KEY_INIT:
         state->child_inputs[0] = raftctl;
@@ -276,6 +292,25 @@ static error_t parse_snapshot(int key, char *value, struct argp_state *state)
     default:
         return ARGP_ERR_UNKNOWN;
     }
+}
+
+static error_t parse_health(int key, char *value, struct argp_state *state)
+{
+    struct raftctl *raftctl = state->input;
+    if (key != OPTION_VOTER)
+        return parse_snapshot(key, value, state);
+    raftctl->voter = true;
+    return 0;
+}
+
+static error_t parse_ok_to_stop(int key, char *value, struct argp_state *state)
+{
+    if (key == ARGP_KEY_NO_ARGS)
+        argp_error(state, "expected the ID of the server to stop");
+    if (key != ARGP_KEY_ARG)
+        return parse_status(key, value, state);
+    add_with(state->input, "server", value, state);
+    return 0;
 }
 
 static error_t parse_backup(int key, char *value, struct argp_state *state)
@@ -377,11 +412,20 @@ static const struct command_row commands[] = {
       children, NULL, NULL}},
     {"health",
      health_run,
-     {NULL, parse_snapshot, "[SERVER]",
+     {health_options, parse_health, "[SERVER]",
       "Run health checks and print any problems.\v"
       "SERVER is an ID or HOST:PORT (default: all servers).\n\n"
       "Exit status: 0 healthy, possibly with warnings; 69 a server is unhealthy or unreachable; 64 "
       "usage error; 78 invalid configuration.",
+      children, NULL, NULL}},
+    {"ok-to-stop",
+     ok_to_stop_run,
+     {ok_to_stop_options, parse_ok_to_stop, "N...",
+      "Check that the cluster keeps its quorum without these servers.\v"
+      "Run it before each step of a rolling restart, upgrade or replacement. Only caught-up voters "
+      "that follow the leader and have disk space count. The check reserves nothing.\n\n"
+      "Exit status: 0 safe; 69 not safe; 64 usage error or no such member; 78 invalid "
+      "configuration.",
       children, NULL, NULL}},
     {"why",
      why_run,
@@ -555,11 +599,10 @@ static error_t parse_main(int key, char *value, struct argp_state *state)
         state->next = state->argc; /* the rest is the command's */
         return 0;
     case ARGP_KEY_NO_ARGS:
-        argp_error(
-            state,
-            "a command is missing: status, health, why, transfer, member, top, web, slowlog, "
-            "watch, log, snapshot, "
-            "backup, fault, trace, conf or servers");
+        argp_error(state, "a command is missing: status, health, ok-to-stop, why, transfer, "
+                          "member, top, web, slowlog, "
+                          "watch, log, snapshot, "
+                          "backup, fault, trace, conf or servers");
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;
@@ -576,6 +619,7 @@ static void parse_arguments(int argc, char **argv, struct choice *choice)
         "Commands:\n"
         "  status     show the leader, followers and replication lag\n"
         "  health     run health checks\n"
+        "  ok-to-stop check that stopping a server keeps the quorum\n"
         "  why        diagnose a problem\n"
         "  top        live cluster dashboard in the terminal\n"
         "  web        live cluster dashboard in a browser\n"

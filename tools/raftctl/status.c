@@ -164,6 +164,8 @@ static void print_verdict(const struct raftctl *raftctl, const struct verdict *v
     struct reasons reasons = {.count = 0};
     explain_cluster(verdict, &reasons);
     printf("\n");
+    if (verdict->agreed)
+        printf("further failures tolerated: %u\n", verdict->tolerated);
     for (u32 i = 0; i < reasons.count; i++)
         printf("%s\n", reasons.list[i].text);
     if (verdict->leader == NULL)
@@ -278,11 +280,11 @@ static void print_json(const struct raftctl *raftctl, const struct verdict *verd
 {
     printf("{\"leader\":%u,\"term\":%" PRIu64
            ",\"voters\":%u,\"counted\":%u,\"following\":%u,\"agreed\":%s,\"writable\":%s,"
-           "\"clusters\":%u,\"servers\":[",
+           "\"clusters\":%u,\"failures_tolerated\":%u,\"servers\":[",
            verdict->leader != NULL ? verdict->leader->answered_id : 0,
            verdict->leader != NULL ? verdict->leader->term : 0, verdict->voters, verdict->counted,
            verdict->following, verdict->agreed ? "true" : "false",
-           verdict->writable ? "true" : "false", verdict->clusters);
+           verdict->writable ? "true" : "false", verdict->clusters, verdict->tolerated);
     for (u32 i = 0; i < raftctl->target_count; i++) {
         if (i > 0)
             printf(",");

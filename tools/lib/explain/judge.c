@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "server/mail/health.h"
 #include "tools/lib/explain/clusters.h"
 
 /* A shorter silence is a busy machine, whatever the election timeout. */
@@ -94,6 +95,28 @@ static bool follows(const struct target *target, const struct target *leader)
            answers_leader(target, leader);
 }
 
+bool is_voting(const struct target *target)
+{
+    char value[WORD_SIZE];
+    if (!target_is_valid(target))
+        return false;
+    if (info_value(target, "raft_voting", value)[0] != '\0')
+        return value[0] == '1';
+    /* An older release, during a rolling upgrade. */
+    return is_voter(target, target->answered_id) && info_number(target, "raft_may_vote") != 0 &&
+           info_number(target, "raft_repairing") == 0;
+}
+
+bool is_healthy_voter(const struct target *target, const struct target *leader)
+{
+    server_id id = target->answered_id;
+    u64 snapshot_bytes;
+    return follows(target, leader) && is_voting(target) && is_voter(leader, id) &&
+           recognises(leader, id) && !is_full(target) &&
+           info_number(target, "raft_trails_ms") < HEALTH_APPLY_MS &&
+           !peer_number(leader, id, "snapshot_bytes", &snapshot_bytes);
+}
+
 static bool server_follows(const struct raftctl *raftctl, server_id id, const struct target *leader)
 {
     for (u32 i = 0; i < raftctl->target_count; i++) {
@@ -130,6 +153,22 @@ static void count(const struct raftctl *raftctl, struct verdict *verdict,
     }
 }
 
+static void count_healthy(const struct raftctl *raftctl, struct verdict *verdict)
+{
+    server_id ids[SERVERS_MAX];
+    for (u32 i = 0; i < raftctl->target_count; i++) {
+        const struct target *target = &raftctl->targets[i];
+        bool repeated = false; /* one server under two addresses */
+        for (u32 j = 0; j < verdict->healthy; j++)
+            repeated |= ids[j] == target->answered_id;
+        if (!repeated && is_healthy_voter(target, verdict->leader))
+            ids[verdict->healthy++] = target->answered_id;
+    }
+    u32 quorum = verdict->voters / 2 + 1;
+    if (verdict->healthy > quorum && info_number(verdict->leader, "raft_change_joint") == 0)
+        verdict->tolerated = verdict->healthy - quorum;
+}
+
 struct verdict judge(const struct raftctl *raftctl)
 {
     struct verdict verdict = {.leader = ask_leader(raftctl), .clusters = clusters_count(raftctl)};
@@ -151,6 +190,7 @@ struct verdict judge(const struct raftctl *raftctl)
         if (!server_follows(raftctl, raftctl->with[i], verdict.leader))
             verdict.missing = raftctl->with[i];
     }
+    count_healthy(raftctl, &verdict);
     verdict.agreed = verdict.following * 2 > verdict.voters;
     verdict.writable =
         !is_full(verdict.leader) && (verdict.following - verdict.full) * 2 > verdict.voters;

@@ -15,6 +15,8 @@ struct verdict {
     u32 counted;                  /* voters that answer, and whose votes count */
     u32 following;                /* of those, the ones that follow the leader, itself included */
     u32 full;                     /* of those, the ones that have no room for writes */
+    u32 healthy;                  /* voters that pass is_healthy_voter */
+    u32 tolerated;                /* how many of those can fail without loss of the quorum */
     bool agreed;                  /* they are a majority */
     bool writable;                /* the leader has room for writes, and a majority with it */
     const struct target *stalled; /* one that has stalled; NULL: none */
@@ -37,6 +39,10 @@ bool is_recognised(const struct raftctl *raftctl, const struct verdict *verdict,
 u64 stalled_ms(const struct target *target);
 /* Whether the leader has heard of it lately, as the leader says; also true of the leader itself. */
 bool answers_leader(const struct target *target, const struct target *leader);
+/* Whether the server reports that it is a caught-up voter whose vote counts. */
+bool is_voting(const struct target *target);
+/* Whether the leader agrees, and the server can acknowledge new entries now. */
+bool is_healthy_voter(const struct target *target, const struct target *leader);
 /* Whether its disk has no room for more entries. */
 bool is_full(const struct target *target);
 

@@ -1,0 +1,71 @@
+"""The gates of a rolling operation: /readyz?voter, raftctl health --voter and raftctl ok-to-stop."""
+import http.client
+import shutil
+
+from cluster import CALM, PATIENCE, RAFTCTL, Case, free_ports, run, wait_until
+
+
+class Gates(Case):
+    def setUp(self):
+        super().setUp()
+        self.three = self.cluster(settings=CALM).start()
+        self.leader = self.three.wait_for_leader()
+        self.one, self.other = self.three.followers()
+        self.wait_for_tolerance(1)
+
+    def raftctl(self, *words):
+        return run(RAFTCTL, "-c", self.three.config, *map(str, words))
+
+    def expect(self, code, *words):
+        result = self.raftctl(*words)
+        self.assertEqual(result[0], code, result[1])
+
+    def wait_for_tolerance(self, count):
+        wait_until("raftctl shows it", lambda: "failures tolerated: %d" % count in self.raftctl("status")[1])
+        wait_until("INFO shows it", lambda: self.leader.info()["raft_failures_tolerated"] == count)
+
+    def test_wiped_server_blocks_the_next_step_until_it_is_readmitted(self):
+        port, = free_ports(1)
+
+        def get(path):
+            connection = http.client.HTTPConnection("127.0.0.1", port, timeout=PATIENCE)
+            try:
+                connection.request("GET", path)
+                return connection.getresponse().status
+            except OSError:
+                return None
+            finally:
+                connection.close()
+        with open(self.three.config, "a") as config:
+            config.write("http-base 127.0.0.1:%d\n" % (port - self.one.number))
+        self.one.kill()
+        shutil.rmtree(self.one.data)
+        self.one.init()
+        self.one.start()
+        wait_until("it serves clients", lambda: self.assertNotEqual(get("/readyz?voter"), 200) or get("/readyz") == 200)
+        self.three.wait_until_equal()
+        self.assertEqual(get("/readyz?voter"), 503)
+        self.expect(0, "health", self.one.number)
+        self.expect(69, "health", "--voter", self.one.number)
+        self.expect(69, "ok-to-stop", self.other.number)
+        self.expect(0, "ok-to-stop", self.one.number)
+        self.wait_for_tolerance(0)
+        self.expect(0, "member", "readmit", self.one.number)
+        self.expect(0, "ok-to-stop", "--wait=50s", self.other.number)
+        self.expect(0, "health", "--voter")
+        self.assertEqual(get("/readyz?voter"), 200)
+
+    def test_stopped_servers_and_learners_do_not_count(self):
+        self.expect(0, "ok-to-stop", 1, 1)
+        self.expect(69, "ok-to-stop", 1, 2)
+        self.expect(64, "ok-to-stop", 9)
+        self.expect(64, "ok-to-stop")
+        self.one.kill()
+        self.expect(69, "ok-to-stop", self.leader.number)
+        self.one.start()
+        self.wait_for_tolerance(1)
+        self.expect(0, "member", "demote", self.one.number)
+        self.three.wait_until_equal()
+        self.expect(69, "health", "--voter", self.one.number)
+        self.expect(69, "ok-to-stop", self.other.number)
+        self.expect(0, "ok-to-stop", self.one.number)
