@@ -35,6 +35,7 @@ static void begin(struct clients *clients, u64 grace_ns)
         continue;
     listeners_close(&clients->listeners);
     clients->draining = true;
+    watch_send_positions(clients);
     clients->grace_ends_ns = clients->now_ns + grace_ns;
     clients->idle_ns = u64_max(DRAIN_QUIET_NS, grace_ns / 10);
     for (struct connection *at = clients->connections; at != NULL; at = at->next)

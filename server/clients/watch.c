@@ -17,6 +17,11 @@ enum {
     PACE_MS = 1 /* changes are looked for so often, while there are any */
 };
 
+#define PROGRESS_NS NS_PER_S
+
+static const char stale_error[] = "CLUSTERDOWN this server is not receiving changes from a leader; "
+                                  "resume the watch on another server";
+
 /* ---- lists ---- */
 
 static void leave_list(struct watches *watches, struct watch *watch)
@@ -184,6 +189,7 @@ static void tell_changes(struct clients *clients, struct watch *watch, u64 revis
     reply_array(&reply, count);
     buffer_append(reply.to, changes->data, changes->size);
     push_tell(clients, watch->connection, reply.to);
+    watch->sent_revision = revision;
     if (changes->capacity > TOLD_KEPT) {
         buffer_deinit(changes);
         buffer_init(changes);
@@ -296,7 +302,89 @@ static void go_on(struct clients *clients, struct watch *watch)
         reply_integer(&reply, (i64)watch->revision);
         push_tell(clients, watch->connection, reply.to);
         watch->state_revision = 0;
+        watch->sent_revision = watch->revision;
     }
+}
+
+/* ---- progress and staleness ---- */
+
+static void for_each_watch(struct clients *clients,
+                           void (*visit)(struct clients *clients, struct watch *watch))
+{
+    for (u32 list = 0; list < WATCH_LISTS; list++) {
+        struct watch *next;
+        for (struct watch *watch = clients->watches.first[list]; watch != NULL; watch = next) {
+            next = watch->next;
+            visit(clients, watch);
+        }
+    }
+}
+
+/* A client that has only a part of the initial state cannot resume. */
+static bool can_resume(const struct watch *watch)
+{
+    return !watch->state_wanted && !watch->state_asked && watch->state_revision == 0;
+}
+
+static void send_progress(struct clients *clients, struct watch *watch)
+{
+    if (!watch->progress)
+        return;
+    clients->watches.progress_ns = clients->now_ns + PROGRESS_NS;
+    if (!can_resume(watch) || connection_unread(watch->connection) >= UNREAD_MAX)
+        return;
+    struct reply reply = begin_telling(clients, 1, "progress");
+    reply_integer(&reply, (i64)watch->revision);
+    push_tell(clients, watch->connection, reply.to);
+    watch->sent_revision = watch->revision;
+}
+
+/* An empty list of changes, which clients without PROGRESS understand too. */
+static void send_position(struct clients *clients, struct watch *watch)
+{
+    if (!can_resume(watch) || watch->revision == watch->sent_revision)
+        return;
+    buffer_clear(&clients->watches.changes);
+    tell_changes(clients, watch, watch->revision, 0);
+}
+
+void watch_send_positions(struct clients *clients)
+{
+    for_each_watch(clients, send_position);
+}
+
+static void end_stale(struct clients *clients, struct watch *watch)
+{
+    send_position(clients, watch);
+    end_with(clients, watch->connection, stale_error, sizeof(stale_error) - 1);
+}
+
+/* UINT64_MAX: never. A stopping port must not touch the server's liveness. */
+static u64 stale_from_ns(const struct clients *clients)
+{
+    const struct liveness *liveness = clients->options.liveness;
+    u64 stale_ns = clients->stopping || liveness == NULL ? 0 : atomic_load(&liveness->stale_ns);
+    return stale_ns != 0 ? stale_ns : UINT64_MAX;
+}
+
+static void run_timers(struct clients *clients)
+{
+    struct watches *watches = &clients->watches;
+    if (clients->now_ns >= stale_from_ns(clients))
+        for_each_watch(clients, end_stale);
+    if (watches->progress_ns != 0 && clients->now_ns >= watches->progress_ns) {
+        watches->progress_ns = 0;
+        for_each_watch(clients, send_progress);
+    }
+}
+
+static int timers_timeout_ms(const struct clients *clients)
+{
+    /* Bounded, because a new setting or member can move the deadline forward. */
+    u64 due_ns = u64_min(stale_from_ns(clients), clients->now_ns + PROGRESS_NS);
+    if (clients->watches.progress_ns != 0)
+        due_ns = u64_min(due_ns, clients->watches.progress_ns);
+    return (int)((due_ns - u64_min(due_ns, clients->now_ns)) / NS_PER_MS) + 1;
 }
 
 /* ---- the port's rounds ---- */
@@ -344,6 +432,7 @@ void watch_work(struct clients *clients, bool idle)
     struct watches *watches = &clients->watches;
     if (watches->count == 0)
         return;
+    run_timers(clients);
     u64 through_before = watches->through;
     look_around(clients, watches);
     if (watches->first[WATCH_READY] == NULL) {
@@ -375,7 +464,7 @@ int watch_timeout_ms(const struct clients *clients)
         return 0;
     if (!watches->awaits)
         return PACE_MS;
-    return watches->first[WATCH_BLOCKED] != NULL ? BLOCKED_LOOK_MS : -1;
+    return watches->first[WATCH_BLOCKED] != NULL ? BLOCKED_LOOK_MS : timers_timeout_ms(clients);
 }
 
 void watch_wake(void *context)
@@ -393,15 +482,17 @@ static void answer_begin(struct call *call, u64 revision)
     reply_integer(&call->reply, (i64)revision);
 }
 
-/* RAFT.WATCH prefix [FROM revision]: answers which cluster this is, and behind which revision the
- * changes begin that it is told of. */
+/* RAFT.WATCH prefix [FROM revision] [PROGRESS]: answers which cluster this is, and behind which
+ * revision the changes begin that it is told of. */
 void command_run_raft_watch(struct call *call)
 {
     struct clients *clients = call->clients;
     struct kv_history *history = clients->options.history;
     const struct kv_argument *prefix = &call->arguments[1];
     u64 revision;
-    bool from = call->count == 4 && argument_is(&call->arguments[2], "from");
+    bool progress = call->count > 2 && argument_is(&call->arguments[call->count - 1], "progress");
+    size_t count = call->count - (progress ? 1U : 0U);
+    bool from = count == 4 && argument_is(&call->arguments[2], "from");
     if (history == NULL) {
         reply_error(&call->reply, "ERR this server keeps no changes (watch-history-bytes)");
         return;
@@ -410,14 +501,18 @@ void command_run_raft_watch(struct call *call)
         reply_error(&call->reply, "ERR this connection watches already: RAFT.UNWATCH ends that");
         return;
     }
-    if (call->count != 2 && !from) {
-        reply_error(&call->reply, "ERR syntax error: RAFT.WATCH prefix [FROM revision]");
+    if (count != 2 && !from) {
+        reply_error(&call->reply, "ERR syntax error: RAFT.WATCH prefix [FROM revision] [PROGRESS]");
         return;
     }
     if (!from) {
         revision = kv_history_through(history);
     } else if (!argument_number(&call->arguments[3], &revision)) {
         reply_error(&call->reply, "ERR value is not an integer or out of range");
+        return;
+    }
+    if (clients->now_ns >= stale_from_ns(clients)) {
+        reply_error(&call->reply, "%s", stale_error);
         return;
     }
     struct kv_mark mark;
@@ -431,6 +526,10 @@ void command_run_raft_watch(struct call *call)
     watch->connection = call->connection;
     watch->mark = mark;
     watch->revision = revision;
+    watch->sent_revision = revision;
+    watch->progress = progress;
+    if (progress && clients->watches.progress_ns == 0)
+        clients->watches.progress_ns = clients->now_ns + PROGRESS_NS;
     watch->state_wanted = !from;
     watch->prefix_size = prefix->size;
     memcpy(watch->prefix, prefix->data, prefix->size);

@@ -10,6 +10,7 @@
  *   now      then a revision: from here on the client knows the state as it was then
  *   changes  then a revision, and all that it has changed: [set, key, value], [del, key],
  *            [expired, key], [flushall]
+ *   progress then a revision: all changes through it were sent (only with PROGRESS)
  * Between the first piece and `now` a key may come more than once, also in changes: the last
  * counts. The end is an error, COMPACTED or another, as such for RESP2, and in a push for RESP3.
  *
@@ -42,6 +43,8 @@ struct watch {
     bool state_asked;   /* and has not come yet */
     u64 state_cursor;   /* where it goes on */
     u64 state_revision; /* through this one changes belong to the beginning; 0: it is over */
+    u64 sent_revision;  /* the newest one that the client can resume from */
+    bool progress;      /* the client asked for progress notifications */
     u32 prefix_size;
     u8 prefix[];
 };
@@ -54,6 +57,7 @@ struct watches {
     bool awaits;           /* the history wakes the port when there is more */
     u64 look_ns;           /* when the blocked ones are looked at again */
     u64 slice_ns;          /* when the current slice began; 0: none */
+    u64 progress_ns;       /* when progress notifications are due; 0: none are wanted */
     u64 rest_ns;           /* until then others go first */
     struct buffer changes; /* scratch: those of one revision */
 };

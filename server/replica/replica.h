@@ -240,12 +240,13 @@ struct server {
     u32 arrivals;          /* command.arrival of the newest command */
     enum raft_state state; /* of the loop that runs */
     u64 state_since_ns;
-    bool settings_changed;      /* since a loop last asked server_take_change */
-    struct latency_mark trails; /* the last committed entry when it was looked last whether this
-                                 server had applied what was committed then */
-    u64 committed_seen;         /* the commit index that was last traced */
-    bool identity_changed;      /* what connections show is not yet what is saved */
-    u64 shown_configuration;    /* index of the configuration that they go by */
+    bool settings_changed;         /* since a loop last asked server_take_change */
+    struct latency_mark trails;    /* the last committed entry when it was looked last whether this
+                                    server had applied what was committed then */
+    struct latency_mark confirmed; /* a commit index, and when the leader reported it */
+    u64 committed_seen;            /* the commit index that was last traced */
+    bool identity_changed;         /* what connections show is not yet what is saved */
+    u64 shown_configuration;       /* index of the configuration that they go by */
     bool timers_held;      /* a test holds the election timers: time alone makes no candidate */
     u64 shown_deadline_ns; /* a copy of the design's election deadline, for display only */
     struct fetcher fetcher;

@@ -6,12 +6,14 @@
 #include "server/rules/read_lease.h"
 #include "server/rules/ticks.h"
 
-static struct serve_answer hand_over(const struct raft *raft, const struct leadership *leadership,
+static struct serve_answer hand_over(struct raft *raft, struct leadership *leadership,
                                      struct transfer *transfer, server_id target, u64 now_ns)
 {
     struct serve_answer answer = {.result = TRANSFER_DONE, .who = target};
     if (target != raft->self)
         answer.result = transfer_begin(raft, leadership, transfer, target, now_ns, &answer.who);
+    if (answer.result == TRANSFER_BEGUN)
+        ticks_before_transfer(raft, leadership);
     return answer;
 }
 

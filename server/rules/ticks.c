@@ -8,6 +8,10 @@
  * disk no more than a hundred syncs a second. */
 #define PAUSE_NS (10 * NS_PER_MS)
 
+/* A new leader ticks after this time, and then at doubling intervals, so that log time advances
+ * even if no leader lasts for TICK_NS. */
+#define FIRST_TICK_NS (125 * NS_PER_MS)
+
 /* The log's time at which a tick is due; UINT64_MAX: none is. */
 static u64 tick_due_ns(const struct raft *raft, const struct leadership *leadership)
 {
@@ -20,7 +24,8 @@ static u64 tick_due_ns(const struct raft *raft, const struct leadership *leaders
      * entry does. */
     if (raft->due_ns <= last_ns)
         return raft->last_applied == log->last_index ? last_ns : last_ns + TICK_NS;
-    return u64_min(u64_max(raft->due_ns, last_ns + PAUSE_NS), last_ns + TICK_NS);
+    u64 interval_ns = u64_min(u64_max(last_ns - leadership->base_time_ns, FIRST_TICK_NS), TICK_NS);
+    return u64_min(u64_max(raft->due_ns, last_ns + PAUSE_NS), last_ns + interval_ns);
 }
 
 u64 ticks_settle(struct raft *raft, struct leadership *leadership)
@@ -29,6 +34,12 @@ u64 ticks_settle(struct raft *raft, struct leadership *leadership)
         return 0;
     leadership->tick_index = leadership_append_own(raft, leadership, ENTRY_NOOP, NULL, 0);
     return leadership->tick_index;
+}
+
+void ticks_before_transfer(struct raft *raft, struct leadership *leadership)
+{
+    if (tick_due_ns(raft, leadership) != UINT64_MAX)
+        leadership->tick_index = leadership_append_own(raft, leadership, ENTRY_NOOP, NULL, 0);
 }
 
 u64 ticks_next_ns(const struct raft *raft, const struct leadership *leadership)

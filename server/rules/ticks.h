@@ -46,6 +46,10 @@
  * with every pile. */
 u64 ticks_settle(struct raft *raft, struct leadership *leadership);
 
+/* Logs the current time if anything is waiting to expire, so that the successor continues from it.
+ */
+void ticks_before_transfer(struct raft *raft, struct leadership *leadership);
+
 /* When the next tick is due if nothing else happens, by the monotonic clock; UINT64_MAX: none is.
  */
 u64 ticks_next_ns(const struct raft *raft, const struct leadership *leadership);

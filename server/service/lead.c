@@ -115,11 +115,12 @@ static void take_order(struct server *server, struct leader_pending *lead, struc
         server_answer_order(server, command, TRANSFER_FAILED, (server_id)command->wait_index);
         return;
     }
+    u64 last_index = server->raft.log.last_index;
     enum transfer_result result = pending_take_order(&server->raft, lead, command, now_ns, &who);
     if (result != TRANSFER_BEGUN)
         server_answer_order(server, command, result, who);
-    else if (command != lead->order) /* it waits for its entry */
-        note_appended(server, lead, command->wait_index);
+    else if (server->raft.log.last_index != last_index)
+        note_appended(server, lead, server->raft.log.last_index);
 }
 
 void lead_take(struct server *server, struct leader_pending *lead, struct command *command,

@@ -95,7 +95,7 @@ static const struct local_command local_commands[] = {
      "subcommand [argument ...]",
      "Starts a membership change and returns its number; see raftctl member."},
     {"raft.watch", -2, TAKE_ALONE, NEEDS_KEYS(READ, PREFIX), 0, command_run_raft_watch, "server",
-     "prefix [FROM revision]", "Streams changes to keys with a prefix."},
+     "prefix [FROM revision] [PROGRESS]", "Streams changes to keys with a prefix."},
     {"raft.unwatch", 1, TAKE_ALONE, ANY_USER, LOCAL_SUBSCRIBED, command_run_raft_unwatch, "server",
      "", "Cancels RAFT.WATCH."},
     {"raft.events", -1, TAKE_ALONE, NEEDS(READ), LOCAL_SUBSCRIBED, command_run_raft_events,
