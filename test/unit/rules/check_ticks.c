@@ -86,16 +86,16 @@ START_TEST(ticks__when_something_is_due)
 {
     lead_from(5000 * T_MS);
     apply_all();
-    raft.due_ns = 5300 * T_MS;
-    ck_assert_uint_eq(ticks_next_ns(&raft, &leadership), T_BEGIN + 300 * T_MS);
-    after(300 * T_MS - 1);
+    raft.due_ns = 5100 * T_MS;
+    ck_assert_uint_eq(ticks_next_ns(&raft, &leadership), T_BEGIN + 100 * T_MS);
+    after(100 * T_MS - 1);
     ck_assert_uint_eq(ticks_settle(&raft, &leadership), 0);
-    after(300 * T_MS);
+    after(100 * T_MS);
     u64 bytes = leadership.uncommitted_bytes;
     ck_assert_uint_eq(ticks_settle(&raft, &leadership), 4);
     struct entry tick = log_entry(&raft.log, 4);
     ck_assert_int_eq(tick.type, ENTRY_NOOP);
-    ck_assert_uint_eq(tick.time_ns, 5300 * T_MS);
+    ck_assert_uint_eq(tick.time_ns, 5100 * T_MS);
     ck_assert_uint_eq(tick.payload_size, 0);
     ck_assert_uint_eq(leadership.uncommitted_bytes, bytes + RECORD_HEADER_SIZE);
     release();
@@ -107,12 +107,13 @@ START_TEST(ticks__each_second_while_something_is_to_come)
 {
     lead_from(5000 * T_MS);
     raft.due_ns = UINT64_MAX / 2;
-    for (u64 second = 1; second < 4; second++) {
+    static const u64 times_ms[] = {125, 250, 500, 1000, 2000, 3000};
+    for (size_t i = 0; i < ARRAY_LENGTH(times_ms); i++) {
         apply_all();
-        ck_assert_uint_eq(ticks_next_ns(&raft, &leadership), T_BEGIN + second * NS_PER_S);
-        after(second * NS_PER_S - 1);
+        ck_assert_uint_eq(ticks_next_ns(&raft, &leadership), T_BEGIN + times_ms[i] * T_MS);
+        after(times_ms[i] * T_MS - 1);
         ck_assert_uint_eq(ticks_settle(&raft, &leadership), 0);
-        after(second * NS_PER_S);
+        after(times_ms[i] * T_MS);
         ck_assert_uint_ne(ticks_settle(&raft, &leadership), 0);
     }
     /* Any entry does. */
@@ -121,6 +122,20 @@ START_TEST(ticks__each_second_while_something_is_to_come)
     append_commands(1);
     apply_all();
     ck_assert_uint_eq(ticks_next_ns(&raft, &leadership), T_BEGIN + 4500 * T_MS);
+    release();
+}
+END_TEST
+
+START_TEST(ticks_before_transfer__logs_the_time_if_something_expires)
+{
+    lead_from(5000 * T_MS);
+    apply_all();
+    after(3 * T_MS);
+    ticks_before_transfer(&raft, &leadership);
+    ck_assert_uint_eq(last_time_ns(), 5000 * T_MS);
+    raft.due_ns = 9000 * T_MS;
+    ticks_before_transfer(&raft, &leadership);
+    ck_assert_uint_eq(last_time_ns(), 5003 * T_MS);
     release();
 }
 END_TEST
@@ -187,5 +202,6 @@ END_TEST
 UNIT_MAIN("ticks", leadership_time__goes_on_from_the_last_entry,
           leadership_time__falls_with_a_truncation, ticks__none_while_nothing_is_due,
           ticks__when_something_is_due, ticks__each_second_while_something_is_to_come,
-          ticks__one_at_a_time, ticks__again_while_more_is_due,
-          ticks__with_a_pause_between_small_lives, ticks__none_without_room)
+          ticks_before_transfer__logs_the_time_if_something_expires, ticks__one_at_a_time,
+          ticks__again_while_more_is_due, ticks__with_a_pause_between_small_lives,
+          ticks__none_without_room)
