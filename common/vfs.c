@@ -106,3 +106,8 @@ enum error_code vfs_error_code(int error_number)
         return ERROR_IO;
     }
 }
+
+u64 vfs_free_bytes(struct vfs *vfs)
+{
+    return vfs->ops->free_bytes != NULL ? vfs->ops->free_bytes(vfs) : UINT64_MAX;
+}

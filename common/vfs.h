@@ -73,6 +73,8 @@ struct vfs_ops {
     /* Takes an exclusive lock on the file, which must exist, and keeps it until the vfs is
      * destroyed or the process ends. Errors: ERROR_LOCKED. */
     enum error_code (*lock)(struct vfs *vfs, const char *path, struct error *error);
+    /* Bytes that new data can still take; UINT64_MAX: unknown. May be NULL. */
+    u64 (*free_bytes)(struct vfs *vfs);
 };
 
 struct vfs {
@@ -128,5 +130,6 @@ WARN_UNUSED enum error_code vfs_list(struct vfs *vfs, const char *path,
                                      void (*each)(void *context, const char *name), void *context,
                                      struct error *error);
 WARN_UNUSED enum error_code vfs_lock(struct vfs *vfs, const char *path, struct error *error);
+u64 vfs_free_bytes(struct vfs *vfs);
 
 #endif

@@ -470,6 +470,15 @@ static enum error_code ram_lock(struct vfs *vfs, const char *path, struct error 
     return judge(vfs, node == NULL ? ENOENT : 0, "open", path, error);
 }
 
+static u64 ram_free_bytes(struct vfs *vfs)
+{
+    struct ram *ram = ram_of(vfs);
+    mutex_lock(&ram->lock);
+    u64 bytes = ram->pages_free * PAGE_SIZE;
+    mutex_unlock(&ram->lock);
+    return bytes;
+}
+
 /* ---- making one ---- */
 
 static const struct vfs_ops ram_ops = {
@@ -487,6 +496,7 @@ static const struct vfs_ops ram_ops = {
     .sync_directory = ram_sync_directory,
     .list = ram_list,
     .lock = ram_lock,
+    .free_bytes = ram_free_bytes,
 };
 
 struct vfs *vfs_memory_create(u64 bytes_max)

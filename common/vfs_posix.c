@@ -13,6 +13,7 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "common/memory.h"
@@ -368,6 +369,15 @@ static enum error_code posix_lock(struct vfs *vfs, const char *path, struct erro
     return ERROR_NONE;
 }
 
+static u64 posix_free_bytes(struct vfs *vfs)
+{
+    struct statvfs space;
+    /* ramfs and some FUSE file systems report no size. */
+    if (fstatvfs(posix_vfs_of(vfs)->root_fd, &space) != 0 || space.f_blocks == 0)
+        return UINT64_MAX;
+    return (u64)space.f_bavail * space.f_frsize;
+}
+
 /* ---- making one ---- */
 
 static const struct vfs_ops posix_ops = {
@@ -386,6 +396,7 @@ static const struct vfs_ops posix_ops = {
     .sync_directory = posix_sync_directory,
     .list = posix_list,
     .lock = posix_lock,
+    .free_bytes = posix_free_bytes,
 };
 
 enum error_code vfs_posix_create(const char *root, struct vfs **vfs, struct error *error)

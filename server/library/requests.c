@@ -43,6 +43,7 @@ static enum mailraft_result result_of_failure(enum command_failure why)
         return MAILRAFT_NO_LEADER;
     case COMMAND_BUSY:
     case COMMAND_STALLED:
+    case COMMAND_NO_DESCRIPTORS:
     case COMMAND_BEHIND:
         return MAILRAFT_BUSY;
     case COMMAND_NO_SPACE:

@@ -21,6 +21,8 @@
       "CLUSTERDOWN the leader could not be reached; nothing was executed")                       \
     X(COMMAND_BUSY, true, "BUSY too many commands are waiting; nothing was executed, try again") \
     X(COMMAND_NO_SPACE, true, "NOSPACE the disk is full; nothing was executed")                  \
+    X(COMMAND_NO_DESCRIPTORS, true,                                                              \
+      "BUSY out of file descriptors for the log; nothing was executed")                          \
     X(COMMAND_TOO_LARGE, true,                                                                   \
       "ERR command is larger than the configured limits; nothing was executed")                  \
     X(COMMAND_STOPPING, true, "CLUSTERDOWN this server is stopping; nothing was executed")       \

@@ -143,6 +143,10 @@ static void judge_room(const struct server_status *status, const struct health_w
     char next[QUANTITY_TEXT_SIZE];
     if (status->raft_full)
         COMPLAIN(health, HEALTH_ROOM, "%s", HEALTH_FULL);
+    else if (status->raft_out_of_descriptors)
+        COMPLAIN(health, HEALTH_ROOM, "%s", HEALTH_NO_DESCRIPTORS);
+    else if (status->raft_writes_blocked)
+        COMPLAIN(health, HEALTH_ROOM, "writes are refused: too few voters can extend their logs");
     else if (world->free_bytes < world->log_file_bytes)
         say(health, HEALTH_ROOM, HEALTH_IS_WARN,
             "the disk has %s left, and the next file of the log needs %s: it will be full soon",

@@ -58,10 +58,11 @@ enum {
 
 /* What is also said of a server by those who look at it from outside (raftctl status, raftctl why);
  * %s is for how long, %u its number. */
-#define HEALTH_DISK_STALLED "the disk has not answered for %s"
-#define HEALTH_WORK_STALLED "it has been busy with one thing for %s"
-#define HEALTH_FULL         "the disk is full: it takes no writes"
-#define HEALTH_DAMAGED      "the disk has lost entries, and gets them from the leader"
+#define HEALTH_DISK_STALLED   "the disk has not answered for %s"
+#define HEALTH_WORK_STALLED   "it has been busy with one thing for %s"
+#define HEALTH_FULL           "the disk is full: it takes no writes"
+#define HEALTH_NO_DESCRIPTORS "out of file descriptors for the log: raise the limit on open files"
+#define HEALTH_DAMAGED        "the disk has lost entries, and gets them from the leader"
 #define HEALTH_UNRECOGNISED \
     "not recognised, its vote does not count: raftctl member readmit %" PRIu32 " gives it back"
 

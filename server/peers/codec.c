@@ -93,6 +93,8 @@ static mailraft_AppendReply append_reply_to_wire(const struct append_reply *repl
         .promised = reply->promised,
         .repairing = reply->repairing,
         .full = reply->full,
+        .shortage = reply->shortage,
+        .room_bytes = reply->room_bytes,
         .non_voter = reply->non_voter,
         .memory_bytes = reply->capacity.memory_bytes,
         .maxmemory = reply->capacity.maxmemory,
@@ -284,6 +286,9 @@ static enum error_code append_reply_from_wire(const mailraft_AppendReply *wire,
         .repairing = wire->repairing,
         .capacity = {wire->memory_bytes, wire->maxmemory, wire->disk_bytes},
         .full = wire->full,
+        .shortage = wire->shortage <= SHORTAGE_DESCRIPTORS ? (enum log_shortage)wire->shortage
+                                                           : SHORTAGE_SPACE,
+        .room_bytes = wire->room_bytes,
         .non_voter = wire->non_voter,
         .readmitted = wire->readmitted,
     };

@@ -7,12 +7,26 @@ enum {
     LAGGING_FACTOR = 4 /* a log of so many times snapshot-log-bytes waits for no peer */
 };
 
+/* Trailing entries take at most this much, or snapshot-log-bytes if that is more. */
+#define TRAILING_BYTES (64 * MIB)
+
+static u64 trailing_entries(const struct server *server)
+{
+    u64 bytes = u64_max(TRAILING_BYTES, server->options.snapshot_log_bytes);
+    if (server->disk_space.tight)
+        return 0;
+    return u64_min(
+        server->options.trailing_entries,
+        storage_entries_within(server->storage, server->raft.snapshot.last.index, bytes));
+}
+
 struct compaction_limits server_snapshot_limits(const struct server *server)
 {
     const struct server_options *options = &server->options;
     u64 enough = u64_max(options->snapshot_log_bytes,
                          server->raft.snapshot.size / 100 * options->snapshot_ratio_percent);
-    return (struct compaction_limits){options->trailing_entries, enough * LAGGING_FACTOR};
+    return (struct compaction_limits){trailing_entries(server),
+                                      server->disk_space.blocked ? 0 : enough * LAGGING_FACTOR};
 }
 
 u64 server_snapshot_log_bytes(struct server *server)
@@ -42,7 +56,8 @@ void server_snapshot_remove_old(struct server *server, const struct leadership *
     }
     if (count < SERVERS_MAX && clock_monotonic_ns() < self->pinned_until_ns)
         used[count++] = self->pinned;
-    snapshot_thread_remove_old(&self->thread, server->raft.log.base.index, used, count);
+    u64 fallback_from = server->disk_space.tight ? UINT64_MAX : server->raft.log.base.index;
+    snapshot_thread_remove_old(&self->thread, fallback_from, used, count);
 }
 
 /* §7: what a snapshot stands for, and nobody is about to be sent, the log may forget. */

@@ -8,6 +8,7 @@
 #include "server/replica/answers.h"
 #include "server/replica/apply.h"
 #include "server/replica/compact.h"
+#include "server/replica/disk_space.h"
 #include "server/replica/events.h"
 #include "server/replica/identity.h"
 #include "server/replica/news.h"
@@ -52,6 +53,7 @@ bool server_flush(struct server *server, struct leader_pending *lead)
     server_flush_answers(server);
     const struct leadership *leadership = lead != NULL ? &lead->leadership : NULL;
     compaction_evict(raft, leadership);
+    server_manage_disk_space(server);
     raft->room_bytes = storage_room_soon(server->storage);
     server_compact(server, leadership);
     server_snapshot_remove_old(server, leadership);

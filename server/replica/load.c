@@ -158,6 +158,7 @@ enum error_code server_load(struct server *server, struct error *error)
     rng_init(&rng, ~server->options.seed);
     struct storage_options options = {.segment_bytes = server->options.segment_bytes,
                                       .record_bytes_max = server->options.record_bytes_max,
+                                      .budgeted = true,
                                       .start_id = rng_next(&rng) | 1};
     struct storage_loader loader = {.piece = recover_piece,
                                     .snapshot_end = recover_snapshot_end,

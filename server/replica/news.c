@@ -140,7 +140,7 @@ static void compare_snapshots(const struct server *server, struct server_news *t
 static void compare_disk(const struct server *server, struct server_news *told)
 {
     const struct slow_sync *slow = &storage_timing(server->storage)->slow;
-    bool full = raft_is_full(&server->raft);
+    bool full = raft_is_full(&server->raft) && server->raft.shortage != SHORTAGE_DESCRIPTORS;
     if (slow->waits != told->slow_waits)
         tell(server, MAILRAFT_EVENT_DISK_SLOW, SERVER_NONE, server->options.slow_sync_ns,
              slow->last_ns);

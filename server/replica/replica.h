@@ -31,6 +31,7 @@
 #include "server/rules/election.h"
 #include "server/rules/replication.h"
 #include "server/rules/transfer.h"
+#include "server/storage/budget.h"
 #include "server/storage/storage.h"
 
 /* X(NAME, word). The control flows a server can have; they differ in nothing else. */
@@ -138,6 +139,16 @@ struct server_snapshot {
     u64 installed;               /* and took the place of the machine */
     struct snapshot_syncs syncs; /* as fetched by server_snapshot_syncs */
     struct buffer slice;         /* scratch */
+};
+
+/* See disk_space.h. */
+struct server_disk_space {
+    struct disk_budget budget;
+    u64 measure_ns;    /* when the next measurement is due */
+    u64 snapshot_jobs; /* of the snapshot thread, at the last one */
+    u64 blocked_ns; /* since when the log has been blocked with no snapshot in progress; 0: not */
+    bool tight;     /* compact early and keep no trailing entries */
+    bool blocked;   /* the next segment must wait for compaction: keep nothing for lagging peers */
 };
 
 /* What the program around the server was told last: see news.h. */
@@ -251,6 +262,7 @@ struct server {
     u64 shown_deadline_ns; /* a copy of the design's election deadline, for display only */
     struct fetcher fetcher;
     struct server_snapshot snapshot;
+    struct server_disk_space disk_space;
     struct recent recent;
     struct loop_time loop_time;
     struct latency latency;

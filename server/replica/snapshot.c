@@ -228,10 +228,12 @@ void server_snapshot_ask(struct server *server, struct command *command)
 void server_snapshot_pin(struct server *server, struct command *command)
 {
     struct server_snapshot *self = &server->snapshot;
-    struct entry_id last = command_backup_order(command).last;
+    struct backup_order order = command_backup_order(command);
+    struct entry_id last = order.last;
+    bool is_complete = order.offset + u64_min(order.bytes_max, MIB) >= order.size;
     if (last.index != 0) {
         self->pinned = last;
-        self->pinned_until_ns = clock_monotonic_ns() + PINNED_NS;
+        self->pinned_until_ns = clock_monotonic_ns() + (is_complete ? NS_PER_S : PINNED_NS);
     }
     fetcher_order_backup(&server->fetcher, command);
 }

@@ -104,6 +104,7 @@ static void order(struct snapshot_thread *snapshots, struct snapshot_job *job)
     else
         snapshots->first = job;
     snapshots->last = job;
+    snapshots->jobs_ordered++;
     condition_signal(&snapshots->ordered);
     mutex_unlock(&snapshots->lock);
 }
@@ -256,6 +257,15 @@ void snapshot_thread_remove_old(struct snapshot_thread *snapshots, u64 log_base,
     if (used_count > 0)
         memcpy(job->used, used, used_count * sizeof(used[0]));
     order(snapshots, job);
+}
+
+bool snapshot_thread_is_idle(struct snapshot_thread *snapshots, u64 *jobs)
+{
+    mutex_lock(&snapshots->lock);
+    *jobs = snapshots->jobs_ordered;
+    bool idle = snapshots->jobs_done == *jobs;
+    mutex_unlock(&snapshots->lock);
+    return idle;
 }
 
 static void move_syncs(struct snapshot_syncs *to, struct snapshot_syncs *from)
@@ -578,6 +588,7 @@ static void snapshots_main(void *argument)
         carry_out(&worker, job);
         job_destroy(job);
         mutex_lock(&snapshots->lock);
+        snapshots->jobs_done++;
         move_syncs(&snapshots->syncs, &worker.syncs);
     }
     mutex_unlock(&snapshots->lock);

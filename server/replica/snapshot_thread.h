@@ -51,6 +51,8 @@ struct snapshot_thread {
     u64 receive_bytes;
     bool no_space;        /* the disk was full when the last file was written */
     u64 receive_rests_ns; /* it did not take the last file: no piece before then; 0: it did */
+    u64 jobs_ordered;
+    u64 jobs_done;
     bool stopping;
     /* Results, until they are fetched. */
     struct snapshot_point taken;
@@ -105,6 +107,9 @@ struct machine *snapshot_thread_received(struct snapshot_thread *snapshots,
 /* Adds to `to` what the thread has measured since the last call. What belongs to news is there when
  * the news is. */
 void snapshot_thread_fetch_syncs(struct snapshot_thread *snapshots, struct snapshot_syncs *to);
+
+/* Whether all orders have been carried out; `*jobs` is how many there were. */
+bool snapshot_thread_is_idle(struct snapshot_thread *snapshots, u64 *jobs);
 
 /* Frees it, in this thread, bit by bit, and gives its memory back to the system. */
 void snapshot_thread_destroy_machine(struct snapshot_thread *snapshots, struct machine *machine);

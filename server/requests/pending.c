@@ -2,6 +2,7 @@
 #include "server/requests/pending.h"
 
 #include "server/rules/membership.h"
+#include "server/rules/reserve.h"
 
 void pending_begin(struct raft *raft, struct leader_pending *lead, u64 now_ns)
 {
@@ -13,6 +14,7 @@ void pending_begin(struct raft *raft, struct leader_pending *lead, u64 now_ns)
 void pending_open(struct raft *raft, struct leader_pending *lead)
 {
     lead->ask = NULL;
+    lead->can_grow = NULL;
     lead->writes = (struct command_list){0};
     lead->reads = (struct command_list){0};
     lead->reads_left = false;
@@ -76,6 +78,23 @@ static bool awaits_session(const struct raft *raft, const struct command *comman
     return !command->forwarded && command->class == COMMAND_WRITE && raft_awaits_session(raft);
 }
 
+bool pending_lacks_space(const struct raft *raft, const struct leader_pending *lead, u64 size,
+                         bool grows, enum command_failure *why)
+{
+    enum log_shortage shortage = reserve_check(raft, &lead->leadership, size, grows);
+    *why = shortage == SHORTAGE_DESCRIPTORS ? COMMAND_NO_DESCRIPTORS : COMMAND_NO_SPACE;
+    return shortage != SHORTAGE_NONE || leadership_lacks_disks(raft, &lead->leadership);
+}
+
+static bool is_rationed(const struct raft *raft, const struct leader_pending *lead,
+                        const struct span *body, enum command_failure *why)
+{
+    if (!reserve_is_in_use(raft, &lead->leadership))
+        return false;
+    bool grows = lead->can_grow == NULL || lead->can_grow(body->data, body->size);
+    return pending_lacks_space(raft, lead, RECORD_HEADER_SIZE + (u64)body->size, grows, why);
+}
+
 enum pending_verdict pending_take_write(struct raft *raft, struct leader_pending *lead,
                                         struct command *command, enum command_failure *why)
 {
@@ -96,6 +115,10 @@ enum pending_verdict pending_take_write(struct raft *raft, struct leader_pending
         (size > lead->room_bytes && size <= lead->room_soon_bytes)) {
         lead->awaits_room = true;
         return hold(raft, lead, command, size, why);
+    }
+    if (is_rationed(raft, lead, &command->body, why)) {
+        lead->short_of_room = raft->shortage != SHORTAGE_NONE;
+        return PENDING_REFUSED;
     }
     /* No other leader could commit it, either, where it is the voters' disks that are full. */
     bool lacks_disks = leadership_lacks_disks(raft, &lead->leadership);

@@ -24,8 +24,9 @@ struct leader_pending {
      * called. */
     struct serve_answer (*ask)(void *asked, const struct serve_request *request);
     void *asked;
-    struct command_list writes; /* wait_index: their entry's; rising */
-    struct command_list reads;  /* wait_round: rising; wait_index: what must be applied */
+    bool (*can_grow)(const u8 *command, size_t size); /* the machine's; NULL: unknown */
+    struct command_list writes;                       /* wait_index: their entry's; rising */
+    struct command_list reads; /* wait_round: rising; wait_index: what must be applied */
     struct transfer transfer;
     struct command_list held; /* came during the transfer, or while the log's next place was being
                                * made: writes, not appended, and the reads that must see them */
@@ -56,6 +57,10 @@ enum pending_verdict {
 WARN_UNUSED enum pending_verdict pending_take_write(struct raft *raft, struct leader_pending *lead,
                                                     struct command *command,
                                                     enum command_failure *why);
+
+/* Whether the disks leave no space for a write of `size` bytes; `*why` is then the error. */
+bool pending_lacks_space(const struct raft *raft, const struct leader_pending *lead, u64 size,
+                         bool grows, enum command_failure *why);
 
 /* Lets a read wait for the round and the index that make it linearizable, or for the write of the
  * same client that is held. */

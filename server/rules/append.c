@@ -158,6 +158,9 @@ bool append_entries(struct raft *raft, const struct message *request, u64 room_b
     answer->round = append->round;
     read_lease_promise(raft, append, now_ns, answer);
     answer->full = raft_is_full(raft);
+    answer->shortage = raft->shortage;
+    if (raft->shortage != SHORTAGE_NONE)
+        answer->room_bytes = room_bytes - u64_min(room_bytes, message_payload_size(request));
     answer->repairing = raft->acked_through.index != 0;
     answer->capacity = raft->capacity;
     answer->non_voter = raft->trust.own.non_voter;

@@ -303,6 +303,7 @@ void install_reply(struct raft *raft, struct progress *progress, const struct me
      * repeated questions never make two streams of pieces out of one. */
     if (progress->mode != PROGRESS_SNAPSHOT || reply->call < progress->snapshot_call)
         return;
+    progress->no_space = progress->full = answer->result == INSTALL_NO_SPACE;
     switch (answer->result) {
     case INSTALL_DONE:
         progress->match_index = u64_max(progress->match_index, progress->snapshot.last.index);

@@ -68,6 +68,9 @@ enum append_result {
     APPEND_REFUSED_SPACE = 4     /* no room on disk; says nothing about the logs */
 };
 
+/* Why a log cannot continue after its current segment. The numbers are on the wire. */
+enum log_shortage { SHORTAGE_NONE = 0, SHORTAGE_SPACE = 1, SHORTAGE_DESCRIPTORS = 2 };
+
 /* APPEND_ENTRIES_REPLY. */
 struct append_reply {
     enum append_result result;
@@ -75,9 +78,11 @@ struct append_reply {
     /* Refused for a conflict: where to look next (§5.3, last paragraphs). {0, last + 1} when the
      * log is shorter than prev; else the term at prev and the first index of that term. */
     struct entry_id conflict;
-    u64 round;      /* the request's; 0 if refused for its term */
-    bool promised;  /* what the request asked for: lease_ns */
-    bool full;      /* its disk is, nearly at least: it should not be made the leader */
+    u64 round;     /* the request's; 0 if refused for its term */
+    bool promised; /* what the request asked for: lease_ns */
+    bool full;     /* its disk is, nearly at least: it should not be made the leader */
+    enum log_shortage shortage;
+    u64 room_bytes; /* with a shortage: what its log can still take (reserve.h) */
     bool repairing; /* its log lost entries that it had acknowledged, and knows it (raft.h) */
     bool non_voter; /* it knows that it is unrecognised (trust.h): this is to count nowhere */
     u64 readmitted; /* the newest readmission that it has fulfilled (trust.h) */

@@ -128,7 +128,8 @@ struct raft {
     struct quota_usage usage; /* the state machine's, as of last_applied */
 
     /* The disk, looked at between messages. */
-    u64 room_bytes;    /* of records that it can take before it is full; UINT64_MAX: not known */
+    u64 room_bytes; /* of records that it can take before it is full; UINT64_MAX: not known */
+    enum log_shortage shortage;
     u64 refused_bytes; /* of the next entry, when there was no room for it; 0: there was */
 
     /* Settings, changed only between messages. */

@@ -382,6 +382,8 @@ void replicate_reply(struct raft *raft, struct progress *progress, const struct 
     progress->round_acked = u64_max(progress->round_acked, answer->round);
     read_lease_answered(progress, answer);
     progress->full = answer->full;
+    progress->shortage = answer->shortage;
+    progress->room_bytes = answer->room_bytes;
     progress->repairing = answer->repairing;
     if (answer->result != APPEND_REFUSED_TERM) { /* that reply carries no report */
         progress->capacity = answer->capacity;

@@ -78,10 +78,12 @@ struct progress {
                             its result comes only heartbeats are sent; 0: there is none */
     bool gone;           /* its connection to this server has ended, and nothing was heard since */
     bool full;           /* it says that it should not be made the leader, for want of room */
-    bool no_space;   /* it said its disk is full: one message a heartbeat until it accepts again */
-    bool lost_acked; /* it lacks entries that it had acknowledged: only heartbeats until
-                      replicate_anew */
-    bool repairing;  /* it says that its disk has lost some, and gets them back */
+    bool no_space; /* it said its disk is full: one message a heartbeat until it accepts again */
+    enum log_shortage shortage; /* as it last reported, */
+    u64 room_bytes;             /* with the space left in its log */
+    bool lost_acked;            /* it lacks entries that it had acknowledged: only heartbeats until
+                                 replicate_anew */
+    bool repairing;             /* it says that its disk has lost some, and gets them back */
     /* It leaves: the newest configuration, that of this entry, does not have it. Nothing from that
      * entry on is sent to it before that is committed. 0: it is a member. */
     u64 leaves_at;

@@ -1,6 +1,8 @@
 /* ticks.c - see ticks.h. */
 #include "server/rules/ticks.h"
 
+#include "server/rules/reserve.h"
+
 /* While anything is due some time, there is an entry as often as this. */
 #define TICK_NS NS_PER_S
 
@@ -18,6 +20,8 @@ static u64 tick_due_ns(const struct raft *raft, const struct leadership *leaders
     const struct log *log = &raft->log;
     if (raft->due_ns == 0 || leadership->tick_index > raft->last_applied ||
         raft->room_bytes < ROOM_TO_LEAD)
+        return UINT64_MAX;
+    if (reserve_check(raft, leadership, RECORD_HEADER_SIZE, false) != SHORTAGE_NONE)
         return UINT64_MAX;
     u64 last_ns = log_time_at(log, log->last_index);
     /* The last entry's time was enough for it: if that is applied, there was more to do than one

@@ -28,6 +28,7 @@ void lead_take_parked(struct server *server, struct leader_pending *lead, u64 no
 {
     lead_begin_pile(server, lead);
     server->lead = lead;
+    lead->can_grow = server->machine->ops->can_grow;
     struct command *command;
     struct command_list waiting = server->parked;
     server->parked = (struct command_list){0};
@@ -211,8 +212,36 @@ void lead_give_up_transfer(struct server *server, struct leader_pending *lead,
     take_held(server, lead, now_ns);
 }
 
+/* Forwarded commands stay: they time out on the server that forwarded them. */
+static void fail_overdue(struct server *server, struct command_list *commands,
+                         enum command_failure why, u64 now_ns)
+{
+    struct command_list waiting = *commands;
+    struct command *command;
+    *commands = (struct command_list){0};
+    while ((command = command_list_take(&waiting)) != NULL) {
+        if (command->forwarded || now_ns < command->arrived_ns + server->options.forward_timeout_ns)
+            command_list_put(commands, command);
+        else
+            server_fail(server, command, why);
+    }
+}
+
+/* Followers with full disks answer heartbeats, so the leader stays although nothing commits. */
+static void fail_blocked(struct server *server, struct leader_pending *lead, u64 now_ns)
+{
+    enum command_failure why;
+    if (!leadership_lacks_disks(&server->raft, &lead->leadership) ||
+        !pending_lacks_space(&server->raft, lead, 0, false, &why))
+        return;
+    fail_overdue(server, &lead->writes, COMMAND_UNKNOWN_OUTCOME, now_ns);
+    fail_overdue(server, &lead->reads, why, now_ns);
+    fail_overdue(server, &lead->held, why, now_ns);
+}
+
 void lead_look_for_room(struct server *server, struct leader_pending *lead, u64 now_ns)
 {
+    fail_blocked(server, lead, now_ns);
     if (!lead->awaits_room)
         return;
     lead_begin_pile(server, lead);

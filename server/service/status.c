@@ -103,7 +103,8 @@ static void take_log(const struct server *server, struct server_status *status)
     status->raft_log_bytes = storage.log_bytes;
     status->raft_log_reserved = !storage.fills;
     status->raft_disk_bytes = storage.disk_bytes + raft->snapshot.size;
-    status->raft_full = raft_is_full(raft);
+    status->raft_out_of_descriptors = raft->shortage == SHORTAGE_DESCRIPTORS;
+    status->raft_full = raft_is_full(raft) && raft->shortage != SHORTAGE_DESCRIPTORS;
     take_repair(raft, status);
 }
 
@@ -367,6 +368,8 @@ static void take_leadership(const struct server *server, const struct leader_pen
     }
     status->raft_failures_tolerated =
         tolerance_of_cluster(&server->raft, &lead->leadership, now_ns);
+    enum command_failure why;
+    status->raft_writes_blocked = pending_lacks_space(&server->raft, lead, 0, true, &why);
     status->raft_waiting_writes = lead->writes.count;
     status->raft_waiting_reads = lead->reads.count + ways_back_waiting(&server->ways_back);
     status->raft_uncommitted_bytes = lead->leadership.uncommitted_bytes;

@@ -10,6 +10,7 @@
 
 #include "common/clock.h"
 #include "common/memory.h"
+#include "server/storage/budget.h"
 #include "server/storage/init.h"
 #include "server/storage/inside.h"
 #include "server/storage/log_reader.h"
@@ -131,6 +132,9 @@ static enum error_code open_segments(struct storage *storage, const struct stora
         leave_segments(storage, recovered);
     else
         code = open_tail(storage, recovered, error);
+    struct disk_budget budget = {0};
+    if (code == ERROR_NONE && options->budgeted && storage_measure(storage, true, &budget))
+        storage_limit_log(storage, budget.log_bytes, false);
     if (code == ERROR_NONE)
         code = preparer_start(&storage->preparer, error);
     if (code != ERROR_NONE)

@@ -109,8 +109,12 @@ static bool keep_step(void *context, u64 written)
 {
     struct preparer *preparer = context;
     mutex_lock(&preparer->lock);
+    preparer->busy = false;
+    preparer->partial_bytes = written;
     while (!preparer->stopping && written >= allowed_locked(preparer))
         condition_wait(&preparer->changed, &preparer->lock);
+    preparer->partial_bytes = 0;
+    preparer->busy = true;
     bool proceed = !preparer->stopping;
     mutex_unlock(&preparer->lock);
     return proceed;
@@ -188,12 +192,29 @@ static void remove_one_locked(struct preparer *preparer) REQUIRES(preparer->lock
     preparer->remove_retry_ns = 0;
     preparer->oldest_id = id + 1;
     preparer->disk_bytes -= size;
+    if (preparer->problem.code == ERROR_NO_SPACE)
+        preparer->retry_ns = 0;
+}
+
+static bool at_limit_locked(const struct preparer *preparer)
+{
+    return preparer->limit_bytes != 0 && preparer->waiting == 0 &&
+           preparer->disk_bytes + preparer->segment_bytes > preparer->limit_bytes;
+}
+
+static enum error_code shortage_locked(const struct preparer *preparer)
+{
+    if (preparer->count > 0)
+        return ERROR_NONE;
+    if (at_limit_locked(preparer) && preparer->limit_is_final)
+        return ERROR_NO_SPACE;
+    return preparer->problem.code;
 }
 
 /* When to try again what failed; 0: nothing did, UINT64_MAX: there is nothing to do. */
 static u64 making_due_locked(const struct preparer *preparer)
 {
-    if (preparer->count >= preparer->wanted)
+    if (preparer->count >= preparer->wanted || at_limit_locked(preparer))
         return UINT64_MAX;
     return preparer->problem.code != ERROR_NONE ? preparer->retry_ns : 0;
 }
@@ -218,6 +239,7 @@ static void preparer_run(void *argument)
         bool makes = making_ns <= now_ns &&
                      (removing_ns > now_ns || (has_removed && in_haste_locked(preparer)));
         has_removed = !makes && removing_ns <= now_ns;
+        preparer->busy = makes || has_removed;
         if (makes)
             make_one_locked(preparer);
         else if (has_removed)
@@ -335,7 +357,7 @@ u64 preparer_coming(struct preparer *preparer)
         return size;
     mutex_lock(&preparer->lock);
     size = preparer_largest(preparer);
-    if (size == 0 && preparer->problem.code == ERROR_NONE &&
+    if (size == 0 && shortage_locked(preparer) == ERROR_NONE &&
         allowed_locked(preparer) >= preparer->segment_bytes)
         size = preparer->segment_bytes;
     mutex_unlock(&preparer->lock);
@@ -359,4 +381,33 @@ void preparer_figures(struct preparer *preparer, u64 *segments, u64 *disk_bytes,
     *disk_bytes = preparer->disk_bytes;
     *fills = preparer->fills;
     mutex_unlock(&preparer->lock);
+}
+
+void preparer_limit(struct preparer *preparer, u64 bytes, bool is_final)
+{
+    mutex_lock(&preparer->lock);
+    bool was_at_limit = at_limit_locked(preparer);
+    preparer->limit_bytes = bytes;
+    preparer->limit_is_final = is_final;
+    if (was_at_limit && !at_limit_locked(preparer))
+        condition_broadcast(&preparer->changed);
+    mutex_unlock(&preparer->lock);
+}
+
+enum error_code preparer_shortage(struct preparer *preparer)
+{
+    if (preparer_largest(preparer) != 0)
+        return ERROR_NONE;
+    mutex_lock(&preparer->lock);
+    enum error_code code = shortage_locked(preparer);
+    mutex_unlock(&preparer->lock);
+    return code;
+}
+
+u64 preparer_stable_bytes(struct preparer *preparer)
+{
+    mutex_lock(&preparer->lock);
+    u64 bytes = preparer->busy ? 0 : preparer->disk_bytes + preparer->partial_bytes;
+    mutex_unlock(&preparer->lock);
+    return bytes;
 }

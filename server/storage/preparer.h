@@ -55,6 +55,10 @@ struct preparer {
     bool fills;               /* the newest segment was written with zeros. Guarded by lock. */
     struct error problem;     /* of the last attempt; ERROR_NONE: it went well. Guarded by lock. */
     u64 retry_ns;             /* with a problem: when to try again. Guarded by lock. */
+    u64 limit_bytes;          /* for disk_bytes; 0: none. Guarded by lock. */
+    bool limit_is_final;      /* no removal is expected. Guarded by lock. */
+    bool busy;                /* disk_bytes is changing. Guarded by lock. */
+    u64 partial_bytes;        /* of a segment that is being filled. Guarded by lock. */
     bool stopping;            /* Guarded by lock. */
 
     /* What the server thread asks for with each pile. Written under the lock, read without it. */
@@ -101,5 +105,13 @@ u64 preparer_coming(struct preparer *preparer);
 void preparer_remove_before(struct preparer *preparer, u64 id);
 /* Segments that exist, bytes of all, and whether space can only be had by writing zeros. */
 void preparer_figures(struct preparer *preparer, u64 *segments, u64 *disk_bytes, bool *fills);
+
+/* Makes no spare that would take the segments above `bytes` (0: no limit), except for
+ * preparer_ensure. With `is_final`, reaching the limit counts as a full disk. */
+void preparer_limit(struct preparer *preparer, u64 bytes, bool is_final);
+/* Why there is no spare and none is coming: ERROR_NO_SPACE, ERROR_SYSTEM; otherwise ERROR_NONE. */
+enum error_code preparer_shortage(struct preparer *preparer);
+/* Disk space taken by segments; 0 while one is being created or removed. */
+u64 preparer_stable_bytes(struct preparer *preparer);
 
 #endif

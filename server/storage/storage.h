@@ -62,7 +62,8 @@ struct storage_options {
     u64 record_bytes_max; /* the next segment is made in time for a record of this size; 0: for
                            * none that is larger than half a segment */
     u64 start_id;         /* random, for the start that storage_open counts; 0: it has no id */
-    u64 founded_ns;       /* time of entry 1, which storage_init writes; all others go on from it */
+    bool budgeted; /* limit the log from the start; the caller keeps the limit current (budget.h) */
+    u64 founded_ns; /* time of entry 1, which storage_init writes; all others go on from it */
 };
 
 /* What a snapshot's file is known by. */

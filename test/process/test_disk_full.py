@@ -138,7 +138,7 @@ class DiskFull(Case):
                 cluster = self.cluster_on_small_disks(160 * MIB, settings=SETTINGS_LARGE).start()
                 leader = cluster.wait_for_leader()
                 full, other = [server for server in cluster.servers if server is not leader]
-                filler = self.fill(full, 4 * MIB)
+                filler = self.fill(full)  # with space for a snapshot it would compact and keep up
                 with leader.client() as client:
                     wait_until("one is behind", lambda: client.set("k", "x" * size) and
                                int(full.info()["raft_last_index"]) <

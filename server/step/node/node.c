@@ -6,6 +6,7 @@
 #include "server/replica/answers.h"
 #include "server/replica/apply.h"
 #include "server/replica/compact.h"
+#include "server/replica/disk_space.h"
 #include "server/replica/elections.h"
 #include "server/replica/events.h"
 #include "server/replica/founding.h"
@@ -380,6 +381,7 @@ static void end_pile(struct step_node *node, u64 heard_ns)
 static void work_on_snapshots(struct step_node *node)
 {
     const struct leader_pending *lead = lead_of(node);
+    server_manage_disk_space(node->server);
     server_snapshot_remove_old(node->server, lead != NULL ? &lead->leadership : NULL);
     server_snapshot_work(node->server);
     news_look(node->server);

@@ -91,7 +91,9 @@ void explain_server(const struct raftctl *raftctl, const struct verdict *verdict
         (void)snprintf(reason->text + used, sizeof(reason->text) - used, "; this is of %s ago",
                        reason_ms(info_number(target, "raft_status_age_ms"), age));
     }
-    if (is_full(target))
+    if (info_number(target, "raft_out_of_descriptors") != 0)
+        (void)reasons_add(reasons, REASON_FULL, id, "%s", HEALTH_NO_DESCRIPTORS);
+    else if (is_full(target))
         (void)reasons_add(reasons, REASON_FULL, id, "%s", HEALTH_FULL);
     if (verdict->leader != NULL && !answers_leader(target, verdict->leader))
         (void)reasons_add(reasons, REASON_UNHEARD, id, "the leader gets no answer from it");
@@ -178,7 +180,9 @@ void explain_cluster(const struct verdict *verdict, struct reasons *reasons)
             SERVER_NONE,
             "no leader; %" PRIu32 " of %" PRIu32 " voters answer and count, and one needs %" PRIu32,
             verdict->counted, verdict->voters, verdict->voters / 2 + 1);
-    if (verdict->agreed && !verdict->writable)
+    if (verdict->agreed && !verdict->writable && verdict->out_of_descriptors)
+        (void)reasons_add(reasons, REASON_NOT_WRITABLE, SERVER_NONE, "%s", HEALTH_NO_DESCRIPTORS);
+    else if (verdict->agreed && !verdict->writable)
         (void)reasons_add(reasons, REASON_NOT_WRITABLE, SERVER_NONE,
                           "writes are refused: the disks of %" PRIu32 " voters are full",
                           verdict->full);

@@ -62,7 +62,8 @@ u64 stalled_ms(const struct target *target)
 
 bool is_full(const struct target *target)
 {
-    return info_number(target, "raft_full") != 0;
+    return info_number(target, "raft_full") != 0 ||
+           info_number(target, "raft_out_of_descriptors") != 0;
 }
 
 /* A number of what the leader knows of a peer; false when it says nothing of that. */
@@ -150,6 +151,7 @@ static void count(const struct raftctl *raftctl, struct verdict *verdict,
             continue;
         verdict->following++;
         verdict->full += is_full(target);
+        verdict->out_of_descriptors |= info_number(target, "raft_out_of_descriptors") != 0;
     }
 }
 
@@ -216,6 +218,8 @@ enum error_code verdict_complain(const struct verdict *verdict, struct error *er
     if (verdict->stalled != NULL)
         return error_set(error, ERROR_UNAVAILABLE, "server %u has stalled",
                          verdict->stalled->answered_id);
+    if (!verdict->writable && verdict->out_of_descriptors)
+        return error_set(error, ERROR_UNAVAILABLE, "%s", HEALTH_NO_DESCRIPTORS);
     if (!verdict->writable)
         return error_set(error, ERROR_UNAVAILABLE,
                          "writes are refused: the disks of %u servers are full", verdict->full);

@@ -17,6 +17,7 @@ struct verdict {
     u32 full;                     /* of those, the ones that have no room for writes */
     u32 healthy;                  /* voters that pass is_healthy_voter */
     u32 tolerated;                /* how many of those can fail without loss of the quorum */
+    bool out_of_descriptors;      /* one of the `full` lacks file descriptors, not space */
     bool agreed;                  /* they are a majority */
     bool writable;                /* the leader has room for writes, and a majority with it */
     const struct target *stalled; /* one that has stalled; NULL: none */

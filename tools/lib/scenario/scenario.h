@@ -140,6 +140,7 @@ enum disk_action {
     DISK_WRITE_ENOSPC,
     DISK_SLOW, /* time_ns */
     DISK_READ, /* the same */
+    DISK_SIZE, /* it holds `count` bytes; 0: unlimited */
     DISK_MIB,  /* writing a MiB takes `time_ns`, and syncs wait meanwhile */
     DISK_STALL,
     DISK_HEAL,

@@ -37,6 +37,7 @@
  *               | "timers" , ( "on" | "off" )
  *               | "disk" , servers , ( "sync=EIO" | "write=EIO" | "write=ENOSPC" | "slow=" time
  *                                    | "read=" time | "mib=" time | "stall" | "heal"
+ *                                    | "size=" bytes
  *                                    | "copy" | "set-back" | "stray" | "empty" | "own"
  *                                    | ( "flip" | "unreadable" ) , place
  *                                    | ( "tear" | "remove" ) , "snapshot" )

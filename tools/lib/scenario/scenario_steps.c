@@ -1,4 +1,5 @@
 /* scenario_steps.c - the statements that act and judge, each by its own function. */
+#include "common/quantity.h"
 #include "tools/lib/scenario/scenario_words.h"
 
 /* ---- faults of the network ---- */
@@ -168,12 +169,18 @@ static bool parse_disk(struct line_reader *reader, struct statement *statement)
             return take_time(reader, &statement->time_ns);
         }
     }
-    return line_fail(
-        reader,
-        "a disk does not do \"%s\", expected sync=EIO, write=EIO, "
-        "write=ENOSPC, slow=TIME, read=TIME, mib=TIME, stall, heal, flip, unreadable, tear, "
-        "remove, copy, set-back, stray, empty or own",
-        line_peek(reader));
+    if (strncmp(line_peek(reader), "size=", 5) == 0 &&
+        quantity_parse_bytes(line_peek(reader) + 5, &statement->count)) {
+        statement->disk = DISK_SIZE;
+        reader->at++;
+        return true;
+    }
+    return line_fail(reader,
+                     "a disk does not do \"%s\", expected sync=EIO, write=EIO, "
+                     "write=ENOSPC, slow=TIME, read=TIME, mib=TIME, size=BYTES, stall, heal, flip, "
+                     "unreadable, tear, "
+                     "remove, copy, set-back, stray, empty or own",
+                     line_peek(reader));
 }
 
 static bool parse_crash_at_write(struct line_reader *reader, struct statement *statement)

@@ -316,6 +316,7 @@ enum cluster_disk_fault {
     CLUSTER_DISK_SLOW,         /* a sync takes value_ns */
     CLUSTER_DISK_READ,         /* a read takes value_ns; 0: no time */
     CLUSTER_DISK_OCCUPIED,     /* writing a MiB takes value_ns, and syncs wait meanwhile */
+    CLUSTER_DISK_SIZE,         /* the value is its size in bytes; 0: unlimited */
     CLUSTER_DISK_STALL,        /* no sync ends */
     CLUSTER_DISK_HEAL          /* none of these any more; stalled syncs and slow reads end */
 };

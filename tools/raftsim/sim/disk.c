@@ -186,6 +186,23 @@ struct inode *disk_inode_create(struct disk *disk, bool is_directory)
     return inode;
 }
 
+static u64 sim_free_bytes(struct vfs *vfs)
+{
+    const struct disk *disk = disk_of(vfs);
+    if (disk->size == 0)
+        return UINT64_MAX;
+    u64 left = disk->full ? 0 : disk->size;
+    for (const struct entry_name *name = disk->seen; name != NULL; name = name->next)
+        left -= u64_min(left, name->inode->allocated);
+    return left;
+}
+
+static bool lacks_space(struct disk *disk, const struct inode *inode, u64 end)
+{
+    return end > inode->allocated &&
+           (disk->full || end - inode->allocated > sim_free_bytes(&disk->vfs));
+}
+
 /* Whether the process has a descriptor for what it wants to open. */
 static bool has_descriptor(const char *path, struct error *error)
 {
@@ -272,7 +289,7 @@ static enum error_code sim_write_at(struct vfs_file *file, const struct iovec *p
         size += pieces[i].iov_len;
     if (size == 0)
         return ERROR_NONE;
-    if (disk->full && offset + size > handle->inode->allocated)
+    if (lacks_space(disk, handle->inode, offset + size))
         return error_set(error, ERROR_NO_SPACE, "write %s: no space left on device", handle->path);
     if (!disk_write_over(handle->inode, offset, size))
         return error_set(error, ERROR_IO, "write %s: input/output error", handle->path);
@@ -355,7 +372,7 @@ static enum error_code sim_reserve(struct vfs_file *file, u64 size, bool *reserv
     *reserved = !disk->settings.fills;
     if (!*reserved)
         return ERROR_NONE;
-    if (disk->full)
+    if (lacks_space(disk, handle->inode, size))
         return error_set(error, ERROR_NO_SPACE, "reserve %s: no space left", handle->path);
     enum error_code code = sim_truncate(file, size, error);
     if (code == ERROR_NONE)
@@ -463,7 +480,8 @@ static const struct vfs_ops sim_ops = {.open = sim_open,
                                        .make_directory = sim_make_directory,
                                        .sync_directory = sim_sync_directory,
                                        .list = sim_list,
-                                       .lock = sim_lock};
+                                       .lock = sim_lock,
+                                       .free_bytes = sim_free_bytes};
 
 /* ---- life ---- */
 

@@ -102,6 +102,7 @@ struct disk {
     u64 occupied_until_ns;       /* by what is on its way, in the world's time */
     struct disk_device *device;  /* that it shares; borrowed; NULL: syncs do not wait for others */
     u64 apart_ns;                /* for so long a sync has that to itself */
+    u64 size;                    /* bytes for all files; 0: unlimited. Healing does not change it */
     bool instant;                /* no time passes: while a world is prepared */
 
     /* Faults. */

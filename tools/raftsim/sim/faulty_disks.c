@@ -32,6 +32,9 @@ void cluster_disk(struct cluster *cluster, server_id id, enum cluster_disk_fault
     case CLUSTER_DISK_OCCUPIED:
         disk->mib_ns = value_ns;
         break;
+    case CLUSTER_DISK_SIZE:
+        disk->size = value_ns;
+        break;
     case CLUSTER_DISK_STALL:
         disk->stalled = true;
         break;

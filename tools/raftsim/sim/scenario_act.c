@@ -120,6 +120,9 @@ static void act_on_disk(struct player *player, const struct statement *statement
     case DISK_READ:
         cluster_disk(cluster, id, CLUSTER_DISK_READ, statement->time_ns);
         break;
+    case DISK_SIZE:
+        cluster_disk(cluster, id, CLUSTER_DISK_SIZE, statement->count);
+        break;
     case DISK_MIB:
         cluster_disk(cluster, id, CLUSTER_DISK_OCCUPIED, statement->time_ns);
         break;

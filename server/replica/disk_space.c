@@ -1,0 +1,90 @@
+/* disk_space.c - see disk_space.h. */
+#include "server/replica/disk_space.h"
+
+#include "common/clock.h"
+#include "server/replica/snapshot.h"
+
+#define MEASURE_NS     NS_PER_S
+#define BLOCKED_NS_MAX (2 * NS_PER_S)
+
+static void measure(struct server *server, u64 now_ns)
+{
+    struct server_disk_space *space = &server->disk_space;
+    const struct disk_budget *budget = &space->budget;
+    struct raft *raft = &server->raft;
+    bool receives =
+        raft->incoming.received > 0 && raft->incoming.name.last.index > raft->commit_index;
+    u64 jobs;
+    if (server_snapshot_is_going_on(server) || server->snapshot.remove_due || receives ||
+        !snapshot_thread_is_idle(&server->snapshot.thread, &jobs) ||
+        !storage_measure(server->storage, jobs != space->snapshot_jobs, &space->budget))
+        return;
+    space->snapshot_jobs = jobs;
+    space->measure_ns = now_ns + MEASURE_NS;
+    /* Older snapshots are kept as a fallback, for a peer or for a backup, and will be removed. */
+    u64 older_bytes = budget->snapshot_bytes - u64_min(budget->snapshot_bytes, raft->snapshot.size);
+    if (older_bytes > 0 && budget->free_bytes < budget->share_bytes)
+        server->snapshot.remove_due = true;
+}
+
+/* Whether a snapshot taken now would free a segment, or replace a much larger snapshot. */
+static bool snapshot_frees_space(const struct server *server)
+{
+    const struct raft *raft = &server->raft;
+    u64 end = storage_oldest_segment_end(server->storage);
+    return raft->snapshot.last.index < end && end <= raft->last_applied;
+}
+
+/* The limit is lifted when waiting cannot help: snapshots fail for another reason than space, or
+ * the oldest entries cannot commit until later ones are stored. */
+static void limit_log(struct server *server, u64 now_ns)
+{
+    struct server_disk_space *space = &server->disk_space;
+    bool no_space = space->tight && snapshot_thread_no_space(&server->snapshot.thread);
+    bool idle = space->blocked && !server_snapshot_is_going_on(server) && !no_space;
+    if (!idle)
+        space->blocked_ns = 0;
+    else if (space->blocked_ns == 0)
+        space->blocked_ns = now_ns;
+    bool cannot_snapshot =
+        server->machine->ops->snapshot_begin == NULL || server->snapshot.retry_ns != 0;
+    bool stuck =
+        idle && now_ns >= space->blocked_ns + BLOCKED_NS_MAX &&
+        (server->raft.refused_bytes != 0 || (server->lead != NULL && server->lead->awaits_room));
+    bool lifted = stuck || (idle && cannot_snapshot);
+    if (space->measure_ns != 0) /* until then, the limit from storage_open applies */
+        storage_limit_log(server->storage, lifted ? 0 : space->budget.log_bytes, no_space);
+}
+
+static void relieve(struct server *server, u64 now_ns)
+{
+    struct server_disk_space *space = &server->disk_space;
+    const struct disk_budget *budget = &space->budget;
+    struct storage_status log;
+    storage_status(server->storage, &log);
+    bool known = budget->log_bytes != 0;
+    bool at_limit = log.disk_bytes + server->options.segment_bytes > budget->log_bytes;
+    space->blocked = known && !storage_has_spare(server->storage) &&
+                     (at_limit || server->raft.shortage == SHORTAGE_SPACE);
+    space->tight = known && (space->blocked || log.log_bytes > budget->log_bytes / 2 ||
+                             budget->free_bytes < budget->share_bytes);
+    if (space->tight && !server_snapshot_is_going_on(server) && snapshot_frees_space(server))
+        server->snapshot.wanted = true;
+    limit_log(server, now_ns);
+}
+
+void server_manage_disk_space(struct server *server)
+{
+    const struct server_disk_space *space = &server->disk_space;
+    enum error_code code = storage_shortage(server->storage);
+    server->raft.shortage = code == ERROR_NONE     ? SHORTAGE_NONE
+                            : code == ERROR_SYSTEM ? SHORTAGE_DESCRIPTORS
+                                                   : SHORTAGE_SPACE;
+    u64 now_ns =
+        server->loop_time.began_ns != 0 ? server->loop_time.began_ns : clock_monotonic_ns();
+    bool due = now_ns >= space->measure_ns;
+    if (due)
+        measure(server, now_ns);
+    if (due || space->tight || !storage_has_spare(server->storage))
+        relieve(server, now_ns);
+}

@@ -1,0 +1,46 @@
+/* reserve.c - see reserve.h. */
+#include "server/rules/reserve.h"
+
+#include "server/rules/trust.h"
+
+#define ELECTION_BYTES_MAX (128 * KIB)
+
+bool reserve_is_in_use(const struct raft *raft, const struct leadership *leadership)
+{
+    bool in_use = raft->shortage != SHORTAGE_NONE;
+    for (u32 position = 0; position < leadership->count; position++)
+        in_use |= leadership->peers[position].shortage != SHORTAGE_NONE;
+    return in_use;
+}
+
+static u64 bytes_needed(const struct raft *raft, u64 size, bool grows)
+{
+    u64 reserve = raft->room_bytes_min;
+    /* The last growing write may cross the threshold, so that the disk is then reported as full. */
+    return grows ? u64_max(reserve, size + reserve / 8 * 5)
+                 : size + u64_min(reserve / 2, ELECTION_BYTES_MAX);
+}
+
+enum log_shortage reserve_check(const struct raft *raft, const struct leadership *leadership,
+                                u64 size, bool grows)
+{
+    u64 needed = leadership->uncommitted_bytes + bytes_needed(raft, size, grows);
+    if (raft->shortage != SHORTAGE_NONE && raft->room_bytes < needed)
+        return raft->shortage;
+    enum log_shortage shortage = SHORTAGE_NONE;
+    u64 answers[SERVERS_MAX];
+    u64 stores[SERVERS_MAX];
+    for (u32 position = 0; position < leadership->count; position++) {
+        const struct progress *peer = &leadership->peers[position];
+        bool lacks =
+            peer->shortage != SHORTAGE_NONE && (peer->room_bytes < needed || peer->no_space);
+        answers[position] = peer->id == raft->self ||
+                            (!peer->gone && !progress_is_silent(raft, peer, leadership->awake_ns));
+        stores[position] = answers[position] != 0 && !lacks;
+        if (lacks)
+            shortage = peer->shortage;
+    }
+    bool blocks = shortage != SHORTAGE_NONE && trust_quorum_value(raft, stores) == 0 &&
+                  trust_quorum_value(raft, answers) != 0;
+    return blocks ? shortage : SHORTAGE_NONE;
+}

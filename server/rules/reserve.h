@@ -1,0 +1,21 @@
+/* reserve.h - which entries may use the end of a log that cannot be extended.
+ *
+ * Normally the disk quota stops growth long before. If another program fills the disk, or file
+ * descriptors run out, the last room_bytes_min of the log are rationed: growing writes stop first,
+ * then deletes, keep-alives and ticks. The rest is for elections and membership changes. The leader
+ * also rations the logs of a quorum, because an entry that cannot commit blocks all later ones.
+ *
+ * This decides what is appended, never the result of an entry. Thread: as raft.h. */
+#ifndef MAILRAFT_RULES_RESERVE_H
+#define MAILRAFT_RULES_RESERVE_H
+
+#include "server/rules/replication.h"
+
+/* Whether this server or any peer reports a shortage. If not, every entry is admitted. */
+bool reserve_is_in_use(const struct raft *raft, const struct leadership *leadership);
+
+/* Why a record of `size` bytes must not be appended; SHORTAGE_NONE if it may. */
+enum log_shortage reserve_check(const struct raft *raft, const struct leadership *leadership,
+                                u64 size, bool grows);
+
+#endif

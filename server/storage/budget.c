@@ -1,0 +1,88 @@
+/* budget.c - see budget.h. */
+#include "server/storage/budget.h"
+
+#include "common/clock.h"
+#include "server/storage/inside.h"
+#include "server/storage/snapshot.h"
+
+enum { SEGMENTS_MIN = 2, SHARES = 3 };
+
+bool storage_measure(struct storage *storage, bool snapshots_changed, struct disk_budget *budget)
+{
+    u64 log_bytes = preparer_stable_bytes(&storage->preparer);
+    if (log_bytes == 0)
+        return false;
+    struct error ignored;
+    u64 snapshot_bytes = budget->snapshot_bytes;
+    liveness_begin_wait(storage->liveness, clock_monotonic_ns());
+    u64 free_bytes = vfs_free_bytes(storage->vfs);
+    bool known = free_bytes < UINT64_MAX / 2;
+    if (known && (snapshots_changed || budget->log_bytes == 0) &&
+        snapshot_disk_bytes(storage->vfs, &snapshot_bytes, &ignored) != ERROR_NONE)
+        snapshot_bytes = budget->snapshot_bytes;
+    liveness_end_wait(storage->liveness);
+    if (preparer_stable_bytes(&storage->preparer) != log_bytes)
+        return false;
+    *budget = (struct disk_budget){0};
+    if (!known)
+        return true;
+    u64 available = free_bytes + log_bytes + snapshot_bytes;
+    u64 fixed = SEGMENTS_MIN * storage->preparer.segment_bytes;
+    budget->share_bytes = (available - u64_min(available, fixed)) / SHARES;
+    budget->log_bytes = fixed + budget->share_bytes;
+    budget->free_bytes = free_bytes;
+    budget->snapshot_bytes = snapshot_bytes;
+    return true;
+}
+
+void storage_limit_log(struct storage *storage, u64 bytes, bool is_final)
+{
+    preparer_limit(&storage->preparer, bytes, is_final);
+}
+
+enum error_code storage_shortage(struct storage *storage)
+{
+    return preparer_shortage(&storage->preparer);
+}
+
+bool storage_has_spare(struct storage *storage)
+{
+    return preparer_largest(&storage->preparer) != 0;
+}
+
+/* The first row at or after a position in the log. */
+static size_t row_from(const struct storage *storage, u64 segment, u64 offset)
+{
+    size_t low = 0;
+    size_t high = storage->index.count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        const struct log_row *row = &storage->index.rows[middle];
+        if (row->segment < segment || (row->segment == segment && row->offset < offset))
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+/* Only the server thread changes the index, so these two read it without the lock. */
+u64 storage_oldest_segment_end(struct storage *storage)
+{
+    const struct log_index *index = &storage->index;
+    size_t next = index->count > 0 ? row_from(storage, index->rows[0].segment + 1, 0) : 0;
+    return next < index->count ? index->rows[next].first - 1 : UINT64_MAX;
+}
+
+u64 storage_entries_within(struct storage *storage, u64 last, u64 bytes)
+{
+    struct log_row row;
+    u64 end;
+    if (!log_index_find(&storage->index, last, &row, &end))
+        return UINT64_MAX;
+    u64 size = storage->segment.size; /* of older segments too, unless the setting changed */
+    u64 position = row.segment * size + u64_min(row.offset, size - 1);
+    position -= u64_min(position, bytes);
+    size_t first = row_from(storage, position / size, position % size);
+    return first == 0 ? UINT64_MAX : last + 1 - storage->index.rows[first].first;
+}
