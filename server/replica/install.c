@@ -6,6 +6,7 @@
 #include "server/replica/apply.h"
 #include "server/replica/events.h"
 #include "server/replica/own_writes.h"
+#include "server/replica/reload.h"
 #include "server/replica/snapshot.h"
 
 bool server_write_piece(struct server *server, const struct message *request)
@@ -15,15 +16,27 @@ bool server_write_piece(struct server *server, const struct message *request)
     if (machine->ops->create_empty == NULL)
         return false;
     struct machine *empty = install->offset == 0 ? machine->ops->create_empty(machine) : NULL;
+    if (empty != NULL)
+        snapshot_thread_defer_loading(&server->snapshot.thread,
+                                      reload_is_needed(server, install->size));
     return snapshot_thread_receive(&server->snapshot.thread, server->raft.incoming.order, request,
                                    empty);
 }
 
 struct machine *server_fetch_machine(struct server *server, struct snapshot_point *point)
 {
-    struct machine *machine = snapshot_thread_received(&server->snapshot.thread, point);
-    server->snapshot.received += machine != NULL;
-    return machine;
+    struct raft *raft = &server->raft;
+    bool deferred;
+    struct machine *machine = snapshot_thread_received(&server->snapshot.thread, point, &deferred);
+    if (machine == NULL)
+        return NULL;
+    server->snapshot.received++;
+    bool is_discarded = server->state == RAFT_LEADER || install_is_outdated(raft, point->name.last);
+    if (!deferred || is_discarded || reload_state(server, point->name.last, machine))
+        return machine;
+    snapshot_thread_destroy_machine(&server->snapshot.thread, machine);
+    install_failed(raft, raft->incoming.order);
+    return NULL;
 }
 
 /* Puts the machine in place of the present one, at once with what the rules have just noted of it.
@@ -33,16 +46,11 @@ static void swap_machine(struct server *server, struct machine *machine)
     struct server_snapshot *self = &server->snapshot;
     struct machine *before = server->machine;
     self->installed++;
-    bool gives_up = self->going_on;
+    server_snapshot_abandon(server);
     server->machine = machine;
-    self->going_on = false;
+    self->state_freed = false;
     self->log_bytes = 0;
     self->remove_due = true;
-    if (gives_up) {
-        before->ops->snapshot_end(before);
-        snapshot_thread_give_up(&self->thread);
-        self->order = 0;
-    }
     snapshot_thread_destroy_machine(&self->thread, before);
 }
 

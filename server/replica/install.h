@@ -11,7 +11,8 @@
  * now. */
 WARN_UNUSED bool server_write_piece(struct server *server, const struct message *request);
 
-/* Fetches the one that has been received. Returns its machine, or NULL when there is none now. */
+/* Fetches the one that has been received. Returns its machine, or NULL when there is none now.
+ * Blocks when memory is short, and may then set server->failure (reload.h). */
 struct machine *server_fetch_machine(struct server *server, struct snapshot_point *point);
 
 /* Puts the machine in place of the present one, which is given away to be freed; if the log was

@@ -122,6 +122,7 @@ struct server_snapshot {
     bool ending;                 /* all are; it is being made durable */
     u64 order;                   /* of either (raft_order); 0: neither */
     bool wanted;                 /* somebody asked for one */
+    bool state_freed;            /* the machine is an empty placeholder (reload.h) */
     bool remove_due;             /* there is a new one, so that older ones may go */
     struct command_list waiting; /* COMMAND_SNAPSHOT: answered when it has been taken */
     u64 log_bytes;               /* of entries applied since the last one was begun */

@@ -178,6 +178,17 @@ void server_snapshot_answer_waiting(struct server *server)
     }
 }
 
+void server_snapshot_abandon(struct server *server)
+{
+    struct server_snapshot *self = &server->snapshot;
+    if (!self->going_on)
+        return;
+    server->machine->ops->snapshot_end(server->machine);
+    snapshot_thread_give_up(&self->thread);
+    self->going_on = false;
+    self->order = 0;
+}
+
 void server_snapshot_taken(struct server *server, u64 order, bool success)
 {
     struct server_snapshot *self = &server->snapshot;

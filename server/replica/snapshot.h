@@ -37,6 +37,9 @@ void server_snapshot_pin(struct server *server, struct command *command);
 /* The end of a pile: begins a snapshot if one is due, and hands over a slice. Never blocks. */
 void server_snapshot_work(struct server *server);
 
+/* Cancels the snapshot in progress, if any, because its machine is about to be replaced. */
+void server_snapshot_abandon(struct server *server);
+
 /* Whether one has been begun that is not on disk yet. */
 bool server_snapshot_is_going_on(const struct server *server);
 

@@ -26,8 +26,9 @@ struct snapshot_job {
     struct snapshot_head head;
     struct snapshot_name name;
     u64 offset;
-    bool is_last; /* JOB_RECEIVE: nothing of the file is behind it */
-    u64 rest_ns;  /* JOB_PUT */
+    bool is_last;  /* JOB_RECEIVE: nothing of the file is behind it */
+    bool deferred; /* JOB_RECEIVE: do not load it */
+    u64 rest_ns;   /* JOB_PUT */
     struct machine *machine;
     u64 log_base;
     u32 used_count;
@@ -48,6 +49,7 @@ struct snapshot_worker {
     u64 received_order;                 /* of the one being received, or that has failed */
     struct snapshot_point point;        /* the same; but for the name, by its loader */
     struct machine *machine;            /* made by that; NULL: none is */
+    bool deferred;                      /* it stays empty */
     u64 received_began_ns;
     struct snapshot_syncs syncs; /* not handed over yet */
 };
@@ -105,6 +107,7 @@ static void order(struct snapshot_thread *snapshots, struct snapshot_job *job)
         snapshots->first = job;
     snapshots->last = job;
     snapshots->jobs_ordered++;
+    job->deferred = snapshots->defers;
     condition_signal(&snapshots->ordered);
     mutex_unlock(&snapshots->lock);
 }
@@ -188,6 +191,8 @@ u64 snapshot_thread_receive_room(struct snapshot_thread *snapshots)
 {
     mutex_lock(&snapshots->lock);
     u64 bytes = u64_min(snapshots->receive_bytes, SNAPSHOT_RECEIVE_BYTES_MAX);
+    if (snapshots->defers && bytes >= SNAPSHOT_DEFERRED_BYTES_MAX)
+        bytes = SNAPSHOT_RECEIVE_BYTES_MAX;
     if (snapshots->receive_rests_ns != 0 && clock_monotonic_ns() < snapshots->receive_rests_ns)
         bytes = SNAPSHOT_RECEIVE_BYTES_MAX;
     mutex_unlock(&snapshots->lock);
@@ -224,13 +229,21 @@ bool snapshot_thread_receive(struct snapshot_thread *snapshots, u64 number,
     return true;
 }
 
+void snapshot_thread_defer_loading(struct snapshot_thread *snapshots, bool defers)
+{
+    mutex_lock(&snapshots->lock);
+    snapshots->defers = defers;
+    mutex_unlock(&snapshots->lock);
+}
+
 struct machine *snapshot_thread_received(struct snapshot_thread *snapshots,
-                                         struct snapshot_point *point)
+                                         struct snapshot_point *point, bool *deferred)
 {
     mutex_lock(&snapshots->lock);
     struct machine *machine = snapshots->machine;
     snapshots->machine = NULL;
     *point = snapshots->received;
+    *deferred = snapshots->deferred;
     mutex_unlock(&snapshots->lock);
     return machine;
 }
@@ -412,7 +425,7 @@ static bool take_head(void *context, const struct snapshot_head *head)
 static bool take_piece(void *context, const u8 *data, size_t size)
 {
     struct snapshot_worker *worker = context;
-    return worker->machine->ops->restore(worker->machine, data, size);
+    return worker->deferred || worker->machine->ops->restore(worker->machine, data, size);
 }
 
 static void destroy_machine(struct snapshot_worker *worker)
@@ -439,6 +452,7 @@ static void begin_receive(struct snapshot_worker *worker, struct snapshot_job *j
     worker->received_order = job->order;
     worker->point = (struct snapshot_point){.name = job->name};
     worker->machine = job->machine;
+    worker->deferred = job->deferred;
     job->machine = NULL;
     worker->received_began_ns = clock_monotonic_ns();
     struct snapshot_info info = {job->name.last, job->name.size, job->name.checksum};
@@ -459,7 +473,8 @@ static void end_receive(struct snapshot_worker *worker)
     u64 complete_ns = clock_monotonic_ns();
     enum error_code code = snapshot_receiver_finish(worker->receiver, &error);
     worker->receiver = NULL;
-    if (code == ERROR_NONE && !worker->machine->ops->restore_end(worker->machine))
+    if (code == ERROR_NONE && !worker->deferred &&
+        !worker->machine->ops->restore_end(worker->machine))
         code = error_set(&error, ERROR_CORRUPT, "it does not hold a whole state");
     if (code != ERROR_NONE) {
         destroy_machine(worker);
@@ -468,16 +483,18 @@ static void end_receive(struct snapshot_worker *worker)
     }
     note_space(snapshots, ERROR_NONE);
     const struct snapshot_point *point = &worker->point;
-    REPORT(snapshots->report, REPORT_INFO, "server",
-           "snapshot of entry %" PRIu64 " received and loaded: %" PRIu64 " bytes in %" PRIu64
-           " ms, of these %" PRIu64 " ms of loading",
-           point->name.last.index, point->name.size,
-           (clock_monotonic_ns() - worker->received_began_ns) / NS_PER_MS,
-           (clock_monotonic_ns() - complete_ns) / NS_PER_MS);
+    if (!worker->deferred)
+        REPORT(snapshots->report, REPORT_INFO, "server",
+               "snapshot of entry %" PRIu64 " received and loaded: %" PRIu64 " bytes in %" PRIu64
+               " ms, of these %" PRIu64 " ms of loading",
+               point->name.last.index, point->name.size,
+               (clock_monotonic_ns() - worker->received_began_ns) / NS_PER_MS,
+               (clock_monotonic_ns() - complete_ns) / NS_PER_MS);
     mutex_lock(&snapshots->lock);
     struct machine *before = snapshots->machine;
     snapshots->machine = worker->machine;
     snapshots->received = *point;
+    snapshots->deferred = worker->deferred;
     mutex_unlock(&snapshots->lock);
     worker->machine = NULL;
     if (before != NULL)

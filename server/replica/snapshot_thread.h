@@ -22,9 +22,10 @@
 #include "server/storage/snapshot.h"
 
 enum {
-    SNAPSHOT_SLICE_BYTES = 128 * 1024,            /* asked of the machine at the end of one pile */
-    SNAPSHOT_TAKE_BYTES_MAX = 1024 * 1024,        /* of one being taken, waiting to be written */
-    SNAPSHOT_RECEIVE_BYTES_MAX = 32 * 1024 * 1024 /* the same of one being received */
+    SNAPSHOT_SLICE_BYTES = 128 * 1024,             /* asked of the machine at the end of one pile */
+    SNAPSHOT_TAKE_BYTES_MAX = 1024 * 1024,         /* of one being taken, waiting to be written */
+    SNAPSHOT_DEFERRED_BYTES_MAX = 8 * 1024 * 1024, /* of one received with deferred loading */
+    SNAPSHOT_RECEIVE_BYTES_MAX = 32 * 1024 * 1024  /* the same of one being received */
 };
 
 struct snapshot_job;
@@ -53,11 +54,13 @@ struct snapshot_thread {
     u64 receive_rests_ns; /* it did not take the last file: no piece before then; 0: it did */
     u64 jobs_ordered;
     u64 jobs_done;
+    bool defers; /* snapshot_thread_defer_loading */
     bool stopping;
     /* Results, until they are fetched. */
     struct snapshot_point taken;
     struct snapshot_point received;
     struct machine *machine; /* made from `received`; NULL: none */
+    bool deferred;           /* that machine is still empty */
     struct snapshot_syncs syncs;
 };
 
@@ -97,10 +100,12 @@ bool snapshot_thread_no_space(struct snapshot_thread *snapshots);
  * thread; then `empty` is destroyed. */
 WARN_UNUSED bool snapshot_thread_receive(struct snapshot_thread *snapshots, u64 order,
                                          const struct message *message, struct machine *empty);
+/* Whether snapshots that begin from now on are only verified and stored, leaving `empty` empty. */
+void snapshot_thread_defer_loading(struct snapshot_thread *snapshots, bool defers);
 /* After SNAPSHOT_RECEIVED: the machine, the caller's from now on; NULL when a later one has taken
- * its place and its own news is still to come. */
+ * its place and its own news is still to come. `*deferred`: the caller must load it. */
 struct machine *snapshot_thread_received(struct snapshot_thread *snapshots,
-                                         struct snapshot_point *point);
+                                         struct snapshot_point *point, bool *deferred);
 
 /* ---- the rest ---- */
 

@@ -69,13 +69,18 @@ static void note_snapshot(struct raft *raft, const struct snapshot_name *name)
     raft->snapshot_unusable = false;
 }
 
+bool install_is_outdated(const struct raft *raft, struct entry_id last)
+{
+    return last.index <= raft->commit_index;
+}
+
 enum installed install_swap_state(struct raft *raft, const struct snapshot_point *point)
 {
     struct entry_id last = point->name.last;
     note_snapshot(raft, &point->name);
     if (raft->incoming.name.last.index <= last.index)
         raft->incoming = (struct incoming_snapshot){0};
-    if (last.index <= raft->commit_index)
+    if (install_is_outdated(raft, last))
         return INSTALLED_OLD;
     bool keeps_log = log_holds(&raft->log, last);
     if (keeps_log) {

@@ -58,6 +58,9 @@ enum installed {
     INSTALLED_RESETS_LOG /* its log is gone; so it must be on disk, before anything else is */
 };
 
+/* Whether install_swap_state would return INSTALLED_OLD for this snapshot. */
+bool install_is_outdated(const struct raft *raft, struct entry_id last);
+
 /* [InstallSnapshot 6-8, §7] The snapshot is on disk, and a machine has been made from it. */
 enum installed install_swap_state(struct raft *raft, const struct snapshot_point *point);
 

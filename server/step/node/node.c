@@ -173,6 +173,7 @@ static void tell_news(struct step_node *node, const struct snapshot_result *resu
         return;
     case SNAPSHOT_RECEIVED:
         node->received = server_fetch_machine(server, &point);
+        node->disk_failed = node->disk_failed || server->snapshot.state_freed;
         if (node->received == NULL)
             return;
         event.kind = ON_SNAPSHOT_RECEIVED;
@@ -331,6 +332,8 @@ static void apply_and_answer(struct step_node *node)
 {
     struct server *server = node->server;
     struct leader_pending *lead = lead_of(node);
+    if (server->snapshot.state_freed)
+        return;
     server_apply_committed(server, lead);
     if (lead != NULL)
         server_answer_reads(server, lead);

@@ -213,7 +213,88 @@ START_TEST(server_write_piece__a_machine_without_snapshots_takes_none)
 }
 END_TEST
 
-UNIT_MAIN("replica_install", server_take_piece__each_reply_says_which_byte_is_wanted_next,
+/* ---- when memory is short ---- */
+
+static void begin_short_of_memory(void)
+{
+    begin_with_file("1");
+    set("old");
+    server->raft.capacity.memory_bytes = MIB;
+}
+
+/* Receives the file, lets `change` alter it on disk, and only then installs it. */
+static void install_after(void (*change)(struct memory_content *content))
+{
+    char path[SNAPSHOT_PATH_SIZE];
+    u64 now_ns;
+    const struct mail *mail;
+    for (u64 offset = 0; offset < file.size; offset += PIECE)
+        (void)send_from(offset);
+    while ((mail = server_next_mail(server)) == NULL)
+        (void)server_collect(server, UINT64_MAX, &now_ns);
+    ck_assert_int_eq(mail->as.snapshot.news, SNAPSHOT_RECEIVED);
+    ck_assert_uint_eq(kv_key_count(server->snapshot.thread.machine), 0);
+    ck_assert_uint_eq(kv_key_count(server->machine), 1);
+    snapshot_path(name.last, path);
+    if (change != NULL)
+        change(memory_content_of(disk, path));
+    server_take_snapshot_news(server, &mail->as.snapshot);
+}
+
+static void corrupt_header(struct memory_content *content)
+{
+    content->data[0] ^= 1;
+}
+
+static void corrupt_end(struct memory_content *content)
+{
+    content->data[content->size - 1] ^= 1;
+}
+
+START_TEST(reload__loads_only_after_the_file_is_durable)
+{
+    begin_short_of_memory();
+    install_after(NULL);
+    ck_assert_uint_eq(digest_now(), digest);
+    end_with_file();
+}
+END_TEST
+
+START_TEST(reload__a_corrupt_transfer_keeps_the_state)
+{
+    begin_short_of_memory();
+    file.data[file.size - 1] ^= 1;
+    ck_assert_int_eq(send_all(), SNAPSHOT_NOT_RECEIVED);
+    ck_assert_uint_eq(kv_key_count(server->machine), 1);
+    end_with_file();
+}
+END_TEST
+
+START_TEST(reload__an_unreadable_file_is_requested_again)
+{
+    begin_short_of_memory();
+    install_after(corrupt_header);
+    ck_assert(server_flush(server, NULL));
+    install_after(NULL);
+    ck_assert_uint_eq(digest_now(), digest);
+    end_with_file();
+}
+END_TEST
+
+START_TEST(reload__an_error_after_freeing_stops_the_server)
+{
+    begin_short_of_memory();
+    install_after(corrupt_end);
+    ck_assert(!server_flush(server, NULL));
+    CK_SAID("stopping: load the received snapshot");
+    end_with_file();
+}
+END_TEST
+
+UNIT_MAIN("replica_install", reload__loads_only_after_the_file_is_durable,
+          reload__a_corrupt_transfer_keeps_the_state, reload__an_unreadable_file_is_requested_again,
+          reload__an_error_after_freeing_stops_the_server,
+          server_take_piece__each_reply_says_which_byte_is_wanted_next,
           server_take_snapshot_news__the_snapshot_takes_the_place_of_log_and_machine,
           server_take_snapshot_news__a_power_cut_behind_it_finds_the_new_state,
           server_take_snapshot_news__a_log_that_goes_on_behind_it_stays,

@@ -112,6 +112,8 @@ static void state_machine_safety(struct cluster *cluster, const struct sim_serve
  * the writes in them. */
 static void machines_agree(struct cluster *cluster, const struct sim_server *server, u64 index)
 {
+    if (server->server->snapshot.state_freed) /* compared once the snapshot is loaded */
+        return;
     const struct machine *machine = server->server->machine;
     u64 digest = machine->ops->digest(machine) ^ sessions_digest(&server->server->raft.sessions);
     u64 *known = checks_digest(&cluster->checks, index);
