@@ -25,12 +25,19 @@ static void measure(struct server *server, u64 now_ns)
     u64 older_bytes = budget->snapshot_bytes - u64_min(budget->snapshot_bytes, raft->snapshot.size);
     if (older_bytes > 0 && budget->free_bytes < budget->share_bytes)
         server->snapshot.remove_due = true;
+    u64 state_bytes = u64_min(budget->share_bytes, budget->free_bytes + older_bytes);
+    raft->capacity.disk_bytes = budget->log_bytes != 0 ? u64_max(state_bytes, 1) : 0;
 }
 
 /* Whether a snapshot taken now would free a segment, or replace a much larger snapshot. */
 static bool snapshot_frees_space(const struct server *server)
 {
     const struct raft *raft = &server->raft;
+    const struct disk_budget *budget = &server->disk_space.budget;
+    if (raft->usage.supported &&
+        raft->snapshot.size > 2 * raft->usage.used_bytes + budget->free_bytes &&
+        raft->last_applied > raft->snapshot.last.index)
+        return true;
     u64 end = storage_oldest_segment_end(server->storage);
     return raft->snapshot.last.index < end && end <= raft->last_applied;
 }
@@ -87,4 +94,14 @@ void server_manage_disk_space(struct server *server)
         measure(server, now_ns);
     if (due || space->tight || !storage_has_spare(server->storage))
         relieve(server, now_ns);
+}
+
+bool server_disk_is_full(const struct server *server)
+{
+    const struct raft *raft = &server->raft;
+    const struct disk_budget *budget = &server->disk_space.budget;
+    if (raft_is_full(raft))
+        return raft->shortage != SHORTAGE_DESCRIPTORS;
+    return budget->log_bytes != 0 &&
+           budget->free_bytes < u64_min(server->options.segment_bytes, raft->usage.used_bytes / 2);
 }

@@ -3,6 +3,7 @@
 
 #include "common/clock.h"
 #include "server/include/mailraft.h"
+#include "server/replica/disk_space.h"
 #include "server/rules/lineage.h"
 
 static void tell(const struct server *server, enum mailraft_event_kind kind, server_id whom,
@@ -140,7 +141,7 @@ static void compare_snapshots(const struct server *server, struct server_news *t
 static void compare_disk(const struct server *server, struct server_news *told)
 {
     const struct slow_sync *slow = &storage_timing(server->storage)->slow;
-    bool full = raft_is_full(&server->raft) && server->raft.shortage != SHORTAGE_DESCRIPTORS;
+    bool full = server_disk_is_full(server);
     if (slow->waits != told->slow_waits)
         tell(server, MAILRAFT_EVENT_DISK_SLOW, SERVER_NONE, server->options.slow_sync_ns,
              slow->last_ns);

@@ -2,6 +2,8 @@
 #include "server/rules/quota.h"
 
 #include "server/rules/lineage.h"
+#include "server/rules/reserve.h"
+#include "server/rules/trust.h"
 
 /* Memory that a server needs apart from its state: stacks, the log cache, queues and clients. */
 #define MEMORY_RESERVE (256 * MIB)
@@ -30,6 +32,26 @@ static struct quota quota_of(const struct capacity *capacity)
                           .disk_bytes = capacity->disk_bytes};
 }
 
+static u64 disk_quota(const struct raft *raft, const struct leadership *leadership)
+{
+    u64 logged = raft->usage.quota.disk_bytes;
+    u64 assumed = logged != 0 ? logged : raft->capacity.disk_bytes; /* until a peer reports */
+    u64 carried[SERVERS_MAX];
+    for (u32 p = 0; p < raft->configuration.count; p++) {
+        const struct progress *peer = &leadership->peers[p];
+        u64 bytes = peer->capacity_known ? peer->capacity.disk_bytes : assumed;
+        if (peer->id == raft->self)
+            bytes = raft->capacity.disk_bytes;
+        carried[p] = bytes != 0 ? bytes : UINT64_MAX;
+        if (peer->id != raft->self && progress_is_silent(raft, peer, leadership->awake_ns))
+            carried[p] = 0;
+    }
+    u64 bytes = trust_quorum_value(raft, carried);
+    if (bytes == 0) /* no quorum answers */
+        return logged;
+    return bytes != UINT64_MAX ? bytes : 0;
+}
+
 static struct quota wanted_quota(const struct raft *raft, const struct leadership *leadership)
 {
     const struct configuration *members = &raft->configuration;
@@ -43,9 +65,8 @@ static struct quota wanted_quota(const struct raft *raft, const struct leadershi
             peer->capacity_known ? quota_of(&peer->capacity) : raft->usage.quota;
         tighten(&wanted.derived_bytes, limit.derived_bytes);
         tighten(&wanted.configured_bytes, limit.configured_bytes);
-        if (!progress_is_silent(raft, peer, leadership->awake_ns))
-            tighten(&wanted.disk_bytes, limit.disk_bytes);
     }
+    wanted.disk_bytes = disk_quota(raft, leadership);
     return wanted;
 }
 
@@ -61,6 +82,8 @@ bool quota_is_due(const struct raft *raft, const struct leadership *leadership)
         raft->last_applied < u64_max(leadership->first_index, leadership->quota_index) ||
         raft->room_bytes < ROOM_TO_LEAD ||
         lineage_at(raft, raft->last_applied)->feature < FEATURE_QUOTAS)
+        return false;
+    if (reserve_check(raft, leadership, RECORD_HEADER_SIZE + QUOTA_SIZE, false) != SHORTAGE_NONE)
         return false;
     const struct quota *logged = &raft->usage.quota;
     const struct quota wanted = wanted_quota(raft, leadership);

@@ -1,8 +1,8 @@
 /* quota.h - the leader turns the voters' capacities into a logged quota (common/quota.h).
  *
- * A quota falls as soon as one voter reports less. The memory quota rises only when every voter has
+ * The memory quota falls as soon as one voter reports less. It rises only when every voter has
  * reported to this leader, because a voter that is down must still fit the state when it returns.
- * The disk quota ignores silent voters, so that freeing space helps while a server is down.
+ * The disk quota is what a live quorum can carry: a full minority must not stop the cluster.
  *
  * Thread: as raft.h. Never blocks. */
 #ifndef MAILRAFT_RULES_QUOTA_H

@@ -16,6 +16,9 @@ bool reserve_is_in_use(const struct raft *raft, const struct leadership *leaders
 static u64 bytes_needed(const struct raft *raft, u64 size, bool grows)
 {
     u64 reserve = raft->room_bytes_min;
+    u64 quota = raft->usage.quota.disk_bytes;
+    if (grows && quota != 0 && raft->usage.used_bytes > quota)
+        return UINT64_MAX / 2; /* it would use log space only to be refused at apply */
     /* The last growing write may cross the threshold, so that the disk is then reported as full. */
     return grows ? u64_max(reserve, size + reserve / 8 * 5)
                  : size + u64_min(reserve / 2, ELECTION_BYTES_MAX);
@@ -24,6 +27,8 @@ static u64 bytes_needed(const struct raft *raft, u64 size, bool grows)
 enum log_shortage reserve_check(const struct raft *raft, const struct leadership *leadership,
                                 u64 size, bool grows)
 {
+    if (!reserve_is_in_use(raft, leadership))
+        return SHORTAGE_NONE;
     u64 needed = leadership->uncommitted_bytes + bytes_needed(raft, size, grows);
     if (raft->shortage != SHORTAGE_NONE && raft->room_bytes < needed)
         return raft->shortage;

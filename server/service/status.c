@@ -4,6 +4,7 @@
 #include <stddef.h>
 
 #include "common/clock.h"
+#include "server/replica/disk_space.h"
 #include "server/replica/snapshot.h"
 #include "server/rules/trust.h"
 #include "server/service/tolerance.h"
@@ -104,7 +105,7 @@ static void take_log(const struct server *server, struct server_status *status)
     status->raft_log_reserved = !storage.fills;
     status->raft_disk_bytes = storage.disk_bytes + raft->snapshot.size;
     status->raft_out_of_descriptors = raft->shortage == SHORTAGE_DESCRIPTORS;
-    status->raft_full = raft_is_full(raft) && raft->shortage != SHORTAGE_DESCRIPTORS;
+    status->raft_full = server_disk_is_full(server);
     take_repair(raft, status);
 }
 

@@ -31,7 +31,7 @@ def see_mounts_alone():
     return subprocess.run(["mount", "--make-rprivate", "/"]).returncode == 0
 
 
-class DiskFull(Case):
+class SmallDisks(Case):
     def cluster_on_small_disks(self, size, snapshot_log_bytes="1GiB", settings=SETTINGS):
         if not see_mounts_alone():
             self.skipTest("only root can mount a small filesystem")
@@ -47,6 +47,8 @@ class DiskFull(Case):
         self.addCleanup(cluster.end_all)
         return cluster
 
+
+class DiskFull(SmallDisks):
     @staticmethod
     def fill(server, left=0):
         """Takes what is left of its filesystem but so many bytes; returns the file to be removed."""

@@ -53,13 +53,17 @@ START_TEST(quota__follows_the_smallest_voter)
 }
 END_TEST
 
-START_TEST(disk_quota__ignores_silent_voters)
+START_TEST(disk_quota__follows_a_live_quorum)
 {
     lead_at(FEATURE_QUOTAS);
     report(2, (struct capacity){.disk_bytes = 100});
-    ck_assert_uint_eq(settle().disk_bytes, 100);
-    leadership.awake_ns += 60 * NS_PER_S;
     ck_assert_uint_eq(settle().disk_bytes, 1600);
+    report(3, (struct capacity){.disk_bytes = 400});
+    ck_assert_uint_eq(settle().disk_bytes, 400);
+    leadership.awake_ns += 60 * NS_PER_S;
+    ck_assert(!quota_is_due(&raft, &leadership));
+    peer(2)->contact_ns = leadership.awake_ns;
+    ck_assert_uint_eq(settle().disk_bytes, 100);
     release();
 }
 END_TEST
@@ -72,5 +76,5 @@ START_TEST(quota__is_not_logged_before_its_level)
 }
 END_TEST
 
-UNIT_MAIN("quota", quota__follows_the_smallest_voter, disk_quota__ignores_silent_voters,
+UNIT_MAIN("quota", quota__follows_the_smallest_voter, disk_quota__follows_a_live_quorum,
           quota__is_not_logged_before_its_level)

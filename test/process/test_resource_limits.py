@@ -1,0 +1,125 @@
+"""Clusters under a memory cap and on small file systems: filled, failed over, emptied and filled again."""
+import os
+import pathlib
+import re
+import resource
+
+import pytest
+import redis
+
+from cluster import RAFTCTL, SLOW, limited, run, wait_until
+from test_disk_full import MIB, SETTINGS, SmallDisks
+
+CAP = 160 * MIB
+VALUE_BYTES = 50000
+
+
+def start_capped(server, cap=CAP):
+    server.start(prepare=limited({resource.RLIMIT_DATA: cap} if SLOW == 1 else {}))  # sanitizers map terabytes
+
+
+def memory(server, field):
+    status = pathlib.Path("/proc/%d/status" % server.process.pid).read_text()
+    return int(re.search(field + r":\s+(\d+)", status)[1]) * 1024
+
+
+def value_of(key):
+    return key.ljust(VALUE_BYTES, ".")
+
+
+class ResourceLimits(SmallDisks):
+    def start(self, disk_bytes, more=""):
+        cluster = self.cluster_on_small_disks(disk_bytes, settings=SETTINGS + more)
+        cluster.init()
+        for server in cluster.servers:
+            start_capped(server)
+        wait_until("the quota is logged", lambda: all(s.info().get("raft_disk_quota_bytes") for s in cluster.servers))
+        return cluster
+
+    def fill(self, client, prefix, refusal):
+        """Writes until the refusal comes, and returns the acknowledged keys."""
+        keys = []
+        with self.assertRaisesRegex(redis.ResponseError, refusal):
+            while len(keys) * VALUE_BYTES < CAP:
+                key = "%s:%d" % (prefix, len(keys))
+                client.set(key, value_of(key))
+                keys.append(key)
+        return keys
+
+    def cycle(self, cluster, number, refusal):
+        """Returns the peak resident memory of any server."""
+        leader = cluster.wait_for_leader()
+        client = next(server for server in cluster.servers if server is not leader).client()
+        session = client.execute_command("RAFT.SESSION", "OPEN", "TTL", 600000)
+        client.set("lease", 1)
+        keys = self.fill(client, number, refusal)
+        self.assertGreater(len(keys) * VALUE_BYTES, 3 * MIB)
+        peak = memory(leader, "VmHWM")
+        self.assertIsNone(leader.process.poll())
+        leader.kill()
+        for key in keys:
+            self.assertEqual(client.get(key), value_of(key))
+        client.execute_command("RAFT.SESSION", "KEEPALIVE", session)
+        self.assertTrue(client.pexpire("lease", 10))
+        wait_until("the key expires", lambda: client.dbsize() == len(keys))
+        code, text = run(RAFTCTL, "backup", "-c", cluster.config, "--force", os.path.join(self.directory, "backup"))
+        self.assertEqual(code, 0, text)
+        if number % 2:
+            client.flushall()
+        else:
+            self.assertEqual(client.delete(*keys), len(keys))
+        start_capped(leader)
+        self.assertEqual(len(set(cluster.wait_until_equal())), 1)
+        return max(peak, *(memory(server, "VmHWM") for server in cluster.servers))
+
+    def run_cycles(self, rounds, disk_bytes, refusal):
+        cluster = self.start(disk_bytes, "" if SLOW == 1 else "maxmemory 20mb\n")
+        peak = max(self.cycle(cluster, number, refusal) for number in range(rounds))
+        print("%s, %d rounds: peak resident memory %d MiB, cap %d MiB" % (refusal, rounds, peak // MIB, CAP // MIB))
+
+    def test_disk_fills_twice(self):
+        self.run_cycles(2, 16 * MIB, "NOSPACE")
+
+    def test_memory_fills_twice(self):
+        self.run_cycles(2, 80 * MIB, "maxmemory")
+
+    @pytest.mark.nightly
+    def test_disk_fills_ten_times(self):
+        self.run_cycles(10, 48 * MIB, "NOSPACE")
+
+    @pytest.mark.nightly
+    def test_memory_fills_ten_times(self):
+        self.run_cycles(10, 80 * MIB, "maxmemory")
+
+    def test_pipelined_overwrites_wait_for_compaction(self):
+        cluster = self.start(12 * MIB)
+        pipeline = cluster.wait_for_leader().client().pipeline(transaction=False)
+        for number in range(500):  # twice the size of the disk
+            pipeline.set(number % 40, value_of(str(number)))
+        self.assertTrue(all(pipeline.execute()))
+        self.assertEqual(len(set(cluster.wait_until_equal())), 1)
+
+    def test_follower_installs_a_snapshot_without_a_second_copy(self):
+        if SLOW > 1:
+            self.skipTest("a sanitizer changes memory use")
+        cluster = self.cluster(settings=SETTINGS % "1GiB" + "trailing-entries 0\nmaxmemory 0\n").start()
+        follower = cluster.followers()[0]
+        others = [server for server in cluster.servers if server is not follower]
+        client = others[0].client()
+        pipeline = client.pipeline(transaction=False)
+        for key in range(2000):
+            pipeline.setrange(key, VALUE_BYTES, ".")
+        pipeline.execute()
+        cluster.wait_until_equal()
+        last = follower.client().execute_command("RAFT.SNAPSHOT")
+        steady, mapped = memory(follower, "VmRSS"), memory(follower, "VmData")
+        follower.kill()
+        for key in map(str, range(60)):
+            client.set(key, value_of(key))
+        for server in others:
+            server.client().execute_command("RAFT.SNAPSHOT")
+        wait_until("the logs are compacted", lambda: all(s.info()["raft_log_first_index"] > last + 1 for s in others))
+        start_capped(follower, mapped + 50 * MIB)
+        self.assertEqual(len(set(cluster.wait_until_equal())), 1)
+        self.assertEqual(follower.info()["raft_snapshots_installed"], 1)
+        self.assertLess(memory(follower, "VmHWM"), 1.25 * steady)
