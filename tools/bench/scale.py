@@ -90,3 +90,33 @@ def show(found):
                     [[format(at, ",")] + [cells.get((at, *column), "-") for column in columns]
                      for at in dict.fromkeys(row["at"] for row in rows)])
     print("Restart with all these keys, from the log alone: %s.\n" % snapshots.rate(*found["restart"]))
+
+
+def footprint(bench):
+    """Memory, snapshot time and restart time of one server, at a tenth of --keys and at all of them."""
+    run = turns.Turns(bench.options.build, bench.directory, bench.options.seconds)
+    rows = []
+    for count in max(bench.options.keys // 10, 1), bench.options.keys:
+        bench.note("footprint: %s keys" % format(count, ","))
+        with bench.started(clusters.Mailraft(bench.new_directory(), bench.options.build, count=1,
+                                             settings=["snapshot-log-bytes 1048576MiB", "maxmemory 0"],
+                                             raftd=bench.options.raftd)) as (cluster,):
+            server = cluster.servers[1]
+            filled = run.run(cluster, cluster.find()[0], "--fill", "--value", SMALL_VALUE, "--keys", count, *FILL, 0)
+            if filled["errors"]:
+                raise clusters.Failed("cannot fill the server: " + filled["said"])
+            resident = server.memory_kib()
+            if not cluster.ask(1, "raft.snapshot").isdigit():
+                raise clusters.Failed("cannot take a snapshot")
+            status = cluster.status(1)
+            rows.append({"keys": status["machine_keys"], "resident MiB": resident // 1024,
+                         "peak MiB": server.memory_kib("VmHWM") // 1024,
+                         "snapshot MiB": status["raft_snapshot_bytes"] >> 20,
+                         "snapshot ms": status["raft_snapshot_us"] // 1000,
+                         "restart ms": round(snapshots.restart(cluster, 1)[0] * 1000)})
+    return rows
+
+
+def show_footprint(rows):
+    print("One idle server with values of %d bytes:\n" % SMALL_VALUE)
+    turns.table(list(rows[0]), [[format(value, ",") for value in row.values()] for row in rows])
