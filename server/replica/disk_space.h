@@ -13,7 +13,4 @@
 /* Called at the end of each pile, before snapshots are started or removed. */
 void server_manage_disk_space(struct server *server);
 
-/* For reporting: the log is full, or neither a segment nor a snapshot fits any more. */
-bool server_disk_is_full(const struct server *server);
-
 #endif

@@ -3,7 +3,6 @@
 
 #include "common/clock.h"
 #include "server/include/mailraft.h"
-#include "server/replica/disk_space.h"
 #include "server/rules/lineage.h"
 
 static void tell(const struct server *server, enum mailraft_event_kind kind, server_id whom,

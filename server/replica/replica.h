@@ -293,6 +293,9 @@ void server_enter(struct server *server, enum raft_state state, const char *why)
  * the old settings draws another, and takes the earlier one. */
 bool server_take_change(struct server *server);
 
+/* For reporting: the log is full, or neither a segment nor a snapshot fits any more. */
+bool server_disk_is_full(const struct server *server);
+
 /* Notes that the server must stop because a rule was broken by somebody; returns RAFT_STOPPED. */
 enum raft_state server_stop_because(struct server *server, const char *what, server_id who);
 

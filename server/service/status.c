@@ -4,7 +4,6 @@
 #include <stddef.h>
 
 #include "common/clock.h"
-#include "server/replica/disk_space.h"
 #include "server/replica/snapshot.h"
 #include "server/rules/trust.h"
 #include "server/service/tolerance.h"
