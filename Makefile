@@ -72,7 +72,7 @@ SERVER_SOURCES := $(filter-out server/raftd/main.c $(HTTP_SOURCES) server/raftd/
 SIM_SOURCES   := $(wildcard tools/raftsim/sim/*.c)
 HISTORY_SOURCES := $(wildcard tools/lib/history/*.c)
 # Of raftpipe only what reads: the rest of it is a storage room of its own.
-FUZZ_SOURCES  := $(filter-out test/fuzz/libfuzzer.c,$(wildcard test/fuzz/*.c)) tools/raftpipe/input.c tools/raftpipe/state.c
+FUZZ_SOURCES  := $(filter-out test/fuzz/libfuzzer.c,$(wildcard test/fuzz/*.c)) tools/raftpipe/input.c tools/raftpipe/json.c tools/raftpipe/state.c
 FUZZ_TARGETS  := $(shell sed -n 's/^    X(\([a-z_]*\)).*/fuzz_\1/p' test/fuzz/fuzz.h)
 # A simulated server has no thread of its own: there is nothing in it for the thread sanitizer. The
 # suites without threads that use the real world are found by their symbols, below.
@@ -244,6 +244,7 @@ $(UNIT_PROGRAMS): $(B)/test/unit/%: $(B)/librooms.a $(B)/libhistory.a
 # Tests of the simulator itself live in its world.
 $(filter $(B)/test/unit/check_sim%,$(UNIT_PROGRAMS)): $(B)/libsim.a
 $(filter-out $(B)/test/unit/check_sim% %/check_fuzz_corpus,$(UNIT_PROGRAMS)): $(B)/libworld.a
+LIBS_check_fuzz_corpus := -ljansson
 LIBS_check_history_json := -ljansson
 $(B)/test/unit/check_why: $(B)/libexplain.a $(B)/tools/raftsim/audit.o
 LIBS_check_why := -ljansson
@@ -263,7 +264,7 @@ $(addprefix $(B)/test/,$(FUZZ_TARGETS:=.o)): $(B)/test/fuzz_%.o: test/fuzz/libfu
 	$(Q)$(CC) $(COMPILE) -DFUZZ_TARGET=fuzz_$* -MMD -MP -c $< -o $@
 $(addprefix $(B)/,$(FUZZ_TARGETS)): $(B)/%: $(B)/test/%.o $(FUZZ_PARTS)
 	@echo "  LINK  $@"
-	$(Q)$(CC) $(LINK) -fsanitize=fuzzer $(call GROUP,$^) $(LIBS) -o $@
+	$(Q)$(CC) $(LINK) -fsanitize=fuzzer $(call GROUP,$^) $(LIBS) -ljansson -o $@
 
 # The table of the step machine is written by the machine, linked with nothing but its own rooms.
 MACHINE_SOURCES := $(COMMON_SOURCES) $(WORLD_SOURCES) $(wildcard server/rules/*.c server/roles/*.c) \

@@ -32,6 +32,7 @@
     X(directory)        \
     X(message)          \
     X(hello)            \
+    X(handshake)        \
     X(publication)      \
     X(resp)             \
     X(command)          \
@@ -39,6 +40,7 @@
     X(kv_state)         \
     X(settings)         \
     X(forward)          \
+    X(pipe_json)        \
     X(pipe)
 
 struct fuzz_target {
