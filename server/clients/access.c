@@ -15,7 +15,8 @@ static const struct kv_argument everything = {(const u8 *)"*", 1};
 
 static bool may_do_all(const struct kv_user *user)
 {
-    return user->rights == KV_MAY_ALL && kv_user_may_match(user, &everything);
+    return user->rights == KV_MAY_ALL && kv_user_may_match(user, KV_SCOPE_CHANNELS, &everything) &&
+           kv_user_may_match(user, KV_SCOPE_KEYS, &everything);
 }
 
 /* The table is in place. */
@@ -88,30 +89,40 @@ struct kv_users *access_take(struct access *access, struct kv_users_board *board
     return before;
 }
 
-const struct kv_user *access_follow(const struct access *access, const struct kv_user *before)
+bool access_is_rescuer(const struct access *access, const struct kv_user *user)
 {
-    if (access->rescuer != NULL && before == kv_users_at(access->rescuer, 0))
+    return access->rescuer != NULL && user == kv_users_at(access->rescuer, 0);
+}
+
+const struct kv_user *access_follow(const struct access *access, const struct kv_user *before,
+                                    const struct digest *password)
+{
+    if (access_is_rescuer(access, before))
         return before;
     const struct kv_user *user = kv_users_find(access->users, &before->name);
-    return user != NULL && user->is_on ? user : NULL;
+    if (user == NULL || !user->is_on)
+        return NULL;
+    if (user->since == before->since || user == kv_users_find(access->users, &default_name))
+        return user;
+    /* A snapshot does not say whether the user was deleted in between: the password decides. */
+    return user->is_restored && access_admit(access, &user->name, password) == user ? user : NULL;
 }
 
 const struct kv_user *access_admit(const struct access *access, const struct kv_argument *name,
-                                   const struct kv_argument *password)
+                                   const struct digest *digest)
 {
     const struct kv_user *user = kv_users_find(access->rescuer, name);
     if (user == NULL)
         user = kv_users_find(access->users, name);
-    struct digest digest = sha256_of(password->data, password->size);
     if (user == NULL || !user->is_on)
         return NULL;
     for (u32 i = 0; i < user->password_count; i++)
-        if (kv_password_fits(&user->passwords[i], &digest))
+        if (kv_password_fits(&user->passwords[i], digest))
             return user;
     /* Whoever has written a password into the file does not mean to let everybody in, whatever the
      * log has said of "default" before. */
     bool is_asked = access->password.is_set && user == kv_users_find(access->users, &default_name);
-    bool is_right = digest_equal(&digest, &access->password.digest);
+    bool is_right = digest_equal(digest, &access->password.digest);
     return user->needs_no_password && (!is_asked || is_right) ? user : NULL;
 }
 
@@ -137,28 +148,52 @@ struct kv_argument access_name(const struct access *access, const struct kv_user
     if (!access->guarded || !access->knows_owners || user == NULL ||
         !kv_command_uses_session(info, arguments, count))
         return none;
-    bool is_rescuer = access->rescuer != NULL && user == kv_users_at(access->rescuer, 0);
+    bool is_rescuer = access_is_rescuer(access, user);
     bool opens = info->command == KV_RAFT_SESSION && kv_word_is(&arguments[0], "open");
     return is_rescuer || ((user->rights & KV_MAY_ADMIN) != 0 && !opens) ? none : user->name;
+}
+
+/* What a command needs of the key at `position`. As in Redis, a write needs read access too if it
+ * returns, compares or moves the value; so does every write that is not listed here. */
+static enum kv_scope scope_of(const struct kv_command_info *info,
+                              const struct kv_argument *arguments, u32 count, u32 position)
+{
+    static const enum kv_command blind[] = {
+        KV_SET,      KV_SETEX,     KV_PSETEX,  KV_SETNX,    KV_MSET,     KV_MSETNX,
+        KV_APPEND,   KV_SETRANGE,  KV_DEL,     KV_UNLINK,   KV_EXPIRE,   KV_PEXPIRE,
+        KV_EXPIREAT, KV_PEXPIREAT, KV_PERSIST, KV_FLUSHALL, KV_RAFT_BIND};
+    if (!info->writes || (info->command == KV_COPY && position == 0))
+        return KV_SCOPE_READ;
+    if (position == 1 &&
+        (info->command == KV_COPY || info->command == KV_RENAME || info->command == KV_RENAMENX))
+        return KV_SCOPE_WRITE;
+    for (u32 i = 2; info->command == KV_SET && i < count; i++)
+        if (kv_word_is(&arguments[i], "get"))
+            return KV_SCOPE_KEYS;
+    for (size_t i = 0; i < ARRAY_LENGTH(blind); i++)
+        if (info->command == blind[i])
+            return KV_SCOPE_WRITE;
+    return KV_SCOPE_KEYS;
 }
 
 static bool may_touch_keys(const struct kv_user *user, const struct kv_command_info *info,
                            const struct kv_argument *arguments, u32 count)
 {
     if ((info->flags & KV_ALL_KEYS) != 0)
-        return kv_user_may_match(user, &everything);
+        return kv_user_may_match(user, scope_of(info, arguments, count, 0), &everything);
     switch ((int)info->command) {
     case KV_KEYS:
-        return count == 0 || kv_user_may_match(user, &arguments[0]);
+        return count == 0 || kv_user_may_match(user, KV_SCOPE_READ, &arguments[0]);
     case KV_SCAN:
-        return kv_user_may_match(user, scanned(arguments, count));
+        return kv_user_may_match(user, KV_SCOPE_READ, scanned(arguments, count));
     case KV_STATE:
-        return count < 2 || kv_user_may_touch_all(user, &arguments[1]);
+        return count < 2 || kv_user_may_touch_all(user, KV_SCOPE_READ, &arguments[1]);
     default:
         break;
     }
     for (u32 i = 0; i < count; i++)
-        if (kv_command_is_key(info, i) && !kv_user_may_touch(user, &arguments[i]))
+        if (kv_command_is_key(info, i) &&
+            !kv_user_may_touch(user, scope_of(info, arguments, count, i), &arguments[i]))
             return false;
     return true;
 }
@@ -178,14 +213,14 @@ enum access_answer access_to_machine(const struct access *access, const struct k
     if ((user->rights & info->right) == 0)
         return ACCESS_NO_COMMAND;
     if (!access->knows_owners && kv_command_uses_session(info, arguments, count) &&
-        !kv_user_may_match(user, &everything))
+        !kv_user_may_match(user, KV_SCOPE_KEYS, &everything))
         return ACCESS_NO_KEY; /* older servers would let him use any */
     return may_touch_keys(user, info, arguments, count) ? ACCESS_GRANTED : ACCESS_NO_KEY;
 }
 
 /* ---- commands of the port ---- */
 
-static u8 right_of(const struct port_access *rule, const struct kv_argument *arguments, u32 count)
+u8 access_right_of(const struct port_access *rule, const struct kv_argument *arguments, u32 count)
 {
     for (const char *const *name = rule->except; count > 0 && name != NULL && *name != NULL; name++)
         if (kv_word_is(&arguments[0], *name))
@@ -201,6 +236,12 @@ static bool begins_alike(const struct kv_argument *one, const struct kv_argument
 {
     u64 size = u64_min(one->size, other->size);
     return size == 0 || memcmp(one->data, other->data, size) == 0;
+}
+
+static bool may_use(const struct kv_user *user, enum kv_scope scope, const struct kv_argument *name,
+                    bool is_pattern)
+{
+    return is_pattern ? kv_user_may_match(user, scope, name) : kv_user_may_touch(user, scope, name);
 }
 
 static bool may_hear(const struct kv_user *user, const struct kv_argument *channel, bool is_pattern)
@@ -221,20 +262,28 @@ static bool may_hear(const struct kv_user *user, const struct kv_argument *chann
             (begins_alike(&literal, &keyspace) || begins_alike(&literal, &keyevent)))
             key = everything;
     }
-    bool is_any = is_pattern || key.data == everything.data;
-    return is_any ? kv_user_may_match(user, &key) : kv_user_may_touch(user, &key);
+    bool by_channel = may_use(user, KV_SCOPE_CHANNELS, channel, is_pattern);
+    if (key.data == channel->data)
+        return by_channel;
+    /* Notifications name keys, so they need read access to those as well. */
+    bool only_notifications = channel->size >= keyspace.size && (begins_alike(channel, &keyspace) ||
+                                                                 begins_alike(channel, &keyevent));
+    return (by_channel || (only_notifications && !user->has_channel_rules)) &&
+           may_use(user, KV_SCOPE_READ, &key, is_pattern || key.data == everything.data);
 }
 
 enum access_answer access_to_port(const struct kv_user *user, const struct port_access *rule,
                                   const struct kv_argument *arguments, u32 count)
 {
-    u8 right = right_of(rule, arguments, count);
+    u8 right = access_right_of(rule, arguments, count);
     if (right != 0 && (user->rights & right) == 0)
         return ACCESS_NO_COMMAND;
     if (rule->keys == PORT_KEYS_SECOND && count > 1)
-        return kv_user_may_touch(user, &arguments[1]) ? ACCESS_GRANTED : ACCESS_NO_KEY;
+        return kv_user_may_touch(user, KV_SCOPE_READ, &arguments[1]) ? ACCESS_GRANTED
+                                                                     : ACCESS_NO_KEY;
     if (rule->keys == PORT_KEYS_PREFIX && count > 0)
-        return kv_user_may_touch_all(user, &arguments[0]) ? ACCESS_GRANTED : ACCESS_NO_KEY;
+        return kv_user_may_touch_all(user, KV_SCOPE_READ, &arguments[0]) ? ACCESS_GRANTED
+                                                                         : ACCESS_NO_KEY;
     bool is_pattern = rule->keys == PORT_KEYS_PATTERNS;
     bool publishes = rule->keys == PORT_KEYS_CHANNEL;
     if (!is_pattern && !publishes && rule->keys != PORT_KEYS_CHANNELS)

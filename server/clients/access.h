@@ -1,14 +1,15 @@
 /* access.h - who a client is, and what it may do.
  *
- * The users are the log's (kv/kv_users.h), as this server has applied it: nobody else is
- * asked. Until the log has any, there is "default" alone, with the password of cluster.conf. While
- * that one has no password and may do everything, and there is nobody else, nothing is looked at
+ * The users are the log's (kv/kv_users.h), as this server has applied it: login.h makes
+ * sure that they are current. Until the log has any, there is "default" alone, with the password of
+ * cluster.conf. While that one has no password and may do everything, and there is nobody else,
+ * nothing is looked at
  * (`guarded` is false). Then only clients of this very machine are let in, unless protected-mode is
  * off: a server must not be open to a whole network because nobody has thought of it.
  *
  * Rights are given by category: read, write, admin. Commands about the connection itself need none.
- * Patterns of keys hold for channels, too; what would show or touch keys that cannot be told
- * beforehand needs a pattern that holds for all of them.
+ * Without channel rules, patterns of keys hold for channels, too; what would show or touch keys
+ * that cannot be told beforehand needs a pattern that holds for all of them.
  *
  * Thread: the port's. */
 #ifndef MAILRAFT_CLIENTS_ACCESS_H
@@ -19,6 +20,9 @@
 /* What a client may send before it has said who it is: nobody holds memory here by being unknown.
  * Redis' bounds. */
 enum { STRANGER_ARGUMENTS_MAX = 10, STRANGER_BYTES_MAX = 16384 };
+
+/* Unsent replies at which such a client is disconnected; they occupy less than 64 KiB. */
+enum { STRANGER_OUTPUT_MAX = 24 * 1024 };
 
 struct password {
     bool is_set;
@@ -55,11 +59,13 @@ void access_deinit(struct access *access);
 struct kv_users *access_take(struct access *access, struct kv_users_board *board);
 
 /* Who the user of before is now; NULL: he is gone, or is to be let in no more. */
-const struct kv_user *access_follow(const struct access *access, const struct kv_user *before);
+const struct kv_user *access_follow(const struct access *access, const struct kv_user *before,
+                                    const struct digest *password);
+bool access_is_rescuer(const struct access *access, const struct kv_user *user);
 
 /* The user of that name, if it is his password; else NULL. */
 const struct kv_user *access_admit(const struct access *access, const struct kv_argument *name,
-                                   const struct kv_argument *password);
+                                   const struct digest *digest);
 
 enum access_answer { ACCESS_GRANTED, ACCESS_NO_COMMAND, ACCESS_NO_KEY, ACCESS_NO_CHANNEL };
 
@@ -94,6 +100,9 @@ struct port_access {
 /* Whether the user may run a port command with these arguments. */
 enum access_answer access_to_port(const struct kv_user *user, const struct port_access *rule,
                                   const struct kv_argument *arguments, u32 count);
+
+/* The category that such a command needs; 0: none. */
+u8 access_right_of(const struct port_access *rule, const struct kv_argument *arguments, u32 count);
 
 /* Whether the other end of the connection is on this machine, by a loopback address. */
 bool access_is_local(int fd);

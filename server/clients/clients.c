@@ -116,7 +116,8 @@ static struct clients *make_clients(const struct clients_options *options, struc
     clients->bounds.memory_max = options->memory_bytes_max;
     clients->limits.arguments_max = options->arguments_max;
     clients->limits.bytes_max = u64_min(options->input_bytes_max, UINT32_MAX);
-    clients->stranger_limits = (struct resp_limits){STRANGER_ARGUMENTS_MAX, STRANGER_BYTES_MAX};
+    clients->stranger_limits =
+        (struct resp_limits){STRANGER_ARGUMENTS_MAX, STRANGER_BYTES_MAX, true};
     access_init(&clients->access, &options->password, &options->rescue);
     atomic_init(&clients->is_protected, options->is_protected);
     clients->slot = slot;

@@ -50,7 +50,12 @@ enum local_flag {
     LOCAL_NO_AUTH = 1,    /* allowed before authentication */
     LOCAL_SUBSCRIBED = 2, /* allowed on a subscribed RESP2 connection */
     LOCAL_INSTANT = 4,    /* not timed; inside MULTI it runs at once and its reply is queued */
-    LOCAL_UNQUEUED = 8    /* inside MULTI it runs as usual */
+    LOCAL_UNQUEUED = 8,   /* inside MULTI it runs as usual */
+    /* A command with an ACL category needs a confirmed login (login.h), and so a quorum. Except: */
+    LOCAL_NO_DATA = 16, /* it exposes no data */
+    LOCAL_APPLIED_DATA =
+        32,             /* it exposes only applied state, and that state has no access control */
+    LOCAL_OWN_DATA = 64 /* it asks no other server, and this one has caught up and found none */
 };
 
 /* A command that the port handles itself. Store commands are in kv/kv_command_table.h. */

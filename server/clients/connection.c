@@ -328,7 +328,7 @@ static u32 answer_place_locked(struct connection *connection, u64 number, enum c
     struct place *place = answered_place_locked(connection, number, class, size);
     if (place == NULL)
         return NOTICE_NONE;
-    if (place->shape == SHAPE_STATE) {
+    if (place->shape == SHAPE_STATE || place->shape == SHAPE_LOGIN) {
         store_locked(connection, place, value, size);
         put_status_locked(connection, place, NULL);
         return ask_for_port_locked(connection);
@@ -407,7 +407,7 @@ static void give_up_locked(struct connection *connection, u64 number,
     enum command_class class = (enum command_class)place->class;
     place->given_up = true;
     connection->flying_bytes -= place->flying;
-    if (place->shape == SHAPE_STATE) {
+    if (place->shape == SHAPE_STATE || place->shape == SHAPE_LOGIN) {
         note_answer_locked(connection, class, 0);
         put_status_locked(connection, place, NULL);
         return;

@@ -25,6 +25,7 @@
 #include <stdatomic.h>
 
 #include "common/bytes.h"
+#include "common/sha256.h"
 #include "common/sync.h"
 #include "server/clients/ordering.h"
 #include "server/clients/output.h"
@@ -71,6 +72,7 @@ enum status_shape {
     SHAPE_CLUSTER_NODES,
     SHAPE_CLUSTER_INFO,
     SHAPE_STATE, /* no status: an answer of the machine, for who watches */
+    SHAPE_LOGIN, /* the same, for login.h */
     SHAPE_HELLO, /* an answer also when there is no status: the protocol has changed already */
     SHAPE_WATCH, /* no status: a read's answer that is kept, and the client is told OK */
     SHAPE_USAGE  /* no status: a value, and the client is told its size in memory; details: that of
@@ -132,6 +134,25 @@ enum connection_guard {
     GUARD_TLS        /* connection->tls */
 };
 
+/* See login.h. */
+enum login_stage {
+    LOGIN_IDLE,    /* nothing is known; the version may have been requested */
+    LOGIN_VERSION, /* `version` has arrived; a barrier may have been submitted */
+    LOGIN_CURRENT, /* the barrier has completed */
+    LOGIN_FAILED
+};
+
+/* All zeros: provisional, without a password. */
+struct login {
+    struct digest password;
+    i64 version;   /* of the leader's table; -1: unknown */
+    u64 failed_at; /* bytes received by then: all commands among them fail without a new attempt */
+    enum command_failure failure;
+    enum login_stage stage;
+    bool is_confirmed;
+    bool changes_users; /* the previous command does, and the next must see the result */
+};
+
 struct watch;
 struct host;
 
@@ -173,6 +194,7 @@ struct connection {
     u32 interest;                    /* what epoll watches */
     bool redirect;                   /* answer -MOVED instead of forwarding */
     const struct kv_user *user;      /* of clients->access.users; NULL: it has not said who it is */
+    struct login login;
     bool end_of_input;
     bool quiet;      /* CLIENT REPLY OFF */
     bool quiet_next; /* CLIENT REPLY SKIP: the next command */

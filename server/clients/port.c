@@ -120,14 +120,6 @@ static void take_limits(struct clients *clients)
     clients->options.limits.value_bytes_max = (u32)limits_value_bytes(agreed);
 }
 
-/* Others may be in force than before. Whoever was told so must find it true. */
-static void take_users(struct clients *clients)
-{
-    struct kv_users_board *of = clients->options.users;
-    if (of != NULL && atomic_load(&of->changes) != clients->access.changes)
-        users_take(clients);
-}
-
 /* Carries out the commands in `data` until one is incomplete or has to wait. Returns the number of
  * bytes that are done with. A command begun keeps its parser. */
 static size_t parse(struct clients *clients, struct connection *connection, const u8 *data,
@@ -136,7 +128,7 @@ static size_t parse(struct clients *clients, struct connection *connection, cons
     struct resp_parser *parser = borrow_parser(clients, connection);
     size_t done = 0;
     take_limits(clients);
-    take_users(clients);
+    users_take(clients);
     while (done < size) {
         const struct resp_limits *limits = clients->access.guarded && connection->user == NULL
                                                ? &clients->stranger_limits
@@ -157,6 +149,10 @@ static size_t parse(struct clients *clients, struct connection *connection, cons
             dispatched = dispatch_command(clients, connection, parser->arguments, parser->count);
         if (dispatched == DISPATCH_WAIT)
             break;
+        if (connection->user == NULL && connection_unread(connection) > STRANGER_OUTPUT_MAX) {
+            connection_close_when_done(connection);
+            dispatched = DISPATCH_END;
+        }
         if (dispatched == DISPATCH_END) {
             connection->end_of_input = true;
             done = size;
@@ -544,7 +540,7 @@ void port_run(void *context)
         stall_look(clients);
         if (waits)
             listen_again(clients);
-        take_users(clients);
+        users_take(clients);
         round_of_events(clients, events, count);
         end = serve_handed_over(clients);
         watch_work(clients, count == 0);

@@ -125,6 +125,7 @@ struct clients {
     struct report_limit slow;      /* lines about clients that hear too slowly */
     struct report_limit denials;   /* lines about clients that gave a wrong password, or none */
     struct access access;
+    bool users_were_current;            /* at some time since the start (login.h) */
     u32 users_differing;                /* `user` lines that the log contradicts */
     bool password_differs;              /* the configuration's is not the log's */
     u64 seed_ns;                        /* when that may be tried again */
@@ -249,7 +250,7 @@ void raft_events_work(struct clients *clients);
 void stall_look(struct clients *clients);
 void stall_work(struct clients *clients);
 
-/* user_commands.c, thread: port. Other users than before are in force: connections follow. */
+/* user_commands.c, thread: port. If other users are in force than before, connections follow. */
 void users_take(struct clients *clients);
 /* Without a password whoever reaches the port is its master, so nobody of another machine is let in
  * unless that was said to be wanted: he is told so, and hung up on. Returns false for others. */
@@ -321,6 +322,9 @@ struct span dispatch_encode(struct clients *clients, const struct kv_argument *u
  * an error to `reply`. Apply checks again, and has the last word. Thread: port. */
 bool dispatch_check_level(struct clients *clients, const char *name, u32 level,
                           struct buffer *reply);
+
+void dispatch_read_body(struct clients *clients, struct connection *connection, struct span body,
+                        enum status_shape shape);
 
 /* Takes over who the members are. Thread: port. */
 void dispatch_take_members(struct clients *clients);

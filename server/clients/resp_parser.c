@@ -93,12 +93,21 @@ static enum resp_result fail(struct resp_parser *parser, const char *why)
 }
 
 /* A too large command's refusal, which names the bound and where it is set. */
+static enum resp_result fail_count(struct resp_parser *parser, const struct resp_limits *limits)
+{
+    (void)snprintf(parser->error, sizeof(parser->error),
+                   "ERR Protocol error: invalid multibulk length (at most %u arguments%s)",
+                   limits->arguments_max, limits->before_auth ? " before AUTH" : "");
+    return RESP_ERROR;
+}
+
 static enum resp_result fail_size(struct resp_parser *parser, const struct resp_limits *limits)
 {
     (void)snprintf(parser->error, sizeof(parser->error),
-                   "ERR Protocol error: the command is larger than %llu bytes (client-input-bytes "
-                   "in cluster.conf)",
-                   (unsigned long long)limits->bytes_max);
+                   "ERR Protocol error: the command is larger than %llu bytes (%s)",
+                   (unsigned long long)limits->bytes_max,
+                   limits->before_auth ? "the limit before AUTH"
+                                       : "client-input-bytes in cluster.conf");
     return RESP_ERROR;
 }
 
@@ -170,7 +179,7 @@ static enum resp_result parse_count(struct resp_parser *parser, const struct res
         return fail(parser, "invalid multibulk length");
     }
     if (count > (i64)limits->arguments_max)
-        return fail(parser, "invalid multibulk length");
+        return fail_count(parser, limits);
     parser->size = offset;
     if (count > 0) {
         parser->expected = (u32)count;
@@ -333,7 +342,7 @@ static enum resp_result parse_words(struct resp_parser *parser, const struct res
         if (at == size)
             return RESP_COMMAND;
         if (parser->count == limits->arguments_max)
-            return fail(parser, "invalid multibulk length");
+            return fail_count(parser, limits);
         if (parser->count == parser->arguments_capacity)
             reserve_arguments(parser, parser->arguments_capacity * 2 + 1);
         size_t begin = parser->words.size;

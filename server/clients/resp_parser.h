@@ -37,7 +37,8 @@ enum resp_result {
 
 struct resp_limits {
     u32 arguments_max;
-    u64 bytes_max; /* of one command as sent; below 4 GiB; client-input-bytes */
+    u64 bytes_max;    /* of one command as sent; below 4 GiB; client-input-bytes */
+    bool before_auth; /* these are the limits of unauthenticated clients */
 };
 
 /* Where an argument is, counted from the command's beginning, which may move. */

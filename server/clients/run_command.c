@@ -3,6 +3,7 @@
 #include "common/memory.h"
 #include "server/clients/commands.h"
 #include "server/clients/commands/status_text.h"
+#include "server/clients/login.h"
 #include "server/clients/transaction.h"
 #include "server/mail/health.h"
 
@@ -113,6 +114,7 @@ static void send_users(struct clients *clients, struct connection *connection, s
     dispatch_row_ends(clients);
     command->record_room = true;
     command->by_own_log = true;
+    connection->login.changes_users = true;
     command->number = clients->number;
     command->arrived_ns = clients->now_ns;
     command_list_put(&clients->commands, command);
@@ -296,24 +298,81 @@ static enum dispatched dispatch_denied(struct clients *clients, struct connectio
     return DISPATCH_DONE;
 }
 
+/* Returns true if the command may run now; otherwise `*result` is what has become of it. */
+static bool confirm_login(struct clients *clients, struct connection *connection,
+                          const struct kv_command_info *info, enum dispatched *result)
+{
+    *result = DISPATCH_WAIT;
+    if (!may_take(clients, connection, TAKE_ALONE))
+        return false;
+    if (!refused(clients)) {
+        switch (login_advance(clients, connection)) {
+        case LOGIN_CONFIRMED:
+            return true;
+        case LOGIN_PENDING:
+            (void)may_take(clients, connection, TAKE_ALONE); /* waits for that read */
+            return false;
+        case LOGIN_UNAVAILABLE:
+            buffer_clear(&clients->reply);
+            failure_value(&(struct failure){.why = connection->login.failure}, &clients->reply);
+            break;
+        }
+    }
+    mutex_lock(&connection->lock); /* no transaction may rely on a WATCH that has failed */
+    connection->watch_failed |= info != NULL && info->command == KV_WATCH;
+    mutex_unlock(&connection->lock);
+    *result = dispatch_denied(clients, connection);
+    return false;
+}
+
+/* "PUT /path HTTP/1.1". A web page can make a browser send commands as the body of a request. */
+static bool is_http_request(const struct kv_argument *arguments, u32 count)
+{
+    static const char *const methods[] = {"get",     "head",  "put",     "delete",
+                                          "options", "patch", "connect", "trace"};
+    if (count != 3 || arguments[2].size != 8 || memcmp(arguments[2].data, "HTTP/1.", 7) != 0)
+        return false;
+    for (size_t i = 0; i < ARRAY_LENGTH(methods); i++)
+        if (argument_is(&arguments[0], methods[i]))
+            return true;
+    return false;
+}
+
 static enum dispatched dispatch_one(struct clients *clients, struct connection *connection,
                                     const struct kv_argument *arguments, u32 count)
 {
-    bool guarded = clients->access.guarded;
-    if (!guarded && command_is_queued(connection, &arguments[0]))
-        return dispatch_queued(clients, connection, arguments, count);
+    if (connection->login.changes_users) {
+        if (!may_take(clients, connection, TAKE_ALONE))
+            return DISPATCH_WAIT;
+        connection->login.changes_users = false;
+        users_take(clients);
+    }
+    if (connection->commands == 0 && is_http_request(arguments, count))
+        port_close(clients, connection);
+    if (connection->closed)
+        return DISPATCH_END;
     const struct kv_command_info *info = kv_command_find(arguments[0].data, arguments[0].size);
     const struct local_command *local = info != NULL ? NULL : command_table_find(&arguments[0]);
     const char *name = info != NULL ? info->name : local != NULL ? local->name : NULL;
     int arity = info != NULL ? command_arity(info) : local != NULL ? local->arity : 0;
-    if (guarded) {
+    if (clients->access.guarded || connection->user == NULL) {
         struct reply reply = {&clients->reply, connection->protocol};
         buffer_clear(&clients->reply);
         if (!command_is_allowed(clients, connection, info, local, arguments, count, &reply))
             return dispatch_denied(clients, connection);
-        if (command_is_queued(connection, &arguments[0]))
-            return dispatch_queued(clients, connection, arguments, count);
     }
+    enum dispatched result;
+    /* A malformed command gets its own error, with or without a quorum. */
+    bool may_be_due = local != NULL
+                          ? command_takes(local, count)
+                          : info != NULL && !connection->login.is_confirmed &&
+                                kv_command_check_sizes(&clients->options.limits, info,
+                                                       arguments + 1, count - 1, &clients->reply);
+    if (may_be_due && login_is_due(clients, connection, local, arguments, count) &&
+        !confirm_login(clients, connection, info, &result))
+        return result;
+    if (command_is_queued(connection, &arguments[0]))
+        return dispatch_queued(clients, connection, arguments, count);
     if (name != NULL && is_restricted(connection, local, arity, count))
         return dispatch_restricted(clients, connection, name);
     if (info != NULL)
@@ -380,6 +439,9 @@ static void write_shape(struct clients *clients, struct connection *connection,
         break;
     case SHAPE_STATE: /* the client is told, not answered */
         watch_take_state(clients, connection, place->bytes, place->size);
+        break;
+    case SHAPE_LOGIN:
+        login_take_reply(connection, place->bytes, place->size);
         break;
     case SHAPE_HELLO:
         hello_shape(connection, status, reply);

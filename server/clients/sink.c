@@ -5,8 +5,10 @@
  * send to or whom to hand to the port. */
 #include <unistd.h>
 
+#include "common/memory.h"
 #include "common/value.h"
 #include "server/clients/commands.h"
+#include "server/clients/redact.h"
 
 static struct clients *clients_of(struct command_sink *sink)
 {
@@ -46,7 +48,14 @@ static void sink_answer(struct command_sink *sink, struct command *command, cons
     struct clients *clients = clients_of(sink);
     struct connection *connection = command->owner;
     clients_note_answer(clients, command, size > 0 && answer[0] == '-');
+    u8 *redacted = NULL;
+    if (command->class == COMMAND_BACKUP && command_backup_order(command).last.index == 0) {
+        redacted = memcpy(memory_alloc(size), answer, size);
+        redact_log_reply(redacted, size);
+        answer = redacted;
+    }
     u32 notice = connection_answer_place(connection, command->slot, command->class, answer, size);
+    memory_free(redacted);
     clients_notice(clients, connection, notice);
     connection_release(connection, 1);
     command_destroy(command);

@@ -70,7 +70,12 @@ void dispatch_read(struct clients *clients, struct connection *connection, enum 
 {
     struct kv_timed timed;
     command_time(kv_command_info(kind), arguments, count, &timed);
-    struct span body = dispatch_encode(clients, &nobody, &timed);
+    dispatch_read_body(clients, connection, dispatch_encode(clients, &nobody, &timed), shape);
+}
+
+void dispatch_read_body(struct clients *clients, struct connection *connection, struct span body,
+                        enum status_shape shape)
+{
     struct command *command = command_create(COMMAND_READ, body, &clients->sink);
     dispatch_row_ends(clients);
     command->arrived_ns = clients->now_ns;

@@ -61,7 +61,8 @@ static bool may_use(const struct kv *kv, const struct kv_session *session)
     if (kv->user.size == 0 || kv_session_is_of(session, &kv->user))
         return true;
     const struct kv_user *user = kv_users_find(kv->users, &kv->user);
-    return session->owner_size == 0 && (user == NULL || kv_user_may_match(user, &everything));
+    return session->owner_size == 0 &&
+           (user == NULL || kv_user_may_match(user, KV_SCOPE_KEYS, &everything));
 }
 
 /* The session, if there is one that may be used; if not, the answer says why. `serial`: 0 for

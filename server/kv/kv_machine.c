@@ -339,6 +339,10 @@ static void kv_read(struct machine *machine, const struct machine_context *conte
 {
     struct kv *kv = kv_of(machine);
     kv->now = *context;
+    if (size == 1 && data[0] == KV_USERS_PROBE) {
+        value_integer(answer, kv_users_version(kv->users));
+        return;
+    }
     enum kv_command command;
     u32 count;
     if (!kv_decode(kv, data, size, &command, &count)) {

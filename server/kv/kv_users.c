@@ -15,6 +15,8 @@ enum {
     PASSWORD_SIZE = KV_SALT_SIZE + SHA256_SIZE,
     FLAG_ON = 1,
     FLAG_NO_PASSWORD = 2,
+    FLAG_CHANNEL_RULES = 4,
+    SCOPE_UNIT = 1 << 14, /* in the size of a stored pattern */
     /* Of comparing one key with all patterns. They are an administrator's, and short. */
     MATCH_STEPS_MAX = 1024 * 1024
 };
@@ -92,19 +94,71 @@ static const char *forget_password(struct kv_user *user, const struct kv_passwor
     return "The password you are trying to remove from the user does not exist";
 }
 
-static const char *add_pattern(struct kv_user *user, const struct kv_argument *pattern)
+static bool includes(enum kv_scope granted, enum kv_scope needed)
+{
+    return granted == needed || (granted == KV_SCOPE_KEYS && needed != KV_SCOPE_CHANNELS);
+}
+
+/* Removes the patterns whose scope is included in this one. */
+static void drop_patterns(struct kv_user *user, enum kv_scope scope)
+{
+    u32 kept = 0;
+    for (u32 i = 0; i < user->pattern_count; i++) {
+        if (includes(scope, user->scopes[i]))
+            continue;
+        user->patterns[kept] = user->patterns[i];
+        user->scopes[kept++] = user->scopes[i];
+    }
+    user->pattern_count = kept;
+    user->has_channel_rules |= scope == KV_SCOPE_CHANNELS;
+}
+
+static const char *add_pattern(struct kv_user *user, enum kv_scope scope,
+                               const struct kv_argument *pattern)
 {
     if (pattern->size > KV_USER_PATTERN_MAX)
         return "a pattern has at most 256 bytes";
-    for (u32 i = 0; i < user->pattern_count; i++)
-        if (equals(&user->patterns[i], pattern) || equals(&user->patterns[i], &everything))
+    user->has_channel_rules |= scope == KV_SCOPE_CHANNELS;
+    for (u32 i = 0; i < user->pattern_count; i++) {
+        bool same = equals(&user->patterns[i], pattern);
+        if (same && scope != KV_SCOPE_CHANNELS && user->scopes[i] != KV_SCOPE_CHANNELS &&
+            user->scopes[i] != scope)
+            user->scopes[i] = KV_SCOPE_KEYS; /* %R~ and %W~ add up */
+        if (same ? includes(user->scopes[i], scope)
+                 : user->scopes[i] == KV_SCOPE_KEYS && scope != KV_SCOPE_CHANNELS &&
+                       equals(&user->patterns[i], &everything))
             return NULL;
-    if (equals(pattern, &everything))
-        user->pattern_count = 0;
+    }
+    if (equals(pattern, &everything) && (scope == KV_SCOPE_KEYS || scope == KV_SCOPE_CHANNELS))
+        drop_patterns(user, scope);
     if (user->pattern_count == KV_USER_PATTERNS_MAX)
         return "a user has at most 32 patterns";
+    user->scopes[user->pattern_count] = (u8)scope;
     user->patterns[user->pattern_count++] = *pattern;
     return NULL;
+}
+
+static const char *add_prefixed_pattern(struct kv_user *user, const struct kv_argument *word)
+{
+    static const struct {
+        const char *prefix;
+        enum kv_scope scope;
+    } forms[] = {{"~", KV_SCOPE_KEYS},   {"%RW~", KV_SCOPE_KEYS}, {"%WR~", KV_SCOPE_KEYS},
+                 {"%R~", KV_SCOPE_READ}, {"%W~", KV_SCOPE_WRITE}, {"&", KV_SCOPE_CHANNELS}};
+    for (size_t i = 0; i < ARRAY_LENGTH(forms); i++) {
+        u32 size = (u32)strlen(forms[i].prefix);
+        if (word->size >= size && is_word(&(struct kv_argument){word->data, size}, forms[i].prefix))
+            return add_pattern(user, forms[i].scope,
+                               &(struct kv_argument){word->data + size, word->size - size});
+    }
+    return "Syntax error";
+}
+
+/* Redis' rules about RESTORE and selectors, neither of which exists here. */
+static bool has_no_effect(const struct kv_argument *word)
+{
+    return is_word(word, "sanitize-payload") || is_word(word, "skip-sanitize-payload") ||
+           is_word(word, "clearselectors");
 }
 
 static const char *change_rights(struct kv_user *user, const struct kv_argument *word)
@@ -141,10 +195,10 @@ static bool change_plainly(struct kv_user *user, const struct kv_argument *word)
         user->rights = KV_MAY_ALL;
     else if (is_word(word, "nocommands"))
         user->rights = 0;
-    else if (is_word(word, "allkeys"))
-        (void)add_pattern(user, &everything);
     else if (is_word(word, "resetkeys"))
-        user->pattern_count = 0;
+        drop_patterns(user, KV_SCOPE_KEYS);
+    else if (is_word(word, "resetchannels"))
+        drop_patterns(user, KV_SCOPE_CHANNELS);
     else if (is_word(word, "nopass") || is_word(word, "resetpass")) {
         user->password_count = 0;
         user->needs_no_password = is_word(word, "nopass");
@@ -160,11 +214,19 @@ static bool change_plainly(struct kv_user *user, const struct kv_argument *word)
 const char *kv_user_change(struct kv_user *user, const struct kv_argument *word)
 {
     struct kv_password password;
-    if (change_plainly(user, word))
+    if (change_plainly(user, word) || has_no_effect(word))
         return NULL;
+    if (is_word(word, "allkeys"))
+        return add_pattern(user, KV_SCOPE_KEYS, &everything);
+    if (is_word(word, "allchannels"))
+        return add_pattern(user, KV_SCOPE_CHANNELS, &everything);
     switch (word->size > 0 ? word->data[0] : 0) {
     case '~':
-        return add_pattern(user, &(struct kv_argument){word->data + 1, word->size - 1});
+    case '%':
+    case '&':
+        return add_prefixed_pattern(user, word);
+    case '(':
+        return "selectors are not supported";
     case '+':
     case '-':
         return change_rights(user, word);
@@ -186,6 +248,24 @@ const char *kv_user_check(const struct kv_argument *word)
     kv_user_open(&user);
     bool forgets = word->size > 0 && word->data[0] == '!';
     return forgets && parse_password(word, &password) ? NULL : kv_user_change(&user, word);
+}
+
+u32 kv_user_word_level(const struct kv_argument *word)
+{
+    bool is_new = word->data[0] == '%' || word->data[0] == '&' || has_no_effect(word) ||
+                  is_word(word, "allchannels") || is_word(word, "resetchannels");
+    return is_new ? KV_LEVEL_QUOTAS : KV_LEVEL_USERS;
+}
+
+bool kv_user_repeats_password(const struct kv_user *user, const struct kv_argument *word)
+{
+    struct kv_password password;
+    if (!parse_password(word, &password) || word->data[0] != '#')
+        return false;
+    for (u32 i = 0; i < user->password_count; i++)
+        if (memcmp(&user->passwords[i], &password, sizeof(password)) == 0)
+            return true;
+    return false;
 }
 
 bool kv_user_name_is_sound(const struct kv_argument *name)
@@ -228,12 +308,19 @@ void kv_password_format(const struct kv_password *password, char text[KV_PASSWOR
 
 /* ---- what a user may touch ---- */
 
-bool kv_user_may_touch(const struct kv_user *user, const struct kv_argument *key)
+static bool applies(const struct kv_user *user, u32 position, enum kv_scope scope)
+{
+    bool by_keys = scope == KV_SCOPE_CHANNELS && !user->has_channel_rules;
+    return includes(user->scopes[position], by_keys ? KV_SCOPE_KEYS : scope);
+}
+
+bool kv_user_may_touch(const struct kv_user *user, enum kv_scope scope,
+                       const struct kv_argument *key)
 {
     u64 steps = MATCH_STEPS_MAX;
     for (u32 i = 0; i < user->pattern_count; i++)
-        if (equals(&user->patterns[i], &everything) ||
-            kv_glob_match(&user->patterns[i], key, &steps))
+        if (applies(user, i, scope) && (equals(&user->patterns[i], &everything) ||
+                                        kv_glob_match(&user->patterns[i], key, &steps)))
             return true;
     return false;
 }
@@ -247,33 +334,36 @@ static u32 literal_size(const struct kv_argument *pattern)
     return size;
 }
 
-bool kv_user_may_touch_all(const struct kv_user *user, const struct kv_argument *prefix)
+bool kv_user_may_touch_all(const struct kv_user *user, enum kv_scope scope,
+                           const struct kv_argument *prefix)
 {
     for (u32 i = 0; i < user->pattern_count; i++) {
         const struct kv_argument *own = &user->patterns[i];
         u32 begin = literal_size(own);
-        if (begin + 1 == own->size && own->data[begin] == '*' && begin <= prefix->size &&
-            (begin == 0 || memcmp(own->data, prefix->data, begin) == 0))
+        if (applies(user, i, scope) && begin + 1 == own->size && own->data[begin] == '*' &&
+            begin <= prefix->size && (begin == 0 || memcmp(own->data, prefix->data, begin) == 0))
             return true;
     }
     return false;
 }
 
-bool kv_user_may_match(const struct kv_user *user, const struct kv_argument *pattern)
+bool kv_user_may_match(const struct kv_user *user, enum kv_scope scope,
+                       const struct kv_argument *pattern)
 {
     const struct kv_argument prefix = {pattern->data, literal_size(pattern)};
     for (u32 i = 0; i < user->pattern_count; i++)
-        if (equals(&user->patterns[i], pattern))
+        if (applies(user, i, scope) && equals(&user->patterns[i], pattern))
             return true;
-    return kv_user_may_touch_all(user, &prefix);
+    return kv_user_may_touch_all(user, scope, &prefix);
 }
 
 bool kv_user_is_alike(const struct kv_user *user, const struct kv_user *other)
 {
-    if (user->rights != other->rights || user->pattern_count != other->pattern_count)
+    if (user->rights != other->rights || user->pattern_count != other->pattern_count ||
+        user->has_channel_rules != other->has_channel_rules)
         return false;
     for (u32 i = 0; i < user->pattern_count; i++)
-        if (!equals(&user->patterns[i], &other->patterns[i]))
+        if (!equals(&user->patterns[i], &other->patterns[i]) || user->scopes[i] != other->scopes[i])
             return false;
     return true;
 }
@@ -290,7 +380,8 @@ static u32 encoded_size(const struct kv_user *user)
 
 static void encode_user(const struct kv_user *user, u8 *to)
 {
-    to[0] = (u8)((user->is_on ? FLAG_ON : 0) | (user->needs_no_password ? FLAG_NO_PASSWORD : 0));
+    to[0] = (u8)((user->is_on ? FLAG_ON : 0) | (user->needs_no_password ? FLAG_NO_PASSWORD : 0) |
+                 (user->has_channel_rules ? FLAG_CHANNEL_RULES : 0));
     to[1] = user->rights;
     to[2] = (u8)user->password_count;
     to[3] = (u8)user->pattern_count;
@@ -305,7 +396,7 @@ static void encode_user(const struct kv_user *user, u8 *to)
     }
     for (u32 i = 0; i < user->pattern_count; i++) {
         const struct kv_argument *pattern = &user->patterns[i];
-        store_u16(to, (u16)pattern->size);
+        store_u16(to, (u16)(pattern->size + (u32)user->scopes[i] * SCOPE_UNIT));
         if (pattern->size > 0)
             memcpy(to + 2, pattern->data, pattern->size);
         to += 2 + pattern->size;
@@ -315,9 +406,9 @@ static void encode_user(const struct kv_user *user, u8 *to)
 static bool head_is_sound(const u8 *data)
 {
     u32 name = load_u16(data + 4);
-    return (data[0] & ~(FLAG_ON | FLAG_NO_PASSWORD)) == 0 && (data[1] & ~KV_MAY_ALL) == 0 &&
-           data[2] <= KV_USER_PASSWORDS_MAX && data[3] <= KV_USER_PATTERNS_MAX && name > 0 &&
-           name <= KV_USER_NAME_MAX;
+    return (data[0] & ~(FLAG_ON | FLAG_NO_PASSWORD | FLAG_CHANNEL_RULES)) == 0 &&
+           (data[1] & ~KV_MAY_ALL) == 0 && data[2] <= KV_USER_PASSWORDS_MAX &&
+           data[3] <= KV_USER_PATTERNS_MAX && name > 0 && name <= KV_USER_NAME_MAX;
 }
 
 /* Borrows the bytes. Returns how many they were; 0: this is no user. */
@@ -331,6 +422,7 @@ static size_t decode_user(const u8 *data, size_t size, struct kv_user *user)
     *user = (struct kv_user){.name = {data + USER_HEAD_SIZE, load_u16(data + 4)},
                              .is_on = (data[0] & FLAG_ON) != 0,
                              .needs_no_password = (data[0] & FLAG_NO_PASSWORD) != 0,
+                             .has_channel_rules = (data[0] & FLAG_CHANNEL_RULES) != 0,
                              .rights = data[1],
                              .password_count = data[2],
                              .pattern_count = data[3]};
@@ -339,10 +431,13 @@ static size_t decode_user(const u8 *data, size_t size, struct kv_user *user)
         memcpy(user->passwords[i].digest.bytes, data + at + KV_SALT_SIZE, SHA256_SIZE);
     }
     for (u32 i = 0; i < user->pattern_count; i++) {
-        if (size - at < 2 || load_u16(data + at) > KV_USER_PATTERN_MAX ||
-            load_u16(data + at) > size - at - 2)
+        if (size - at < 2)
             return 0;
-        user->patterns[i] = (struct kv_argument){data + at + 2, load_u16(data + at)};
+        u32 length = load_u16(data + at) % SCOPE_UNIT;
+        if (length > KV_USER_PATTERN_MAX || length > size - at - 2)
+            return 0;
+        user->scopes[i] = (u8)(load_u16(data + at) / SCOPE_UNIT);
+        user->patterns[i] = (struct kv_argument){data + at + 2, length};
         at += 2 + (size_t)user->patterns[i].size;
     }
     return at;
@@ -350,7 +445,7 @@ static size_t decode_user(const u8 *data, size_t size, struct kv_user *user)
 
 /* ---- tables ---- */
 
-static struct kv_user_item *make_item(const struct kv_user *user)
+static struct kv_user_item *make_item(const struct kv_user *user, u64 since, bool is_restored)
 {
     u32 size = encoded_size(user);
     struct kv_user_item *item = memory_alloc(sizeof(*item) + size);
@@ -358,6 +453,8 @@ static struct kv_user_item *make_item(const struct kv_user *user)
     encode_user(user, item->data);
     size_t decoded = decode_user(item->data, size, &item->user);
     ASSERT(decoded == size);
+    item->user.since = since;
+    item->user.is_restored = is_restored;
     return item;
 }
 
@@ -452,10 +549,13 @@ struct kv_users *kv_users_with(const struct kv_users *users, const struct kv_use
     u32 count = users != NULL ? users->count : 0;
     if (!found && count == KV_USERS_MAX)
         return NULL;
+    const struct kv_user *before = kv_users_find(users, &user->name);
+    u64 since = before != NULL ? before->since : revision;
+    bool is_restored = before != NULL && before->is_restored;
     struct kv_users *made = make_table(count + !found, revision);
     for (u32 i = 0; i < made->count; i++)
-        made->items[i] =
-            i == place ? make_item(user) : hold_item(users->items[i > place && !found ? i - 1 : i]);
+        made->items[i] = i == place ? make_item(user, since, is_restored)
+                                    : hold_item(users->items[i > place && !found ? i - 1 : i]);
     return finish_table(made);
 }
 
@@ -499,7 +599,7 @@ struct kv_users *kv_users_decode(const u8 *data, size_t size)
         /* They come by their names, each once: what is read is written again the same. */
         is_sound = user_size > 0 && place_of(users, &user.name, &found) == users->count && !found;
         if (is_sound)
-            users->items[users->count++] = make_item(&user);
+            users->items[users->count++] = make_item(&user, users->revision, true);
         at += user_size;
     }
     if (is_sound && at == size && kv_users_find(users, &default_name) != NULL)

@@ -12,10 +12,10 @@
  * Of a password only a digest is kept, with a random number before it: equal passwords do not look
  * equal. It is made by the server that takes the command, so no password comes into the log.
  *
- * A user in a snapshot, little-endian: u8 flags (1 on, 2 no password), u8 rights, u8 number of
- * passwords, u8 of patterns, u16 size of the name, then the name, each password's salt and digest,
- * and of each pattern u16 size and bytes. Before them all: u64 revision, u32 number of users, who
- * come by their names.
+ * A user in a snapshot, little-endian: u8 flags (1 on, 2 no password, 4 channel rules), u8 rights,
+ * u8 number of passwords, u8 of patterns, u16 size of the name, then the name, each password's salt
+ * and digest, and of each pattern u16 size (its top two bits: enum kv_scope) and bytes. Before them
+ * all: u64 revision, u32 number of users, who come by their names.
  *
  * Thread: any, but the board's writer is the machine's. */
 #ifndef MAILRAFT_MACHINE_KV_USERS_H
@@ -42,6 +42,17 @@ enum {
 /* What a user may do; as bits. Commands about the connection itself need none. */
 enum kv_right { KV_MAY_READ = 1, KV_MAY_WRITE = 2, KV_MAY_ADMIN = 4, KV_MAY_ALL = 7 };
 
+/* What a pattern grants, or a command needs. All but the first need KV_LEVEL_QUOTAS. */
+enum kv_scope {
+    KV_SCOPE_KEYS,    /* ~pattern: reading and writing */
+    KV_SCOPE_READ,    /* %R~pattern */
+    KV_SCOPE_WRITE,   /* %W~pattern */
+    KV_SCOPE_CHANNELS /* &pattern */
+};
+
+/* A read of this one byte returns kv_users_version of the machine's table. */
+enum { KV_USERS_PROBE = 253 };
+
 struct kv_password {
     u8 salt[KV_SALT_SIZE];
     struct digest digest; /* of the salt and the password's own digest */
@@ -56,7 +67,13 @@ struct kv_user {
     u32 password_count;
     u32 pattern_count;
     struct kv_password passwords[KV_USER_PASSWORDS_MAX];
-    struct kv_argument patterns[KV_USER_PATTERNS_MAX]; /* of keys, as Redis' */
+    struct kv_argument patterns[KV_USER_PATTERNS_MAX]; /* globs */
+    u8 scopes[KV_USER_PATTERNS_MAX];                   /* enum kv_scope of each */
+    bool has_channel_rules; /* otherwise the ~patterns apply to channels too */
+    /* Not replicated: tells a user from a deleted namesake. The revision that created the user, or
+     * that of the table in the snapshot if `is_restored`. */
+    u64 since;
+    bool is_restored;
 };
 
 /* What "default" is before anybody has said otherwise: whoever connects may do everything. */
@@ -71,6 +88,10 @@ const char *kv_user_change(struct kv_user *user, const struct kv_argument *word)
 
 /* The same for a user that nobody knows: whether the word may come into the log. */
 const char *kv_user_check(const struct kv_argument *word);
+/* The feature level that a valid word needs. */
+u32 kv_user_word_level(const struct kv_argument *word);
+/* Whether the word adds a password that the user has, with the same salt. */
+bool kv_user_repeats_password(const struct kv_user *user, const struct kv_argument *word);
 /* Whether somebody may have this name. */
 bool kv_user_name_is_sound(const struct kv_argument *name);
 
@@ -81,11 +102,14 @@ bool kv_password_fits(const struct kv_password *password, const struct digest *o
 void kv_password_format(const struct kv_password *password, char text[KV_PASSWORD_TEXT_SIZE + 1]);
 
 /* Whether the user may touch that key. */
-bool kv_user_may_touch(const struct kv_user *user, const struct kv_argument *key);
+bool kv_user_may_touch(const struct kv_user *user, enum kv_scope scope,
+                       const struct kv_argument *key);
 /* The same of all keys that begin so. No, where that is not plain to see. */
-bool kv_user_may_touch_all(const struct kv_user *user, const struct kv_argument *prefix);
+bool kv_user_may_touch_all(const struct kv_user *user, enum kv_scope scope,
+                           const struct kv_argument *prefix);
 /* The same of whatever a pattern of keys can match. No, where that is not plain to see. */
-bool kv_user_may_match(const struct kv_user *user, const struct kv_argument *pattern);
+bool kv_user_may_match(const struct kv_user *user, enum kv_scope scope,
+                       const struct kv_argument *pattern);
 /* Whether both may do the same. */
 bool kv_user_is_alike(const struct kv_user *user, const struct kv_user *other);
 
@@ -99,6 +123,12 @@ struct kv_users {
     u64 size;     /* bytes that it takes in a snapshot */
     struct kv_user_item *items[];
 };
+
+/* Equal for equal tables; 0 for none. */
+static inline i64 kv_users_version(const struct kv_users *users)
+{
+    return users != NULL ? (i64)(users->digest >> 1U) : 0;
+}
 
 /* NULL is a no-op for both. */
 struct kv_users *kv_users_hold(struct kv_users *users);

@@ -121,10 +121,13 @@ class LostQuorum(Case):
         cluster = self.cluster(settings=CALM).start()
         leader = cluster.wait_for_leader()
         others = cluster.followers()
+        clients = [leader.raw() for _ in range(40)]
+        for client in clients:  # a login is confirmed only with a quorum
+            client.sendall(b"DBSIZE\r\n")
+            self.assertEqual(client.recv(100), b":0\r\n")
         for server in others:
             server.kill()
         # What it appends now is on no other disk, and never committed.
-        clients = [leader.raw() for _ in range(40)]
         for client in clients:
             client.sendall(b"SET never committed\r\n")
         wait_until("its log is longer", lambda: leader.info().get("raft_last_index", 0) > 30)

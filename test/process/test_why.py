@@ -133,11 +133,14 @@ class Why(StalledDisks, Case):
     def test_an_entry_that_no_majority_has(self):
         cluster = self.start(CALM)
         leader = cluster.wait_for_leader()
-        for server in cluster.followers():
-            server.signal(signal.SIGSTOP)
-        with leader.client(patient=False, socket_timeout=0.2) as client:
-            with self.assertRaises(redis.TimeoutError):
-                client.set("key", "value")
+        with leader.raw() as client:
+            client.sendall(b"DBSIZE\r\n")  # a login is confirmed only with a quorum
+            self.assertRegex(client.recv(100), b"^:")
+            for server in cluster.followers():
+                server.signal(signal.SIGSTOP)
+            client.settimeout(0.2)
+            client.sendall(b"SET key value\r\n")
+            self.assertRaises(TimeoutError, client.recv, 100)
         index = leader.info()["raft_last_index"]
         # Until the leader has no majority any more, that is the reason; then there is no leader.
         rows = self.ask(cluster, "index", str(index))

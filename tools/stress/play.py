@@ -39,6 +39,7 @@ class Play(Run):
     def __init__(self, options, directory):
         self.scenario = options.scenario
         self.last, self.speakers = None, {}  # answer to a command; clients by name
+        self.log_in_first = True
         self.number = 0  # of the line that is being played
         self.due = []  # (when, number of the line, words)
         self.seen_term, self.seen_ns = 0, 0  # by the last "expect term"
@@ -80,6 +81,10 @@ class Play(Run):
 
     def act(self, words):
         verb = "network" if words[0] in NETWORK else "client" if words[0] in CLIENT else words[0]
+        if verb in ("network", "crash", "kill", "pause") and self.log_in_first:
+            for server in self.cluster.servers:
+                speakers.log_in(server.address)
+        self.log_in_first = verb in ("client", "run", "until", "elect", "expect")  # faults in a row stay close
         getattr(self, "do_" + verb)(words)
 
     def do(self, number, words):

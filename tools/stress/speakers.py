@@ -1,17 +1,47 @@
 """Clients of a scenario that do not wait for their answers: `async` sends a command when the last one was
 answered, `pipe` at once. Thread: each has one of its own; answers may be asked for by any."""
+import collections
+import contextlib
 import queue
+import select
 import threading
 
 import resp
 
 ANSWER_SECONDS = 2  # what is not answered by then, is a "timeout"
+SPARES = 8  # connections for each server
+LOGIN_SECONDS = 0.1
+spares = collections.defaultdict(collections.deque)
+
+
+def log_in(address):
+    """Opens connections ahead of a fault. A scenario's clients are logged in already, and a server without a
+    quorum would refuse the write of a new connection instead of appending it."""
+    spares[address] = collections.deque(filter(is_open, list(spares[address])))
+    with contextlib.suppress(OSError, resp.Refusal):
+        while len(spares[address]) < SPARES:
+            connection = resp.Connection(address, LOGIN_SECONDS)
+            connection.ask("dbsize")
+            connection.socket.settimeout(ANSWER_SECONDS)
+            spares[address].append(connection)
+
+
+def is_open(connection):
+    return connection.socket.fileno() >= 0 and not select.select([connection.socket], [], [], 0)[0]
+
+
+def connect(address):
+    with contextlib.suppress(IndexError):
+        connection = spares[address].pop()
+        if is_open(connection):
+            return connection
+    return resp.Connection(address, ANSWER_SECONDS)
 
 
 def tell(address, words):
     """What a scenario calls the answer."""
     try:
-        with resp.Connection(address, ANSWER_SECONDS) as connection:
+        with connect(address) as connection:
             return name(connection.ask(*words))
     except resp.Refusal as refusal:
         return refused(refusal)
@@ -56,7 +86,7 @@ class Pipe:
         self.last = None
         try:
             if address not in self.connections:
-                self.connections[address] = resp.Connection(address, ANSWER_SECONDS)
+                self.connections[address] = connect(address)
                 threading.Thread(target=self.listen, args=(address,), daemon=True).start()
             self.connections[address].send(*words)
         except OSError:

@@ -5,6 +5,7 @@
 #include "common/clock.h"
 #include "common/memory.h"
 #include "server/clients/commands.h"
+#include "server/clients/login.h"
 #include "server/clients/transaction.h"
 
 enum {
@@ -144,7 +145,7 @@ void command_run_reset(struct call *call)
     (void)connection_take_watched(connection, &watched);
     buffer_deinit(&watched);
     connection_put_name(connection, NULL);
-    connection->user = call->clients->access.first;
+    login_begin(connection, call->clients->access.first, NULL);
     connection->redirect = call->clients->options.redirect;
     transaction_destroy(connection->transaction);
     connection->transaction = NULL;

@@ -13,6 +13,7 @@
 #include "common/memory.h"
 #include "common/rng.h"
 #include "server/clients/commands.h"
+#include "server/clients/login.h"
 #include "server/clients/transaction.h"
 #include "server/clients/written_users.h"
 #include "server/rules/entry.h"
@@ -40,16 +41,22 @@ bool users_keep_out(struct clients *clients, int fd)
     return true;
 }
 
+static bool is_streaming(const struct connection *connection)
+{
+    return connection->watch != NULL || connection->ear != NULL || connection_listens(connection);
+}
+
 bool call_authenticate(struct call *call, const struct kv_argument *user,
                        const struct kv_argument *password)
 {
     struct clients *clients = call->clients;
     struct connection *connection = call->connection;
-    const struct kv_user *admitted = access_admit(&clients->access, user, password);
+    const struct digest digest = sha256_of(password->data, password->size);
+    const struct kv_user *admitted = access_admit(&clients->access, user, &digest);
     /* Subscriptions end when their user loses the right to them, so they must stay with that user.
      */
-    if (connection->watch == NULL && !connection_listens(connection))
-        connection->user = admitted;
+    if (admitted != NULL && !is_streaming(connection))
+        login_begin(connection, admitted, &digest);
     if (admitted != NULL && admitted != connection->user) {
         reply_error(&call->reply,
                     "ERR a connection cannot change its user while it subscribes or watches");
@@ -139,14 +146,20 @@ static void follow(struct clients *clients, struct connection *connection)
     const struct kv_user *before = connection->user;
     if (before == NULL)
         return;
-    const struct kv_user *now = access_follow(&clients->access, before);
+    const struct login *login = &connection->login;
+    const struct kv_user *now = access_follow(&clients->access, before, &login->password);
     connection->user = now;
-    if (now != NULL && kv_user_is_alike(before, now))
+    if (now != NULL && !login->is_confirmed &&
+        access_admit(&clients->access, &now->name, &login->password) != now)
+        connection->user = NULL;
+    if (connection->user != NULL && kv_user_is_alike(before, now))
         return;
     if (connection->transaction != NULL)
         connection->transaction->spoilt = true;
-    if (now == NULL || connection->watch != NULL || connection_listens(connection))
+    if (now == NULL || is_streaming(connection))
         port_close(clients, connection);
+    else if (connection->user == NULL)
+        bounds_note(clients, connection); /* starts the timeout for AUTH */
 }
 
 /* Whether the log's "default" takes the password of cluster.conf is said, and not obeyed. */
@@ -188,7 +201,10 @@ static void compare_written(struct clients *clients)
 
 void users_take(struct clients *clients)
 {
-    struct kv_users *before = access_take(&clients->access, clients->options.users);
+    struct kv_users_board *board = clients->options.users;
+    if (board == NULL || atomic_load(&board->changes) == clients->access.changes)
+        return;
+    struct kv_users *before = access_take(&clients->access, board);
     if (before == NULL)
         return;
     struct connection *next;
@@ -197,6 +213,8 @@ void users_take(struct clients *clients)
         follow(clients, at);
     }
     kv_users_release(before);
+    REPORT(clients->report, REPORT_INFO, "clients", "ACL table applied index=%llu users=%u",
+           (unsigned long long)clients->access.users->revision, clients->access.users->count);
     compare_password(clients);
     compare_written(clients);
 }
@@ -225,50 +243,87 @@ static bool digest_of(const struct kv_argument *word, struct digest *digest)
     return true;
 }
 
-/* Makes of such a word the one that comes into the log, in `text`. Returns what is wrong. */
-static const char *translate(const struct kv_user *user, struct kv_argument *word, char *text)
+/* ACL SETUSER on its way to RAFT.USER. */
+struct translation {
+    struct kv_user user; /* after the words so far */
+    struct kv_argument *words;
+    char (*texts)[KV_PASSWORD_TEXT_SIZE + 2]; /* storage for each word that is a password */
+    u32 count;
+    bool repeats; /* the cluster ignores a repeated password, so one is sent even if it exists */
+};
+
+/* Returns what is wrong, as the next two. */
+static const char *put_word(struct translation *to, const struct kv_argument *word)
 {
-    bool adds = word->data[0] == '>' || word->data[0] == '#';
-    struct kv_password made;
+    to->words[to->count++] = *word;
+    return kv_user_repeats_password(&to->user, word) ? NULL : kv_user_change(&to->user, word);
+}
+
+static const char *put_password(struct translation *to, char sign, struct kv_password password)
+{
+    char *text = to->texts[to->count];
+    text[0] = sign;
+    kv_password_format(&password, text + 1);
+    return put_word(to, &(struct kv_argument){(const u8 *)text, 1 + KV_PASSWORD_TEXT_SIZE});
+}
+
+static const char *translate_password(struct translation *to, const struct kv_argument *word)
+{
     struct digest digest;
     if (!digest_of(word, &digest))
         return "The provided password hash must be exactly 64 characters and contain only "
                "lowercase hexadecimal characters";
-    const struct kv_password *password = access_find_password(user, &digest);
-    if (!adds && password == NULL)
-        return "The password you are trying to remove from the user does not exist";
-    if (password == NULL) {
-        made = access_salt(&digest);
-        password = &made;
-    } else if (adds) {
-        *word = (struct kv_argument){(const u8 *)"on", 0}; /* it is there already: no word */
-        return NULL;
+    const struct kv_password *known = access_find_password(&to->user, &digest);
+    if (word->data[0] == '>' || word->data[0] == '#') {
+        if (known != NULL && !to->repeats)
+            return NULL;
+        return put_password(to, '#', known != NULL ? *known : access_salt(&digest));
     }
-    text[0] = adds ? '#' : '!';
-    kv_password_format(password, text + 1);
-    *word = (struct kv_argument){(const u8 *)text, 1 + KV_PASSWORD_TEXT_SIZE};
+    if (known == NULL)
+        return "The password you are trying to remove from the user does not exist";
+    /* Concurrent commands may have stored it under several salts. */
+    for (; known != NULL; known = access_find_password(&to->user, &digest))
+        (void)put_password(to, '!', *known);
     return NULL;
 }
 
-/* Changes the user by one word, which is then as it comes into the log. */
-static bool change(struct call *call, struct kv_user *user, struct kv_argument *word, char *text)
+static bool is_password_rule(const struct kv_argument *word)
 {
-    bool is_password = word->size > 0 && memchr("><#!", word->data[0], 4) != NULL;
-    struct kv_argument given = *word;
-    const char *error = is_password ? translate(user, word, text) : NULL;
-    if (error == NULL && word->size > 0)
-        error = kv_user_change(user, word);
-    else if (error == NULL && !is_password)
-        error = "Syntax error";
-    if (error == NULL)
-        return true;
+    return word->size > 0 && memchr("><#!", word->data[0], 4) != NULL;
+}
+
+static bool translate(struct call *call, struct translation *to, const struct kv_argument *word)
+{
     char shown[64];
-    if (is_password) /* never said again */
-        given.size = 1;
-    (void)argument_text(&given, shown, sizeof(shown));
-    reply_error(&call->reply, "ERR Error in ACL SETUSER modifier '%s%s': %s", shown,
-                is_password ? "..." : "", error);
+    bool is_password = is_password_rule(word);
+    if (is_password)
+        (void)snprintf(shown, sizeof(shown), "%c...", word->data[0]);
+    else
+        (void)argument_text(word, shown, sizeof(shown));
+    const char *error = is_password ? translate_password(to, word) : put_word(to, word);
+    if (error == NULL)
+        return kv_user_word_level(word) == KV_LEVEL_USERS ||
+               dispatch_check_level(call->clients, shown, kv_user_word_level(word), call->reply.to);
+    reply_error(&call->reply, "ERR Error in ACL SETUSER modifier '%s': %s", shown, error);
     return false;
+}
+
+/* Sends the words to the log, and logs who has asked for what, without passwords. */
+static void submit(struct call *call, const struct kv_argument *words, u32 count)
+{
+    char who[WHO_SIZE];
+    struct buffer text;
+    buffer_init(&text);
+    for (u32 i = 1; i < call->count; i++) {
+        const struct kv_argument *word = &call->arguments[i];
+        buffer_append(&text, word->data, is_password_rule(word) ? 1 : word->size);
+        buffer_append_string(&text, is_password_rule(word) ? "... " : " ");
+    }
+    REPORT(call->clients->report, REPORT_INFO, "clients", "%s: ACL %.*ssubmitted",
+           call_who(call, who), (int)text.size, (const char *)text.data);
+    buffer_deinit(&text);
+    call->body = encode(call->clients, words, count);
+    call->outcome = CALL_USERS;
 }
 
 static void set_user(struct call *call)
@@ -283,29 +338,24 @@ static void set_user(struct call *call)
         reply_error(&call->reply, "BUSY the cluster takes over requirepass first; try again");
         return;
     }
-    struct kv_user user;
+    dispatch_take_members(clients);
+    struct translation to = {.repeats = clients->configuration.feature >= KV_LEVEL_QUOTAS};
     const struct kv_user *before = kv_users_find(clients->access.users, name);
     if (before != NULL)
-        user = *before;
+        to.user = *before;
     else
-        kv_user_new(&user, name);
-    struct kv_argument *words = memory_alloc_zero(call->count, sizeof(*words));
-    char(*texts)[KV_PASSWORD_TEXT_SIZE + 2] = memory_alloc_zero(call->count, sizeof(*texts));
-    u32 count = 2;
+        kv_user_new(&to.user, name);
+    to.words = memory_alloc_zero(call->count + KV_USER_PASSWORDS_MAX, sizeof(*to.words));
+    to.texts = memory_alloc_zero(call->count + KV_USER_PASSWORDS_MAX, sizeof(*to.texts));
+    to.words[to.count++] = (struct kv_argument){(const u8 *)"set", 3};
+    to.words[to.count++] = *name;
     bool is_good = true;
-    words[0] = (struct kv_argument){(const u8 *)"set", 3};
-    words[1] = *name;
-    for (u32 i = 3; i < call->count && is_good; i++) {
-        words[count] = call->arguments[i];
-        is_good = change(call, &user, &words[count], texts[i]);
-        count += words[count].size > 0;
-    }
-    if (is_good) {
-        call->body = encode(clients, words, count);
-        call->outcome = CALL_USERS;
-    }
-    memory_free(texts);
-    memory_free(words);
+    for (u32 i = 3; i < call->count && is_good; i++)
+        is_good = translate(call, &to, &call->arguments[i]);
+    if (is_good)
+        submit(call, to.words, to.count);
+    memory_free(to.texts);
+    memory_free(to.words);
 }
 
 static void delete_users(struct call *call)
@@ -315,10 +365,8 @@ static void delete_users(struct call *call)
     for (u32 i = 2; i < call->count; i++)
         words[i - 1] = call->arguments[i];
     if (kv_command_check(&call->clients->options.limits, kv_command_info(KV_RAFT_USER), words,
-                         call->count - 1, call->reply.to)) {
-        call->body = encode(call->clients, words, call->count - 1);
-        call->outcome = CALL_USERS;
-    }
+                         call->count - 1, call->reply.to))
+        submit(call, words, call->count - 1);
     memory_free(words);
 }
 
@@ -380,11 +428,17 @@ static void write_rights(const struct kv_user *user, struct buffer *to)
             buffer_append_string(to, names[i]);
 }
 
-static void write_patterns(const struct kv_user *user, struct buffer *to)
+/* Appends the channel rules or the key rules, each followed by a blank. */
+static void write_patterns(const struct kv_user *user, bool channels, struct buffer *to)
 {
+    static const char *const prefixes[] = {"~", "%R~", "%W~", "&"}; /* by enum kv_scope */
+    enum kv_scope of_channels = user->has_channel_rules ? KV_SCOPE_CHANNELS : KV_SCOPE_KEYS;
     for (u32 i = 0; i < user->pattern_count; i++) {
-        buffer_append_string(to, i == 0 ? "~" : " ~");
+        if (channels ? user->scopes[i] != of_channels : user->scopes[i] == KV_SCOPE_CHANNELS)
+            continue;
+        buffer_append_string(to, prefixes[user->scopes[i]]);
         buffer_append(to, user->patterns[i].data, user->patterns[i].size);
+        buffer_append_string(to, " ");
     }
 }
 
@@ -404,8 +458,12 @@ static void list_users(struct call *call)
             buffer_append_string(&line, "nopass ");
         for (u32 n = 0; n < user->password_count; n++)
             buffer_append_string(&line, "#hidden ");
-        write_patterns(user, &line);
-        buffer_append_string(&line, user->pattern_count > 0 ? " " : "");
+        write_patterns(user, false, &line);
+        if (user->has_channel_rules) {
+            if (!kv_user_may_touch_all(user, KV_SCOPE_CHANNELS, &(struct kv_argument){0}))
+                buffer_append_string(&line, "resetchannels ");
+            write_patterns(user, true, &line);
+        }
         write_rights(user, &line);
         reply_bulk(&call->reply, line.data, line.size);
     }
@@ -444,12 +502,12 @@ static void get_user(struct call *call)
     reply_string(reply, "commands");
     write_rights(user, &text);
     reply_bulk(reply, text.data, text.size);
-    buffer_clear(&text);
-    reply_string(reply, "keys");
-    write_patterns(user, &text);
-    reply_bulk(reply, text.data, text.size);
-    reply_string(reply, "channels"); /* the same patterns hold for them */
-    reply_bulk(reply, text.data, text.size);
+    for (int channels = 0; channels <= 1; channels++) {
+        buffer_clear(&text);
+        write_patterns(user, channels, &text);
+        reply_string(reply, channels ? "channels" : "keys");
+        reply_bulk(reply, text.data, text.size - (text.size > 0));
+    }
     reply_string(reply, "selectors");
     reply_array(reply, 0);
     buffer_deinit(&text);
@@ -510,7 +568,7 @@ void command_run_acl(struct call *call)
         {"list", 2, list_users, "LIST", "Lists all users with their permissions."},
         {"setuser", -3, set_user, "SETUSER <username> <word> [<word> ...]",
          "Changes a user: on off >PASSWORD <PASSWORD nopass resetpass ~PATTERN allkeys resetkeys "
-         "+@CATEGORY -@CATEGORY reset."},
+         "%R~PATTERN %W~PATTERN &PATTERN allchannels resetchannels +@CATEGORY -@CATEGORY reset."},
         {"users", 2, name_users, "USERS", "Lists all user names."},
         {"whoami", 2, who_am_i, "WHOAMI", "Returns this connection's user name."},
     };

@@ -38,7 +38,7 @@ START_TEST(password__nothing_goes_without_it)
     ask(fd, "AUTH somebody secret\r\n", WRONGPASS);
     ask(fd, "GET k\r\n", NOAUTH);
     ask(fd, "AUTH secret\r\nSET k v\r\nGET k\r\n", "+OK\r\n+OK\r\n$1\r\nv\r\n");
-    ask(fd, "AUTH wrong\r\nGET k\r\n", WRONGPASS NOAUTH); /* who tries to be another is nobody */
+    ask(fd, "AUTH wrong\r\nGET k\r\n", WRONGPASS "$1\r\nv\r\n"); /* it keeps its user */
     ask(fd, "AUTH default secret\r\nGET k\r\n", "+OK\r\n$1\r\nv\r\n");
     ask(fd, "RESET\r\nGET k\r\n", "+RESET\r\n" NOAUTH);
     close(fd);

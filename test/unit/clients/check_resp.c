@@ -124,9 +124,9 @@ static const char too_large[] = "!ERR Protocol error: the command is larger than
 
 START_TEST(parse__malformed_lengths)
 {
-    static const char *const multibulk[] = {"*x\r\n", "*1x\r\n",   "*01\r\n",
-                                            "*1\n",   "*1001\r\n", "*99999999999999999999\r\n",
-                                            "*\r\n",  "*-\r\n",    "*1\rx"};
+    static const char *const multibulk[] = {
+        "*x\r\n", "*1x\r\n", "*01\r\n", "*1\n", "*99999999999999999999\r\n",
+        "*\r\n",  "*-\r\n",  "*1\rx"};
     static const char *const bulk[] = {"*1\r\n$x\r\n",
                                        "*1\r\n$-1\r\n",
                                        "*1\r\n$00\r\n",
@@ -138,6 +138,8 @@ START_TEST(parse__malformed_lengths)
     for (size_t i = 0; i < ARRAY_LENGTH(multibulk); i++)
         assert_story(multibulk[i], strlen(multibulk[i]),
                      "!ERR Protocol error: invalid multibulk length");
+    assert_story("*1001\r\n", 7,
+                 "!ERR Protocol error: invalid multibulk length (at most 1000 arguments)");
     for (size_t i = 0; i < ARRAY_LENGTH(bulk); i++)
         assert_story(bulk[i], strlen(bulk[i]), "!ERR Protocol error: invalid bulk length");
     ASSERT_STORY("*1\r\nPING\r\n", "!ERR Protocol error: expected '$', got 'P'");

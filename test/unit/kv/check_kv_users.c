@@ -68,10 +68,9 @@ END_TEST
 START_TEST(change__refused_words)
 {
     struct kv_user user;
-    static const char *const words[] = {"",        "frob",          "+get",      "+@frob",
-                                        ">secret", "<secret",       "#12",       "!" SALT DIGEST,
-                                        "%R~a",    "&channel",      "(~a +get)", "+",
-                                        "-",       "clearselectors"};
+    static const char *const words[] = {
+        "",     "frob", "+get",      "+@frob", ">secret", "<secret", "#12", "!" SALT DIGEST,
+        "%X~a", "%R",   "(~a +get)", "+",      "-",       "%~a"};
     for (size_t i = 0; i < ARRAY_LENGTH(words); i++) {
         const struct kv_argument word = argument(words[i]);
         const struct kv_argument name = argument("somebody");
@@ -104,9 +103,12 @@ START_TEST(patterns__what_they_hold_for)
         {"", false, false, false},   {"a\\pp:*", false, false, false}};
     for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         const struct kv_argument text = argument(cases[i].text);
-        ck_assert_msg(kv_user_may_touch(&user, &text) == cases[i].touch, "%s", cases[i].text);
-        ck_assert_msg(kv_user_may_touch_all(&user, &text) == cases[i].all, "%s", cases[i].text);
-        ck_assert_msg(kv_user_may_match(&user, &text) == cases[i].match, "%s", cases[i].text);
+        ck_assert_msg(kv_user_may_touch(&user, KV_SCOPE_KEYS, &text) == cases[i].touch, "%s",
+                      cases[i].text);
+        ck_assert_msg(kv_user_may_touch_all(&user, KV_SCOPE_KEYS, &text) == cases[i].all, "%s",
+                      cases[i].text);
+        ck_assert_msg(kv_user_may_match(&user, KV_SCOPE_KEYS, &text) == cases[i].match, "%s",
+                      cases[i].text);
     }
 }
 END_TEST

@@ -43,9 +43,30 @@ struct rig {
     bool ended;
 };
 
+/* Confirms logins at once, so that tests hold and count only their own commands. */
+UNIT_HELPER void rig_confirm_logins(struct rig *rig, struct command_list *commands)
+{
+    struct command_list all = {0};
+    struct command *command;
+    command_list_move(&all, commands);
+    while ((command = command_list_take(&all)) != NULL) {
+        if (command->class != COMMAND_READ || command->body.size > 1) {
+            command_list_put(commands, command);
+            continue;
+        }
+        char reply[32];
+        u64 changes;
+        struct kv_users *users = kv_users_board_take(rig->users, &changes);
+        int size = snprintf(reply, sizeof(reply), ":%lld\r\n", (long long)kv_users_version(users));
+        kv_users_release(users);
+        command_answer(command, (const u8 *)reply, (size_t)size);
+    }
+}
+
 UNIT_HELPER bool rig_try_post(struct mail_slot *slot, struct mail *mail)
 {
     struct rig *rig = CONTAINER_OF(slot, struct rig, slot);
+    rig_confirm_logins(rig, &mail->as.commands);
     mutex_lock(&rig->lock);
     bool takes = !rig->refuses;
     if (takes) {

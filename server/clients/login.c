@@ -1,0 +1,102 @@
+/* login.c - see login.h. */
+#include "server/clients/login.h"
+
+void login_begin(struct connection *connection, const struct kv_user *user,
+                 const struct digest *password)
+{
+    connection->user = user;
+    connection->login = (struct login){0};
+    if (password != NULL)
+        connection->login.password = *password;
+}
+
+/* Whether the table has been current at some time since this server started. */
+static bool has_caught_up(struct clients *clients)
+{
+    if (!clients->users_were_current) {
+        struct server_status status = {0};
+        status_take_stalled(clients->options.liveness, clients->now_ns, &status);
+        /* The session of this start is registered by an entry that was appended after it. */
+        clients->users_were_current =
+            status.raft_session != 0 && clients->options.users->changes == clients->access.changes;
+    }
+    return clients->users_were_current;
+}
+
+bool login_is_due(struct clients *clients, const struct connection *connection,
+                  const struct local_command *local, const struct kv_argument *arguments, u32 count)
+{
+    if (clients->options.users == NULL || connection->user == NULL)
+        return false;
+    /* Passwords are translated into the salted digests of the table, which must be current. */
+    if (local != NULL && count > 2 && strcmp(local->name, "acl") == 0 &&
+        argument_is(&arguments[1], "setuser"))
+        return true;
+    if (connection->login.is_confirmed || access_is_rescuer(&clients->access, connection->user))
+        return false;
+    if (local == NULL)
+        return true;
+    if (command_has(local, LOCAL_NO_DATA) ||
+        access_right_of(&local->access, arguments + 1, count - 1) == 0)
+        return false;
+    if (clients->access.guarded)
+        return true;
+    return !command_has(local, LOCAL_APPLIED_DATA) &&
+           !(command_has(local, LOCAL_OWN_DATA) && has_caught_up(clients));
+}
+
+enum login_result login_advance(struct clients *clients, struct connection *connection)
+{
+    struct login *login = &connection->login;
+    const struct access *access = &clients->access;
+    i64 own = kv_users_version(access->is_of_log ? access->users : NULL);
+    if (login->stage == LOGIN_CURRENT || (login->stage == LOGIN_VERSION && login->version == own)) {
+        login->stage = LOGIN_IDLE;
+        login->is_confirmed = true;
+        clients->users_were_current = true;
+        return LOGIN_CONFIRMED;
+    }
+    if (login->stage == LOGIN_FAILED && login->failed_at == connection->received)
+        return LOGIN_UNAVAILABLE;
+    struct span body = {0}; /* an empty read is a barrier */
+    if (login->stage != LOGIN_VERSION) {
+        u8 *to = NULL;
+        body = chunk_take(&clients->reads, 1, READS_SIZE, &to);
+        *to = KV_USERS_PROBE;
+        login->stage = LOGIN_IDLE;
+    }
+    dispatch_read_body(clients, connection, body, SHAPE_LOGIN);
+    return LOGIN_PENDING;
+}
+
+static bool is_error(const u8 *reply, size_t size, const char *text)
+{
+    return size > strlen(text) && reply[0] == '-' && memcmp(reply + 1, text, strlen(text)) == 0;
+}
+
+/* Always a definite failure: the client's own command was not submitted. */
+static enum command_failure failure_of(const u8 *reply, size_t size)
+{
+    static const enum command_failure known[] = {COMMAND_NO_LEADER, COMMAND_BUSY, COMMAND_STOPPING,
+                                                 COMMAND_STALLED, COMMAND_BEHIND};
+    for (size_t i = 0; i < ARRAY_LENGTH(known); i++)
+        if (is_error(reply, size, failure_words(known[i])))
+            return known[i];
+    return size == 0 ? COMMAND_STALLED : COMMAND_LEADER_LOST;
+}
+
+void login_take_reply(struct connection *connection, const u8 *reply, size_t size)
+{
+    struct login *login = &connection->login;
+    login->version = -1;
+    bool is_number =
+        size > 3 && reply[0] == ':' && kv_number_parse(reply + 1, size - 3, &login->version);
+    /* An older leader does not know the probe, and one from before users not even the barrier. */
+    if (is_number || is_error(reply, size, "ERR the bytes are no command")) {
+        login->stage = login->stage == LOGIN_IDLE ? LOGIN_VERSION : LOGIN_CURRENT;
+        return;
+    }
+    login->stage = LOGIN_FAILED;
+    login->failure = failure_of(reply, size);
+    login->failed_at = connection->received;
+}

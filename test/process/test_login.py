@@ -1,0 +1,188 @@
+"""Authentication and ACLs in transitions: start-up, partitions, pipelines and revocation."""
+import shutil
+import signal
+
+from cluster import CALM, Case, run, wait_until
+from test_security import wait_for_log
+from wire import Wire
+
+
+class Logins(Case):
+    def start(self, count, password=None, settings=""):
+        settings += (CALM if count > 1 else "") + ("requirepass %s\n" % password if password else "")
+        cluster = self.cluster(count, settings)
+        cluster.password = password
+        cluster.init()
+        for server in cluster.servers:
+            server.start("--allow-faults")
+        wait_until("all are at level 7", lambda: all(
+            server.info().get("raft_feature_level", 0) >= 7 for server in cluster.servers))
+        self.leader = cluster.wait_for_leader()
+        self.credentials = [password] if password else []
+        self.admin = Wire(self, self.leader, *self.credentials)
+        if password:
+            wait_for_log(self.leader, "ACL table applied")
+        self.ok("SET secret 42")
+        return cluster
+
+    def ok(self, *words):
+        self.assertEqual(self.admin(*words), "+OK", words)
+
+    def restart(self, server):
+        start = len(server.log())
+        server.start()
+        wait_for_log(server, " is up", start)
+
+
+class OutdatedServer(Logins):
+    def check(self, password, how):
+        cluster = self.start(3, password, "leader-wait 50ms\nforward-timeout 500ms\n")
+        server = cluster.followers()[0]
+        self.ok("CONFIG", "SET", "fault", "%d cut" % server.number)
+        self.ok("ACL SETUSER default resetpass >new")
+        commands = ["GET secret", "SET secret 0", "ACL SETUSER default nopass", "RAFT.WATCH s"]
+        if how != "partitioned":
+            server.kill()
+            if how == "empty":
+                shutil.rmtree(server.data)
+                server.init()
+            self.restart(server)
+            commands += ["RAFT.LOG 1 9999", "SUBSCRIBE news"]
+        early, idle = (Wire(self, server, *self.credentials) for _ in range(2))
+        self.assertIn("raft_id", idle("INFO raft"))
+        self.assertNotRegex(idle("RAFT.HEALTH"), "^-")
+        for reply in early.pipeline(*commands):
+            self.assertRegex(reply, "^-CLUSTERDOWN")
+        self.ok("CONFIG", "SET", "fault", "")
+        wait_until("the login is revoked", lambda: not early("GET secret").startswith(("-CLUSTERDOWN", "-BUSY")))
+        for wire in early, idle:
+            self.assertRegex(wire("GET secret"), "^-NOAUTH")
+        self.assertEqual(server.client(password="new").get("secret"), "42")
+        self.assertEqual(self.admin("GET secret"), "42")  # confirmed before the change
+
+    def test_partitioned_without_a_password(self):
+        self.check(None, "partitioned")
+
+    def test_restarted_without_a_password(self):
+        self.check(None, "restarted")
+
+    def test_empty_with_the_old_password(self):
+        self.check("old", "empty")
+
+    def test_a_valid_login_survives_and_its_failed_watch_aborts_exec(self):
+        cluster = self.cluster(2, "leader-wait 50ms\n")
+        cluster.init()
+        self.restart(cluster[1])
+        wire = Wire(self, cluster[1])
+        self.assertRegex(wire("WATCH k"), "^-CLUSTERDOWN")
+        cluster[2].start()
+        wait_until("there is a quorum", lambda: wire("GET k") is None)
+        wire.pipeline("MULTI", "SET k 1", "EXEC")
+        self.assertIsNone(cluster[1].client().get("k"))
+
+    def test_rescue_needs_no_quorum(self):
+        cluster = self.cluster(3, "requirepass word\nleader-wait 50ms\n")
+        cluster[1].bootstrap()
+        password = run(*cluster[1].words("--rescue"))[1].split()[-1]
+        self.restart(cluster[1])
+        self.assertEqual(Wire(self, cluster[1], "rescue", password)("ACL USERS"), ["default"])
+        self.assertRegex(Wire(self, cluster[1], "word")("ACL USERS"), "^-CLUSTERDOWN")
+
+    def test_a_namesake_does_not_inherit_connections(self):
+        cluster = self.start(3, settings="trailing-entries 0\nsegment-bytes 256KiB\nclient-input-bytes 128KiB\n"
+                             "message-bytes 64KiB\nmax-value-bytes 32KiB\n")
+        server = cluster.followers()[0]
+        self.ok("ACL SETUSER stays on >pw %R~s* &news +@read")
+        for by_snapshot in False, True:
+            self.ok("ACL SETUSER app reset on >one ~app:* +@read")
+            cluster.wait_until_equal()
+            old, other = Wire(self, server, "app", "one"), Wire(self, server, "stays", "pw")
+            self.assertEqual((old("GET app:1"), other("GET secret")), (None, "42"))
+            self.ok("CONFIG", "SET", "fault", "%d cut" % server.number)
+            self.admin.pipeline("ACL DELUSER app", "ACL SETUSER app on >two ~* +@all")
+            index = self.leader.info()["raft_last_index"]
+            wait_until("the entries are compacted", lambda: not by_snapshot or (
+                self.admin("SET", "filler", "v" * 30000) and self.admin("RAFT.SNAPSHOT") and
+                self.leader.info()["raft_log_first_index"] > index))
+            self.ok("CONFIG", "SET", "fault", "")
+            self.assertEqual(old.read(), "")
+            self.assertEqual(other("GET secret"), "42")
+        self.assertEqual(len(set(cluster.wait_until_equal())), 1)
+
+
+class Rules(Logins):
+    def test_a_pipeline_acts_like_single_commands(self):
+        cluster = self.start(3)
+        for server in cluster.servers:
+            replies = Wire(self, server).pipeline(
+                "ACL SETUSER a on >same", "ACL DELUSER a", "ACL GETUSER a", "ACL SETUSER a on >same",
+                "ACL SETUSER b on >leaked", "ACL SETUSER b >leaked", "ACL SETUSER b <leaked >new",
+                "AUTH a same", "AUTH b leaked", "ACL WHOAMI")
+            self.assertRegex(replies.pop(-2), "^-WRONGPASS")
+            self.assertEqual(replies, ["+OK", 1, None] + 5 * ["+OK"] + ["a"])
+
+    def test_a_password_added_concurrently_is_removed_at_once(self):
+        server = self.start(1)[1]
+        wires = [Wire(self, server) for _ in range(4)]
+        server.signal(signal.SIGSTOP)
+        for wire in wires:
+            wire.send("ACL SETUSER app on >twice")
+        server.signal(signal.SIGCONT)
+        self.assertEqual([wire.read() for wire in wires], 4 * ["+OK"])
+        self.ok("ACL SETUSER app <twice")
+        self.assertRegex(Wire(self, server, "app", "twice").greeting, "^-WRONGPASS")
+
+    def test_rules_from_redis_are_stored_or_refused_by_name(self):
+        server = self.start(1)[1]
+        self.ok("ACL SETUSER a on sanitize-payload ~* allchannels +@all")
+        self.ok("ACL SETUSER b %R~r* %W~w* %R~x %W~x &gone resetchannels &news")
+        for rule in "+get", "-@dangerous", "(~a +@read)", "%X~a":
+            self.assertIn("modifier '%s'" % rule, self.admin("ACL", "SETUSER", "b", "on", rule))
+        for command in "PING", "RAFT.SNAPSHOT":
+            Wire(self, server)(command)
+            server.kill()
+            self.restart(server)
+            self.assertEqual(server.client().acl_list()[:2], [
+                "user a on ~* &* +@all", "user b off %R~r* %W~w* ~x resetchannels &news -@all"])
+
+    def test_changes_are_logged_and_digests_are_not_shown(self):
+        server = self.start(1, "word")[1]
+        self.ok("ACL SETUSER app on >hush ~a")
+        self.ok("ACL SETUSER app <hush")
+        self.admin("ACL DELUSER app")
+        wait_for_log(server, "ACL DELUSER app")
+        self.assertRegex(server.log(), r"client 127\S+ ACL SETUSER app on >\.\.\. ~a")
+        self.assertNotIn("hush", server.log())
+        records = self.admin("RAFT.LOG 1 99999")
+        self.assertIn("!" + "*" * 96, records)
+        self.assertNotRegex(records, "[0-9a-f]{32}")
+
+    def test_events_end_with_the_right_to_them(self):
+        server = self.start(1)[1]
+        self.ok("ACL SETUSER app on >pw +@read")
+        listener = Wire(self, server, "app", "pw")
+        self.assertEqual(listener("RAFT.EVENTS state"), "+OK")
+        self.ok("ACL SETUSER app -@all")
+        self.assertEqual(listener.read(), "")
+
+
+class Unauthenticated(Logins):
+    def test_replies_are_limited(self):
+        wire = Wire(self, self.start(1, "word")[1])
+        wire.socket.sendall(b"HELLO\r\n" * 2000)
+        self.assertIn(len("".join(iter(wire.read, ""))), range(1, 64 * 1024))
+
+    def test_http_closes_the_connection(self):
+        server = self.start(1, "word")[1]
+        for head in b"POST / HTTP/1.1", b"PUT / HTTP/1.0", b"GET / HTTP/1.1", b"PROPFIND / HTTP/1.1\r\nHost: x":
+            wire = Wire(self, server)
+            wire.socket.sendall(head + b"\r\n\r\nAUTH word\r\nDEL secret\r\nQUIT\r\n")
+            self.assertNotIn("+OK", list(iter(wire.read, "")))
+        self.assertEqual(self.admin("GET secret"), "42")
+
+    def test_errors_name_the_limit_that_applies(self):
+        server = self.start(1, "word")[1]
+        for start in b"*11\r\n", b"*3\r\n$20000\r\n":
+            wire = Wire(self, server)
+            wire.socket.sendall(start)
+            self.assertRegex(wire.read(), r"\d+ .*before AUTH")
