@@ -65,6 +65,7 @@ struct config_line {
     u32 number;                    /* from 1; 0: from config_set, in place of all lines before */
     size_t count;                  /* words, at least 1 */
     char *words[CONFIG_WORDS_MAX]; /* words[0] is the key */
+    bool has_separator;            /* it was written "key = value" */
 };
 
 /* A key that people know from other programs, and what to write in its place. */

@@ -124,7 +124,8 @@ enum error_code config_split_line(char *text, struct config_line *line, struct e
     const char *key = text + strspn(text, " \t\r");
     size_t key_size = strcspn(key, " \t\r=#\"'");
     const char *separator = config_separator(key + key_size, key + strlen(key));
-    if (key_size > 0 && separator != NULL)
+    line->has_separator = key_size > 0 && separator != NULL;
+    if (line->has_separator)
         text[separator - text] = ' ';
     return config_split_words(text, line->words, CONFIG_WORDS_MAX, &line->count, error);
 }

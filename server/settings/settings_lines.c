@@ -181,7 +181,8 @@ static enum error_code take_secrets(struct settings_values *values, const struct
                 error, ERROR_CONFIG,
                 "a secret has no blanks; two secrets stand without quotes around them");
         size_t size = strlen(line->words[i]);
-        if (size > 0 && strspn(line->words[i], "=:") == size)
+        /* Version 0.1.0 proves "=" for such a line, so accepting it would split a mixed cluster. */
+        if (line->has_separator || (size > 0 && strspn(line->words[i], "=:") == size))
             return error_set(error, ERROR_CONFIG,
                              "expected: cluster-secret SECRET, without '=' or ':' between them");
         values->has_short_secret |= size > 0 && size < SECRET_SIZE_ADVISED;

@@ -220,6 +220,12 @@ class Secrets(Case):
             for warning in "is shorter than", "world-readable":
                 self.assertEqual(warning in cluster[1].log(), warns)
 
+    def test_a_world_readable_secret_file_is_logged(self):
+        path = Path(self.directory, "secret")
+        path.write_text("x" * 32)
+        path.chmod(0o644)
+        wait_for_log(self.cluster(1, "cluster-secret-file %s\n" % path).start()[1], "%s holds a secret" % path)
+
 
 class UserText(Case):
     def test_an_address_cannot_add_lines_or_fields(self):
