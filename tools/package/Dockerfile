@@ -1,0 +1,22 @@
+# From the top of the source tree: docker build -f tools/package/Dockerfile -t mailraft .
+FROM debian:bookworm-slim AS build
+RUN apt-get update && apt-get install -y --no-install-recommends \
+    build-essential pkg-config protobuf-compiler nanopb libnanopb-dev libxxhash-dev \
+    libjansson-dev libssl-dev libmicrohttpd-dev
+WORKDIR /src
+COPY . .
+RUN make -j"$(nproc)" build/release/raftd build/release/raftctl build/release/raftdump
+
+FROM debian:bookworm-slim
+RUN apt-get update && apt-get install -y --no-install-recommends \
+    curl libjansson4 libmicrohttpd12 libssl3 && \
+    rm -rf /var/lib/apt/lists/* && \
+    install -d -m 700 -o 10001 -g 10001 /var/lib/mailraft
+COPY --from=build /src/build/release/raftd /src/build/release/raftctl /src/build/release/raftdump /usr/local/bin/
+ENV MAILRAFT_DATA=/var/lib/mailraft MAILRAFT_CLIENT_BIND=0.0.0.0 MAILRAFT_HTTP_BIND=0.0.0.0:8001
+USER 10001:10001
+VOLUME /var/lib/mailraft
+EXPOSE 6001 7001 8001
+HEALTHCHECK --interval=5s --start-period=60s CMD ["curl", "-fsS", "http://127.0.0.1:8001/readyz?voter"]
+ENTRYPOINT ["raftd"]
+CMD ["--auto-init"]
