@@ -288,7 +288,23 @@ START_TEST(server_snapshot_taken__one_that_failed_is_due_again)
 }
 END_TEST
 
-UNIT_MAIN("compact", server_compact__nothing_is_forgotten_without_a_snapshot,
+START_TEST(server_compact__trailing_entries_yield_to_disk_space)
+{
+    begin_large();
+    ck_assert_uint_eq(storage_entries_within(server->storage, 7, 64 * KIB), 4);
+    ck_assert_uint_eq(storage_entries_within(server->storage, 7, MIB), UINT64_MAX);
+    ck_assert_uint_eq(storage_oldest_segment_end(server->storage), 3);
+    server->options.trailing_entries = 4096;
+    server->disk_space.tight = true;
+    have_snapshot(6, 100);
+    server_compact(server, NULL);
+    ck_assert_uint_eq(server->raft.log.base.index, 6);
+    end();
+}
+END_TEST
+
+UNIT_MAIN("compact", server_compact__trailing_entries_yield_to_disk_space,
+          server_compact__nothing_is_forgotten_without_a_snapshot,
           server_compact__what_the_snapshot_stands_for_goes_from_log_and_disk,
           server_compact__trailing_entries_stay,
           server_compact__a_leader_keeps_what_a_peer_is_about_to_be_sent,

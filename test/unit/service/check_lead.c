@@ -507,7 +507,32 @@ START_TEST(lead_stop__knows_no_leader_any_more)
 }
 END_TEST
 
-UNIT_MAIN("lead", lead_begin__appends_its_no_op_and_takes_who_waited,
+START_TEST(lead_look_for_room__fails_commands_that_full_followers_block)
+{
+    begin_leading("1");
+    struct command *write = numbered(command_of('A', COMMAND_WRITE, 1, "x"), 1);
+    struct command *read = command_of('A', COMMAND_READ, 2, "y");
+    write->arrived_ns = read->arrived_ns = begun_ns;
+    take(write);
+    take(read);
+    server->options.forward_timeout_ns = NS_PER_S;
+    lead_look_for_room(server, &lead, begun_ns + NS_PER_S); /* slow followers are waited for */
+    for (server_id id = 2; id <= 3; id++) {
+        struct progress *progress = leadership_peer(&lead.leadership, id);
+        progress->no_space = progress->full = true;
+    }
+    lead_look_for_room(server, &lead, begun_ns + NS_PER_S - 1);
+    ck_assert_uint_eq(lead.writes.count + lead.reads.count, 2);
+    lead_look_for_room(server, &lead, begun_ns + NS_PER_S);
+    ck_assert_uint_eq(lead.writes.count + lead.reads.count, 0);
+    const char *first = strstr(tape, "TIMEOUT");
+    ck_assert_msg(first != NULL && strstr(first, "NOSPACE") != NULL, "%s", tape);
+    end_leading();
+}
+END_TEST
+
+UNIT_MAIN("lead", lead_look_for_room__fails_commands_that_full_followers_block,
+          lead_begin__appends_its_no_op_and_takes_who_waited,
           lead_end__writes_have_an_unknown_outcome_and_the_rest_waits,
           lead_end__what_others_forwarded_goes_back_to_them,
           lead_begin_pile__asks_the_disk_for_room,
