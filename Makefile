@@ -353,7 +353,7 @@ bench-page: all ## size, load time and frames of the page that shows a run, with
 .PHONY: bench-check
 BENCH_CHECK ?= --operations 1000000 --clients 16
 bench-check: $(B)/raftcheck ## how long raftcheck takes for a million operations of raftstress's clients
-	python3 tools/stress/pretend.py $(BENCH_CHECK) $(B)/bench-check.jsonl
+	PYTHONPATH=tools python3 -B -m stress.pretend $(BENCH_CHECK) $(B)/bench-check.jsonl
 	$< --verbose $(B)/bench-check.jsonl
 	@rm $(B)/bench-check.jsonl
 
@@ -483,7 +483,7 @@ book: $(B)/raftsim ## "Raft in three control flows": build/book/index.html (tool
 C_FILES := $(filter-out $(if $(HTTP),,$(HTTP_SOURCES)) $(if $(MICROHTTPD),,server/raftd/web.c tools/page/site.c),$(shell find common server test tools -name '*.[ch]' 2>/dev/null))
 C_SOURCES := $(filter %.c,$(C_FILES))
 PYTHON_FILES := $(shell grep -lE '^.!/usr/bin/python3' test/* test/fuzz/* test/planted/* tools/* 2>/dev/null) \
-	$(wildcard test/process/*.py test/planted/*.py tools/*/*.py)
+	$(wildcard test/process/*.py test/planted/*.py tools/*/*.py tools/lib/*/*.py)
 lint: lint-structure ## formatting, static analysis and structure of the whole tree (tools/setup lint)
 	clang-format --dry-run -Werror $(C_FILES)
 	@printf '%s\n' $(C_SOURCES) | xargs -P $(JOBS) -n 8 clang -fsyntax-only -Wthread-safety \

@@ -22,8 +22,8 @@ import unittest
 import redis
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path.append(os.path.join(TOP, "tools", "stress"))
-from patience import free_ports  # noqa: E402 (found by the line above)
+sys.path.append(os.path.join(TOP, "tools"))
+from lib.harness.patience import free_ports  # noqa: E402
 
 BUILD = os.path.abspath(os.environ.get("BUILD_DIR", "build/release"))
 RAFTD = os.path.join(BUILD, "raftd")

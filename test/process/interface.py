@@ -11,7 +11,7 @@ import urllib.request
 from pathlib import Path
 
 from cluster import BUILD, CALM, RAFTCTL, RAFTDUMP, TOP, Cluster, free_ports, run, wait_until
-from patience import claim
+from lib.harness.patience import claim
 
 LIST = Path(TOP, "test", "compat", "interface.txt")
 TREE = Path(BUILD).parent.parent

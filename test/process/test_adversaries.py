@@ -1,14 +1,8 @@
 """Everything that costs more than it weighs, asked of all servers at once, beside honest clients: they
 are served, or refused with an error that says so, never left in doubt; leadership stays where it is,
 and memory within what cluster.conf promises."""
-import os
-import sys
-
 from cluster import CALM, SLOW, Case
-
-TOOLS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "tools", "bench")
-sys.path.insert(0, TOOLS)
-import adversary  # noqa: E402 (found by the line above)
+from bench import adversary
 
 MIB = 1 << 20
 # Nobody is in doubt only because the machine is busy: honest writes wait behind some hundred MiB of

@@ -4,7 +4,6 @@ import os
 import shutil
 import signal
 import socket
-import sys
 import threading
 import time
 import unittest
@@ -14,11 +13,7 @@ import pytest
 from cluster import BUILD, CALM, RAFTD, SLOW, TOP, Case, run
 from test_tls import Tls
 
-sys.path.insert(0, os.path.join(TOP, "tools", "bench"))
-import clusters  # noqa: E402 (found by the line above)
-import reference  # noqa: E402
-import targets  # noqa: E402
-import turns  # noqa: E402
+from bench import clusters, reference, targets, turns
 
 LOAD = os.path.join(BUILD, "load")
 

@@ -1,11 +1,9 @@
 """How planted mistakes find their places (test/planted), and what of them is refused."""
 import os
-import sys
 import tempfile
 import unittest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "planted"))
-import edits  # noqa: E402 (found in the directory above)
+from lib.harness import edits
 
 CODE = """/* first() is not here. */
 static int first(int a);

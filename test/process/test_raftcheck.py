@@ -10,7 +10,6 @@ import unittest
 from cluster import BUILD
 
 RAFTCHECK = os.path.join(BUILD, "raftcheck")
-PRETEND = os.path.join("tools", "stress", "pretend.py")
 
 # Runs a command, and prints the most memory that it had (KiB), and its status. In a small process of its
 # own, for what the parent has counts as the child's until it executes the command.
@@ -104,7 +103,8 @@ class Raftcheck(unittest.TestCase):
 
     def pretend(self, *options):
         """Fills the file as raftstress's clients would."""
-        subprocess.run([sys.executable, PRETEND, *options, self.path], check=True, timeout=600)
+        subprocess.run([sys.executable, "-m", "stress.pretend", *options, self.path], cwd="tools", check=True,
+                       timeout=600)
 
     def test_a_long_history_and_one_stale_read_in_it(self):
         self.pretend("--operations", "20000", "--clients", "40", "--seed", "3")

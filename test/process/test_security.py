@@ -9,7 +9,7 @@ from pathlib import Path
 import redis
 
 from cluster import PATIENCE, RAFTCTL, RAFTD, Case, die_with_parent, run, wait_until
-from authority import Authority
+from lib.harness.authority import Authority
 from test_tls import SETTINGS, Tls
 
 

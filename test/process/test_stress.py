@@ -14,13 +14,8 @@ import pytest
 
 from cluster import BUILD, PATIENCE, TOP, Case, limited, run, wait_until
 
-sys.path.insert(0, os.path.join(TOP, "tools", "stress"))
-import checks  # noqa: E402 (found by the line above)
-import leases  # noqa: E402
-import nemeses  # noqa: E402
-import skew  # noqa: E402
-import vitals  # noqa: E402
-from nemesis import OnNetwork  # noqa: E402
+from stress import checks, leases, nemeses, skew, vitals
+from stress.nemesis import OnNetwork
 
 RAFTSTRESS = os.path.join(TOP, "tools", "raftstress")
 

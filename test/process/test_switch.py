@@ -5,13 +5,11 @@ import select
 import socket
 import struct
 import subprocess
-import sys
 import unittest
 
-from cluster import BUILD, PATIENCE, TOP
+from cluster import BUILD, PATIENCE
 
-sys.path.insert(0, os.path.join(TOP, "tools", "stress"))
-import hosts  # noqa: E402 (found by the line above)
+from stress import hosts
 
 FIN, SYN, RST, ACK = 1, 2, 4, 16
 MILLION = 1000000

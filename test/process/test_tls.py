@@ -14,7 +14,7 @@ import redis
 
 from cluster import (BUILD, CALM, PATIENCE, RAFTCLUSTER, RAFTCTL, RAFTD, TOP, Case, Load, free_ports, run,
                      wait_until)
-from authority import Authority  # in tools/stress, which `cluster` puts on the path
+from lib.harness.authority import Authority
 
 SETTINGS = """
 tls-cert-file {0}/{{id}}.crt

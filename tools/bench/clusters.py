@@ -10,8 +10,8 @@ import subprocess
 import time
 import urllib.request
 
-import resp
-from patience import free_ports
+from lib.harness import resp
+from lib.harness.patience import free_ports
 
 DESIGNS = ["per-state", "dispatch", "step"]
 # A file of the log has to hold the largest command: with these settings 2 MiB are enough for it.

@@ -11,9 +11,8 @@ import statistics
 import subprocess
 import urllib.request
 
-import clusters
-import turns
-from patience import free_ports
+from bench import clusters, turns
+from lib.harness.patience import free_ports
 
 LOADS = [turns.Load("1 client", 1), turns.Load("16", 16), turns.Load("64", 64), turns.Load("256", 256),
          turns.Load("64 x 16", 64, 16), turns.Load("64, 4 KiB", 64, value=4096, first=turns.OTHER_KEYS, keys=10000)]

@@ -6,8 +6,8 @@ import statistics
 import threading
 import time
 
-from clusters import DESIGNS, Failed, Mailraft
-from turns import table
+from bench.clusters import DESIGNS, Failed, Mailraft
+from bench.turns import table
 
 PATIENCE = 60
 

@@ -1,9 +1,9 @@
 """What honest clients feel of hostile ones."""
 import time
 
-import adversary
-from clusters import Mailraft
-from turns import table
+from bench import adversary
+from bench.clusters import Mailraft
+from bench.turns import table
 
 
 def measure(bench):

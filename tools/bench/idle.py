@@ -2,8 +2,8 @@
 import socket
 import time
 
-from clusters import Failed, Mailraft
-from turns import table
+from bench.clusters import Failed, Mailraft
+from bench.turns import table
 
 
 def connections_cost(server, count):

@@ -1,6 +1,5 @@
 """Loads by turns: mailraft beside what else there is, and beside what the machine could do."""
-import clusters
-import turns
+from bench import clusters, turns
 
 
 def contenders(bench, wanted, counted=False, settings=()):

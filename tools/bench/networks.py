@@ -5,10 +5,8 @@ import os
 import subprocess
 from typing import NamedTuple
 
-import clusters
-import costs
-import turns
-from patience import free_ports
+from bench import clusters, costs, turns
+from lib.harness.patience import free_ports
 
 
 class Place(NamedTuple):

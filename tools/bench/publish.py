@@ -14,17 +14,9 @@ import sys
 
 HERE = os.path.dirname(os.path.realpath(__file__))
 TOP = os.path.dirname(os.path.dirname(HERE))
-sys.path[:0] = [HERE, os.path.join(TOP, "tools", "stress")]
+sys.path[0] = os.path.dirname(HERE)
 sys.dont_write_bytecode = True
-import clusters  # noqa: E402 (found by the lines above)
-import fail_over  # noqa: E402
-import idle  # noqa: E402
-import loads  # noqa: E402
-import scale  # noqa: E402
-import snapshots  # noqa: E402
-import tails  # noqa: E402
-import targets  # noqa: E402
-import turns  # noqa: E402
+from bench import clusters, fail_over, idle, loads, scale, snapshots, tails, targets, turns  # noqa: E402
 
 FIGURES = os.path.join(TOP, "docs", "figures")
 BEGIN, END = "<!-- make figures: from here -->\n", "<!-- to here -->\n"

@@ -3,9 +3,7 @@ were kept in reference.json."""
 import json
 import os
 
-import clusters
-import loads
-import turns
+from bench import clusters, loads, turns
 
 FILE = os.path.join(os.path.dirname(os.path.realpath(__file__)), "reference.json")
 RATIOS = {"of_bound": "the bound's", "of_redis": "Redis'"}

@@ -1,9 +1,6 @@
 """How throughput and latency change with the number of servers, of clients and of keys, the size of values, and
 the length of the log."""
-import clusters
-import loads
-import snapshots
-import turns
+from bench import clusters, loads, snapshots, turns
 
 SERVERS = [1, 3, 5, 7]
 CLIENTS = [1, 4, 16, 64, 256, 1024, 4000, 10000]

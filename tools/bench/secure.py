@@ -9,10 +9,9 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-import clusters
-import turns
-from authority import Authority
-from patience import claim, free_ports
+from bench import clusters, turns
+from lib.harness.authority import Authority
+from lib.harness.patience import claim, free_ports
 
 LOADS = [turns.Load("SET, 1 client", 1), turns.Load("SET, 64", 64), turns.Load("GET, 64", 64, gets=100)]
 SCRAPE_PAUSE = 0.1  # seconds: 150 times as often as a Prometheus that asks every 15 s

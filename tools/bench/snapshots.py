@@ -7,8 +7,8 @@ import socket
 import threading
 import time
 
-from clusters import SMALL_FILES, Failed, Mailraft
-from turns import table
+from bench.clusters import SMALL_FILES, Failed, Mailraft
+from bench.turns import table
 
 VALUE = 256
 INSTALLED_SECONDS = 600

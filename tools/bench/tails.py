@@ -2,9 +2,7 @@
 import os
 import threading
 
-import clusters
-import loads
-import turns
+from bench import clusters, loads, turns
 
 LOAD = turns.Load("SET, 64", 64)
 SETTINGS = [*clusters.SMALL_FILES, "segment-bytes 4MiB"]  # in seconds as much happens as else in minutes

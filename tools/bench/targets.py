@@ -1,6 +1,5 @@
 """The per-state design against what it aims at, for those parts of a run that were measured."""
-import clusters
-import turns
+from bench import clusters, turns
 
 DESIGN = clusters.DESIGNS[0]
 AT_LEAST, AT_MOST = "at least", "at most"

@@ -12,8 +12,8 @@ import subprocess
 import time
 from typing import NamedTuple
 
-import progress
-from clusters import Failed, memory_kib
+from bench.clusters import Failed, memory_kib
+from lib.harness import progress
 
 
 KEYS = 100000

@@ -9,8 +9,8 @@ from html import escape
 from markdown_it import MarkdownIt
 from pygments.formatters import HtmlFormatter
 
-import page
-from inserts import Inserts, Mistake, coloured, listing, read
+from book.inserts import Inserts, Mistake, coloured, listing, read
+from compare import page
 
 FRAME = """<!doctype html>
 <html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">

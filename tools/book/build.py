@@ -13,7 +13,7 @@ import tempfile
 HERE = os.path.dirname(os.path.realpath(__file__))
 TOP = os.path.dirname(os.path.dirname(HERE))
 sys.dont_write_bytecode = True
-sys.path.insert(1, os.path.join(TOP, "tools", "compare"))
+sys.path[0] = os.path.dirname(HERE)
 
 
 def give_up(status, words):
@@ -22,8 +22,8 @@ def give_up(status, words):
 
 
 try:
-    import links
-    from binding import Book
+    from book import links
+    from book.binding import Book
 except ModuleNotFoundError as missing:
     give_up(66, "the Python module %s is missing: tools/setup book installs it" % missing.name)
 

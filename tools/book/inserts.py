@@ -11,15 +11,8 @@ import pygments
 from pygments.formatters import HtmlFormatter
 from pygments.lexers import get_lexer_by_name
 
-import drawing
-import flow
-import page
-import pages
-import prose
-import rules
-import size
-import slides
-from source import Source
+from compare import drawing, flow, page, pages, prose, rules, size, slides
+from compare.source import Source
 
 LANGUAGES = {"c": "c", "h": "c", "py": "python", "python": "python", "go": "go", "js": "js", "sh": "sh", "edit": "diff"}
 

@@ -7,8 +7,8 @@ import signal
 import subprocess
 import time
 
-import resp
-from patience import free_ports
+from lib.harness import resp
+from lib.harness.patience import free_ports
 
 SERVERS = 3
 PATIENCE = 30  # seconds; what takes longer is broken

@@ -4,8 +4,8 @@ holds meanwhile, and whom it wakes. drawing.py makes a picture of it.
 A walk starts where a thread posts mail, or where the server thread starts. It follows the calls in line order,
 within the design and the few shared files between the mailbox and the disk, and notes the calls in MEANING. Waits
 without a deadline (start-up, a full mailbox) are left out."""
-import follow
-from source import calls_in, matching
+from compare import follow
+from compare.source import calls_in, matching
 
 # The path that all designs share: the mailbox, the end of a pile, the disk, the way out.
 SHARED = ("server/mail/mailbox.c", "server/mail/outbox.c", "server/replica/flush.c", "server/replica/persist.c",

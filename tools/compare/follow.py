@@ -6,9 +6,9 @@ is written beside what depends on it. A design's own functions are entered, thos
 share are named. So the table says what the code says, whatever control flow stands around it."""
 import re
 
-import size
-from page import Code, Lines, Ref
-from source import calls_in, matching
+from compare import size
+from compare.page import Code, Lines, Ref
+from compare.source import calls_in, matching
 
 STATES = ("RAFT_FOLLOWER", "RAFT_CANDIDATE", "RAFT_LEADER")
 KIND = re.compile(r"(MAIL|ON)_[A-Z_]+$")

@@ -16,10 +16,10 @@ import struct
 import subprocess
 import time
 
-import drawing
-import resp
-from cluster import PATIENCE, Cluster, Unlucky
-from page import Lines, figures, heading, paragraph, table
+from compare import drawing
+from compare.cluster import PATIENCE, Cluster, Unlucky
+from compare.page import Lines, figures, heading, paragraph, table
+from lib.harness import resp
 
 # Clients, and commands in a pipeline.
 LOADS = {"1 client": (1, 1), "16 clients": (16, 1), "64 clients": (64, 1), "256 clients": (256, 1),

@@ -7,10 +7,7 @@ import os
 import subprocess
 import textwrap
 
-import drawing
-import flow
-import rules
-import slides
+from compare import drawing, flow, rules, slides
 
 FIRST = "tools/page/scenarios/*.scn"
 FIGURES = ["test/scenarios/16-figure-7.scn", "test/scenarios/17-figure-8.scn"]

@@ -6,7 +6,7 @@ the pattern, **bold** is a key word and `code` is code."""
 import os
 import re
 
-from page import Code, Ref, Strong, heading, items, paragraph
+from compare.page import Code, Ref, Strong, heading, items, paragraph
 
 PIECE = re.compile(r"\{(server/[\w/.]+):((?:[^{}\\]|\\.)+)\}|`([^`]+)`|\*\*([^*]+)\*\*")
 

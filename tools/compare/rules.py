@@ -5,8 +5,8 @@ of the acts that all designs share. From the function that carries the tag the c
 they arrive in a design's folder."""
 import re
 
-import follow
-from page import Code, Lines, Ref
+from compare import follow
+from compare.page import Code, Lines, Ref
 
 # The paper's figure: how many rules stand in each of its boxes.
 FIGURE_2 = {"AppendEntries": 5, "RequestVote": 2, "All Servers": 2, "Followers": 2,

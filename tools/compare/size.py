@@ -4,9 +4,9 @@ Places are counted from the calls in a design's folder, so that no design is ask
 has."""
 import subprocess
 
-import drawing
-from page import Code, Lines, Ref
-from source import calls_in
+from compare import drawing
+from compare.page import Code, Lines, Ref
+from compare.source import calls_in
 
 # What the designs do alike, beside the rules.
 SHARED_ROOMS = tuple("server/%s/" % room for room in ("requests", "replica", "service"))

@@ -6,10 +6,8 @@ around them. All else is folded into "…"."""
 import html
 import re
 
-import flow
-import follow
-import size
-from source import calls_in
+from compare import flow, follow, size
+from compare.source import calls_in
 
 # Mail that the paper does not know.
 BESIDE = re.compile(r"case (MAIL|ON)_(UNRECOGNISED|CONNECTED|DISCONNECTED|CONNECTION_LOST|CAMPAIGN|SETTINGS|ROOM|"

@@ -11,8 +11,8 @@ import select
 import subprocess
 import time
 
-import child
-from course import Failure
+from lab import child
+from lab.course import Failure
 
 FIELDS = {"D": {"state": object, "snapshot": str}, "Q": {"to": int, "message": object},
           "r": {"id": int, "message": object}, "s": {"id": int, "term": int, "leader": bool},

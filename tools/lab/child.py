@@ -4,7 +4,7 @@ import os
 import signal
 import subprocess
 
-from course import Failure, read
+from lab.course import Failure, read
 
 MEMORY_MIB, FILE_MIB, BUILD_SECONDS = 1024, 64, 60
 

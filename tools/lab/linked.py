@@ -6,8 +6,8 @@ import shlex
 import signal
 import subprocess
 
-import child
-from course import EXIT_MISSING, ROOT, Failure, Refused, read, write
+from lab import child
+from lab.course import EXIT_MISSING, ROOT, Failure, Refused, read, write
 
 BUILD = "build/release"
 GUARD = BUILD + "/tools/lab/guard.o"

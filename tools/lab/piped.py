@@ -6,11 +6,10 @@ import random
 import re
 import shutil
 
-import child
-import linked
-import scenario
-from bench import Bench
-from course import EXIT_DATA, EXIT_MISSING, HERE, Failure, Refused, ROOT, read, write
+from lab import child, linked
+from lab.bench import Bench
+from lab.course import EXIT_DATA, EXIT_MISSING, HERE, Failure, Refused, ROOT, read, write
+from lib.harness import scenario
 
 LANGUAGES = {"python": {"command": "exec python3 -B raft.py"},
              "go": {"build": "go build -o results/raft *.go", "command": "exec results/raft"}}

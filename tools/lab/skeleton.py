@@ -2,8 +2,8 @@
 import os
 import textwrap
 
-import edits
-from course import DESIGNS, EXIT_DATA, HERE, LABS, ROOT, Refused, read
+from lab.course import DESIGNS, EXIT_DATA, HERE, LABS, ROOT, Refused, read
+from lib.harness import edits
 
 MARK = "TODO"
 

@@ -2,9 +2,8 @@
 import os
 import tempfile
 
-import linked
-import skeleton
-from course import DESIGNS, EXIT_DATA, LABS, ROOT, Refused, read, write
+from lab import linked, skeleton
+from lab.course import DESIGNS, EXIT_DATA, LABS, ROOT, Refused, read, write
 
 
 def first_failure(lab, design, files):

@@ -3,7 +3,7 @@
 Each function gets the answer, or UNKNOWN, and the command's arguments. It returns a list of (operation,
 answer), all of which happened at one instant; where the outcome is unknown, those that may have. What it
 does not understand makes it raise an error."""
-from resp import UNKNOWN
+from lib.harness.resp import UNKNOWN
 
 
 class Later:

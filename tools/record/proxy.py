@@ -8,10 +8,9 @@ import asyncio
 import collections
 import re
 
-import history
-import resp
-from recorder import Command
-from resp import MORE, UNKNOWN, Error, Malformed, Push, Reader
+from lib.harness import history, resp
+from lib.harness.resp import MORE, UNKNOWN, Error, Malformed, Push, Reader
+from record.recorder import Command
 
 PENDING_BYTES = 1 << 20  # of a direction that nobody reads; then the other side has to wait
 CALL_SECONDS = 5

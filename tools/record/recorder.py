@@ -11,10 +11,10 @@ Thread: one."""
 import collections
 import itertools
 
-import history
-import operations
-from operations import Later
-from resp import DONE, REFUSED, UNKNOWN, Error, Malformed, outcome
+from lib.harness import history
+from lib.harness.resp import DONE, REFUSED, UNKNOWN, Error, Malformed, outcome
+from record import operations
+from record.operations import Later
 
 # Behind these no answer can be told to belong to a command.
 LISTENING = {b"subscribe", b"psubscribe", b"ssubscribe", b"monitor", b"raft.watch",

@@ -13,17 +13,14 @@ import shlex
 import signal
 import subprocess
 
-import checks
-import history
-import nemeses
-import network
-import resp
-from checks import KEPT, Verdict
-from guard import ATTACHED
-from nemesis import OnNetwork
-from patience import ANSWER_SECONDS, Patience, Stuck
-from run import Run
-from servers import Cluster, Server
+from lib.harness import history, resp
+from lib.harness.patience import ANSWER_SECONDS, Patience, Stuck
+from stress import checks, nemeses, network
+from stress.checks import KEPT, Verdict
+from stress.guard import ATTACHED
+from stress.nemesis import OnNetwork
+from stress.run import Run
+from stress.servers import Cluster, Server
 
 NEED_PROCESSES = ("kill", "pause", "stutter")
 UNAVAILABLE, USAGE = 69, 64

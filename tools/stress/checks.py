@@ -6,10 +6,9 @@ import os
 import re
 import subprocess
 
-import history
-import resp
-import vitals
-from patience import ANSWER_SECONDS, Patience, Stuck
+from lib.harness import history, resp
+from lib.harness.patience import ANSWER_SECONDS, Patience, Stuck
+from stress import vitals
 
 KEPT, BROKEN, UNCLEAR = "kept", "BROKEN", "unclear"
 Verdict = collections.namedtuple("Verdict", "promise state words")

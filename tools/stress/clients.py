@@ -12,9 +12,8 @@ import sys
 import threading
 import time
 
-import history
-import readers
-import resp
+from lib.harness import history, resp
+from stress import readers
 
 # An operation on a text, or on a counter; how often each.
 ON_TEXTS = ["get"] * 8 + ["set"] * 4 + ["append"] * 3 + ["cas"] * 4 + ["del"]

@@ -1,9 +1,9 @@
 """Clocks that go wrong, as a nemesis."""
 import time
 
-import resp
-from nemesis import Nemesis, choose, numbers
-from patience import ANSWER_SECONDS
+from lib.harness import resp
+from lib.harness.patience import ANSWER_SECONDS
+from stress.nemesis import Nemesis, choose, numbers
 
 
 class Clock(Nemesis):

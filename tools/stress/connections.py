@@ -1,7 +1,7 @@
 """Connections that one side alone believes in, and hosts that are gone without a word, as nemeses."""
 import signal
 
-from nemesis import OnNetwork, choose, numbers
+from stress.nemesis import OnNetwork, choose, numbers
 
 
 class Reset(OnNetwork):

@@ -8,9 +8,9 @@ import shutil
 import signal
 import subprocess
 
-import resp
-from nemesis import Nemesis, choose
-from patience import ANSWER_SECONDS, Patience, Stuck
+from lib.harness import resp
+from lib.harness.patience import ANSWER_SECONDS, Patience, Stuck
+from stress.nemesis import Nemesis, choose
 
 
 class OneDirectory(Nemesis):

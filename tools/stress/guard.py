@@ -43,7 +43,7 @@ def main():
         time.sleep(0.02)
         left = list(processes_of(directory))
     if os.path.exists(os.path.join(directory, ATTACHED)):
-        import attach
+        from stress import attach
         attach.clean_up(directory)
     shutil.rmtree(directory, ignore_errors=True)
 

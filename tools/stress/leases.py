@@ -7,10 +7,9 @@ Thread: one for each holder; `judge` joins them."""
 import random
 import threading
 
-import checks
-import history
-import resp
-from patience import ANSWER_SECONDS, Patience
+from lib.harness import history, resp
+from lib.harness.patience import ANSWER_SECONDS, Patience
+from stress import checks
 
 HOLDERS = 4
 LIFE_MS = (200, 2000)

@@ -1,8 +1,8 @@
 """Changes of the members, as a nemesis: a server takes another one's place, or has no vote for a while."""
 import subprocess
 
-from nemesis import Nemesis, choose
-from patience import Patience, Stuck
+from lib.harness.patience import Patience, Stuck
+from stress.nemesis import Nemesis, choose
 
 
 class Members(Nemesis):

@@ -1,12 +1,12 @@
 """All nemeses by name, and the order in which they come."""
-from clocks import Clock
-from connections import Reset, Vanish
-from directories import Flip, SetBack, Wipe
-from members import Members
-from nemesis import (Corrupt, Crashes, Delay, Disk, Duplicate, Flap, Kill, Loss, Partition, Pause, Reorder,
+from stress.clocks import Clock
+from stress.connections import Reset, Vanish
+from stress.directories import Flip, SetBack, Wipe
+from stress.members import Members
+from stress.nemesis import (Corrupt, Crashes, Delay, Disk, Duplicate, Flap, Kill, Loss, Partition, Pause, Reorder,
                      Restart, Stutter)
-from rolling import Rolling
-from shortages import Descriptors, Full, Memory, Processor, Sink
+from stress.rolling import Rolling
+from stress.shortages import Descriptors, Full, Memory, Processor, Sink
 
 ALL = {nemesis.name: nemesis for nemesis in (
     Kill, Crashes, Pause, Stutter, Restart, Rolling, Clock, Descriptors, Memory, Processor, Sink, Disk, Full,

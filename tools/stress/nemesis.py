@@ -8,9 +8,9 @@ import errno
 import signal
 import time
 
-import disk
-from network import CUT, HELD, Rule
-from patience import Patience
+from lib.harness import disk
+from lib.harness.patience import Patience
+from stress.network import CUT, HELD, Rule
 
 
 BUSY_DISK_MS = 30  # a sync, when a server is about to be killed

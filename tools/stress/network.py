@@ -12,8 +12,8 @@ import re
 import socket
 import subprocess
 
-import hosts
-from patience import free_ports
+from lib.harness.patience import free_ports
+from stress import hosts
 
 # What becomes of what one server sends to another one: the parts that are lost (1: all), damaged,
 # sent twice and overtaken; the delay in seconds; and whether nothing arrives before the rule changes.

@@ -15,9 +15,9 @@ import subprocess
 import threading
 import time
 
-import resp
-from patience import Patience, Stuck, free_ports
-from servers import Cluster
+from lib.harness import resp
+from lib.harness.patience import Patience, Stuck, free_ports
+from stress.servers import Cluster
 
 ANSWER_SECONDS = 0.2
 WRITERS_A_NODE = 4

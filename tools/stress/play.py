@@ -7,16 +7,14 @@ import signal
 import subprocess
 import time
 
-import disk
-import nemeses
-import nemesis
-import speakers
-from checks import KEPT, Verdict
-from members import Members
-from patience import Patience, Stuck
-from rules import Rules
-from run import Fault, Run
-from scenario import Scenario, Unplayable, seconds
+from lib.harness import disk
+from lib.harness.patience import Patience, Stuck
+from lib.harness.scenario import Scenario, Unplayable, seconds
+from stress import nemeses, nemesis, speakers
+from stress.checks import KEPT, Verdict
+from stress.members import Members
+from stress.rules import Rules
+from stress.run import Fault, Run
 
 NETWORK = {"partition", "isolate", "cut", "join", "ring", "bridge", "heal", "delay", "loss", "duplicate",
            "reorder", "corrupt", "hold", "release"}

@@ -1,7 +1,7 @@
 """Writes a history as long as one likes, as raftstress makes them, without a cluster: the clients of
 clients.py work on one store in this process, in a time that is made up. It is linearizable.
 
-pretend.py [--operations N] [--clients N] [--keys N] [--seed N] FILE"""
+PYTHONPATH=tools python3 -m stress.pretend [--operations N] [--clients N] [--keys N] [--seed N] FILE"""
 import argparse
 import heapq
 import os
@@ -9,10 +9,8 @@ import random
 import tempfile
 import types
 
-import clients
-import history
-import resp
-import run
+from lib.harness import history, resp
+from stress import clients, run
 
 SECOND = 10**9
 LATENCY = SECOND // 100  # at most, one way

@@ -8,8 +8,7 @@ import random
 import socket
 import threading
 
-import history
-import resp
+from lib.harness import history, resp
 
 PAUSE_SECONDS = 0.03  # between two questions
 FIRST_NUMBER = history.CLIENTS_END + 1  # as a client

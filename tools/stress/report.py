@@ -3,10 +3,9 @@ import collections
 import html
 import json
 
-import history
-import picture
-import summary
-from summary import TITLES
+from lib.harness import history
+from stress import picture, summary
+from stress.summary import TITLES
 
 WRITES = {"set", "append", "cas", "incr", "del"}
 

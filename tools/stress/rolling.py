@@ -2,8 +2,8 @@
 import os
 import signal
 
-from nemesis import Nemesis, Wrong, choose, numbers
-from patience import Patience, Stuck
+from lib.harness.patience import Patience, Stuck
+from stress.nemesis import Nemesis, Wrong, choose, numbers
 
 
 class Rolling(Nemesis):

@@ -1,7 +1,7 @@
 """What a scenario says of the network, as rules for links (network.Rule)."""
-from network import GOOD, Rule
+from stress.network import GOOD, Rule
 
-import scenario
+from lib.harness import scenario
 
 CHANCES = ("loss", "duplicate", "reorder", "corrupt")
 

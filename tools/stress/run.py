@@ -9,20 +9,14 @@ import tempfile
 import threading
 import time
 
-import checks
-import history
-import nemeses
-import nemesis
-import resp
-import rolling
-import vitals
-from checks import BROKEN, KEPT, UNCLEAR, Verdict
-from leases import Leases
-from patience import ANSWER_SECONDS, Patience, Stuck
-from servers import Cluster
-from steps import Steps
+from lib.harness import history, resp, start_module
+from lib.harness.patience import ANSWER_SECONDS, Patience, Stuck
+from stress import checks, nemeses, nemesis, rolling, vitals
+from stress.checks import BROKEN, KEPT, UNCLEAR, Verdict
+from stress.leases import Leases
+from stress.servers import Cluster
+from stress.steps import Steps
 
-HERE = os.path.dirname(os.path.abspath(__file__))
 CLIENTS_A_PROCESS = 16
 CLIENT_TIMEOUT = 2  # seconds
 # What raftctl why says without pointing at anything.
@@ -47,9 +41,7 @@ class Guard:
 
     def __init__(self):
         self.directory = os.path.realpath(tempfile.mkdtemp(prefix="raftstress-"))
-        self.process = subprocess.Popen([sys.executable, os.path.join(HERE, "guard.py"), self.directory],
-                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                                        start_new_session=True)
+        self.process = start_module("stress.guard", self.directory)
         self.process.stdout.readline()
 
     def __enter__(self):
@@ -74,9 +66,7 @@ class Clients:
                     "rate": options.rate / options.clients, "key_seconds": max(key_seconds, 1),
                     "timeout": CLIENT_TIMEOUT * cluster.slow, "patience": READER_PATIENCE,
                     "seed": options.seed, "began_ns": began_ns, "prefix": cluster.prefix}
-            process = subprocess.Popen([sys.executable, os.path.join(HERE, "clients.py"), directory],
-                                       stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
-                                       start_new_session=True)
+            process = start_module("stress.clients", directory)
             process.stdin.write(json.dumps(load) + "\n")
             process.stdin.flush()
             self.processes.append(process)

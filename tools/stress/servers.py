@@ -9,11 +9,9 @@ import signal
 import subprocess
 import time
 
-import disk
-import network
-import resp
-import skew
-from patience import ANSWER_SECONDS, Patience, Stuck
+from lib.harness import disk, resp
+from lib.harness.patience import ANSWER_SECONDS, Patience, Stuck
+from stress import network, skew
 
 DESIGNS = ("per-state", "dispatch", "step")
 

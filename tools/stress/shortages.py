@@ -11,9 +11,9 @@ import signal
 import subprocess
 import sys
 
-import resp
-from nemesis import Nemesis, choose, numbers
-from patience import ANSWER_SECONDS, Patience, Stuck
+from lib.harness import resp
+from lib.harness.patience import ANSWER_SECONDS, Patience, Stuck
+from stress.nemesis import Nemesis, choose, numbers
 
 MIB = 1 << 20
 

@@ -2,7 +2,7 @@
 import datetime
 import re
 
-import history
+from lib.harness import history
 
 
 class Clocks:

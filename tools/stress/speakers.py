@@ -6,7 +6,7 @@ import queue
 import select
 import threading
 
-import resp
+from lib.harness import resp
 
 ANSWER_SECONDS = 2  # what is not answered by then, is a "timeout"
 SPARES = 8  # connections for each server

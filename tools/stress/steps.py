@@ -4,7 +4,7 @@ the simulator (raftsim play) or here (raftstress play)."""
 import itertools
 import signal
 
-import history
+from lib.harness import history
 
 SIGNALS = {signal.SIGSTOP: "pause", signal.SIGCONT: "resume", signal.SIGTERM: "stop"}
 DISK = {"sync_errno": "sync=EIO", "write_errno": "write=ENOSPC", "slow_ms": "slow=%dms", "stalled": "stall"}

@@ -6,7 +6,7 @@ import json
 import os
 import statistics
 
-import picture
+from stress import picture
 
 FILE = "run.json"
 TITLES = {"kept": "all promises were kept", "BROKEN": "a promise was BROKEN", "unclear": "inconclusive"}

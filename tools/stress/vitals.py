@@ -2,7 +2,7 @@
 import collections
 import os
 
-import history
+from lib.harness import history
 
 
 class Vitals(collections.namedtuple("Vitals", "descriptors threads mib")):

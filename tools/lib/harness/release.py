@@ -3,7 +3,9 @@ import argparse
 import re
 from pathlib import Path
 
-HEADER = Path(__file__).resolve().parents[2] / "server/include/mailraft.h"
+from lib.harness import TOP
+
+HEADER = Path(TOP, "server/include/mailraft.h")
 
 
 class PrintVersion(argparse.Action):
