@@ -26,6 +26,7 @@ enum call_outcome {
     CALL_SETTING,  /* `body` goes to the server thread */
     CALL_REWRITE,  /* `body` says who wants the configuration's file written */
     CALL_RESET,    /* the server thread is to reset its statistics too */
+    CALL_REPAIR,   /* the server thread is to repair its diverged state */
     CALL_SNAPSHOT, /* the server thread is to take a snapshot */
     CALL_BACKUP,   /* `body` goes to the server thread */
     CALL_TRANSFER, /* the same */
@@ -166,6 +167,7 @@ void command_run_redirect(struct call *call);
 void command_run_status(struct call *call);
 void command_run_health(struct call *call);
 void command_run_snapshot(struct call *call);
+void command_run_repair(struct call *call);
 void command_run_backup(struct call *call);
 void command_run_log(struct call *call);
 void command_run_transfer(struct call *call);

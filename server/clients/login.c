@@ -77,8 +77,9 @@ static bool is_error(const u8 *reply, size_t size, const char *text)
 /* Always a definite failure: the client's own command was not submitted. */
 static enum command_failure failure_of(const u8 *reply, size_t size)
 {
-    static const enum command_failure known[] = {COMMAND_NO_LEADER, COMMAND_BUSY, COMMAND_STOPPING,
-                                                 COMMAND_STALLED, COMMAND_BEHIND};
+    static const enum command_failure known[] = {COMMAND_NO_LEADER, COMMAND_BUSY,
+                                                 COMMAND_STOPPING,  COMMAND_STALLED,
+                                                 COMMAND_BEHIND,    COMMAND_DIVERGED};
     for (size_t i = 0; i < ARRAY_LENGTH(known); i++)
         if (is_error(reply, size, failure_words(known[i])))
             return known[i];

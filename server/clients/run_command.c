@@ -142,6 +142,7 @@ static bool asks_server_to_act(enum call_outcome outcome)
     case CALL_REWRITE:
     case CALL_RESET:
     case CALL_SNAPSHOT:
+    case CALL_REPAIR:
     case CALL_BACKUP:
     case CALL_TRANSFER:
         return true;
@@ -197,6 +198,9 @@ static enum dispatched finish_call(struct call *call, u64 began_ns)
         return DISPATCH_DONE;
     case CALL_SNAPSHOT:
         send_to_server(clients, connection, COMMAND_SNAPSHOT, nothing, SHAPE_NONE, 0);
+        return DISPATCH_DONE;
+    case CALL_REPAIR:
+        send_to_server(clients, connection, COMMAND_REPAIR, nothing, SHAPE_NONE, 0);
         return DISPATCH_DONE;
     case CALL_BACKUP:
         send_to_server(clients, connection, COMMAND_BACKUP, call->body, SHAPE_NONE, 0);

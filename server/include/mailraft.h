@@ -167,6 +167,11 @@ struct mailraft_options {
     void *context; /* for all three */
     /* RESTORE: how far it is, in bytes, often. The caller's thread. NULL: nobody wants to know. */
     void (*progress)(void *context, uint64_t done, uint64_t total);
+
+    /* While `machine` differs from an agreeing majority, refuse commands and reads with
+     * MAILRAFT_REFUSED and do not lead, as the key-value store always does. false: only report it
+     * in the log, in mailraft_health and by MAILRAFT_EVENT_DIVERGED. */
+    bool stop_when_diverged;
 };
 #define MAILRAFT_OPTIONS                        \
     {                                           \
@@ -279,7 +284,8 @@ enum mailraft_result mailraft_ask(struct mailraft *server, const void *question,
     X(SNAPSHOT_INSTALLED, "snapshot-installed", "indexes applied before and now")                \
     X(DISK_SLOW, "disk-slow", "a sync took long: the bound and the time in ns")                  \
     X(DISK_FULL, "disk-full", "0, 1: full; 1, 0: there is room again")                           \
-    X(LOST, "lost", "so many events before this one were not told: the listener was slow")
+    X(LOST, "lost", "so many events before this one were not told: the listener was slow")       \
+    X(DIVERGED, "diverged", "enum mailraft_divergence")
 
 enum mailraft_event_kind {
 #define X(name, word, what) MAILRAFT_EVENT_##name,
@@ -293,6 +299,13 @@ enum mailraft_state {
     MAILRAFT_STATE_FOLLOWER,
     MAILRAFT_STATE_CANDIDATE,
     MAILRAFT_STATE_LEADER
+};
+
+/* The result of comparing this server's state digest with those of the other servers. */
+enum mailraft_divergence {
+    MAILRAFT_DIVERGENCE_NONE,
+    MAILRAFT_DIVERGENCE_DISPUTED, /* digests differ, and no majority agrees */
+    MAILRAFT_DIVERGENCE_MINORITY  /* this server differs from an agreeing majority */
 };
 
 struct mailraft_event {
@@ -431,6 +444,11 @@ enum mailraft_result mailraft_get(struct mailraft *server, const char *key, char
 
 /* Has a snapshot taken, and returns when it is on the disk. Blocks. */
 enum mailraft_result mailraft_snapshot(struct mailraft *server, struct mailraft_error *error);
+
+/* Starts replacing this follower's diverged state with a snapshot from the leader, and keeps the
+ * old state as a file. MAILRAFT_EVENT_DIVERGED reports success. MAILRAFT_REFUSED unless the server
+ * differs from an agreeing majority. Blocks for a moment. */
+enum mailraft_result mailraft_repair(struct mailraft *server, struct mailraft_error *error);
 
 /* Hands leadership over (thesis §3.10), to that server; 0: to whoever can take over soonest.
  * Blocks. */

@@ -3,7 +3,8 @@
  * Every server applies the same commands in the same order, and must come to the same state and the
  * same answers. So a machine looks at its state, at the command and at the entry that it came in,
  * and at nothing else: no clock, no random numbers, no files, no addresses, no other threads. Time
- * is the entry's. Whoever breaks this is found out: servers compare digests.
+ * is the entry's. Servers compare a digest of all commands and replies, and raise
+ * MAILRAFT_EVENT_DIVERGED if it differs. A difference that no reply of apply shows goes unnoticed.
  *
  * Thread: one at a time for each state; the functions never wait, and call nothing of mailraft.h
  * (it answers MAILRAFT_MISUSE at once). What a function takes, all of the server waits for.

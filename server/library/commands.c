@@ -198,6 +198,11 @@ enum mailraft_result mailraft_reload(struct mailraft *server, struct mailraft_er
 
 #define SNAPSHOT_NS NS_PER_S * 3600 /* a large state on a slow disk */
 
+enum mailraft_result mailraft_repair(struct mailraft *server, struct mailraft_error *error)
+{
+    return ask(server, COMMAND_REPAIR, (struct span){0}, deadline(server), NULL, error);
+}
+
 enum mailraft_result mailraft_snapshot(struct mailraft *server, struct mailraft_error *error)
 {
     return ask(server, COMMAND_SNAPSHOT, (struct span){0}, clock_monotonic_ns() + SNAPSHOT_NS, NULL,

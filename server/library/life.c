@@ -156,6 +156,8 @@ static enum error_code open_server(struct mailraft *server, struct error *error)
         kv_show_users(machine, server->users);
         kv_show_quota(machine, &server->quota);
     }
+    world.serves_when_diverged =
+        server->options.machine != NULL && !server->options.stop_when_diverged;
     code = server_create(&options, &world, machine, &server->server, error);
     return code == ERROR_NONE ? opening_check(server, error) : code;
 }

@@ -52,6 +52,7 @@ static enum mailraft_result result_of_failure(enum command_failure why)
         return MAILRAFT_TOO_LARGE;
     case COMMAND_STOPPING:
         return MAILRAFT_STOPPED;
+    case COMMAND_DIVERGED:
     case COMMAND_NO_SNAPSHOT:
     case COMMAND_SNAPSHOT_GONE:
     case COMMAND_SNAPSHOT_UNREADABLE:

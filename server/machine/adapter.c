@@ -9,7 +9,7 @@
 
 #define ADAPTER_MAGIC "ownstat1"
 
-enum { MAGIC_SIZE = 8, HEAD_SIZE = 16 };
+enum { MAGIC_SIZE = 8, HEAD_SIZE = 16, DIGEST_VERSION = 1 };
 
 struct adapter {
     struct machine machine;
@@ -311,13 +311,18 @@ static void destroy(struct machine *machine)
     memory_free(self);
 }
 
-static const struct machine_ops ops_without_snapshots = {
-    .apply = apply, .read = answer_question, .digest = digest, .destroy = destroy, .insists = true};
+static const struct machine_ops ops_without_snapshots = {.apply = apply,
+                                                         .read = answer_question,
+                                                         .digest = digest,
+                                                         .digest_version = DIGEST_VERSION,
+                                                         .destroy = destroy,
+                                                         .insists = true};
 
 static const struct machine_ops ops = {
     .apply = apply,
     .read = answer_question,
     .digest = digest,
+    .digest_version = DIGEST_VERSION,
     .destroy = destroy,
     .snapshot_begin = snapshot_begin,
     .snapshot_next = snapshot_next,

@@ -90,6 +90,9 @@ struct machine_ops {
     u64 (*due_ns)(const struct machine *machine);
     /* A digest of the whole state, equal on all servers that applied the same entries. Cheap. */
     u64 (*digest)(const struct machine *machine);
+    /* Servers compare digests only if this is equal. Raise it whenever the same log would give
+     * another digest. 0: never compared. */
+    u32 digest_version;
     /* Frees everything, which takes its time (1 GB: most of a second). In the middle of a snapshot
      * or of a restore, too. Thread: any, once nobody else uses it; but see `replace`. */
     void (*destroy)(struct machine *machine);

@@ -78,6 +78,7 @@ bool command_is_local(const struct command *command)
     case COMMAND_SETTING:
     case COMMAND_RESET_STATISTICS:
     case COMMAND_SNAPSHOT:
+    case COMMAND_REPAIR:
     case COMMAND_BACKUP:
         return true;
     }

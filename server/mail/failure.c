@@ -15,6 +15,7 @@
     X(TRANSFER_GONE, "ERR the connection from server %u has ended; nothing changed")               \
     X(TRANSFER_FULL, "ERR the disk of server %u is full; nothing changed")                         \
     X(TRANSFER_SET_BACK, "ERR server %u has lost data that it once held; nothing changed")         \
+    X(TRANSFER_DIVERGED, "ERR the state of server %u has diverged; repair it first")               \
     X(TRANSFER_LAGS, "ERR server %u is too far behind to take over in time; nothing changed")      \
     X(TRANSFER_NOBODY, "ERR no server but %u could lead now")                                      \
     X(TRANSFER_BUSY, "BUSY leadership is being handed to server %u already")                       \

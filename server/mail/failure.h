@@ -28,6 +28,8 @@
     X(COMMAND_STOPPING, true, "CLUSTERDOWN this server is stopping; nothing was executed")       \
     X(COMMAND_STALLED, true,                                                                     \
       "CLUSTERDOWN this server has stalled, INFO raft says on what; nothing was executed")       \
+    X(COMMAND_DIVERGED, true,                                                                    \
+      "CLUSTERDOWN this server's state has diverged, use another server; nothing was executed")  \
     X(COMMAND_NO_SNAPSHOT, true,                                                                 \
       "ERR no snapshot could be taken, the server's log says why; nothing was executed")         \
     X(COMMAND_SNAPSHOT_GONE, true,                                                               \

@@ -194,6 +194,15 @@ static void judge_identities(const struct server_status *status, struct health *
                  status->strangers[0].head.server, status->strangers[0].why);
 }
 
+static void judge_digest(const struct server_status *status, struct health *health)
+{
+    if (status->raft_diverged)
+        say(health, HEALTH_DIGEST, status->raft_quarantined ? HEALTH_IS_FAIL : HEALTH_IS_WARN,
+            HEALTH_DIVERGED, (server_id)status->raft_id);
+    else if (status->raft_disputed)
+        say(health, HEALTH_DIGEST, HEALTH_IS_WARN, "%s", HEALTH_DISPUTED);
+}
+
 /* ---- cluster.conf ---- */
 
 static const struct status_member *member_of(const struct server_status *status, server_id id)
@@ -247,6 +256,7 @@ void health_judge(const struct server_status *status, const struct health_world 
         judge_room(status, world, health);
         judge_memory(status, health);
         judge_clock(status, health);
+        judge_digest(status, health);
         judge_identities(status, health);
         judge_members(status, world->written, health);
     } else {

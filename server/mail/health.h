@@ -23,7 +23,8 @@
     X(RECOGNISED, "recognised", false)   \
     X(MEMBERS, "members", false)         \
     X(CERTIFICATE, "certificate", false) \
-    X(MEMORY, "memory", false)
+    X(MEMORY, "memory", false)           \
+    X(DIGEST, "digest", true)
 
 enum health_kind {
 #define X(name, word, serves) HEALTH_##name,
@@ -65,6 +66,8 @@ enum {
 #define HEALTH_DAMAGED        "the disk has lost entries, and gets them from the leader"
 #define HEALTH_UNRECOGNISED \
     "not recognised, its vote does not count: raftctl member readmit %" PRIu32 " gives it back"
+#define HEALTH_DIVERGED "its state has diverged from the majority: run raftctl repair %" PRIu32
+#define HEALTH_DISPUTED "replicas have diverged: state digests differ and no majority agrees"
 
 struct health_check {
     enum health_verdict verdict;

@@ -70,6 +70,10 @@ enum status_part {
     X(GAUGE, raft_start_count, STATUS_PLAIN, STATUS_SERVER)               \
     X(GAUGE, raft_parked_commands, STATUS_PLAIN, STATUS_SERVER)           \
     X(HEX, raft_machine_digest, STATUS_PLAIN, STATUS_SERVER)              \
+    X(FLAG, raft_diverged, STATUS_PLAIN, STATUS_SERVER)                   \
+    X(FLAG, raft_disputed, STATUS_PLAIN, STATUS_SERVER)                   \
+    X(FLAG, raft_quarantined, STATUS_PLAIN, STATUS_SERVER)                \
+    X(WORD, raft_state_repair, STATUS_PLAIN, STATUS_SERVER)               \
     X(GAUGE, machine_keys, STATUS_PLAIN, STATUS_SERVER)                   \
     X(GAUGE, raft_state_bytes, STATUS_BYTES, STATUS_SERVER)               \
     X(GAUGE, raft_memory_quota_bytes, STATUS_BYTES, STATUS_SERVER)        \

@@ -79,6 +79,8 @@ static mailraft_AppendRequest append_to_wire(const struct append_request *reques
         .round = request->round,
         .count = request->count,
         .lease_ns = request->lease_ns,
+        .checkpoint = request->checkpoint,
+        .verdict = request->verdict,
     };
 }
 
@@ -91,6 +93,12 @@ static mailraft_AppendReply append_reply_to_wire(const struct append_reply *repl
         .conflict = id_to_wire(reply->conflict),
         .round = reply->round,
         .promised = reply->promised,
+        .has_digest = reply->digest.version != 0,
+        .digest = {.index = reply->digest.sample.index,
+                   .digest = reply->digest.sample.digest,
+                   .version = reply->digest.version,
+                   .verdict = reply->digest.verdict,
+                   .wants_snapshot = reply->digest.wants_snapshot},
         .repairing = reply->repairing,
         .full = reply->full,
         .shortage = reply->shortage,
@@ -239,6 +247,22 @@ static bool records_terms_fit(const struct message *message, const u8 *records, 
     return entry.id.term <= message->term;
 }
 
+/* A verdict that only a later release knows is ignored. */
+static enum digest_verdict verdict_from_wire(u32 verdict)
+{
+    return verdict <= DIGEST_DIVERGED ? (enum digest_verdict)verdict : DIGEST_UNVERIFIED;
+}
+
+static struct digest_report digest_from_wire(const mailraft_DigestReport *wire)
+{
+    if (wire->version == 0)
+        return (struct digest_report){0};
+    return (struct digest_report){.sample = {wire->index, wire->digest},
+                                  .version = wire->version,
+                                  .verdict = verdict_from_wire(wire->verdict),
+                                  .wants_snapshot = wire->wants_snapshot};
+}
+
 static enum error_code append_from_wire(const mailraft_AppendRequest *wire,
                                         const struct frame_parts *parts, struct message *message,
                                         struct error *error)
@@ -250,6 +274,8 @@ static enum error_code append_from_wire(const mailraft_AppendRequest *wire,
         .round = wire->round,
         .count = wire->count,
         .lease_ns = wire->lease_ns,
+        .checkpoint = wire->checkpoint,
+        .verdict = verdict_from_wire(wire->verdict),
     };
     if (!id_is_sound(request->prev) || request->prev.term > message->term)
         return refuse(error, message, "impossible previous entry");
@@ -283,6 +309,7 @@ static enum error_code append_reply_from_wire(const mailraft_AppendReply *wire,
         .conflict = id_from_wire(&wire->conflict),
         .round = wire->round,
         .promised = wire->promised,
+        .digest = digest_from_wire(&wire->digest),
         .repairing = wire->repairing,
         .capacity = {wire->memory_bytes, wire->maxmemory, wire->disk_bytes},
         .full = wire->full,

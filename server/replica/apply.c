@@ -78,6 +78,8 @@ static u32 row_of_entries(struct server *server, u64 first, struct machine_comma
         row[count].context =
             context_of_command(lineage_at(raft, entry.id.index), &entry, &admitted[count]);
         count++;
+        if (entry.id.index == raft->divergence.checkpoint)
+            break;
     }
     return count;
 }
@@ -290,6 +292,14 @@ static u64 apply_work_max(const struct raft *raft, const struct leader_pending *
     return raft->round_bytes_max * (piles_up ? CATCH_UP_FACTOR : 1);
 }
 
+static void sample_digest(struct server *server)
+{
+    struct divergence *divergence = &server->raft.divergence;
+    if (divergence->checkpoint == server->raft.last_applied && divergence->own.version != 0)
+        divergence->own.sample = (struct digest_sample){
+            divergence->checkpoint, server->machine->ops->digest(server->machine)};
+}
+
 /* [All Servers 1, §5.3] "If commitIndex > lastApplied: increment lastApplied, apply
  * log[lastApplied] to state machine". Much is applied in batches, so that the loop can hear and be
  * heard between them: much is what was touched for it, not what it took in the log. */
@@ -301,6 +311,7 @@ void server_apply_committed(struct server *server, struct leader_pending *lead)
     u64 began_ns = before < raft->commit_index ? latency_begin_apply(&server->latency) : 0;
     work_batch_begin(&batch, apply_work_max(raft, lead));
     while (raft->last_applied < raft->commit_index && !work_batch_is_over(&batch)) {
+        sample_digest(server);
         if (apply_row(server, lead, &batch))
             continue;
         u64 index = raft->last_applied + 1;
@@ -313,6 +324,7 @@ void server_apply_committed(struct server *server, struct leader_pending *lead)
         raft->last_applied = index;
         events_applied(&server->events, index);
     }
+    sample_digest(server);
     latency_end_apply(&server->latency, began_ns);
     const struct machine_ops *ops = server->machine->ops;
     raft->due_ns = ops->due_ns != NULL ? ops->due_ns(server->machine) : 0;
@@ -365,6 +377,8 @@ void server_answer_reads(struct server *server, struct leader_pending *lead)
     lead->reads_left = false;
     if (lead->reads.first == NULL && ways_back_waiting(ways) == 0)
         return;
+    if (divergence_is_quarantined(&server->raft.divergence))
+        return; /* they go to the next leader */
     u64 confirmed = reads_confirmed_round(&server->raft, &lead->leadership);
     struct machine_context context = context_of_reads(&server->raft, &lead->leadership);
     struct work_batch batch;

@@ -13,6 +13,7 @@
 #include "server/replica/identity.h"
 #include "server/replica/news.h"
 #include "server/replica/persist.h"
+#include "server/replica/repair.h"
 #include "server/replica/snapshot.h"
 
 static void commit_and_apply(struct server *server, struct leader_pending *lead)
@@ -57,6 +58,7 @@ bool server_flush(struct server *server, struct leader_pending *lead)
     raft->room_bytes = storage_room_soon(server->storage);
     server_compact(server, leadership);
     server_snapshot_remove_old(server, leadership);
+    repair_work(server);
     server_snapshot_work(server);
     news_look(server);
     server->note_status(server, lead);

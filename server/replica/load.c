@@ -6,6 +6,7 @@
 #include "server/replica/apply.h"
 #include "server/replica/founding.h"
 #include "server/replica/identity.h"
+#include "server/replica/repair.h"
 #include "server/replica/snapshot.h"
 #include "server/rules/lineage.h"
 #include "server/rules/read_lease.h"
@@ -206,6 +207,8 @@ enum error_code server_load(struct server *server, struct error *error)
     server->committed_seen = server->raft.commit_index;
     server_note_applied(server);
     identity_recover(server, &recovering.recovery);
+    if (repair_load(server, error) != ERROR_NONE)
+        return error->code;
     if (founding_recover(server, error) != ERROR_NONE)
         return error->code;
     return identity_check_removed(server, error);

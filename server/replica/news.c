@@ -161,6 +161,14 @@ static enum mailraft_state state_of(enum raft_state state)
     return states[state];
 }
 
+static enum mailraft_divergence divergence_of(const struct raft *raft)
+{
+    enum digest_verdict verdict = raft->divergence.own.verdict;
+    return verdict == DIGEST_DIVERGED   ? MAILRAFT_DIVERGENCE_MINORITY
+           : verdict == DIGEST_DISPUTED ? MAILRAFT_DIVERGENCE_DISPUTED
+                                        : MAILRAFT_DIVERGENCE_NONE;
+}
+
 void news_begin(struct server *server)
 {
     if (server->world.tell == NULL)
@@ -205,6 +213,7 @@ void news_look(struct server *server)
     compare(server, MAILRAFT_EVENT_COMMIT, &told->commit_index, raft->commit_index);
     compare_configuration(server, told);
     compare_disk(server, told);
+    compare(server, MAILRAFT_EVENT_DIVERGED, &told->divergence, divergence_of(raft));
     if (server->lead != NULL) {
         u64 now_ns = server->loop_time.began_ns; /* of the round: no clock is read for this */
         compare_peers(server, told, now_ns != 0 ? now_ns : clock_monotonic_ns());

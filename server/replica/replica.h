@@ -105,6 +105,7 @@ struct server_world {
      */
     void (*tell)(void *context, const struct mailraft_event *event);
     void *tell_context;
+    bool serves_when_diverged; /* only raise the alarm (rules/divergence.h) */
     /* The members with which a blank server may bootstrap. Borrowed. NULL: it never does. */
     const struct configuration *initial_members;
     /* Puts a new cluster's initial state into an empty machine. NULL: it starts empty. */
@@ -152,6 +153,14 @@ struct server_disk_space {
     bool blocked;   /* the next segment must wait for compaction: keep nothing for lagging peers */
 };
 
+/* See repair.h. */
+struct server_repair {
+    enum { REPAIR_NONE, REPAIR_SAVING, REPAIR_COPYING, REPAIR_RECEIVING, REPAIR_FAILED } phase;
+    u64 index;    /* the saved state must include this entry */
+    u64 failures; /* of snapshots, when the repair began */
+    enum digest_verdict logged;
+};
+
 /* What the program around the server was told last: see news.h. */
 struct server_news {
     enum raft_state state;
@@ -168,6 +177,7 @@ struct server_news {
     u64 installed;      /* and installed */
     u64 slow_waits;     /* for the disk (struct storage_timing) */
     bool full;
+    u64 divergence;    /* enum mailraft_divergence */
     u64 configuration; /* index of the one that the rest is of */
     u64 change;        /* the newest change of the members that has begun, */
     u64 ended;         /* and that has ended */
@@ -264,6 +274,7 @@ struct server {
     struct fetcher fetcher;
     struct server_snapshot snapshot;
     struct server_disk_space disk_space;
+    struct server_repair repair;
     struct recent recent;
     struct loop_time loop_time;
     struct latency latency;

@@ -80,6 +80,8 @@ static bool is_due(struct server *server)
     const struct raft *raft = &server->raft;
     if (server_snapshot_is_going_on(server) || !can_take(server) || !has_news(raft))
         return false;
+    if (raft->divergence.own.wants_snapshot)
+        return false; /* it could replace the leader's file of the same index */
     u64 enough = enough_log(server);
     if (!self->wanted && !raft->snapshot_unusable && self->log_bytes < enough)
         return false;
@@ -242,6 +244,10 @@ void server_snapshot_pin(struct server *server, struct command *command)
     struct backup_order order = command_backup_order(command);
     struct entry_id last = order.last;
     bool is_complete = order.offset + u64_min(order.bytes_max, MIB) >= order.size;
+    if (last.index != 0 && server->raft.divergence.own.verdict == DIGEST_DIVERGED) {
+        server_fail(server, command, COMMAND_DIVERGED);
+        return;
+    }
     if (last.index != 0) {
         self->pinned = last;
         self->pinned_until_ns = clock_monotonic_ns() + (is_complete ? NS_PER_S : PINNED_NS);

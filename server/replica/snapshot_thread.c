@@ -5,6 +5,7 @@
 
 #include "common/clock.h"
 #include "common/memory.h"
+#include "server/storage/diverged.h"
 
 /* After a file that the disk would not take, none is begun for so long. */
 #define RECEIVE_REST_NS (1 * NS_PER_S)
@@ -15,6 +16,7 @@ enum job_kind {
     JOB_END,     /* it is complete */
     JOB_GIVE_UP, /* it is not wanted */
     JOB_RECEIVE, /* `spans` into the file of `name` at `offset` */
+    JOB_KEEP,    /* a copy of the file of `name` */
     JOB_DESTROY, /* `machine` */
     JOB_REMOVE   /* old files */
 };
@@ -279,6 +281,17 @@ bool snapshot_thread_is_idle(struct snapshot_thread *snapshots, u64 *jobs)
     bool idle = snapshots->jobs_done == *jobs;
     mutex_unlock(&snapshots->lock);
     return idle;
+}
+
+void snapshot_thread_keep(struct snapshot_thread *snapshots, const struct snapshot_name *name)
+{
+    bool started = start_thread(snapshots);
+    atomic_store(&snapshots->kept, started ? ERROR_BUSY : ERROR_SYSTEM);
+    if (!started)
+        return;
+    struct snapshot_job *job = job_create(JOB_KEEP, 0);
+    job->name = *name;
+    order(snapshots, job);
 }
 
 static void move_syncs(struct snapshot_syncs *to, struct snapshot_syncs *from)
@@ -547,6 +560,17 @@ static void remove_old(struct snapshot_worker *worker, const struct snapshot_job
                error.text);
 }
 
+static void keep(struct snapshot_thread *snapshots, const struct snapshot_job *job)
+{
+    struct error error = {0};
+    enum error_code code = diverged_keep_snapshot(snapshots->vfs, job->name.last, &error);
+    if (code != ERROR_NONE)
+        REPORT(snapshots->report, REPORT_WARN, "server", "cannot copy the diverged state: %s",
+               error.text);
+    note_space(snapshots, code);
+    atomic_store(&snapshots->kept, code);
+}
+
 static void carry_out(struct snapshot_worker *worker, struct snapshot_job *job)
 {
     switch (job->kind) {
@@ -564,6 +588,9 @@ static void carry_out(struct snapshot_worker *worker, struct snapshot_job *job)
         return;
     case JOB_RECEIVE:
         receive(worker, job);
+        return;
+    case JOB_KEEP:
+        keep(worker->snapshots, job);
         return;
     case JOB_DESTROY:
         machine_destroy_bit_by_bit(job->machine);

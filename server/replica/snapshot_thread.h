@@ -14,6 +14,8 @@
 #ifndef MAILRAFT_JOBS_SNAPSHOT_THREAD_H
 #define MAILRAFT_JOBS_SNAPSHOT_THREAD_H
 
+#include <stdatomic.h>
+
 #include "common/report.h"
 #include "common/sync.h"
 #include "server/machine/machine.h"
@@ -38,6 +40,7 @@ struct snapshot_syncs {
 };
 
 struct snapshot_thread {
+    _Atomic enum error_code kept; /* result of snapshot_thread_keep; ERROR_BUSY: none yet */
     struct vfs *vfs;
     struct mail_slot *slot;
     struct report *report;
@@ -123,5 +126,8 @@ void snapshot_thread_destroy_machine(struct snapshot_thread *snapshots, struct m
  * at or behind `log_base`, but never more than one of them), and those named in `used`. */
 void snapshot_thread_remove_old(struct snapshot_thread *snapshots, u64 log_base,
                                 const struct entry_id *used, u32 used_count);
+
+/* Copies a diverged server's snapshot (storage/diverged.h). The result appears in `kept`. */
+void snapshot_thread_keep(struct snapshot_thread *snapshots, const struct snapshot_name *name);
 
 #endif

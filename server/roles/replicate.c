@@ -1,6 +1,7 @@
 /* replicate.c - see replicate.h. */
 #include "server/roles/replicate.h"
 
+#include "server/rules/divergence.h"
 #include "server/rules/install.h"
 
 /* What replicate() wants from the disk. */
@@ -25,6 +26,7 @@ void replicate_to_peers(struct raft *raft, struct leadership *leadership, u64 no
 {
     orders->count = 0;
     leadership_begin_round(raft, leadership);
+    divergence_settle(raft, leadership, now_ns);
     for (u32 position = 0; position < leadership->count; position++) {
         struct progress *progress = &leadership->peers[position];
         if (progress->id == raft->self)
@@ -81,6 +83,8 @@ struct progress *replicate_take_reply(struct raft *raft, struct leadership *lead
     struct progress *progress = leadership_peer(leadership, reply->from);
     if (progress != NULL)
         replicate_reply(raft, progress, reply, leadership_heard_ns(leadership, reply, now_ns));
+    if (progress != NULL)
+        divergence_take_reply(raft, leadership, progress, reply, now_ns);
     return progress;
 }
 

@@ -1,5 +1,6 @@
 /* append.c - the follower's end of replication: Figure 2, "AppendEntries RPC, Receiver
  * implementation", step by step. See replication.h. */
+#include "server/rules/divergence.h"
 #include "server/rules/lineage.h"
 #include "server/rules/read_lease.h"
 #include "server/rules/replication.h"
@@ -165,6 +166,7 @@ bool append_entries(struct raft *raft, const struct message *request, u64 room_b
     answer->capacity = raft->capacity;
     answer->non_voter = raft->trust.own.non_voter;
     answer->readmitted = raft->trust.own.readmitted;
+    divergence_answer(raft, request, &answer->digest);
     if (!prev_matches(raft, append->prev, answer)) {
         if (append->prev.index <= raft->commit_index) {
             *why = "the leader's log contradicts a committed entry";

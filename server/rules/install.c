@@ -33,7 +33,9 @@ bool install_receive_chunk(struct raft *raft, const struct message *request, u64
     struct install_reply *answer = &reply->as.install_reply;
     answer->round = install->round;
     answer->result = INSTALL_CONTINUE;
-    if (install->last.index <= raft->commit_index) {
+    if (install_is_outdated(raft, install->last)) {
+        if (raft->divergence.own.wants_snapshot)
+            return true; /* the leader is taking a newer one */
         answer->result = INSTALL_DONE;
         answer->next_offset = install->size;
         return true;
@@ -71,6 +73,8 @@ static void note_snapshot(struct raft *raft, const struct snapshot_name *name)
 
 bool install_is_outdated(const struct raft *raft, struct entry_id last)
 {
+    if (raft->divergence.own.wants_snapshot) /* a repair needs no newer entry */
+        return last.index < raft->commit_index;
     return last.index <= raft->commit_index;
 }
 
@@ -82,6 +86,8 @@ enum installed install_swap_state(struct raft *raft, const struct snapshot_point
         raft->incoming = (struct incoming_snapshot){0};
     if (install_is_outdated(raft, last))
         return INSTALLED_OLD;
+    raft->divergence.own.wants_snapshot = false;
+    raft->divergence.own.sample = (struct digest_sample){0};
     bool keeps_log = log_holds(&raft->log, last);
     if (keeps_log) {
         RULE("[InstallSnapshot 6, §7]");
@@ -170,6 +176,34 @@ void install_begin(struct raft *raft, struct progress *progress)
     turn(raft, progress);
 }
 
+static bool can_repair(const struct raft *raft)
+{
+    return !divergence_is_suspect(&raft->divergence) && !raft->divergence.cannot_snapshot;
+}
+
+void install_begin_repair(struct raft *raft, struct progress *progress)
+{
+    if (progress->mode == PROGRESS_SNAPSHOT || !can_repair(raft))
+        return;
+    if (raft->snapshot.last.index == 0) {
+        raft->snapshot_unusable = true; /* takes the first one; the peer keeps asking */
+        return;
+    }
+    install_begin(raft, progress);
+    progress->snapshot_no_space = false;
+    progress->repair_index = raft->commit_index;
+}
+
+void install_continue_repair(struct raft *raft, struct progress *progress)
+{
+    if (!can_repair(raft) || progress->snapshot_no_space) {
+        progress->reading = 0;
+        replicate_restart(raft, progress);
+    } else if (raft->snapshot.last.index < progress->repair_index) {
+        raft->snapshot_unusable = true;
+    }
+}
+
 static void begin_install(struct raft *raft, struct leadership *leadership,
                           struct progress *progress, u64 now_ns, struct message *message)
 {
@@ -201,6 +235,9 @@ void install_wait_for_heartbeat(struct raft *raft, struct progress *progress)
 /* Whether the peer has to wait for a new snapshot. */
 static bool waits_for_another(const struct raft *raft, const struct progress *progress)
 {
+    if (divergence_is_suspect(&raft->divergence) ||
+        progress->snapshot.last.index < progress->repair_index)
+        return true;
     return raft->snapshot_unusable &&
            snapshot_names_are_equal(&progress->snapshot, &raft->snapshot);
 }

@@ -72,6 +72,12 @@ void snapshot_taken(struct raft *raft, const struct snapshot_point *point);
 /* Begins, or begins anew, to send the peer the newest snapshot. */
 void install_begin(struct raft *raft, struct progress *progress);
 
+/* Begins to replace a diverged peer's state, if this server can. The peer gets no entries
+ * meanwhile, so that it does not apply beyond the snapshot. */
+void install_begin_repair(struct raft *raft, struct progress *progress);
+/* Orders a snapshot that is new enough, or resumes replication if the repair cannot proceed. */
+void install_continue_repair(struct raft *raft, struct progress *progress);
+
 /* A new connection to the peer: it is asked where to go on. */
 void install_ask_again(struct raft *raft, struct progress *progress);
 

@@ -12,6 +12,7 @@
 #include "common/bytes.h"
 #include "common/quota.h"
 #include "common/types.h"
+#include "server/rules/digest.h"
 #include "server/rules/identity.h"
 
 /* X(NAME, word for traces and scenario files). The order is the number on the wire; never reuse. */
@@ -57,8 +58,10 @@ struct append_request {
     u64 leader_commit;
     u64 round; /* a leader's confirming rounds rise; echoed in the reply (reads_confirmed_round) */
     u32 count; /* 0: a heartbeat */
-    u64 lease_ns; /* for so long the receiver is to vote for no one else (read_lease.h); 0: as it
-                     likes */
+    u64 lease_ns;   /* for so long the receiver is to vote for no one else (read_lease.h); 0: as it
+                       likes */
+    u64 checkpoint; /* sample the state digest at this index (divergence.h); 0: none */
+    enum digest_verdict verdict; /* on the receiver's state */
 };
 
 enum append_result {
@@ -88,6 +91,7 @@ struct append_reply {
     u64 readmitted; /* the newest readmission that it has fulfilled (trust.h) */
 
     struct capacity capacity; /* the sender's (quota.h) */
+    struct digest_report digest;
 };
 
 /* INSTALL_SNAPSHOT [InstallSnapshot arguments, Figure 13, §7]. A piece of the snapshot's file is in

@@ -107,6 +107,8 @@ struct raft {
      * goes by this. {0, 0}: nothing is missing. Persistent (storage.h). */
     struct entry_id acked_through;
 
+    struct divergence divergence;
+
     struct ballot ballot;
     u32 campaigns; /* terms that it has campaigned in since a leader was last heard */
     u64 elections; /* the same since its start */

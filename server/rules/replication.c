@@ -13,6 +13,7 @@ enum {
 static void enter_probe(struct raft *raft, struct progress *progress, u64 next_index)
 {
     progress->mode = PROGRESS_PROBE;
+    progress->repair_index = 0;
     progress->next_index = next_index;
     progress->probe_sent = false;
     progress->first_call = raft->next_call;
@@ -62,6 +63,7 @@ void leadership_begin(struct raft *raft, struct leadership *leadership, u64 now_
     leadership->slept_ns = 0;
     leadership->woke_ns = 0;
     leadership->woke_call = 0;
+    leadership->checkpoints = (struct checkpoints){0};
     leadership->uncommitted_bytes =
         log_bytes(&raft->log, raft->commit_index + 1, raft->log.last_index);
     leadership_begin_peers(raft, leadership);
@@ -174,6 +176,9 @@ static void begin_append(struct raft *raft, struct leadership *leadership,
     append->prev = (struct entry_id){log_term_at(&raft->log, first - 1), first - 1};
     append->leader_commit = raft->commit_index;
     append->round = leadership->round;
+    append->checkpoint = raft->divergence.checkpoint;
+    if (progress->digests.verdict_index != 0)
+        append->verdict = progress->digests.verdict;
     read_lease_ask(raft, leadership, progress, now_ns, append);
     progress->round_sent = leadership->round;
     progress->commit_sent = raft->commit_index;
@@ -234,6 +239,8 @@ enum replicate_verdict replicate(struct raft *raft, struct leadership *leadershi
 {
     bool due = progress->sent_ns == 0 || now_ns >= progress->sent_ns + raft->heartbeat_ns ||
                progress->round_sent < leadership->round;
+    if (progress->repair_index != 0)
+        install_continue_repair(raft, progress);
     if (progress->mode != PROGRESS_SNAPSHOT && progress->next_index <= raft->log.base.index)
         install_begin(raft, progress);
     if (progress->mode == PROGRESS_SNAPSHOT)

@@ -93,6 +93,8 @@ struct progress {
     bool capacity_known; /* it has reported to this leader */
     struct capacity capacity;
     struct catch_up catch_up;
+    struct digest_progress digests;
+    u64 repair_index; /* a repair needs a snapshot through at least here; 0: no repair */
     /* SNAPSHOT: */
     struct snapshot_name snapshot; /* what it is being sent */
     u64 snapshot_offset;           /* of the next piece */
@@ -124,6 +126,7 @@ struct leadership {
     u64 slept_ns;          /* since when it had not, when it last slept; 0: it never slept */
     u64 woke_ns;           /* when that sleep ended */
     u64 woke_call;         /* answers to calls before this one are of before that sleep */
+    struct checkpoints checkpoints;
     /* By position in the newest configuration, the own one unused but for its id; behind the
      * members come servers that leave, and are to hear of it. */
     struct progress peers[SERVERS_MAX];

@@ -17,8 +17,12 @@ enum {
 const char transfer_words_no_room[] =
     "there is no room on this server's disk, so leadership is handed over to that one";
 
-const char transfer_words_no_vote[] =
-    "this server has no vote any more, so leadership is handed over to that one";
+const char *transfer_words_parting(const struct raft *raft)
+{
+    return divergence_is_quarantined(&raft->divergence)
+               ? "this server's state has diverged, so it transfers leadership to that server"
+               : "this server has no vote any more, so leadership is handed over to that one";
+}
 
 const char *transfer_words_given_up(enum transfer_result result)
 {
@@ -49,6 +53,7 @@ bool transfer_may_succeed_later(enum transfer_result result)
     case TRANSFER_UNKNOWN:
     case TRANSFER_NO_VOTER:
     case TRANSFER_SET_BACK:
+    case TRANSFER_DIVERGED:
     case TRANSFER_OTHER:
     case TRANSFER_NOT_LEADER:
     case TRANSFER_NO_LEADER:
@@ -126,6 +131,8 @@ static enum transfer_result judge(const struct raft *raft, const struct leadersh
         return TRANSFER_GONE;
     if (progress->lost_acked || !trust_counts(raft, id))
         return TRANSFER_SET_BACK;
+    if (progress->digests.verdict == DIGEST_DIVERGED)
+        return TRANSFER_DIVERGED;
     if (progress->no_space || progress->full)
         return TRANSFER_FULL;
     return can_catch_up(raft, progress) ? TRANSFER_BEGUN : TRANSFER_LAGS;
@@ -195,6 +202,8 @@ bool transfer_without_room(const struct raft *raft, const struct leadership *lea
 bool transfer_must_part(const struct raft *raft, const struct transfer *transfer)
 {
     const struct configuration *newest = &raft->configuration;
+    if (divergence_is_quarantined(&raft->divergence))
+        return !transfer_goes_on(transfer) && !transfer->over;
     return !transfer_goes_on(transfer) && !transfer->over && newest->joint == 0 &&
            newest->index <= raft->commit_index && !configuration_keeps_vote(newest, raft->self);
 }

@@ -60,7 +60,8 @@
     X(MEMBER_ADDRESS_BAD)    \
     X(MEMBER_WAIT)           \
     X(MEMBER_TOO_OLD)        \
-    X(MEMBER_NO_SPACE)
+    X(MEMBER_NO_SPACE)       \
+    X(TRANSFER_DIVERGED)
 
 enum transfer_result {
 #define X(name) name,
@@ -72,7 +73,7 @@ enum transfer_result {
  * given up with this result, or that it begins for want of room. */
 const char *transfer_words_given_up(enum transfer_result result);
 extern const char transfer_words_no_room[];
-extern const char transfer_words_no_vote[];
+const char *transfer_words_parting(const struct raft *raft);
 /* Whether it means that this server still leads, and that the same order may do better soon. */
 bool transfer_may_succeed_later(enum transfer_result result);
 
@@ -113,7 +114,7 @@ bool transfer_without_room(const struct raft *raft, const struct leadership *lea
 
 /* [Changes 5, §6] A leader that a committed configuration gives no vote hands over to somebody who
  * has one; when that comes to nothing, `transfer->over` is set. Returns whether a transfer was
- * begun. */
+ * begun. A quarantined leader (digest.h) does the same. */
 bool transfer_without_vote(const struct raft *raft, const struct leadership *leadership,
                            struct transfer *transfer, u64 now_ns);
 /* Whether it has something to do now. */

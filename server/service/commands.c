@@ -11,6 +11,11 @@ void commands_take(struct server *server, struct forwarding *forwarding,
 {
     struct command *command;
     while ((command = command_list_take(commands)) != NULL) {
+        if (divergence_is_quarantined(&server->raft.divergence) &&
+            (command->class == COMMAND_READ || command->class == COMMAND_WRITE)) {
+            server_fail(server, command, COMMAND_DIVERGED);
+            continue;
+        }
         switch (server->state) {
         case RAFT_FOLLOWER:
             follow_take_command(server, forwarding, command);

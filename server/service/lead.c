@@ -138,6 +138,7 @@ void lead_take(struct server *server, struct leader_pending *lead, struct comman
     case COMMAND_SETTING:
     case COMMAND_RESET_STATISTICS:
     case COMMAND_SNAPSHOT:
+    case COMMAND_REPAIR:
     case COMMAND_BACKUP:
         server_answer_local(server, lead, command);
         return;
@@ -265,7 +266,7 @@ void lead_hand_over(struct server *server, struct leader_pending *lead, u64 now_
     lead->short_of_room = false;
     if (transfer_without_vote(raft, &lead->leadership, &lead->transfer, now_ns))
         REPORT(server->world.report, REPORT_INFO, "server", "server %u: %s", lead->transfer.target,
-               transfer_words_no_vote);
+               transfer_words_parting(raft));
     switch (
         transfer_go_on(raft, &lead->leadership, &lead->transfer, now_ns, &message, &result, &who)) {
     case TRANSFER_WAIT:

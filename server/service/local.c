@@ -4,6 +4,7 @@
 #include "common/value.h"
 #include "server/replica/answers.h"
 #include "server/replica/loop_time.h"
+#include "server/replica/repair.h"
 #include "server/replica/snapshot.h"
 #include "server/service/status.h"
 
@@ -34,6 +35,15 @@ static void reset_statistics(struct server *server, struct buffer *answer)
     value_ok(answer);
 }
 
+static void begin_repair(struct server *server, struct buffer *answer)
+{
+    const char *refusal = repair_begin(server);
+    if (refusal != NULL)
+        value_error(answer, "ERR %s", refusal);
+    else
+        value_ok(answer);
+}
+
 static void tell_status(struct server *server, const struct leader_pending *lead,
                         struct command *command)
 {
@@ -60,6 +70,8 @@ void server_answer_local(struct server *server, struct leader_pending *lead,
     buffer_clear(&server->answer);
     if (command->class == COMMAND_RESET_STATISTICS)
         reset_statistics(server, &server->answer);
+    else if (command->class == COMMAND_REPAIR)
+        begin_repair(server, &server->answer);
     else
         change_settings(server, &command->body, &server->answer);
     server_answer(server, command, server->answer.data, server->answer.size);

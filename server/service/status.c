@@ -40,6 +40,20 @@ static void take_server(const struct server *server, struct server_status *statu
     status->raft_disk_quota_bytes = usage->quota.disk_bytes;
 }
 
+static void take_divergence(const struct server *server, struct server_status *status)
+{
+    static const char *const phases[] = {[REPAIR_NONE] = "none",
+                                         [REPAIR_SAVING] = "saving",
+                                         [REPAIR_COPYING] = "saving",
+                                         [REPAIR_RECEIVING] = "receiving",
+                                         [REPAIR_FAILED] = "failed"};
+    const struct divergence *divergence = &server->raft.divergence;
+    status->raft_diverged = divergence->own.verdict == DIGEST_DIVERGED;
+    status->raft_disputed = divergence->own.verdict == DIGEST_DISPUTED;
+    status->raft_quarantined = divergence_is_quarantined(divergence);
+    status->raft_state_repair = phases[server->repair.phase];
+}
+
 /* Lines for people and of the trace that nobody took in time. */
 static void take_outlets(const struct server_world *world, struct server_status *status)
 {
@@ -384,6 +398,7 @@ void server_take_status(struct server *server, const struct leader_pending *lead
     memset(status, 0, offsetof(struct server_status, member));
     status->head = (struct status_head){server->raft.self, STATUS_SERVER};
     take_server(server, status);
+    take_divergence(server, status);
     take_log(server, status);
     take_trailing(server, status);
     take_durations(server, status);
@@ -405,6 +420,10 @@ static void note_freshness(struct server *server, bool leads, u64 now_ns)
 {
     const struct raft *raft = &server->raft;
     struct latency_mark *mark = &server->confirmed;
+    if (divergence_is_quarantined(&raft->divergence)) { /* ends its watches */
+        atomic_store_explicit(&server->liveness.stale_ns, 1, memory_order_relaxed);
+        return;
+    }
     if (raft->last_applied < mark->number)
         return;
     u64 fresh_ns = mark->time_ns != 0 ? mark->time_ns : now_ns;

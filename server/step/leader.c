@@ -19,7 +19,7 @@ static bool hand_over(struct step *step, bool short_of_room)
     if (transfer_without_room(step->raft, step->leadership, transfer, short_of_room, step->now_ns))
         step_tell(step, transfer->target, transfer_words_no_room, true);
     if (transfer_without_vote(step->raft, step->leadership, transfer, step->now_ns))
-        step_tell(step, transfer->target, transfer_words_no_vote, false);
+        step_tell(step, transfer->target, transfer_words_parting(step->raft), false);
     news.verdict = transfer_go_on(step->raft, step->leadership, transfer, step->now_ns, &message,
                                   &news.result, &news.who);
     if (news.verdict == TRANSFER_WAIT)

@@ -15,6 +15,7 @@ import cluster
 import test_disk_full
 from cluster import CALM, RAFTCTL, Case, die_with_parent, free_ports, run, wait_until
 from stalled_disk import StalledDisks
+from test_divergence import lose_a_write
 from test_tls import Tls
 
 RULES = os.path.join(cluster.TOP, "tools", "package", "prometheus", "mailraft.rules.yml")
@@ -139,6 +140,13 @@ class Alerts(Watched, Case):
         self.begins("MailraftNotRecognised")
         wait_until("it is readmitted", lambda: run(
             RAFTCTL, "member", "readmit", str(server.number), "-c", self.servers.config)[0] == 0)
+        self.ends()
+
+    def test_a_replica_diverges(self):
+        server = self.servers.followers()[0]
+        lose_a_write(self.servers, server)
+        self.begins("MailraftDiverged")
+        self.assertEqual(run(RAFTCTL, "repair", str(server.number), "-c", self.servers.config)[0], 0)
         self.ends()
 
     def test_a_clock_goes_wrong(self):

@@ -13,6 +13,7 @@
  *     raftctl log          entries of a running server's log
  *     raftctl snapshot     makes a server write its state to a file, and forget the log before it
  *     raftctl backup       fetches such a file from the running cluster
+ *     raftctl repair       replaces the state of a diverged server
  *     raftctl fault        makes the network between the servers worse, for trials
  *     raftctl servers      the servers of cluster.conf, one a line, for scripts
  *
@@ -34,6 +35,7 @@
 #include "tools/raftctl/log.h"
 #include "tools/raftctl/member.h"
 #include "tools/raftctl/ok_to_stop.h"
+#include "tools/raftctl/repair.h"
 #include "tools/raftctl/secure.h"
 #include "tools/raftctl/slow.h"
 #include "tools/raftctl/status.h"
@@ -407,7 +409,8 @@ static const struct command_row commands[] = {
       "Examples:\n"
       "  $ raftctl status --wait=20s\n"
       "  $ raftctl status -s 10.0.0.1:6001 -w json\n\n"
-      "Exit status: 0 a majority follows one leader and has free space, and no server is stalled; "
+      "Exit status: 0 a majority follows one leader and has free space, and no server is stalled "
+      "or diverged; "
       "69 otherwise, or a --with server does not follow; 64 usage error; 78 invalid configuration.",
       children, NULL, NULL}},
     {"health",
@@ -500,7 +503,8 @@ static const struct command_row commands[] = {
       "Stream cluster events until interrupted.\v"
       "Kinds: state, leader, term, commit, member-added, member-removed, change-begun, "
       "change-done, change-failed, connected, disconnected, heartbeat, heartbeat-late, silent, "
-      "snapshot-taken, snapshot-installed, disk-slow, disk-full, lost. The default omits commit "
+      "snapshot-taken, snapshot-installed, disk-slow, disk-full, lost, diverged. "
+      "The default omits commit "
       "and heartbeat; \"all\" includes them. Unreachable servers are retried.\n\n"
       "Exit status: 64 usage error; 78 invalid configuration.",
       children, NULL, NULL}},
@@ -521,6 +525,15 @@ static const struct command_row commands[] = {
       "durable.\n\n"
       "Exit status: 0 success; 69 no such server, or the snapshot failed; 64 usage error; 78 "
       "invalid configuration.",
+      children, NULL, NULL}},
+    {"repair",
+     repair_run,
+     {NULL, parse_snapshot, "SERVER",
+      "Replace a diverged server's state with a snapshot from the leader.\v"
+      "SERVER is an ID or HOST:PORT. Its old state is kept as snapshots/*.diverged in its data "
+      "directory. The repair continues if raftctl is interrupted.\n\n"
+      "Exit status: 0 the server matches the majority again; 69 the repair was rejected or failed; "
+      "64 usage error; 78 invalid configuration.",
       children, NULL, NULL}},
     {"backup",
      backup_run,
@@ -601,7 +614,7 @@ static error_t parse_main(int key, char *value, struct argp_state *state)
     case ARGP_KEY_NO_ARGS:
         argp_error(state, "a command is missing: status, health, ok-to-stop, why, transfer, "
                           "member, top, web, slowlog, "
-                          "watch, log, snapshot, "
+                          "watch, log, snapshot, repair, "
                           "backup, fault, trace, conf or servers");
         return 0;
     default:
@@ -631,6 +644,7 @@ static void parse_arguments(int argc, char **argv, struct choice *choice)
         "  member     list, add, remove, replace or move members\n"
         "  transfer   transfer leadership\n"
         "  snapshot   take a snapshot on one server\n"
+        "  repair     replace a diverged server's state\n"
         "  backup     create or verify a backup\n"
         "  fault      inject network and clock faults\n"
         "  trace      render event traces as an HTML timeline\n\n"

@@ -251,6 +251,8 @@ static void print_json_server(const struct target *target)
         {"missing_entries", "raft_missing_entries"},
         {"taking_snapshot", "raft_snapshot_going_on"},
         {"full", "raft_full"},
+        {"diverged", "raft_diverged"},
+        {"disputed", "raft_disputed"},
     };
     for (size_t i = 0; i < ARRAY_LENGTH(keys); i++)
         print_json_info(target, keys[i][0], keys[i][1]);

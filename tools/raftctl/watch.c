@@ -113,6 +113,11 @@ static void print_text(const struct told *told)
     case MAILRAFT_EVENT_DISK_FULL:
         printf("%s\n", told->now != 0 ? "yes" : "there is room again");
         return;
+    case MAILRAFT_EVENT_DIVERGED:
+        printf("%s\n", told->now == MAILRAFT_DIVERGENCE_MINORITY   ? "differs from the majority"
+                       : told->now == MAILRAFT_DIVERGENCE_DISPUTED ? "no majority agrees"
+                                                                   : "matches the majority again");
+        return;
     case MAILRAFT_EVENT_LOST:
         printf("%" PRIu64 " events were not told\n", told->now);
         return;

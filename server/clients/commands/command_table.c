@@ -85,6 +85,8 @@ static const struct local_command local_commands[] = {
      "Returns the results of this server's health checks."},
     {"raft.snapshot", 1, TAKE_STATUS, NEEDS(ADMIN), LOCAL_APPLIED_DATA, command_run_snapshot,
      "server", "", "Takes a snapshot on this server and returns its last log index."},
+    {"raft.repair", 1, TAKE_STATUS, NEEDS(ADMIN), LOCAL_NO_DATA, command_run_repair, "server", "",
+     "Starts replacing this server's diverged state with a snapshot from the leader."},
     {"raft.backup", 7, TAKE_STATUS, NEEDS(ADMIN), LOCAL_APPLIED_DATA, command_run_backup, "server",
      "index term size checksum offset count", "Returns a chunk of a snapshot."},
     {"raft.log", 3, TAKE_STATUS, NEEDS(ADMIN), LOCAL_OWN_DATA, command_run_log, "server",

@@ -187,6 +187,11 @@ void command_run_snapshot(struct call *call)
     call->outcome = CALL_SNAPSHOT;
 }
 
+void command_run_repair(struct call *call)
+{
+    call->outcome = CALL_REPAIR;
+}
+
 /* RAFT.BACKUP index term size checksum offset count. */
 void command_run_backup(struct call *call)
 {

@@ -13,6 +13,7 @@
 #include "server/replica/identity.h"
 #include "server/replica/install.h"
 #include "server/replica/news.h"
+#include "server/replica/repair.h"
 #include "server/replica/round.h"
 #include "server/replica/snapshot.h"
 #include "server/requests/parked.h"
@@ -386,6 +387,7 @@ static void work_on_snapshots(struct step_node *node)
     const struct leader_pending *lead = lead_of(node);
     server_manage_disk_space(node->server);
     server_snapshot_remove_old(node->server, lead != NULL ? &lead->leadership : NULL);
+    repair_work(node->server);
     server_snapshot_work(node->server);
     news_look(node->server);
     server_note_status(node->server, lead);

@@ -38,7 +38,7 @@ START_TEST(status_write__each_kind_in_its_form)
     status.raft_state_why = "a leader is heard";
     status.raft_last_entry = "noop";
     status.raft_memory_quota_source = "none";
-    status.raft_change_end = "none";
+    status.raft_state_repair = status.raft_change_end = "none";
     strcpy(status.raft_cluster_id, "blue");
     status.raft_incarnation = 0xabc;
     status.raft_full = 1;
@@ -57,7 +57,8 @@ END_TEST
 START_TEST(status_write__a_line_for_each_row_of_a_list)
 {
     status.head.parts = STATUS_SERVER;
-    status.raft_design = status.raft_state = status.raft_state_why = status.raft_change_end = "x";
+    status.raft_design = status.raft_state = status.raft_state_why = status.raft_state_repair =
+        status.raft_change_end = "x";
     status.raft_last_entry = "x";
     status.raft_memory_quota_source = "none";
     status.stranger_count = 1;

@@ -32,6 +32,7 @@ static void begin(void)
         of->raft_current_term = 5;
         of->raft_leader_id = 1;
         of->raft_election_timeout_ms = 300;
+        of->raft_state_repair = "none";
         of->raft_may_vote = 1;
         of->raft_commit_index = 7;
         of->raft_last_index = of->raft_durable_index = 9;

@@ -60,7 +60,7 @@ START_TEST(health_judge__all_is_well)
     ck_assert_str_eq((const char *)text.data,
                      "alive:1\r\nready:1\r\nthread:ok\r\ndisk:ok\r\nleader:ok\r\napplied:ok\r\n"
                      "room:ok\r\nclock:ok\r\nvote:ok\r\nrecognised:ok\r\nmembers:ok\r\n"
-                     "certificate:ok\r\nmemory:ok\r\n");
+                     "certificate:ok\r\nmemory:ok\r\ndigest:ok\r\n");
     buffer_deinit(&text);
 }
 END_TEST
@@ -201,9 +201,23 @@ START_TEST(health_judge__of_which_nothing_is_known)
 }
 END_TEST
 
+START_TEST(health_judge__divergence_fails_only_a_quarantined_server)
+{
+    be_well();
+    status.raft_disputed = 1;
+    ck_complains(HEALTH_DIGEST, HEALTH_IS_WARN, "no majority agrees");
+    be_well();
+    status.raft_diverged = 1;
+    ck_complains(HEALTH_DIGEST, HEALTH_IS_WARN, "raftctl repair");
+    status.raft_quarantined = 1;
+    ck_complains(HEALTH_DIGEST, HEALTH_IS_FAIL, "raftctl repair");
+}
+END_TEST
+
 UNIT_MAIN("health", health_judge__all_is_well, health_judge__a_stall_is_the_disks_or_the_threads,
           health_judge__the_disk_was_slow_or_has_lost_something,
           health_judge__why_there_is_no_leader, health_judge__trailing_counts_by_time,
           health_judge__room_and_clock, health_judge__who_is_recognised,
           health_judge__the_certificate, health_judge__the_members_and_the_file,
-          health_judge__of_which_nothing_is_known)
+          health_judge__of_which_nothing_is_known,
+          health_judge__divergence_fails_only_a_quarantined_server)

@@ -99,6 +99,7 @@ UNIT_HELPER void rig_take_status(struct server_status *status)
     status->raft_state_why = "it was told to";
     status->raft_last_entry = "noop";
     status->raft_memory_quota_source = "none";
+    status->raft_state_repair = "none";
     status->raft_change_end = "none";
     status->raft_current_term = 7;
     status->raft_leader_id = 2;
@@ -176,6 +177,7 @@ UNIT_HELPER void rig_execute(struct rig *rig, struct command *command, bool redi
         buffer_append_string(&answer, "+reset\r\n");
         break;
     case COMMAND_SNAPSHOT:
+    case COMMAND_REPAIR:
         buffer_append_string(&answer, ":17\r\n");
         break;
     case COMMAND_BACKUP: {

@@ -29,6 +29,7 @@ UNIT_HELPER u32 cluster_first_design;                /* that server 1 has */
 UNIT_HELPER enum mailraft_founding cluster_founding; /* of all; EXISTING: 1 founds, others join */
 UNIT_HELPER const char *cluster_from;
 UNIT_HELPER bool cluster_in_memory;
+UNIT_HELPER bool cluster_stops_when_diverged;
 static char *cluster_root;
 static char cluster_config[1024];
 
@@ -103,6 +104,7 @@ static struct mailraft *cluster_create(u32 id, const struct mailraft_machine *ma
     options.id = id;
     options.config = cluster_config;
     options.data = cluster_in_memory ? NULL : data;
+    options.stop_when_diverged = cluster_stops_when_diverged;
     options.design = designs[(cluster_first_design + id - 1) % ARRAY_LENGTH(designs)];
     options.founding = id == 1 ? MAILRAFT_FOUND : MAILRAFT_JOIN;
     if (cluster_founding != MAILRAFT_EXISTING)

@@ -99,6 +99,10 @@ void explain_server(const struct raftctl *raftctl, const struct verdict *verdict
         (void)reasons_add(reasons, REASON_UNHEARD, id, "the leader gets no answer from it");
     if (!is_recognised(raftctl, verdict, target))
         (void)reasons_add(reasons, REASON_UNRECOGNISED, id, HEALTH_UNRECOGNISED, id);
+    if (info_number(target, "raft_diverged") != 0)
+        (void)reasons_add(reasons, REASON_DIVERGED, id, HEALTH_DIVERGED, id);
+    if (info_number(target, "raft_disputed") != 0)
+        (void)reasons_add(reasons, REASON_DIVERGED, id, "%s", HEALTH_DISPUTED);
     if (info_value(target, "raft_certificate_warning", word)[0] != '\0')
         (void)reasons_add(reasons, REASON_CERTIFICATE, id, "its certificate %s", word);
 }
@@ -112,6 +116,7 @@ static void explain_check(const char *line, size_t size, server_id id, struct re
     } twice[] = {{"thread", REASON_BUSY},
                  {"disk", REASON_STALLED},
                  {"room", REASON_FULL},
+                 {"digest", REASON_DIVERGED},
                  {"vote", REASON_UNRECOGNISED}};
     const char *colon = memchr(line, ':', size);
     if (colon == NULL || (strncmp(colon, ":warn ", 6) != 0 && strncmp(colon, ":fail ", 6) != 0))

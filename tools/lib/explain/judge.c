@@ -181,6 +181,9 @@ struct verdict judge(const struct raftctl *raftctl)
             members = target;
         if (target_is_valid(target) && stalled_ms(target) != 0)
             verdict.stalled = target;
+        if (target_is_valid(target) && (info_number(target, "raft_diverged") != 0 ||
+                                        info_number(target, "raft_disputed") != 0))
+            verdict.diverged = target->answered_id;
     }
     if (members == NULL)
         return verdict;
@@ -202,7 +205,7 @@ struct verdict judge(const struct raftctl *raftctl)
 bool verdict_is_good(const struct verdict *verdict)
 {
     return verdict->agreed && verdict->clusters <= 1 && verdict->writable &&
-           verdict->missing == 0 && verdict->stalled == NULL;
+           verdict->missing == 0 && verdict->stalled == NULL && verdict->diverged == 0;
 }
 
 enum error_code verdict_complain(const struct verdict *verdict, struct error *error)
@@ -220,6 +223,9 @@ enum error_code verdict_complain(const struct verdict *verdict, struct error *er
                          verdict->stalled->answered_id);
     if (!verdict->writable && verdict->out_of_descriptors)
         return error_set(error, ERROR_UNAVAILABLE, "%s", HEALTH_NO_DESCRIPTORS);
+    if (verdict->diverged != 0)
+        return error_set(error, ERROR_UNAVAILABLE,
+                         "the state of server %u differs from another server's", verdict->diverged);
     if (!verdict->writable)
         return error_set(error, ERROR_UNAVAILABLE,
                          "writes are refused: the disks of %u servers are full", verdict->full);

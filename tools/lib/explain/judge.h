@@ -21,6 +21,7 @@ struct verdict {
     bool agreed;                  /* they are a majority */
     bool writable;                /* the leader has room for writes, and a majority with it */
     const struct target *stalled; /* one that has stalled; NULL: none */
+    server_id diverged;           /* one that is diverged or in dispute; 0: none */
     u32 clusters;                 /* to which those who answered belong */
     server_id missing;            /* one of --with that does not follow; 0: none */
 };

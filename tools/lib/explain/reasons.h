@@ -46,6 +46,7 @@
     X(REASON_STALLED, "stalled", true, ON_A_DISK)                                               \
     X(REASON_BUSY, "busy", true, "")                                                            \
     X(REASON_FULL, "full", true, ON_A_DISK)                                                     \
+    X(REASON_DIVERGED, "diverged", true, "§2: state machines must be deterministic")            \
     X(REASON_UNHEARD, "unheard", true, "§5.5: requests are sent again until they are answered") \
     X(REASON_UNRECOGNISED, "unrecognised", true,                                                \
       "Figure 2: a server whose disk lost its vote has none to give")                           \

@@ -125,6 +125,8 @@ enum comparison { COMPARE_AT_LEAST, COMPARE_AT_MOST, COMPARE_EQUAL, COMPARE_LESS
     X(LEASES, "leases")                 \
     X(TRANSFER, "transfer")             \
     X(READMIT, "readmit")               \
+    X(DIVERGE, "diverge")               \
+    X(REPAIR, "repair")                 \
     X(MEMBER, "member")                 \
     X(SNAPSHOT, "snapshot")
 
@@ -203,6 +205,8 @@ struct scenario_command {
     X(SAID, "said")                 \
     X(STOPPED, "stopped")           \
     X(UNRECOGNISED, "unrecognised") \
+    X(DIVERGED, "diverged")         \
+    X(DISPUTED, "disputed")         \
     X(AGREE, "agree")               \
     X(LINEARIZABLE, "linearizable") \
     X(MESSAGES, "messages")         \

@@ -215,6 +215,8 @@ bool parse_expectation(struct line_reader *reader, struct expectation *expectati
         [EXPECT_SAID] = {"said", parse_said},
         [EXPECT_STOPPED] = {"stopped", parse_stopped},
         [EXPECT_UNRECOGNISED] = {"unrecognised", parse_unrecognised},
+        [EXPECT_DIVERGED] = {"diverged", parse_who},
+        [EXPECT_DISPUTED] = {"disputed", parse_who},
         [EXPECT_AGREE] = {"agree", parse_nothing},
         [EXPECT_LINEARIZABLE] = {"linearizable", parse_nothing},
         [EXPECT_MESSAGES] = {"messages", parse_messages},
@@ -230,6 +232,6 @@ bool parse_expectation(struct line_reader *reader, struct expectation *expectati
         reader,
         "\"%s\" cannot be expected, expected leader, state, term, answer, "
         "value, committed, commit, log, log-bytes, members, learners, snapshot, said, stopped, "
-        "unrecognised, agree, linearizable, messages or bytes",
+        "unrecognised, diverged, disputed, agree, linearizable, messages or bytes",
         line_peek(reader));
 }

@@ -56,7 +56,7 @@
  *               | "member" , ( "add" , server , [ "learner" ] | "remove" , server , [ "force" ]
  *                   | ( "promote" | "demote" | "move" ) , server
  *                   | "replace" , server , "by" , server | "set" , servers )
- *               | "snapshot" , servers ;
+ *               | ( "snapshot" | "diverge" | "repair" ) , servers ;
  *   command     = ( "set" , text , text | "cas" , text , text , text
  *                 | ( "get" | "incr" | "del" | "do" ) , text ) , [ "via" , server ] ;
  *
@@ -72,6 +72,7 @@
  *               | ( "members" | "learners" ) , servers | "snapshot" , servers , [ comparison ]
  *               | "stopped" , servers , [ quoted ]
  *               | "unrecognised" , servers , [ "on" , servers ]
+ *               | ( "diverged" | "disputed" ) , servers
  *               | "agree" | "linearizable"
  *               | ( "messages" | "bytes" ) , arrow , kind , comparison ;
  *   comparison  = ( ">=" | "<=" | "=" | "<" | ">" ) , number ;

@@ -397,6 +397,8 @@ static const struct step_rule step_rules[] = {
     {"load", STATEMENT_LOAD, parse_load},
     {"leases", STATEMENT_LEASES, parse_leases},
     {"transfer", STATEMENT_TRANSFER, parse_server},
+    {"diverge", STATEMENT_DIVERGE, parse_servers},
+    {"repair", STATEMENT_REPAIR, parse_servers},
     {"readmit", STATEMENT_READMIT, parse_server},
     {"member", STATEMENT_MEMBER, parse_member},
     {"snapshot", STATEMENT_SNAPSHOT, parse_servers},

@@ -82,6 +82,14 @@ groups:
           summary: "The certificate of {{ $labels.instance }} expires within 30 days"
           description: "Replace the certificate file. The server reloads it without a restart."
 
+      - alert: MailraftDiverged
+        expr: mailraft_diverged == 1 or mailraft_disputed == 1
+        for: 0m
+        labels: {severity: critical}
+        annotations:
+          summary: "The state of {{ $labels.instance }} differs from that of other servers"
+          description: "Run raftctl why. If a majority agrees, run raftctl repair for this server."
+
       - alert: MailraftNotRecognised
         expr: mailraft_may_vote == 0
         for: 1m

@@ -4,6 +4,7 @@
 #include "server/rules/lineage.h"
 #include "server/storage/inside.h"
 #include "tools/raftsim/sim/checks_see.h"
+#include "tools/raftsim/sim/diverge.h"
 
 static u64 seen_term(const struct cluster *cluster, const struct judged *judged, u64 index)
 {
@@ -114,6 +115,9 @@ static void machines_agree(struct cluster *cluster, const struct sim_server *ser
 {
     if (server->server->snapshot.state_freed) /* compared once the snapshot is loaded */
         return;
+    if (server->corrupted)
+        return;
+    diverge_check(cluster, server->id);
     const struct machine *machine = server->server->machine;
     u64 digest = machine->ops->digest(machine) ^ sessions_digest(&server->server->raft.sessions);
     u64 *known = checks_digest(&cluster->checks, index);

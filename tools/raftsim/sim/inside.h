@@ -192,6 +192,7 @@ struct sim_server {
     u64 last_commit;
     u64 last_applied;
     u64 last_digest;
+    bool corrupted; /* by cluster_diverge, at any time in this run */
     cluster_set last_members;
     u64 last_configuration; /* index of its newest configuration */
     u32 last_staying;       /* members_staying of that configuration */

@@ -1,4 +1,5 @@
 /* scenario_act.c - faults and work, as calls of the cluster. */
+#include "tools/raftsim/sim/diverge.h"
 #include "tools/raftsim/sim/scenario_player.h"
 
 enum { PIPE_DEPTH = 64 };
@@ -209,6 +210,12 @@ static void act_on_server(struct player *player, const struct statement *stateme
         break;
     case STATEMENT_DISK:
         act_on_disk(player, statement, id);
+        break;
+    case STATEMENT_DIVERGE:
+        cluster_diverge(cluster, id);
+        break;
+    case STATEMENT_REPAIR:
+        cluster_repair(cluster, id);
         break;
     case STATEMENT_SNAPSHOT:
         cluster_take_snapshot(cluster, id);

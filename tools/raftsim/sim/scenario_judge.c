@@ -4,6 +4,7 @@
  * whether it holds or not: with `not expect` the contrary is told. */
 #include <inttypes.h>
 
+#include "tools/raftsim/sim/diverge.h"
 #include "tools/raftsim/sim/scenario_player.h"
 
 /* ---- helpers ---- */
@@ -144,6 +145,18 @@ static bool judge_unrecognised(struct player *player, const struct expectation *
             return false;
     }
     return true;
+}
+
+static bool judge_divergence(struct player *player, const struct expectation *expectation,
+                             server_id id, struct buffer *why)
+{
+    bool disputed = expectation->kind == EXPECT_DISPUTED;
+    bool holds =
+        cluster_verdict(player->cluster, id) == (disputed ? DIGEST_DISPUTED : DIGEST_DIVERGED);
+    buffer_clear(why);
+    buffer_append_format(why, "server %u is %s%s", id, holds ? "" : "not ",
+                         disputed ? "in dispute" : "diverged");
+    return holds;
 }
 
 static bool judge_snapshot(struct player *player, const struct expectation *expectation,
@@ -429,6 +442,9 @@ static bool judge(struct player *player, const struct expectation *expectation, 
         return judge_each(player, expectation, judge_unrecognised, why);
     case EXPECT_SNAPSHOT:
         return judge_each(player, expectation, judge_snapshot, why);
+    case EXPECT_DIVERGED:
+    case EXPECT_DISPUTED:
+        return judge_each(player, expectation, judge_divergence, why);
     case EXPECT_AGREE:
         return cluster_agrees(player->cluster, why);
     case EXPECT_LINEARIZABLE:

@@ -1,0 +1,31 @@
+/* divergence.h - detects replicas that applied the same log and reached different states.
+ *
+ * Five times a second the leader declares its last index a checkpoint, and names it in every
+ * AppendEntries. No server can have applied beyond it yet. Each server samples its digest on
+ * applying exactly that entry, and reports the sample in its replies. The leader compares samples
+ * of one index and one digest version, and returns each server's verdict. Nothing is logged and no
+ * message is added, so older releases simply take no part.
+ *
+ * A server that is diverged or in dispute sends no snapshots: a diverged leader would otherwise
+ * create a majority for its state. A verdict is lifted when the digests agree again.
+ *
+ * Thread: as raft.h. */
+#ifndef MAILRAFT_RULES_DIVERGENCE_H
+#define MAILRAFT_RULES_DIVERGENCE_H
+
+#include "server/rules/replication.h"
+
+#define CHECKPOINT_INTERVAL_NS (200 * NS_PER_MS)
+
+/* Follower: takes checkpoint and verdict from an AppendEntries, and fills in the report. */
+void divergence_answer(struct raft *raft, const struct message *request,
+                       struct digest_report *report);
+
+/* Leader, before it sends: begins a checkpoint if one is due, and declares disputes. */
+void divergence_settle(struct raft *raft, struct leadership *leadership, u64 now_ns);
+
+/* Leader: takes the report in an AppendEntries reply, and begins a repair if it asks for one. */
+void divergence_take_reply(struct raft *raft, struct leadership *leadership,
+                           struct progress *progress, const struct message *reply, u64 now_ns);
+
+#endif

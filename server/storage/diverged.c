@@ -1,0 +1,77 @@
+/* diverged.c - see diverged.h. */
+#include "server/storage/diverged.h"
+
+#include <stdio.h>
+
+#include "server/storage/snapshot.h"
+
+static const char mark_path[] = "diverged";
+static const char draft_path[] = "snapshots/diverged.tmp";
+
+enum error_code diverged_load_mark(struct vfs *vfs, bool *marked, struct error *error)
+{
+    struct vfs_file *file = NULL;
+    enum error_code code = vfs_open(vfs, mark_path, VFS_READ, &file, error);
+    *marked = code == ERROR_NONE;
+    vfs_close(file);
+    return error_forgive(error, code, ERROR_MISSING);
+}
+
+enum error_code diverged_save_mark(struct vfs *vfs, bool marked, struct error *error)
+{
+    struct vfs_file *file = NULL;
+    enum error_code code = marked ? vfs_open(vfs, mark_path, VFS_CREATE, &file, error)
+                                  : vfs_remove(vfs, mark_path, error);
+    vfs_close(file);
+    code = error_forgive(error, code, marked ? ERROR_EXISTS : ERROR_MISSING);
+    return code != ERROR_NONE ? code : vfs_sync_directory(vfs, ".", error);
+}
+
+static enum error_code copy(struct vfs *vfs, struct entry_id last, struct vfs_file *to,
+                            struct error *error)
+{
+    struct snapshot_info info = {.size = UINT64_MAX};
+    enum error_code code = ERROR_NONE;
+    for (u64 offset = 0; code == ERROR_NONE && offset < info.size;) {
+        struct span chunk = {0};
+        code = snapshot_read_at(vfs, last, offset, MIB, &chunk, &info, error);
+        if (code != ERROR_NONE)
+            return code;
+        if (chunk.size == 0) {
+            span_release(&chunk);
+            return error_set(error, ERROR_CORRUPT, "the snapshot is truncated");
+        }
+        struct iovec bytes = {chunk.block->data + (chunk.data - chunk.block->data), chunk.size};
+        code = vfs_write_at(to, &bytes, 1, offset, error);
+        offset += chunk.size;
+        span_release(&chunk);
+    }
+    return code != ERROR_NONE ? code : vfs_sync(to, error);
+}
+
+static void remove_draft(struct vfs *vfs)
+{
+    struct error ignored = {0};
+    enum error_code code = vfs_remove(vfs, draft_path, &ignored);
+    (void)code; /* a draft that stays makes the next attempt fail */
+}
+
+enum error_code diverged_keep_snapshot(struct vfs *vfs, struct entry_id last, struct error *error)
+{
+    char original[SNAPSHOT_PATH_SIZE];
+    char path[SNAPSHOT_PATH_SIZE + sizeof(".diverged")];
+    snapshot_path(last, original);
+    (void)snprintf(path, sizeof(path), "%s.diverged", original);
+    remove_draft(vfs);
+    struct vfs_file *draft = NULL;
+    enum error_code code = vfs_open(vfs, draft_path, VFS_CREATE, &draft, error);
+    if (code == ERROR_NONE)
+        code = copy(vfs, last, draft, error);
+    vfs_close(draft);
+    if (code == ERROR_NONE)
+        code = vfs_rename(vfs, draft_path, path, error);
+    if (code == ERROR_NONE)
+        return vfs_sync_directory(vfs, "snapshots", error);
+    remove_draft(vfs);
+    return code;
+}

@@ -1,0 +1,76 @@
+"""A server whose state differs from the majority's is reported, quarantined and repaired."""
+import signal
+import struct
+from pathlib import Path
+
+import redis
+
+from cluster import CALM, RAFTCTL, Case, run, wait_until
+
+
+def crc32c(data):
+    crc = 0xFFFFFFFF
+    for byte in data:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ (0x82F63B78 if crc & 1 else 0)
+    return crc ^ 0xFFFFFFFF
+
+
+def head_size(snapshot):
+    configuration, _, sessions = struct.unpack_from("<III", snapshot, 112)
+    return 128 + configuration + sessions
+
+
+def with_state_of(snapshot, other):
+    """A valid snapshot file with the head of `snapshot` and the state of `other`."""
+    data = snapshot[:head_size(snapshot)] + other[head_size(other):-16]
+    data += struct.pack("<QI", len(data) + 16, 0)
+    return data + struct.pack("<I", crc32c(data))
+
+
+def snapshot_after_set(cluster, server, value):
+    with server.client() as client:
+        client.set("key", value)
+        cluster.wait_until_equal()
+        client.execute_command("RAFT.SNAPSHOT")
+    return max(Path(server.data, "snapshots").glob("*.snap"))
+
+
+def lose_a_write(cluster, server):
+    """Restarts the server from a snapshot that lacks an applied write."""
+    stale = snapshot_after_set(cluster, server, "stale-value").read_bytes()
+    newest = snapshot_after_set(cluster, server, "fresh-value")
+    server.end(signal.SIGTERM)
+    newest.write_bytes(with_state_of(newest.read_bytes(), stale))
+    server.start()
+
+
+class Divergence(Case):
+    def test_a_lost_write_is_detected_and_repaired(self):
+        cluster = self.cluster(settings=CALM).start()
+        server = cluster.followers()[0]
+        number = str(server.number)
+
+        def check(status, message, *words):
+            code, text = run(RAFTCTL, *words, "-c", cluster.config)
+            self.assertEqual(code, status, text)
+            self.assertIn(message, text)
+
+        check(69, "nothing to repair", "repair", number)
+        check(64, "name the server", "repair")
+        lose_a_write(cluster, server)
+        wait_until("it is quarantined", lambda: server.info().get("raft_quarantined") == 1)
+        for command in "status", "health", "why":
+            check(69, "diverged from the majority: run raftctl repair " + number, command)
+        check(69, "has diverged", "transfer", number)
+        check(69, "has diverged", "backup", server.data + ".snap", number)
+        with server.client(patient=False) as client, self.assertRaisesRegex(redis.RedisError, "has diverged"):
+            client.get("key")
+
+        check(0, "matches the majority again", "repair", number)
+        cluster.wait_until_equal()
+        check(0, "leads", "status", "--wait")
+        (kept,) = Path(server.data, "snapshots").glob("*.diverged")
+        self.assertIn(b"stale-value", kept.read_bytes())
+        self.assertEqual(run(RAFTCTL, "backup", "--verify", str(kept))[0], 0)

@@ -1,0 +1,67 @@
+/* repair.c - see repair.h. */
+#include "tools/raftctl/repair.h"
+
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+#include "common/clock.h"
+
+/* How long to wait while no server writes or receives a snapshot. */
+#define IDLE_TIMEOUT_NS (30 * NS_PER_S)
+
+static u64 snapshot_bytes(const struct raftctl *raftctl)
+{
+    u64 bytes = 0;
+    for (u32 i = 0; i < raftctl->target_count; i++) {
+        const struct target *target = &raftctl->targets[i];
+        if (target_is_valid(target))
+            bytes += info_number(target, "raft_snapshot_written_bytes") +
+                     info_number(target, "raft_snapshot_incoming_bytes");
+    }
+    return bytes;
+}
+
+static enum error_code await_repair(struct raftctl *raftctl, const struct target *server,
+                                    struct error *error)
+{
+    u64 progress_ns = clock_monotonic_ns();
+    u64 bytes = 0;
+    while (clock_monotonic_ns() < progress_ns + u64_max(IDLE_TIMEOUT_NS, raftctl->timeout_ns)) {
+        char phase[WORD_SIZE];
+        (void)nanosleep(&(struct timespec){.tv_nsec = 100 * (long)NS_PER_MS}, NULL);
+        ask_all(raftctl);
+        if (!target_is_valid(server))
+            continue;
+        if (strcmp(info_value(server, "raft_state_repair", phase), "failed") == 0 ||
+            info_number(server, "raft_disputed") != 0)
+            return error_set(error, ERROR_UNAVAILABLE, "the repair of %s failed; see its log",
+                             server->address);
+        if (phase[0] != '\0' && info_number(server, "raft_diverged") == 0)
+            return ERROR_NONE;
+        if (snapshot_bytes(raftctl) != bytes && strcmp(phase, "none") != 0)
+            progress_ns = clock_monotonic_ns();
+        bytes = snapshot_bytes(raftctl);
+    }
+    return error_set(error, ERROR_UNAVAILABLE,
+                     "the repair of %s is making no progress; run raftctl why", server->address);
+}
+
+enum error_code repair_run(struct raftctl *raftctl, struct error *error)
+{
+    static const char *const words[] = {"RAFT.REPAIR"};
+    const struct target *server;
+    struct answer *reply;
+    if (raftctl->where == NULL)
+        return error_set(error, ERROR_USAGE, "repair: name the server, by ID or HOST:PORT");
+    enum error_code code = ask_for_server(raftctl, &server, error);
+    if (code == ERROR_NONE)
+        code = ask_one(server, raftctl->timeout_ns, 1, words, &reply, error);
+    if (code != ERROR_NONE)
+        return code;
+    answer_free(reply);
+    code = await_repair(raftctl, server, error);
+    if (code == ERROR_NONE)
+        printf("server %u matches the majority again\n", server->answered_id);
+    return code;
+}
