@@ -174,9 +174,10 @@ static void tell_news(struct step_node *node, const struct snapshot_result *resu
         return;
     case SNAPSHOT_RECEIVED:
         node->received = server_fetch_machine(server, &point);
-        node->disk_failed = node->disk_failed || server->snapshot.state_freed;
-        if (node->received == NULL)
+        if (node->received == NULL) {
+            node->disk_failed = node->disk_failed || server->snapshot.state_freed;
             return;
+        }
         event.kind = ON_SNAPSHOT_RECEIVED;
         event.as.point = &point;
         break;
