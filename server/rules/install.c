@@ -33,9 +33,9 @@ bool install_receive_chunk(struct raft *raft, const struct message *request, u64
     struct install_reply *answer = &reply->as.install_reply;
     answer->round = install->round;
     answer->result = INSTALL_CONTINUE;
+    if (raft->divergence.own.wants_snapshot && install_is_outdated(raft, install->last))
+        return true; /* the leader is taking a newer one */
     if (install_is_outdated(raft, install->last)) {
-        if (raft->divergence.own.wants_snapshot)
-            return true; /* the leader is taking a newer one */
         answer->result = INSTALL_DONE;
         answer->next_offset = install->size;
         return true;
