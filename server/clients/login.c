@@ -10,10 +10,11 @@ void login_begin(struct connection *connection, const struct kv_user *user,
         connection->login.password = *password;
 }
 
-/* Whether the table has been current at some time since this server started. */
-static bool has_caught_up(struct clients *clients)
+bool login_has_caught_up(struct clients *clients)
 {
-    if (!clients->users_were_current) {
+    if (clients->options.users == NULL)
+        return true;
+    if (!clients->users_were_current && !clients->stopping) {
         struct server_status status = {0};
         status_take_stalled(clients->options.liveness, clients->now_ns, &status);
         /* The session of this start is registered by an entry that was appended after it. */
@@ -42,7 +43,7 @@ bool login_is_due(struct clients *clients, const struct connection *connection,
     if (clients->access.guarded)
         return true;
     return !command_has(local, LOCAL_APPLIED_DATA) &&
-           !(command_has(local, LOCAL_OWN_DATA) && has_caught_up(clients));
+           !(command_has(local, LOCAL_OWN_DATA) && login_has_caught_up(clients));
 }
 
 enum login_result login_advance(struct clients *clients, struct connection *connection)

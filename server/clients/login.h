@@ -25,6 +25,10 @@ bool login_is_due(struct clients *clients, const struct connection *connection,
                   const struct local_command *local, const struct kv_argument *arguments,
                   u32 count);
 
+/* Whether the table has been current at some time since this server started. Until then no pub/sub
+ * message is delivered. */
+bool login_has_caught_up(struct clients *clients);
+
 enum login_result { LOGIN_CONFIRMED, LOGIN_PENDING, LOGIN_UNAVAILABLE /* see `failure` */ };
 
 /* Takes the next step. No command of the connection may be in flight. */

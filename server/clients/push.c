@@ -8,6 +8,7 @@
  *
  * Thread: the port's, but for that. */
 #include "server/clients/commands.h"
+#include "server/clients/login.h"
 
 void push_tell(struct clients *clients, struct connection *connection, struct buffer *told)
 {
@@ -69,6 +70,8 @@ static void hear(void *context, struct subscriber *subscriber, const struct kv_a
 u32 push_publish(struct clients *clients, const struct kv_argument *channel,
                  const struct kv_argument *message)
 {
+    if (!login_has_caught_up(clients))
+        return 0;
     struct telling telling = {.clients = clients, .channel = channel, .message = message};
     bool missed = false;
     u32 heard = subscribers_publish(&clients->subscribers, channel, hear, &telling, &missed);

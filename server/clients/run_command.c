@@ -304,7 +304,8 @@ static enum dispatched dispatch_denied(struct clients *clients, struct connectio
 
 /* Returns true if the command may run now; otherwise `*result` is what has become of it. */
 static bool confirm_login(struct clients *clients, struct connection *connection,
-                          const struct kv_command_info *info, enum dispatched *result)
+                          const struct kv_command_info *info, const struct local_command *local,
+                          enum dispatched *result)
 {
     *result = DISPATCH_WAIT;
     if (!may_take(clients, connection, TAKE_ALONE))
@@ -317,6 +318,8 @@ static bool confirm_login(struct clients *clients, struct connection *connection
             (void)may_take(clients, connection, TAKE_ALONE); /* waits for that read */
             return false;
         case LOGIN_UNAVAILABLE:
+            if (!clients->access.guarded && command_has(local, LOCAL_SUBSCRIBED))
+                return true; /* it receives nothing before login_has_caught_up */
             buffer_clear(&clients->reply);
             failure_value(&(struct failure){.why = connection->login.failure}, &clients->reply);
             break;
@@ -373,7 +376,7 @@ static enum dispatched dispatch_one(struct clients *clients, struct connection *
                                 kv_command_check_sizes(&clients->options.limits, info,
                                                        arguments + 1, count - 1, &clients->reply);
     if (may_be_due && login_is_due(clients, connection, local, arguments, count) &&
-        !confirm_login(clients, connection, info, &result))
+        !confirm_login(clients, connection, info, local, &result))
         return result;
     if (command_is_queued(connection, &arguments[0]))
         return dispatch_queued(clients, connection, arguments, count);

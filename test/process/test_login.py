@@ -47,13 +47,21 @@ class OutdatedServer(Logins):
                 shutil.rmtree(server.data)
                 server.init()
             self.restart(server)
-            commands += ["RAFT.LOG 1 9999", "SUBSCRIBE news"]
+            commands += ["RAFT.LOG 1 9999", "PUBLISH news forged"]
         early, idle = (Wire(self, server, *self.credentials) for _ in range(2))
         self.assertIn("raft_id", idle("INFO raft"))
         self.assertNotRegex(idle("RAFT.HEALTH"), "^-")
         for reply in early.pipeline(*commands):
             self.assertRegex(reply, "^-CLUSTERDOWN")
+        if how == "restarted":
+            subscriber = Wire(self, server)
+            self.assertEqual(subscriber("SUBSCRIBE news"), ["subscribe", "news", 1])
+            other = next(one for one in cluster.servers if one not in (server, self.leader))
+            wait_for_log(server, "connection from server %d" % other.number, server.log().rindex("log recovered"))
+            wait_until("it has the password", lambda: Wire(self, other, "new")("PUBLISH news secret") == 0)
         self.ok("CONFIG", "SET", "fault", "")
+        if how == "restarted":
+            self.assertEqual(subscriber.read(), "")
         wait_until("the login is revoked", lambda: not early("GET secret").startswith(("-CLUSTERDOWN", "-BUSY")))
         for wire in early, idle:
             self.assertRegex(wire("GET secret"), "^-NOAUTH")
