@@ -280,6 +280,16 @@ void preparer_hurry(struct preparer *preparer)
     mutex_unlock(&preparer->lock);
 }
 
+void preparer_retry(struct preparer *preparer)
+{
+    mutex_lock(&preparer->lock);
+    if (may_pass(preparer->problem.code)) {
+        error_clear(&preparer->problem);
+        condition_broadcast(&preparer->changed);
+    }
+    mutex_unlock(&preparer->lock);
+}
+
 void preparer_keep_step(struct preparer *preparer, u64 filled)
 {
     mutex_lock(&preparer->lock);

@@ -80,6 +80,9 @@ WARN_UNUSED enum error_code preparer_start(struct preparer *preparer, struct err
 /* From now on the job does not keep step any more, until there is a spare. Cheap. */
 void preparer_hurry(struct preparer *preparer);
 
+/* Forgets a temporary failure, so that preparer_ensure waits for a new attempt. */
+void preparer_retry(struct preparer *preparer);
+
 /* Says how much of the segment in use is filled. Cheap. */
 void preparer_keep_step(struct preparer *preparer, u64 filled);
 

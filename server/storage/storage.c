@@ -430,8 +430,10 @@ static enum error_code write_mark(struct storage *storage, enum batch_mark mark,
     struct portion nothing = {.last = last};
     enum error_code code = storage_failed(storage, error);
     bool fits = storage->segment.size - storage->offset >= batch_total_size(0);
-    if (code == ERROR_NONE && !fits)
+    if (code == ERROR_NONE && !fits) {
+        preparer_retry(&storage->preparer); /* a failure here stops the server */
         code = ensure_segments(storage, 1, error);
+    }
     if (code != ERROR_NONE)
         return code == ERROR_NO_SPACE ? fail_for_good(storage, error) : code;
     if (!fits)

@@ -443,6 +443,23 @@ START_TEST(storage_append__on_a_full_disk_waits_for_room)
 }
 END_TEST
 
+START_TEST(storage_reset__just_after_a_full_disk_gets_space)
+{
+    struct world world = world_of(SMALL_SEGMENT);
+    world_open(&world);
+    world.memory->space = 0;
+    enum error_code code = ERROR_NONE;
+    while (code == ERROR_NONE)
+        code = story_append(world.storage, &story, story.count + 1, 1, 1, 1000, &world.error);
+    ck_assert_int_eq(code, ERROR_NO_SPACE);
+    world.memory->space = 10 * MIB;
+    for (u64 index = 1000; index < 1100; index++) /* more marks than the segment has space for */
+        ck_assert_int_eq(storage_reset(world.storage, (struct entry_id){1, index}, &world.error),
+                         ERROR_NONE);
+    world_end(&world);
+}
+END_TEST
+
 /* The spare becomes the segment in use, and no other can be made: what it held is counted once. */
 START_TEST(storage_room__counts_no_spare_that_was_taken)
 {
@@ -566,6 +583,7 @@ UNIT_MAIN("storage", storage_init__makes_a_log_with_entry_1, storage_init__refus
           storage_append__exactly_fits_and_one_byte_more,
           storage_append__of_a_record_too_large_for_any_segment,
           storage_append__on_a_full_disk_waits_for_room,
+          storage_reset__just_after_a_full_disk_gets_space,
           storage_room__counts_no_spare_that_was_taken,
           storage_append__of_several_segments_is_all_or_nothing_on_a_full_disk,
           storage_append__after_a_failure_everything_fails, storage_status__counts,
