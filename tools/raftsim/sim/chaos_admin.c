@@ -15,6 +15,12 @@ static void transfer(struct chaos_fault *fault, server_id target)
                 &order);
 }
 
+static void transfer_away(void *context)
+{
+    struct chaos_fault *fault = context;
+    transfer(fault, chaos_other(fault, cluster_set_first(fault->struck)));
+}
+
 static void transfer_back(void *context)
 {
     struct chaos_fault *fault = context;
@@ -43,8 +49,10 @@ static void election_fault_begin(struct chaos_fault *fault)
         cluster_set peer = cluster_set_of(chaos_other(fault, leader));
         bool out = rng_chance(rng, 2, 3);
         chaos_links_add(fault, out ? fault->struck : peer, out ? peer : fault->struck);
-        transfer(fault, chaos_other(fault, leader));
-        chaos_later(fault, rng_range(rng, 0, fault->for_ns / 2), transfer_back);
+        /* The delay lets requests of the first leadership queue up in the link. */
+        u64 away_ns = rng_range(rng, 0, fault->for_ns / 4);
+        chaos_later(fault, away_ns, transfer_away);
+        chaos_later(fault, away_ns + rng_range(rng, 0, fault->for_ns / 4), transfer_back);
     } else {
         transfer(fault, rng_chance(rng, 1, 4) ? (server_id)rng_range(rng, 0, cluster->count)
                                               : chaos_one(fault));
