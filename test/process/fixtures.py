@@ -44,9 +44,8 @@ def fixture_cluster(cluster, level):
 def contents(server, level):
     """{key: [value, revision, TTL]}, as far as the level has them."""
     with server.client(decode_responses=False) as client:
-        return {key.hex(): [client.get(key).hex(),
-                            client.execute_command("RAFT.GET", key)[1] if level >= LEVEL_USERS else None,
-                            client.ttl(key) if level >= LEVEL_EXPIRY else -1]
+        return {key.hex(): [client.get(key).hex(), *((client.execute_command("RAFT.GET", key)[1], client.ttl(key))
+                                                     if level >= LEVEL_EXPIRY else (None, -1))]
                 for key in client.scan_iter(count=1000)}
 
 
@@ -60,9 +59,8 @@ def write(server, prefix, level):
         try:
             client.execute_command(*line.replace("@", prefix + ":").split())
         except redis.ResponseError:
-            assert level < LEVEL_USERS, line  # earlier builds lack some of the commands
-    wait_until("the short TTL has expired", lambda: not client.exists(prefix + ":short"))
-    if level < LEVEL_USERS:
+            assert level < LEVEL_EXPIRY, line  # earlier builds lack some of the commands
+    if level < LEVEL_EXPIRY:
         return None
     # Whether EXPIRE aborts the transaction depends on the level, and replay must decide as this build did.
     for change in (("EXPIRE", 864000), ("PERSIST",), ("APPEND", "x")):
@@ -74,13 +72,15 @@ def write(server, prefix, level):
                 transaction.append(prefix + ":watched", change[0]).execute()
             except redis.WatchError:
                 pass
-    client.execute_command("acl", "setuser", prefix, "on", ">password", f"~{prefix}:*", "+@read", "+@write")
-    client.execute_command("acl", "setuser", "deleted", "on", ">password")
-    client.execute_command("acl", "deluser", "deleted")
+    if level >= LEVEL_USERS:
+        client.execute_command("acl", "setuser", prefix, "on", ">password", f"~{prefix}:*", "+@read", "+@write")
+        client.execute_command("acl", "setuser", "deleted", "on", ">password")
+        client.execute_command("acl", "deluser", "deleted")
     session = client.execute_command("RAFT.SESSION", "OPEN", "TTL", 86400000)
     client.execute_command("RAFT.DO", session, 1, "INCRBY", prefix + ":once", 7)
     client.execute_command("RAFT.BIND", prefix + ":6", session)
     client.execute_command("RAFT.SESSION", "CLOSE", client.execute_command("RAFT.SESSION", "OPEN"))
+    wait_until("the short TTL has expired", lambda: not client.exists(prefix + ":short"))
     return session
 
 

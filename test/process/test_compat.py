@@ -9,7 +9,7 @@ import redis
 
 import interface
 from cluster import RAFTCTL, RAFTDUMP, TOP, Case, run, wait_until
-from fixtures import FIXTURES, LEVEL_USERS, contents, fixture_cluster
+from fixtures import FIXTURES, LEVEL_EXPIRY, LEVEL_USERS, contents, fixture_cluster
 
 
 def newest_level():
@@ -26,9 +26,10 @@ class StoredData(Case):
             self.assertEqual(found[key][:2], [value, revision], bytes.fromhex(key))
             self.assertAlmostEqual(found[key][2], ttl, delta=0 if ttl == -1 else 600, msg=bytes.fromhex(key))
         for prefix, session in expected["sessions"].items():
-            if level >= LEVEL_USERS:
+            if level >= LEVEL_EXPIRY:
                 retry = ("RAFT.DO", session, 1, "INCRBY", prefix + ":once", 7)
                 self.assertEqual(server.client().execute_command(*retry), 7)
+            if level >= LEVEL_USERS:
                 user = server.client(username=prefix, password="password")
                 self.assertEqual(user.get(prefix + ":once"), "7")
                 self.assertRaises(redis.exceptions.NoPermissionError, user.get, "other")
@@ -54,7 +55,7 @@ class StoredData(Case):
         self.succeeds(RAFTCTL, "-c", cluster.config, "snapshot", "1")
         cluster[1].kill()
         cluster[1].start()
-        for prefix, session in expected["data"]["sessions"].items() if level >= LEVEL_USERS else ():
+        for prefix, session in expected["data"]["sessions"].items() if level >= LEVEL_EXPIRY else ():
             cluster[3].client().execute_command("RAFT.SESSION", "CLOSE", session)
             wait_until("the bound key is deleted", lambda: not cluster[3].client().exists(prefix + ":6"))
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
