@@ -57,9 +57,10 @@ class Rolling(Case):
         """Nobody uses what one of them does not know, and all else goes on."""
         self.assertEqual(self.levels(cluster), level)
         for server in cluster.running():
-            with server.client(username="app", password="pw") as client, \
-                    self.assertRaises(redis.ResponseError):
-                client.execute_command("raft.session", "open")
+            with server.client(username="app", password="pw") as client:
+                session = client.execute_command("raft.session", "open")
+                with self.assertRaises(redis.ResponseError):
+                    client.execute_command("set", "app:lock", "held", "nx", "session", session)
         code, text = run(RAFTCTL, "status", "-c", cluster.config)
         self.assertEqual(code, 0, text)
         self.assertIn("3 of 3 voters follow it", text)
@@ -102,6 +103,7 @@ class Rolling(Case):
         with cluster[2].client(username="app", password="pw") as client:
             own = client.execute_command("raft.session", "open")
             self.assertEqual(client.execute_command("raft.do", own, 1, "incr", "app:n"), 1)
+            self.assertTrue(client.execute_command("set", "app:lock", "held", "nx", "session", own))
             with self.assertRaises(redis.ResponseError):  # it is as old as the cluster
                 client.execute_command("raft.do", session, 1, "incr", "app:n")
         new = cluster.add_server()
