@@ -97,8 +97,9 @@ HISTORY  := $(call object,$(HISTORY_SOURCES))
 # `make V=1` shows the commands.
 Q := $(if $(V),,@)
 BINARIES := $(B)/raftd $(addprefix $(B)/,$(TOOLS_C))
-# What tools start for themselves; not installed.
-HELPERS := $(B)/proxy $(B)/switch $(B)/disk.so
+# Programs and preload libraries that the tools start. Two of raftbench's need optional libraries.
+HELPERS := $(addprefix $(B)/,proxy switch disk.so machine count.so slow.so \
+	$(shell pkg-config --exists libnghttp2 && echo load; pkg-config --exists liburing && echo bound))
 
 .PHONY: all help
 .DEFAULT_GOAL := all
@@ -193,10 +194,12 @@ $(B)/proxy $(B)/switch: $(B)/%: $(B)/tools/stress/%.o $(B)/librooms.a $(B)/libwo
 	$(Q)$(CC) $(LINK) $(call GROUP,$^) -o $@
 
 # ISO C has no way from what dlsym gives to a function.
-$(B)/disk.so: tools/stress/disk.c $(B)/flags
+$(B)/disk.so: tools/stress/disk.c
+$(B)/count.so $(B)/slow.so: $(B)/%.so: tools/bench/%.c
+$(B)/disk.so $(B)/count.so $(B)/slow.so: $(B)/flags
 	@mkdir -p $(@D)
 	@echo "  LINK  $@"
-	$(Q)$(CC) $(COMPILE) -Wno-pedantic -shared -fPIC $< -o $@
+	$(Q)$(CC) $(COMPILE) -Wno-pedantic -shared $(LDFLAGS) $(filter %.c,$^) -o $@
 
 # ---- the library ----
 # All but the program, position-independent: a server may live in a program or in a shared object. Only
@@ -311,11 +314,6 @@ $(B)/load: $(addprefix $(B)/tools/bench/,load.o load_resp.o load_etcd.o load_sec
 $(B)/machine: $(B)/tools/bench/machine.o
 	@echo "  LINK  $@"
 	$(Q)$(CC) $(LINK) $^ -o $@
-# ISO C has no way from what dlsym gives to a function.
-$(B)/count.so $(B)/slow.so: $(B)/%.so: tools/bench/%.c $(B)/flags
-	@mkdir -p $(@D)
-	@echo "  LINK  $@"
-	$(Q)$(CC) $(COMPILE) -Wno-pedantic -shared -fPIC $< -o $@
 
 .PHONY: bench-small
 bench-small: all bound ## what a write costs beside the bound and Redis, in about a minute
@@ -348,7 +346,7 @@ bench-table: $(B)/test/unit/bench_kv ## the table at 10,000 to 10,000,000 keys, 
 
 .PHONY: bench-page
 bench-page: all ## size, load time and frames of the page that shows a run, with 1,000 and 100,000 events (tools/setup look)
-	@tools/bench/pages.py $(B)
+	@PYTHONPATH=tools python3 -B -m bench.pages $(B)
 
 .PHONY: bench-check
 BENCH_CHECK ?= --operations 1000000 --clients 16

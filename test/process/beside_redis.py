@@ -3,9 +3,9 @@ import os
 import shlex
 import shutil
 import socket
-import subprocess
 
-from cluster import CALM, PATIENCE, Case, die_with_parent, free_ports, wait_until
+from cluster import CALM, PATIENCE, Case, free_ports, wait_until
+from lib.harness import launcher, resp
 
 
 def read_value(stream):
@@ -39,12 +39,8 @@ def talk(port, data):
         return answers
 
 
-def pack_words(words):
-    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in words)
-
-
 def pack(text):
-    return pack_words([word.encode() for word in shlex.split(text)])
+    return resp.command(shlex.split(text))
 
 
 class BesideRedis(Case):
@@ -60,11 +56,10 @@ class BesideRedis(Case):
         self.redis_port, = free_ports(1)
         home = os.path.join(self.directory, "redis")
         os.mkdir(home)
-        process = subprocess.Popen(
+        process = launcher.Process(
             ["redis-server", "--port", str(self.redis_port), "--bind", "127.0.0.1", "--save", "",
-             "--databases", "1", "--dir", home, *self.redis_options], stdout=subprocess.DEVNULL,
-            preexec_fn=die_with_parent)
-        self.addCleanup(process.wait)
+             "--databases", "1", "--dir", home, *self.redis_options], home + ".log", self.redis_port)
+        process.spawn()
         self.addCleanup(process.kill)
 
         def answers():

@@ -4,13 +4,10 @@ Everything goes the way a user's hands would go: raftd's command line, signals, 
 Deadlines are only there so that a broken server ends a test; nothing passes or fails by speed,
 except where a test names its bound. Builds with sanitizers get more time and calmer timers."""
 import contextlib
-import ctypes
-import glob
 import os
 import re
 import resource
 import shutil
-import signal
 import socket
 import subprocess
 import sys
@@ -23,6 +20,8 @@ import redis
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.append(os.path.join(TOP, "tools"))
+from lib.harness import disk, launcher  # noqa: E402
+from lib.harness.launcher import die_with_parent  # noqa: E402
 from lib.harness.patience import free_ports  # noqa: E402
 
 BUILD = os.path.abspath(os.environ.get("BUILD_DIR", "build/release"))
@@ -33,10 +32,10 @@ RAFTCLUSTER = os.path.join(TOP, "tools", "raftcluster")
 
 # All servers run this design; "mixed" gives each member of a cluster another one.
 DESIGN = os.environ.get("DESIGN", "per-state")
-DESIGNS = ("per-state", "dispatch", "step")
+DESIGNS = launcher.DESIGNS
 
 # How much slower than a release build a server may be.
-SLOW = {"asan": 3, "tsan": 8, "coverage": 2}.get(os.path.basename(BUILD), 1)
+SLOW = launcher.slowness(BUILD)
 PATIENCE = 60 * SLOW  # seconds; what takes longer is broken
 
 # Timers for what is no matter of elections: on a busy machine a leader with the usual ones may be
@@ -49,8 +48,6 @@ UNKNOWN = re.compile(r"^TIMEOUT\b")
 REPEATABLE = {"GET", "MGET", "SET", "MSET", "PING", "EXISTS", "STRLEN", "DBSIZE", "SCAN", "INFO"}
 DEFINITE = re.compile(r"^(CLUSTERDOWN|BUSY|MOVED|ERR|WRONGTYPE|OOM|LOADING|NOSPACE)\b")
 
-_libc = ctypes.CDLL(None, use_errno=True)
-
 
 def limited(limits, user=None):
     """What a child does before it runs: takes the limits {resource: value}, and becomes the user."""
@@ -62,12 +59,6 @@ def limited(limits, user=None):
             os.setresuid(user, user, user)
         die_with_parent()  # last: another user would make the kernel forget it
     return prepare
-
-
-def die_with_parent():
-    """In the child: when the test runner dies, however it dies, so does this process."""
-    PR_SET_PDEATHSIG = 1
-    _libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
 
 
 def wait_until(what, condition, seconds=None):
@@ -119,52 +110,31 @@ def roaming(client, addresses):
     return client
 
 
-class Server:
+class Server(launcher.Server):
     """One member: its directory, its log, and its process while it has one."""
 
-    def __init__(self, cluster, number, peer_port, port):
-        self.cluster = cluster
-        self.number = number
-        self.peer_port = peer_port
-        self.port = port
-        self.data = os.path.join(cluster.directory, str(number))
-        self.log_path = self.data + ".log"
-        self.process = None
-
     def words(self, *more):
-        design = DESIGNS[self.number % len(DESIGNS)] if DESIGN == "mixed" else DESIGN
-        return [RAFTD, "--config", self.cluster.config, "--id", str(self.number), "--data",
-                self.data, "--design", design, *more]
+        self.design = launcher.design_of(DESIGN, self.number)
+        return super().words(*more)
 
     def init(self):
         """Makes its data directory; a server that is alone founds its cluster by that."""
-        code, text = run(*self.words("--bootstrap" if len(self.cluster.servers) == 1 else "--init"))
-        assert code == 0, text
+        self.make("--bootstrap" if len(self.cluster.servers) == 1 else "--init")
 
     def bootstrap(self):
         """Makes its data directory as the one that founds the cluster."""
-        code, text = run(*self.words("--bootstrap"))
-        assert code == 0, text
+        self.make("--bootstrap")
 
     def start(self, *more, prepare=die_with_parent, binary=RAFTD):
         assert self.process is None
-        with open(self.log_path, "ab") as log:
-            self.process = subprocess.Popen([binary, *self.words(*more)[1:]], stdin=subprocess.DEVNULL,
-                                            stdout=log, stderr=log, preexec_fn=prepare)
+        self.spawn([binary, *self.words(*more)[1:]], preexec_fn=prepare)
 
-    def signal(self, number):
-        """SIGSTOP has stopped all its threads when this returns: the kernel takes its time for that."""
-        os.kill(self.process.pid, number)
-        if number == signal.SIGSTOP:
-            wait_until("all threads are stopped", self._is_stopped)
-
-    def _is_stopped(self):
-        for task in os.listdir("/proc/%d/task" % self.process.pid):
-            with contextlib.suppress(FileNotFoundError):
-                with open("/proc/%d/task/%s/stat" % (self.process.pid, task)) as stat:
-                    if stat.read().rsplit(")", 1)[1].split()[0] not in "Tt":
-                        return False
-        return True
+    def start_on_faulty_disk(self, *more):
+        """Afterwards, self.disk.order() injects disk faults."""
+        self.disk = disk.Disk(self.data + ".disk", os.path.join(BUILD, "disk.so"))
+        self.environment = self.disk.environment()
+        self.start(*more)
+        self.environment = {}
 
     def end(self, number):
         """Signals, and returns the exit code (minus the signal's number if that ended it)."""
@@ -173,24 +143,14 @@ class Server:
         self.process = None
         return code
 
-    def kill(self):
-        self.end(signal.SIGKILL)
-
     def _log_is_written(self):
         """The server writes its log from a thread of its own, which sleeps when no line is pending."""
-        for path in glob.glob("/proc/%d/task/*/stat" % self.process.pid):
-            with contextlib.suppress(OSError), open(path) as stat:
-                if re.search(r"\(report\) [RD]", stat.read()):
-                    return False
-        return True
+        return not {("report", "R"), ("report", "D")} & set(self.thread_states())
 
     def log(self):
         if self.process is not None:
             wait_until("the log is written", self._log_is_written)
-        if not os.path.exists(self.log_path):
-            return ""
-        with open(self.log_path, errors="replace") as log:
-            return log.read()
+        return self.log_text()
 
     def client(self, patient=True, **options):
         """Patient or not: whether it hides the errors that moving leadership costs."""
@@ -212,33 +172,20 @@ class Server:
             return {}
 
 
-class Cluster:
+class Cluster(launcher.Cluster):
+    server_class = Server
+
     def __init__(self, directory, count=3, settings="", cluster_id="test"):
-        self.directory = directory
+        super().__init__(directory, BUILD)
         self.password = None  # of whoever asks
-        os.makedirs(directory, exist_ok=True)
-        self.config = os.path.join(directory, "cluster.conf")
-        ports = free_ports(2 * count)
-        self.servers = [Server(self, i + 1, ports[2 * i], ports[2 * i + 1]) for i in range(count)]
-        with open(self.config, "w") as config:
-            config.write("cluster-id %s\n" % cluster_id)
-            for server in self.servers:
-                config.write("server %d 127.0.0.1:%d client=127.0.0.1:%d\n" %
-                             (server.number, server.peer_port, server.port))
-            if SLOW > 1 and "election-timeout" not in settings:
-                config.write("election-timeout %dms..%dms\n" % (150 * SLOW, 300 * SLOW))
-            if not re.search("segment-bytes|client-input-bytes", settings):
-                config.write("segment-bytes 17MiB\n")  # every start reads its segments to their end
-            config.write(settings)
+        if not re.search("segment-bytes|client-input-bytes", settings):
+            settings = "segment-bytes 17MiB\n" + settings  # every start reads its segments to their end
+        if SLOW > 1 and "election-timeout" not in settings:
+            settings = "election-timeout %dms..%dms\n" % (150 * SLOW, 300 * SLOW) + settings
+        self.create(cluster_id, count, settings)
 
     def __getitem__(self, number):
         return self.servers[number - 1]
-
-    def init(self):
-        """Makes all data directories: the first one founds the cluster, the others join it."""
-        self.servers[0].bootstrap()
-        for server in self.servers[1:]:
-            server.init()
 
     def start(self):
         self.init()
@@ -254,8 +201,7 @@ class Cluster:
         server = Server(self, len(self.servers) + 1, *free_ports(2))
         self.servers.append(server)
         with open(self.config, "a") as config:
-            config.write("server %d 127.0.0.1:%d client=127.0.0.1:%d\n" %
-                         (server.number, server.peer_port, server.port))
+            config.write(server.config_line())
         return server
 
     def move_server(self, server):
@@ -267,17 +213,6 @@ class Cluster:
         with open(self.config, "w") as config:
             config.write(text.replace(before, "127.0.0.1:%d client=127.0.0.1:%d\n" %
                                       (server.peer_port, server.port)))
-
-    def running(self):
-        return [server for server in self.servers if server.process is not None]
-
-    def end_all(self):
-        for server in self.running():
-            try:
-                server.signal(signal.SIGCONT)
-                server.kill()
-            except (ProcessLookupError, subprocess.TimeoutExpired):
-                pass
 
     def leader(self, among=None):
         """The server that a majority follows in one term, itself included; None if there is none."""

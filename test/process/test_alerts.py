@@ -14,22 +14,20 @@ import pytest
 import cluster
 import test_disk_full
 from cluster import CALM, RAFTCTL, Case, die_with_parent, free_ports, run, wait_until
-from stalled_disk import StalledDisks
 from test_divergence import lose_a_write
 from test_tls import Tls
 
 RULES = os.path.join(cluster.TOP, "tools", "package", "prometheus", "mailraft.rules.yml")
 
 
-class Watched(StalledDisks):
+class Watched:
     """A cluster, and a Prometheus with the rules."""
 
     def watch(self, servers, base):
         self.servers = servers
-        self.build_library()
         self.servers.init()
         for server in self.servers.servers:
-            self.start_server(server, "--allow-faults")
+            server.start_on_faulty_disk("--allow-faults")
         self.servers.wait_for_leader()
         self.start_prometheus(["127.0.0.1:%d" % (base + n) for n in (1, 2, 3)])
 
@@ -101,7 +99,7 @@ class Alerts(Watched, Case):
         other.signal(signal.SIGSTOP)
         self.begins("MailraftNoLeader", "MailraftNotReady")
         other.signal(signal.SIGCONT)
-        self.start_server(dead, "--allow-faults")
+        dead.start_on_faulty_disk("--allow-faults")
         self.ends()
 
     def test_the_data_nears_maxmemory(self):
@@ -115,11 +113,11 @@ class Alerts(Watched, Case):
     def test_a_disk_stalls(self):
         self.ends()
         server = self.servers.followers()[0]
-        open(server.stalled, "w").close()
+        server.disk.order(stalled=1)
         with self.servers.wait_for_leader().client() as client:
             client.set("key", "value")  # something to save
         self.begins("MailraftDiskStalled")
-        os.remove(server.stalled)
+        server.disk.order()
         self.ends()
 
     def test_leadership_moves_and_moves(self):
@@ -136,7 +134,7 @@ class Alerts(Watched, Case):
         server.kill()
         shutil.rmtree(server.data)
         server.init()
-        self.start_server(server, "--allow-faults")
+        server.start_on_faulty_disk("--allow-faults")
         self.begins("MailraftNotRecognised")
         wait_until("it is readmitted", lambda: run(
             RAFTCTL, "member", "readmit", str(server.number), "-c", self.servers.config)[0] == 0)

@@ -6,8 +6,8 @@ import unittest
 
 import pytest
 
-import chromium
 from cluster import BUILD, TOP, Case, run
+from lib.harness import browser
 
 
 @unittest.skipUnless(all(map(importlib.util.find_spec, ("markdown_it", "pygments"))),
@@ -25,11 +25,11 @@ class Book(Case):
             self.assertLess(time.monotonic(), deadline, url)
             time.sleep(0.05)
 
-    @unittest.skipUnless(chromium.BROWSER, "chromium is missing: tools/setup look installs it")
+    @unittest.skipUnless(browser.BROWSER, "chromium is missing: tools/setup look installs it")
     def test_read_on_a_phone(self):
         code, text = self.build()
         self.assertEqual(code, 0, text)
-        with chromium.Page("about:blank") as page:
+        with browser.Page("about:blank") as page:
             page.order("Emulation.setDeviceMetricsOverride", width=380, height=800, deviceScaleFactor=1, mobile=True)
             url, texts, timelines = "file://%s/index.html" % self.out, [], []
             while url:
@@ -45,7 +45,7 @@ class Book(Case):
             for url in timelines:
                 self.visit(page, url)
                 self.assertEqual(page.run("draw(), isWalking()"), "?" in url, url)
-            self.assertEqual(page.complaints, [])
+            self.assertEqual(page.errors(), [])
 
     def test_stale_references_fail_the_build(self):
         mistakes = {"@function gone": "00-preface.md:3: server/ has no function gone()",

@@ -78,9 +78,9 @@ class Compare(Case):
 
     def measure_until(self, sign):
         """Ends raftcompare when it prints the sign. Returns all it has printed."""
-        words = [sys.executable, RAFTCOMPARE, "--build", BUILD, "--out", os.path.join(self.directory, "out"), "--seconds", "0.1"]
-        with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                              env=dict(os.environ, PATH=self.directory + ":" + os.environ["PATH"])) as process:
+        words = [sys.executable, RAFTCOMPARE, "--build", self.directory, "--out", os.path.join(self.directory, "out"),
+                 "--seconds", "0.1"]
+        with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
             text = ""
             for line in process.stdout:
                 text += line
@@ -90,10 +90,12 @@ class Compare(Case):
         return text
 
     def test_measurements_survive_failures_and_a_signal(self):
+        for name in ("raftd", "raftctl", "raftsim"):
+            os.symlink(os.path.join(BUILD, name), os.path.join(self.directory, name))
         # A benchmark that fails three times, and so costs the first measurement.
-        with open(os.path.join(self.directory, "redis-benchmark"), "w") as file:
+        with open(os.path.join(self.directory, "load"), "w") as file:
             file.write('#!/bin/sh\necho >>"$0.calls"\n[ "$(wc -l <"$0.calls")" -gt 3 ] || { echo TIMEOUT; exit 1; }\n'
-                       'exec %s "$@" -n 20\n' % shutil.which("redis-benchmark"))
+                       'exec %s "$@"\n' % os.path.join(BUILD, "load"))
         os.chmod(file.name, 0o755)
         self.assertIn("attempt 3 of 3 failed", self.measure_until("[3/"))
         with open(os.path.join(self.directory, "out", "report.md"), encoding="utf-8") as report:

@@ -5,8 +5,8 @@ import unittest
 
 import pytest
 
-import chromium
 from cluster import CALM, RAFTCTL, Case, wait_until
+from lib.harness import browser
 from sites import Sites
 
 
@@ -40,7 +40,7 @@ class Live(Sites, Case):
         status, text = self.ask(allowed.group(1) + "fault", data=b"nonsense", headers=token)
         self.assertEqual(status, 409, text)
 
-    @unittest.skipUnless(chromium.BROWSER, "chromium is missing: tools/setup look installs it")
+    @unittest.skipUnless(browser.BROWSER, "chromium is missing: tools/setup look installs it")
     @pytest.mark.extended
     def test_a_browser_sees_a_kill_and_makes_a_partition(self):
         cluster = self.start()
@@ -50,7 +50,7 @@ class Live(Sites, Case):
                 client.set("key:%d" % number, "value")
         address = self.serve(cluster, "--allow-faults")
         pictures = os.environ.get("PICTURES")  # a directory: for who wants to look
-        with chromium.Page(address.group(0).split(" ")[0]) as page:
+        with browser.Page(address.group(0).split(" ")[0]) as page:
             def text(of):
                 return page.run("document.querySelector('%s')?.textContent ?? ''" % of)
 
@@ -82,7 +82,7 @@ class Live(Sites, Case):
             shoot("isolated")
             page.run("document.querySelector('[data-order=heal]').click()")
             wait_until("all is well", lambda: "all is as it should be" in text("#says"))
-            self.assertEqual(page.complaints, [])
+            self.assertEqual(page.errors(), [])
 
 
 if __name__ == "__main__":

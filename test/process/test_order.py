@@ -2,26 +2,13 @@
 import threading
 import time
 
-from cluster import CALM, RAFTCTL, Case, run, wait_until
+from cluster import CALM, PATIENCE, RAFTCTL, Case, run, wait_until
+from lib.harness import resp
 
 
-def words(*arguments):
-    return b"*%d\r\n" % len(arguments) + b"".join(
-        b"$%d\r\n%s\r\n" % (len(a), a) for a in (x if isinstance(x, bytes) else str(x).encode()
-                                                 for x in arguments))
-
-
-def read_answers(connection, count):
-    """So many answers of one line or one bulk string each."""
-    answers = []
-    with connection.makefile("rb") as lines:
-        while len(answers) < count:
-            line = lines.readline()
-            assert line.endswith(b"\r\n"), "the connection ended behind %d answers" % len(answers)
-            if line.startswith(b"$") and not line.startswith(b"$-"):
-                line = lines.read(int(line[1:]) + 2)
-            answers.append(line[:-2])
-    return answers
+def send_together(connection, *commands):
+    connection.socket.sendall(b"".join(map(resp.command, commands)))
+    return [connection.next() for _ in commands]
 
 
 class Pipeline(threading.Thread):
@@ -41,7 +28,7 @@ class Pipeline(threading.Thread):
 
     def run(self):
         try:
-            with self.server.raw() as connection:
+            with resp.Connection(self.server.address, PATIENCE) as connection:
                 while not self.over:
                     self.burst(connection)
         except Exception as error:  # told by whoever joins
@@ -51,16 +38,15 @@ class Pipeline(threading.Thread):
         first = len(self.sent)
         numbers = range(first, first + self.DEPTH)
         self.sent += numbers
-        text = b"".join(words("APPEND", self.key, "%d," % number) for number in numbers)
-        connection.sendall(text + words("GET", self.key))
-        *answers, value = read_answers(connection, self.DEPTH + 1)
+        appends = [("APPEND", self.key, "%d," % number) for number in numbers]
+        *answers, value = send_together(connection, *appends, ("GET", self.key))
         for number, answer in zip(numbers, answers):
-            if answer.startswith(b":"):
+            if isinstance(answer, int):
                 self.taken.add(number)
-            elif not answer.startswith(b"-TIMEOUT"):
+            elif resp.outcome(answer) != resp.UNKNOWN:
                 self.refused.add(number)
-        if not value.startswith(b"-"):  # the read sees what was written before it
-            seen = {int(number) for number in value.decode().split(",")[:-1]}
+        if not isinstance(value, resp.Error):  # the read sees what was written before it
+            seen = {int(number) for number in (value or b"").decode().split(",")[:-1]}
             missing = self.taken - seen
             assert not missing, "a read does not see %s" % sorted(missing)[:5]
 
@@ -110,12 +96,9 @@ class Order(Case):
     def test_redirects_that_are_switched_on_in_the_middle(self):
         cluster = self.cluster(settings=CALM).start()
         follower = cluster.followers()[0]
-        with follower.raw() as connection:
-            connection.sendall(words("SET", "k", "first") + words("SET", "k", "second") +
-                               words("RAFT.REDIRECT", "on") + words("SET", "k", "third") +
-                               words("RAFT.REDIRECT", "off") + words("SET", "k", "last") +
-                               words("GET", "k"))
-            answers = read_answers(connection, 7)
-        self.assertEqual(answers[:3], [b"+OK"] * 3)
-        self.assertTrue(answers[3].startswith(b"-MOVED"), answers)
-        self.assertEqual(answers[4:], [b"+OK", b"+OK", b"last"])
+        with resp.Connection(follower.address, PATIENCE) as connection:
+            answers = send_together(connection, ("SET", "k", "first"), ("SET", "k", "second"), ("RAFT.REDIRECT", "on"),
+                                    ("SET", "k", "third"), ("RAFT.REDIRECT", "off"), ("SET", "k", "last"), ("GET", "k"))
+        self.assertEqual(answers[:3], [b"OK"] * 3)
+        self.assertTrue(isinstance(answers[3], resp.Error) and answers[3].startswith(b"MOVED"), answers)
+        self.assertEqual(answers[4:], [b"OK", b"OK", b"last"])

@@ -2,15 +2,12 @@
 import json
 import os
 import signal
-import sys
 import unittest
 
 import pytest
 
 from cluster import BUILD, TOP, Case, run
-
-sys.path.insert(0, os.path.join(TOP, "tools", "page"))
-import browser  # noqa: E402
+from lib.harness import browser
 
 # What a person would do, and what is seen then.
 HANDS = """
@@ -94,7 +91,7 @@ class Page(Case):
 
     def test_controls(self):
         path = self.play("17-figure-8.scn", "--design", "per-state")
-        for options in ({}, {"size": "400,800", "dark": True}):
+        for options in ({}, {"size": (400, 800), "dark": True}):
             told = self.look(path, CONTROLS, **options)
             self.assertEqual(told["leads"], "server 1 becomes leader")
             self.assertLessEqual(told["covered"], 1, "the logs hide a lane")
@@ -198,7 +195,7 @@ class Page(Case):
         told = self.look(os.path.join(folder, "slides.html"), """
           told.slides = [...document.querySelectorAll("section")].map(one => [one.id, one.querySelectorAll("pre").length,
             [one, ...one.querySelectorAll("main, div")].every(part => part.scrollHeight <= part.clientHeight + 2 && part.scrollWidth <= part.clientWidth + 2)]);""",
-                         size="1920,1080")
+                         size=(1920, 1080))
         self.assertEqual([slide[0] for slide in told["slides"]], ["per-state", "dispatch", "step"])
         for slide in told["slides"]:
             self.assertGreater(slide[1], 2)

@@ -12,8 +12,9 @@ import socket
 import time
 import unittest
 
-from beside_redis import BesideRedis, pack_words, read_value
+from beside_redis import BesideRedis, read_value
 from cluster import CALM, PATIENCE
+from lib.harness import resp
 
 STORY_COMMANDS = 100
 SECONDS = 20  # without COMMANDS: no more stories after that
@@ -238,7 +239,7 @@ class Side:
         self.connection.close()
 
     def send(self, commands):
-        self.connection.sendall(b"".join(map(pack_words, commands)))
+        self.connection.sendall(b"".join(map(resp.command, commands)))
 
     def answers(self, count):
         return [read_value(self.stream) for _ in range(count)]

@@ -9,8 +9,8 @@ import unittest
 
 import pytest
 
-import chromium
 from cluster import BUILD, TOP, Case, run, wait_until
+from lib.harness import browser
 from sites import Sites
 
 RAFTSIM = os.path.join(BUILD, "raftsim")
@@ -148,7 +148,7 @@ class Requests(Session):
             self.assertIn(says, text)
 
 
-@unittest.skipUnless(chromium.BROWSER, "chromium is missing: tools/setup look installs it")
+@unittest.skipUnless(browser.BROWSER, "chromium is missing: tools/setup look installs it")
 @pytest.mark.extended
 class Browser(Session):
     def value(self, script):
@@ -188,12 +188,12 @@ class Browser(Session):
 
     def test_a_lesson_by_mouse_and_keyboard(self):
         self.start()
-        with chromium.Page(self.url + self.token) as self.page:
+        with browser.Page(self.url + self.token) as self.page:
             wait_until("time runs", lambda: self.page.run("typeof state == 'object' && state?.now > 0"))
             self.elect()
             self.disturb()
             self.save_and_open()
-            self.assertEqual(self.page.complaints, [])
+            self.assertEqual(self.page.errors(), [])
 
     def elect(self):
         self.press(" ", "+")

@@ -1,12 +1,10 @@
 """A disk that does not answer for a while: it is said while it lasts, and nobody waits for it in vain."""
 import json
-import os
 import time
 import unittest
 
 import cluster
 from cluster import CALM, RAFTCTL, SLOW, Case, run, wait_until
-from stalled_disk import StalledDisks
 from test_stop import command
 from test_supervision import Ear, environment
 
@@ -25,31 +23,25 @@ def hear(link, size=1, until=b""):
 
 
 @unittest.skipIf(SLOW > 1, "a sanitizer wants to be loaded first")
-class Stall(StalledDisks, Case):
-    def setUp(self):
-        super().setUp()
-        self.build_library()
-
+class Stall(Case):
     def use(self, design):
         before, cluster.DESIGN = cluster.DESIGN, design
         self.addCleanup(setattr, cluster, "DESIGN", before)
 
     def start(self, servers):
-        """Each server with the library, and a file of its own whose being there stalls its disk."""
         servers.init()
         for server in servers.servers:
-            self.start_server(server)
+            server.start_on_faulty_disk()
         servers.wait_for_leader()
         return servers
 
     def stall(self, server):
-        open(server.stalled, "w").close()
+        server.disk.order(stalled=1)
         self.addCleanup(self.release, server)
 
     @staticmethod
     def release(server):
-        if os.path.exists(server.stalled):
-            os.remove(server.stalled)
+        server.disk.order()
 
     def status(self, servers):
         code, text = run(RAFTCTL, "status", "-c", servers.config, "-w", "json")
@@ -112,7 +104,7 @@ class Stall(StalledDisks, Case):
                          rb"^(-TIMEOUT outcome unknown.*|" + done + rb")\r\n\+PONG\r\n$")
         self.assertEqual(hear(reader, 50), STALLED + b"$6\r\nbehind\r\n")
         self.assertLess(time.monotonic() - begun, 20)
-        self.assertTrue(os.path.exists(server.stalled))
+        self.assertTrue(server.disk.stands_still())
         time.sleep(max(0, 2 - (time.monotonic() - begun)))
         self.release(server)
         wait_until("it goes on", lambda: server.info().get("raft_stalled_ms") == 0)

@@ -9,10 +9,9 @@ import redis
 
 import test_disk_full
 from cluster import CALM, RAFTCTL, SLOW, Case, run, wait_until
-from stalled_disk import StalledDisks
 
 
-class Why(StalledDisks, Case):
+class Why(Case):
     def start(self, settings="", count=3, password=None):
         cluster = self.cluster(count, settings)
         cluster.password = password
@@ -184,13 +183,12 @@ class Why(StalledDisks, Case):
 
     @unittest.skipIf(SLOW > 1, "a sanitizer wants to be loaded first")
     def test_a_stalled_disk(self):
-        self.build_library()
         cluster = self.cluster(3, CALM)
         cluster.init()
         for server in cluster.servers:
-            self.start_server(server)
+            server.start_on_faulty_disk()
         victim = cluster.followers()[0]
-        open(victim.stalled, "w").close()
+        victim.disk.order(stalled=1)
         with cluster.wait_for_leader().client() as client:
             client.set("key", "value")
         self.ask_until(cluster, (), "stalled", victim.number, "the disk has not answered for")

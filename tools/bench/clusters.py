@@ -4,80 +4,17 @@ import json
 import os
 import re
 import shutil
-import signal
-import socket
 import subprocess
 import time
 import urllib.request
 
-from lib.harness import resp
-from lib.harness.patience import free_ports
+from lib.harness import launcher, resp
+from lib.harness.launcher import Process
+from lib.harness.patience import Stuck as Failed, free_ports
 
-DESIGNS = ["per-state", "dispatch", "step"]
+DESIGNS = list(launcher.DESIGNS)
 # A file of the log has to hold the largest command: with these settings 2 MiB are enough for it.
 SMALL_FILES = ["max-value-bytes 512KiB", "client-input-bytes 1MiB"]
-
-
-class Failed(Exception):
-    pass
-
-
-class Process:
-    """Something that listens on a port; ended when the measuring is over."""
-
-    def __init__(self, words, log, port, environment=None):
-        self.words, self.log, self.port, self.popen = words, log, port, None
-        self.environment = environment
-
-    def start(self):
-        self.begin()
-        self.wait()
-
-    def begin(self):
-        with open(self.log, "ab") as log:
-            self.popen = subprocess.Popen(self.words, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                          env=self.environment)
-
-    def wait(self):
-        deadline = time.monotonic() + 60
-        while True:
-            try:
-                return socket.create_connection(("127.0.0.1", self.port)).close()
-            except OSError:
-                if self.popen.poll() is not None or time.monotonic() > deadline:
-                    with open(self.log, errors="replace") as log:
-                        raise Failed("%s does not start:\n%s" % (self.words[0], log.read()[-1000:]))
-                time.sleep(0.01)
-
-    def said(self, pattern):
-        """The numbers in the last line of its log that matches."""
-        with open(self.log, errors="replace") as log:
-            found = re.findall(pattern, log.read(), re.M)
-        if not found:
-            raise Failed("%s does not say %r" % (self.log, pattern))
-        return [int(number) for number in found[-1]]
-
-    def kill(self):
-        if self.popen is not None:
-            self.popen.send_signal(signal.SIGKILL)
-            self.popen.wait()
-            self.popen = None
-
-    def memory_kib(self, what="VmRSS"):
-        return memory_kib(self.popen.pid, what)
-
-    def forget_memory_peak(self):
-        """From now on VmHWM is the most that it holds, and not the most that it ever held."""
-        with open("/proc/%d/clear_refs" % self.popen.pid, "w") as clear:
-            clear.write("5")
-
-    def cpu_seconds(self):
-        return time.clock_gettime_ns(~self.popen.pid << 3 | 2) / 1e9  # clock_getcpuclockid(3)
-
-
-def memory_kib(pid, what="VmRSS"):
-    with open("/proc/%d/status" % pid) as status:
-        return next(int(line.split()[1]) for line in status if line.startswith(what + ":"))
 
 
 class Contender:
@@ -93,8 +30,8 @@ class Contender:
     def environment(self, build):
         """With it a process is counted, if it is to be."""
         if self.counts is None:
-            return None
-        return {**os.environ, "LD_PRELOAD": os.path.join(os.path.abspath(build), "count.so"),
+            return {}
+        return {"LD_PRELOAD": os.path.join(os.path.abspath(build), "count.so"),
                 "COUNT_FILE": self.counts}
 
 
@@ -111,35 +48,26 @@ class Mailraft(Contender):
         self.directory, counts = place(directory, name, counted)
         super().__init__(name, counts=counts)
         self.build, self.count = build, count
-        self.config = os.path.join(self.directory, "cluster.conf")
-        self.servers, self.peer_ports = {}, []
-        lines = ["cluster-id bench", *settings]
-        for number in range(1, count + 1):
-            peer, port = free_ports(2)
-            self.peer_ports.append(peer)
-            data = os.path.join(self.directory, str(number))
-            words = [os.path.join(build, "raftd"), "--config", self.config, "--id", str(number),
-                     "--data", data, "--design", design or DESIGNS[0], *raftd]
-            self.servers[number] = Process(words, data + ".log", port, self.environment(build))
-            lines.append("server %d 127.0.0.1:%d client=127.0.0.1:%d" % (number, peer, port))
-        with open(self.config, "w") as config:
-            config.write("\n".join(lines) + "\n")
+        self.cluster = launcher.Cluster(self.directory, build, design or DESIGNS[0], raftd)
+        self.cluster.create("bench", count, "".join(line + "\n" for line in settings))
+        self.servers = {server.number: server for server in self.cluster.servers}
+        self.peer_ports = [server.peer_port for server in self.cluster.servers]
+        for server in self.cluster.servers:
+            server.environment = self.environment(build)
 
     def start(self):
-        for number, server in self.servers.items():
-            how = "--bootstrap" if number == 1 else "--init"
-            subprocess.run(server.words + [how], check=True, stdout=subprocess.DEVNULL)
+        self.cluster.init()
+        for server in self.cluster.servers:
             server.start()
         self.leader()
         return self
 
     def end(self):
-        for server in self.servers.values():
-            server.kill()
+        self.cluster.end_all()
 
     def leader(self, others=()):
         """The number of the leader, once a majority and all of `others` follow it."""
-        words = [os.path.join(self.build, "raftctl"), "status", "-c", self.config, "--wait=30s", "-w",
+        words = [os.path.join(self.build, "raftctl"), "status", "-c", self.cluster.config, "--wait=30s", "-w",
                  "json"]
         for number in others:
             words += ["--with", str(number)]
@@ -155,7 +83,7 @@ class Mailraft(Contender):
         """The answer as text; nothing if the server is not there. It starts no process: some parts ask
         often while they measure."""
         try:
-            with resp.Connection("127.0.0.1:%d" % self.servers[number].port, None) as connection:
+            with resp.Connection(self.servers[number].address, None) as connection:
                 answer = connection.say(*words)
         except OSError:
             return ""
@@ -192,7 +120,8 @@ class Redis(Single):
         self.process = Process(
             ["redis-server", "--port", str(port), "--dir", directory, "--save", "", "--appendonly", "yes",
              "--appendfsync", "always", "--auto-aof-rewrite-percentage", "0", "--bind", "127.0.0.1",
-             "--maxclients", "12000"], directory + ".log", port, self.environment(build))
+             "--maxclients", "12000"], directory + ".log", port)
+        self.process.environment = self.environment(build)
 
 
 class Bound(Single):
@@ -205,7 +134,8 @@ class Bound(Single):
         super().__init__(name, counts=counts)
         port, = free_ports(1)
         self.process = Process([os.path.join(build, "bound"), str(port), directory, how],
-                               directory + ".log", port, self.environment(build))
+                               directory + ".log", port)
+        self.process.environment = self.environment(build)
 
     def find(self):
         return self.process.port, self.process.said(r"^(\d+) (\d+) (\d+)$")
@@ -217,23 +147,14 @@ class Etcd(Contender):
     def __init__(self, directory, counted=False):
         self.directory, _ = place(directory, "etcd", counted)
         super().__init__("etcd")  # Go calls no library for its locks: there is nothing to count
-        ports = [free_ports(2) for _ in range(3)]
-        cluster = ",".join("%d=http://127.0.0.1:%d" % (n, peer) for n, (peer, _) in enumerate(ports))
-        self.servers = []
-        for number, (peer, port) in enumerate(ports):
-            data = os.path.join(self.directory, str(number))
-            here, there = "http://127.0.0.1:%d" % port, "http://127.0.0.1:%d" % peer
-            self.servers.append(Process(
-                ["etcd", "--name", str(number), "--data-dir", data, "--initial-cluster", cluster,
-                 "--listen-peer-urls", there, "--initial-advertise-peer-urls", there,
-                 "--listen-client-urls", here, "--advertise-client-urls", here, "--logger", "zap",
-                 "--log-level", "error", "--quota-backend-bytes", str(8 << 30)], data + ".log", port))
+        self.servers = launcher.etcd_servers(self.directory, "--logger", "zap", "--log-level", "error",
+                                             "--quota-backend-bytes", str(8 << 30))
 
     def start(self):
         for server in self.servers:
-            server.begin()
+            server.spawn()
         for server in self.servers:
-            server.wait()
+            server.wait_for_port()
         self.find()
         return self
 
@@ -259,6 +180,8 @@ def missing(build, parts):
     if set(parts) - {"idle", "kills", "snapshots", "adversaries"}:
         needs.append("redis-server")
         own += ["bound", "load", "count.so"]
+    elif "snapshots" in parts:
+        own.append("load")
     if "secure" in parts:
         needs.append("openssl")
     if "loads" in parts:

@@ -1,18 +1,19 @@
-/* count.c - counts the locks taken and the pieces of memory asked for by programs that load it.
+/* count.c - counts the locks, allocations, waits, syncs and sends of programs that load it.
  *
- * For LD_PRELOAD. COUNT_FILE names a file of two u64: how many locks, how many allocations. All
- * processes that name the same file add to the same numbers. Counting costs time: what is counted
- * is not what is timed. */
+ * For LD_PRELOAD. COUNT_FILE names a file with one u64 for each count. All processes that name the
+ * same file add to the same numbers. Counting costs time: what is counted is not what is timed. */
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <sys/mman.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "common/types.h"
 
-enum { LOCKS, ALLOCATIONS, COUNTS };
+/* turns.py and compare/measure.py depend on this order. */
+enum { LOCKS, ALLOCATIONS, CONTENDED, WAITS, SIGNALS, SYNCS, SENDS, COUNTS };
 
 static u64 before[COUNTS]; /* what is counted until the file is there belongs to nobody */
 static u64 *counts = before;
@@ -38,26 +39,66 @@ static void *count(int what, void **next, const char *name)
     return *next;
 }
 
+/* The body of a function that counts its call and forwards it to the C library. */
+#define FORWARD(what, function, ...) \
+    static void *next;               \
+    return ((__typeof__(function) *)count(what, &next, #function))(__VA_ARGS__)
+
 int pthread_mutex_lock(pthread_mutex_t *mutex)
 {
-    static void *next;
-    return ((int (*)(pthread_mutex_t *))count(LOCKS, &next, "pthread_mutex_lock"))(mutex);
+    __atomic_fetch_add(&counts[LOCKS], 1, __ATOMIC_RELAXED);
+    if (pthread_mutex_trylock(mutex) == 0)
+        return 0;
+    FORWARD(CONTENDED, pthread_mutex_lock, mutex);
 }
 
 void *malloc(size_t size)
 {
-    static void *next;
-    return ((void *(*)(size_t))count(ALLOCATIONS, &next, "malloc"))(size);
+    FORWARD(ALLOCATIONS, malloc, size);
 }
 
 void *calloc(size_t number, size_t size)
 {
-    static void *next;
-    return ((void *(*)(size_t, size_t))count(ALLOCATIONS, &next, "calloc"))(number, size);
+    FORWARD(ALLOCATIONS, calloc, number, size);
 }
 
 void *realloc(void *pointer, size_t size)
 {
-    static void *next;
-    return ((void *(*)(void *, size_t))count(ALLOCATIONS, &next, "realloc"))(pointer, size);
+    FORWARD(ALLOCATIONS, realloc, pointer, size);
+}
+
+int pthread_cond_wait(pthread_cond_t *condition, pthread_mutex_t *mutex)
+{
+    FORWARD(WAITS, pthread_cond_wait, condition, mutex);
+}
+
+int pthread_cond_timedwait(pthread_cond_t *condition, pthread_mutex_t *mutex,
+                           const struct timespec *until)
+{
+    FORWARD(WAITS, pthread_cond_timedwait, condition, mutex, until);
+}
+
+int pthread_cond_signal(pthread_cond_t *condition)
+{
+    FORWARD(SIGNALS, pthread_cond_signal, condition);
+}
+
+int pthread_cond_broadcast(pthread_cond_t *condition)
+{
+    FORWARD(SIGNALS, pthread_cond_broadcast, condition);
+}
+
+int fdatasync(int fd)
+{
+    FORWARD(SYNCS, fdatasync, fd);
+}
+
+ssize_t sendmsg(int fd, const struct msghdr *message, int flags)
+{
+    FORWARD(SENDS, sendmsg, fd, message, flags);
+}
+
+ssize_t send(int fd, const void *bytes, size_t size, int flags)
+{
+    FORWARD(SENDS, send, fd, bytes, size, flags);
 }

@@ -34,8 +34,8 @@ class Distant(clusters.Mailraft):
 
     def environment(self, build):
         if not self.place.sync:
-            return None
-        return {**os.environ, "LD_PRELOAD": os.path.join(os.path.abspath(build), "slow.so"),
+            return {}
+        return {"LD_PRELOAD": os.path.join(os.path.abspath(build), "slow.so"),
                 "SYNC_US": str(self.place.sync)}
 
     def start(self):

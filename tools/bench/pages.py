@@ -1,5 +1,4 @@
-#!/usr/bin/python3
-"""Measures the page that shows a run: pages.py BUILD
+"""Measures the page that shows a run: make bench-page
 
 Size, load time, and frames while its time is moved from the begin to the end, in headless Chromium and by
 software rendering. A frame is all of it: the script, the layout, and the drawing of every pixel. Exit: 1 when the
@@ -9,16 +8,12 @@ import subprocess
 import sys
 import tempfile
 
-TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.join(TOP, "tools", "page"))
-import browser  # noqa: E402
+from lib.harness import browser
 
 FRAME_MS_MAX = 50
 # Reading a pixel and a height makes the browser do now what it would do before the next picture.
 SCRUB = """
-  const began = performance.now(), page = performance.timing;
-  told.load = began; told.events = runs[0].events.length;
+  told.load = performance.getEntriesByType("navigation")[0].loadEventStart; told.events = runs[0].events.length;
   const frames = [], one = () => { const at = performance.now(); draw(); screen2d.getImageData(0, 0, 1, 1); void by("logs").offsetHeight; frames.push(performance.now() - at); };
   const sorted = () => frames.splice(0).sort((a, b) => a - b);
   const scrub = () => { for (let i = 0; i <= 300; i++) { moveTo(first + (last - first) * i / 300); one(); } return sorted(); };

@@ -87,7 +87,7 @@ def contenders(bench):
     redis = clusters.Redis(bench.new_directory(), build)
     redis.name, redis.speech = "Redis, TLS", speech
     for key, value in {**files, "port": 0, "tls-port": redis.process.port, "tls-auth-clients": "no"}.items():
-        redis.process.words += ["--" + key, str(value)]
+        redis.process.command += ["--" + key, str(value)]
     return [clusters.Redis(directory, build), redis, clusters.Mailraft(directory, build, "plain", raftd=raftd),
             with_tls("TLS on clients", "client"), with_tls("TLS on peers", "peer"),
             with_tls("TLS on both", "client", "peer"),

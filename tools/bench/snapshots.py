@@ -3,66 +3,22 @@ import gc
 import mmap
 import os
 import re
-import socket
-import threading
 import time
 
 from bench.clusters import SMALL_FILES, Failed, Mailraft
-from bench.turns import table
+from bench.turns import Turns, table
+from lib.harness.probe import Probe
 
 VALUE = 256
 INSTALLED_SECONDS = 600
 
 
-def expect(connection, answer):
-    got = 0
-    while got < len(answer):
-        piece = connection.recv(65536)
-        if not piece or piece != answer[got:got + len(piece)]:
-            raise Failed("unexpected answer: %r" % piece[:100])
-        got += len(piece)
-
-
-def fill(port, first, count):
-    """Writes `count` keys, a thousand at a time."""
-    value = b"v" * VALUE
-    with socket.create_connection(("127.0.0.1", port), timeout=60) as connection:
-        for at in range(first, first + count, 1000):
-            keys = range(at, min(at + 1000, first + count))
-            connection.sendall(b"".join(b"*3\r\n$3\r\nSET\r\n$12\r\n%012d\r\n$%d\r\n%s\r\n" % (
-                key, VALUE, value) for key in keys))
-            expect(connection, b"+OK\r\n" * len(keys))
-
-
-class Writer(threading.Thread):
-    """Writes one after the other until it is told to end."""
-
-    def __init__(self, port):
-        super().__init__()
-        self.port, self.over, self.took, self.error = port, threading.Event(), [], None
-
-    def run(self):
-        command = b"*3\r\n$3\r\nSET\r\n$5\r\nprobe\r\n$256\r\n%s\r\n" % (b"w" * 256)
-        gc.disable()
-        try:
-            with socket.create_connection(("127.0.0.1", self.port), timeout=60) as connection:
-                connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-                while not self.over.is_set():
-                    began = time.perf_counter()
-                    connection.sendall(command)
-                    expect(connection, b"+OK\r\n")
-                    self.took.append((time.perf_counter() - began) * 1000)
-        except (OSError, Failed) as error:
-            self.error = error
-        gc.enable()
-
-    def end(self):
-        """Milliseconds that each took, in order of length."""
-        self.over.set()
-        self.join()
-        if self.error or not self.took:
-            raise Failed("the writer found: %s" % self.error)
-        return sorted(self.took)
+def fill(cluster, leader, first, count):
+    """Writes `count` keys."""
+    said = Turns(cluster.build, cluster.directory, 0).run(
+        cluster, cluster.servers[leader].port, "--fill", "--first", first, "--keys", count, "--value", VALUE, 64, 16, 1)
+    if said["errors"]:
+        raise Failed("the servers cannot be filled: " + said["said"])
 
 
 def during(cluster, name, number, action):
@@ -71,14 +27,17 @@ def during(cluster, name, number, action):
     server.forget_memory_peak()
     before = server.memory_kib()
     cluster.ask(number, "config", "resetstat")
-    writer = Writer(server.port)
-    writer.start()
-    began = time.monotonic()
+    gc.disable()
     try:
-        action()
+        with Probe([server], lambda client: client.ask("SET", "probe", b"w" * VALUE)) as probe:
+            began = time.monotonic()
+            action()
+            seconds = time.monotonic() - began
     finally:
-        seconds = time.monotonic() - began
-        took = writer.end()
+        gc.enable()
+    if probe.errors or not probe.writes:
+        raise Failed("the writer found: %s" % ", ".join(probe.errors))
+    took = sorted((done - sent) * 1000 for sent, done in probe.writes)
     status = cluster.status(number)
     pauses = ["%.2f, %.2f" % tuple(status["raft_loop_%s_us_%s" % (what, word)] / 1000
                                    for word in ("p999", "max")) for what in ("nodisk", "cpu")]
@@ -147,7 +106,7 @@ def catch_up(cluster, follower, leader, first, count):
     """The follower was away while `count` entries were written. Returns the seconds from when it has
     read its own log until it has applied them, and what one client's writes cost from its start on."""
     cluster.servers[follower].kill()
-    fill(cluster.servers[leader].port, first, count)
+    fill(cluster, leader, first, count)
     commit = cluster.status(leader)["raft_commit_index"]
 
     def lag():
@@ -206,13 +165,13 @@ def measure_cluster(bench, cluster, keys):
     touched = touch_memory(mib)
     disk = disk_rate(bench.directory)
     part = min(1000000, keys // 4)
-    fill(cluster.servers[leader].port, 0, part)
+    fill(cluster, leader, 0, part)
     restarted, applied = restart(cluster, follower)
     caught_up, row = catch_up(cluster, follower, leader, part, part)
     rows = [row]
     peaks = [cluster.servers[number].memory_kib("VmHWM") / 1024 for number in (follower, leader)]
     cluster.servers[follower].kill()
-    fill(cluster.servers[leader].port, 2 * part, max(keys - 2 * part, 1000))
+    fill(cluster, leader, 2 * part, max(keys - 2 * part, 1000))
     rows.append(during(cluster, "nothing else goes on", leader, lambda: time.sleep(3))[1])
     rows.append(during(cluster, "the leader takes a snapshot", leader,
                        lambda: cluster.ask(leader, "raft.snapshot"))[1])

@@ -12,8 +12,9 @@ import subprocess
 import time
 from typing import NamedTuple
 
-from bench.clusters import Failed, memory_kib
+from bench.clusters import Failed
 from lib.harness import progress
+from lib.harness.launcher import memory_kib
 
 
 KEYS = 100000

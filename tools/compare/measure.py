@@ -3,11 +3,9 @@
 Every measurement gets a fresh cluster, and the designs take turns, so that whatever else the
 machine does hits all alike; what is reported is the median of the runs. Each result is saved as
 soon as it is known, and a series that was cut short goes on where it ended."""
-import csv
+import collections
 import hashlib
-import io
 import json
-import mmap
 import os
 import platform
 import shutil
@@ -16,8 +14,10 @@ import struct
 import subprocess
 import time
 
+from bench import costs, turns
+from bench.clusters import Failed, Mailraft
+from bench.fail_over import fail_over
 from compare import drawing
-from compare.cluster import PATIENCE, Cluster, Unlucky
 from compare.page import Lines, figures, heading, paragraph, table
 from lib.harness import resp
 
@@ -27,7 +27,7 @@ LOADS = {"1 client": (1, 1), "16 clients": (16, 1), "64 clients": (64, 1), "256 
 FAIL_OVER, PATH = "fail-over", "the path of a write"
 VALUE_SIZE = 256
 COUNTED_WRITES = 2000
-# As in count.c.
+# As in bench/count.c, without the allocations.
 COUNTS = ("locks taken", "of these, held by somebody else", "waits for a condition",
           "wake-ups given", "fdatasync", "messages sent (sendmsg, send)")
 
@@ -41,113 +41,49 @@ def attempt(say, place, measure_in):
     for number in range(ATTEMPTS):
         try:
             return measure_in("%s-%d" % (place, number))
-        except (Unlucky, OSError, resp.Refusal, subprocess.SubprocessError) as error:
+        except (Failed, OSError, resp.Refusal, subprocess.SubprocessError) as error:
             say("    attempt %d of %d failed: %s" % (number + 1, ATTEMPTS, error))
     return None
 
 
-# ---- throughput and latency ----
-
-def benchmark(port, clients, pipeline, count, seconds):
-    """redis-benchmark's own figures of one run of SET, by name."""
-    words = ["redis-benchmark", "-h", "127.0.0.1", "-p", str(port), "-t", "set", "-d",
-             str(VALUE_SIZE), "-r", "100000", "-c", str(clients), "-P", str(pipeline), "-n",
-             str(count), "--csv"]
-    done = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                          timeout=PATIENCE + 10 * seconds)
-    rows = [r for r in csv.reader(io.StringIO(done.stdout)) if len(r) > 5]
-    if done.returncode != 0 or len(rows) < 2:
-        raise Unlucky("redis-benchmark: %s" % done.stdout[-500:].strip())
-    return dict(zip(rows[0], map(number, rows[1])))
-
-
-def number(text):
-    try:
-        return float(text)
-    except ValueError:
-        return text
-
-
-def run_load(cluster, clients, pipeline, seconds):
-    port = cluster.wait_for_leader().port
-    # A short run says how many commands make a run of the wanted length.
-    first = benchmark(port, clients, pipeline, 500 + 100 * clients * pipeline, seconds)
-    return benchmark(port, clients, pipeline, max(1000, int(first["rps"] * seconds)), seconds)
-
-
-# ---- elections ----
-
-def fail_over(cluster):
-    """Kills the leader. Returns the seconds until a write through another server succeeds."""
-    leader = cluster.wait_for_leader()
-    cluster.wait_until_even()
-    other = next(s for s in cluster.servers if s is not leader)
-    with resp.Connection(other.address, PATIENCE) as client:
-        client.ask("SET", "k", "before")
-        begun = time.monotonic()
-        leader.kill()
-        while client.say("SET", "k", "after") != b"OK":
-            if time.monotonic() > begun + 30:
-                raise Unlucky("no write succeeds after the leader was killed")
-        took = time.monotonic() - begun
-    leader.start()
-    return took
+def run_load(cluster, what, seconds):
+    load = turns.Load(what, *LOADS[what], value=VALUE_SIZE)
+    row = turns.Turns(cluster.build, cluster.directory, seconds).load(cluster, cluster.find()[0], load, seconds)
+    if row["errors"]:
+        raise Failed(row["said"])
+    return {"rps": row["rate"], "p50_latency_ms": row["p50"], "p99_latency_ms": row["p99"]}
 
 
 # ---- what a write passes through ----
 
-def switches(pid):
-    """Voluntary context switches of each thread: {(id, name): count}."""
-    found = {}
-    for task in os.listdir("/proc/%d/task" % pid):
-        base = "/proc/%d/task/%s/" % (pid, task)
-        try:
-            with open(base + "comm", encoding="utf-8") as comm:
-                name = comm.read().strip()
-            with open(base + "status", encoding="utf-8") as status:
-                fields = dict(line.split(":\t", 1) for line in status if ":\t" in line)
-        except FileNotFoundError:
-            continue  # it has ended
-        found[(task, name)] = int(fields["voluntary_ctxt_switches"])
-    return found
-
-
-class Counters:
-    def __init__(self, path):
-        with open(path, "r+b") as file:
-            self.map = mmap.mmap(file.fileno(), 8 * len(COUNTS))
-
-    def read(self):
-        return struct.unpack("%dQ" % len(COUNTS), self.map[:])
+def counters(server):
+    """The values of COUNTS, and the voluntary context switches by kind of thread."""
+    switches = collections.Counter()
+    for name, (_, sleeps) in costs.thread_counts(server.popen.pid).items():
+        switches[name.rstrip("0123456789 ")] += sleeps
+    with open(server.environment["COUNT_FILE"], "rb") as file:
+        return struct.unpack("Q8x5Q", file.read()), switches
 
 
 def write_one_by_one(server, count):
-    with resp.Connection(server.address, PATIENCE) as client:
+    with resp.Connection(server.address, 30) as client:
         for i in range(count):
-            answer = client.say("SET", "k%d" % (i % 100), "x" * VALUE_SIZE)
-            if answer != b"OK":
-                raise Unlucky("a write was refused: %s" % answer)
+            client.ask("SET", "k%d" % (i % 100), "x" * VALUE_SIZE)
 
 
-def path_of_a_write(cluster, counts_path):
+def path_of_a_write(cluster):
     """For the leader and one follower: what one committed write of a single client costs."""
-    leader = cluster.wait_for_leader()
-    follower = next(s for s in cluster.servers if s is not leader)
-    write_one_by_one(leader, 200)
-    counters = {s: Counters(counts_path(s.number)) for s in (leader, follower)}
-    before = {s: (counters[s].read(), switches(s.process.pid)) for s in counters}
-    write_one_by_one(leader, COUNTED_WRITES)
+    number = cluster.leader(cluster.servers)
+    roles = {"leader": cluster.servers[number], "follower": cluster.servers[number % 3 + 1]}
+    write_one_by_one(roles["leader"], 200)
+    before = {role: counters(server) for role, server in roles.items()}
+    write_one_by_one(roles["leader"], COUNTED_WRITES)
     found = {}
-    for role, server in (("leader", leader), ("follower", follower)):
-        counts = [(b - a) / COUNTED_WRITES for a, b in zip(before[server][0],
-                                                           counters[server].read())]
-        after = switches(server.process.pid)
-        threads = {}
-        for key, count in after.items():
-            name = key[1].rstrip("0123456789 ")
-            threads[name] = threads.get(name, 0) + (
-                count - before[server][1].get(key, 0)) / COUNTED_WRITES
-        found[role] = {"counts": counts, "threads": len(after), "switches": threads}
+    for role, server in roles.items():
+        counts, switches = counters(server)
+        found[role] = {"counts": [(b - a) / COUNTED_WRITES for a, b in zip(before[role][0], counts)],
+                       "threads": len(server.thread_states()),
+                       "switches": {name: n / COUNTED_WRITES for name, n in (switches - before[role][1]).items()}}
     return found
 
 
@@ -221,29 +157,23 @@ class Measured:
                 for design in self.designs]
 
 
-def build_counter(top, directory):
-    library = os.path.join(directory, "count.so")
-    subprocess.run(["gcc", "-std=c11", "-D_GNU_SOURCE", "-O2", "-fPIC", "-shared", "-pthread",
-                    os.path.join(top, "tools", "compare", "count.c"), "-o", library], check=True)
-    return library
-
-
-def measure_one(found, what, design, library, where):
-    def counts_path(number):
-        return "%s-counts-%d" % (where, number)
-
-    def environment(number):
-        return {"LD_PRELOAD": library, "RAFTCOMPARE_COUNTS": counts_path(number)}
-
-    with Cluster(found.raftd, design, where, environment if what == PATH else None) as cluster:
+def measure_one(found, what, design, where):
+    cluster = Mailraft(where, os.path.dirname(found.raftd), design, design, counted=what == PATH)
+    for server in cluster.servers.values():
+        server.environment["COUNT_FILE"] = server.data + ".counts"
+    try:
+        cluster.start().leader(cluster.servers)
         if what == PATH:
-            return path_of_a_write(cluster, counts_path)
+            return path_of_a_write(cluster)
         if what == FAIL_OVER:
-            return [fail_over(cluster) * 1000 for _ in range(found.kills)]
-        return run_load(cluster, *LOADS[what], found.seconds)
+            return [fail_over(cluster) for _ in range(found.kills)]
+        return run_load(cluster, what, found.seconds)
+    finally:
+        cluster.end()
+        shutil.rmtree(where, ignore_errors=True)
 
 
-def measure(top, found, say):
+def measure(found, say):
     """Takes the measurements that are missing. One that keeps failing is left out."""
     work = os.path.join(found.directory, "run-%d" % os.getpid())
     os.makedirs(work)
@@ -251,12 +181,11 @@ def measure(top, found, say):
     if found.results:
         say("keeping %d of %d measurements from %s" % (len(found.results), len(found.plan), found.path))
     try:
-        library = build_counter(top, work)
         for done, (run, what, design) in enumerate(todo):
             rest = ", about %d s to go" % ((time.monotonic() - begun) / done * (len(todo) - done)) if done else ""
             say("[%d/%d%s] run %d: %s, %s" % (done + 1, len(todo), rest, run + 1, design, what))
             value = attempt(say, os.path.join(work, str(done)),
-                            lambda where: measure_one(found, what, design, library, where))
+                            lambda where: measure_one(found, what, design, where))
             if value is not None:
                 found.add((run, what, design), value)
     finally:
@@ -340,7 +269,7 @@ def blocks(found):
                       "ranges of two designs overlap, these runs do not tell them apart." %
                       (times(runs), found.machine)),
             heading(3, "Throughput and latency"),
-            paragraph("redis-benchmark, SET of %d bytes to the leader: the median of the runs, and "
+            paragraph("raftbench's load, SET of %d bytes to the leader: the median of the runs, and "
                       "below it the slowest and the fastest." % VALUE_SIZE),
             table(columns, rows(load_series(found)), numbers=True),
             heading(3, "Fail-over"),

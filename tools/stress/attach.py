@@ -94,21 +94,21 @@ def start_again(made, old_pid):
 class AttachedServer(Server):
     def __init__(self, cluster, number, address, pid, made):
         """`made`: how to start it again; None: it is not to be touched."""
-        super().__init__(cluster, number, None, address, None)
+        super().__init__(cluster, number, None, address)
         self.made, self.pid = made, pid
         self.faults = {"clocks": "", "messages": ""}
         self.agreed = 0  # orders that it took, and nobody can see here what it did
         with contextlib.suppress(ProcessLookupError):
             self.process = Process(pid)
-        self.log, self.log_begin = None, 0
+        self.log_path, self.log_begin = None, 0
         with contextlib.suppress(OSError):
             path = os.readlink("/proc/%d/fd/2" % pid)
             if pid and os.path.isfile(path) and os.access(path, os.R_OK):
-                self.log, self.log_begin = path, os.path.getsize(path)
+                self.log_path, self.log_begin = path, os.path.getsize(path)
 
     def spoil(self, what, words):
         super().spoil(what, words)
-        self.agreed += self.log is None and words != ""
+        self.agreed += self.log_path is None and words != ""
 
     def start(self):
         if self.made is None:
@@ -126,9 +126,9 @@ class AttachedServer(Server):
         super().signal(number)
 
     def log_text(self):
-        if self.log is None:
+        if self.log_path is None:
             return ""
-        with open(self.log, encoding="utf-8", errors="replace") as log:
+        with open(self.log_path, encoding="utf-8", errors="replace") as log:
             log.seek(self.log_begin)
             return log.read()
 

@@ -227,4 +227,4 @@ def no_complaint(cluster, explained):
             if error or re.search(r"broken invariant|Sanitizer|runtime error:", line):
                 wrong.append("server %d: %s" % (server.number, line.partition("room=")[2] or line))
     return verdict("no server complains of what no fault explains", wrong,
-                   "no line at level error in %d logs" % sum(s.log is not None for s in cluster.everybody))
+                   "no line at level error in %d logs" % sum(s.log_path is not None for s in cluster.everybody))

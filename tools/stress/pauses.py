@@ -5,93 +5,60 @@ the fault until a write started after it is acknowledged.
 All systems use their default timeouts, except that the sentinels detect a failure after 1 s instead of 30 s.
 Redis replicates asynchronously, and so may lose acknowledged writes."""
 import base64
+import contextlib
 import http.client
 import json
 import os
 import shutil
 import signal
 import statistics
-import subprocess
-import threading
 import time
 
-from lib.harness import resp
-from lib.harness.patience import Patience, Stuck, free_ports
-from stress.servers import Cluster
+from lib.harness import launcher, resp
+from lib.harness.launcher import Process, wait_for
+from lib.harness.patience import free_ports
+from lib.harness.probe import Probe
+from stress.servers import SETTINGS
 
 ANSWER_SECONDS = 0.2
 WRITERS_A_NODE = 4
 REST_SECONDS = 0.5  # between two faults, when all nodes are well again
-FAULTS = {"kill": "kill -9 of the leader", "pause": "SIGSTOP of the leader"}
+FAULTS = {signal.SIGKILL: "kill -9 of the leader", signal.SIGSTOP: "SIGSTOP of the leader"}
 
 
-class Node:
-    """A process, and how to start it again."""
-
-    def __init__(self, words, port, log):
-        self.words, self.port, self.log, self.process = words, port, log, None
-
-    def start(self):
-        with open(self.log, "ab") as log:
-            self.process = subprocess.Popen(self.words, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                                            start_new_session=True)
-
-    def signal(self, number):
-        self.process.send_signal(number)
-        if number == signal.SIGKILL:
-            self.process.wait()
-
-
-class Mailraft:
-    """Its nodes are those of every run, without anything that spoils their disks."""
-    title = "mailraft"
-
-    def __init__(self, directory, build):
-        cluster = Cluster(os.path.join(directory, "mailraft"), build, 3, "per-state", [], "inside")
-        self.nodes = []
-        for server in cluster.servers:
-            server.disk = None
-            server.make("--bootstrap" if server.number == 1 else "--init")
-            self.nodes.append(Node(server.words(), server.address, server.log))
-
-    @staticmethod
-    def info(node):
-        with resp.Connection(node.port, 1) as connection:
-            return dict(line.split(":", 1) for line in connection.ask("info", "raft").decode().splitlines()
-                        if ":" in line)
-
-    def leader(self):
-        """When all follow it; else None."""
-        infos = [self.info(node) for node in self.nodes]
-        leaders = [node for node, info in zip(self.nodes, infos) if info["raft_state"] == "leader"]
-        same = len({info["raft_leader_id"] for info in infos}) == 1
-        return leaders[0] if len(leaders) == 1 and same else None
-
+class Resp:
     @staticmethod
     def connect(node):
-        return resp.Connection(node.port, ANSWER_SECONDS)
+        return resp.Connection(node.address, ANSWER_SECONDS)
 
     @staticmethod
     def write(connection):
         connection.ask("set", "key", "value")
 
 
+class Mailraft(Resp):
+    """Its nodes are those of every run, without anything that spoils their disks."""
+    title = "mailraft"
+
+    def __init__(self, directory, build):
+        cluster = launcher.Cluster(os.path.join(directory, "mailraft"), build)
+        cluster.create("stress", 3, SETTINGS)
+        cluster.init()
+        self.nodes = cluster.servers
+
+    def leader(self):
+        """When all follow it; else None."""
+        infos = [resp.info(node.address, 1) for node in self.nodes]
+        leaders = [node for node, info in zip(self.nodes, infos) if info["raft_state"] == "leader"]
+        same = len({info["raft_leader_id"] for info in infos}) == 1
+        return leaders[0] if len(leaders) == 1 and same else None
+
+
 class Etcd:
     title = "etcd"
 
     def __init__(self, directory, _build):
-        ports = [free_ports(2) for _ in range(3)]
-        everybody = ",".join("n%d=http://127.0.0.1:%d" % (number, peer)
-                             for number, (peer, _) in enumerate(ports))
-        self.nodes = []
-        for number, (peer, client) in enumerate(ports):
-            data = os.path.join(directory, "etcd%d" % number)
-            self.nodes.append(Node([
-                "etcd", "--name", "n%d" % number, "--data-dir", data, "--initial-cluster", everybody,
-                *("--%s=http://127.0.0.1:%d" % pair for pair in (
-                    ("listen-peer-urls", peer), ("initial-advertise-peer-urls", peer),
-                    ("listen-client-urls", client), ("advertise-client-urls", client)))],
-                client, data + ".log"))
+        self.nodes = launcher.etcd_servers(directory)
 
     @staticmethod
     def connect(node, seconds=ANSWER_SECONDS):
@@ -121,7 +88,7 @@ class Etcd:
         self.post(connection, "/v3/kv/put", {"key": text, "value": text})
 
 
-class Sentinel:
+class Sentinel(Resp):
     """A node that was master once must find out that it is one no more, before it counts as well again."""
     title = "redis-server with sentinels"
 
@@ -138,14 +105,14 @@ class Sentinel:
                     port, path))
                 if number:
                     config.write("replicaof 127.0.0.1 %d\n" % ports[0])
-            self.nodes.append(Node(["redis-server", path + ".conf"], port, path + ".log"))
+            self.nodes.append(Process(["redis-server", path + ".conf"], path + ".log", port))
         for port in ports[3:]:
             path = os.path.join(directory, "sentinel%d" % port)
             with open(path + ".conf", "w", encoding="ascii") as config:
                 config.write(usual + "port %d\nsentinel monitor it 127.0.0.1 %d 2\n"
                              "sentinel down-after-milliseconds it 1000\n"
                              "sentinel failover-timeout it 2000\n" % (port, ports[0]))
-            self.watchers.append(Node(["redis-server", path + ".conf", "--sentinel"], port, path + ".log"))
+            self.watchers.append(Process(["redis-server", path + ".conf", "--sentinel"], path + ".log", port))
 
     @staticmethod
     def ask(port, *words):
@@ -165,100 +132,34 @@ class Sentinel:
         state = self.ask(found[0].port, "info", "replication")
         return found[0] if b"role:master" in state and state.count(b"state=online") == 2 else None
 
-    @staticmethod
-    def connect(node):
-        return resp.Connection("127.0.0.1:%d" % node.port, ANSWER_SECONDS)
 
-    @staticmethod
-    def write(connection):
-        connection.ask("set", "key", "value")
-
-
-class Writers:
-    """Thread: one for each."""
-
-    def __init__(self, system):
-        self.system, self.over = system, threading.Event()
-        self.done = []  # when a write was acknowledged; appended to by all
-        self.threads = [threading.Thread(target=self.run, args=(node,)) for node in system.nodes
-                        for _ in range(WRITERS_A_NODE)]
-        for thread in self.threads:
-            thread.start()
-
-    def run(self, node):
-        connection = None
-        while not self.over.is_set():
-            try:
-                connection = connection or self.system.connect(node)
-                asked = time.monotonic()
-                self.system.write(connection)
-                self.done.append((asked, time.monotonic()))
-            except (OSError, resp.Refusal, http.client.HTTPException):
-                if connection is not None:
-                    connection.close()
-                connection = None
-            self.over.wait(0.01)
-        if connection is not None:
-            connection.close()
-
-    def stop(self):
-        self.over.set()
-        for thread in self.threads:
-            thread.join()
-
-
-def wait_for(what, seconds=60):
-    """The first thing that `what` returns, but for None; errors mean that it is not ready yet."""
-    patience = Patience(seconds)
-    while True:
-        try:
-            found = what()
-        except (OSError, resp.Refusal, http.client.HTTPException, KeyError):
-            found = None
-        if found is not None:
-            return found
-        if not patience.is_left():
-            raise Stuck("it does not come to rest within %d s" % seconds)
-
-
-def disturb(system, writers, fault):
-    """One fault; returns the seconds without a write, asked for after it began."""
-    leader = wait_for(system.leader)
-    time.sleep(REST_SECONDS)
-    began = time.monotonic()
-    leader.signal(signal.SIGKILL if fault == "kill" else signal.SIGSTOP)
-    began = max(began, time.monotonic() - 0.05)  # a process may take its time to end
-    first = wait_for(lambda: min((done for asked, done in list(writers.done) if asked > began), default=None))
-    if fault == "kill":
-        leader.start()
-    else:
-        leader.signal(signal.SIGCONT)
-    return first - began
+def wait_for_leader(system):
+    def leader():
+        with contextlib.suppress(OSError, resp.Refusal, http.client.HTTPException, KeyError):
+            return system.leader()
+    return wait_for("a leader of " + system.title, leader)
 
 
 def measure(kind, directory, build, times, say):
     """{fault: seconds of each}"""
     system = kind(directory, build)
     processes = system.nodes + getattr(system, "watchers", [])
-    writers = None
+    found = {fault: [] for fault in FAULTS}
     try:
         for node in processes:
-            node.start()
-        wait_for(system.leader)
-        writers = Writers(system)
-        wait_for(lambda: writers.done or None)
-        found = {fault: [] for fault in FAULTS}
-        for _ in range(times):
-            for fault, silences in found.items():
-                silences.append(disturb(system, writers, fault))
-                say("%s, %s: %.2f s" % (system.title, FAULTS[fault], silences[-1]))
+            node.spawn()
+        wait_for_leader(system)
+        with Probe(system.nodes * WRITERS_A_NODE, system.write, 0.01, system.connect) as probe:
+            wait_for("the first write", lambda: probe.writes)
+            for fault in list(FAULTS) * times:
+                leader = wait_for_leader(system)
+                time.sleep(REST_SECONDS)
+                found[fault].append(probe.time_failover(leader, fault))
+                say("%s, %s: %.2f s" % (system.title, FAULTS[fault], found[fault][-1]))
         return found
     finally:
-        if writers:
-            writers.stop()
         for node in processes:
-            if node.process and node.process.poll() is None:
-                node.signal(signal.SIGKILL)
+            node.kill()
 
 
 def run(directory, build, times, say):

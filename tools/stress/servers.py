@@ -9,11 +9,9 @@ import signal
 import subprocess
 import time
 
-from lib.harness import disk, resp
+from lib.harness import disk, launcher, resp
 from lib.harness.patience import ANSWER_SECONDS, Patience, Stuck
 from stress import network, skew
-
-DESIGNS = ("per-state", "dispatch", "step")
 
 # Small files, and snapshots all the time, so that a short run sees much of them.
 SETTINGS = """\
@@ -26,11 +24,6 @@ segment-bytes 2MiB
 snapshot-log-bytes 512KiB
 trailing-entries 500
 """
-
-
-def slowness(build):
-    """How much slower than a release build the servers may be."""
-    return {"asan": 3, "tsan": 8, "coverage": 2}.get(os.path.basename(build), 1)
 
 
 @functools.lru_cache(None)
@@ -46,16 +39,16 @@ def knows(raftd, key):
         return key.encode() in program.read()
 
 
-class Server:
-    def __init__(self, cluster, number, peer_address, address, design):
+class Server(launcher.Server):
+    address = None  # given by the network, and not always on loopback
+
+    def __init__(self, cluster, number, peer_address, address):
         """Addresses for its peers and for its clients, as in cluster.conf."""
-        self.cluster, self.number, self.design = cluster, number, design
+        super().__init__(cluster, number)
         self.peer_address, self.address = peer_address, address
-        self.data = os.path.join(cluster.directory, str(number))
-        self.log = self.data + ".log"
+        self.own_config = self.data + ".conf"
         self.disk = disk.Disk(self.data + ".disk", cluster.disk_library) if cluster.disk_library else None
         self.raftd = cluster.first_raftd
-        self.process = None
         self.faults = {}  # what this process was told of its clocks, and of the messages that it sends
         self.is_paused = False
         self.is_deaf = False  # it runs, and takes no new connection
@@ -65,10 +58,8 @@ class Server:
         self.ended_ns = []  # when its processes have ended
         self.ended_with = None  # the exit status of the last one that has ended by itself
 
-    def words(self):
-        return [self.raftd, "--config", self.data + ".conf", "--id", str(self.number),
-                "--data", self.data, "--design", self.design,
-                *(["--allow-faults"] if takes_faults(self.raftd) else [])]
+    def words(self, *more):
+        return super().words(*(["--allow-faults"] if takes_faults(self.raftd) else []), *more)
 
     def configure(self, text):
         """Its own cluster.conf: where it calls the others is its own affair."""
@@ -77,25 +68,18 @@ class Server:
 
     def write_configuration(self):
         """For the build that it runs."""
-        with open(self.data + ".conf", "w", encoding="utf-8") as config:
+        with open(self.own_config, "w", encoding="utf-8") as config:
             config.write(self.text + "".join("%s %s\n" % (key, value)
                                              for key, value in self.cluster.network.settings.items()
                                              if knows(self.raftd, key)))
-
-    def make(self, how):
-        done = subprocess.run([*self.words(), how], stdout=subprocess.PIPE, text=True,
-                              stderr=subprocess.STDOUT)
-        if done.returncode != 0:
-            raise Stuck(done.stdout.strip())
 
     def start(self):
         """In a session of its own: what the terminal sends to the run is not meant for it."""
         self.faults = {"clocks": "", "messages": ""}
         self.write_configuration()
-        with open(self.log, "ab") as log, self.cluster.network.place(self):
-            self.process = subprocess.Popen(
-                self.words(), stdin=subprocess.DEVNULL, stdout=log, stderr=self.sink or log,
-                start_new_session=True, env={**os.environ, **(self.disk.environment() if self.disk else {})})
+        self.environment = self.disk.environment() if self.disk else {}
+        with self.cluster.network.place(self):
+            self.spawn(stderr=self.sink or subprocess.STDOUT, start_new_session=True, preexec_fn=None)
 
     def spoil(self, what, words):
         """Tells it what is wrong with its clocks, or with the messages that it sends, from now on. Its next
@@ -121,13 +105,8 @@ class Server:
         self.faults = dict.fromkeys(self.faults)
 
     def signal(self, number):
-        """SIGSTOP has stopped all threads when this returns: the kernel takes its time for that."""
-        os.kill(self.process.pid, number)
         self.is_paused = number == signal.SIGSTOP
-        patience = Patience(30)
-        while self.is_paused and self.process.poll() is None and not self.is_stopped():
-            if not patience.is_left():
-                raise Stuck("server %d does not stop at SIGSTOP" % self.number)
+        super().signal(number)
 
     def wait_for_threads(self):
         """Until it has threads: what has only just been started ends at SIGTERM as any process does, and
@@ -136,14 +115,6 @@ class Server:
         while self.process.poll() is None and len(os.listdir("/proc/%d/task" % self.process.pid)) < 2:
             if not patience.is_left():
                 return
-
-    def is_stopped(self):
-        tasks = "/proc/%d/task" % self.process.pid
-        for task in os.listdir(tasks):
-            with open("%s/%s/stat" % (tasks, task), encoding="ascii", errors="replace") as stat:
-                if stat.read().rpartition(")")[2].split()[0] not in "Tt":
-                    return False
-        return True
 
     def end(self, number):
         """Signals, and returns the exit status (minus the signal's number if that has ended it)."""
@@ -166,24 +137,17 @@ class Server:
     def last_words(self):
         return self.log_text().strip().rpartition("\n")[2].rpartition("room=")[2]
 
-    def log_text(self):
-        with open(self.log, encoding="utf-8", errors="replace") as log:
-            return log.read()
 
-
-class Cluster:
+class Cluster(launcher.Cluster):
     def __init__(self, directory, build, count, design, settings, network_name, other_build=None):
         """`settings`: lines for cluster.conf. With another build all servers begin, and are upgraded."""
-        os.makedirs(directory, exist_ok=True)
-        self.directory = directory
-        self.raftd, self.raftctl = (os.path.join(build, name) for name in ("raftd", "raftctl"))
+        super().__init__(directory, build, design)
+        self.raftctl = os.path.join(build, "raftctl")
         self.first_raftd = os.path.join(other_build or build, "raftd")  # with which servers begin
-        self.slow = slowness(build)
+        self.slow = launcher.slowness(build)
         self.prefix = ""  # of all keys
         self.disk_library = disk.library(build)
-        self.design = design
-        self.servers = []  # the members
-        self.everybody = []  # and those that were members
+        self.everybody = []  # the members, and those that were members
         self.network = network.ALL[network_name](self.servers, build)
         for _ in range(count):
             self.make_server()
@@ -196,8 +160,7 @@ class Cluster:
 
     def make_server(self):
         number = len(self.everybody) + 1
-        design = DESIGNS[number % len(DESIGNS)] if self.design == "mixed" else self.design
-        server = Server(self, number, *self.network.addresses(number), design)
+        server = Server(self, number, *self.network.addresses(number))
         self.servers.append(server)
         self.network.add(server)
         self.everybody.append(server)
@@ -235,8 +198,7 @@ class Cluster:
         return self.everybody[number - 1]
 
     def found(self):
-        for server in self.servers:
-            server.make("--bootstrap" if server.number == 1 else "--init")
+        self.init()
         self.start_all()
 
     def start_all(self):
@@ -244,20 +206,9 @@ class Cluster:
             if server.process is None:
                 server.start()
 
-    def running(self):
-        return [server for server in self.servers if server.process is not None]
-
     def ask(self, seconds=1):
         """INFO raft of all servers at once, as {number: {name: text}}; without those that do not answer."""
-        def info(server):
-            try:
-                with resp.Connection(server.address, seconds) as connection:
-                    text = connection.ask("INFO", "raft").decode()
-            except (OSError, resp.Refusal):
-                return None
-            return dict(line.split(":", 1) for line in text.splitlines() if ":" in line)
-
-        answers = self.asking.map(lambda server: (server.number, info(server)), self.servers)
+        answers = self.asking.map(lambda server: (server.number, resp.info(server.address, seconds)), self.servers)
         return {number: answer for number, answer in answers if answer}
 
     def leader(self, infos=None):

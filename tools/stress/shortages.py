@@ -199,7 +199,7 @@ class Sink(Shortage):
             if runs:
                 victim.signal(signal.SIGTERM)
             os.set_blocking(reader, True)
-            with open(victim.log, "ab") as log, os.fdopen(reader, "rb") as rest:
+            with open(victim.log_path, "ab") as log, os.fdopen(reader, "rb") as rest:
                 log.write(text.lstrip(b"\n") + rest.read())
             if runs:
                 victim.wait_for_end(signal.SIGTERM)

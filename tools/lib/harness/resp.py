@@ -179,6 +179,16 @@ def tls():
     return context
 
 
+def info(address, seconds):
+    """INFO raft as {name: text}; empty if the server does not reply."""
+    try:
+        with Connection(address, seconds) as connection:
+            text = connection.ask("INFO", "raft").decode()
+    except (OSError, Refusal):
+        return {}
+    return dict(line.split(":", 1) for line in text.splitlines() if ":" in line)
+
+
 class Connection:
     """Errors of the system (OSError) are those of the socket; one that has had any is of no more use."""
 
