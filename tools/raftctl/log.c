@@ -4,8 +4,10 @@
  * here as raftdump writes those of a server that is stopped. */
 #include "tools/raftctl/log.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "tools/lib/explain/entries.h"
 

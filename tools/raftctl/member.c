@@ -135,15 +135,12 @@ static void print_listed(const struct target *leader, const struct listed *liste
            listed->peer, listed->client[0] != '\0' ? listed->client : "-", words);
 }
 
-static void print_listed_json(const struct listed *listed, bool first)
+static json_t *listed_json(const struct listed *listed)
 {
-    printf("%s{\"id\":%u,\"voter\":%s", first ? "" : ",", listed->id,
-           listed->voter != 0 ? "true" : "false");
-    json_print_field("peer", listed->peer);
-    json_print_field("client", listed->client);
-    printf(",\"change\":%" PRIu64, listed->change);
-    json_print_field("becomes", listed->change != 0 ? listed->becomes : "");
-    printf("}");
+    return JSON_FIELDS({"id", json_u64(listed->id)}, {"voter", json_boolean(listed->voter != 0)},
+                       {"peer", json_text(listed->peer)}, {"client", json_text(listed->client)},
+                       {"change", json_u64(listed->change)},
+                       {"becomes", json_text(listed->change != 0 ? listed->becomes : "")});
 }
 
 static enum error_code list(struct raftctl *raftctl, struct error *error)
@@ -153,15 +150,16 @@ static enum error_code list(struct raftctl *raftctl, struct error *error)
         return no_leader(raftctl, error);
     const char *at = leader->info;
     struct listed listed;
-    bool first = true;
-    printf("%s", raftctl->json ? "[" : " ID  VOTE     PEERS                  CLIENTS\n");
-    for (; next_listed(leader, &at, &listed); first = false) {
-        if (raftctl->json)
-            print_listed_json(&listed, first);
-        else
+    if (raftctl->json) {
+        json_t *members = json_array();
+        while (next_listed(leader, &at, &listed))
+            json_array_append_new(members, listed_json(&listed));
+        json_print(members);
+    } else {
+        printf(" ID  VOTE     PEERS                  CLIENTS\n");
+        while (next_listed(leader, &at, &listed))
             print_listed(leader, &listed);
     }
-    printf("%s", raftctl->json ? "]\n" : "");
     return ERROR_NONE;
 }
 

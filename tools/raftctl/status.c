@@ -197,9 +197,7 @@ void status_print(const struct raftctl *raftctl, const struct verdict *verdict)
     print_verdict(raftctl, verdict);
 }
 
-/* ",name:value" of a key of INFO, with the type that the server's own table gives it. What the
- * server does not say, since it is older or does not know it, is left out. */
-static void print_json_info(const struct target *target, const char *name, const char *key)
+void status_add_json(json_t *to, const struct target *target, const char *name, const char *key)
 {
     char value[WORD_SIZE];
     const struct status_field *field = status_find(key);
@@ -208,15 +206,15 @@ static void print_json_info(const struct target *target, const char *name, const
     if (value[0] == '\0')
         return;
     if (field->kind == STATUS_HEX || !status_is_number(field->kind)) {
-        json_print_field(name, value);
+        json_object_set_new(to, name, json_text(value));
     } else if (field->kind == STATUS_FLAG) {
-        printf(",\"%s\":%s", name, strcmp(value, "0") != 0 ? "true" : "false");
+        json_object_set_new(to, name, json_boolean(strcmp(value, "0") != 0));
     } else if (isdigit((unsigned char)value[0])) {
-        printf(",\"%s\":%" PRIu64, name, info_number(target, key));
+        json_object_set_new(to, name, json_u64(info_number(target, key)));
     }
 }
 
-static void print_json_server(const struct target *target)
+static void add_json_server(json_t *to, const struct target *target)
 {
     static const char *const keys[][2] = {
         {"state", "raft_state"},
@@ -255,44 +253,44 @@ static void print_json_server(const struct target *target)
         {"disputed", "raft_disputed"},
     };
     for (size_t i = 0; i < ARRAY_LENGTH(keys); i++)
-        print_json_info(target, keys[i][0], keys[i][1]);
+        status_add_json(to, target, keys[i][0], keys[i][1]);
 }
 
-static void print_json_target(const struct raftctl *raftctl, const struct verdict *verdict,
-                              const struct target *target)
+static json_t *target_json(const struct raftctl *raftctl, const struct verdict *verdict,
+                           const struct target *target)
 {
-    printf("{\"id\":%u", target_known_id(target));
-    json_print_field("address", target->address);
-    printf(",\"reachable\":%s", target->info != NULL ? "true" : "false");
+    json_t *to = JSON_FIELDS({"id", json_u64(target_known_id(target))},
+                             {"address", json_text(target->address)},
+                             {"reachable", json_boolean(target->info != NULL)});
     if (target_is_valid(target)) {
-        print_json_server(target);
-        printf(",\"recognised\":%s", is_recognised(raftctl, verdict, target) ? "true" : "false");
+        add_json_server(to, target);
+        json_object_set_new(to, "recognised",
+                            json_boolean(is_recognised(raftctl, verdict, target)));
     } else {
-        json_print_field("trouble", target->trouble);
+        json_object_set_new(to, "trouble", json_text(target->trouble));
     }
     u64 trails;
     u64 contact_ms;
-    if (progress_of(verdict, target, &trails, &contact_ms))
-        printf(",\"trails\":%" PRIu64 ",\"contact_ms\":%" PRIu64, trails, contact_ms);
-    printf("}");
+    if (progress_of(verdict, target, &trails, &contact_ms)) {
+        json_object_set_new(to, "trails", json_u64(trails));
+        json_object_set_new(to, "contact_ms", json_u64(contact_ms));
+    }
+    return to;
 }
 
 /* One object on one line. What is not known is left out, and the leader is 0 when there is none. */
 static void print_json(const struct raftctl *raftctl, const struct verdict *verdict)
 {
-    printf("{\"leader\":%u,\"term\":%" PRIu64
-           ",\"voters\":%u,\"counted\":%u,\"following\":%u,\"agreed\":%s,\"writable\":%s,"
-           "\"clusters\":%u,\"failures_tolerated\":%u,\"servers\":[",
-           verdict->leader != NULL ? verdict->leader->answered_id : 0,
-           verdict->leader != NULL ? verdict->leader->term : 0, verdict->voters, verdict->counted,
-           verdict->following, verdict->agreed ? "true" : "false",
-           verdict->writable ? "true" : "false", verdict->clusters, verdict->tolerated);
-    for (u32 i = 0; i < raftctl->target_count; i++) {
-        if (i > 0)
-            printf(",");
-        print_json_target(raftctl, verdict, &raftctl->targets[i]);
-    }
-    printf("]}\n");
+    json_t *servers = json_array();
+    for (u32 i = 0; i < raftctl->target_count; i++)
+        json_array_append_new(servers, target_json(raftctl, verdict, &raftctl->targets[i]));
+    json_print(JSON_FIELDS(
+        {"leader", json_u64(verdict->leader != NULL ? verdict->leader->answered_id : 0)},
+        {"term", json_u64(verdict->leader != NULL ? verdict->leader->term : 0)},
+        {"voters", json_u64(verdict->voters)}, {"counted", json_u64(verdict->counted)},
+        {"following", json_u64(verdict->following)}, {"agreed", json_boolean(verdict->agreed)},
+        {"writable", json_boolean(verdict->writable)}, {"clusters", json_u64(verdict->clusters)},
+        {"failures_tolerated", json_u64(verdict->tolerated)}, {"servers", servers}));
 }
 
 /* ---- the command ---- */

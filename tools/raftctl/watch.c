@@ -128,15 +128,13 @@ static void print_text(const struct told *told)
 
 static void print_json(const struct told *told)
 {
-    printf("{\"event\":\"%s\",\"server\":%" PRIu64 ",\"about\":%" PRIu64 ",\"term\":%" PRIu64,
-           words[told->kind], told->self, told->about, told->term);
-    if (told->now_word != NULL) {
-        json_print_field("before", told->before_word);
-        json_print_field("now", told->now_word);
-    } else {
-        printf(",\"before\":%" PRIu64 ",\"now\":%" PRIu64, told->before, told->now);
-    }
-    printf(",\"time_ms\":%" PRIu64 "}\n", told->wall_ms);
+    bool named = told->now_word != NULL;
+    json_print(
+        JSON_FIELDS({"event", json_text(words[told->kind])}, {"server", json_u64(told->self)},
+                    {"about", json_u64(told->about)}, {"term", json_u64(told->term)},
+                    {"before", named ? json_text(told->before_word) : json_u64(told->before)},
+                    {"now", named ? json_text(told->now_word) : json_u64(told->now)},
+                    {"time_ms", json_u64(told->wall_ms)}));
 }
 
 /* That a server cannot be reached, or can again. */
@@ -146,11 +144,10 @@ static void print_reach(const struct watching *watching, const struct target *ta
     char time[16];
     u64 wall_ms = clock_wall_ns() / NS_PER_MS;
     if (watching->raftctl->json) {
-        printf("{\"event\":\"%s\",\"server\":%u", why != NULL ? "unreachable" : "reachable",
-               target_known_id(target));
-        json_print_field("address", target->address);
-        json_print_field("why", why != NULL ? why : "");
-        printf(",\"time_ms\":%" PRIu64 "}\n", wall_ms);
+        json_print(JSON_FIELDS(
+            {"event", json_text(why != NULL ? "unreachable" : "reachable")},
+            {"server", json_u64(target_known_id(target))}, {"address", json_text(target->address)},
+            {"why", json_text(why != NULL ? why : "")}, {"time_ms", json_u64(wall_ms)}));
     } else {
         printf("%s %s %s%s\n", time_text(wall_ms, time), target->address,
                why != NULL ? "cannot be reached: " : "is watched", why != NULL ? why : "");

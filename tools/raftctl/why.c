@@ -103,7 +103,7 @@ enum error_code why_run(struct raftctl *raftctl, struct error *error)
     past_explain(&past, &raftctl->question, &reasons);
     buffer_init(&text);
     if (raftctl->json)
-        reasons_write_json(&reasons, &text);
+        json_write(reasons_json(&reasons), &text);
     else
         reasons_write(&reasons, &text);
     (void)fwrite(text.data, 1, text.size, stdout);

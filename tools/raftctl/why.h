@@ -5,6 +5,7 @@
 #include <argp.h>
 
 #include "tools/lib/explain/explain.h"
+#include "tools/raftctl/ask.h"
 
 extern const struct argp_option why_options[];
 

@@ -14,10 +14,7 @@
 #include "server/include/mailraft.h"
 #include "server/storage/log_reader.h"
 #include "server/storage/scan.h"
-#include "tools/lib/explain/entries.h"
-#include "tools/raftdump/metadata.h"
-#include "tools/raftdump/newest.h"
-#include "tools/raftdump/snapshots.h"
+#include "tools/raftdump/say.h"
 
 const char *argp_program_version = "mailraft " MAILRAFT_VERSION;
 
@@ -59,11 +56,12 @@ static void show_batch(const struct dump *dump, const struct scan *scan)
     const struct batch *batch = &scan->batch;
     u64 last = batch_last(batch).index;
     if (dump->json)
-        printf("{\"kind\":\"batch\",\"file\":\"%s\",\"offset\":%" PRIu64 ",\"sequence\":%" PRIu64
-               ",\"first\":%" PRIu64 ",\"last\":%" PRIu64 ",\"last_term\":%" PRIu64
-               ",\"bytes\":%u,\"commit_hint\":%" PRIu64 "}\n",
-               scan->path, scan->offset, batch->sequence, batch->first, last, batch->last_term,
-               batch->size, batch->commit_hint);
+        json_print(
+            JSON_FIELDS({"kind", json_text("batch")}, {"file", json_text(scan->path)},
+                        {"offset", json_u64(scan->offset)}, {"sequence", json_u64(batch->sequence)},
+                        {"first", json_u64(batch->first)}, {"last", json_u64(last)},
+                        {"last_term", json_u64(batch->last_term)}, {"bytes", json_u64(batch->size)},
+                        {"commit_hint", json_u64(batch->commit_hint)}));
     else
         printf("batch     %s: offset %" PRIu64 ": number %" PRIu64 ", entries %" PRIu64 "..%" PRIu64
                ", last term %" PRIu64 ", %u bytes, commit hint %" PRIu64 "\n",
@@ -139,9 +137,9 @@ static void show_torn(struct dump *dump, const struct scan *scan)
     u64 size = scan->used_end - scan->offset;
     dump->torn_bytes += size;
     if (dump->json)
-        printf("{\"kind\":\"torn\",\"file\":\"%s\",\"offset\":%" PRIu64 ",\"bytes\":%" PRIu64
-               ",\"what\":\"%s\"}\n",
-               scan->path, scan->offset, size, scan->why);
+        json_print(JSON_FIELDS({"kind", json_text("torn")}, {"file", json_text(scan->path)},
+                               {"offset", json_u64(scan->offset)}, {"bytes", json_u64(size)},
+                               {"what", json_text(scan->why)}));
     else
         printf("torn      %s: offset %" PRIu64 ": %" PRIu64
                " bytes of an unfinished write (%s); raftd cuts them at its next start\n",
@@ -151,9 +149,10 @@ static void show_torn(struct dump *dump, const struct scan *scan)
 static void show_segment(const struct dump *dump, const struct scan *scan, u64 batches)
 {
     if (dump->json)
-        printf("{\"kind\":\"segment\",\"file\":\"%s\",\"id\":%" PRIu64 ",\"bytes\":%" PRIu64
-               ",\"used\":%" PRIu64 ",\"batches\":%" PRIu64 "}\n",
-               scan->path, scan->info.id, scan->info.size, scan->next, batches);
+        json_print(JSON_FIELDS({"kind", json_text("segment")}, {"file", json_text(scan->path)},
+                               {"id", json_u64(scan->info.id)},
+                               {"bytes", json_u64(scan->info.size)}, {"used", json_u64(scan->next)},
+                               {"batches", json_u64(batches)}));
     else
         printf("segment   %s: %" PRIu64 " of %" PRIu64 " bytes used, %" PRIu64 " batches\n",
                scan->path, scan->next, scan->info.size, batches);
@@ -330,14 +329,15 @@ static void show_summary(const struct dump *dump)
     const char *verdict = is_damaged(dump) ? "damaged" : dump->torn_bytes > 0 ? "torn" : "whole";
     u64 first = dump->run_count == 0 ? 0 : dump->runs[0].base + 1;
     if (dump->json)
-        printf("{\"kind\":\"summary\",\"snapshots\":%zu,\"snapshot_index\":%" PRIu64
-               ",\"segments\":%zu,\"disk_bytes\":%" PRIu64 ",\"batches\":%" PRIu64
-               ",\"first_index\":%" PRIu64 ",\"last_index\":%" PRIu64 ",\"last_term\":%" PRIu64
-               ",\"commit_hint\":%" PRIu64 ",\"torn_bytes\":%" PRIu64 ",\"damages\":%" PRIu64
-               ",\"verdict\":\"%s\"}\n",
-               dump->snapshot_count, dump->snapshot.index, dump->id_count, dump->disk_bytes,
-               dump->batch_count, first, dump->last.index, dump->last.term, dump->commit_hint,
-               dump->torn_bytes, dump->damages, verdict);
+        json_print(JSON_FIELDS(
+            {"kind", json_text("summary")}, {"snapshots", json_u64(dump->snapshot_count)},
+            {"snapshot_index", json_u64(dump->snapshot.index)},
+            {"segments", json_u64(dump->id_count)}, {"disk_bytes", json_u64(dump->disk_bytes)},
+            {"batches", json_u64(dump->batch_count)}, {"first_index", json_u64(first)},
+            {"last_index", json_u64(dump->last.index)}, {"last_term", json_u64(dump->last.term)},
+            {"commit_hint", json_u64(dump->commit_hint)},
+            {"torn_bytes", json_u64(dump->torn_bytes)}, {"damages", json_u64(dump->damages)},
+            {"verdict", json_text(verdict)}));
     if (dump->json)
         return;
     printf("log       %zu segments, %" PRIu64 " bytes, %" PRIu64 " batches, ", dump->id_count,

@@ -3,13 +3,13 @@
 #define MAILRAFT_TOOLS_RAFTDUMP_SAY_H
 
 #include <inttypes.h>
-#include <stdarg.h>
-#include <stdio.h>
+#include <string.h>
 
 #include "server/storage/log_index.h"
 #include "server/storage/log_repair.h"
 #include "server/storage/storage.h"
-#include "tools/lib/explain/words.h"
+#include "tools/lib/explain/entries.h"
+#include "tools/lib/explain/json.h"
 
 /* Live entries without a gap. */
 struct run {
@@ -48,24 +48,28 @@ struct dump {
 };
 
 /* One thing that is wrong. It goes to standard output, as all that was asked for. */
-static void damage(struct dump *dump, const char *file, u64 offset, const char *format, ...)
+void damage(struct dump *dump, const char *file, u64 offset, const char *format, ...)
     PRINTF_LIKE(4, 5);
 
-static void damage(struct dump *dump, const char *file, u64 offset, const char *format, ...)
-{
-    char what[TEXT_SIZE], safe[TEXT_SIZE * TEXT_ESCAPE_FACTOR];
-    char safe_file[TEXT_SIZE * TEXT_ESCAPE_FACTOR];
-    va_list arguments;
-    va_start(arguments, format);
-    vsnprintf(what, sizeof(what), format, arguments);
-    va_end(arguments);
-    dump->damages++;
-    if (dump->json)
-        printf("{\"kind\":\"damage\",\"file\":\"%s\",\"offset\":%" PRIu64 ",\"what\":\"%s\"}\n",
-               escaped(file, strlen(file), safe_file, sizeof(safe_file)), offset,
-               escaped(what, strlen(what), safe, sizeof(safe)));
-    else
-        printf("DAMAGE    %s: offset %" PRIu64 ": %s\n", file, offset, what);
-}
+enum error_code dump_metadata(struct dump *dump, struct error *error);
+enum error_code dump_snapshots(struct dump *dump, struct error *error);
+/* `named`: what its name says, or NULL. */
+enum error_code dump_snapshot(struct dump *dump, struct vfs *vfs, const char *path,
+                              const struct entry_id *named, struct error *error);
+
+/* What a directory is compared by. */
+struct standing {
+    const char *path;
+    char cluster_id[CLUSTER_ID_SIZE];
+    u64 incarnation; /* 0: not known */
+    struct entry_id last;
+    u64 commit_hint;
+    bool damaged; /* nobody knows how much of its log can be used before raftd has tried */
+};
+
+struct standing standing_of(const struct dump *dump, bool damaged);
+/* One line, the newest first; `standings` are sorted. Errors: ERROR_MISMATCH. */
+enum error_code show_newest(struct standing *standings, size_t count, bool json,
+                            struct error *error);
 
 #endif

@@ -301,7 +301,7 @@ int why_end(int code)
         return code;
     buffer_init(&text);
     if (look.json) {
-        reasons_write_json(&look.reasons, &text);
+        json_write(reasons_json(&look.reasons), &text);
     } else {
         if (look.time_ns != UINT64_MAX)
             buffer_append_format(&text, "at %" PRIu64 ".%03" PRIu64 " s:\n",

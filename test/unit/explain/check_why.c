@@ -262,14 +262,14 @@ START_TEST(explain__a_refusal)
 }
 END_TEST
 
-START_TEST(reasons_write_json__one_object)
+START_TEST(reasons_json__one_object)
 {
     static const char wanted[] = "{\"wrong\":true,\"reasons\":[{\"reason\":\"full\",\"wrong\":true,"
                                  "\"server\":2,\"text\":\"a \\\"b\\\"\",\"rule\":\"\"}]}\n";
     memset(&reasons, 0, sizeof(reasons));
     reasons_add(&reasons, REASON_FULL, 2, "a \"%s\"", "b")->rule = "";
     buffer_clear(&said);
-    reasons_write_json(&reasons, &said);
+    json_write(reasons_json(&reasons), &said);
     buffer_append(&said, "", 1);
     ck_assert_str_eq((const char *)said.data, wanted);
 }
@@ -340,4 +340,4 @@ UNIT_MAIN("why", explain__slowness_is_no_complaint, audit__wrong_commits,
           question_parse__what_is_none, explain__all_is_well, explain__no_quorum,
           explain__an_election_that_nobody_wins, explain__every_reason_for_a_vote,
           explain__an_entry, explain__a_server_that_lags, explain__a_refusal,
-          reasons_write_json__one_object)
+          reasons_json__one_object)

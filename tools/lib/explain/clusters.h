@@ -3,7 +3,7 @@
 #ifndef MAILRAFT_TOOLS_RAFTCTL_CLUSTERS_H
 #define MAILRAFT_TOOLS_RAFTCTL_CLUSTERS_H
 
-#include "tools/raftctl/ask.h"
+#include "tools/lib/explain/info.h"
 
 /* Whether both say to which cluster they belong, and it is not the same. */
 bool clusters_differ(const struct target *a, const struct target *b);

@@ -1,10 +1,10 @@
-/* info.c - reads what servers have answered: the second half of ask.h. Asks nobody. */
+/* info.c - reads what servers have answered. Asks nobody. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/memory.h"
-#include "tools/raftctl/ask.h"
+#include "tools/lib/explain/info.h"
 
 void target_take_info(struct target *target, const char *text)
 {

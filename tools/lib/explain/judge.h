@@ -6,7 +6,7 @@
 #ifndef MAILRAFT_TOOLS_RAFTCTL_JUDGE_H
 #define MAILRAFT_TOOLS_RAFTCTL_JUDGE_H
 
-#include "tools/raftctl/ask.h"
+#include "tools/lib/explain/info.h"
 
 struct verdict {
     const struct target *leader;  /* the one leader, as far as the answers show it; NULL: none */

@@ -7,7 +7,6 @@
 #include <string.h>
 
 #include "server/rules/election.h"
-#include "tools/lib/explain/json.h"
 
 static const struct {
     const char *word;
@@ -66,22 +65,18 @@ void reasons_write(const struct reasons *reasons, struct buffer *to)
     }
 }
 
-void reasons_write_json(const struct reasons *reasons, struct buffer *to)
+json_t *reasons_json(const struct reasons *reasons)
 {
-    buffer_append_format(to, "{\"wrong\":%s,\"reasons\":[",
-                         reasons_complain(reasons) ? "true" : "false");
+    json_t *list = json_array();
     for (u32 i = 0; i < reasons->count; i++) {
         const struct reason *reason = &reasons->list[i];
-        buffer_append_format(
-            to,
-            "%s{\"reason\":\"%s\",\"wrong\":%s,\"server\":%" PRIu32 ",\"text\":", i > 0 ? "," : "",
-            kinds[reason->kind].word, kinds[reason->kind].wrong ? "true" : "false", reason->server);
-        json_append_string(to, reason->text, REASON_SIZE);
-        buffer_append_string(to, ",\"rule\":");
-        json_append_string(to, reason->rule, REASON_SIZE);
-        buffer_append_string(to, "}");
+        json_array_append_new(list, JSON_FIELDS({"reason", json_text(kinds[reason->kind].word)},
+                                                {"wrong", json_boolean(kinds[reason->kind].wrong)},
+                                                {"server", json_u64(reason->server)},
+                                                {"text", json_text(reason->text)},
+                                                {"rule", json_text(reason->rule)}));
     }
-    buffer_append_string(to, "]}\n");
+    return JSON_FIELDS({"wrong", json_boolean(reasons_complain(reasons))}, {"reasons", list});
 }
 
 const char *reason_rule_of_vote(const char *why)

@@ -5,9 +5,9 @@
 #ifndef MAILRAFT_TOOLS_RAFTCTL_REASONS_H
 #define MAILRAFT_TOOLS_RAFTCTL_REASONS_H
 
-#include "common/bytes.h"
 #include "common/types.h"
 #include "server/rules/raft.h"
+#include "tools/lib/explain/json.h"
 
 #define A_MAJORITY    "§5.2: a leader needs the votes of a majority"
 #define OWN_TERM_ONLY "§5.4.2: only entries of the leader's own term are committed by counting"
@@ -97,9 +97,10 @@ bool reasons_have(const struct reasons *reasons, enum reason_kind kind, server_i
 /* Whether one of them says that something is wrong. */
 bool reasons_complain(const struct reasons *reasons);
 
-/* Appends a line for each: for people, or one JSON object on one line with all of them. */
+/* Appends a line for each reason. */
 void reasons_write(const struct reasons *reasons, struct buffer *to);
-void reasons_write_json(const struct reasons *reasons, struct buffer *to);
+/* Returns a new object with all reasons. */
+json_t *reasons_json(const struct reasons *reasons);
 
 /* The rule behind the words with which a server gives or refuses its vote; "": none. */
 const char *reason_rule_of_vote(const char *why);

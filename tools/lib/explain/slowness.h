@@ -5,8 +5,8 @@
 #ifndef MAILRAFT_TOOLS_RAFTCTL_SLOWNESS_H
 #define MAILRAFT_TOOLS_RAFTCTL_SLOWNESS_H
 
+#include "tools/lib/explain/info.h"
 #include "tools/lib/explain/reasons.h"
-#include "tools/raftctl/ask.h"
 
 /* `peer_row` is the leader's raft_peer_N for this server; "" if there is none. */
 void slowness_explain(const struct target *target, const char *peer_row, struct reasons *reasons);

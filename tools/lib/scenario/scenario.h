@@ -14,7 +14,7 @@
 
 #include "common/error.h"
 #include "server/rules/raft.h"
-#include "tools/raftsim/sim/cluster.h"
+#include "tools/lib/scenario/disk_states.h"
 
 /* ---- words and values ---- */
 

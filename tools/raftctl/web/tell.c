@@ -1,20 +1,12 @@
 /* tell.c - see tell.h. */
 #include "tools/raftctl/web/tell.h"
 
-#include <ctype.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "common/clock.h"
-#include "server/mail/status.h"
-#include "tools/lib/explain/json.h"
+#include "tools/raftctl/status.h"
 #include "tools/raftctl/why.h"
-
-static void append_text(struct buffer *to, const char *text)
-{
-    json_append_string(to, text, WORD_SIZE);
-}
 
 /* ---- what happened ---- */
 
@@ -49,26 +41,24 @@ static void look_at(struct changes *changes, const struct target *target)
     note(changes, &change);
 }
 
-static void tell_changes(const struct changes *changes, struct buffer *to)
+static json_t *tell_changes(const struct changes *changes)
 {
     u64 now_ns = clock_monotonic_ns();
-    buffer_append_string(to, ",\"changes\":[");
+    json_t *list = json_array();
     for (u32 i = 0; i < changes->count; i++) {
         const struct change *change = &changes->list[i];
-        buffer_append_format(to,
-                             "%s{\"ago\":%" PRIu64 ",\"server\":%" PRIu32 ",\"term\":%" PRIu64
-                             ",\"state\":\"%s\",\"why\":",
-                             i > 0 ? "," : "", (now_ns - change->time_ns) / NS_PER_S,
-                             change->server, change->term, change->state);
-        append_text(to, change->why);
-        buffer_append_string(to, "}");
+        json_array_append_new(
+            list,
+            JSON_FIELDS({"ago", json_u64((now_ns - change->time_ns) / NS_PER_S)},
+                        {"server", json_u64(change->server)}, {"term", json_u64(change->term)},
+                        {"state", json_text(change->state)}, {"why", json_text(change->why)}));
     }
-    buffer_append_string(to, "]");
+    return list;
 }
 
 /* ---- the servers ---- */
 
-static void tell_info(const struct target *target, struct buffer *to)
+static void tell_info(const struct target *target, json_t *to)
 {
     static const char *const keys[][2] = {{"state", "raft_state"},
                                           {"why", "raft_state_why"},
@@ -85,42 +75,27 @@ static void tell_info(const struct target *target, struct buffer *to)
                                           {"sync", "raft_sync_us_p99"},
                                           {"disk", "raft_disk_bytes"},
                                           {"design", "raft_design"}};
-    char value[WORD_SIZE];
-    for (size_t i = 0; i < ARRAY_LENGTH(keys); i++) {
-        const struct status_field *field = status_find(keys[i][1]);
-        ASSERT(field != NULL);
-        (void)info_value(target, keys[i][1], value);
-        if (value[0] == '\0')
-            continue; /* an older server */
-        buffer_append_format(to, ",\"%s\":", keys[i][0]);
-        if (status_is_number(field->kind) && isdigit((unsigned char)value[0]))
-            buffer_append_string(to, value);
-        else
-            append_text(to, value);
-    }
+    for (size_t i = 0; i < ARRAY_LENGTH(keys); i++)
+        status_add_json(to, target, keys[i][0], keys[i][1]);
 }
 
-static void tell_server(const struct verdict *verdict, const struct target *target,
-                        struct buffer *to)
+static json_t *tell_server(const struct verdict *verdict, const struct target *target)
 {
     u64 trails;
     u64 contact_ms;
-    buffer_append_format(to, "{\"id\":%" PRIu32 ",\"address\":", target_known_id(target));
-    append_text(to, target->address);
-    if (target_is_valid(target)) {
+    json_t *to = JSON_FIELDS({"id", json_u64(target_known_id(target))},
+                             {"address", json_text(target->address)});
+    if (target_is_valid(target))
         tell_info(target, to);
-    } else {
-        buffer_append_string(to, ",\"trouble\":");
-        append_text(to, target->trouble);
+    else
+        json_object_set_new(to, "trouble", json_text(target->trouble));
+    if (progress_of(verdict, target, &trails, &contact_ms)) {
+        json_object_set_new(to, "trails", json_u64(trails));
+        json_object_set_new(to, "contact", json_u64(contact_ms));
     }
-    if (progress_of(verdict, target, &trails, &contact_ms))
-        buffer_append_format(to, ",\"trails\":%" PRIu64 ",\"contact\":%" PRIu64, trails,
-                             contact_ms);
-    if (target->faults != NULL) {
-        buffer_append_string(to, ",\"faults\":");
-        append_text(to, target->faults);
-    }
-    buffer_append_string(to, "}");
+    if (target->faults != NULL)
+        json_object_set_new(to, "faults", json_text(target->faults));
+    return to;
 }
 
 void tell_cluster(struct raftctl *raftctl, struct changes *changes, struct buffer *to)
@@ -137,18 +112,12 @@ void tell_cluster(struct raftctl *raftctl, struct changes *changes, struct buffe
         if (cluster[0] == '\0' && target_is_valid(&raftctl->targets[i]))
             (void)info_value(&raftctl->targets[i], "raft_cluster_id", cluster);
     }
-    buffer_append_format(to, "{\"leader\":%" PRIu32 ",\"orders\":%s,\"cluster\":",
-                         verdict.leader != NULL ? verdict.leader->answered_id : SERVER_NONE,
-                         raftctl->force ? "true" : "false");
-    append_text(to, cluster);
-    buffer_append_string(to, ",\"servers\":[");
-    for (u32 i = 0; i < raftctl->target_count; i++) {
-        buffer_append_string(to, i > 0 ? "," : "");
-        tell_server(&verdict, &raftctl->targets[i], to);
-    }
-    buffer_append_string(to, "]");
-    tell_changes(changes, to);
-    buffer_append_string(to, ",\"says\":");
-    reasons_write_json(&reasons, to);
-    buffer_append_string(to, "}\n");
+    json_t *servers = json_array();
+    for (u32 i = 0; i < raftctl->target_count; i++)
+        json_array_append_new(servers, tell_server(&verdict, &raftctl->targets[i]));
+    server_id leader = verdict.leader != NULL ? verdict.leader->answered_id : SERVER_NONE;
+    json_write(JSON_FIELDS({"leader", json_u64(leader)}, {"orders", json_boolean(raftctl->force)},
+                           {"cluster", json_text(cluster)}, {"servers", servers},
+                           {"changes", tell_changes(changes)}, {"says", reasons_json(&reasons)}),
+               to);
 }

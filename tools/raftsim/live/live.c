@@ -71,7 +71,7 @@ static enum error_code write_why(struct live_session *session, const char *text,
                          "expected a question such as: leader, vote 2 3, index 7, lag 3, leader in "
                          "term 2, vote 2 3 in term 2");
     why_answer(session->cluster, &session->past, &question, &reasons);
-    reasons_write_json(&reasons, to);
+    json_write(reasons_json(&reasons), to);
     return ERROR_NONE;
 }
 
@@ -134,9 +134,7 @@ static void respond(void *context, const char *path, const char *text, struct si
         return;
     /* A mistyped order is an ordinary answer, which a browser should not log as an error. */
     answer->status = error.code == ERROR_MISSING ? SITE_NOT_FOUND : SITE_OK;
-    buffer_append_string(&answer->text, "{\"error\":");
-    json_append_string(&answer->text, error.text, sizeof(error.text));
-    buffer_append_string(&answer->text, "}\n");
+    json_write(JSON_FIELDS({"error", json_text(error.text)}), &answer->text);
 }
 
 /* ---- the command line ---- */

@@ -23,6 +23,7 @@
 #include "common/types.h"
 #include "server/rules/message.h"
 #include "server/rules/raft.h"
+#include "tools/lib/scenario/disk_states.h"
 
 struct cluster;
 struct client;
@@ -84,14 +85,6 @@ struct cluster_initial {
 struct cluster_option {
     const char *key; /* as in cluster.conf: "segment-bytes" */
     const char *value;
-};
-
-/* How the servers' directories are made before the first start. */
-enum cluster_founding {
-    CLUSTER_FOUNDED,        /* the cluster stands: each holds entry 1, which names all of them */
-    CLUSTER_FOUNDED_NOW,    /* server 1 founds it, and all others are blank */
-    CLUSTER_FOUNDED_BEFORE, /* as CLUSTER_FOUNDED, by a program that knew of no incarnations */
-    CLUSTER_FOUNDED_AUTO,   /* all are blank and may bootstrap, as with raftd --auto-init */
 };
 
 struct cluster_config {
@@ -325,25 +318,6 @@ void cluster_disk(struct cluster *cluster, server_id server, enum cluster_disk_f
 
 /* Ends one fault of the disk and leaves its others in place. */
 void cluster_disk_end(struct cluster *cluster, server_id server, enum cluster_disk_fault fault);
-
-/* What befalls bytes that were written. */
-enum cluster_damage {
-    CLUSTER_FLIP,       /* a bit is turned over */
-    CLUSTER_UNREADABLE, /* reading the page fails with EIO, until it is written over as a whole */
-    CLUSTER_TEAR,       /* snapshots: the second half is gone */
-    CLUSTER_REMOVE      /* snapshots: the file is */
-};
-
-/* And which bytes. */
-enum cluster_place {
-    CLUSTER_LOG,      /* in the record of entry `index`, wherever it is */
-    CLUSTER_REPLACED, /* in one that was replaced by another entry `index` */
-    CLUSTER_LOG_BYTE, /* number `index` of the bytes that were ever written to segments */
-    CLUSTER_SPARE,    /* in the header of the segment that the log will go on in */
-    CLUSTER_METADATA, /* in both slots */
-    CLUSTER_SLOT,     /* in one of them */
-    CLUSTER_SNAPSHOT  /* in the middle of each snapshot */
-};
 
 /* Damages what the disk holds. Returns false when there is no such thing. */
 WARN_UNUSED bool cluster_disk_damage(struct cluster *cluster, server_id server,

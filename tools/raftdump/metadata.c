@@ -1,8 +1,4 @@
-/* metadata.h - the part of raftdump that shows and verifies the two slots of `metadata`. Private to
- * it. */
-#ifndef MAILRAFT_TOOLS_RAFTDUMP_METADATA_H
-#define MAILRAFT_TOOLS_RAFTDUMP_METADATA_H
-
+/* metadata.c - the part of raftdump that shows and verifies the two slots of `metadata`. */
 #include "server/storage/metadata.h"
 #include "tools/raftdump/say.h"
 
@@ -10,18 +6,21 @@ static void show_slot(const struct dump *dump, int slot, const struct metadata *
                       u64 version)
 {
     if (dump->json)
-        printf("{\"kind\":\"metadata\",\"slot\":\"%c\",\"version\":%" PRIu64
-               ",\"cluster_id\":\"%s\",\"server\":%u,\"directory_id\":\"%016" PRIx64
-               "\",\"starts\":%" PRIu64 ",\"term\":%" PRIu64
-               ",\"voted_for\":%u,\"seed_crc\":\"%08x\",\"non_voter\":%s,\"promised_term\":%" PRIu64
-               ",\"promised_index\":%" PRIu64 ",\"incarnation\":\"%016" PRIx64
-               "\",\"blank\":%s,\"readmitted\":%" PRIu64 ",\"joined_through\":\"%016" PRIx64
-               "\"}\n",
-               'A' + slot, version, metadata->cluster_id, metadata->self, metadata->directory_id,
-               metadata->start_count, metadata->current_term, metadata->voted_for,
-               metadata->seed_crc, metadata->non_voter ? "true" : "false",
-               metadata->acked_through.term, metadata->acked_through.index, metadata->incarnation,
-               metadata->blank ? "true" : "false", metadata->readmitted, metadata->joined_through);
+        json_print(JSON_FIELDS(
+            {"kind", json_text("metadata")}, {"slot", json_sprintf("%c", 'A' + slot)},
+            {"version", json_u64(version)}, {"cluster_id", json_text(metadata->cluster_id)},
+            {"server", json_u64(metadata->self)},
+            {"directory_id", json_hex(metadata->directory_id, 16)},
+            {"starts", json_u64(metadata->start_count)}, {"term", json_u64(metadata->current_term)},
+            {"voted_for", json_u64(metadata->voted_for)},
+            {"seed_crc", json_hex(metadata->seed_crc, 8)},
+            {"non_voter", json_boolean(metadata->non_voter)},
+            {"promised_term", json_u64(metadata->acked_through.term)},
+            {"promised_index", json_u64(metadata->acked_through.index)},
+            {"incarnation", json_hex(metadata->incarnation, 16)},
+            {"blank", json_boolean(metadata->blank)},
+            {"readmitted", json_u64(metadata->readmitted)},
+            {"joined_through", json_hex(metadata->joined_through, 16)}));
     else
         printf("metadata  slot %c: version %" PRIu64 ", cluster %s (%016" PRIx64
                "), server %u, directory %016" PRIx64 ", %" PRIu64 " starts, term %" PRIu64
@@ -32,7 +31,7 @@ static void show_slot(const struct dump *dump, int slot, const struct metadata *
                metadata->blank ? ", blank" : "");
 }
 
-static enum error_code dump_metadata(struct dump *dump, struct error *error)
+enum error_code dump_metadata(struct dump *dump, struct error *error)
 {
     struct vfs_file *file = NULL;
     u64 newest = 0;
@@ -62,5 +61,3 @@ static enum error_code dump_metadata(struct dump *dump, struct error *error)
     vfs_close(file);
     return code;
 }
-
-#endif

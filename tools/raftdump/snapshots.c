@@ -1,8 +1,4 @@
-/* snapshots.h - the part of raftdump that shows and verifies snapshot files. Private to it.
- */
-#ifndef MAILRAFT_TOOLS_RAFTDUMP_SNAPSHOTS_H
-#define MAILRAFT_TOOLS_RAFTDUMP_SNAPSHOTS_H
-
+/* snapshots.c - the part of raftdump that shows and verifies snapshot files. */
 #include "common/memory.h"
 #include "server/storage/snapshot_scan.h"
 #include "tools/raftdump/say.h"
@@ -18,15 +14,16 @@ static void show_snapshot(const struct dump *dump, const struct snapshot_scan *s
         describe_identities(&head->configuration, members, sizeof(members));
     escaped(members, strlen(members), safe, sizeof(safe));
     if (dump->json)
-        printf("{\"kind\":\"snapshot\",\"index\":%" PRIu64 ",\"term\":%" PRIu64
-               ",\"time_ns\":%" PRIu64 ",\"cluster_id\":\"%s\",\"bytes\":%" PRIu64
-               ",\"blocks\":%" PRIu64 ",\"state_bytes\":%" PRIu64
-               ",\"configuration_index\":%" PRIu64 ",\"members\":\"%s\",\"checksum\":\"%08x\""
-               ",\"incarnation\":\"%016" PRIx64 "\",\"whole\":%s",
-               head->last.index, head->last.term, head->time_ns, head->cluster_id,
-               scan->window.file_size, scan->blocks, scan->state_bytes, head->configuration.index,
-               safe, scan->info.checksum, head->configuration.incarnation,
-               whole ? "true" : "false");
+        json_print(JSON_FIELDS(
+            {"kind", json_text("snapshot")}, {"index", json_u64(head->last.index)},
+            {"term", json_u64(head->last.term)}, {"time_ns", json_u64(head->time_ns)},
+            {"cluster_id", json_text(head->cluster_id)},
+            {"bytes", json_u64(scan->window.file_size)}, {"blocks", json_u64(scan->blocks)},
+            {"state_bytes", json_u64(scan->state_bytes)},
+            {"configuration_index", json_u64(head->configuration.index)},
+            {"members", json_text(members)}, {"checksum", json_hex(scan->info.checksum, 8)},
+            {"incarnation", json_hex(head->configuration.incarnation, 16)},
+            {"whole", json_boolean(whole)}, {"file", json_text(scan->path)}));
     else
         printf("snapshot  %s: through entry %" PRIu64 " of term %" PRIu64 ", cluster %s, %" PRIu64
                " bytes, %" PRIu64 " blocks, %" PRIu64 " bytes of state, checksum %08x, "
@@ -34,8 +31,6 @@ static void show_snapshot(const struct dump *dump, const struct snapshot_scan *s
                scan->path, head->last.index, head->last.term, head->cluster_id,
                scan->window.file_size, scan->blocks, scan->state_bytes, scan->info.checksum,
                head->configuration.index, safe);
-    if (dump->json)
-        printf(",\"file\":\"%s\"}\n", escaped(scan->path, strlen(scan->path), safe, sizeof(safe)));
 }
 
 static void snapshot_damage(void *context, const struct snapshot_scan *scan)
@@ -43,9 +38,8 @@ static void snapshot_damage(void *context, const struct snapshot_scan *scan)
     damage(context, scan->path, scan->offset, "%s", scan->why);
 }
 
-/* `named`: what its name says, or NULL. */
-static enum error_code dump_snapshot(struct dump *dump, struct vfs *vfs, const char *path,
-                                     const struct entry_id *named, struct error *error)
+enum error_code dump_snapshot(struct dump *dump, struct vfs *vfs, const char *path,
+                              const struct entry_id *named, struct error *error)
 {
     struct snapshot_scan scan;
     bool ended;
@@ -68,7 +62,7 @@ static enum error_code dump_snapshot(struct dump *dump, struct vfs *vfs, const c
     return code;
 }
 
-static enum error_code dump_snapshots(struct dump *dump, struct error *error)
+enum error_code dump_snapshots(struct dump *dump, struct error *error)
 {
     struct entry_id *ids = NULL;
     size_t count = 0;
@@ -83,5 +77,3 @@ static enum error_code dump_snapshots(struct dump *dump, struct error *error)
     memory_free(ids);
     return code;
 }
-
-#endif

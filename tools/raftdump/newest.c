@@ -1,25 +1,14 @@
-/* newest.h - the part of raftdump that says which of several directories has the most of a
- * cluster's log. Private to it.
+/* newest.c - the part of raftdump that says which of several directories has the most of a
+ * cluster's log.
  *
  * The order is that of votes (§5.4.1): the later term of the last entry counts, and with the same
  * term the higher index. So the newest holds every committed entry that any of them holds: whoever
  * led in a later term had all that were committed before, and the log that ends in that term is the
  * beginning of that leader's. Whether anything is committed that none of them holds, nobody can
  * say, unless they are a majority. */
-#ifndef MAILRAFT_TOOLS_RAFTDUMP_NEWEST_H
-#define MAILRAFT_TOOLS_RAFTDUMP_NEWEST_H
+#include <stdlib.h>
 
 #include "tools/raftdump/say.h"
-
-/* What a directory is compared by. */
-struct standing {
-    const char *path;
-    char cluster_id[CLUSTER_ID_SIZE];
-    u64 incarnation; /* 0: not known */
-    struct entry_id last;
-    u64 commit_hint;
-    bool damaged; /* nobody knows how much of its log can be used before raftd has tried */
-};
 
 /* Where its log ends, which a snapshot may have overtaken. */
 static struct entry_id last_of(const struct dump *dump)
@@ -27,7 +16,7 @@ static struct entry_id last_of(const struct dump *dump)
     return entry_id_is_up_to_date(dump->snapshot, dump->last) ? dump->snapshot : dump->last;
 }
 
-static struct standing standing_of(const struct dump *dump, bool damaged)
+struct standing standing_of(const struct dump *dump, bool damaged)
 {
     struct standing standing = {.path = dump->path,
                                 .incarnation = dump->incarnation,
@@ -79,21 +68,21 @@ static const char *compared_words(const struct standing *newest, const struct st
     return same ? "is as new" : words;
 }
 
-/* One line, the newest first; `standings` are sorted. Errors: ERROR_MISMATCH. */
-static enum error_code show_newest(struct standing *standings, size_t count, bool json,
-                                   struct error *error)
+enum error_code show_newest(struct standing *standings, size_t count, bool json,
+                            struct error *error)
 {
-    char safe[TEXT_SIZE * TEXT_ESCAPE_FACTOR], words[TEXT_SIZE];
+    char words[TEXT_SIZE];
     enum error_code code = check_one_cluster(standings, count, error);
     if (code != ERROR_NONE)
         return code;
     qsort(standings, count, sizeof(standings[0]), compare_standings);
     const struct standing *newest = &standings[0];
     if (json) {
-        printf("{\"kind\":\"newest\",\"path\":\"%s\",\"last_index\":%" PRIu64
-               ",\"last_term\":%" PRIu64 ",\"commit_hint\":%" PRIu64 ",\"damaged\":%s}\n",
-               escaped(newest->path, strlen(newest->path), safe, sizeof(safe)), newest->last.index,
-               newest->last.term, newest->commit_hint, newest->damaged ? "true" : "false");
+        json_print(JSON_FIELDS({"kind", json_text("newest")}, {"path", json_text(newest->path)},
+                               {"last_index", json_u64(newest->last.index)},
+                               {"last_term", json_u64(newest->last.term)},
+                               {"commit_hint", json_u64(newest->commit_hint)},
+                               {"damaged", json_boolean(newest->damaged)}));
         return ERROR_NONE;
     }
     printf("newest    %s: it ends with entry %" PRIu64 " of term %" PRIu64
@@ -106,5 +95,3 @@ static enum error_code show_newest(struct standing *standings, size_t count, boo
     printf(" (the later term counts, then the higher entry)\n");
     return ERROR_NONE;
 }
-
-#endif
