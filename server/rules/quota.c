@@ -11,6 +11,9 @@
 /* A measured quota is logged again once it has moved by more than 1/DRIFT_DIVISOR. */
 enum { DRIFT_DIVISOR = 16 };
 
+/* A voter's disk counts until it has been silent for this many election timeouts. */
+enum { ABSENT_TIMEOUTS = 10 };
+
 /* Half of what the reserve leaves. The other half absorbs fragmentation, the spare capacity of
  * appended values, and the old values that a snapshot in progress keeps alive. */
 static u64 derive(u64 memory_bytes)
@@ -36,6 +39,7 @@ static u64 disk_quota(const struct raft *raft, const struct leadership *leadersh
 {
     u64 logged = raft->usage.quota.disk_bytes;
     u64 assumed = logged != 0 ? logged : raft->capacity.disk_bytes; /* until a peer reports */
+    u64 absence_ns = ABSENT_TIMEOUTS * raft->election_timeout_ns_max;
     u64 carried[SERVERS_MAX];
     for (u32 p = 0; p < raft->configuration.count; p++) {
         const struct progress *peer = &leadership->peers[p];
@@ -43,7 +47,7 @@ static u64 disk_quota(const struct raft *raft, const struct leadership *leadersh
         if (peer->id == raft->self)
             bytes = raft->capacity.disk_bytes;
         carried[p] = bytes != 0 ? bytes : UINT64_MAX;
-        if (peer->id != raft->self && progress_is_silent(raft, peer, leadership->awake_ns))
+        if (peer->id != raft->self && leadership->awake_ns > peer->contact_ns + absence_ns)
             carried[p] = 0;
     }
     u64 bytes = trust_quorum_value(raft, carried);

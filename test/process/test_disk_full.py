@@ -8,7 +8,7 @@ import unittest
 
 import redis
 
-from cluster import RAFTCTL, SLOW, Case, run, wait_until
+from cluster import CALM, RAFTCTL, SLOW, Case, run, wait_until
 
 MIB = 1024 * 1024
 SETTINGS = """
@@ -137,7 +137,7 @@ class DiskFull(SmallDisks):
         """Whatever is written: nobody could commit it."""
         for size in (60000, 4000000):
             with self.subTest(size=size):
-                cluster = self.cluster_on_small_disks(160 * MIB, settings=SETTINGS_LARGE).start()
+                cluster = self.cluster_on_small_disks(160 * MIB, settings=SETTINGS_LARGE + CALM).start()
                 leader = cluster.wait_for_leader()
                 full, other = [server for server in cluster.servers if server is not leader]
                 filler = self.fill(full)  # with space for a snapshot it would compact and keep up

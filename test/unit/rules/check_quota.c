@@ -60,6 +60,8 @@ START_TEST(disk_quota__follows_a_live_quorum)
     ck_assert_uint_eq(settle().disk_bytes, 1600);
     report(3, (struct capacity){.disk_bytes = 400});
     ck_assert_uint_eq(settle().disk_bytes, 400);
+    peer(2)->contact_ns = leadership.awake_ns += 2 * raft.election_timeout_ns_max;
+    ck_assert(!quota_is_due(&raft, &leadership)); /* server 3 has only paused */
     leadership.awake_ns += 60 * NS_PER_S;
     ck_assert(!quota_is_due(&raft, &leadership));
     peer(2)->contact_ns = leadership.awake_ns;
