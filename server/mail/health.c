@@ -141,12 +141,18 @@ static void judge_room(const struct server_status *status, const struct health_w
 {
     char left[QUANTITY_TEXT_SIZE];
     char next[QUANTITY_TEXT_SIZE];
+    u64 quota = status->raft_disk_quota_bytes;
     if (status->raft_full)
         COMPLAIN(health, HEALTH_ROOM, "%s", HEALTH_FULL);
     else if (status->raft_out_of_descriptors)
         COMPLAIN(health, HEALTH_ROOM, "%s", HEALTH_NO_DESCRIPTORS);
     else if (status->raft_writes_blocked)
         COMPLAIN(health, HEALTH_ROOM, "writes are refused: too few voters can extend their logs");
+    else if (quota != 0 && status->raft_state_bytes > quota - quota / 5)
+        say(health, HEALTH_ROOM, HEALTH_IS_WARN,
+            "the data uses %" PRIu64 " bytes, and the disk quota is %" PRIu64
+            ": delete keys or add disk space",
+            status->raft_state_bytes, quota);
     else if (world->free_bytes < world->log_file_bytes)
         say(health, HEALTH_ROOM, HEALTH_IS_WARN,
             "the disk has %s left, and the next file of the log needs %s: it will be full soon",

@@ -54,6 +54,9 @@ class ResourceLimits(SmallDisks):
         client.set("lease", 1)
         keys = self.fill(client, number, refusal)
         self.assertGreater(len(keys) * VALUE_BYTES, 3 * MIB)
+        kind = "disk" if refusal == "NOSPACE" else "memory"
+        self.assertRegex(leader.client().execute_command("RAFT.HEALTH"),
+                         "(?s)ready:1.*:warn the data uses .* %s quota" % kind)
         peak = memory(leader, "VmHWM")
         self.assertIsNone(leader.process.poll())
         leader.kill()
