@@ -37,4 +37,5 @@ class ToolLimits(Case):
         trace = pathlib.Path(self.directory, "trace")
         trace.touch()
         os.truncate(trace, 513 * MIB)
-        self.assert_result(run(RAFTCTL, "trace", "--html", trace.with_suffix(".html"), trace), 65, "larger than 512 MiB")
+        result = run(RAFTCTL, "trace", "--html", trace.with_suffix(".html"), trace)
+        self.assert_result(result, 65, "larger than 512 MiB")
