@@ -8,7 +8,8 @@ DESTDIR ?=
 VERSION := $(shell sed -n 's/^#define MAILRAFT_VERSION "\(.*\)"/\1/p' server/include/mailraft.h)
 # libFuzzer comes with clang.
 CC_fuzz := clang
-CC      := $(or $(CC_$(VARIANT)),gcc)
+CC      := $(or $(CC_$(VARIANT)),$(filter-out cc,$(CC)),gcc)
+CLANG   := $(findstring clang,$(shell $(CC) --version))
 JOBS    ?= $(shell nproc)
 
 # ---- flags, a variable a concern ----
@@ -36,7 +37,7 @@ QUIET_asan := -Wno-null-dereference
 QUIET_tsan := -Wno-null-dereference
 QUIET_coverage := -Wno-null-dereference -Wno-format-nonliteral
 # clang does not know all of these warnings, and some it means otherwise; `make lint` has its say.
-QUIET_fuzz := -Wno-unknown-warning-option -Wno-conversion -Wno-sign-conversion -Wno-format-nonliteral
+QUIET_clang := -Wno-unknown-warning-option -Wno-conversion -Wno-sign-conversion -Wno-format-nonliteral
 # Forked workers write their counters. Atomic counters would slow the simulator down.
 DEFINES_coverage := -DCOVERAGE -fprofile-update=single
 # In this variant rules tell that they act: server/rules/rule.h.
@@ -45,7 +46,7 @@ OPTIMISE_table := -O0
 
 # CPPFLAGS, CFLAGS and LDFLAGS are the builder's, and go last; `make WERROR=` for another compiler.
 COMPILE := $(STANDARD) $(DEBUG) $(PIC) $(OPTIMISE_$(VARIANT)) $(SANITIZE_$(VARIANT)) $(WARNINGS) $(WERROR) \
-	$(QUIET_$(VARIANT)) $(DEFINES_$(VARIANT)) $(INCLUDES) $(CPPFLAGS) $(CFLAGS)
+	$(QUIET_$(VARIANT)) $(QUIET_$(CLANG)) $(DEFINES_$(VARIANT)) $(INCLUDES) $(CPPFLAGS) $(CFLAGS)
 # Generated code and nanopb's headers are not ours to warn about.
 COMPILE_GENERATED := $(STANDARD) $(DEBUG) $(PIC) $(OPTIMISE_$(VARIANT)) $(SANITIZE_$(VARIANT)) $(INCLUDES) \
 	$(CPPFLAGS) $(CFLAGS)
@@ -84,7 +85,8 @@ select_unit    = $(or $(filter test/unit/$(1)/% %/$(1).c,$(UNIT_SOURCES)),$(erro
 UNIT_SELECTED := $(if $(UNIT),$(foreach word,$(UNIT),$(call select_unit,$(word))),$(UNIT_SOURCES))
 UNIT_TESTS    := $(filter-out $(NO_THREADS_$(VARIANT)) $(if $(HTTP),,check_transport_http),$(basename $(notdir $(UNIT_SELECTED))))
 TOOLS_C       := $(patsubst tools/%/main.c,%,$(wildcard tools/raft*/main.c))
-INSTALLED_SCRIPTS := raftcluster
+PYTHON_TOOLS  := raftbench raftcompare raftlab raftrecord raftstress
+INSTALLED_SCRIPTS := raftcluster $(PYTHON_TOOLS)
 
 PROTO_SOURCES := $(B)/proto/raft.pb.c
 object = $(patsubst %.c,$(B)/%.o,$(1))
@@ -201,6 +203,20 @@ $(B)/disk.so $(B)/count.so $(B)/slow.so: $(B)/flags
 	@echo "  LINK  $@"
 	$(Q)$(CC) $(COMPILE) -Wno-pedantic -shared $(LDFLAGS) $(filter %.c,$^) -o $@
 
+# What raftlab links a student's code with: the simulator, the real seams for unit tests, and a crash handler.
+LAB_KIT := $(addprefix $(B)/lab/,libraftsim.a world.o guard.o symbols libraries)
+LAB_OBJECTS := $(call object,$(wildcard tools/raftsim/*.c tools/raftsim/live/*.c tools/lib/*/*.c)) $(ROOMS) $(SIM) \
+	$(PAGE) $(B)/tools/raftsim/live/page.o $(B)/tools/page/$(if $(MICROHTTPD),site,site_absent).o
+.PHONY: lab-kit
+lab-kit: $(LAB_KIT)
+$(LAB_KIT) &: $(LAB_OBJECTS) $(WORLD) $(B)/tools/lab/guard.o
+	@rm -rf $(B)/lab && mkdir $(B)/lab
+	$(Q)ar qcs $(B)/lab/libraftsim.a $(LAB_OBJECTS)
+	$(Q)ld -r -S $(WORLD) -o $(B)/lab/world.o
+	$(Q)cp $(B)/tools/lab/guard.o $(B)/lab
+	$(Q)nm -gA --defined-only $(ROOMS) >$(B)/lab/symbols
+	$(Q)echo -pthread $(LIBS) $(LIBS_raftsim) >$(B)/lab/libraries
+
 # ---- the library ----
 # All but the program, position-independent: a server may live in a program or in a shared object. Only
 # the names in the map are seen from outside, so that a program may have any others.
@@ -212,7 +228,7 @@ LIBRARY_HEADERS := $(filter-out $(if $(HTTP),,%_http.h),$(wildcard server/includ
 $(B)/libmailraft.a: $(LIBRARY) $(LIBRARY_MAP)
 	@echo "  LINK  $@"
 	@mkdir -p $(B)/library
-	$(Q)$(CC) -r -nostdlib -flinker-output=nolto-rel -o $(B)/library/mailraft.o $(LIBRARY) $(filter-out $(SHARED_LIBS),$(LIBS))
+	$(Q)$(CC) -r -nostdlib $(if $(CLANG),,-flinker-output=nolto-rel) -o $(B)/library/mailraft.o $(LIBRARY) $(filter-out $(SHARED_LIBS),$(LIBS))
 	$(Q)sed -n 's/^ *\(mailraft_[a-z_]*\);.*/\1/p' $(LIBRARY_MAP) >$(B)/library/names
 	$(Q)objcopy --keep-global-symbols=$(B)/library/names $(B)/library/mailraft.o
 	$(Q)rm -f $@ && ar rcs $@ $(B)/library/mailraft.o
@@ -525,14 +541,19 @@ $(MANUALS)/man5/cluster.conf.5: $(BINARIES) $(addprefix tools/,$(INSTALLED_SCRIP
 	tools/package/manuals $(B) $(VERSION) $(BINARIES) $(addprefix tools/,$(INSTALLED_SCRIPTS))
 
 .PHONY: install
-install: all install-library manuals ## install raftd, the tools, the library and cluster.conf (PREFIX, DESTDIR)
+install: all install-library manuals lab-kit ## install all programs, the library, the manual and examples (PREFIX, DESTDIR)
 	install -d $(DESTDIR)$(PREFIX)/bin $(DESTDIR)$(PREFIX)/share/mailraft
 	install -d $(addprefix $(DESTDIR)$(PREFIX)/share/,man/man1 man/man5 bash-completion/completions zsh/vendor-completions)
 	install -m 644 $(MANUALS)/man1/* $(DESTDIR)$(PREFIX)/share/man/man1
 	install -m 644 $(MANUALS)/man5/* $(DESTDIR)$(PREFIX)/share/man/man5
 	install -m 644 $(MANUALS)/bash/* $(DESTDIR)$(PREFIX)/share/bash-completion/completions
 	install -m 644 $(MANUALS)/zsh/* $(DESTDIR)$(PREFIX)/share/zsh/vendor-completions
-	install -m 755 $(BINARIES) $(addprefix tools/,$(INSTALLED_SCRIPTS)) $(DESTDIR)$(PREFIX)/bin
+	install -m 755 $(BINARIES) tools/raftcluster $(DESTDIR)$(PREFIX)/bin
+	install -D -m 755 -t $(DESTDIR)$(PREFIX)/lib/mailraft $(HELPERS)
+	install -D -m 644 -t $(DESTDIR)$(PREFIX)/lib/mailraft/lab $(LAB_KIT)
+	install -D -m 644 -t $(DESTDIR)$(PREFIX)/lib/mailraft/tools/page $(B)/tools/page/timeline.html
+	ln -sf $(addprefix ../../bin/,$(notdir $(BINARIES))) $(DESTDIR)$(PREFIX)/lib/mailraft
+	tools/package/install-data $(DESTDIR)$(PREFIX) $(PYTHON_TOOLS)
 	install -m 644 cluster.conf $(DESTDIR)$(PREFIX)/share/mailraft/cluster.conf
 	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/doc/mailraft README.md
 	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/doc/mailraft/docs docs/*.md docs/*.png

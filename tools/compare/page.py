@@ -5,6 +5,8 @@ since the sources it names are part of the page; in Markdown it is a link to the
 import html
 import re
 
+from lib.harness import INSTALLED, TOP
+
 
 class Code(str):
     pass
@@ -91,7 +93,7 @@ def md_text(text):
     out = []
     for part in parts(text):
         if isinstance(part, Ref):
-            out.append("[%s](../../%s#L%d)" % (part.text, part.path, part.line))
+            out.append("[%s](%s/%s#L%d)" % (part.text, TOP if INSTALLED else "../..", part.path, part.line))
         elif isinstance(part, Link):
             out.append("[%s](%s)" % (part, part))
         elif isinstance(part, Code):

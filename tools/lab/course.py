@@ -162,6 +162,13 @@ RULES = {
 }
 
 
+def borrowed_files():
+    """The unit suites and mutants that the course shares with the project's tests. They are installed with it."""
+    suites = [test.path for lab in LABS.values() for test in lab.tests if test.kind == "unit"]
+    mutants = ["test/planted/%s.edit" % one.planted for lab in LABS.values() for one in lab.exercises]
+    return suites + mutants + ["test/unit/support"]
+
+
 def read(*path):
     with open(os.path.join(*path), encoding="utf-8", errors="replace") as file:
         return file.read()

@@ -2,15 +2,16 @@
 replace the shipped ones in the simulator and the unit suites, and nothing else is compiled."""
 import os
 import re
-import shlex
+import shutil
 import signal
 import subprocess
 
 from lab import child
 from lab.course import EXIT_MISSING, ROOT, Failure, Refused, read, write
+from lib.harness import INSTALLED
 
 BUILD = "build/release"
-GUARD = BUILD + "/tools/lab/guard.o"
+KIT = BUILD + "/lab/"
 PAGE = BUILD + "/tools/page/timeline.html"
 COMPILE = ["gcc", "-std=c11", "-D_GNU_SOURCE", "-g", "-O0", "-fstack-protector-strong",
            "-ftrivial-auto-var-init=pattern", "-Wall", "-Wno-unused", "-Werror=implicit-fallthrough",
@@ -26,6 +27,8 @@ FORBIDDEN = {"only the test may end the program; use ASSERT": {"exit", "_exit", 
 
 
 def make(*words):
+    if INSTALLED:
+        return
     inherited = ("MAKEFLAGS", "MFLAGS", "MAKELEVEL", "VARIANT")
     command = ["flock", "Makefile", "make", "-s", "-j%d" % os.cpu_count(), *words]  # graders share the build
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True,
@@ -33,20 +36,19 @@ def make(*words):
     if done.returncode != 0:
         raise Refused(EXIT_MISSING, "mailraft itself does not build; run %s/tools/setup course\n%s"
                       % (ROOT, done.stderr[-1000:]))
-    return done.stdout
 
 
-def program_of(test):
-    return BUILD + "/" + ("test/unit/" + test.name if test.kind == "unit" else "raftsim")
-
-
-def link_commands(tests):
-    """Builds the shipped programs for these tests. Returns {program: how the Makefile links it}."""
-    programs = sorted({program_of(test) for test in tests})
-    make(GUARD, *programs)
-    lines = make("--dry-run", "--what-if", BUILD + "/librooms.a", *programs).split("\n")
-    return {program: next(shlex.split(line)[:-2] for line in lines if line.endswith(" -o " + program))
-            for program in programs}
+def link_inputs(tests):
+    """Returns {program: what it is made of, besides the student's objects}."""
+    if not (shutil.which("gcc") and shutil.which("pkg-config")) or subprocess.call(["pkg-config", "check"]) != 0:
+        raise Refused(EXIT_MISSING, "the C labs need gcc, pkg-config and the Check library; install them")
+    suites = {test.name: test.path if INSTALLED else "%s/%so" % (BUILD, test.path[:-1])
+              for test in tests if test.kind == "unit"}
+    make("lab-kit", *suites.values())
+    shared = [KIT + "guard.o", KIT + "libraftsim.a", *read(ROOT, KIT, "libraries").split()]
+    check = subprocess.check_output(["pkg-config", "--libs", "check"], text=True).split()
+    inputs = {name: [suite, KIT + "world.o", *shared, *check] for name, suite in suites.items()}
+    return inputs if len(suites) == len(tests) else {**inputs, "raftsim": shared}
 
 
 def empty_page():
@@ -69,14 +71,14 @@ class Grader:
 
     def build(self, tests):
         """Returns the compiler's warnings."""
-        commands = link_commands(tests)
+        inputs = link_inputs(tests)
         os.makedirs(self.built(""), exist_ok=True)
         warnings, objects = "", []
         for path in self.files:
             objects.append(self.built(path.replace("/", "-") + ".o"))
             warnings += self.compile(path, objects[-1])
-        for program, (linker, *words) in commands.items():
-            child.build([linker, "-no-pie", GUARD, *objects, *words, "-o", self.built(program)], ROOT, self.results)
+        for program, words in inputs.items():
+            child.build([*COMPILE, "-no-pie", *objects, *words, "-o", self.built(program)], ROOT, self.results)
         return warnings
 
     def compile(self, path, target):
@@ -88,7 +90,8 @@ class Grader:
             if used == os.path.join(ROOT, path):
                 raise Failure("compile error", "%s uses the shipped solution, %s" % (path, used))
         # The linker would quietly take what is missing from the shipped file.
-        missing = symbols("defined", ROOT, BUILD, path[:-1] + "o") - symbols("defined", target)
+        shipped = re.findall(r"/%so:\w+ \w (\w+)" % re.escape(path[:-1]), read(ROOT, KIT, "symbols"))
+        missing = set(shipped) - symbols("defined", target)
         if missing:
             raise Failure("compile error", "%s must define %s" % (path, ", ".join(sorted(missing))))
         called = symbols("undefined", target)

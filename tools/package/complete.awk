@@ -30,7 +30,7 @@ function take_option(line,    at, head, text, names, count, i, value, optional) 
     head = at ? substr(line, 1, at - 1) : line
     text = at ? substr(line, at + RLENGTH) : ""
     value = ""
-    if (match(head, /\[?[= ][A-Z].*$/)) {
+    if (match(head, /\[?[= ][[{"A-Z].*$/)) {
         value = substr(head, RSTART)
         head = substr(head, 1, RSTART - 1)
     }
@@ -67,7 +67,7 @@ function take_word(name, text) {
     next
 }
 /^ +-/ { take_option($0); next }
-/^  [a-z]+ / && command == "" {
+/^  [a-z][a-z-]* / && command == "" && $1 != program {
     text = match($0, /   */) && match(substr($0, 3), /   */) ? substr($0, 2 + RSTART + RLENGTH) : ""
     take_word($1, text)
 }

@@ -38,6 +38,7 @@ function option(line,    at) {
 }
 # The first line names the page, by its first sentence.
 !summary && $0 != "" {
+    sub("^" name " - ", "")
     summary = $0
     sub(/\. .*|\.$/, "", summary)
     printf ".TH %s 1 \"\" \"mailraft %s\" \"mailraft\"\n", toupper(name), version

@@ -1,4 +1,4 @@
-"""Measure the write pause after the leader is killed or paused, for three servers each of mailraft, etcd, and
+"""Measure the write pause after the leader is killed or paused. Runs three servers each of mailraft, etcd, and
 Redis with three sentinels. Clients at every node write small values with a 200 ms timeout. The pause lasts from
 the fault until a write started after it is acknowledged.
 
