@@ -91,11 +91,32 @@ START_TEST(oracle__stale_read_without_the_search)
     const struct machine_context context = {.id.index =
                                                 cluster->checks.oracle.ledger.executions[1].index};
     cluster->checks.causes[2].confirmed_ns = TIME_NEVER;
-    oracle_read(nth(2), &context, body.data, body.size);
+    oracle_read(nth(2), &context, body.data, body.size, false);
     span_release(&body);
     forge_reply(2, client, "$3\r\none\r\n");
     assert_no_failure(); /* that is the value at this index */
     cluster_finish(cluster);
+    end_violating("linearizability");
+}
+END_TEST
+
+static void refuse_read(struct machine *machine, const struct machine_context *context,
+                        const u8 *command, size_t size, struct buffer *answer)
+{
+    (void)machine;
+    (void)context;
+    (void)command;
+    (void)size;
+    buffer_append_string(answer, "-ERR wrong\r\n");
+}
+
+START_TEST(oracle__wrong_error_for_a_read)
+{
+    begin_well();
+    struct machine_ops ops = *nth(1)->witness.inner;
+    ops.read = refuse_read;
+    nth(1)->witness.inner = &ops;
+    (void)ask("a", "get k");
     end_violating("linearizability");
 }
 END_TEST
@@ -284,10 +305,11 @@ START_TEST(healthy_probe__no_healthy_period)
 }
 END_TEST
 
-UNIT_MAIN("sim_oracle", oracle__wrong_value, oracle__stale_read_without_the_search,
-          oracle__read_overtakes_read, oracle__execution_after_a_definite_error,
-          clients__exec_uses_the_watched_keys, oracle__predicts_oom,
-          workload__agrees_with_the_model, subscriber__missing_change, causes__read_without_a_round,
-          causes__read_after_the_lease, causes__earlier_or_repeated_registration, healthy__error,
-          healthy__long_wait, healthy__ends_with_a_fault, healthy_probe__changes_membership,
+UNIT_MAIN("sim_oracle", oracle__wrong_value, oracle__wrong_error_for_a_read,
+          oracle__stale_read_without_the_search, oracle__read_overtakes_read,
+          oracle__execution_after_a_definite_error, clients__exec_uses_the_watched_keys,
+          oracle__predicts_oom, workload__agrees_with_the_model, subscriber__missing_change,
+          causes__read_without_a_round, causes__read_after_the_lease,
+          causes__earlier_or_repeated_registration, healthy__error, healthy__long_wait,
+          healthy__ends_with_a_fault, healthy_probe__changes_membership,
           healthy_probe__abandoned_change, healthy_probe__no_healthy_period)

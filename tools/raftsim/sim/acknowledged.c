@@ -210,7 +210,7 @@ static void witness_read(struct machine *machine, const struct machine_context *
     if (server->cluster->config.guest != NULL)
         guest_read_note(server->cluster, context, question, size, answer);
     else if (!server->cluster->failed)
-        oracle_read(server, context, question, size);
+        oracle_read(server, context, question, size, answer->size > 0 && answer->data[0] == '-');
 }
 
 static void witness_snapshot_begin(struct machine *machine)

@@ -108,7 +108,7 @@ static struct model *model_at(struct checks *checks, u64 index)
 }
 
 void oracle_read(struct sim_server *server, const struct machine_context *context,
-                 const u8 *command, size_t size)
+                 const u8 *command, size_t size, bool refused)
 {
     struct checks *checks = &server->cluster->checks;
     struct ledger *ledger = &checks->oracle.ledger;
@@ -118,6 +118,8 @@ void oracle_read(struct sim_server *server, const struct machine_context *contex
     causes_read(server, ledger->operations[id].invoked_ns);
     struct model_answer expected =
         model_read(model_at(checks, context->id.index), context, command, size);
+    if (refused && !expected.refused) /* the ledger would take it for a definite error */
+        report(server, LEDGER_WRONG_REPLY, id, "an error from the state machine");
     report(server, ledger_execute(ledger, id, context->id.index, expected), id, "");
 }
 

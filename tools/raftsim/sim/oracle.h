@@ -39,9 +39,9 @@ void oracle_deinit(struct oracle *oracle);
 /* The first server applies an entry; `size` is 0 without a command. Returns the model's reply. */
 struct model_answer oracle_apply(struct sim_server *server, const struct machine_context *context,
                                  const u8 *command, size_t size);
-/* A server executes a read. */
+/* A server has executed a read; `refused` if its state machine replied with an error. */
 void oracle_read(struct sim_server *server, const struct machine_context *context,
-                 const u8 *command, size_t size);
+                 const u8 *command, size_t size, bool refused);
 /* A server replies to its client; `reply` as for ledger_reply, `text` for the failure message. */
 void oracle_reply(struct sim_server *server, u32 id, const struct model_answer *reply,
                   const char *text);
