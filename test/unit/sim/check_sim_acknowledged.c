@@ -31,7 +31,7 @@ static void answer_by_hand(server_id id, struct client *client, const char *answ
 {
     struct process *before = process_enter(&cluster->world, nth(id)->process);
     struct command *command = command_create(COMMAND_WRITE, (struct span){0}, &nth(id)->sink);
-    command->owner = client;
+    command->owner = client->connections[id].owner;
     command->slot = client->serial;
     command_answer(command, (const u8 *)answer, strlen(answer));
     (void)process_enter(&cluster->world, before);

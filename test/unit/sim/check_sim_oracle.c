@@ -29,7 +29,7 @@ static const struct client_answer *ask(const char *name, const char *line)
 static void forge_reply(server_id id, struct client *client, const char *reply)
 {
     struct command *command = command_create(COMMAND_WRITE, (struct span){0}, &nth(id)->sink);
-    command->owner = client;
+    command->owner = client->connections[id].owner;
     command->slot = client->serial;
     command_answer(command, (const u8 *)reply, strlen(reply));
 }

@@ -246,7 +246,7 @@ static void sink_answer(struct command_sink *sink, struct command *command, cons
                         size_t size)
 {
     struct sim_server *server = CONTAINER_OF(sink, struct sim_server, sink);
-    struct client *client = command->owner;
+    struct client *client = *(struct client **)command->owner;
     struct client_call *call = take_call(&client->connections[server->id], command->slot);
     if (call != NULL)
         call_answered(server, call, data, size);
@@ -288,7 +288,7 @@ static struct command *command_of(struct sim_server *server, struct client_call 
     ordering_submit(&connection->ordering, command);
     command->record_room = class == COMMAND_WRITE;
     command->by_own_log = call->request->code == KV_RAFT_USER;
-    command->owner = call->client;
+    command->owner = connection->owner;
     command->slot = call->serial;
     command->arrived_ns = skewed_clock_local_ns(&server->clock, cluster->world.now_ns);
     return command;
@@ -331,6 +331,7 @@ static void reconnect(struct cluster *cluster, struct client_connection *connect
     while (connection->held != NULL)
         drop_held(connection);
     connection->number = ++cluster->connection_count;
+    connection->owner = NULL;
     connection->ordering = (struct ordering){0};
     buffer_clear(&connection->watched);
 }
@@ -343,6 +344,11 @@ static void call_enter(struct sim_server *server, struct client_call *call)
         connection->first_number = connection->number = ++server->cluster->connection_count;
     if (call->alone && connection->calls != NULL)
         reconnect(server->cluster, connection);
+    if (connection->owner == NULL) {
+        connection->owner = sim_alloc(sizeof(struct client *));
+        *connection->owner = call->client;
+        cluster_keep(server->cluster, connection->owner);
+    }
     call->connection = connection->number;
     call->next = NULL;
     *(connection->last != NULL ? &connection->last->next : &connection->calls) = call;

@@ -236,6 +236,7 @@ struct client_call {
 struct client_connection {
     u64 number;       /* 0: not open */
     u64 first_number; /* before any reconnection; a server keeps writes in order across those */
+    struct client **owner; /* of its commands; servers tell connections apart by this address */
     struct ordering ordering;
     struct client_call *calls; /* unanswered, oldest first */
     struct client_call *last;
