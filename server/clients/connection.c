@@ -328,6 +328,7 @@ static u32 answer_place_locked(struct connection *connection, u64 number, enum c
     struct place *place = answered_place_locked(connection, number, class, size);
     if (place == NULL)
         return NOTICE_NONE;
+    ordering_note_reply(&connection->ordering, class, value, size);
     if (place->shape == SHAPE_STATE || place->shape == SHAPE_LOGIN) {
         store_locked(connection, place, value, size);
         put_status_locked(connection, place, NULL);
@@ -417,6 +418,7 @@ static void give_up_locked(struct connection *connection, u64 number,
         return;
     }
     connection->watch_failed |= place->shape == SHAPE_WATCH;
+    connection->ordering.in_doubt |= class == COMMAND_WRITE;
     note_answer_locked(connection, class, 0);
     settle_failure_locked(connection, number,
                           class == COMMAND_READ ? COMMAND_STALLED : COMMAND_UNKNOWN_OUTCOME);

@@ -228,6 +228,22 @@ static void fail_overdue(struct server *server, struct command_list *commands,
     }
 }
 
+/* Reads are served in order, so one that waits for an uncommitted write would block all others. */
+static void fail_dependent_reads(struct server *server, struct leader_pending *lead,
+                                 enum command_failure why)
+{
+    u64 read_index = reads_index(&server->raft, &lead->leadership, false);
+    struct command_list waiting = lead->reads;
+    struct command *read;
+    lead->reads = (struct command_list){0};
+    while ((read = command_list_take(&waiting)) != NULL) {
+        if (read->wait_index <= read_index)
+            command_list_put(&lead->reads, read);
+        else
+            server_fail(server, read, why);
+    }
+}
+
 /* Followers with full disks answer heartbeats, so the leader stays although nothing commits. */
 static void fail_blocked(struct server *server, struct leader_pending *lead, u64 now_ns)
 {
@@ -236,6 +252,7 @@ static void fail_blocked(struct server *server, struct leader_pending *lead, u64
         !pending_lacks_space(&server->raft, lead, 0, false, &why))
         return;
     fail_overdue(server, &lead->writes, COMMAND_UNKNOWN_OUTCOME, now_ns);
+    fail_dependent_reads(server, lead, why);
     fail_overdue(server, &lead->reads, why, now_ns);
     fail_overdue(server, &lead->held, why, now_ns);
 }

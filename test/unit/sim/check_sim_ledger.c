@@ -80,7 +80,7 @@ END_TEST
 
 START_TEST(ledger_verify__timed_out_write)
 {
-    ck_assert_int_eq(after_timed_out_write('r'), LEDGER_VALID);
+    ck_assert_int_eq(after_timed_out_write('r'), LEDGER_CONNECTION_ORDER);
     ck_assert_int_eq(after_timed_out_write('w'), LEDGER_CONNECTION_ORDER);
 }
 END_TEST

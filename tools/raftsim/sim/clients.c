@@ -235,8 +235,10 @@ static void call_answered(struct sim_server *server, struct client_call *call, c
                      flight != NULL ? flight->incoming.text : "(after the client's timeout)");
     if (call->request->code == KV_WATCH)
         keep_watched(world, connection, data, size);
-    if (call->connection == connection->number)
+    if (call->connection == connection->number) {
         ordering_complete(&connection->ordering, call->request->class);
+        ordering_note_reply(&connection->ordering, call->request->class, data, size);
+    }
     if (connection->held != NULL && ordering_may_write(&connection->ordering))
         world_at(world, world->now_ns, resume_connection, client, server->id);
     call_free(call);

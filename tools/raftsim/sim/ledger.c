@@ -3,13 +3,6 @@
 
 #include "tools/raftsim/sim/world.h"
 
-/* The latest operations of a connection that constrain its next one. A write with an unknown
- * outcome may take effect after a later read, but not after a later write. */
-struct predecessors {
-    u32 completed;
-    u32 write;
-};
-
 u32 ledger_invoke(struct ledger *ledger, const struct ledger_operation *operation)
 {
     u32 id = ++ledger->count;
@@ -83,32 +76,28 @@ static u32 later_of(const struct ledger *ledger, u32 a, u32 b)
 }
 
 /* Chooses the operation's index. `newest` is the last in the order among the operations that
- * completed before this one was invoked. */
-static enum ledger_verdict place(struct ledger *ledger, u32 id, u32 newest,
-                                 struct predecessors *connection, u32 *earlier)
+ * completed before this one was invoked; `previous` is the last of its connection that took effect,
+ * even if its client never learned that. */
+static enum ledger_verdict place(struct ledger *ledger, u32 id, u32 newest, u32 *previous,
+                                 u32 *earlier)
 {
     struct ledger_operation *operation = &ledger->operations[id];
     bool completed = operation->outcome == LEDGER_COMPLETED;
     if (!completed && (!operation->writes || operation->execution == 0))
         return LEDGER_VALID;
-    u32 own = later_of(ledger, connection->completed, operation->writes ? connection->write : 0);
-    *earlier = later_of(ledger, newest, own);
+    *earlier = later_of(ledger, newest, *previous);
     u64 floor = ledger->operations[*earlier].index + operation->writes;
     operation->index = operation->writes ? ledger->executions[operation->execution].index
                                          : best_index(ledger, operation, floor);
     if (operation->index < floor)
         return *earlier == newest ? LEDGER_REAL_TIME_ORDER : LEDGER_CONNECTION_ORDER;
-    if (completed)
-        connection->completed = id;
-    if (operation->writes)
-        connection->write = id;
+    *previous = id;
     return LEDGER_VALID;
 }
 
 enum ledger_verdict ledger_verify(struct ledger *ledger, u32 *earlier, u32 *later)
 {
-    struct predecessors *connections =
-        sim_alloc_zero(ledger->connection_max + 1, sizeof(*connections));
+    u32 *connections = sim_alloc_zero(ledger->connection_max + 1, sizeof(*connections));
     enum ledger_verdict verdict = LEDGER_VALID;
     u32 newest = 0;
     u32 seen = 0;
