@@ -9,16 +9,19 @@
 enum error_code repair_load(struct server *server, struct error *error)
 {
     struct divergence *divergence = &server->raft.divergence;
-    bool marked;
-    enum error_code code = diverged_load_mark(server->world.vfs, &marked, error);
+    enum diverged_mark mark;
+    enum error_code code = diverged_load_mark(server->world.vfs, &mark, error);
     divergence->own.version = server->machine->ops->digest_version;
-    divergence->own.verdict = marked ? DIGEST_DIVERGED : DIGEST_UNVERIFIED;
+    divergence->own.verdict = mark == MARK_DIVERGED   ? DIGEST_DIVERGED
+                              : mark == MARK_DISPUTED ? DIGEST_DISPUTED
+                                                      : DIGEST_UNVERIFIED;
     divergence->keeps_serving = server->world.serves_when_diverged;
     server->repair.logged = divergence->own.verdict;
-    if (marked)
+    if (code == ERROR_NONE && mark != MARK_NONE)
         REPORT(server->world.report, REPORT_WARN, "server",
-               "this server's state had diverged before the restart; it counts as diverged until "
-               "its digest matches a majority's");
+               "this server's state was %s before the restart, and remains so until its digest "
+               "matches a majority's",
+               mark == MARK_DIVERGED ? "diverged" : "disputed");
     return code;
 }
 
@@ -45,6 +48,13 @@ const char *repair_begin(struct server *server)
     return NULL;
 }
 
+static enum diverged_mark mark_of(enum digest_verdict verdict)
+{
+    if (verdict == DIGEST_DIVERGED)
+        return MARK_DIVERGED;
+    return verdict == DIGEST_DISPUTED ? MARK_DISPUTED : MARK_NONE;
+}
+
 static void record_verdict(struct server *server)
 {
     struct report *report = server->world.report;
@@ -61,8 +71,8 @@ static void record_verdict(struct server *server)
     else if (before != DIGEST_UNVERIFIED)
         REPORT(report, REPORT_WARN, "server", "this server's state matches the majority again");
     struct error error = {0};
-    if (diverged != (before == DIGEST_DIVERGED) &&
-        diverged_save_mark(server->world.vfs, diverged, &error) != ERROR_NONE)
+    if (mark_of(own->verdict) != mark_of(before) &&
+        diverged_save_mark(server->world.vfs, mark_of(own->verdict), &error) != ERROR_NONE)
         REPORT(report, REPORT_WARN, "server", "cannot store the divergence verdict: %s",
                error.text);
 }

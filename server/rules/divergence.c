@@ -24,7 +24,8 @@ void divergence_answer(struct raft *raft, const struct message *request,
         /* A lagging follower keeps its checkpoint, or it would never reach one. */
         if (new_term || self->checkpoint <= raft->last_applied)
             self->checkpoint = append->checkpoint;
-        if (append->verdict != DIGEST_UNVERIFIED)
+        /* Without a sample, the verdict is on a state that this server no longer has. */
+        if (append->verdict != DIGEST_UNVERIFIED && self->own.sample.index != 0)
             set_own_verdict(raft, append->verdict);
     }
     *report = self->own;
@@ -57,15 +58,17 @@ static member_set holders(const struct raft *raft, const struct leadership *lead
 static void decide(struct raft *raft, struct leadership *leadership, u32 slot, member_set majority)
 {
     u64 index = leadership->checkpoints.index[slot];
-    leadership->checkpoints.conflict_ns[slot] = 0;
     for (u32 p = 0; p < raft->configuration.count; p++) {
         struct digest_progress *known = &leadership->peers[p].digests;
-        if (sample_of(leadership, p, slot) == NULL || index < known->verdict_index)
+        enum digest_verdict verdict = majority == 0              ? DIGEST_DISPUTED
+                                      : (majority >> p & 1) != 0 ? DIGEST_AGREES
+                                                                 : DIGEST_DIVERGED;
+        /* The report that settles a dispute may come from a server that always lags. */
+        bool settles = known->verdict == DIGEST_DISPUTED && verdict == DIGEST_DIVERGED;
+        if (sample_of(leadership, p, slot) == NULL || (index < known->verdict_index && !settles))
             continue;
-        known->verdict_index = index;
-        known->verdict = majority == 0              ? DIGEST_DISPUTED
-                         : (majority >> p & 1) != 0 ? DIGEST_AGREES
-                                                    : DIGEST_DIVERGED;
+        known->verdict_index = u64_max(known->verdict_index, index);
+        known->verdict = verdict;
         if (leadership->peers[p].id == raft->self)
             set_own_verdict(raft, known->verdict);
     }
@@ -77,6 +80,9 @@ static void compare(struct raft *raft, struct leadership *leadership, u32 slot, 
 {
     const struct digest_sample *previous = NULL;
     u64 *conflict_ns = &leadership->checkpoints.conflict_ns[slot];
+    u64 since_ns = *conflict_ns != 0 ? *conflict_ns : now_ns;
+    bool conflict = false;
+    *conflict_ns = 0;
     for (u32 p = 0; p < raft->configuration.count; p++) {
         const struct digest_sample *sample = sample_of(leadership, p, slot);
         if (sample == NULL)
@@ -88,10 +94,13 @@ static void compare(struct raft *raft, struct leadership *leadership, u32 slot, 
         }
         if (leadership->peers[p].digests.verdict == DIGEST_DIVERGED)
             continue;
-        if (previous != NULL && previous->digest != sample->digest && *conflict_ns == 0)
-            *conflict_ns = now_ns;
+        conflict = conflict || (previous != NULL && previous->digest != sample->digest);
         previous = sample;
     }
+    if (conflict && now_ns >= since_ns + 2 * raft->heartbeat_ns)
+        decide(raft, leadership, slot, 0);
+    else if (conflict)
+        *conflict_ns = since_ns;
 }
 
 static void take_report(struct raft *raft, struct leadership *leadership, struct progress *progress,
@@ -125,9 +134,8 @@ void divergence_settle(struct raft *raft, struct leadership *leadership, u64 now
         return;
     ring->due_ns = now_ns + CHECKPOINT_INTERVAL_NS;
     for (u32 slot = 0; slot < CHECKPOINTS_MAX; slot++) {
-        if (ring->conflict_ns[slot] != 0 &&
-            now_ns >= ring->conflict_ns[slot] + 2 * raft->heartbeat_ns)
-            decide(raft, leadership, slot, 0);
+        if (ring->conflict_ns[slot] != 0)
+            compare(raft, leadership, slot, now_ns);
     }
     u64 newest = ring->index[ring->newest];
     if (newest > raft->last_applied || newest == raft->log.last_index)
@@ -141,7 +149,11 @@ void divergence_take_reply(struct raft *raft, struct leadership *leadership,
                            struct progress *progress, const struct message *reply, u64 now_ns)
 {
     const struct digest_report *report = &reply->as.append_reply.digest;
-    if (reply->call < progress->first_call || reply->as.append_reply.result == APPEND_REFUSED_TERM)
+    if (reply->as.append_reply.result == APPEND_REFUSED_TERM)
+        return;
+    if (report->sample.index == 0) /* a restart or a snapshot has replaced its state */
+        progress->digests = (struct digest_progress){.verdict = progress->digests.verdict};
+    if (reply->call < progress->first_call)
         return;
     take_report(raft, leadership, progress, report, now_ns);
     /* Until an entry of this term commits, the follower's commit index may be the higher one. */

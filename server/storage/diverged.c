@@ -5,26 +5,46 @@
 
 #include "server/storage/snapshot.h"
 
-static const char mark_path[] = "diverged";
 static const char draft_path[] = "snapshots/diverged.tmp";
 
-enum error_code diverged_load_mark(struct vfs *vfs, bool *marked, struct error *error)
+static const char *mark_path(enum diverged_mark mark)
 {
-    struct vfs_file *file = NULL;
-    enum error_code code = vfs_open(vfs, mark_path, VFS_READ, &file, error);
-    *marked = code == ERROR_NONE;
-    vfs_close(file);
-    return error_forgive(error, code, ERROR_MISSING);
+    return mark == MARK_DIVERGED ? "diverged" : "disputed";
 }
 
-enum error_code diverged_save_mark(struct vfs *vfs, bool marked, struct error *error)
+enum error_code diverged_load_mark(struct vfs *vfs, enum diverged_mark *mark, struct error *error)
+{
+    for (*mark = MARK_DIVERGED; *mark != MARK_NONE; (*mark)--) {
+        struct vfs_file *file = NULL;
+        enum error_code code = vfs_open(vfs, mark_path(*mark), VFS_READ, &file, error);
+        vfs_close(file);
+        if (code == ERROR_NONE || error_forgive(error, code, ERROR_MISSING) != ERROR_NONE)
+            return code;
+    }
+    return ERROR_NONE;
+}
+
+static enum error_code set_file(struct vfs *vfs, const char *path, bool exists, struct error *error)
 {
     struct vfs_file *file = NULL;
-    enum error_code code = marked ? vfs_open(vfs, mark_path, VFS_CREATE, &file, error)
-                                  : vfs_remove(vfs, mark_path, error);
+    enum error_code code =
+        exists ? vfs_open(vfs, path, VFS_CREATE, &file, error) : vfs_remove(vfs, path, error);
     vfs_close(file);
-    code = error_forgive(error, code, marked ? ERROR_EXISTS : ERROR_MISSING);
-    return code != ERROR_NONE ? code : vfs_sync_directory(vfs, ".", error);
+    if (code == ERROR_NONE)
+        return vfs_sync_directory(vfs, ".", error);
+    return error_forgive(error, code, exists ? ERROR_EXISTS : ERROR_MISSING);
+}
+
+/* The new mark is durable before the old one is removed. */
+enum error_code diverged_save_mark(struct vfs *vfs, enum diverged_mark mark, struct error *error)
+{
+    enum error_code code =
+        mark != MARK_NONE ? set_file(vfs, mark_path(mark), true, error) : ERROR_NONE;
+    for (enum diverged_mark other = MARK_DIVERGED; other != MARK_NONE; other--) {
+        if (code == ERROR_NONE && other != mark)
+            code = set_file(vfs, mark_path(other), false, error);
+    }
+    return code;
 }
 
 static enum error_code copy(struct vfs *vfs, struct entry_id last, struct vfs_file *to,

@@ -1,6 +1,6 @@
 /* diverged.h - the files of a server whose state has diverged.
  *
- *   DIR/diverged                            empty; keeps the verdict across restarts
+ *   DIR/diverged, DIR/disputed              empty; keeps the verdict across restarts
  *   DIR/snapshots/INDEX-TERM.snap.diverged  the state before a repair; never removed automatically
  *
  * Thread: any. Every function blocks. Errors: those of the vfs. */
@@ -9,8 +9,12 @@
 
 #include "common/vfs.h"
 
-WARN_UNUSED enum error_code diverged_load_mark(struct vfs *vfs, bool *marked, struct error *error);
-WARN_UNUSED enum error_code diverged_save_mark(struct vfs *vfs, bool marked, struct error *error);
+enum diverged_mark { MARK_NONE, MARK_DISPUTED, MARK_DIVERGED };
+
+WARN_UNUSED enum error_code diverged_load_mark(struct vfs *vfs, enum diverged_mark *mark,
+                                               struct error *error);
+WARN_UNUSED enum error_code diverged_save_mark(struct vfs *vfs, enum diverged_mark mark,
+                                               struct error *error);
 
 /* Copies the snapshot that ends at `last`, durably. A failed copy is removed. */
 WARN_UNUSED enum error_code diverged_keep_snapshot(struct vfs *vfs, struct entry_id last,

@@ -368,6 +368,8 @@ static void read_item(const struct sim_server *server, const struct model_item *
 /* The machine was given all that any was. */
 static void keeps_values(struct cluster *cluster, const struct sim_server *server)
 {
+    if (server->corrupted)
+        return;
     if (cluster->config.guest != NULL) {
         guest_compare(cluster, server);
         return;
