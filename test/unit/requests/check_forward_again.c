@@ -252,7 +252,28 @@ START_TEST(ordering_submit__marks_the_reads_that_follow_a_marked_read)
 }
 END_TEST
 
-UNIT_MAIN("forward_again", forwarding_lost__what_was_open_goes_again_in_order,
+START_TEST(forward_unpack__an_oversized_reply_is_left_to_the_own_log)
+{
+    static const u8 large[300] = "+";
+    struct outbox outbox;
+    struct command_list commands = {0};
+    begin();
+    outbox_init(&outbox);
+    ck_assert(forward_unpack(&raft, &message, 0, 200, &outbox, &commands));
+    command_answer(command_list_take(&commands), large, sizeof(large));
+    command_answer(command_list_take(&commands), large, 3);
+    struct outbox_item *item = outbox_take_early(&outbox);
+    ck_assert(forwarding_replied(&forwarding, &item->message, &outcome));
+    ck_assert_uint_eq(answered, 2);
+    execute(1);
+    outbox_item_destroy(item);
+    outbox_deinit(&outbox);
+    end();
+}
+END_TEST
+
+UNIT_MAIN("forward_again", forward_unpack__an_oversized_reply_is_left_to_the_own_log,
+          forwarding_lost__what_was_open_goes_again_in_order,
           forwarding_lost__writes_go_again_under_their_serials,
           forwarding_replied__what_the_leader_cannot_answer_waits_for_the_own_log,
           forwarding_replied__the_own_log_was_first,
