@@ -128,7 +128,12 @@ static void judge_leader(const struct server_status *status, const struct health
 static void judge_applied(const struct server_status *status, struct health *health)
 {
     char lasts[24];
-    if (status->raft_trails_ms >= HEALTH_APPLY_MS)
+    if (status->raft_trails_ms < HEALTH_APPLY_MS)
+        return;
+    if (status->raft_last_applied == 0) /* the log of a restored cluster does not start at 1 */
+        COMPLAIN(health, HEALTH_APPLIED, "it has been waiting for its initial state for %s",
+                 of_ms(status->raft_trails_ms, lasts));
+    else
         COMPLAIN(health, HEALTH_APPLIED,
                  "it trails by %" PRIu64 " committed entries, and has for %s",
                  status->raft_known_commit_index - status->raft_last_applied,

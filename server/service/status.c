@@ -341,6 +341,15 @@ static const char *const mode_words[] = {
     [PROGRESS_SNAPSHOT] = "snapshot",
 };
 
+/* While the peer's position is unknown, compacted entries count as one: the index of a restored
+ * cluster is no measure of their number. */
+static u64 lag_of(const struct raft *raft, const struct progress *progress)
+{
+    if (progress->match_index == 0 && raft->log.base.index != 0)
+        return raft->log.last_index - raft->log.base.index + 1;
+    return raft->log.last_index - progress->match_index;
+}
+
 static struct status_peer peer_of(const struct raft *raft, const struct progress *progress,
                                   u64 now_ns)
 {
@@ -352,7 +361,7 @@ static struct status_peer peer_of(const struct raft *raft, const struct progress
         .mode = mode_words[progress->mode],
         .match = progress->match_index,
         .next = progress->next_index,
-        .trails = raft->log.last_index - progress->match_index,
+        .trails = lag_of(raft, progress),
         .in_flight_bytes = progress->flight_bytes,
         .contact_ms = (now_ns - progress->contact_ns) / NS_PER_MS,
         .trip_us = progress->trip_ns / NS_PER_US,

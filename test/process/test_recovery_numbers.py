@@ -4,7 +4,7 @@ import shutil
 
 import redis
 
-from cluster import RAFTCTL, Case, run
+from cluster import RAFTCTL, Case, run, wait_until
 
 SMALL = "segment-bytes 2MiB\nclient-input-bytes 1MiB\nmax-value-bytes 512KiB\n"
 
@@ -53,3 +53,15 @@ class RecoveryNumbers(Case):
         self.server.start()
         self.servers.wait_for_leader()
         self.check_recovery("--force-new-cluster", stale, "--yes")
+
+    def test_the_index_jump_is_not_reported_as_lag(self):
+        backup = os.path.join(self.directory, "backup.snap")
+        self.assertEqual(run(RAFTCTL, "backup", backup, "-c", self.servers.config)[0], 0)
+        restored = self.cluster(name="restored", settings=SMALL)
+        for number, how in (1, ["--restore", backup]), (2, ["--init"]):
+            code, text = run(*restored[number].words(*how))
+            self.assertEqual(code, 0, text)
+            restored[number].start()
+        absent = wait_until("a leader reports on server 3",
+                            lambda: restored[1].info().get("raft_peer_3") or restored[2].info().get("raft_peer_3"))
+        self.assertIn(absent["trails"], range(1, 1000))

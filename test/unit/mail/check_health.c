@@ -128,6 +128,8 @@ START_TEST(health_judge__trailing_counts_by_time)
     status.raft_last_applied = 400000;
     status.raft_trails_ms = HEALTH_APPLY_MS;
     ck_complains(HEALTH_APPLIED, HEALTH_IS_FAIL, "trails by 600000 committed entries");
+    status.raft_last_applied = 0;
+    ck_complains(HEALTH_APPLIED, HEALTH_IS_FAIL, "waiting for its initial state");
 }
 END_TEST
 

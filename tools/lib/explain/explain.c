@@ -348,7 +348,7 @@ static void explain_progress(const struct target *leader, const struct target *t
         (void)reasons_add(reasons, REASON_FOLLOWS, id, "it has all that the leader has");
         return;
     }
-    if (row_number(row, "match") == 0 && strstr(row, "mode=snapshot") == NULL)
+    if (row_number(row, "match") == 0)
         (void)reasons_add(reasons, REASON_LAGS, id, "the leader does not know yet what it has");
     else
         (void)reasons_add(reasons, REASON_LAGS, id, "it lacks %" PRIu64 " %s, from %" PRIu64 " on",
