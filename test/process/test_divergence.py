@@ -74,3 +74,24 @@ class Divergence(Case):
         (kept,) = Path(server.data, "snapshots").glob("*.diverged")
         self.assertIn(b"stale-value", kept.read_bytes())
         self.assertEqual(run(RAFTCTL, "backup", "--verify", str(kept))[0], 0)
+
+    def test_override_when_only_the_diverged_server_has_the_newest_entries(self):
+        cluster = self.cluster(settings=CALM).start()
+        diverged = cluster.followers()[0]
+        lose_a_write(cluster, diverged)
+        mark = Path(diverged.data, "diverged")
+        wait_until("the quarantine is stored", mark.exists)
+        leader = cluster.wait_for_leader()
+        (healthy,) = (server for server in cluster.servers if server not in (leader, diverged))
+        healthy.kill()
+        with leader.client() as client:
+            client.set("newest", "kept")
+        leader.kill()
+        diverged.kill()
+        mark.unlink()
+        healthy.start()
+        diverged.start()
+        wait_until("the healthy server has caught up", lambda: healthy.info().get("raft_disputed") == 1)
+        wait_until("it leads", lambda: run(RAFTCTL, "transfer", str(healthy.number), "-c", cluster.config)[0] == 0)
+        with healthy.client() as client:
+            self.assertEqual(client.mget("key", "newest"), ["fresh-value", "kept"])
