@@ -66,6 +66,16 @@ static bool is_covered(const struct cluster *cluster, const struct ledger_operat
            cluster_set_has(cluster->members.all, operation->server);
 }
 
+/* Whether an earlier command of the connection is pending. If that was lost in a fault, the ones
+ * that follow it wait for its timeout. */
+static bool is_queued(const struct ledger *ledger, const struct ledger_operation *operation)
+{
+    for (const struct ledger_operation *other = &ledger->operations[1]; other < operation; other++)
+        if (other->connection == operation->connection && other->outcome == LEDGER_PENDING)
+            return true;
+    return false;
+}
+
 void healthy_tick(struct cluster *cluster)
 {
     struct healthy *healthy = &cluster->checks.healthy;
@@ -76,6 +86,9 @@ void healthy_tick(struct cluster *cluster)
     for (; healthy->checked < ledger->count; healthy->checked++) {
         const struct ledger_operation *operation = &ledger->operations[healthy->checked + 1];
         if (operation->outcome != LEDGER_PENDING || !is_covered(cluster, operation))
+            continue;
+        if (now_ns - operation->invoked_ns > wait_limit_ns(cluster) / 2 &&
+            is_queued(ledger, operation))
             continue;
         if (now_ns - operation->invoked_ns > wait_limit_ns(cluster))
             cluster_fail(cluster, "no long wait while healthy", 0,
