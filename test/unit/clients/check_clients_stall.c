@@ -151,7 +151,27 @@ START_TEST(stall__port_that_has_stopped_does_not_look)
 }
 END_TEST
 
-UNIT_MAIN("clients_stall", stall__port_that_has_stopped_does_not_look,
+START_TEST(stall__the_next_read_is_ordered_after_a_timed_out_write)
+{
+    struct rig *rig = rig_create_usual();
+    int fd = dial(rig);
+    rig_set(rig, &rig->held, true);
+    say(fd, "SET a 1\r\n");
+    rig_wait_posted(rig, 1);
+    stall(rig, NS_PER_MS);
+    expect(fd, unknown);
+    go_on(rig);
+    ask(fd, "GET a\r\n", "$1\r\n1\r\n");
+    ask(fd, "GET a\r\n", "$1\r\n1\r\n");
+    ck_assert_uint_eq(rig_posted(rig), 3);
+    ck_assert_str_eq(rig->story, "WrR");
+    close(fd);
+    rig_destroy(rig);
+}
+END_TEST
+
+UNIT_MAIN("clients_stall", stall__the_next_read_is_ordered_after_a_timed_out_write,
+          stall__port_that_has_stopped_does_not_look,
           stall__what_is_new_is_refused_and_what_needs_no_server_is_answered,
           stall__what_is_under_way_is_given_up_in_time_and_in_order,
           stall__late_answers_go_nowhere_while_others_wait,
