@@ -12,11 +12,11 @@ struct json_field {
 };
 
 /* JSON_FIELDS({"term", json_u64(term)}, ...) returns a new object that owns the values. Unlike
- * json_pack, it is type-checked. */
+ * a format string, it is type-checked. */
 #define JSON_FIELDS(...) json_from_fields((const struct json_field[]){__VA_ARGS__, {NULL, NULL}})
 json_t *json_from_fields(const struct json_field *fields);
 
-/* Replaces invalid UTF-8, which json_string rejects, with U+FFFD. */
+/* Replaces invalid UTF-8, which jansson rejects, with U+FFFD. */
 json_t *json_text(const char *text);
 /* Exact up to INT64_MAX, jansson's limit. Use json_hex for random IDs. */
 json_t *json_u64(u64 number);
