@@ -287,6 +287,12 @@ void guest_ask(const struct sim_server *server, const char *question, struct buf
     (void)process_enter(&cluster->world, before);
 }
 
+/* Varies all bits: a guest may choose its question by any of them. */
+static u64 question_number(u64 digest, u32 i)
+{
+    return digest + i * 0x9e3779b97f4a7c15ULL;
+}
+
 void guest_state_taken(struct cluster *cluster, struct machine *machine)
 {
     struct guest_judge *judge = &cluster->guest;
@@ -294,7 +300,7 @@ void guest_state_taken(struct cluster *cluster, struct machine *machine)
         return;
     struct guest_taken taken = {.digest = machine->ops->digest(machine), .context = judge->newest};
     for (u32 i = 0; i < GUEST_QUESTIONS; i++)
-        taken.answers[i] = ask(cluster, machine, &taken.context, taken.digest + i);
+        taken.answers[i] = ask(cluster, machine, &taken.context, question_number(taken.digest, i));
     judge->taken =
         sim_grow(judge->taken, &judge->taken_capacity, judge->taken_count, sizeof(*judge->taken));
     judge->taken[judge->taken_count++] = taken;
@@ -316,9 +322,10 @@ void guest_state_restored(const struct sim_server *server, struct machine *machi
     const struct guest_taken *taken = find_taken(&cluster->guest, machine->ops->digest(machine));
     for (u32 i = 0; taken != NULL && i < GUEST_QUESTIONS && !cluster->failed; i++) {
         char question[64];
-        if (ask(cluster, machine, &taken->context, taken->digest + i) == taken->answers[i])
+        if (ask(cluster, machine, &taken->context, question_number(taken->digest, i)) ==
+            taken->answers[i])
             continue;
-        show_question(cluster, taken->digest + i, question, sizeof(question));
+        show_question(cluster, question_number(taken->digest, i), question, sizeof(question));
         cluster_fail(cluster, "what is restored is what was taken", cluster_set_of(server->id),
                      "server %u has restored its machine from a snapshot, and it answers the "
                      "question \"%s\" otherwise than the one whose state was saved",
@@ -332,7 +339,8 @@ void guest_compare(struct cluster *cluster, const struct sim_server *server)
     if (!guest_answers_questions(cluster->config.guest))
         return;
     u64 first = judge->witness->ops->digest(judge->witness);
-    for (u64 number = first; number < first + GUEST_QUESTIONS && !cluster->failed; number++) {
+    for (u32 i = 0; i < GUEST_QUESTIONS && !cluster->failed; i++) {
+        u64 number = question_number(first, i);
         char question[64];
         struct process *before = process_enter(&cluster->world, NULL);
         u32 wanted = ask(cluster, judge->witness, &judge->newest, number);
