@@ -80,7 +80,7 @@ static enum error_code count_start(struct storage *storage, u64 start_id, struct
     return code;
 }
 
-/* Opens the segment with the log's end, and the empty ones behind it, which will be used next. */
+/* Opens the segment with the log's end. */
 static enum error_code open_tail(struct storage *storage, const struct recovered *recovered,
                                  struct error *error)
 {
@@ -88,9 +88,15 @@ static enum error_code open_tail(struct storage *storage, const struct recovered
     segment_path(recovered->tail.id, path);
     storage->segment = recovered->tail;
     storage->offset = recovered->tail_offset;
-    enum error_code code = vfs_open(storage->vfs, path, VFS_READ_WRITE, &storage->file, error);
-    for (u64 id = recovered->tail.id + 1; id <= recovered->last_segment && code == ERROR_NONE;
-         id++) {
+    return vfs_open(storage->vfs, path, VFS_READ_WRITE, &storage->file, error);
+}
+
+/* Opens the empty segments after the current one, which will be used next. */
+static enum error_code open_spares(struct storage *storage, u64 last, struct error *error)
+{
+    char path[SEGMENT_PATH_SIZE];
+    enum error_code code = ERROR_NONE;
+    for (u64 id = storage->segment.id + 1; id <= last && code == ERROR_NONE; id++) {
         struct spare spare = {.info = {.id = id, .directory_id = storage->directory_id},
                               .reserved = true};
         segment_path(id, path);
@@ -110,7 +116,7 @@ static enum error_code open_tail(struct storage *storage, const struct recovered
  * number of its first batch is one that no lost batch can have had. */
 static void leave_segments(struct storage *storage, const struct recovered *recovered)
 {
-    storage->segment = (struct segment_info){.id = recovered->last_segment,
+    storage->segment = (struct segment_info){.id = recovered->last_used,
                                              .size = storage->preparer.segment_bytes,
                                              .directory_id = storage->directory_id};
     storage->offset = storage->segment.size;
@@ -132,6 +138,8 @@ static enum error_code open_segments(struct storage *storage, const struct stora
         leave_segments(storage, recovered);
     else
         code = open_tail(storage, recovered, error);
+    if (code == ERROR_NONE)
+        code = open_spares(storage, recovered->last_segment, error);
     struct disk_budget budget = {0};
     if (code == ERROR_NONE && options->budgeted && storage_measure(storage, true, &budget))
         storage_limit_log(storage, budget.log_bytes, false);

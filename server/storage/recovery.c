@@ -195,6 +195,8 @@ static enum error_code read_batches(struct recovery *recovery, struct scan *scan
         enum error_code code = scan_next(scan, &found, error);
         if (code != ERROR_NONE)
             return code;
+        if (found != SCAN_END)
+            recovery->out->last_used = scan->info.id;
         switch (found) {
         case SCAN_BATCH:
             take_batch(recovery, scan);
@@ -422,13 +424,14 @@ enum error_code recovery_run(struct vfs *vfs, u64 directory_id, struct report *r
             segment_path(ids[i - 1] + 1, path);
             REPORT(report, REPORT_ERROR, "storage", "%s: the segment is missing", path);
             recovery.gap = true;
-            recovered->unusable = ids[i - 1] + 1;
+            recovered->unusable = ids[i] - 1;
         }
         code = read_segment(&recovery, ids[i], error);
     }
     if (code == ERROR_NONE) {
         recovered->first_segment = ids[0];
         recovered->last_segment = ids[count - 1];
+        recovered->last_used = u64_max(recovered->last_used, recovered->unusable);
         code = settle(&recovery, ids, count, error);
         conclude(&recovery);
     }

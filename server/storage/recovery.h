@@ -11,8 +11,9 @@
 
 /* Where the log ends, and what else was found. */
 struct recovered {
-    u64 first_segment;        /* ids of the segments that are there */
-    u64 last_segment;         /* all behind tail.id are empty */
+    u64 first_segment; /* ids of the segments that are there */
+    u64 last_segment;
+    u64 last_used;            /* later segments are intact and empty */
     u64 disk_bytes;           /* of all segments */
     struct segment_info tail; /* the segment with the last batch */
     u64 tail_offset;          /* behind the last batch */
@@ -29,7 +30,7 @@ struct recovered {
     u64 unusable;        /* the newest segment that is missing, has no header, or cannot be read
                             everywhere; 0: none */
     bool damaged_behind; /* a damaged batch lies behind the last valid one */
-    bool leave;          /* something is damaged: nothing is written to these segments any more */
+    bool leave;          /* something is damaged: writing continues after last_used */
 };
 
 /* The ids of all segments, ascending, at least one; *ids is the caller's to memory_free. What else

@@ -139,6 +139,37 @@ START_TEST(damage__of_any_byte_of_a_batch_leaves_what_is_before)
 }
 END_TEST
 
+START_TEST(damage__on_a_full_disk_continues_in_the_spare)
+{
+    u64 offsets[4];
+    struct memory_vfs *memory = three_batches(offsets);
+    bytes_of(memory, first_path)[offsets[1] + 100] ^= 1;
+    memory->space = 0;
+    ck_assert_uint_eq(must_be_safe(memory, "full disk", 0), 3);
+    memory_destroy(memory);
+}
+END_TEST
+
+START_TEST(damage__of_a_spare_costs_one_segment_for_all_restarts)
+{
+    u64 offsets[4];
+    struct memory_vfs *memory = three_batches(offsets);
+    bytes_of(memory, second_path)[20] ^= 1;
+    for (u32 start = 0; start < 3; start++) {
+        struct storage_recovery recovery;
+        struct storage_status status;
+        struct error error;
+        bool waited;
+        struct storage *storage = open_image(memory, &recovery, NULL);
+        ck_assert_int_eq(preparer_ensure(&storage->preparer, 1, &waited, &error), ERROR_NONE);
+        storage_status(storage, &status);
+        ck_assert_uint_eq(status.segments, 3);
+        storage_close(storage);
+    }
+    memory_destroy(memory);
+}
+END_TEST
+
 START_TEST(damage__of_header_and_trailer_leaves_what_was_committed)
 {
     for (int number = 0; number < 3; number++) {
@@ -532,5 +563,6 @@ UNIT_MAIN("storage_damage", damage__of_any_byte_of_a_batch_leaves_what_is_before
           damage__of_any_byte_of_a_segment_header, damage__bits_in_unused_space_are_wiped_and_said,
           damage__of_any_range_of_bytes, damage__pages_that_cannot_be_read,
           damage__a_blank_page_that_cannot_be_read_is_left, damage__between_segments,
-          damage__of_a_foreign_segment_is_refused,
+          damage__of_a_foreign_segment_is_refused, damage__on_a_full_disk_continues_in_the_spare,
+          damage__of_a_spare_costs_one_segment_for_all_restarts,
           damage__of_what_was_never_synced_stays_the_same_damage, damage__power_cut_while_it_is_cut)
