@@ -69,15 +69,18 @@ static void delete_users(struct execution *execution)
             return;
         }
     }
-    for (u32 i = 1; i < execution->count; i++) {
-        const struct kv_argument *name = &execution->arguments[i];
-        if (kv_users_find(kv->users, name) == NULL)
+    struct kv_users *left = kv_users_without(kv->users, execution->arguments + 1,
+                                             execution->count - 1, kv->now.id.index);
+    for (u32 i = 0; left != NULL && i < kv->users->count; i++) {
+        const struct kv_argument *name = &kv_users_at(kv->users, i)->name;
+        if (kv_users_find(left, name) != NULL)
             continue;
-        take_table(kv, kv_users_without(kv->users, name, kv->now.id.index));
         (void)kv_sessions_disown(&kv->sessions, name);
         kv_note_work(kv, kv->sessions.count * sizeof(struct kv_session));
         count++;
     }
+    if (left != NULL)
+        take_table(kv, left);
     value_integer(execution->answer, count);
 }
 

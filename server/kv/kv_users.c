@@ -559,15 +559,26 @@ struct kv_users *kv_users_with(const struct kv_users *users, const struct kv_use
     return finish_table(made);
 }
 
-struct kv_users *kv_users_without(const struct kv_users *users, const struct kv_argument *name,
-                                  u64 revision)
+struct kv_users *kv_users_without(const struct kv_users *users, const struct kv_argument *names,
+                                  u32 count, u64 revision)
 {
-    bool found;
-    u32 place = place_of(users, name, &found);
-    ASSERT(found);
-    struct kv_users *made = make_table(users->count - 1, revision);
-    for (u32 i = 0; i < made->count; i++)
-        made->items[i] = hold_item(users->items[i < place ? i : i + 1]);
+    bool removed[KV_USERS_MAX] = {false};
+    u32 removals = 0;
+    for (u32 i = 0; i < count; i++) {
+        bool found;
+        u32 place = place_of(users, &names[i], &found);
+        if (found && !removed[place]) {
+            removed[place] = true;
+            removals++;
+        }
+    }
+    if (removals == 0)
+        return NULL;
+    struct kv_users *made = make_table(users->count - removals, revision);
+    for (u32 i = 0, kept = 0; i < users->count; i++) {
+        if (!removed[i])
+            made->items[kept++] = hold_item(users->items[i]);
+    }
     return finish_table(made);
 }
 

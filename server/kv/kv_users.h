@@ -141,9 +141,9 @@ const struct kv_user *kv_users_find(const struct kv_users *users, const struct k
  * `users`: NULL when there is none yet. */
 struct kv_users *kv_users_with(const struct kv_users *users, const struct kv_user *user,
                                u64 revision);
-/* Without the one of that name, who is there. */
-struct kv_users *kv_users_without(const struct kv_users *users, const struct kv_argument *name,
-                                  u64 revision);
+/* Without the named users; NULL if none of them exists. */
+struct kv_users *kv_users_without(const struct kv_users *users, const struct kv_argument *names,
+                                  u32 count, u64 revision);
 
 void kv_users_encode(const struct kv_users *users, struct buffer *to);
 /* NULL: the bytes are no table. */

@@ -133,6 +133,12 @@ START_TEST(raft_user__changes_what_is_shown)
     ck_assert_str_eq(tell(machine, "flushall"), "+OK");
     ck_assert_uint_eq(board->users->count, 2);
     ck_assert_str_eq(tell(machine, "raft.user delete bob nobody"), ":1");
+    ck_assert_str_eq(tell(machine, "raft.user set ann on"), "+OK");
+    ck_assert_str_eq(tell(machine, "raft.user set zoe on"), "+OK");
+    u64 tables = atomic_load(&board->changes);
+    ck_assert_str_eq(tell(machine, "raft.user delete zoe ann zoe zzz"), ":2");
+    ck_assert_str_eq(tell(machine, "raft.user delete ann"), ":0");
+    ck_assert_uint_eq(atomic_load(&board->changes), tables + 1);
     ck_assert_str_eq(tell(machine, "raft.user delete default"),
                      "-ERR The 'default' user cannot be removed");
     ck_assert_uint_eq(board->users->count, 1);
