@@ -228,7 +228,7 @@ void watch_end_slice(struct watches *watches);
 int watch_timeout_ms(const struct clients *clients);
 /* There are changes. `context`: the clients. Thread: any. */
 void watch_wake(void *context);
-/* Before a shutdown: sends each watcher the revision from which it can resume elsewhere. */
+/* Before a shutdown: sends a last progress notification to the watchers that want them. */
 void watch_send_positions(struct clients *clients);
 
 /* keyspace.c, thread: port. The first and the last, when the port's thread does not run. */

@@ -189,7 +189,6 @@ static void tell_changes(struct clients *clients, struct watch *watch, u64 revis
     reply_array(&reply, count);
     buffer_append(reply.to, changes->data, changes->size);
     push_tell(clients, watch->connection, reply.to);
-    watch->sent_revision = revision;
     if (changes->capacity > TOLD_KEPT) {
         buffer_deinit(changes);
         buffer_init(changes);
@@ -302,7 +301,6 @@ static void go_on(struct clients *clients, struct watch *watch)
         reply_integer(&reply, (i64)watch->revision);
         push_tell(clients, watch->connection, reply.to);
         watch->state_revision = 0;
-        watch->sent_revision = watch->revision;
     }
 }
 
@@ -336,26 +334,16 @@ static void send_progress(struct clients *clients, struct watch *watch)
     struct reply reply = begin_telling(clients, 1, "progress");
     reply_integer(&reply, (i64)watch->revision);
     push_tell(clients, watch->connection, reply.to);
-    watch->sent_revision = watch->revision;
-}
-
-/* An empty list of changes, which clients without PROGRESS understand too. */
-static void send_position(struct clients *clients, struct watch *watch)
-{
-    if (!can_resume(watch) || watch->revision == watch->sent_revision)
-        return;
-    buffer_clear(&clients->watches.changes);
-    tell_changes(clients, watch, watch->revision, 0);
 }
 
 void watch_send_positions(struct clients *clients)
 {
-    for_each_watch(clients, send_position);
+    for_each_watch(clients, send_progress);
 }
 
 static void end_stale(struct clients *clients, struct watch *watch)
 {
-    send_position(clients, watch);
+    send_progress(clients, watch);
     end_with(clients, watch->connection, stale_error, sizeof(stale_error) - 1);
 }
 
@@ -526,7 +514,6 @@ void command_run_raft_watch(struct call *call)
     watch->connection = call->connection;
     watch->mark = mark;
     watch->revision = revision;
-    watch->sent_revision = revision;
     watch->progress = progress;
     if (progress && clients->watches.progress_ns == 0)
         clients->watches.progress_ns = clients->now_ns + PROGRESS_NS;

@@ -43,7 +43,6 @@ struct watch {
     bool state_asked;   /* and has not come yet */
     u64 state_cursor;   /* where it goes on */
     u64 state_revision; /* through this one changes belong to the beginning; 0: it is over */
-    u64 sent_revision;  /* the newest one that the client can resume from */
     bool progress;      /* the client asked for progress notifications */
     u32 prefix_size;
     u8 prefix[];

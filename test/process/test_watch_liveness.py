@@ -21,8 +21,7 @@ class WatchLiveness(Case):
         for server in stopped:
             server.signal(signal.SIGSTOP)
         with self.assertRaisesRegex(redis.ResponseError, "^CLUSTERDOWN .*resume the watch"):
-            while True:
-                self.assertEqual(connection.read_response()[3], [])
+            connection.read_response()
         revision = watched.info()["raft_last_applied"]
         with self.assertRaisesRegex(redis.ResponseError, "^CLUSTERDOWN"):
             self.watch(watched, "FROM", revision)
@@ -49,8 +48,10 @@ class WatchLiveness(Case):
             pass
         self.assertEqual(message[:2], ["raft.watch", "progress"])
         cluster[1].end(signal.SIGTERM)
-        _, kind, position, changes = plain.read_response()
-        self.assertEqual((kind, changes), ("changes", []))
+        with self.assertRaises(redis.ConnectionError):  # no message that it did not ask for
+            plain.read_response()
+        _, kind, position = informed.read_response()
+        self.assertEqual(kind, "progress")
         self.assertGreaterEqual(position, revision)
         cluster[2].client().set("quiet:k", "v")
         resumed = self.watch(cluster[2], "FROM", position, "PROGRESS")
