@@ -37,6 +37,12 @@ void liveness_begin_wait(struct liveness *liveness, u64 now_ns)
         put(&liveness->disk_ns, now_ns);
 }
 
+void liveness_begin_load(struct liveness *liveness, u64 now_ns)
+{
+    put(&liveness->load_ns, now_ns);
+    liveness_begin_wait(liveness, now_ns);
+}
+
 void liveness_end_wait(struct liveness *liveness)
 {
     if (liveness != NULL)
@@ -78,6 +84,7 @@ size_t liveness_look(struct liveness *liveness, u64 now_ns, struct liveness_stal
     u64 lasts_ns = since_ns != 0 && now_ns > since_ns ? now_ns - since_ns : 0;
     stall->lasts_ms = u64_max(lasts_ns / NS_PER_MS, 1);
     stall->on_disk = atomic_load_explicit(&liveness->on_disk, memory_order_relaxed);
+    stall->loading = atomic_load_explicit(&liveness->loading, memory_order_relaxed);
     mutex_lock(&liveness->lock);
     u64 age_ns = now_ns > liveness->status_ns ? now_ns - liveness->status_ns : 0;
     size_t size = liveness->status.size;

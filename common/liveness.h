@@ -20,11 +20,13 @@
 struct liveness {
     _Atomic u64 round_ns;    /* when the round that goes on began */
     _Atomic u64 disk_ns;     /* since when it waits for the disk */
+    _Atomic u64 load_ns;     /* disk_ns of the latest wait that loaded a snapshot */
     _Atomic u64 slow_ns;     /* setting: waiting longer for the disk is worth a line; 0: never */
     _Atomic u64 patience_ns; /* setting: how long a client waits for an answer from elsewhere */
     _Atomic u64 stalled_ns;  /* the watcher's: since when it has stalled */
     _Atomic u64 stale_ns;    /* from then on the applied state counts as stale; 0: never */
     _Atomic bool on_disk;    /* the watcher's: it is the disk that it waits for */
+    _Atomic bool loading;    /* the watcher's: that wait loads a snapshot */
     _Atomic bool watched;    /* somebody looks: copies of the status are wanted */
     struct mutex lock;       /* a leaf */
     struct buffer status;    /* a copy, as bytes. Guarded by lock. */
@@ -40,6 +42,8 @@ void liveness_begin_round(struct liveness *liveness, u64 began_ns);
 void liveness_end_round(struct liveness *liveness);
 /* `liveness` may be NULL: nobody cares. */
 void liveness_begin_wait(struct liveness *liveness, u64 now_ns);
+/* A wait that is expected to be long, because it loads a snapshot. */
+void liveness_begin_load(struct liveness *liveness, u64 now_ns);
 void liveness_end_wait(struct liveness *liveness);
 
 /* Whether a copy of the status is wanted, and the last one is older than LIVENESS_STATUS_NS.
@@ -57,6 +61,7 @@ u64 liveness_stalled_ns(const struct liveness *liveness);
 struct liveness_stall {
     u64 lasts_ms; /* at least 1: less than a millisecond is a stall, too */
     bool on_disk; /* it waits for the disk */
+    bool loading; /* that wait loads a snapshot */
     u64 age_ms;   /* of its last status */
 };
 /* Tells that, and copies its last status to `status`, which has `room` for all of it. Returns the

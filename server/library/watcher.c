@@ -106,6 +106,10 @@ static void look(struct watcher *watcher)
                                 .round_ns = atomic_load(&liveness->round_ns),
                                 .disk_ns = atomic_load(&liveness->disk_ns),
                                 .slow_ns = atomic_load(&liveness->slow_ns)};
+    bool loading = sight.disk_ns != 0 && sight.disk_ns == atomic_load(&liveness->load_ns);
+    if (loading)
+        sight.slow_ns = 0; /* the server thread has logged the pause */
+    atomic_store(&liveness->loading, loading);
     bool before = watch->stalled_ns != 0;
     say(watcher, watch_look(watch, &sight));
     atomic_store(&liveness->on_disk, watch->on_disk);

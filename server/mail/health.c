@@ -68,6 +68,9 @@ static void judge_thread(const struct server_status *status, struct health *heal
     char lasts[24];
     if (has_stalled(status, "work"))
         COMPLAIN(health, HEALTH_THREAD, HEALTH_WORK_STALLED, of_ms(status->raft_stalled_ms, lasts));
+    else if (has_stalled(status, "snapshot"))
+        COMPLAIN(health, HEALTH_THREAD, "the server has been loading a snapshot for %s",
+                 of_ms(status->raft_stalled_ms, lasts));
 }
 
 static void judge_disk(const struct server_status *status, struct health *health)

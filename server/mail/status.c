@@ -79,7 +79,7 @@ void status_take_stalled(struct liveness *liveness, u64 now_ns, struct server_st
         memset(status, 0, status_size(status));
     status->head.parts |= STATUS_STALL;
     status->raft_stalled_ms = stall.lasts_ms;
-    status->raft_stalled_on = stall.on_disk ? "disk" : "work";
+    status->raft_stalled_on = stall.loading ? "snapshot" : stall.on_disk ? "disk" : "work";
     status->raft_status_age_ms = stall.age_ms;
 }
 

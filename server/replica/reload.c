@@ -54,8 +54,7 @@ bool reload_state(struct server *server, struct entry_id last, struct machine *e
     REPORT(server->world.report, REPORT_INFO, "server",
            "memory is short: pausing to free the state and load the snapshot of entry %" PRIu64,
            last.index);
-    /* Counted as a disk wait, so that a liveness probe does not restart the server. */
-    liveness_begin_wait(&server->liveness, clock_monotonic_ns());
+    liveness_begin_load(&server->liveness, clock_monotonic_ns());
     enum error_code code = snapshot_load(server->world.vfs, last, &taker, &info, &error);
     liveness_end_wait(&server->liveness);
     if (code == ERROR_NONE && !empty->ops->restore_end(empty))

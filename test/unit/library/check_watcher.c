@@ -5,6 +5,7 @@
 #include "server/library/watcher.h"
 
 #include "common/clock.h"
+#include "server/mail/status.h"
 #include "test/unit/support/unit.h"
 
 #define MS NS_PER_MS
@@ -202,10 +203,33 @@ START_TEST(watcher__tells_when_a_stall_begins_and_when_it_is_over)
 }
 END_TEST
 
+START_TEST(watcher__does_not_blame_the_disk_for_a_snapshot_load)
+{
+    struct report report = {.write = drop_line};
+    static struct server_status status;
+    struct liveness liveness;
+    struct watcher watcher;
+    struct error error;
+    liveness_init(&liveness);
+    atomic_store(&liveness.slow_ns, MS);
+    liveness_begin_load(&liveness, clock_monotonic_ns());
+    ck_assert_int_eq(watcher_start(&watcher, &liveness, &report, &watcher_ops, NULL, &error),
+                     ERROR_NONE);
+    while (liveness_stalled_ns(&liveness) == 0)
+        usleep(10000);
+    watcher_stop(&watcher);
+    ck_assert_uint_eq(watcher.watch.said_ns, 0);
+    status_take_stalled(&liveness, clock_monotonic_ns(), &status);
+    ck_assert_str_eq(status.raft_stalled_on, "snapshot");
+    liveness_deinit(&liveness);
+}
+END_TEST
+
 UNIT_MAIN("watcher", watch_look__rest_and_work_are_no_stall,
           watch_look__disk_is_said_with_longer_and_longer_pauses,
           watch_look__slow_disk_is_not_said_all_day,
           watch_look__slow_sync_0_says_nothing_of_the_disk,
           watch_look__work_is_told_apart_from_the_disk,
           watch_look__what_it_slept_through_does_not_count,
-          watcher__tells_when_a_stall_begins_and_when_it_is_over)
+          watcher__tells_when_a_stall_begins_and_when_it_is_over,
+          watcher__does_not_blame_the_disk_for_a_snapshot_load)

@@ -73,6 +73,9 @@ START_TEST(health_judge__a_stall_is_the_disks_or_the_threads)
     status.raft_stalled_ms = 3600 * 1000;
     ck_complains(HEALTH_DISK, HEALTH_IS_FAIL, "has not answered for 3600.0s");
     ck_assert(health.alive); /* a new start would mend nothing */
+    status.raft_stalled_on = "snapshot";
+    ck_complains(HEALTH_THREAD, HEALTH_IS_FAIL, "loading a snapshot for 3600.0s");
+    ck_assert(health.alive);
     status.raft_stalled_on = "work";
     status.raft_stalled_ms = 1234;
     ck_complains(HEALTH_THREAD, HEALTH_IS_FAIL, "busy with one thing for 1.2s");
