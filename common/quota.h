@@ -29,7 +29,7 @@ struct quota {
     u64 derived_bytes;    /* from the smallest voter's memory */
     u64 configured_bytes; /* the smallest maxmemory in a voter's configuration */
     u64 disk_bytes;
-    bool advisory; /* the state predates quotas, so derived_bytes only warns */
+    bool advisory; /* the state predates quotas, so derived_bytes and disk_bytes only warn */
 };
 
 enum { QUOTA_SIZE = 25 };
@@ -42,6 +42,12 @@ struct quota_usage {
     u64 memory_bytes;          /* the memory quota, enforced or advisory; 0: none */
     const char *memory_source; /* "command", "configuration", "derived" or "advisory" */
 };
+
+/* Whether the disk quota refuses growth of a state of this size. */
+static inline bool quota_lacks_disk(const struct quota *quota, u64 used_bytes)
+{
+    return !quota->advisory && quota->disk_bytes != 0 && used_bytes > quota->disk_bytes;
+}
 
 void quota_encode(const struct quota *quota, u8 to[QUOTA_SIZE]);
 WARN_UNUSED bool quota_decode(const u8 *data, size_t size, struct quota *quota);

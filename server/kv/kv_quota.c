@@ -26,7 +26,7 @@ const char *kv_quota_error(const struct kv_quota *quota)
     u64 memory_bytes = enforced_limit(quota);
     if (memory_bytes != 0 && quota->used_bytes > memory_bytes)
         return "OOM command not allowed when used memory > 'maxmemory'.";
-    if (quota->logged.disk_bytes != 0 && quota->used_bytes > quota->logged.disk_bytes)
+    if (quota_lacks_disk(&quota->logged, quota->used_bytes))
         return "NOSPACE the data exceeds the cluster's disk quota; delete keys or add disk space";
     return NULL;
 }

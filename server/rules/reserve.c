@@ -16,8 +16,7 @@ bool reserve_is_in_use(const struct raft *raft, const struct leadership *leaders
 static u64 bytes_needed(const struct raft *raft, u64 size, bool grows)
 {
     u64 reserve = raft->room_bytes_min;
-    u64 quota = raft->usage.quota.disk_bytes;
-    if (grows && quota != 0 && raft->usage.used_bytes > quota)
+    if (grows && quota_lacks_disk(&raft->usage.quota, raft->usage.used_bytes))
         return UINT64_MAX / 2; /* it would use log space only to be refused at apply */
     /* The last growing write may cross the threshold, so that the disk is then reported as full. */
     return grows ? u64_max(reserve, size + reserve / 8 * 5)

@@ -152,6 +152,7 @@ START_TEST(derived_quota__only_warns_after_an_upgrade)
         context.level = KV_LEVEL_QUOTAS;
         struct quota quota = store->ops->usage(store).quota;
         quota.derived_bytes = 1;
+        quota.disk_bytes = 1;
         log_quota(quota);
         reload_store(7);
         reload_store(7);

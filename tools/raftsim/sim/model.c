@@ -24,7 +24,8 @@ static struct model_answer admit(const struct model *model, enum kv_command code
         limit = quota->derived_bytes;
     if (grows[code] && limit != 0 && model->used_bytes > limit)
         return model_error("OOM");
-    if (grows[code] && quota->disk_bytes != 0 && model->used_bytes > quota->disk_bytes)
+    if (grows[code] && !quota->advisory && quota->disk_bytes != 0 &&
+        model->used_bytes > quota->disk_bytes)
         return model_error("NOSPACE");
     return model_number(MODEL_OK);
 }
