@@ -191,3 +191,9 @@ class FullDisk(Watched, Case):
                        "MailraftDiskFull" in (self.firing() or ()))
         os.remove(filler)
         self.ends()
+        with servers.wait_for_leader().client() as client:
+            for key in range(servers.wait_for_leader().info()["raft_disk_quota_bytes"] * 9 // 10 // 50000):
+                client.setrange(key, 50000, "x")
+            self.begins("MailraftDiskQuota")
+            client.flushall()
+        self.ends()

@@ -50,6 +50,14 @@ groups:
           summary: "The data on {{ $labels.instance }} uses at least 80% of maxmemory"
           description: "Delete keys or raise maxmemory. Above the quota, writes that add data fail with -OOM."
 
+      - alert: MailraftDiskQuota
+        expr: mailraft_state_bytes / (mailraft_disk_quota_bytes > 0) >= 0.8
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The data on {{ $labels.instance }} uses at least 80% of the disk quota"
+          description: "Delete keys or add disk space. Above the quota, writes that add data fail with -NOSPACE."
+
       - alert: MailraftPeerSilent
         expr: mailraft_peer_silent_seconds > 10
         for: 30s
