@@ -2,8 +2,9 @@
 import os
 import pathlib
 import resource
+import sys
 
-from cluster import BUILD, RAFTCTL, SLOW, Case, limited, run
+from cluster import BUILD, RAFTCTL, SLOW, TOP, Case, limited, run
 
 MIB = 1 << 20
 OPERATION = '{"c":1,"op":"put","k":"x","v":"%s","t0":0,"t1":1,"st":"ok"}'
@@ -39,3 +40,23 @@ class ToolLimits(Case):
         os.truncate(trace, 513 * MIB)
         result = run(RAFTCTL, "trace", "--html", trace.with_suffix(".html"), trace)
         self.assert_result(result, 65, "larger than 512 MiB")
+
+    def script(self, name, *words):
+        return run(sys.executable, os.path.join(TOP, "tools", name), *words, cwd=self.directory,
+                   prepare=limited({resource.RLIMIT_DATA: 256 * MIB}))
+
+    def test_python_tools_refuse_endless_files(self):
+        for name in ("lab.json", "run.json"):
+            os.symlink("/dev/zero", os.path.join(self.directory, name))
+        for code, limit, *words in ((65, 1, "raftlab", "grade", "."), (65, 64, "raftstress", "summary", "."),
+                                    (65, 16, "raftstress", "play", "--build", BUILD, "run.json"),
+                                    (1, 16, "raftbench", "--json", "run.json")):
+            self.assert_result(self.script(*words), code, ".json: the file exceeds the limit of %d MiB" % limit)
+
+    def test_raftstress_refuses_scenarios_that_expand(self):
+        for text, message in (('set k "a"*8000000\n' * 400, "6: the expanded scenario exceeds the limit of 40 MiB"),
+                              ("repeat 2 {\n" * 2000, "17: nesting exceeds the limit of 16"),
+                              ("not " * 2000, "1: the line exceeds the limit of 256 words"),
+                              ("cluster 33", "1: a cluster has 1 to 32 servers")):
+            pathlib.Path(self.directory, "large.scn").write_text(text)
+            self.assert_result(self.script("raftstress", "play", "--build", BUILD, "large.scn"), 65, "scn:" + message)

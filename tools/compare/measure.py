@@ -19,7 +19,7 @@ from bench.clusters import Failed, Mailraft
 from bench.fail_over import fail_over
 from compare import drawing
 from compare.page import Lines, figures, heading, paragraph, table
-from lib.harness import resp
+from lib.harness import inputs, resp
 
 # Clients, and commands in a pipeline.
 LOADS = {"1 client": (1, 1), "16 clients": (16, 1), "64 clients": (64, 1), "256 clients": (256, 1),
@@ -135,8 +135,7 @@ class Measured:
     def resume(self):
         """Takes over an unfinished series of the same raftd with the same options."""
         try:
-            with open(self.path, encoding="utf-8") as file:
-                saved = json.load(file)
+            saved = inputs.read_object(self.path)
             if saved["setup"] == self.setup and len(saved["results"]) < len(self.plan):
                 self.results = {tuple(key): value for key, value in saved["results"]}
         except (FileNotFoundError, ValueError, KeyError, TypeError):

@@ -7,12 +7,14 @@ Thread: one, with asyncio."""
 import asyncio
 import collections
 import re
+import sys
 
 from lib.harness import history, resp
 from lib.harness.resp import MORE, UNKNOWN, Error, Malformed, Push, Reader
 from record.recorder import Command
 
 PENDING_BYTES = 1 << 20  # of a direction that nobody reads; then the other side has to wait
+COMMAND_MIB_MAX = 128  # a command is buffered until it is complete
 CALL_SECONDS = 5
 NEXT_SECONDS = 0.2  # after which another server is asked as well
 PASSING = re.compile(rb"(TIMEOUT|CLUSTERDOWN|BUSY|LOADING|MOVED|TRYAGAIN)\b")  # errors of a cluster at work
@@ -259,6 +261,14 @@ class Link:
             except Malformed:
                 self.commands = None  # the server will say so, and hang up
         self.go_on()
+        if self.commands is not None and max(len(self.raw), self.commands.wanted) > COMMAND_MIB_MAX << 20:
+            self.refuse("raftrecord: a command exceeds the limit of %d MiB" % COMMAND_MIB_MAX)
+
+    def refuse(self, message):
+        print("%s; closing connection %d" % (message, self.number), file=sys.stderr, flush=True)
+        if self.is_followed and not self.waiting and not self.held:  # else it would answer an earlier command
+            self.client.transport.write(b"-ERR %s\r\n" % message.encode())
+        self.end()
 
     def go_on(self):
         """Sends what need not wait."""

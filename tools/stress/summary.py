@@ -2,10 +2,10 @@
 fault and design."""
 import collections
 import html
-import json
 import os
 import statistics
 
+from lib.harness import inputs
 from stress import picture
 
 FILE = "run.json"
@@ -13,8 +13,7 @@ TITLES = {"kept": "all promises were kept", "BROKEN": "a promise was BROKEN", "u
 
 
 def load(directory):
-    with open(os.path.join(directory, FILE), encoding="utf-8") as file:
-        return json.load(file)
+    return inputs.read_object(os.path.join(directory, FILE), limit_mib=64)
 
 
 def designs(runs):

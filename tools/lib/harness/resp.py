@@ -6,6 +6,8 @@ import shlex
 import socket
 import ssl
 
+from lib.harness import inputs
+
 DONE, UNKNOWN, REFUSED = "ok", "unknown", "fail"
 
 # After this answer, as after none, the command may have been executed; after every other error it
@@ -50,6 +52,9 @@ class Push(list):
 
 
 MORE = object()  # the next value is not whole
+
+# The servers refuse commands beyond these too.
+LINE_BYTES_MAX = ARGUMENTS_MAX = 1 << 20
 
 CONSTANTS = {b"_": None, b"#t": True, b"#f": False}
 # How many values follow for each that is counted.
@@ -104,6 +109,8 @@ class Reader:
             data, at = self.data, self.at
             line_end = data.find(b"\n", at)
             if line_end < 0:
+                if len(data) - at > LINE_BYTES_MAX:
+                    raise Malformed("a line exceeds the limit of %d bytes" % LINE_BYTES_MAX)
                 self.wanted = 0
                 return MORE
             kind, rest = data[at:at + 1], data[at + 1:line_end].rstrip(b"\r")
@@ -119,6 +126,8 @@ class Reader:
                     value = Error(value) if kind == b"!" else value
             elif kind in LISTS:
                 count = self.number(rest) * LISTS[kind]
+                if self.inline and (self.lists or count > ARGUMENTS_MAX):
+                    raise Malformed("a command is a flat array of at most %d arguments" % ARGUMENTS_MAX)
                 if count > 0:
                     self.lists.append([Push() if kind in b">|" else [], count])
                     self.at = line_end + 1
@@ -164,8 +173,7 @@ def credentials():
     user = os.environ.get("MAILRAFT_USER", "default")
     password = os.environ.get("REDISCLI_AUTH")
     if password is None and "MAILRAFT_PASSWORD_FILE" in os.environ:
-        with open(os.environ["MAILRAFT_PASSWORD_FILE"], encoding="utf-8") as file:
-            password = file.readline().rstrip("\r\n")
+        password = inputs.read_text(os.environ["MAILRAFT_PASSWORD_FILE"], 1).partition("\n")[0].rstrip("\r")
     return (user, password) if password else None
 
 

@@ -1,10 +1,16 @@
 """Scenario files (*.scn), as far as real processes can play them. The simulator has the whole language, and
 its grammar (tools/lib/scenario/scenario_parse.c). What makes no sense here is refused by name, with its line and the
 reason."""
+import io
 import re
 
+from lib.harness.inputs import MIB, read_text
+
+FILE_MIB_MAX, EXPANDED_MIB_MAX, DEPTH_MAX, SERVERS_MAX, LINE_WORDS_MAX = 16, 40, 16, 32, 256
+WORD_OVERHEAD = 100  # bytes of memory
+
 UNITS = {"us": 1e-6, "ms": 1e-3, "s": 1, "m": 60}
-WORD = re.compile(r'"((?:\\.|[^"\\])*)"(?:\*(\d+))?|(#.*)|([^\s#]\S*)')
+WORD = re.compile(r'"((?:\\.|[^"\\])*+)"(?:\*(\d+))?|(#.*)|([^\s#]\S*)')
 SETTINGS = ("election-timeout", "heartbeat")
 
 TIMERS = "nobody can hold or fire their election timers"
@@ -40,13 +46,20 @@ def time_range(text):
     return seconds(first), seconds(last or first)
 
 
-def split(line):
+def split(line, bytes_left=EXPANDED_MIB_MAX * MIB):
     """A line's words; "..." is one, "..."*N is the text N times over, and # begins a comment."""
     words = []
-    for quoted, times, comment, plain in WORD.findall(line):
+    for match in WORD.finditer(line):
+        quoted, times, comment, plain = match.groups("")
         if comment:
             break
-        words.append(plain or re.sub(r"\\(.)", r"\1", quoted) * int(times or 1))
+        word, count = plain or re.sub(r"\\(.)", r"\1", quoted), int(times or 1)
+        bytes_left -= max(len(word), 1) * count + WORD_OVERHEAD
+        if bytes_left < 0:
+            raise ValueError("the expanded scenario exceeds the limit of %d MiB" % EXPANDED_MIB_MAX)
+        if len(words) == LINE_WORDS_MAX:
+            raise ValueError("the line exceeds the limit of %d words" % LINE_WORDS_MAX)
+        words.append(word * count)
     return words
 
 
@@ -86,21 +99,33 @@ class Scenario:
         self.path, self.verbs, self.can_reset = path, verbs, can_reset
         self.servers, self.design, self.settings = 3, None, []
         self.latency, self.disk_sync = (0, 0), (0, 0)  # seconds
-        with open(path, encoding="utf-8") as file:
-            lines = [(number, split(line)) for number, line in enumerate(file, 1)]
-        self.lines = self.parse(iter([line for line in lines if line[1]]), False)
+        self.lines = self.parse(self.statements(read_text(path, FILE_MIB_MAX)), 0)
+
+    def statements(self, text):
+        """Yields (line number, words) for each line that is not empty."""
+        bytes_left = EXPANDED_MIB_MAX * MIB
+        for number, line in enumerate(io.StringIO(text, newline=None), 1):
+            try:
+                words = split(line, bytes_left)
+            except ValueError as error:
+                self.fail(number, str(error))
+            bytes_left -= sum(len(word) + WORD_OVERHEAD for word in words)
+            if words:
+                yield number, words
 
     def fail(self, number, sentence):
         raise Unplayable("%s:%d: %s" % (self.path, number, sentence))
 
-    def parse(self, lines, inside):
+    def parse(self, lines, depth):
         found = []
         for number, words in lines:
-            if words == ["}"] and inside:
+            if words == ["}"] and depth > 0:
                 return found
             try:
                 if words[0] == "repeat" and words[-1] == "{":
-                    found.append((number, words, self.parse(lines, True)))
+                    if depth == DEPTH_MAX:
+                        self.fail(number, "nesting exceeds the limit of %d repeat blocks" % DEPTH_MAX)
+                    found.append((number, words, self.parse(lines, depth + 1)))
                 elif not self.take_head(words):
                     reason = self.refusal(words)
                     if reason:
@@ -126,6 +151,8 @@ class Scenario:
     def take_head(self, words):
         if words[0] == "cluster":
             self.servers = int(words[1])
+            if not 1 <= self.servers <= SERVERS_MAX:
+                raise ValueError("a cluster has 1 to %d servers" % SERVERS_MAX)
         elif words[0] == "design":
             self.design = "mixed" if words[1] == "all" else words[1]
         elif words[0] == "option":
