@@ -1,6 +1,7 @@
 """Servers that are restarted as an operator does it, one when the other is back, also with another build."""
 import os
 import signal
+import subprocess
 
 from lib.harness.patience import Patience, Stuck
 from stress.nemesis import Nemesis, Wrong, choose, numbers
@@ -26,8 +27,25 @@ class Rolling(Nemesis):
 
     def go_on(self):
         """One at a time."""
-        if self.left:
+        if self.left and not self.objection(self.left[-1]):
             self.restart(self.left.pop(), self.cluster.raftd)
+
+    def objection(self, server):
+        """Why raftctl ok-to-stop fails, or None. One or two servers cannot restart without downtime."""
+        if len(self.cluster.servers) < 3:
+            return None
+        to = [word for member in self.cluster.servers for word in ("-s", member.address)]
+        done = subprocess.run([self.cluster.raftctl, "ok-to-stop", *to, str(server.number)],
+                              capture_output=True, text=True)
+        return done.stderr.strip() if done.returncode == os.EX_UNAVAILABLE else None
+
+    def restart_when_safe(self, server, raftd):
+        """Waits, so all other faults must be over."""
+        patience = Patience(60 * self.cluster.slow)
+        while objection := self.objection(server):
+            if not patience.is_left():
+                raise Stuck("server %d cannot be restarted: %s" % (server.number, objection))
+        self.restart(server, raftd)
 
     def restart(self, server, raftd):
         if server.process is None or server.is_paused or server not in self.cluster.servers or (
@@ -51,9 +69,9 @@ class Rolling(Nemesis):
 
     def end(self):
         while self.left:
-            self.go_on()
+            self.restart_when_safe(self.left.pop(), self.cluster.raftd)
         for server in self.back:
-            self.restart(server, self.cluster.first_raftd)
+            self.restart_when_safe(server, self.cluster.first_raftd)
         builds = ", with %s and back" % os.path.dirname(self.cluster.raftd) if self.back else ""
         return "%d restarts, one at a time%s" % (self.count, builds) if self.count else None
 
@@ -64,4 +82,4 @@ def upgrade(cluster, dice):
     rolling.count = 0
     for server in cluster.servers:
         if server.raftd != cluster.raftd:
-            rolling.restart(server, cluster.raftd)
+            rolling.restart_when_safe(server, cluster.raftd)
