@@ -3,6 +3,7 @@
 
 #include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -78,4 +79,15 @@ u64 memory_limit_bytes(void)
     if (getrlimit(RLIMIT_DATA, &rlimit) == 0 && rlimit.rlim_cur != RLIM_INFINITY)
         limit = u64_min(limit, rlimit.rlim_cur);
     return limit == UINT64_MAX ? 0 : limit;
+}
+
+u64 memory_resident_bytes(void)
+{
+    char line[128];
+    FILE *file = fopen("/proc/self/statm", "re");
+    if (file == NULL)
+        return 0;
+    const char *pages = read_line(file, line, sizeof(line)) ? strchr(line, ' ') : NULL;
+    (void)fclose(file);
+    return pages != NULL ? strtoull(pages, NULL, 10) * (u64)sysconf(_SC_PAGESIZE) : 0;
 }

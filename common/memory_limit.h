@@ -8,6 +8,9 @@
 /* The smallest of the host's RAM, RLIMIT_AS, RLIMIT_DATA and the cgroup limits. 0: unknown. */
 u64 memory_limit_bytes(void);
 
+/* The resident size of this process. 0: unknown. */
+u64 memory_resident_bytes(void);
+
 /* The smallest limit of the cgroups (v1 or v2) named in the file `membership`, and of their
  * ancestors, under the mount point `root`. UINT64_MAX: there is none. */
 u64 memory_limit_of_cgroups(const char *membership, const char *root);

@@ -11,6 +11,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "common/memory_limit.h"
 #include "server/include/mailraft.h"
 
 static const char gauge[] = "gauge";
@@ -346,18 +347,6 @@ static u64 count_descriptors(void)
     return count > 3 ? count - 3 : 0; /* ".", "..", and its own */
 }
 
-static u64 resident_bytes(void)
-{
-    unsigned long long pages = 0;
-    FILE *file = fopen("/proc/self/statm", "re");
-    if (file == NULL)
-        return 0;
-    if (fscanf(file, "%*u %llu", &pages) != 1)
-        pages = 0;
-    (void)fclose(file);
-    return pages * (u64)sysconf(_SC_PAGESIZE);
-}
-
 static u64 us_of(struct timeval time)
 {
     return (u64)time.tv_sec * US + (u64)time.tv_usec;
@@ -382,7 +371,7 @@ static void write_process(struct buffer *to)
                          "process_resident_memory_bytes %" PRIu64 "\n"
                          "# HELP process_cpu_seconds_total User and system CPU time.\n"
                          "# TYPE process_cpu_seconds_total counter\nprocess_cpu_seconds_total",
-                         resident_bytes());
+                         memory_resident_bytes());
     value(to, us_of(usage.ru_utime) + us_of(usage.ru_stime), US);
 }
 

@@ -40,3 +40,9 @@ class Limits(unittest.TestCase):
                      'elect 1\nset x "x"*5000000\nexpect answer error\n'):
             done = play_capped(text)
             self.assertEqual(done.returncode, 0, done.stderr)
+
+    def test_memory_of_the_parent_is_not_counted(self):
+        ballast = b"x" * CAP_BYTES
+        done = play_capped('elect 1\nset x "x"*5000000\n')
+        del ballast
+        self.assertEqual(done.returncode, 0, done.stderr)

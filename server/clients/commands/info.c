@@ -2,13 +2,13 @@
  *
  * What concerns clients and the process is known here. The rest is in the status that the
  * server thread gives; INFO asks for that only when a wanted section needs it. */
-#include <fcntl.h>
 #include <stdio.h>
 #include <sys/resource.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
 #include "common/clock.h"
+#include "common/memory_limit.h"
 #include "server/clients/commands.h"
 #include "server/clients/commands/status_text.h"
 #include "server/include/mailraft.h"
@@ -152,26 +152,11 @@ static void write_clients(struct clients *clients, const struct server_status *s
                          (unsigned long long)clients->options.limits.value_bytes_max);
 }
 
-/* Resident bytes of the process, from the kernel: second number of statm, in pages. */
-static u64 resident_bytes(void)
-{
-    char text[128] = "";
-    int fd = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return 0;
-    ssize_t got = read(fd, text, sizeof(text) - 1);
-    (void)close(fd);
-    unsigned long long pages = 0;
-    if (got <= 0 || sscanf(text, "%*u %llu", &pages) != 1)
-        return 0;
-    return pages * (u64)sysconf(_SC_PAGESIZE);
-}
-
 static void write_memory(struct clients *clients, const struct server_status *status,
                          struct buffer *to)
 {
     (void)status;
-    u64 resident = resident_bytes();
+    u64 resident = memory_resident_bytes();
     u64 input = 0;
     u64 output = 0;
     for (struct connection *at = clients->connections; at != NULL; at = at->next) {

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 
 #include "common/memory_limit.h"
 
@@ -33,9 +32,7 @@ static void check_limit(size_t size)
     unchecked_bytes = 0;
     if (limit_bytes == 0)
         limit_bytes = memory_limit_bytes();
-    struct rusage usage;
-    if (limit_bytes != 0 && getrusage(RUSAGE_SELF, &usage) == 0 &&
-        (u64)usage.ru_maxrss * KIB + size > limit_bytes / 4 * 3)
+    if (limit_bytes != 0 && memory_resident_bytes() + size > limit_bytes / 4 * 3)
         out_of_memory();
 }
 
