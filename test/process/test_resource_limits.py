@@ -94,6 +94,22 @@ class ResourceLimits(SmallDisks):
     def test_memory_fills_ten_times(self):
         self.run_cycles(10, 80 * MIB, "maxmemory")
 
+    def test_a_restored_cluster_derives_its_own_quotas(self):
+        small = self.start(16 * MIB)
+        keys = self.fill(small[1].client(), "old", "NOSPACE")
+        backup = os.path.join(self.directory, "backup")
+        self.assertEqual(run(RAFTCTL, "backup", "-c", small.config, backup)[0], 0)
+        small.end_all()
+        restored = self.cluster(name="restored", settings="maxmemory 8mb\n")
+        for server in restored.servers:
+            self.assertEqual(run(*server.words("--restore", backup))[0], 0)
+            server.start()
+        wait_until("the disk quota rises", lambda: restored[1].info().get("raft_disk_quota_bytes", 0) > 16 * MIB)
+        client = restored[1].client()
+        keys += self.fill(client, "new", "maxmemory")
+        self.assertAlmostEqual(len(keys) * VALUE_BYTES, 8 * MIB, delta=2 * VALUE_BYTES)
+        self.assertEqual(client.mget(keys), [value_of(key) for key in keys])
+
     def test_pipelined_overwrites_wait_for_compaction(self):
         cluster = self.start(12 * MIB)
         pipeline = cluster.wait_for_leader().client().pipeline(transaction=False)

@@ -9,7 +9,8 @@ import unittest
 import pytest
 import redis
 
-from cluster import BUILD, CALM, RAFTCTL, RAFTD, RAFTDUMP, TOP, Case, Load, run, wait_until
+from cluster import BUILD, CALM, RAFTCTL, RAFTD, RAFTDUMP, TOP, Load, run, wait_until
+from test_disk_full import MIB, SETTINGS, SmallDisks
 
 PREVIOUS = os.environ.get("PREVIOUS_RAFTD")
 # Snapshots all the time; and files so small that who was away lacks what the others' logs have let go.
@@ -20,10 +21,10 @@ SMALL_FILES = ("segment-bytes 1MiB\nclient-input-bytes 512KiB\nmax-value-bytes 2
 
 @unittest.skipUnless(PREVIOUS, "make rolling builds the version before, and runs this")
 @pytest.mark.separate
-class Rolling(Case):
-    def old_cluster(self, settings=CALM):
+class Rolling(SmallDisks):
+    def old_cluster(self, settings=CALM, cluster=None):
         """All on the build before, which has made the directories."""
-        cluster = self.cluster(settings=settings)
+        cluster = cluster or self.cluster(settings=settings)
         for server in cluster.servers:
             how = "--bootstrap" if server.number == 1 else "--init"
             code, text = run(PREVIOUS, *server.words(how)[1:])
@@ -206,6 +207,36 @@ class Rolling(Case):
                          "--rounds", "2", "--interval", "1.5s", "--least", "5", cwd=self.directory)
         self.assertEqual(code, 0, text)
         self.assertRegex(text, r"rolling upgrade of .* restarts, one at a time, with .* and back")
+
+    def test_data_above_the_disk_quota_stays_writable(self):
+        small = self.cluster_on_small_disks(24 * MIB, "1MiB", SETTINGS + "trailing-entries 0\nsnapshot-ratio 0\n")
+        cluster = self.old_cluster(cluster=small)
+
+        def write(server, count=165):
+            with server.client() as client:
+                for key in range(count):
+                    client.set(key, "x" * 50000)
+
+        def accepts_writes():
+            try:
+                return cluster[1].client().set("k", "x" * 50000)
+            except redis.ResponseError:
+                return False
+        write(cluster[1])
+        for server in cluster.servers:
+            code, text = run(RAFTCTL, "ok-to-stop", "-c", cluster.config, "--wait=30s", str(server.number))
+            self.assertEqual(code, 0, text)
+            self.change(server)
+            self.lead(cluster, server)
+            write(server)
+        quota = wait_until("the quota is logged", lambda: cluster[1].info().get("raft_disk_quota_bytes"))
+        self.assertGreater(cluster[1].info()["raft_state_bytes"], quota)
+        write(cluster[1])
+        with self.assertRaisesRegex(redis.ResponseError, "NOSPACE"):
+            write(cluster[1], 1000)
+        cluster[1].client().flushall()
+        wait_until("writes resume", accepts_writes)
+        self.assertEqual(len(set(cluster.wait_until_equal())), 1)
 
     def test_directories_of_before_open(self):
         """All at once, after a crash; also as a file, for raftdump."""
