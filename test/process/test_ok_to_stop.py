@@ -1,8 +1,11 @@
 """The gates of a rolling operation: /readyz?voter, raftctl health --voter and raftctl ok-to-stop."""
 import http.client
 import shutil
+from types import SimpleNamespace
+from unittest import mock
 
 from cluster import CALM, PATIENCE, RAFTCTL, Case, free_ports, run, wait_until
+from stress.rolling import Rolling
 
 
 class Gates(Case):
@@ -69,3 +72,13 @@ class Gates(Case):
         self.expect(69, "health", "--voter", self.one.number)
         self.expect(69, "ok-to-stop", self.other.number)
         self.expect(0, "ok-to-stop", self.one.number)
+
+    def test_the_rolling_fault_of_raftstress_waits_for_the_quorum(self):
+        servers = [SimpleNamespace(address="127.0.0.1:%d" % server.port) for server in self.three.servers]
+        rolling = Rolling(SimpleNamespace(servers=servers, raftctl=RAFTCTL, raftd=None), None)
+        rolling.left, rolling.restart = [self.other], mock.Mock()
+        self.one.kill()
+        rolling.go_on()
+        rolling.restart.assert_not_called()
+        self.one.start()
+        wait_until("it proceeds", lambda: rolling.go_on() or rolling.restart.called)
