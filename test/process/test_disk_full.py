@@ -142,7 +142,8 @@ class DiskFull(SmallDisks):
                 full, other = [server for server in cluster.servers if server is not leader]
                 filler = self.fill(full)  # with space for a snapshot it would compact and keep up
                 with leader.client() as client:
-                    wait_until("one is behind", lambda: client.set("k", "x" * size) and
+                    wait_until("one is behind", lambda:
+                               all(client.set("k", "x" * size) for _ in range(1 + MIB // size)) and
                                int(full.info()["raft_last_index"]) <
                                int(leader.info()["raft_last_index"]) - 2)
                     wait_until("the leader knows", lambda: "disk is full" in
