@@ -272,6 +272,19 @@ static bool may_hear(const struct kv_user *user, const struct kv_argument *chann
            may_use(user, KV_SCOPE_READ, &key, is_pattern || key.data == everything.data);
 }
 
+/* What Sentinel clients subscribe to. Any user may query the same facts with SENTINEL. */
+static bool is_sentinel_topic(const struct kv_argument *topic)
+{
+    static const char *const topics[] = {
+        "+switch-master",     "switch-master",       "+sdown", "-sdown",
+        "[-+]sdown",          "[-+]odown",           "+slave", "+sentinel",
+        "+slave-reconf-done", "+replica-reconf-done"};
+    for (size_t i = 0; i < ARRAY_LENGTH(topics); i++)
+        if (topic->size == strlen(topics[i]) && memcmp(topic->data, topics[i], topic->size) == 0)
+            return true;
+    return false;
+}
+
 enum access_answer access_to_port(const struct kv_user *user, const struct port_access *rule,
                                   const struct kv_argument *arguments, u32 count)
 {
@@ -289,7 +302,8 @@ enum access_answer access_to_port(const struct kv_user *user, const struct port_
     if (!is_pattern && !publishes && rule->keys != PORT_KEYS_CHANNELS)
         return ACCESS_GRANTED;
     for (u32 i = 0; i < (publishes && count > 1 ? 1 : count); i++)
-        if (!may_hear(user, &arguments[i], is_pattern))
+        if (!may_hear(user, &arguments[i], is_pattern) &&
+            (publishes || !is_sentinel_topic(&arguments[i])))
             return ACCESS_NO_CHANNEL;
     return ACCESS_GRANTED;
 }

@@ -39,6 +39,7 @@ struct clients_options {
     server_id self;
     const struct configuration *configuration; /* client addresses, for redirects; copied */
     const char *listen_address;                /* "host:port" */
+    char sentinel_name[CLUSTER_ID_SIZE];
     struct kv_limits limits;
     const struct limits *agreed; /* with the other members; borrowed; NULL: the own ones hold */
     u32 connections_max;
@@ -72,7 +73,9 @@ struct clients_options {
     void *publish_context;
     /* health_judge with what is known around the server; must not block. NULL: nothing is. */
     void (*judge)(void *context, const struct server_status *status, struct health *health);
-    void *judge_context;
+    /* Whether the connections to and from that peer are established. NULL: assume so. */
+    bool (*is_connected)(void *context, server_id peer);
+    void *judge_context;               /* for both */
     struct publications *publications; /* what comes from them; borrowed; NULL: nothing does */
     struct kv_history *history;        /* of the machine's changes; borrowed; NULL: none is kept */
     u32 keyspace_classes;              /* of notifications (keyspace.h), of changes of */

@@ -193,6 +193,8 @@ void command_run_psubscribe(struct call *call);
 void command_run_punsubscribe(struct call *call);
 void command_run_publish(struct call *call);
 void command_run_pubsub(struct call *call);
+void pubsub_send_to_peers(struct clients *clients, const struct kv_argument *channel,
+                          const struct kv_argument *message);
 /* watch.c */
 void command_run_raft_watch(struct call *call);
 void command_run_raft_unwatch(struct call *call);
@@ -229,7 +231,19 @@ void command_run_info(struct call *call);
 void info_write(struct clients *clients, u32 wanted, const struct server_status *status,
                 struct buffer *to);
 
+/* ---- SENTINEL and ROLE ---- */
+void command_run_sentinel(struct call *call);
+void command_run_role(struct call *call);
+void sentinel_shape_master(struct clients *clients, u32 query, struct reply *reply);
+void sentinel_shape_members(struct clients *clients, u32 query, const struct server_status *status,
+                            struct reply *reply);
+void role_shape(const struct clients *clients, const struct server_status *status,
+                struct reply *reply);
+
 /* ---- CLUSTER ---- */
+/* Whether this server has no connection to that member or, as the leader, gets no replies. */
+bool cluster_member_is_down(const struct clients *clients, const struct server_status *status,
+                            server_id id);
 void command_run_cluster(struct call *call);
 void cluster_shape(struct clients *clients, enum status_shape shape,
                    const struct server_status *status, struct reply *reply);

@@ -322,6 +322,13 @@ u32 connection_answer_status(struct connection *connection, u64 number,
     return notice;
 }
 
+/* The port consumes the result of such a read; the client never sees it. */
+static bool is_internal_read(const struct place *place)
+{
+    return place->shape == SHAPE_STATE || place->shape == SHAPE_LOGIN ||
+           place->shape == SHAPE_SENTINEL_MASTER;
+}
+
 static u32 answer_place_locked(struct connection *connection, u64 number, enum command_class class,
                                const u8 *value, size_t size)
 {
@@ -329,7 +336,7 @@ static u32 answer_place_locked(struct connection *connection, u64 number, enum c
     if (place == NULL)
         return NOTICE_NONE;
     ordering_note_reply(&connection->ordering, class, value, size);
-    if (place->shape == SHAPE_STATE || place->shape == SHAPE_LOGIN) {
+    if (is_internal_read(place)) {
         store_locked(connection, place, value, size);
         put_status_locked(connection, place, NULL);
         return ask_for_port_locked(connection);
@@ -408,7 +415,7 @@ static void give_up_locked(struct connection *connection, u64 number,
     enum command_class class = (enum command_class)place->class;
     place->given_up = true;
     connection->flying_bytes -= place->flying;
-    if (place->shape == SHAPE_STATE || place->shape == SHAPE_LOGIN) {
+    if (is_internal_read(place)) {
         note_answer_locked(connection, class, 0);
         put_status_locked(connection, place, NULL);
         return;

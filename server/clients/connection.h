@@ -71,8 +71,11 @@ enum status_shape {
     SHAPE_CLUSTER_SHARDS,
     SHAPE_CLUSTER_NODES,
     SHAPE_CLUSTER_INFO,
-    SHAPE_STATE, /* no status: an answer of the machine, for who watches */
-    SHAPE_LOGIN, /* the same, for login.h */
+    SHAPE_ROLE,
+    SHAPE_SENTINEL_MEMBERS, /* details: the query */
+    SHAPE_SENTINEL_MASTER,  /* the same; no status: follows a read, whatever its result */
+    SHAPE_STATE,            /* no status: an answer of the machine, for who watches */
+    SHAPE_LOGIN,            /* the same, for login.h */
     SHAPE_HELLO, /* an answer also when there is no status: the protocol has changed already */
     SHAPE_WATCH, /* no status: a read's answer that is kept, and the client is told OK */
     SHAPE_USAGE  /* no status: a value, and the client is told its size in memory; details: that of

@@ -16,7 +16,10 @@ static void take_publications(struct clients *clients)
         const struct kv_argument channel = {bytes, publication->channel_size};
         const struct kv_argument message = {bytes + channel.size,
                                             publication->bytes.size - channel.size};
-        (void)push_publish(clients, &channel, &message);
+        if (message.size == 0 && argument_is(&channel, SENTINEL_HELLO))
+            clients->sentinel.in_use = true;
+        else
+            (void)push_publish(clients, &channel, &message);
         publication_destroy(publication);
     }
 }

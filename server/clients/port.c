@@ -518,7 +518,7 @@ static int patience_ms(const struct clients *clients, bool waits_for_descriptor)
 {
     if (clients->pushed_first != NULL)
         return 0;
-    int patience = bounds_timeout_ms(clients);
+    int patience = sooner(bounds_timeout_ms(clients), sentinel_timeout_ms(clients));
     int other = clients->draining      ? DRAIN_LOOK_MS
                 : clients->stalled     ? STALL_LOOK_MS
                 : waits_for_descriptor ? LISTEN_AGAIN_MS
@@ -550,6 +550,7 @@ void port_run(void *context)
         }
         keyspace_work(clients);
         raft_events_work(clients);
+        sentinel_work(clients);
         push_work(clients);
         users_seed(clients);
         dispatch_post(clients);

@@ -20,6 +20,7 @@
 #include "server/clients/hosts.h"
 #include "server/clients/keyspace.h"
 #include "server/clients/raft_events.h"
+#include "server/clients/sentinel.h"
 #include "server/clients/watch.h"
 
 enum {
@@ -134,6 +135,7 @@ struct clients {
     struct connection *pushed_first; /* that were told something; each holds a reference */
     struct watches watches;
     struct keyspace keyspace;
+    struct sentinel sentinel;
     struct raft_events events;        /* and of the threads that tell them */
     struct buffer told;               /* scratch: what they are told */
     struct connection *patient_first; /* whose patience ends, the first of all */
@@ -202,6 +204,8 @@ void info_note_rate(struct clients *clients);
 void push_tell(struct clients *clients, struct connection *connection, struct buffer *told);
 /* The same of bytes as they are. */
 void push_bytes(struct clients *clients, struct connection *connection, const struct buffer *told);
+/* Makes push_work serve the connection in this round. */
+void push_schedule(struct clients *clients, struct connection *connection);
 /* Tells all who listen to the channel here; returns how many. */
 u32 push_publish(struct clients *clients, const struct kv_argument *channel,
                  const struct kv_argument *message);

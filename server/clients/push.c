@@ -16,7 +16,7 @@ void push_tell(struct clients *clients, struct connection *connection, struct bu
     push_bytes(clients, connection, told);
 }
 
-void push_bytes(struct clients *clients, struct connection *connection, const struct buffer *told)
+void push_schedule(struct clients *clients, struct connection *connection)
 {
     if (!connection->pushed) {
         connection->pushed = true;
@@ -24,6 +24,11 @@ void push_bytes(struct clients *clients, struct connection *connection, const st
         clients->pushed_first = connection;
         connection_hold(connection, 1);
     }
+}
+
+void push_bytes(struct clients *clients, struct connection *connection, const struct buffer *told)
+{
+    push_schedule(clients, connection);
     if (connection->too_slow || connection_push(connection, told->data, told->size))
         return;
     /* What was told in this round had no chance to leave so far. */

@@ -27,6 +27,7 @@ void raft_events_deinit(struct raft_events *events)
 void clients_tell_event(struct clients *clients, const struct mailraft_event *event)
 {
     struct raft_events *events = &clients->events;
+    sentinel_note_event(clients, event);
     if ((atomic_load_explicit(&events->kinds, memory_order_relaxed) & 1U << event->kind) == 0)
         return;
     mutex_lock(&events->lock);

@@ -99,6 +99,11 @@ void reply_null(struct reply *reply)
     buffer_append_string(reply->to, reply->protocol >= 3 ? "_\r\n" : "$-1\r\n");
 }
 
+void reply_null_array(struct reply *reply)
+{
+    buffer_append_string(reply->to, reply->protocol >= 3 ? "_\r\n" : "*-1\r\n");
+}
+
 void reply_array(struct reply *reply, size_t count)
 {
     put_header(reply->to, '*', (i64)count);

@@ -27,6 +27,7 @@ void reply_string(struct reply *reply, const char *text);
 void reply_text(struct reply *reply, const void *data, size_t size);
 void reply_format(struct reply *reply, const char *format, ...) PRINTF_LIKE(2, 3);
 void reply_null(struct reply *reply);
+void reply_null_array(struct reply *reply);
 /* Headers: the elements follow. A map's count is of pairs. */
 void reply_array(struct reply *reply, size_t count);
 void reply_map(struct reply *reply, size_t count);

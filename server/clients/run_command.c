@@ -39,7 +39,7 @@ static void send_to_server(struct clients *clients, struct connection *connectio
     command->record_room = class == COMMAND_WRITE;
     command->number = clients->number;
     command->arrived_ns = clients->now_ns;
-    command->may_redirect = connection->redirect;
+    command->may_redirect = connection->redirect && shape != SHAPE_SENTINEL_MASTER;
     bool alone = !in_block || connection->quiet_this || shape != SHAPE_NONE;
     if (alone)
         dispatch_row_ends(clients);
@@ -456,6 +456,15 @@ static void write_shape(struct clients *clients, struct connection *connection,
     case SHAPE_INFO:
         info_write(clients, place->details, status, &text);
         reply_text(reply, text.data, text.size);
+        break;
+    case SHAPE_ROLE:
+        role_shape(clients, status, reply);
+        break;
+    case SHAPE_SENTINEL_MEMBERS:
+        sentinel_shape_members(clients, place->details, status, reply);
+        break;
+    case SHAPE_SENTINEL_MASTER:
+        sentinel_shape_master(clients, place->details, reply);
         break;
     case SHAPE_CLUSTER_SLOTS:
     case SHAPE_CLUSTER_SHARDS:

@@ -21,6 +21,18 @@ static void take_connected(struct mailraft *server, struct health_world *world)
     }
 }
 
+bool server_is_connected(void *context, server_id peer)
+{
+    struct mailraft *server = context;
+    struct peer_status peers[8 * SERVERS_MAX];
+    u32 count = peers_status(server->peers, peers, ARRAY_LENGTH(peers));
+    for (u32 i = 0; i < count; i++) {
+        if (peers[i].id == peer)
+            return peers[i].connected_to && peers[i].connected_from;
+    }
+    return false;
+}
+
 /* A disk that has stalled is not asked: it might not answer that either. */
 static void take_room(const struct mailraft *server, const struct server_status *status,
                       struct health_world *world)

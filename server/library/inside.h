@@ -84,6 +84,7 @@ void server_look(struct mailraft *server, struct server_status *status);
 
 /* What that means, for struct clients_options. Thread: any. Never blocks. */
 void server_judge(void *context, const struct server_status *status, struct health *health);
+bool server_is_connected(void *context, server_id peer);
 
 /* Orders a membership change, and waits until it is committed. Blocks. */
 enum mailraft_result server_change_members(struct mailraft *server,

@@ -221,6 +221,7 @@ static enum error_code open_clients(struct mailraft *server, struct error *error
     options.publications = &server->publications;
     options.liveness = &server->server->liveness;
     options.judge = server_judge;
+    options.is_connected = server_is_connected;
     options.judge_context = server;
     options.tls = server->tls;
     if (server->options.config_file != NULL) {

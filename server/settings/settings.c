@@ -113,6 +113,8 @@ static const struct config_key keys[] = {
      "commands that take longer, in microseconds, come into SLOWLOG; -1: none does"},
     {"slowlog-max-len", CONFIG_U64, CONFIG_RUNTIME, AT(slow_log_length), 0, SLOW_LENGTH_MAX, "128",
      NULL, "so many of them are kept"},
+    {"sentinel-name", CONFIG_STRING, 0, AT(sentinel_name), 0, CLUSTER_ID_SIZE - 1, "", NULL,
+     "master name for Sentinel clients; empty: the cluster-id"},
     {"redirect", CONFIG_BOOL, 0, AT(redirect), 0, 0, "no", NULL,
      "answer -MOVED instead of forwarding to the leader"},
     {"requirepass", CONFIG_STRING, CONFIG_SECRET, AT(requirepass), 0, CREDENTIAL_SIZE - 1, "", NULL,
@@ -612,4 +614,6 @@ void settings_clients_options(struct settings *settings, struct clients_options 
         .config_check = settings_check,
         .config_context = settings,
     };
+    (void)snprintf(options->sentinel_name, sizeof(options->sentinel_name), "%s",
+                   values->sentinel_name[0] != '\0' ? values->sentinel_name : values->cluster_id);
 }

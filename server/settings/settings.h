@@ -22,6 +22,7 @@ struct settings_values {
         replaceable[SERVERS_MAX]; /* the file's servers, which one override each may replace */
     char *peer_bind;              /* "": the address in the `server` line */
     char *client_bind;
+    char *sentinel_name;
     char *cluster_secret_file;
     char *requirepass_file;
     struct dials dials;          /* the `dial` lines */

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/text.h"
 #include "server/settings/settings.h"
 
 static enum error_code check_tls(const struct settings_values *values, struct error *error)
@@ -72,6 +73,8 @@ enum error_code settings_check_fit(const struct settings_values *values, struct 
         return error_set(error, ERROR_CONFIG,
                          "peer-queue-bytes must be at least window-bytes and message-bytes "
                          "together, or messages that the window allows would be dropped");
+    if (!text_is_plain_word(values->sentinel_name))
+        return error_set(error, ERROR_CONFIG, "sentinel-name " TEXT_PLAIN_WORD_RULE);
     for (const char *c = values->cluster_id; *c != '\0'; c++) {
         if (strchr("._-", *c) == NULL && !(*c >= '0' && *c <= '9') && !(*c >= 'a' && *c <= 'z') &&
             !(*c >= 'A' && *c <= 'Z'))

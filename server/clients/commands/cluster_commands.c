@@ -64,6 +64,22 @@ static server_id find_master(const struct clients *clients, const struct server_
     return member != NULL && member->client_address[0] != '\0' ? leader : clients->options.self;
 }
 
+bool cluster_member_is_down(const struct clients *clients, const struct server_status *status,
+                            server_id id)
+{
+    const struct clients_options *options = &clients->options;
+    if (id == options->self)
+        return false;
+    for (u32 i = 0; status_leads(status) && i < status->peer_count; i++) {
+        const struct status_peer *peer = &status->peers[i];
+        if (peer->head.server == id && peer->contact_ms > 2 * status->raft_election_timeout_ms)
+            return true;
+    }
+    /* Once the port is stopping, the peers may have been destroyed. */
+    return options->is_connected != NULL && !clients->stopping &&
+           !options->is_connected(options->judge_context, id);
+}
+
 /* A member as the answers show it. */
 struct shown {
     const struct member *member;
@@ -116,7 +132,8 @@ static void put_slots(struct clients *clients, server_id master, struct reply *r
     }
 }
 
-static void put_shards(struct clients *clients, server_id master, u64 commit, struct reply *reply)
+static void put_shards(struct clients *clients, server_id master,
+                       const struct server_status *status, struct reply *reply)
 {
     struct shown shown;
     reply_array(reply, 1);
@@ -140,13 +157,15 @@ static void put_shards(struct clients *clients, server_id master, u64 commit, st
         reply_string(reply, "role");
         reply_string(reply, n == 0 ? "master" : "replica");
         reply_string(reply, "replication-offset");
-        reply_integer(reply, (i64)commit);
+        reply_integer(reply, (i64)status->raft_commit_index);
         reply_string(reply, "health");
-        reply_string(reply, "online");
+        bool down = cluster_member_is_down(clients, status, shown.member->id);
+        reply_string(reply, down ? "fail" : "online");
     }
 }
 
-static void put_nodes(struct clients *clients, server_id master, u64 term, struct reply *reply)
+static void put_nodes(struct clients *clients, server_id master, const struct server_status *status,
+                      struct reply *reply)
 {
     struct buffer text;
     char master_name[NODE_NAME_SIZE];
@@ -157,11 +176,13 @@ static void put_nodes(struct clients *clients, server_id master, u64 term, struc
         char peer_host[ADDRESS_SIZE];
         u32 peer_port;
         address_split(shown.member->peer_address, peer_host, &peer_port);
-        buffer_append_format(&text, "%s %s:%u@%u %s%s %s 0 0 %llu connected%s\n", shown.name,
-                             shown.host, shown.port, peer_port,
-                             shown.member->id == clients->options.self ? "myself," : "",
-                             n == 0 ? "master" : "slave", n == 0 ? "-" : master_name,
-                             (unsigned long long)term, n == 0 ? " 0-16383" : "");
+        bool down = cluster_member_is_down(clients, status, shown.member->id);
+        buffer_append_format(
+            &text, "%s %s:%u@%u %s%s%s %s 0 0 %llu %s%s\n", shown.name, shown.host, shown.port,
+            peer_port, shown.member->id == clients->options.self ? "myself," : "",
+            n == 0 ? "master" : "slave", down ? ",fail" : "", n == 0 ? "-" : master_name,
+            (unsigned long long)status->raft_current_term, down ? "disconnected" : "connected",
+            n == 0 ? " 0-16383" : "");
     }
     reply_text(reply, text.data, text.size);
     buffer_deinit(&text);
@@ -198,9 +219,9 @@ void cluster_shape(struct clients *clients, enum status_shape shape,
     if (shape == SHAPE_CLUSTER_SLOTS)
         put_slots(clients, master, reply);
     else if (shape == SHAPE_CLUSTER_SHARDS)
-        put_shards(clients, master, status->raft_commit_index, reply);
+        put_shards(clients, master, status, reply);
     else if (shape == SHAPE_CLUSTER_NODES)
-        put_nodes(clients, master, status->raft_current_term, reply);
+        put_nodes(clients, master, status, reply);
     else
         put_cluster_info(clients, status, reply);
 }

@@ -93,8 +93,8 @@ void command_run_punsubscribe(struct call *call)
 
 /* ---- PUBLISH ---- */
 
-static void tell_others(struct clients *clients, const struct kv_argument *channel,
-                        const struct kv_argument *message)
+void pubsub_send_to_peers(struct clients *clients, const struct kv_argument *channel,
+                          const struct kv_argument *message)
 {
     const struct clients_options *options = &clients->options;
     if (options->publish == NULL)
@@ -112,7 +112,7 @@ void command_run_publish(struct call *call)
 {
     const struct kv_argument *channel = &call->arguments[1];
     const struct kv_argument *message = &call->arguments[2];
-    tell_others(call->clients, channel, message);
+    pubsub_send_to_peers(call->clients, channel, message);
     reply_integer(&call->reply, push_publish(call->clients, channel, message));
 }
 

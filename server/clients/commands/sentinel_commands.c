@@ -1,0 +1,263 @@
+/* sentinel_commands.c - SENTINEL and ROLE. See sentinel.h.
+ *
+ * A query for the master first sends a linearizable read. Its result is ignored: it only delays the
+ * reply until an election in progress has ended. Otherwise a client that lost its connection would
+ * be sent back to the dead leader, and then back off for much longer than the election takes. */
+#include <inttypes.h>
+
+#include "server/clients/commands.h"
+
+enum query { QUERY_MASTERS, QUERY_MASTER, QUERY_ADDRESS, QUERY_REPLICAS, QUERY_SENTINELS };
+
+enum { INSTANCE_FIELDS = 5 };
+
+/* Sentinel sends every value as a string. */
+static void put_text(struct reply *reply, const char *key, const char *value)
+{
+    reply_string(reply, key);
+    reply_string(reply, value);
+}
+
+static void put_number(struct reply *reply, const char *key, u64 value)
+{
+    reply_string(reply, key);
+    reply_format(reply, "%" PRIu64, value);
+}
+
+static void put_instance(struct reply *reply, const char *name, server_id id, const char *address,
+                         const char *role, bool down)
+{
+    char host[ADDRESS_SIZE];
+    u32 port = 0;
+    address_split(address, host, &port);
+    put_text(reply, "name", name);
+    put_text(reply, "ip", host);
+    put_number(reply, "port", port);
+    reply_string(reply, "runid");
+    reply_format(reply, "%040x", id);
+    reply_string(reply, "flags");
+    reply_format(reply, "%s%s%s", down ? "s_down," : "", role, down ? ",disconnected" : "");
+}
+
+static bool is_other(const struct member *member, server_id except)
+{
+    return member->id != except && member->client_address[0] != '\0';
+}
+
+static u32 count_others(const struct clients *clients, server_id except)
+{
+    u32 count = 0;
+    for (u32 i = 0; i < clients->configuration.count; i++)
+        count += is_other(&clients->configuration.members[i], except);
+    return count;
+}
+
+static void put_master(const struct clients *clients, struct reply *reply)
+{
+    const struct sentinel *sentinel = &clients->sentinel;
+    u32 voters = (u32)__builtin_popcountll(clients->configuration.voters);
+    reply_map(reply, INSTANCE_FIELDS + 5);
+    put_instance(reply, clients->options.sentinel_name, sentinel->master, sentinel->address,
+                 "master", sentinel->down_since_ns != 0);
+    put_text(reply, "role-reported", "master");
+    put_number(reply, "config-epoch", atomic_load(&sentinel->term));
+    put_number(reply, "num-slaves", count_others(clients, sentinel->master));
+    put_number(reply, "num-other-sentinels", count_others(clients, clients->options.self));
+    put_number(reply, "quorum", voters / 2 + 1);
+}
+
+/* Without a leader, each query gets the reply that makes its callers try the next sentinel: s_down
+ * for redis-py, null for ioredis, and an error for node-redis. */
+void sentinel_shape_master(struct clients *clients, u32 query, struct reply *reply)
+{
+    static const struct kv_argument hello = {(const u8 *)SENTINEL_HELLO,
+                                             sizeof(SENTINEL_HELLO) - 1};
+    const struct sentinel *sentinel = &clients->sentinel;
+    sentinel_refresh(clients);
+    bool down = sentinel->down_since_ns != 0;
+    if (query == QUERY_MASTERS) {
+        reply_array(reply, sentinel->master != SERVER_NONE ? 1 : 0);
+        if (sentinel->master != SERVER_NONE)
+            put_master(clients, reply);
+    } else if (query == QUERY_MASTER && down) {
+        failure_value(&(struct failure){.why = COMMAND_NO_LEADER}, reply->to);
+    } else if (query == QUERY_MASTER) {
+        put_master(clients, reply);
+    } else if (down) {
+        reply_null_array(reply);
+    } else {
+        char host[ADDRESS_SIZE];
+        u32 port = 0;
+        address_split(sentinel->address, host, &port);
+        reply_array(reply, 2);
+        reply_string(reply, host);
+        reply_format(reply, "%u", port);
+    }
+    if (!clients->stopping)
+        pubsub_send_to_peers(clients, &hello, &(const struct kv_argument){hello.data, 0});
+}
+
+void sentinel_shape_members(struct clients *clients, u32 query, const struct server_status *status,
+                            struct reply *reply)
+{
+    const struct sentinel *sentinel = &clients->sentinel;
+    sentinel_refresh(clients);
+    bool replicas = query == QUERY_REPLICAS;
+    server_id except = replicas ? sentinel->master : clients->options.self;
+    char host[ADDRESS_SIZE];
+    u32 port = 0;
+    address_split(sentinel->address, host, &port);
+    reply_array(reply, count_others(clients, except));
+    for (u32 i = 0; i < clients->configuration.count; i++) {
+        const struct member *member = &clients->configuration.members[i];
+        if (!is_other(member, except))
+            continue;
+        /* A follower serves nothing without a leader. */
+        bool down = cluster_member_is_down(clients, status, member->id) ||
+                    (replicas && sentinel->down_since_ns != 0);
+        reply_map(reply, INSTANCE_FIELDS + (replicas ? 4U : 0U));
+        put_instance(reply, member->client_address, member->id, member->client_address,
+                     replicas ? "slave" : "sentinel", down);
+        if (!replicas)
+            continue;
+        put_text(reply, "role-reported", "slave");
+        put_text(reply, "master-link-status", down ? "err" : "ok");
+        put_text(reply, "master-host", host);
+        put_number(reply, "master-port", port);
+    }
+}
+
+static bool check_name(struct call *call, enum query query)
+{
+    const char *name = call->clients->options.sentinel_name;
+    const struct kv_argument *given = &call->arguments[2];
+    if (given->size == strlen(name) && memcmp(given->data, name, given->size) == 0)
+        return true;
+    if (query == QUERY_ADDRESS)
+        reply_null_array(&call->reply);
+    else
+        reply_error(&call->reply,
+                    "ERR No such master with that name; use '%s', or change sentinel-name", name);
+    return false;
+}
+
+static void submit_query(struct call *call, enum query query)
+{
+    struct clients *clients = call->clients;
+    if (query != QUERY_MASTERS && !check_name(call, query))
+        return;
+    sentinel_refresh(clients);
+    clients->sentinel.in_use = true;
+    call->details = query;
+    if (query == QUERY_REPLICAS || query == QUERY_SENTINELS) {
+        call->outcome = CALL_STATUS;
+        call->shape = SHAPE_SENTINEL_MEMBERS;
+    } else if (clients->stalled || clients->draining || sentinel_is_cut_off(clients)) {
+        sentinel_shape_master(clients, query, &call->reply);
+    } else {
+        u8 *read = NULL;
+        call->body = chunk_take(&clients->reads, 1, READS_SIZE, &read);
+        *read = KV_USERS_PROBE;
+        call->outcome = CALL_READ;
+        call->shape = SHAPE_SENTINEL_MASTER;
+    }
+}
+
+static void query_masters(struct call *call)
+{
+    submit_query(call, QUERY_MASTERS);
+}
+
+static void query_master(struct call *call)
+{
+    submit_query(call, QUERY_MASTER);
+}
+
+static void query_address(struct call *call)
+{
+    submit_query(call, QUERY_ADDRESS);
+}
+
+static void query_replicas(struct call *call)
+{
+    submit_query(call, QUERY_REPLICAS);
+}
+
+static void query_sentinels(struct call *call)
+{
+    submit_query(call, QUERY_SENTINELS);
+}
+
+void command_run_sentinel(struct call *call)
+{
+    static const struct subcommand subcommands[] = {
+        {"get-master-addr-by-name", 3, query_address, "GET-MASTER-ADDR-BY-NAME <name>",
+         "Returns the leader's host and port, or null if no leader is known."},
+        {"master", 3, query_master, "MASTER <name>", "Describes the leader."},
+        {"masters", 2, query_masters, "MASTERS", "Lists the leader under its master name."},
+        {"replicas", 3, query_replicas, "REPLICAS <name>", "Lists the followers."},
+        {"sentinels", 3, query_sentinels, "SENTINELS <name>", "Lists the other servers."},
+        {"slaves", 3, query_replicas, "SLAVES <name>", "Alias of REPLICAS."},
+    };
+    static const struct container container = {"SENTINEL", subcommands, ARRAY_LENGTH(subcommands)};
+    call_subcommand(call, &container);
+}
+
+/* ---- ROLE ---- */
+
+static void put_followers(const struct clients *clients, const struct server_status *status,
+                          struct reply *reply)
+{
+    struct buffer rows;
+    buffer_init(&rows);
+    struct reply row = {&rows, reply->protocol};
+    u32 count = 0;
+    for (u32 i = 0; i < status->peer_count; i++) {
+        const struct member *member =
+            configuration_member(&clients->configuration, status->peers[i].head.server);
+        if (member == NULL || !is_other(member, clients->options.self) ||
+            cluster_member_is_down(clients, status, member->id))
+            continue;
+        char host[ADDRESS_SIZE];
+        u32 port = 0;
+        address_split(member->client_address, host, &port);
+        reply_array(&row, 3);
+        reply_string(&row, host);
+        reply_format(&row, "%u", port);
+        reply_format(&row, "%" PRIu64, status->peers[i].match);
+        count++;
+    }
+    reply_array(reply, count);
+    buffer_append(reply->to, rows.data, rows.size);
+    buffer_deinit(&rows);
+}
+
+void role_shape(const struct clients *clients, const struct server_status *status,
+                struct reply *reply)
+{
+    if (status_leads(status)) {
+        reply_array(reply, 3);
+        reply_string(reply, "master");
+        reply_integer(reply, (i64)status->raft_last_index);
+        put_followers(clients, status, reply);
+        return;
+    }
+    const struct member *leader =
+        configuration_member(&clients->configuration, (server_id)status->raft_leader_id);
+    char host[ADDRESS_SIZE] = "?";
+    u32 port = 0;
+    if (leader != NULL)
+        address_split(leader->client_address, host, &port);
+    reply_array(reply, 5);
+    reply_string(reply, "slave");
+    reply_string(reply, host);
+    reply_integer(reply, port);
+    reply_string(reply, leader != NULL ? "connected" : "connect");
+    reply_integer(reply, (i64)status->raft_last_index);
+}
+
+void command_run_role(struct call *call)
+{
+    call->outcome = CALL_STATUS;
+    call->shape = SHAPE_ROLE;
+}
