@@ -177,11 +177,13 @@ class Etcd(Contender):
 def missing(build, parts):
     """What these parts of raftbench need, and is not there."""
     needs, own = [], ["raftd", "raftctl"]
-    if set(parts) - {"idle", "kills", "snapshots", "adversaries"}:
+    if set(parts) - {"idle", "kills", "snapshots", "adversaries", "sentinel"}:
         needs.append("redis-server")
         own += ["bound", "load", "count.so"]
     elif "snapshots" in parts:
         own.append("load")
+    if "sentinel" in parts and not needs:
+        needs.append("redis-server")
     if "secure" in parts:
         needs.append("openssl")
     if "loads" in parts:

@@ -1,4 +1,6 @@
 """The per-state design against what it aims at, for those parts of a run that were measured."""
+from statistics import median
+
 from bench import clusters, turns
 
 DESIGN = clusters.DESIGNS[0]
@@ -31,6 +33,11 @@ def of_kills(found):
     yield "fail-over: worst ms", times[-1], AT_MOST, 50
 
 
+def of_sentinel(found):
+    ratio = median(found["mailraft"]) / median(found["Redis Sentinel"])
+    yield "client failover time, of Redis Sentinel's", ratio, AT_MOST, 0.5
+
+
 def of_snapshots(found):
     for key, words, target in (("restart", "restart", 1000000), ("catch_up", "catch-up", 500000)):
         entries, seconds = found[key]
@@ -38,7 +45,8 @@ def of_snapshots(found):
     yield "a snapshot installed, of the disk's speed", found["installed_mib_s"] / found["disk_mib_s"], AT_LEAST, 0.7
 
 
-PARTS = {"loads": of_loads, "small": of_loads, "tails": of_tails, "kills": of_kills, "snapshots": of_snapshots}
+PARTS = {"loads": of_loads, "small": of_loads, "tails": of_tails, "kills": of_kills, "snapshots": of_snapshots,
+         "sentinel": of_sentinel}
 
 
 def judge(found):
