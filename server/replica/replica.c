@@ -38,6 +38,7 @@ void server_apply_options(struct server *server)
     raft->lease_ns = server->options.read_lease_ns;
     raft->capacity.memory_bytes = server->options.memory_bytes;
     raft->capacity.maxmemory = server->options.maxmemory;
+    raft->message_entries_max = server->options.message_entries_max;
     raft->message_bytes_max = server->options.message_bytes_max;
     raft->window_bytes_max = server->options.window_bytes_max;
     raft->round_bytes_max = server->options.round_bytes_max;

@@ -61,6 +61,7 @@ struct server_options {
     u64 read_lease_ns;         /* reads without a round (rules/read_lease.h); 0: none */
     u64 leader_wait_ns;        /* how long a command waits for a leader to be known */
     u64 forward_timeout_ns;    /* how long a forwarded command waits for its answer */
+    u64 message_entries_max;   /* in one AppendEntries; 0: no limit */
     u64 message_bytes_max;     /* records in one AppendEntries */
     u64 answer_bytes_max;      /* answers in one FORWARD_REPLY: what the transport surely takes */
     u64 window_bytes_max;      /* unacknowledged records on their way to a peer */

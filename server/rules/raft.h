@@ -139,6 +139,7 @@ struct raft {
     u64 election_timeout_ns_max;
     u64 heartbeat_ns;
     u64 lease_ns;              /* that it asks for when it leads (read_lease.h); 0: none */
+    u64 message_entries_max;   /* in one AppendEntries; 0: no limit */
     u64 message_bytes_max;     /* records in one AppendEntries, but at least one entry */
     u64 window_bytes_max;      /* unacknowledged records on their way to one peer */
     u64 round_bytes_max;       /* mail taken in, and entries applied, before it looks up again */

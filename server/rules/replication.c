@@ -212,6 +212,8 @@ static void add_entries(struct raft *raft, struct progress *progress, u64 bytes_
     u64 last = last_index_for(raft, progress);
     if (progress->next_index > last)
         return;
+    if (raft->message_entries_max != 0)
+        last = u64_min(last, progress->next_index + raft->message_entries_max - 1);
     if (last < log->last_index && log_in_memory(log, progress->next_index))
         bytes_max = u64_min(bytes_max, log_bytes(log, progress->next_index, last));
     message->as.append_request.count =
@@ -283,6 +285,19 @@ bool replicate_awaits(const struct progress *progress, u64 order)
     return order != 0 && progress->reading == order;
 }
 
+/* Lowers `*count` to what one message may hold, and returns the size of that many records. */
+static u32 limit_records(const struct raft *raft, const struct span *records, u32 *count)
+{
+    if (raft->message_entries_max == 0 || *count <= raft->message_entries_max)
+        return records->size;
+    *count = (u32)raft->message_entries_max;
+    struct entry entry;
+    u32 size = 0;
+    for (u32 i = 0; i < *count; i++)
+        size += record_peek(records->data + size, &entry);
+    return size;
+}
+
 bool replicate_read_done(struct raft *raft, struct leadership *leadership,
                          struct progress *progress, u64 order, u64 first, u32 count,
                          const struct span *records, u64 now_ns, struct message *message)
@@ -305,10 +320,11 @@ bool replicate_read_done(struct raft *raft, struct leadership *leadership,
         wait_for_heartbeat(raft, progress); /* that one is not for it yet */
         return false;
     }
+    u32 size = limit_records(raft, records, &count);
     begin_append(raft, leadership, progress, first, now_ns, message);
     message->as.append_request.count = count;
-    message->spans[message->span_count++] = span_of(records->block, records->data, records->size);
-    note_flight(progress, first + count - 1, records->size);
+    message->spans[message->span_count++] = span_of(records->block, records->data, size);
+    note_flight(progress, first + count - 1, size);
     return true;
 }
 

@@ -220,6 +220,33 @@ START_TEST(replicate_read_done__sends_what_was_read_and_goes_on)
 }
 END_TEST
 
+START_TEST(replicate__limits_entries_from_disk_and_from_memory)
+{
+    lead_with_old_entries(3);
+    raft.message_entries_max = 2;
+    ck_assert_int_eq(verdict_for(2, T_BEGIN), REPLICATE_READ);
+    struct span records = some_records(3);
+    for (u32 i = 0; i < 3; i++) {
+        struct entry entry = log_entry(&raft.log, 5);
+        entry.id.index = 2 + i;
+        record_encode(&entry, records.block->data + i * COMMAND_BYTES);
+    }
+    struct message message;
+    ck_assert(replicate_read_done(&raft, &leadership, peer(2), peer(2)->reading, 2, 3, &records,
+                                  T_BEGIN, &message));
+    ck_assert_uint_eq(message.as.append_request.count, 2);
+    ck_assert_uint_eq(message_payload_size(&message), 2 * COMMAND_BYTES);
+    message_release(&message);
+    span_release(&records);
+    for (u64 previous = 3; previous < 7; previous += 2) {
+        message = sent_to(2, T_BEGIN);
+        ck_assert_uint_eq(message.as.append_request.prev.index, previous);
+        ck_assert_uint_eq(message.as.append_request.count, 2);
+    }
+    release();
+}
+END_TEST
+
 START_TEST(replicate_read_done__what_cannot_be_read_waits_for_a_heartbeat_or_a_snapshot)
 {
     lead_with_old_entries(4);
@@ -514,6 +541,7 @@ UNIT_MAIN("replication_trouble", no_space__one_message_with_entries_until_it_acc
           set_back__not_by_messages_that_overtook_one_another, set_back__ends_with_a_new_connection,
           replicate__asks_the_disk_once_and_beats_on,
           replicate_read_done__sends_what_was_read_and_goes_on,
+          replicate__limits_entries_from_disk_and_from_memory,
           replicate_read_done__what_cannot_be_read_waits_for_a_heartbeat_or_a_snapshot,
           replicate_read_put_off__asks_again_behind_the_next_heartbeat,
           replicate_read_done__of_an_earlier_leadership, replicate_read_done__no_longer_wanted,

@@ -22,6 +22,7 @@ static const struct {
     {"heartbeat", {"25ms", "50ms", "50ms", "50ms"}},
     {"election-timeout", {"150ms..300ms", "150ms..300ms", "150ms..240ms", "210ms..300ms"}},
     {"read-lease", {"0ms", "20ms", "100ms", "250ms"}},
+    {"message-entries", {"0", "0", "4", "16"}},
 };
 
 /* These make commands wait or fail, so they count as a fault while they last. */

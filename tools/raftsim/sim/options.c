@@ -29,6 +29,7 @@ bool cluster_design_supported(enum cluster_design design)
     X("forward-timeout", forward_timeout_ns, AMOUNT_TIME)      \
     X("read-lease", read_lease_ns, AMOUNT_TIME)                \
     X("message-bytes", message_bytes_max, AMOUNT_SIZE)         \
+    X("message-entries", message_entries_max, AMOUNT_NUMBER)   \
     X("window-bytes", window_bytes_max, AMOUNT_SIZE)           \
     X("round-bytes", round_bytes_max, AMOUNT_SIZE)             \
     X("uncommitted-bytes", uncommitted_bytes_max, AMOUNT_SIZE) \
