@@ -9,7 +9,17 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/quantity.h"
+
 enum { HOST_SIZE = 256 };
+
+bool address_is_valid(const char *address)
+{
+    const char *colon = strrchr(address, ':');
+    u64 port = 0;
+    return colon != NULL && colon != address && quantity_parse_u64(colon + 1, &port) && port > 0 &&
+           port <= UINT16_MAX;
+}
 
 /* The colon before the port, or the end of the text. */
 static const char *port_of(const char *address)

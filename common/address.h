@@ -5,6 +5,10 @@
 
 #include "common/types.h"
 
+/* Whether it has a host and a port. */
+bool address_is_valid(const char *address);
+#define ADDRESS_RULE "is not HOST:PORT with a port of 1..65535"
+
 /* Whether the host is "localhost" or a loopback address. */
 bool address_is_loopback(const char *address);
 

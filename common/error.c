@@ -14,6 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/signal_guard.h"
 #include "common/types.h"
 
 /* How long a process that ends waits for whoever reads its stderr. */
@@ -196,8 +197,11 @@ void check_last_words(const char *text, size_t size)
     }
     /* A pipe that poll finds writable takes PIPE_BUF bytes at once, and a file any number. */
     struct pollfd polled = {.fd = STDERR_FILENO, .events = POLLOUT};
+    struct signal_guard guard;
+    signal_guard_begin(&guard);
     if (poll(&polled, 1, (int)(LAST_WORDS_NS / NS_PER_MS)) <= 0 ||
         write(STDERR_FILENO, text, size < PIPE_BUF ? size : PIPE_BUF) < 0) {
         /* Nobody to tell; how the process ends says the rest. */
     }
+    signal_guard_end(&guard);
 }

@@ -86,6 +86,16 @@ static void end_parked(struct server *server)
     barrier_end(server);
 }
 
+void server_fail_waiting(struct server *server)
+{
+    command_list_fail(&server->snapshot.waiting, COMMAND_STOPPING);
+    if (server->in_hand != NULL)
+        mail_destroy(server->in_hand);
+    server->in_hand = NULL;
+    mail_pile_clear(&server->pile);
+    mailbox_clear(&server->mailbox);
+}
+
 void server_destroy(struct server *server)
 {
     server_close(server);
@@ -98,9 +108,7 @@ void server_destroy(struct server *server)
     if (server->design->destroy != NULL)
         server->design->destroy(server);
     server_flush_answers(server);
-    mail_pile_clear(&server->pile);
-    if (server->in_hand != NULL)
-        mail_destroy(server->in_hand);
+    server_fail_waiting(server);
     mailbox_deinit(&server->mailbox);
     outbox_deinit(&server->outbox);
     server->machine->ops->destroy(server->machine);

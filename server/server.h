@@ -22,6 +22,9 @@ WARN_UNUSED enum error_code server_create(const struct server_options *options,
 /* From now on no mail goes in, and nobody waits to post any. Thread: any. */
 void server_close(struct server *server);
 
+/* After server_run: fails the commands that would otherwise wait until server_destroy. */
+void server_fail_waiting(struct server *server);
+
 /* Frees everything and closes the storage. What commands are left fail with COMMAND_STOPPING. */
 void server_destroy(struct server *server);
 

@@ -49,6 +49,7 @@ struct clients_options {
     u64 memory_bytes_max;     /* all connections: input, commands under way and answers */
     u64 stall_ns_max;         /* a connection: without progress, while something is waited for */
     bool redirect;            /* answer -MOVED instead of forwarding, for all clients */
+    bool admin_only;          /* the state machine is not the key-value store */
     bool is_protected;        /* without a password, clients of this machine alone are let in */
     const struct kv_users *written_users; /* written_users.h; borrowed; NULL: none */
     struct password password;

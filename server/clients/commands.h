@@ -82,6 +82,10 @@ static inline bool command_has(const struct local_command *command, enum local_f
 
 /* The port's own command of that name in any case, or NULL. */
 const struct local_command *command_table_find(const struct kv_argument *name);
+/* Whether an admin port has this command. None of them reaches the state machine. */
+bool command_is_administrative(const struct local_command *command);
+#define ADMIN_ONLY_ERROR \
+    "NOSTORE this is the admin port of an embedded server, which has no key-value store"
 void command_run_command(struct call *call);
 /* All commands that there are, in the order of their numbers (command_times.h), */
 void command_table_name(struct command_times *times);
@@ -166,6 +170,7 @@ void command_run_config(struct call *call);
 void command_run_redirect(struct call *call);
 void command_run_status(struct call *call);
 void command_run_health(struct call *call);
+void command_run_barrier(struct call *call);
 void command_run_snapshot(struct call *call);
 void command_run_repair(struct call *call);
 void command_run_backup(struct call *call);

@@ -368,6 +368,12 @@ static enum dispatched dispatch_one(struct clients *clients, struct connection *
         if (!command_is_allowed(clients, connection, info, local, arguments, count, &reply))
             return dispatch_denied(clients, connection);
     }
+    if (clients->options.admin_only && name != NULL &&
+        (local == NULL || !command_is_administrative(local))) {
+        buffer_clear(&clients->reply);
+        reply_error(&(struct reply){&clients->reply, connection->protocol}, ADMIN_ONLY_ERROR);
+        return dispatch_denied(clients, connection);
+    }
     enum dispatched result;
     /* A malformed command gets its own error, with or without a quorum. */
     bool may_be_due = local != NULL

@@ -26,6 +26,13 @@
  * from, memory that has run out and a broken invariant, ends the process (mailraft_on_fatal).
  * Nothing is written to standard output or error, no signal is taken, and no global changes.
  *
+ * A required pointer that is NULL gives MAILRAFT_MISUSE. A failing write raises neither SIGPIPE
+ * nor SIGXFSZ.
+ *
+ * fork: daemonize before mailraft_create. In the child of a process with a running server, calls on
+ * that server return MAILRAFT_MISUSE and mailraft_destroy does nothing. The child holds the
+ * server's sockets and directory lock until it calls exec or exits.
+ *
  * Every struct begins with its size; the macros set it. Times are in nanoseconds where a name ends
  * in _ns, sizes in bytes. Texts are UTF-8, and copied. */
 #ifndef MAILRAFT_H
@@ -191,9 +198,9 @@ enum mailraft_result mailraft_create(const struct mailraft_options *options,
  * takes some seconds. */
 enum mailraft_result mailraft_start(struct mailraft *server, struct mailraft_error *error);
 
-/* Hands leadership over, answers what is under way, for as long as `stop-timeout` says, and the
- * rest with MAILRAFT_STOPPED or MAILRAFT_UNKNOWN; then ends all threads. Returns what had ended the
- * server before, if something had. Blocks. */
+/* Transfers leadership, refuses new requests, and waits up to `stop-timeout` for those in flight.
+ * Any that remain get MAILRAFT_STOPPED or MAILRAFT_UNKNOWN. Then all threads exit. Returns the
+ * error that had stopped the server earlier, if any. Blocks. */
 enum mailraft_result mailraft_stop(struct mailraft *server, struct mailraft_error *error);
 
 /* Whether it runs. One that has ended by itself (its disk failed, it was removed) does not; then
@@ -326,7 +333,7 @@ struct mailraft_listener;
 
 /* From now on `hear` is called for each event of the kinds in `kinds` (bits, 1 << kind; 0: all), in
  * their order, on a thread of its own. It may take its time: up to 1,024 events wait for it, what
- * does not fit is counted (LOST), and nobody else waits. */
+ * does not fit is counted (LOST), and nobody else waits. `listener` may be NULL. */
 enum mailraft_result mailraft_listen(struct mailraft *server, uint64_t kinds,
                                      void (*hear)(void *context,
                                                   const struct mailraft_event *event),
@@ -372,6 +379,10 @@ struct mailraft_status {
     uint64_t stalled_ns;  /* so long it has executed nothing, and gone on with nothing else; 0: it
                            * goes on. What is said above is of before that */
     bool stalled_on_disk; /* since the disk does not answer */
+    uint64_t first_index; /* of the oldest log entry that has not been compacted */
+    bool initialized;     /* its data directory has been created; also set while it is stopped */
+    bool joined;          /* it runs, and has bootstrapped or joined a cluster */
+    bool snapshotting;    /* it is writing a snapshot, or receiving one from the leader */
 };
 #define MAILRAFT_STATUS                        \
     {                                          \
@@ -383,6 +394,25 @@ struct mailraft_status {
  * state), and the result is MAILRAFT_STOPPED. Blocks for a moment. */
 enum mailraft_result mailraft_status(struct mailraft *server, struct mailraft_status *status,
                                      struct mailraft_error *error);
+
+struct mailraft_log_entry {
+    size_t size;
+    uint64_t term;
+    uint64_t index;
+    uint64_t time_ns; /* of the log's clock */
+    const char *type; /* "command"; others, such as "noop" and "configuration", are internal */
+    const void *data; /* for a command: the bytes that were submitted */
+    size_t data_size;
+};
+
+/* The entry is valid during the call. Return false to stop reading. */
+typedef bool mailraft_visit(void *context, const struct mailraft_log_entry *entry);
+
+/* Calls `visit`, on the caller's thread, for each committed entry on this server's disk from index
+ * `first` on (0: the oldest). A command that was resent after a failover can appear twice, although
+ * it was applied once. MAILRAFT_MISSING if the next entry has been compacted. Blocks. */
+enum mailraft_result mailraft_log(struct mailraft *server, uint64_t first, mailraft_visit *visit,
+                                  void *context, struct mailraft_error *error);
 
 /* ---- how well it is ---- */
 
@@ -450,17 +480,37 @@ enum mailraft_result mailraft_snapshot(struct mailraft *server, struct mailraft_
  * differs from an agreeing majority. Blocks for a moment. */
 enum mailraft_result mailraft_repair(struct mailraft *server, struct mailraft_error *error);
 
+/* Writes a backup for MAILRAFT_RESTORE that contains every command acknowledged before the call.
+ * Needs a leader and a state machine with snapshots. The file appears only once it is synced and
+ * verified; MAILRAFT_EXISTS if `path` exists. Blocks. */
+enum mailraft_result mailraft_backup(struct mailraft *server, const char *path,
+                                     struct mailraft_error *error);
+
 /* Hands leadership over (thesis §3.10), to that server; 0: to whoever can take over soonest.
  * Blocks. */
 enum mailraft_result mailraft_transfer(struct mailraft *server, uint32_t to,
                                        struct mailraft_error *error);
 
 /* Changes the members (§6), from any server. A server that is added starts with MAILRAFT_JOIN, gets
- * the log first, and votes when it has caught up. Block until the change has been committed. */
+ * the log first, and votes when it has caught up. `address` is its "HOST:PORT" for peers,
+ * optionally followed by ",HOST:PORT" for its client or admin port. Block until the change has been
+ * committed. */
 enum mailraft_result mailraft_add(struct mailraft *server, uint32_t id, const char *address,
                                   struct mailraft_error *error);
 enum mailraft_result mailraft_remove(struct mailraft *server, uint32_t id,
                                      struct mailraft_error *error);
+
+/* Adds `new_id` as mailraft_add does. Once it has caught up, it takes the vote of `old_id` in one
+ * step and `old_id` is removed; MAILRAFT_EVENT_CHANGE_DONE reports that. Blocks until the request
+ * has been committed. */
+enum mailraft_result mailraft_replace(struct mailraft *server, uint32_t old_id, uint32_t new_id,
+                                      const char *address, struct mailraft_error *error);
+
+/* Gives the vote back to a member that is running on an empty or rolled-back data directory. Its
+ * old directory must never be used again. MAILRAFT_REFUSED while that is not yet possible; the
+ * error says why. Blocks. */
+enum mailraft_result mailraft_readmit(struct mailraft *server, uint32_t id,
+                                      struct mailraft_error *error);
 
 #ifdef __cplusplus
 }

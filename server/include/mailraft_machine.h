@@ -30,6 +30,9 @@ struct mailraft_entry {
     uint64_t index;   /* rises by at least one from command to command */
     uint64_t time_ns; /* the log's clock: never falls, the same on all servers, and no wall clock */
     uint32_t server;  /* where the command was given to the cluster; 0: a read */
+    /* This server's commit index, at least `index`. It differs between servers and at replay: use
+     * it for progress reports or to batch side effects, never in the state or in a reply. */
+    uint64_t commit_index;
 };
 
 /* Takes bytes: an answer, or a state that is saved. Call write as often as you like. */

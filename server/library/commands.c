@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "common/clock.h"
-#include "common/text.h"
+#include "server/library/misuse.h"
 #include "server/library/opening.h"
 #include "server/settings/reread.h"
 
@@ -38,20 +38,23 @@ static enum mailraft_result admit(struct mailraft *server, size_t size, u64 *dea
 }
 
 static enum mailraft_result post(struct mailraft *server, enum command_class class,
-                                 struct span body, bool may_wait, mailraft_done *done,
+                                 struct span body, u64 deadline_ns, mailraft_done *done,
                                  void *context, struct mailraft_error *error)
 {
-    if (!server_hold(server)) {
+    enum mailraft_result result = MAILRAFT_STOPPED;
+    if (server_hold(server)) {
+        result = requests_post(&server->requests, server->relay.mailbox, class, body, deadline_ns,
+                               done, context);
+        server_release(server);
+    } else {
         span_release(&body);
-        return error_say(error, MAILRAFT_STOPPED, "this server does not run: nothing was executed");
     }
-    bool posted = requests_post(&server->requests, server_slot(server->server), class, body,
-                                may_wait, done, context);
-    server_release(server);
-    return posted ? MAILRAFT_OK
-                  : error_say(error, MAILRAFT_BUSY,
-                              "more is under way than client-mail-bytes has "
-                              "room for: nothing was executed");
+    if (result == MAILRAFT_OK)
+        return result;
+    return error_say(error, result, "%s: nothing was executed",
+                     result == MAILRAFT_STOPPED
+                         ? "this server does not run"
+                         : "more is under way than client-mail-bytes has room for");
 }
 
 /* Posts it and waits. */
@@ -66,7 +69,7 @@ static enum mailraft_result ask(struct mailraft *server, enum command_class clas
             "whom a server has called may not wait for it: mailraft_submit does not wait");
     }
     struct wait *wait = wait_create();
-    enum mailraft_result result = post(server, class, body, true, wait_done, wait, error);
+    enum mailraft_result result = post(server, class, body, deadline_ns, wait_done, wait, error);
     if (result != MAILRAFT_OK) {
         struct mailraft_error ignored = MAILRAFT_ERROR;
         wait_done(wait, result, NULL, &ignored);
@@ -76,12 +79,22 @@ static enum mailraft_result ask(struct mailraft *server, enum command_class clas
     return wait_end(wait, deadline_ns, answer, error);
 }
 
+enum mailraft_result server_request(struct mailraft *server, enum command_class class,
+                                    struct span body, struct mailraft_answer *answer,
+                                    struct mailraft_error *error)
+{
+    return ask(server, class, body, deadline(server), answer, error);
+}
+
 /* For the machine, in whichever class. */
 static enum mailraft_result ask_machine(struct mailraft *server, enum command_class class,
                                         const void *data, size_t size,
                                         struct mailraft_answer *answer,
                                         struct mailraft_error *error)
 {
+    if (misuse_server(server, error) ||
+        misuse_if(data == NULL && size > 0, "the data is NULL but its size is not 0", error))
+        return MAILRAFT_MISUSE;
     u64 deadline_ns;
     enum mailraft_result result = admit(server, size, &deadline_ns, error);
     return result != MAILRAFT_OK
@@ -94,11 +107,13 @@ static enum mailraft_result tell_machine(struct mailraft *server, enum command_c
                                          const void *data, size_t size, mailraft_done *done,
                                          void *context)
 {
+    if (misuse_server(server, NULL) || done == NULL || (data == NULL && size > 0))
+        return MAILRAFT_MISUSE;
     u64 ignored;
     enum mailraft_result result = admit(server, size, &ignored, NULL);
     return result != MAILRAFT_OK
                ? result
-               : post(server, class, request_body(data, size), false, done, context, NULL);
+               : post(server, class, request_body(data, size), 0, done, context, NULL);
 }
 
 enum mailraft_result mailraft_do(struct mailraft *server, const void *command, size_t size,
@@ -116,6 +131,8 @@ enum mailraft_result mailraft_read(struct mailraft *server, const void *question
 /* An empty question: see server/replica/barrier.h. */
 enum mailraft_result mailraft_barrier(struct mailraft *server, struct mailraft_error *error)
 {
+    if (misuse_server(server, error))
+        return MAILRAFT_MISUSE;
     return ask(server, COMMAND_READ, request_body(NULL, 0), deadline(server), NULL, error);
 }
 
@@ -155,12 +172,17 @@ static enum mailraft_result set(struct mailraft *server, const char *key, const 
 enum mailraft_result mailraft_set(struct mailraft *server, const char *key, const char *value,
                                   struct mailraft_error *error)
 {
+    if (misuse_server(server, error) || MISUSE_NULL(key, error) || MISUSE_NULL(value, error))
+        return MAILRAFT_MISUSE;
     return set(server, key, value, "this server's program", error);
 }
 
 enum mailraft_result mailraft_get(struct mailraft *server, const char *key, char *value,
                                   size_t size, struct mailraft_error *error)
 {
+    if (misuse_server(server, error) || MISUSE_NULL(key, error) ||
+        misuse_if(value == NULL || size == 0, "the buffer for the value is NULL or empty", error))
+        return MAILRAFT_MISUSE;
     struct error failure = {0};
     enum error_code code = settings_get(&server->settings, key, value, size, &failure);
     return error_give(error, code, &failure);
@@ -177,6 +199,8 @@ static enum error_code set_again(void *context, const char *key, const char *val
 
 enum mailraft_result mailraft_reload(struct mailraft *server, struct mailraft_error *error)
 {
+    if (misuse_server(server, error))
+        return MAILRAFT_MISUSE;
     if (server->options.config_file == NULL)
         return error_say(error, MAILRAFT_MISUSE, "this server has no options.config_file");
     if (opening_is_inside())
@@ -200,11 +224,15 @@ enum mailraft_result mailraft_reload(struct mailraft *server, struct mailraft_er
 
 enum mailraft_result mailraft_repair(struct mailraft *server, struct mailraft_error *error)
 {
+    if (misuse_server(server, error))
+        return MAILRAFT_MISUSE;
     return ask(server, COMMAND_REPAIR, (struct span){0}, deadline(server), NULL, error);
 }
 
 enum mailraft_result mailraft_snapshot(struct mailraft *server, struct mailraft_error *error)
 {
+    if (misuse_server(server, error))
+        return MAILRAFT_MISUSE;
     return ask(server, COMMAND_SNAPSHOT, (struct span){0}, clock_monotonic_ns() + SNAPSHOT_NS, NULL,
                error);
 }
@@ -212,32 +240,7 @@ enum mailraft_result mailraft_snapshot(struct mailraft *server, struct mailraft_
 enum mailraft_result mailraft_transfer(struct mailraft *server, uint32_t to,
                                        struct mailraft_error *error)
 {
+    if (misuse_server(server, error))
+        return MAILRAFT_MISUSE;
     return ask(server, COMMAND_TRANSFER, command_order_body(to), deadline(server), NULL, error);
-}
-
-enum mailraft_result server_change_members(struct mailraft *server,
-                                           const struct membership_order *order,
-                                           struct mailraft_error *error)
-{
-    return ask(server, COMMAND_TRANSFER, command_member_body(order), deadline(server), NULL, error);
-}
-
-enum mailraft_result mailraft_add(struct mailraft *server, uint32_t id, const char *address,
-                                  struct mailraft_error *error)
-{
-    struct membership_order order = {.kind = MEMBERSHIP_ADD, .server = id};
-    if (strlen(address) >= sizeof(order.peer_address))
-        return error_say(error, MAILRAFT_WRONG, "an address has at most %zu bytes",
-                         sizeof(order.peer_address) - 1);
-    if (text_has_controls(address))
-        return error_say(error, MAILRAFT_WRONG, "an address must not contain control characters");
-    memcpy(order.peer_address, address, strlen(address));
-    return server_change_members(server, &order, error);
-}
-
-enum mailraft_result mailraft_remove(struct mailraft *server, uint32_t id,
-                                     struct mailraft_error *error)
-{
-    const struct membership_order order = {.kind = MEMBERSHIP_REMOVE, .server = id};
-    return server_change_members(server, &order, error);
 }

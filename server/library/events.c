@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "server/library/inside.h"
+#include "server/library/misuse.h"
 
 static const char *const words[] = {
 #define X(name, word, what) [MAILRAFT_EVENT_##name] = (word),
@@ -16,7 +17,7 @@ const char *mailraft_event_word(enum mailraft_event_kind kind)
 
 int mailraft_event_parse(const char *word)
 {
-    for (size_t i = 0; i < ARRAY_LENGTH(words); i++) {
+    for (size_t i = 0; word != NULL && i < ARRAY_LENGTH(words); i++) {
         if (strcmp(word, words[i]) == 0)
             return (int)i;
     }
@@ -28,9 +29,12 @@ enum mailraft_result mailraft_listen(struct mailraft *server, uint64_t kinds,
                                                   const struct mailraft_event *event),
                                      void *context, struct mailraft_listener **listener)
 {
+    if (misuse_server(server, NULL) || hear == NULL)
+        return MAILRAFT_MISUSE;
+    struct mailraft_listener *unwanted;
     struct error failure = {0};
-    enum error_code code =
-        listeners_add(&server->listeners, kinds, hear, context, listener, &failure);
+    enum error_code code = listeners_add(&server->listeners, kinds, hear, context,
+                                         listener != NULL ? listener : &unwanted, &failure);
     return error_give(NULL, code, &failure);
 }
 

@@ -8,6 +8,7 @@
 #include "server/clients/figures.h"
 #include "server/library/inside.h"
 #include "server/library/metrics.h"
+#include "server/library/misuse.h"
 
 #define FIGURES_PATIENCE_NS (200 * NS_PER_MS)
 
@@ -91,6 +92,8 @@ static void give(const struct health *from, struct mailraft_health *to)
 enum mailraft_result mailraft_health(struct mailraft *server, struct mailraft_health *health,
                                      struct mailraft_error *error)
 {
+    if (misuse_server(server, error) || MISUSE_NULL(health, error))
+        return MAILRAFT_MISUSE;
     struct mailraft_health found = {.size = health->size};
     bool runs = server_hold(server);
     if (runs) {
@@ -135,6 +138,8 @@ static void write_metrics(struct mailraft *server, struct buffer *text)
 enum mailraft_result mailraft_metrics(struct mailraft *server, struct mailraft_answer *text,
                                       struct mailraft_error *error)
 {
+    if (misuse_server(server, error))
+        return MAILRAFT_MISUSE;
     struct buffer written;
     buffer_init(&written);
     bool runs = server_hold(server);

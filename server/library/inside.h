@@ -4,10 +4,13 @@
 #ifndef MAILRAFT_LIBRARY_INSIDE_H
 #define MAILRAFT_LIBRARY_INSIDE_H
 
+#include <sys/types.h>
+
 #include "server/include/mailraft.h"
 #include "server/library/hand_over.h"
 #include "server/library/listeners.h"
 #include "server/library/names.h"
+#include "server/library/relay.h"
 #include "server/library/requests.h"
 #include "server/library/watcher.h"
 #include "server/mail/health.h"
@@ -37,6 +40,7 @@ struct mailraft {
     struct hand_over hand_over;
     struct requests requests;
     struct listeners listeners;
+    _Atomic pid_t process; /* in which it runs; 0: it is stopped */
 
     struct mutex lock; /* a leaf */
     struct condition changed;
@@ -58,9 +62,10 @@ struct mailraft {
     struct kv_users_board *users; /* NULL: the machine is the program's own */
     struct kv_quota_view quota;
     struct server *server;
+    struct relay relay;
     struct tls *tls; /* NULL: there are no certificates */
     struct peers *peers;
-    struct clients *clients; /* NULL: the machine is the program's own */
+    struct clients *clients; /* NULL: the program's own machine, without admin-port */
     struct thread thread;    /* the server's */
     struct thread announcer;
     struct watcher watcher;
@@ -85,6 +90,11 @@ void server_look(struct mailraft *server, struct server_status *status);
 /* What that means, for struct clients_options. Thread: any. Never blocks. */
 void server_judge(void *context, const struct server_status *status, struct health *health);
 bool server_is_connected(void *context, server_id peer);
+
+/* Posts a command, consuming `body`, and waits for its result. Blocks. */
+enum mailraft_result server_request(struct mailraft *server, enum command_class class,
+                                    struct span body, struct mailraft_answer *answer,
+                                    struct mailraft_error *error);
 
 /* Orders a membership change, and waits until it is committed. Blocks. */
 enum mailraft_result server_change_members(struct mailraft *server,

@@ -11,15 +11,18 @@
 #include "common/memory.h"
 #include "common/memory_limit.h"
 #include "common/rng.h"
+#include "common/signal_guard.h"
 #include "server/kv/kv_history.h"
 #include "server/kv/kv_users.h"
 #include "server/library/announce.h"
 #include "server/library/directory.h"
 #include "server/library/inside.h"
+#include "server/library/misuse.h"
 #include "server/library/opening.h"
 #include "server/library/rewrite.h"
 
 enum {
+    ADMIN_CONNECTIONS_MAX = 128,          /* few enough to fit the usual limit on open files */
     PUBLICATIONS_BYTES = 16 * 1024 * 1024 /* that others have published, and wait for the port */
 };
 
@@ -47,6 +50,8 @@ static void set_phase(struct mailraft *server, enum phase phase)
 {
     mutex_lock(&server->lock);
     server->phase = phase;
+    if (phase == PHASE_STOPPED)
+        atomic_store(&server->process, 0);
     server->reopening = false;
     condition_broadcast(&server->changed);
     mutex_unlock(&server->lock);
@@ -54,6 +59,8 @@ static void set_phase(struct mailraft *server, enum phase phase)
 
 bool mailraft_running(struct mailraft *server)
 {
+    if (misuse_server(server, NULL))
+        return false;
     mutex_lock(&server->lock);
     bool runs =
         server->reopening || (server->phase == PHASE_RUNNING && !server->ended && !server->removed);
@@ -76,7 +83,7 @@ static void tell_end(void *context)
 {
     struct mailraft *server = context;
     if (server->options.ended != NULL)
-        server->options.ended(server->options.context);
+        requests_call(server->options.ended, server->options.context);
 }
 
 static void note_removed(void *context)
@@ -202,8 +209,11 @@ static enum error_code open_clients(struct mailraft *server, struct error *error
     if (server->server->raft.configuration.count > 0)
         options.configuration = &server->server->raft.configuration;
     atomic_store(&server->members, options.configuration->count);
-    if (server->options.machine != NULL)
+    options.admin_only = server->options.machine != NULL;
+    if (options.admin_only && !server->settings.values.admin_port)
         return ERROR_NONE;
+    if (options.admin_only)
+        options.connections_max = (u32)u64_min(options.connections_max, ADMIN_CONNECTIONS_MAX);
     options.listen_address = server->bind.client_address;
     options.agreed = &server->limits;
     options.history = server->history;
@@ -244,9 +254,12 @@ static void run(void *argument)
     mutex_lock(&server->lock);
     server->end = end;
     server->ended = true;
+    bool was_stopped = server->phase == PHASE_STOPPING && end.code == ERROR_NONE;
     condition_broadcast(&server->changed);
     mutex_unlock(&server->lock);
-    tell_end(server);
+    server_fail_waiting(server->server);
+    if (!was_stopped)
+        tell_end(server);
 }
 
 static enum error_code open_all(struct mailraft *server, struct error *error)
@@ -257,6 +270,8 @@ static enum error_code open_all(struct mailraft *server, struct error *error)
     enum error_code code = names_await(&named, opening_left_off, server, &server->report, error);
     if (code == ERROR_NONE)
         code = open_server(server, error);
+    if (code == ERROR_NONE)
+        code = relay_start(&server->relay, server->server, error);
     if (code == ERROR_NONE)
         code = settings_tls(&server->settings.values, server->self->id, &server->report,
                             &server->tls, error);
@@ -314,6 +329,7 @@ static void close_all(struct mailraft *server)
     if (server->server != NULL)
         server_close(server->server);
     await_posting(server);
+    relay_stop(&server->relay);
     settings_follow(&server->settings, NULL, NULL);
     /* Its input ends before the mailbox goes, and the port itself after those it has to answer. */
     if (server->clients != NULL)
@@ -389,12 +405,16 @@ static bool reopen(struct mailraft *server)
 
 enum mailraft_result mailraft_start(struct mailraft *server, struct mailraft_error *error)
 {
+    if (misuse_server(server, error))
+        return MAILRAFT_MISUSE;
     if (opening_is_inside())
         return error_say(error, MAILRAFT_MISUSE, "a machine or listener may not start a server");
     mutex_lock(&server->lock);
     bool may = server->phase == PHASE_STOPPED;
     if (may) {
         server->phase = PHASE_STARTING;
+        atomic_store(&server->process, getpid());
+        requests_set_closed(&server->requests, false);
         server->ended = false;
         server->removed = false;
         server->end_wanted = false;
@@ -404,9 +424,12 @@ enum mailraft_result mailraft_start(struct mailraft *server, struct mailraft_err
     if (!may)
         return error_say(error, MAILRAFT_MISUSE, "this server runs already, or will never again");
     struct error failure = {0};
+    struct signal_guard guard;
+    signal_guard_begin(&guard);
     enum error_code code = open_all(server, &failure);
     if (code != ERROR_NONE)
         close_all(server);
+    signal_guard_end(&guard);
     set_phase(server, code == ERROR_NONE ? PHASE_RUNNING : PHASE_STOPPED);
     return error_give(error, code, &failure);
 }
@@ -432,8 +455,10 @@ static void drain(struct mailraft *server, bool removed)
     watcher_give_up_at(&server->watcher, deadline_ns + 2 * attempts_ns);
     if (!alone)
         hand_over_before_stop(&server->hand_over, slot, u64_min(deadline_ns, now_ns + attempts_ns));
+    requests_set_closed(&server->requests, true);
     if (server->clients != NULL)
         clients_drain(server->clients, removed ? 0 : grace_ns, deadline_ns);
+    requests_drain(&server->requests, deadline_ns);
     if (!alone)
         hand_over_before_stop(
             &server->hand_over, slot,
@@ -471,6 +496,8 @@ static enum phase await_turn(struct mailraft *server) REQUIRES(server->lock)
 
 enum mailraft_result mailraft_stop(struct mailraft *server, struct mailraft_error *error)
 {
+    if (misuse_server(server, error))
+        return MAILRAFT_MISUSE;
     if (opening_is_inside())
         return error_say(error, MAILRAFT_MISUSE, "a machine or listener may not stop its server");
     struct thread stopper = {0};

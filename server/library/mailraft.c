@@ -7,7 +7,11 @@
 
 #include "common/address.h"
 #include "common/memory.h"
+#include "common/signal_guard.h"
+#include "server/include/mailraft_transport.h"
+#include "server/library/misuse.h"
 #include "server/library/opening.h"
+#include "server/machine/adapter.h"
 
 const char *mailraft_version(void)
 {
@@ -82,6 +86,8 @@ static enum error_code open_stderr(struct mailraft *server, struct error *error)
 
 void mailraft_say(struct mailraft *server, enum mailraft_level level, const char *sentence)
 {
+    if (misuse_server(server, NULL) || sentence == NULL || (u32)level > MAILRAFT_SAY_DEBUG)
+        return;
     REPORT(&server->report, (enum report_level)level, "raftd", "%s", sentence);
 }
 
@@ -104,6 +110,21 @@ static bool take_options(struct mailraft *server, const struct mailraft_options 
     }
     server->data = server->texts[0];
     return true;
+}
+
+static enum error_code check_options(const struct mailraft_options *options, struct error *error)
+{
+    const struct mailraft_transport *transport = options->transport;
+    const char *fault = options->machine != NULL ? adapter_check(options->machine) : NULL;
+    if (fault != NULL)
+        return error_set(error, ERROR_CONFIG, "options.machine %s", fault);
+    if (transport != NULL &&
+        (transport->listen == NULL || transport->unlisten == NULL || transport->connect == NULL))
+        return error_set(error, ERROR_CONFIG,
+                         "options.transport needs listen, unlisten and connect");
+    if ((u32)options->founding > MAILRAFT_AUTO)
+        return error_set(error, ERROR_CONFIG, "options.founding is not an enum mailraft_founding");
+    return ERROR_NONE;
 }
 
 /* The texts say nothing yet of who this server is. */
@@ -134,6 +155,11 @@ static enum error_code find_self(struct mailraft *server, struct error *error)
     if (server->self != NULL) {
         const struct settings_values *values = &server->settings.values;
         const struct member *written = configuration_member(&server->settings.written, options->id);
+        if (values->admin_port && written->client_address[0] == '\0')
+            return error_set(
+                error, ERROR_CONFIG,
+                "admin-port needs an address: add client=HOST:PORT to the line of server %u",
+                options->id);
         address_complete(values->peer_bind, written->peer_address, server->bind.peer_address,
                          ADDRESS_SIZE);
         address_complete(values->client_bind, written->client_address, server->bind.client_address,
@@ -151,7 +177,11 @@ static enum error_code find_self(struct mailraft *server, struct error *error)
 enum mailraft_result mailraft_create(const struct mailraft_options *options,
                                      struct mailraft **server, struct mailraft_error *error)
 {
+    if (MISUSE_NULL(server, error))
+        return MAILRAFT_MISUSE;
     *server = NULL;
+    if (MISUSE_NULL(options, error))
+        return MAILRAFT_MISUSE;
     struct mailraft *made = memory_alloc_zero(1, sizeof(*made));
     if (!take_options(made, options)) {
         memory_free(made);
@@ -167,7 +197,9 @@ enum mailraft_result mailraft_create(const struct mailraft_options *options,
     mutex_init(&made->lock);
     condition_init(&made->changed);
     struct error failure = {0};
-    enum error_code code = read_settings(made, &failure);
+    enum error_code code = check_options(&made->options, &failure);
+    if (code == ERROR_NONE)
+        code = read_settings(made, &failure);
     if (code == ERROR_NONE)
         code = find_self(made, &failure);
     if (code == ERROR_NONE) {
@@ -192,6 +224,7 @@ void mailraft_destroy(struct mailraft *server)
     if (server->options.say == mailraft_say_stderr && server->report.write != NULL)
         report_close(&server->report);
     listeners_deinit(&server->listeners);
+    requests_deinit(&server->requests);
     hand_over_deinit(&server->hand_over);
     settings_deinit(&server->settings);
     condition_deinit(&server->changed);
@@ -216,10 +249,13 @@ static enum mailraft_result work_offline(const struct mailraft_options *options,
     struct buffer text;
     struct error failure = {0};
     buffer_init(&text);
+    struct signal_guard guard;
+    signal_guard_begin(&guard);
     enum error_code code =
         server->data != NULL
             ? work(server, &text, &failure)
             : error_set(&failure, ERROR_CONFIG, "options.data is missing: the data directory");
+    signal_guard_end(&guard);
     answer_put(told, text.data, text.size);
     buffer_deinit(&text);
     mailraft_destroy(server);

@@ -9,6 +9,7 @@
 #include "server/library/directory.h"
 #include "server/library/inside.h"
 #include "server/library/join.h"
+#include "server/library/misuse.h"
 
 static enum error_code choose_tls(const struct settings_values *values, struct joining *joining,
                                   struct error *error)
@@ -63,6 +64,8 @@ enum mailraft_result mailraft_join(const struct mailraft_options *options, const
                                    const char *listen, bool learner, uint32_t *id,
                                    struct mailraft_answer *told, struct mailraft_error *error)
 {
+    if (MISUSE_NULL(options, error) || MISUSE_NULL(through, error) || MISUSE_NULL(id, error))
+        return MAILRAFT_MISUSE;
     char own_line[2 * ADDRESS_SIZE];
     struct joining joining = {
         .through = through, .listen = listen, .learner = learner, .id = options->id};

@@ -61,6 +61,14 @@ static bool is_made(const char *data)
     return stat(path, &found) == 0;
 }
 
+bool opening_is_initialized(struct mailraft *server)
+{
+    mutex_lock(&server->lock);
+    bool was_opened = server->phase != PHASE_STOPPED && server->phase != PHASE_STARTING;
+    mutex_unlock(&server->lock);
+    return was_opened || (server->data != NULL && is_made(server->data));
+}
+
 /* Says what people should know, a line each. */
 static void say_told(struct mailraft *server, const struct buffer *told)
 {

@@ -33,4 +33,7 @@ bool opening_left_off(void *context, u64 wait_ns);
  * what hears an answer. It may wait for nothing. */
 bool opening_is_inside(void);
 
+/* Whether the data directory exists. Does not touch the disk of a server that has failed. */
+bool opening_is_initialized(struct mailraft *server);
+
 #endif

@@ -79,6 +79,27 @@ bool requests_are_inside(void)
     return is_telling;
 }
 
+void requests_call(void (*callback)(void *context), void *context)
+{
+    is_telling = true;
+    callback(context);
+    is_telling = false;
+}
+
+static void release(struct command *command)
+{
+    struct requests *requests = CONTAINER_OF(command->sink, struct requests, sink);
+    bool counted = command->class != COMMAND_STATUS;
+    memory_free(command->owner);
+    command_destroy(command);
+    if (counted && atomic_fetch_sub(&requests->in_flight, 1) == 1 &&
+        atomic_load(&requests->closed)) {
+        mutex_lock(&requests->lock);
+        condition_signal(&requests->drained);
+        mutex_unlock(&requests->lock);
+    }
+}
+
 static void end(struct command *command, enum mailraft_result result,
                 const struct mailraft_answer *answer, const struct value *sentence)
 {
@@ -91,8 +112,7 @@ static void end(struct command *command, enum mailraft_result result,
     is_telling = true;
     request->done(request->context, result, answer, &error);
     is_telling = false;
-    memory_free(command->owner);
-    command_destroy(command);
+    release(command);
 }
 
 static void take_answer(struct command_sink *sink, struct command *command, const u8 *bytes,
@@ -162,6 +182,14 @@ static const struct command_sink_ops ops = {
 void requests_init(struct requests *requests)
 {
     requests->sink.ops = &ops;
+    mutex_init(&requests->lock);
+    condition_init(&requests->drained);
+}
+
+void requests_deinit(struct requests *requests)
+{
+    condition_deinit(&requests->drained);
+    mutex_deinit(&requests->lock);
 }
 
 struct span request_body(const void *data, size_t size)
@@ -175,8 +203,9 @@ struct span request_body(const void *data, size_t size)
     return body;
 }
 
-bool requests_post(struct requests *requests, struct mail_slot *slot, enum command_class class,
-                   struct span body, bool may_wait, mailraft_done *done, void *context)
+enum mailraft_result requests_post(struct requests *requests, struct mailbox *mailbox,
+                                   enum command_class class, struct span body, u64 deadline_ns,
+                                   mailraft_done *done, void *context)
 {
     struct request *request = memory_alloc(sizeof(*request));
     *request = (struct request){done, context};
@@ -186,16 +215,31 @@ bool requests_post(struct requests *requests, struct mail_slot *slot, enum comma
     command->owner = request;
     struct mail *mail = mail_create(MAIL_COMMANDS);
     command_list_put(&mail->as.commands, command);
-    if (may_wait)
-        (void)mail_post(slot, mail);
-    else if (!mail_try_post(slot, mail)) {
-        (void)command_list_take(&mail->as.commands);
-        mail_destroy(mail);
-        memory_free(request);
-        command_destroy(command);
-        return false;
+    bool closed = false;
+    if (class != COMMAND_STATUS) { /* counted first, so that a drain cannot miss it */
+        atomic_fetch_add(&requests->in_flight, 1);
+        closed = atomic_load(&requests->closed);
     }
-    return true;
+    if (!closed && mailbox_post_until(mailbox, mail, deadline_ns, &closed))
+        return MAILRAFT_OK;
+    (void)command_list_take(&mail->as.commands);
+    mail_destroy(mail);
+    release(command);
+    return closed ? MAILRAFT_STOPPED : MAILRAFT_BUSY;
+}
+
+void requests_set_closed(struct requests *requests, bool closed)
+{
+    atomic_store(&requests->closed, closed);
+}
+
+void requests_drain(struct requests *requests, u64 deadline_ns)
+{
+    mutex_lock(&requests->lock);
+    while (atomic_load(&requests->in_flight) > 0 &&
+           condition_wait_until(&requests->drained, &requests->lock, deadline_ns))
+        continue;
+    mutex_unlock(&requests->lock);
 }
 
 /* ---- to wait for an answer ---- */

@@ -7,27 +7,42 @@
 #ifndef MAILRAFT_LIBRARY_REQUESTS_H
 #define MAILRAFT_LIBRARY_REQUESTS_H
 
+#include <stdatomic.h>
+
 #include "server/include/mailraft.h"
-#include "server/mail/mail.h"
+#include "server/mail/mailbox.h"
 
 /* Puts a copy of these bytes in place of what the answer holds. `answer` may be NULL. */
 void answer_put(struct mailraft_answer *answer, const void *data, size_t size);
 
 struct requests {
     struct command_sink sink;
+    _Atomic u64 in_flight; /* excluding status requests */
+    _Atomic bool closed;
+    struct mutex lock; /* a leaf */
+    struct condition drained;
 };
 
 void requests_init(struct requests *requests);
+void requests_deinit(struct requests *requests);
 
 /* A copy of these bytes, with room for a record's header before them. */
 struct span request_body(const void *data, size_t size);
 
-/* Posts the command; `done` is called once with what became of it, in the server's thread, or in
- * this one when the server takes no more mail. Takes over the body. Where there is no room in the
- * mailbox it waits, if it `may_wait`; else it returns false, and `done` is not called. */
-WARN_UNUSED bool requests_post(struct requests *requests, struct mail_slot *slot,
-                               enum command_class class, struct span body, bool may_wait,
-                               mailraft_done *done, void *context);
+/* Posts the command, consuming the body, and waits until `deadline_ns` (0: not at all) if the
+ * mailbox is full. After MAILRAFT_OK, `done` is called once, on a thread of the server. Otherwise
+ * the result is MAILRAFT_BUSY or MAILRAFT_STOPPED, and `done` is not called. */
+WARN_UNUSED enum mailraft_result requests_post(struct requests *requests, struct mailbox *mailbox,
+                                               enum command_class class, struct span body,
+                                               u64 deadline_ns, mailraft_done *done, void *context);
+
+/* While closed, only status requests are accepted. */
+void requests_set_closed(struct requests *requests, bool closed);
+/* After closing: waits until all accepted requests have their results, or the deadline. Blocks. */
+void requests_drain(struct requests *requests, u64 deadline_ns);
+
+/* Calls the program back, with the same restrictions as in `done`. */
+void requests_call(void (*callback)(void *context), void *context);
 
 /* Whether the calling thread is within such a `done`: whoever waits there for the server waits for
  * himself. */

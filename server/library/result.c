@@ -89,6 +89,8 @@ enum mailraft_result error_say(struct mailraft_error *error, enum mailraft_resul
 
 void mailraft_answer_free(struct mailraft_answer *answer)
 {
+    if (answer == NULL)
+        return;
     memory_free(answer->data);
     answer->data = NULL;
     answer->data_size = 0;

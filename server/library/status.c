@@ -7,6 +7,8 @@
 
 #include "common/clock.h"
 #include "server/library/inside.h"
+#include "server/library/misuse.h"
+#include "server/library/opening.h"
 #include "server/machine/adapter.h"
 #include "server/mail/status.h"
 
@@ -19,8 +21,8 @@ static bool ask(struct mailraft *server, struct server_status *known)
     struct wait *wait = wait_create();
     struct mailraft_answer answer = MAILRAFT_ANSWER;
     struct mailraft_error busy = MAILRAFT_ERROR;
-    if (!requests_post(&server->requests, server_slot(server->server), COMMAND_STATUS,
-                       (struct span){0}, false, wait_done, wait))
+    if (requests_post(&server->requests, server->relay.mailbox, COMMAND_STATUS, (struct span){0}, 0,
+                      wait_done, wait) != MAILRAFT_OK)
         wait_done(wait, MAILRAFT_BUSY, NULL, &busy);
     enum mailraft_result result = wait_end(wait, clock_monotonic_ns() + PATIENCE_NS, &answer, NULL);
     if (result == MAILRAFT_OK)
@@ -65,6 +67,10 @@ static void take_server(const struct server_status *known, struct mailraft_statu
     status->applied_index = known->raft_last_applied;
     status->last_index = known->raft_last_index;
     status->snapshot_index = known->raft_snapshot_index;
+    status->first_index = known->raft_log_first_index;
+    status->joined = known->raft_blank == 0;
+    status->snapshotting =
+        known->raft_snapshot_going_on != 0 || known->raft_snapshot_incoming_size != 0;
     status->digest = known->raft_machine_digest;
     status->election_timeout_ns = known->raft_election_timeout_ms * NS_PER_MS;
 }
@@ -115,11 +121,14 @@ static void take_stall(const struct liveness *liveness, struct mailraft_status *
 enum mailraft_result mailraft_status(struct mailraft *server, struct mailraft_status *status,
                                      struct mailraft_error *error)
 {
+    if (misuse_server(server, error) || MISUSE_NULL(status, error))
+        return MAILRAFT_MISUSE;
     struct mailraft_status found = {.size = status->size, .id = server->options.id};
     struct server_status known;
     if (server->data != NULL)
         (void)snprintf(found.data, sizeof(found.data), "%s", server->data);
     bool runs = server_hold(server);
+    found.initialized = runs || opening_is_initialized(server);
     if (runs)
         server_look(server, &known);
     if (runs && (known.head.parts & STATUS_SERVER) != 0) {

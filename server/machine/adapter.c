@@ -114,7 +114,9 @@ static struct mailraft_entry entry_of(const struct machine_context *context)
                                    .term = context->id.term,
                                    .index = context->id.index,
                                    .time_ns = context->time_ns,
-                                   .server = context->taker};
+                                   .server = context->taker,
+                                   .commit_index =
+                                       u64_max(context->commit_index, context->id.index)};
 }
 
 static struct answer_writer begin_answer(struct adapter *self, bool awaited)
@@ -247,9 +249,14 @@ static size_t take_head(struct adapter *self, const u8 *data, size_t size)
     return count;
 }
 
+bool adapter_owns_state(const u8 *data, size_t size)
+{
+    return size >= HEAD_SIZE && memcmp(data, ADAPTER_MAGIC, MAGIC_SIZE) == 0;
+}
+
 static bool head_is_right(const struct adapter *self)
 {
-    return self->head_size == HEAD_SIZE && memcmp(self->head, ADAPTER_MAGIC, MAGIC_SIZE) == 0;
+    return adapter_owns_state(self->head, self->head_size);
 }
 
 static bool restore(struct machine *machine, const u8 *data, size_t size)

@@ -29,6 +29,9 @@ const char *adapter_check(const struct mailraft_machine *machine);
  */
 struct machine *adapter_create(const struct mailraft_machine *machine);
 
+/* Whether a saved state that begins with these bytes was written by such a machine. */
+bool adapter_owns_state(const u8 *data, size_t size);
+
 /* Whether the calling thread is within a function of such a machine, which must not wait for its
  * own server. Thread: any. */
 bool adapter_is_inside(void);

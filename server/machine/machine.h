@@ -25,11 +25,12 @@ struct machine;
  * was applied, but the time is what the next one would have by now. */
 struct machine_context {
     struct entry_id id;
-    u64 time_ns;     /* the log's clock when the entry was appended; the same on all servers */
-    u32 level;       /* what all servers of the cluster know how to do by now (configuration.h). A
-                        command that asks for more is answered with an error, as an older server
-                        would, and changes nothing: else their states would part */
-    server_id taker; /* that took the command from its client; SERVER_NONE: nobody has said */
+    u64 time_ns;      /* the log's clock when the entry was appended; the same on all servers */
+    u32 level;        /* what all servers of the cluster know how to do by now (configuration.h). A
+                         command that asks for more is answered with an error, as an older server
+                         would, and changes nothing: else their states would part */
+    server_id taker;  /* that took the command from its client; SERVER_NONE: nobody has said */
+    u64 commit_index; /* of this server, so not deterministic; 0 at replay and in batches */
 };
 
 /* Where a command goes in the machine's memory, so that the processor can be asked for it while

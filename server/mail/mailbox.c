@@ -39,11 +39,16 @@ void mailbox_init(struct mailbox *mailbox, u64 peer_bytes_max, u64 client_bytes_
     mailbox->client_bytes_max = client_bytes_max;
 }
 
+void mailbox_clear(struct mailbox *mailbox)
+{
+    mail_pile_clear(&mailbox->backlog);
+    mail_pile_clear(&mailbox->pile);
+}
+
 void mailbox_deinit(struct mailbox *mailbox)
 {
     ASSERT(mailbox->posters_waiting == 0 && !mailbox->reader_sleeps);
-    mail_pile_clear(&mailbox->backlog);
-    mail_pile_clear(&mailbox->pile);
+    mailbox_clear(mailbox);
     condition_deinit(&mailbox->room);
     condition_deinit(&mailbox->arrived);
     mutex_deinit(&mailbox->lock);
@@ -112,10 +117,23 @@ bool mailbox_post(struct mailbox *mailbox, struct mail *mail)
 
 bool mailbox_try_post(struct mailbox *mailbox, struct mail *mail)
 {
+    bool closed;
+    return mailbox_post_until(mailbox, mail, 0, &closed);
+}
+
+bool mailbox_post_until(struct mailbox *mailbox, struct mail *mail, u64 deadline_ns, bool *closed)
+{
     enum budget budget = budget_of(mail);
     mail->size = mail_weigh(mail);
 
     mutex_lock(&mailbox->lock);
+    bool in_time = deadline_ns != 0;
+    while (in_time && !mailbox->closed && !has_room_locked(mailbox, budget, mail->size)) {
+        mailbox->posters_waiting++;
+        in_time = condition_wait_until(&mailbox->room, &mailbox->lock, deadline_ns);
+        mailbox->posters_waiting--;
+    }
+    *closed = mailbox->closed;
     bool posted = !mailbox->closed && has_room_locked(mailbox, budget, mail->size);
     bool wake = posted && put_locked(mailbox, budget, mail);
     mutex_unlock(&mailbox->lock);

@@ -46,6 +46,10 @@ bool mailbox_post(struct mailbox *mailbox, struct mail *mail);
 /* As mailbox_post, but never waits: when the budget is full or the mailbox closed it returns false,
  * and the mail is still the caller's. Thread: any. */
 WARN_UNUSED bool mailbox_try_post(struct mailbox *mailbox, struct mail *mail);
+/* The same, but waits for space until the deadline (0: not at all). `*closed` says why it failed.
+ */
+WARN_UNUSED bool mailbox_post_until(struct mailbox *mailbox, struct mail *mail, u64 deadline_ns,
+                                    bool *closed);
 
 /* Waits until there is mail, or clock_monotonic_ns() has reached `deadline_ns`, or the mailbox is
  * closed, but not at all while `pile` holds mail that was left on it, or the last batch was not
@@ -62,5 +66,7 @@ u64 mailbox_collect(struct mailbox *mailbox, struct mail_pile *pile, u64 bytes_m
 /* From now on nothing goes in; who waits in mailbox_post is let go. What is inside can still be
  * collected. Thread: any. */
 void mailbox_close(struct mailbox *mailbox);
+/* Destroys the mail in a closed mailbox. Thread: the reader. */
+void mailbox_clear(struct mailbox *mailbox);
 
 #endif

@@ -49,6 +49,7 @@ static struct machine_context context_of_reads(const struct raft *raft,
                                                const struct leadership *leadership)
 {
     return (struct machine_context){.id.index = raft->last_applied,
+                                    .commit_index = raft->commit_index,
                                     .time_ns = leadership_time_ns(leadership),
                                     .level = lineage_at(raft, raft->last_applied)->feature};
 }
@@ -174,6 +175,7 @@ static void apply_command(struct server *server, const struct configuration *mem
         return;
     }
     struct machine_context context = context_of_command(members, entry, &admitted);
+    context.commit_index = server->raft.commit_index;
     server->machine->ops->apply(server->machine, &context, entry->payload, entry->payload_size,
                                 writer != NULL ? &server->answer : NULL);
     if (writer != NULL)

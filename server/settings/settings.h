@@ -38,6 +38,7 @@ struct settings_values {
     u64 stop_timeout;
     u64 stop_grace;
     u64 message_bytes;
+    u64 message_entries;
     u64 window_bytes;
     u64 round_bytes;
     u64 uncommitted_bytes;
@@ -67,6 +68,7 @@ struct settings_values {
     i64 slow_us;          /* `slowlog-log-slower-than`; -1: no command is slow */
     u64 slow_log_length;
     bool redirect;
+    bool admin_port;
     bool is_insecure;  /* `insecure` */
     bool is_protected; /* `protected-mode` */
     char *requirepass;

@@ -10,14 +10,10 @@
 
 static enum error_code check_form(const char *address, struct error *error)
 {
-    const char *colon = strrchr(address, ':');
-    u64 port;
     if (text_has_controls(address))
         return error_set(error, ERROR_CONFIG, "an address must not contain control characters");
-    if (colon == NULL || colon == address || !quantity_parse_u64(colon + 1, &port) || port == 0 ||
-        port > 65535)
-        return error_set(error, ERROR_CONFIG, "\"%s\" is not HOST:PORT with a port of 1..65535",
-                         address);
+    if (!address_is_valid(address))
+        return error_set(error, ERROR_CONFIG, "\"%s\" " ADDRESS_RULE, address);
     return ERROR_NONE;
 }
 

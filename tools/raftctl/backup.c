@@ -44,7 +44,8 @@ static enum error_code read_at_leader(const struct raftctl *raftctl, const struc
                                       struct error *error)
 {
     static const char *const redirect[] = {"RAFT.REDIRECT", "on"};
-    static const char *const read[] = {"DBSIZE"};
+    static const char *const read[] = {"DBSIZE"}; /* older servers have no RAFT.BARRIER */
+    static const char *const barrier[] = {"RAFT.BARRIER"};
     struct caller *connection;
     struct answer *reply;
     enum error_code code = ask_connect(leader, raftctl->timeout_ns, &connection, error);
@@ -54,6 +55,8 @@ static enum error_code read_at_leader(const struct raftctl *raftctl, const struc
     if (code == ERROR_NONE) {
         answer_free(reply);
         code = ask_on(connection, leader, 1, read, &reply, error);
+        if (code != ERROR_NONE && strstr(error->text, "NOSTORE") != NULL)
+            code = ask_on(connection, leader, 1, barrier, &reply, error);
     }
     if (code == ERROR_NONE)
         answer_free(reply);

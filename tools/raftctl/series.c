@@ -19,7 +19,7 @@
 #include "common/clock.h"
 #include "common/memory.h"
 #include "server/kv/kv.h"
-#include "server/machine/machine.h"
+#include "server/machine/adapter.h"
 #include "tools/raftctl/backup.h"
 
 enum { PATH_SIZE = 4096, STAMP_SIZE = 17 /* "20260131T120000Z" and a NUL */ };
@@ -76,8 +76,13 @@ static bool read_name(const char *name, struct named *named)
 
 /* ---- looking at one ---- */
 
+/* The key count of a custom state machine's snapshot, which only its own program can decode. */
+#define KEYS_UNKNOWN UINT64_MAX
+
 struct looked_at {
     struct machine *machine;
+    bool started;
+    bool custom;
     char cluster_id[CLUSTER_ID_SIZE];
 };
 
@@ -91,7 +96,10 @@ static bool take_head(void *context, const struct snapshot_head *head)
 static bool take_piece(void *context, const u8 *data, size_t size)
 {
     struct looked_at *looked_at = context;
-    return looked_at->machine->ops->restore(looked_at->machine, data, size);
+    if (!looked_at->started)
+        looked_at->custom = adapter_owns_state(data, size);
+    looked_at->started = true;
+    return looked_at->custom || looked_at->machine->ops->restore(looked_at->machine, data, size);
 }
 
 /* Reads all of it, and restores it in memory, as a new cluster would. */
@@ -109,13 +117,15 @@ static enum error_code look_at(const char *path, struct snapshot_info *info, u64
     enum error_code code = vfs_posix_create(slash == NULL ? "." : directory, &vfs, error);
     if (code == ERROR_NONE)
         code = snapshot_load_file(vfs, name, &taker, info, error);
-    if (code == ERROR_NONE && !looked_at.machine->ops->restore_end(looked_at.machine))
+    if (code == ERROR_NONE && !looked_at.custom &&
+        !looked_at.machine->ops->restore_end(looked_at.machine))
         code = error_set(error, ERROR_CORRUPT, "%s: the state in it is not whole", path);
     if (code == ERROR_NONE && read_name(name, &named) &&
         (named.checksum != info->checksum || named.index != info->last.index))
         code =
             error_set(error, ERROR_CORRUPT, "%s: whole, but another one than its name says", path);
-    *keys = code == ERROR_NONE ? kv_key_count(looked_at.machine) : 0;
+    *keys =
+        code == ERROR_NONE && !looked_at.custom ? kv_key_count(looked_at.machine) : KEYS_UNKNOWN;
     memcpy(cluster_id, looked_at.cluster_id, CLUSTER_ID_SIZE);
     looked_at.machine->ops->destroy(looked_at.machine);
     if (vfs != NULL)
@@ -131,9 +141,11 @@ static enum error_code verify_file(const struct raftctl *raftctl, struct error *
     enum error_code code = look_at(raftctl->file, &info, &keys, cluster_id, error);
     if (code != ERROR_NONE)
         return error_add(error, "verify");
-    printf("%s: whole: the state of cluster %s through entry %" PRIu64 ", %" PRIu64
-           " keys, %" PRIu64 " bytes\n",
-           raftctl->file, cluster_id, info.last.index, keys, info.size);
+    char contents[48] = "custom state machine (checksums only)";
+    if (keys != KEYS_UNKNOWN)
+        (void)snprintf(contents, sizeof(contents), "%" PRIu64 " keys", keys);
+    printf("%s: whole: the state of cluster %s through entry %" PRIu64 ", %s, %" PRIu64 " bytes\n",
+           raftctl->file, cluster_id, info.last.index, contents, info.size);
     return code;
 }
 

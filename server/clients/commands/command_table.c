@@ -87,6 +87,8 @@ static const struct local_command local_commands[] = {
      "Returns this server's Raft state."},
     {"raft.health", 1, TAKE_STATUS, ANY_USER, 0, command_run_health, "server", "",
      "Returns the results of this server's health checks."},
+    {"raft.barrier", 1, TAKE_READ, NEEDS(READ), LOCAL_NO_DATA, command_run_barrier, "server", "",
+     "Waits until this server has applied all acknowledged writes; returns its applied index."},
     {"raft.snapshot", 1, TAKE_STATUS, NEEDS(ADMIN), LOCAL_APPLIED_DATA, command_run_snapshot,
      "server", "", "Takes a snapshot on this server and returns its last log index."},
     {"raft.repair", 1, TAKE_STATUS, NEEDS(ADMIN), LOCAL_NO_DATA, command_run_repair, "server", "",
@@ -121,6 +123,19 @@ const struct local_command *command_table_find(const struct kv_argument *name)
         if (argument_is(name, local_commands[i].name))
             return &local_commands[i];
     return NULL;
+}
+
+bool command_is_administrative(const struct local_command *command)
+{
+    static const char *const names[] = {
+        "command",       "config",      "info",         "latency",       "role",
+        "slowlog",       "time",        "raft.backup",  "raft.barrier",  "raft.events",
+        "raft.health",   "raft.log",    "raft.member",  "raft.redirect", "raft.repair",
+        "raft.snapshot", "raft.status", "raft.transfer"};
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
+        if (strcmp(command->name, names[i]) == 0)
+            return true;
+    return strcmp(command->group, "connection") == 0;
 }
 
 void command_table_name(struct command_times *times)

@@ -182,6 +182,12 @@ void command_run_health(struct call *call)
     call->shape = SHAPE_HEALTH;
 }
 
+/* A read with an empty body: see replica/barrier.h. */
+void command_run_barrier(struct call *call)
+{
+    call->outcome = CALL_READ;
+}
+
 void command_run_snapshot(struct call *call)
 {
     call->outcome = CALL_SNAPSHOT;

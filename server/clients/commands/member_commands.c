@@ -100,6 +100,12 @@ static void change_members(struct call *call, const struct member_word *word)
         reply_error(&call->reply, "ERR an address " TEXT_PLAIN_WORD_RULE);
         return;
     }
+    for (u32 i = 0; i < taken.address_count; i++) {
+        if (!address_is_valid(taken.addresses[i])) {
+            reply_error(&call->reply, "ERR '%s' " ADDRESS_RULE, taken.addresses[i]);
+            return;
+        }
+    }
     struct membership_order order = order_of(word, &taken);
     if (order.kind == MEMBERSHIP_REPLACE && order.server == order.replaced) {
         reply_error(&call->reply, "ERR RAFT.MEMBER REPLACE: no server takes its own place");

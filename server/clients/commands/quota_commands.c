@@ -62,7 +62,9 @@ bool quota_config_set(struct call *call)
     if (position == call->count)
         return false;
     const char *error = parse_pairs(call, position, &maxmemory);
-    if (error != NULL)
+    if (call->clients->options.admin_only)
+        reply_error(&call->reply, ADMIN_ONLY_ERROR);
+    else if (error != NULL)
         reply_error(&call->reply,
                     "ERR CONFIG SET failed (possibly related to argument 'maxmemory') - %s", error);
     else

@@ -12,6 +12,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "common/clock.h"
 #include "server/include/mailraft.h"
@@ -19,7 +20,7 @@
 #include "test/unit/support/free_port.h"
 #include "test/unit/support/unit.h"
 
-enum { CLUSTER_MAX = 3, TOLD_MAX = 4096 };
+enum { CLUSTER_MAX = 4, TOLD_MAX = 4096 };
 #define CLUSTER_PATIENCE_NS (60 * NS_PER_S)
 
 UNIT_HELPER struct mailraft *cluster[CLUSTER_MAX];
@@ -30,6 +31,8 @@ UNIT_HELPER enum mailraft_founding cluster_founding; /* of all; EXISTING: 1 foun
 UNIT_HELPER const char *cluster_from;
 UNIT_HELPER bool cluster_in_memory;
 UNIT_HELPER bool cluster_stops_when_diverged;
+UNIT_HELPER const char *cluster_settings = "";
+UNIT_HELPER void (*cluster_ended)(void *context);
 static char *cluster_root;
 static char cluster_config[1024];
 
@@ -109,6 +112,7 @@ static struct mailraft *cluster_create(u32 id, const struct mailraft_machine *ma
     options.founding = id == 1 ? MAILRAFT_FOUND : MAILRAFT_JOIN;
     if (cluster_founding != MAILRAFT_EXISTING)
         options.founding = cluster_founding;
+    options.ended = cluster_ended;
     options.from = cluster_from;
     if (machine != NULL) {
         cluster_machines[id - 1] = *machine;
@@ -132,7 +136,8 @@ UNIT_HELPER void cluster_make(u32 count, const struct mailraft_machine *machine)
     /* A log of small files, of which a snapshot lets most go. */
     (void)snprintf(cluster_config, sizeof(cluster_config),
                    "trailing-entries 1\nsegment-bytes 1MiB\nmax-value-bytes 64KiB\n"
-                   "max-key-bytes 1KiB\nclient-input-bytes 128KiB\nmessage-bytes 128KiB\n");
+                   "max-key-bytes 1KiB\nclient-input-bytes 128KiB\nmessage-bytes 128KiB\n%s",
+                   cluster_settings);
     for (u32 i = 0; i < count; i++) {
         size_t used = strlen(cluster_config);
         (void)snprintf(cluster_config + used, sizeof(cluster_config) - used,
@@ -168,6 +173,28 @@ UNIT_HELPER void cluster_do(u32 place, const char *command)
         result = mailraft_do(cluster[place], command, strlen(command), NULL, &error);
     } while (result == MAILRAFT_NO_LEADER && clock_monotonic_ns() < deadline_ns);
     ck_assert_msg(result == MAILRAFT_OK, "%s: %s", mailraft_result_word(result), error.text);
+}
+
+#define CLUSTER_AWAIT(condition)                                                                \
+    for (u64 until_ns = clock_monotonic_ns() + CLUSTER_PATIENCE_NS; !(condition); usleep(5000)) \
+        if (clock_monotonic_ns() > until_ns)                                                    \
+    ck_abort_msg("timed out: %s", #condition)
+
+UNIT_HELPER struct mailraft_status cluster_status(u32 place)
+{
+    struct mailraft_status status = MAILRAFT_STATUS;
+    (void)mailraft_status(cluster[place], &status, NULL);
+    return status;
+}
+
+/* Stops the server and moves its data directory away. */
+UNIT_HELPER void cluster_wipe(u32 place)
+{
+    char lost[1200];
+    (void)mailraft_stop(cluster[place], NULL);
+    const struct mailraft_status status = cluster_status(place);
+    (void)snprintf(lost, sizeof(lost), "%s.lost", status.data);
+    ck_assert_int_eq(rename(status.data, lost), 0);
 }
 
 #endif

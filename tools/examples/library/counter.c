@@ -40,7 +40,7 @@ int main(int argc, char **argv)
     options.config = "server 1 127.0.0.1:7201\nserver 2 127.0.0.1:7202\nserver 3 127.0.0.1:7203\n";
     snprintf(data, sizeof(data), "counter.data/%u", options.id);
     options.data = data;
-    options.founding = options.id == 1 ? MAILRAFT_FOUND : MAILRAFT_JOIN;
+    options.founding = MAILRAFT_AUTO;
     options.machine = &counter;
     if (mailraft_create(&options, &server, &error) || mailraft_start(server, &error)) {
         fprintf(stderr, "counter: %s\n", error.text);

@@ -59,9 +59,10 @@ def apply(state, _entry, command, size, answer):
     answer.contents.write(answer, text, len(text))
 
 
+MAILRAFT_AUTO = 5
 number = int(sys.argv[1])
 machine = made(Machine, create=CREATE(create), destroy=DESTROY(lambda state: None), apply=APPLY(apply))
-options = made(Options, id=number, data=b"counter.data/%d" % number, founding=1 if number == 1 else 2,
+options = made(Options, id=number, data=b"counter.data/%d" % number, founding=MAILRAFT_AUTO,
                config=b"server 1 127.0.0.1:7201\nserver 2 127.0.0.1:7202\nserver 3 127.0.0.1:7203\n",
                machine=c.pointer(machine))
 server, error, answer = c.c_void_p(), made(Error), made(Answer)

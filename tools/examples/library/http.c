@@ -177,7 +177,7 @@ int main(int argc, char **argv)
     options.config = "server 1 127.0.0.1:7231\nserver 2 127.0.0.1:7232\nserver 3 127.0.0.1:7233\n";
     snprintf(data, sizeof(data), "http.data/%u", options.id);
     options.data = data;
-    options.founding = options.id == 1 ? MAILRAFT_FOUND : MAILRAFT_JOIN;
+    options.founding = MAILRAFT_AUTO;
     options.machine = &table;
     if (mailraft_create(&options, &server, &error) || mailraft_start(server, &error)) {
         fprintf(stderr, "http: %s\n", error.text);

@@ -47,7 +47,7 @@ int main(void)
         struct mailraft_options options = MAILRAFT_OPTIONS;
         options.id = id;
         options.config = "server 1 one:1\nserver 2 two:2\nserver 3 three:3\nforward-timeout 1s\n";
-        options.founding = id == 1 ? MAILRAFT_FOUND : MAILRAFT_JOIN; /* no data: all in memory */
+        options.founding = MAILRAFT_AUTO; /* no data: all in memory */
         options.machine = &counter;
         options.transport = sea;
         if (mailraft_create(&options, &servers[id], &error) ||

@@ -49,7 +49,7 @@ int main(int argc, char **argv)
     options.id = id;
     options.config = "server 1 127.0.0.1:7211\nserver 2 127.0.0.1:7212\nserver 3 127.0.0.1:7213\n";
     options.data = data;
-    options.founding = id == 1 ? MAILRAFT_FOUND : MAILRAFT_JOIN;
+    options.founding = MAILRAFT_AUTO;
     options.machine = &journal;
     if (mailraft_create(&options, &server, &error) || mailraft_start(server, &error)) {
         fprintf(stderr, "journal: %s\n", error.text);

@@ -7,6 +7,8 @@
  *     lock NAME OWNER SECONDS     gives the number, or says who has it
  *     free NAME OWNER
  *
+ * A second argument names a cluster.conf. With "admin-port yes" in it, raftctl works too.
+ *
  * Time is the log's: the same on all servers, and no clock that somebody sets can end a lock. */
 #include <mailraft.h>
 #include <stdio.h>
@@ -94,10 +96,14 @@ int main(int argc, char **argv)
     struct mailraft *server;
     char data[32], line[128];
     options.id = argc > 1 ? (uint32_t)atoi(argv[1]) : 1;
-    options.config = "server 1 127.0.0.1:7221\nserver 2 127.0.0.1:7222\nserver 3 127.0.0.1:7223\n";
+    if (argc > 2)
+        options.config_file = argv[2];
+    else
+        options.config =
+            "server 1 127.0.0.1:7221\nserver 2 127.0.0.1:7222\nserver 3 127.0.0.1:7223\n";
     snprintf(data, sizeof(data), "locks.data/%u", options.id);
     options.data = data;
-    options.founding = options.id == 1 ? MAILRAFT_FOUND : MAILRAFT_JOIN;
+    options.founding = MAILRAFT_AUTO;
     options.machine = &machine;
     if (mailraft_create(&options, &server, &error) || mailraft_start(server, &error)) {
         fprintf(stderr, "locks: %s\n", error.text);
