@@ -20,7 +20,6 @@
 #include "server/clients/hosts.h"
 #include "server/clients/keyspace.h"
 #include "server/clients/raft_events.h"
-#include "server/clients/sentinel.h"
 #include "server/clients/watch.h"
 
 enum {
@@ -61,6 +60,21 @@ struct row {
     u32 left;              /* how many more may be taken without asking the connection */
     struct command *first; /* that has no place yet, in the list of this round's commands; NULL: all
                               have theirs */
+};
+
+#define SENTINEL_HELLO "__sentinel__:hello"
+
+struct sentinel {
+    /* Written by the server thread. */
+    _Atomic server_id leader;
+    _Atomic u64 term;
+    _Atomic bool diverged;
+
+    bool in_use;
+    server_id master;           /* the last leader; SERVER_NONE: none since the start */
+    char address[ADDRESS_SIZE]; /* its client address; it may have left the configuration */
+    u64 down_since_ns;          /* 0: `master` is reachable through this server */
+    u64 next_check_ns;
 };
 
 struct clients {
@@ -248,6 +262,17 @@ int keyspace_timeout_ms(const struct clients *clients);
 void raft_events_forget(struct clients *clients, struct connection *connection);
 /* Each round: tells those that have come. */
 void raft_events_work(struct clients *clients);
+
+/* sentinel.c. This runs on the server thread, the others on the port's. */
+void sentinel_note_event(struct clients *clients, const struct mailraft_event *event);
+/* Brings `master` and `down_since_ns` up to date, and publishes what has changed. */
+void sentinel_refresh(struct clients *clients);
+/* Whether this server has been without a leader for longer than an election takes. */
+bool sentinel_is_cut_off(const struct clients *clients);
+/* Called in each round of the event loop. */
+void sentinel_work(struct clients *clients);
+/* Time until sentinel_work is due without an event; -1: never. */
+int sentinel_timeout_ms(const struct clients *clients);
 
 /* stall.c, thread: port. Each round: whether the server's thread has stalled; and if so, answers
  * whoever has waited long enough. */

@@ -1,6 +1,14 @@
-/* sentinel.c - see sentinel.h. */
-#include "server/clients/sentinel.h"
-
+/* sentinel.c - failover for clients that use the Redis Sentinel protocol.
+ *
+ * Every server acts as a sentinel whose master is the leader. This module tracks the leader and
+ * publishes Sentinel's events; commands/sentinel_commands.c answers the queries.
+ *
+ * Such clients look for the master again only when their connection closes, so a server that is cut
+ * off must disconnect them. Their data connections look like any other. Disconnecting therefore
+ * starts only once Sentinel is in use: a client has queried this server, or a peer has reported a
+ * query by publishing to SENTINEL_HELLO.
+ *
+ * Thread: the port's, except for sentinel_note_event. */
 #include "server/clients/commands.h"
 
 enum { CHECK_INTERVAL_MS = 100, CUT_OFF_ELECTION_TIMEOUTS = 3 };

@@ -181,7 +181,7 @@ enum mailraft_result mailraft_get(struct mailraft *server, const char *key, char
                                   size_t size, struct mailraft_error *error)
 {
     if (misuse_server(server, error) || MISUSE_NULL(key, error) ||
-        misuse_if(value == NULL || size == 0, "the buffer for the value is NULL or empty", error))
+        misuse_if(value == NULL && size > 0, "value is NULL", error))
         return MAILRAFT_MISUSE;
     struct error failure = {0};
     enum error_code code = settings_get(&server->settings, key, value, size, &failure);

@@ -28,24 +28,6 @@ enum {
 
 /* ---- phases ---- */
 
-bool server_hold(struct mailraft *server)
-{
-    mutex_lock(&server->lock);
-    bool runs = server->phase == PHASE_RUNNING || server->phase == PHASE_STOPPING;
-    runs = runs && !server->ended;
-    server->posting += runs;
-    mutex_unlock(&server->lock);
-    return runs;
-}
-
-void server_release(struct mailraft *server)
-{
-    mutex_lock(&server->lock);
-    server->posting--;
-    condition_broadcast(&server->changed);
-    mutex_unlock(&server->lock);
-}
-
 static void set_phase(struct mailraft *server, enum phase phase)
 {
     mutex_lock(&server->lock);
@@ -55,17 +37,6 @@ static void set_phase(struct mailraft *server, enum phase phase)
     server->reopening = false;
     condition_broadcast(&server->changed);
     mutex_unlock(&server->lock);
-}
-
-bool mailraft_running(struct mailraft *server)
-{
-    if (misuse_server(server, NULL))
-        return false;
-    mutex_lock(&server->lock);
-    bool runs =
-        server->reopening || (server->phase == PHASE_RUNNING && !server->ended && !server->removed);
-    mutex_unlock(&server->lock);
-    return runs;
 }
 
 /* ---- what the server tells ---- */

@@ -1,4 +1,4 @@
-/* sentinel_commands.c - SENTINEL and ROLE. See sentinel.h.
+/* sentinel_commands.c - SENTINEL and ROLE. See ../sentinel.c.
  *
  * A query for the master first sends a linearizable read. Its result is ignored: it only delays the
  * reply until an election in progress has ended. Otherwise a client that lost its connection would
