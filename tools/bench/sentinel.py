@@ -7,6 +7,7 @@ import time
 from typing import Any
 
 from bench import clusters, turns
+from lib.harness.patience import Stuck
 from stress import pauses
 
 MASTER_NAME = "it"  # as in pauses.Sentinel
@@ -18,7 +19,7 @@ def outage_ms(ports: list[int], master: subprocess.Popen[bytes]) -> float:
     try:
         redis = importlib.import_module("redis")  # no other part needs it
     except ImportError as error:
-        raise clusters.Failed("redis-py is missing; install python3-redis") from error
+        raise Stuck("redis-py is missing; install python3-redis") from error
     with redis.Sentinel([("127.0.0.1", port) for port in ports], socket_timeout=5).master_for(MASTER_NAME) as client:
         client.set("key", "before")
         start = time.monotonic()
@@ -30,7 +31,7 @@ def outage_ms(ports: list[int], master: subprocess.Popen[bytes]) -> float:
                 return (time.monotonic() - start) * 1000
             except redis.RedisError:
                 time.sleep(RETRY_SECONDS)
-    raise clusters.Failed(f"no write was acknowledged within {TIMEOUT_SECONDS} s of the kill")
+    raise Stuck(f"no write was acknowledged within {TIMEOUT_SECONDS} s of the kill")
 
 
 def measure_mailraft(bench: Any) -> float:
