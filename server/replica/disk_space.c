@@ -43,7 +43,7 @@ static bool snapshot_frees_space(const struct server *server)
 }
 
 /* The limit is lifted when waiting cannot help: snapshots fail for another reason than space, or
- * the oldest entries cannot commit until later ones are stored. */
+ * the oldest entries cannot commit until later ones are stored, such as a new leader's. */
 static void limit_log(struct server *server, u64 now_ns)
 {
     struct server_disk_space *space = &server->disk_space;
@@ -55,9 +55,9 @@ static void limit_log(struct server *server, u64 now_ns)
         space->blocked_ns = now_ns;
     bool cannot_snapshot =
         server->machine->ops->snapshot_begin == NULL || server->snapshot.retry_ns != 0;
-    bool stuck =
-        idle && now_ns >= space->blocked_ns + BLOCKED_NS_MAX &&
-        (server->raft.refused_bytes != 0 || (server->lead != NULL && server->lead->awaits_room));
+    bool waits = server->raft.refused_bytes != 0 || server->raft.room_bytes < ROOM_TO_LEAD ||
+                 (server->lead != NULL && server->lead->awaits_room);
+    bool stuck = idle && waits && now_ns >= space->blocked_ns + BLOCKED_NS_MAX;
     bool lifted = stuck || (idle && cannot_snapshot);
     if (space->measure_ns != 0) /* until then, the limit from storage_open applies */
         storage_limit_log(server->storage, lifted ? 0 : space->budget.log_bytes, no_space);
