@@ -65,7 +65,7 @@ void step_become(struct step *step, enum raft_state state, const char *why)
 
 void step_campaign(struct step *step, bool skip_pre_vote, const char *why)
 {
-    if (raft_may_campaign(step->raft))
+    if (step->state == RAFT_CANDIDATE || raft_may_campaign(step->raft))
         change(step, RAFT_CANDIDATE, skip_pre_vote, why);
 }
 
