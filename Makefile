@@ -396,9 +396,8 @@ rolling: all previous ## a rolling upgrade from the last release, under load
 	@PREVIOUS_RAFTD=$(CURDIR)/$(PREVIOUS)/build/release/raftd test/run-process -j $(PROCESS_JOBS) $(B) test_rolling
 abi: library previous ## compare the binary interface of the libraries with the last release
 	@for library in $(LIBRARIES:%=lib%.so.0); do \
-	    abidiff --fail-no-debug-info --no-added-syms --leaf-changes-only --suppressions test/compat/abi.suppressions \
-	        --headers-dir1 $(PREVIOUS)/include --headers-dir2 server/include --drop-private-types \
-	        $(PREVIOUS)/build/release/$$library $(B)/$$library || exit; \
+	    test/compat/compare-abi $(PREVIOUS)/build/release/$$library $(PREVIOUS)/include \
+	        $(B)/$$library server/include || exit; \
 	done
 	@echo "abi: compatible with $(RELEASE)"
 

@@ -5,6 +5,7 @@ import re
 import subprocess
 from pathlib import Path
 
+import pytest
 import redis
 
 import interface
@@ -79,3 +80,20 @@ class Interface(Case):
         self.assertEqual({name.split()[0] for name in listed},
                          {"command", "error", "exit", "flag", "info", "json", "metric", "route", "setting"})
         self.assertEqual(sorted(listed - interface.names(self.directory)), [])
+
+    def library(self, members):
+        """A library with one public structure, and the folder of its header."""
+        folder = Path(self.directory, re.sub(r"\W", "_", members))
+        folder.mkdir()
+        (folder / "x.h").write_text("struct mailraft_x { long size; %s; };" % members)
+        (folder / "x.c").write_text('#include "x.h"\nlong f(struct mailraft_x *x) { return x->size; }')
+        subprocess.run(["cc", "-g", "-shared", folder / "x.c", "-o", folder / "x.so"], check=True)
+        return folder / "x.so", folder
+
+    @pytest.mark.extended
+    def test_the_abi_check_accepts_only_appended_members(self):
+        old = self.library("long a, b")
+        for members, status in (("long a, b, c", 0), ("long a, c, b", 1), ("long b, a, c", 1), ("int a; long b", 1),
+                                ("long a", 1)):
+            code, text = run(os.path.join(FIXTURES, "compare-abi"), *old, *self.library(members))
+            self.assertEqual(code, status, members + text)
