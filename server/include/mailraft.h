@@ -1,9 +1,9 @@
 /* mailraft.h - a Raft server inside your own program.
  *
- * A cluster is some servers that each run the same state machine (mailraft_machine.h). What one of
- * them is given to do, all do, in the same order; it counts as done when a majority has it on disk,
- * and then survives whatever happens to the rest. Each server has threads, a data directory and
- * connections of its own, and there may be several in one process.
+ * Every server of a cluster runs the same state machine (mailraft_machine.h) and applies the same
+ * commands in the same order. A command is committed once a majority has it on disk, and then
+ * survives the loss of the other servers. Each server has its own threads, data directory and
+ * connections; one process can run several.
  *
  *     struct mailraft_options options = MAILRAFT_OPTIONS;
  *     options.id = 1;
@@ -18,13 +18,12 @@
  *         mailraft_start(server, &error) == MAILRAFT_OK)
  *         mailraft_do(server, "add 1", 5, &answer, &error);
  *
- * Threads: every function may be called from any thread, but mailraft_destroy, which must be the
- * last. Functions that block say so; from within a machine or a listener these return
- * MAILRAFT_MISUSE at once.
+ * Threads: any thread may call any function, but mailraft_destroy must be the last call. Blocking
+ * functions are marked; called from a state machine or a listener, they return MAILRAFT_MISUSE.
  *
- * Errors are results, with a sentence in `error`, which may be NULL. What no program can go on
- * from, memory that has run out and a broken invariant, ends the process (mailraft_on_fatal).
- * Nothing is written to standard output or error, no signal is taken, and no global changes.
+ * Functions return a result code and write a message to `error`, which may be NULL. Running out of
+ * memory or violating an invariant aborts the process (mailraft_on_fatal). The library does not
+ * write to standard output or error, handle signals or change global state.
  *
  * A required pointer that is NULL gives MAILRAFT_MISUSE. A failing write raises neither SIGPIPE
  * nor SIGXFSZ.
@@ -33,8 +32,8 @@
  * that server return MAILRAFT_MISUSE and mailraft_destroy does nothing. The child holds the
  * server's sockets and directory lock until it calls exec or exits.
  *
- * Every struct begins with its size; the macros set it. Times are in nanoseconds where a name ends
- * in _ns, sizes in bytes. Texts are UTF-8, and copied. */
+ * Every struct begins with its size, which the initialiser macros set. Names that end in _ns are in
+ * nanoseconds; sizes are in bytes. Strings are UTF-8 and are copied. */
 #ifndef MAILRAFT_H
 #define MAILRAFT_H
 
@@ -54,33 +53,33 @@ struct mailraft; /* one server */
 
 enum mailraft_result {
     MAILRAFT_OK,
-    /* Of a command: it was not executed, and never will be. */
-    MAILRAFT_NO_LEADER, /* none was found in time: a majority is missing, or an election goes on */
-    MAILRAFT_BUSY,      /* more is under way than the bounds allow: later */
+    /* The command was not executed, and never will be. */
+    MAILRAFT_NO_LEADER, /* no leader in time: there is no quorum, or an election is running */
+    MAILRAFT_BUSY,      /* too many requests in flight; retry later */
     MAILRAFT_NO_SPACE,  /* a disk is full */
     MAILRAFT_TOO_LARGE,
     MAILRAFT_STOPPED, /* this server is not running */
-    MAILRAFT_REFUSED, /* it cannot be done as things are; the sentence says why */
-    MAILRAFT_MISUSE,  /* a call that makes no sense here, or from where it came */
-    /* Of a command: it may have been executed, or may still be. */
+    MAILRAFT_REFUSED, /* not possible in the current state; see the error message */
+    MAILRAFT_MISUSE,  /* invalid call, or a call from the wrong context */
+    /* The command may have been executed, or may still be. */
     MAILRAFT_UNKNOWN,
-    /* Of a server that cannot start, or has ended. */
+    /* The server cannot start, or has stopped. */
     MAILRAFT_WRONG,       /* an option or setting is wrong */
     MAILRAFT_MISSING,     /* there is no data directory, or no such file */
-    MAILRAFT_EXISTS,      /* there is one already */
-    MAILRAFT_LOCKED,      /* another process, or server of this one, has it */
+    MAILRAFT_EXISTS,      /* the directory or file already exists */
+    MAILRAFT_LOCKED,      /* another process or server is using the directory */
     MAILRAFT_MISMATCH,    /* it belongs to another cluster, server or version */
-    MAILRAFT_CORRUPT,     /* its bytes were damaged, and cannot be repaired */
+    MAILRAFT_CORRUPT,     /* the data is corrupt and cannot be repaired */
     MAILRAFT_IO,          /* a read, write or sync failed */
-    MAILRAFT_UNAVAILABLE, /* an address cannot be had, or nobody answers there */
-    MAILRAFT_SYSTEM,      /* the system has no memory, thread or descriptor to give */
-    MAILRAFT_REMOVED      /* the server is no member of its cluster any more */
+    MAILRAFT_UNAVAILABLE, /* an address cannot be bound or reached */
+    MAILRAFT_SYSTEM,      /* out of memory, threads or file descriptors */
+    MAILRAFT_REMOVED      /* the server was removed from its cluster */
 };
 
 struct mailraft_error {
     size_t size;
     enum mailraft_result result;
-    uint32_t server; /* whom it is about, such as the leader that did not answer; 0: nobody */
+    uint32_t server; /* the server involved, such as an unreachable leader; 0: none */
     char text[768];  /* one line */
 };
 #define MAILRAFT_ERROR                        \
@@ -88,17 +87,16 @@ struct mailraft_error {
         .size = sizeof(struct mailraft_error) \
     }
 
-/* "no-leader". Never NULL. */
+/* The name of a result, such as "no-leader". Never NULL. */
 const char *mailraft_result_word(enum mailraft_result result);
 
-/* Called with one sentence when the process cannot go on, in the thread that found out; what it
- * returns to is abort(). For the whole process; NULL: the sentence goes to standard error. */
+/* Sets the process-wide handler for fatal errors. It runs on the failing thread, and abort()
+ * follows when it returns. With NULL, the message goes to standard error. */
 void mailraft_on_fatal(void (*handler)(const char *sentence));
 
-/* ---- answers ---- */
+/* ---- replies ---- */
 
-/* An answer, in memory of the library's. Begin with MAILRAFT_ANSWER; may be used again and again.
- */
+/* A reply, allocated by the library. Initialise it with MAILRAFT_ANSWER; it can be reused. */
 struct mailraft_answer {
     size_t size;
     void *data; /* ends with a NUL that is not counted */
@@ -110,23 +108,23 @@ struct mailraft_answer {
     }
 void mailraft_answer_free(struct mailraft_answer *answer);
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
-/* What becomes of a data directory that is not there. */
+/* What to do if the data directory does not exist. */
 enum mailraft_founding {
     MAILRAFT_EXISTING, /* an error */
-    MAILRAFT_FOUND,    /* this server founds the cluster. On ONE server, at the very first start */
-    MAILRAFT_JOIN,     /* a blank one, which waits for the cluster that another server founds */
+    MAILRAFT_FOUND,    /* bootstrap the cluster. On ONE server, at the very first start */
+    MAILRAFT_JOIN,     /* wait to join a cluster that another server bootstraps */
     MAILRAFT_RESTORE,  /* as FOUND, with the state in `from`, a file made by raftctl backup */
-    MAILRAFT_SALVAGE,  /* as FOUND, a cluster of this server alone, with all that is in `from`: its
-                        * directory in a cluster that has lost its majority for good */
-    /* The same on every server, at every start. A blank directory joins the cluster that it meets;
-     * if ALL configured servers run and are blank, the lowest ID bootstraps. A single server
-     * bootstraps at once, but mailraft_start allows that only on a loopback address. */
+    MAILRAFT_SALVAGE,  /* force a new single-server cluster from `from`, this server's directory in
+                        * a cluster that has permanently lost its majority */
+    /* The same on every server, at every start. A new server joins the existing cluster; if ALL
+     * configured servers are running and new, the lowest ID bootstraps. A single server bootstraps
+     * at once, but mailraft_start allows that only on a loopback address. */
     MAILRAFT_AUTO
 };
 
-/* To what an operator has agreed, for MAILRAFT_SALVAGE; mailraft_make tells what it means. */
+/* The risks that the operator accepts for MAILRAFT_SALVAGE; mailraft_make describes them. */
 enum { MAILRAFT_MAY_LOSE = 1, MAILRAFT_MAY_LACK = 2 };
 
 enum mailraft_level {
@@ -136,43 +134,43 @@ enum mailraft_level {
     MAILRAFT_SAY_DEBUG
 };
 
-struct mailraft_transport; /* mailraft_transport.h: another way to the other servers than TCP */
+struct mailraft_transport; /* mailraft_transport.h: a peer transport other than TCP */
 
-/* What is NULL, 0 or false has the meaning that is said last. */
+/* NULL, 0 or false selects the default, which each comment gives last. */
 struct mailraft_options {
     size_t size;
-    uint32_t id; /* 1 and up, one of the servers in `config`, and for ever the same */
+    uint32_t id; /* this server's permanent ID in `config`; 1 or more */
 
-    /* The text of a cluster.conf, and the file of one: members and settings, a line each, of which
-     * the text goes before the file. "server N HOST:PORT" says who founds the cluster and where
-     * this server listens; later the log says who the members are. */
+    /* Members and settings in the format of cluster.conf, as text and as a path. The text takes
+     * precedence. "server N HOST:PORT" lines give the initial members and this server's listen
+     * address; after bootstrap, the log defines the membership. */
     const char *config;
     const char *config_file;
 
-    const char *data; /* directory; NULL: all is in memory, FOR TRIALS ONLY. A server that stops has
-                       * forgotten what it promised, and comes back as a new one */
-    enum mailraft_founding founding; /* what becomes of a directory that is not there */
+    const char *data; /* directory; NULL: in memory, FOR TESTING ONLY. Such a server loses its votes
+                       * and acknowledged entries when it stops, and restarts as a new one */
+    enum mailraft_founding founding; /* what to do if the directory does not exist */
     const char *from;                /* RESTORE, SALVAGE: the file, or the directory */
     unsigned consent;                /* SALVAGE: MAILRAFT_MAY_LOSE, MAILRAFT_MAY_LACK */
     const char *design;              /* "dispatch" or "step"; NULL: "per-state" */
 
-    /* Borrowed, both. NULL: mailraft's own key-value store, which also speaks Redis' protocol where
-     * "server N HOST:PORT client=HOST:PORT" says; and TCP. */
+    /* Both are borrowed. The defaults are TCP and the built-in key-value store, which serves the
+     * Redis protocol at the address in "server N HOST:PORT client=HOST:PORT". */
     const struct mailraft_machine *machine;
     const struct mailraft_transport *transport;
 
     const char *trace; /* a file that every event is written to, as a line of JSON; NULL: none */
-    bool allow_faults; /* the setting `fault` spoils what this server sends, for trials */
+    bool allow_faults; /* enables fault injection with the setting `fault`, for testing */
 
-    /* What the server has to say to people: a whole line, without its newline. Any thread; must not
-     * block. NULL: nothing is said. mailraft_say_stderr writes to standard error. */
+    /* Receives each log line, without its newline. Any thread; must not block. NULL: no logging.
+     * mailraft_say_stderr writes to standard error. */
     void (*say)(void *context, enum mailraft_level level, const char *line);
-    /* The server has ended by itself (its disk failed), or was removed from its cluster and serves
-     * only what is under way: mailraft_stop says why. Any thread; must not block, nor call
-     * mailraft_stop itself. NULL: nobody wants to know. */
+    /* Called when the server stops by itself (disk failure), or was removed from its cluster and
+     * only finishes requests in flight. mailraft_stop returns the cause. Any thread; must not block
+     * or call mailraft_stop. May be NULL. */
     void (*ended)(void *context);
-    void *context; /* for all three */
-    /* RESTORE: how far it is, in bytes, often. The caller's thread. NULL: nobody wants to know. */
+    void *context; /* passed to say, ended and progress */
+    /* Reports the progress of RESTORE in bytes, frequently, on the caller's thread. May be NULL. */
     void (*progress)(void *context, uint64_t done, uint64_t total);
 
     /* While `machine` differs from an agreeing majority, refuse commands and reads with
@@ -185,17 +183,17 @@ struct mailraft_options {
         .size = sizeof(struct mailraft_options) \
     }
 
-/* For options.say of one server in the process: lines go to standard error, written by a thread of
- * their own, so that nobody waits for whoever reads there. */
+/* An options.say callback for one server per process. A background thread writes the lines to
+ * standard error, so a slow reader never blocks the server. */
 void mailraft_say_stderr(void *context, enum mailraft_level level, const char *line);
 
-/* Checks the options, and makes a server that does not run yet. */
+/* Validates the options and creates a server without starting it. */
 enum mailraft_result mailraft_create(const struct mailraft_options *options,
                                      struct mailraft **server, struct mailraft_error *error);
 
-/* Opens the directory, applies what was committed, listens, and runs; returns as soon as it does:
- * there may be no leader yet. After mailraft_stop it may be called again. Blocks: a large directory
- * takes some seconds. */
+/* Opens the directory, applies the committed entries and starts listening. Returns once the server
+ * runs; there may be no leader yet. May be called again after mailraft_stop. Blocks, for several
+ * seconds if the directory is large. */
 enum mailraft_result mailraft_start(struct mailraft *server, struct mailraft_error *error);
 
 /* Transfers leadership, refuses new requests, and waits up to `stop-timeout` for those in flight.
@@ -203,95 +201,94 @@ enum mailraft_result mailraft_start(struct mailraft *server, struct mailraft_err
  * error that had stopped the server earlier, if any. Blocks. */
 enum mailraft_result mailraft_stop(struct mailraft *server, struct mailraft_error *error);
 
-/* Whether it runs. One that has ended by itself (its disk failed, it was removed) does not; then
- * mailraft_stop says why. */
+/* Whether the server is running. If it stopped by itself (disk failure, removal), mailraft_stop
+ * returns the cause. */
 bool mailraft_running(struct mailraft *server);
 
-/* Stops it if need be, and frees everything. NULL is a no-op. Blocks. */
+/* Stops the server if necessary and frees it. NULL is a no-op. Blocks. */
 void mailraft_destroy(struct mailraft *server);
 
-/* ---- without running ---- */
+/* ---- offline operations ---- */
 
-/* Makes the data directory, which must not be there or be empty, as `founding` says, and starts
- * nothing. `told`: what people should know about it, a line a sentence; NULL: not wanted. Blocks.
- */
+/* Creates the data directory according to `founding`, without starting a server. The directory must
+ * be absent or empty. `told` receives notes for the operator, one per line, and may be NULL.
+ * Blocks. */
 enum mailraft_result mailraft_make(const struct mailraft_options *options,
                                    struct mailraft_answer *told, struct mailraft_error *error);
 
-/* For a key-value store whose administrators' passwords are lost: makes a password for user
- * "rescue", who may do everything at this server from its next start until the one after that. The
- * data directory must be this server's (MAILRAFT_MISMATCH), and may be in use. Blocks. */
+/* Recovers access to a key-value store whose admin passwords are lost. Generates a password for
+ * user "rescue", which has full access to this server from its next start until the one after that.
+ * The data directory must be this server's (MAILRAFT_MISMATCH), and may be in use. Blocks. */
 enum mailraft_result mailraft_rescue(const struct mailraft_options *options,
                                      struct mailraft_answer *password,
                                      struct mailraft_error *error);
 
-/* Makes this server a member of a cluster of key-value stores that runs: `through` are addresses at
- * which members take clients. `listen` is "HOST:PORT,HOST:PORT", for peers and for clients; NULL:
- * this machine's address, and the ports of the member that answers. `*id` is options->id, or 0, and
- * then what the cluster gives. options->config_file is written, if there is none, and gets this
- * server's line, if it has none; what it says of passwords and certificates is used. The directory
- * is for mailraft_make, with MAILRAFT_JOIN; that it is not in the way is checked first. `told` says
- * who is a member of what now; NULL: not wanted. Blocks. */
+/* Adds this server to a running key-value cluster. `through` lists client addresses of members.
+ * `listen` is "HOST:PORT,HOST:PORT", the peer and client addresses; NULL selects this host's
+ * address and the ports of the member that replies. `*id` receives options->id or, if that is 0, an
+ * ID assigned by the cluster. options->config_file is created if absent, and this server's line is
+ * added if missing; its passwords and certificates are used. The data directory is checked first;
+ * create it afterwards with mailraft_make and MAILRAFT_JOIN. `told` receives a summary and may be
+ * NULL. Blocks. */
 enum mailraft_result mailraft_join(const struct mailraft_options *options, const char *through,
                                    const char *listen, bool learner, uint32_t *id,
                                    struct mailraft_answer *told, struct mailraft_error *error);
 
 /* ---- commands ---- */
 
-/* Has a command executed, once, on all servers, in the order of all others (§5.3). Any server will
- * do: it goes to the leader. Returns when this is certain, with the machine's answer (NULL: not
- * wanted). Blocks, for `forward-timeout` at most. */
+/* Executes a command once on every server, in log order (§5.3). A follower forwards it to the
+ * leader. Returns when the command has been applied, with the state machine's reply in `answer`,
+ * which may be NULL. Blocks, for `forward-timeout` at most. */
 enum mailraft_result mailraft_do(struct mailraft *server, const void *command, size_t size,
                                  struct mailraft_answer *answer, struct mailraft_error *error);
 
-/* Asks the machine (linearizable, §8): the answer has seen every command that was done before the
- * call. Blocks as mailraft_do. */
+/* Performs a linearizable read (§8): the reply reflects every command that completed before the
+ * call. Blocks like mailraft_do. */
 enum mailraft_result mailraft_read(struct mailraft *server, const void *question, size_t size,
                                    struct mailraft_answer *answer, struct mailraft_error *error);
 
-/* Returns when this server has applied everything that was done before the call anywhere: its own
- * machine can be looked at. Blocks as mailraft_do. */
+/* Returns when the local state machine has applied every command that completed, on any server,
+ * before the call. Blocks like mailraft_do. */
 enum mailraft_result mailraft_barrier(struct mailraft *server, struct mailraft_error *error);
 
-/* Called once, on a thread of the server's; must not block: all others' answers wait. `answer` and
- * `error` are valid until it returns. */
+/* Called once, on a server thread. Must not block, because that delays all other replies. `answer`
+ * and `error` are valid until it returns. */
 typedef void mailraft_done(void *context, enum mailraft_result result,
                            const struct mailraft_answer *answer,
                            const struct mailraft_error *error);
 
-/* As mailraft_do and mailraft_read, but return at once; then `done` is called, whatever happens.
- * Commands of one thread are executed in its order. May be called within `done`, and within a
- * machine. Another result than MAILRAFT_OK: it was not
- * taken, and `done` will not be called. */
+/* Asynchronous forms of mailraft_do and mailraft_read. After MAILRAFT_OK, `done` is always called;
+ * any other result means that the request was rejected and `done` will not be called. Commands from
+ * one thread execute in submission order. May be called from `done` and from a state machine. */
 enum mailraft_result mailraft_submit(struct mailraft *server, const void *command, size_t size,
                                      mailraft_done *done, void *context);
 enum mailraft_result mailraft_ask(struct mailraft *server, const void *question, size_t size,
                                   mailraft_done *done, void *context);
 
-/* ---- what happens ---- */
+/* ---- events ---- */
 
-/* X(name, word, what `before` and `now` are). Members and their changes are told when they are
- * committed and applied. When a server starts again, only that it runs is an event. */
-#define MAILRAFT_EVENTS(X)                                                                       \
-    X(STATE, "state", "enum mailraft_state")                                                     \
-    X(LEADER, "leader", "the leader's number; 0: none is known")                                 \
-    X(TERM, "term", "the term")                                                                  \
-    X(COMMIT, "commit", "the commit index; of several in a row only the last may be told")       \
-    X(MEMBER_ADDED, "member-added", "`server`; 0 and the index of the configuration")            \
-    X(MEMBER_REMOVED, "member-removed", "the same")                                              \
-    X(CHANGE_BEGUN, "change-begun", "a change of the members: 0 and its index")                  \
-    X(CHANGE_DONE, "change-done", "the same")                                                    \
-    X(CHANGE_FAILED, "change-failed", "the same")                                                \
-    X(CONNECTED, "connected", "`server`: our connection to it stands")                           \
-    X(DISCONNECTED, "disconnected", "`server`: its connection to us has ended")                  \
-    X(HEARTBEAT, "heartbeat", "`server`, the leader, was heard: 0, ns since the time before")    \
-    X(HEARTBEAT_LATE, "heartbeat-late", "the same, after 0.8 of the election timeout: that, ns") \
-    X(SILENT, "silent", "`server` has not answered us, its leader: the election timeout, ns")    \
-    X(SNAPSHOT_TAKEN, "snapshot-taken", "indexes of the last snapshot and this one")             \
-    X(SNAPSHOT_INSTALLED, "snapshot-installed", "indexes applied before and now")                \
-    X(DISK_SLOW, "disk-slow", "a sync took long: the bound and the time in ns")                  \
-    X(DISK_FULL, "disk-full", "0, 1: full; 1, 0: there is room again")                           \
-    X(LOST, "lost", "so many events before this one were not told: the listener was slow")       \
+/* X(name, word, meaning of `before` and `now`). Membership events are reported once committed and
+ * applied. A restart reports only that the server is running. */
+#define MAILRAFT_EVENTS(X)                                                                        \
+    X(STATE, "state", "enum mailraft_state")                                                      \
+    X(LEADER, "leader", "the leader's ID; 0 if unknown")                                          \
+    X(TERM, "term", "the term")                                                                   \
+    X(COMMIT, "commit", "the commit index; consecutive events may be coalesced")                  \
+    X(MEMBER_ADDED, "member-added", "`server`; 0 and the index of the configuration")             \
+    X(MEMBER_REMOVED, "member-removed", "the same")                                               \
+    X(CHANGE_BEGUN, "change-begun", "a membership change: 0 and its index")                       \
+    X(CHANGE_DONE, "change-done", "the same")                                                     \
+    X(CHANGE_FAILED, "change-failed", "the same")                                                 \
+    X(CONNECTED, "connected", "`server`: the outgoing connection is established")                 \
+    X(DISCONNECTED, "disconnected", "`server`: the incoming connection closed")                   \
+    X(HEARTBEAT, "heartbeat", "heartbeat from leader `server`: 0, ns since the last one")         \
+    X(HEARTBEAT_LATE, "heartbeat-late", "the same, after 0.8 of the election timeout: limit, ns") \
+    X(SILENT, "silent", "follower `server` has not replied: the election timeout, ns")            \
+    X(SNAPSHOT_TAKEN, "snapshot-taken", "indexes of the last snapshot and this one")              \
+    X(SNAPSHOT_INSTALLED, "snapshot-installed", "indexes applied before and now")                 \
+    X(DISK_SLOW, "disk-slow", "a slow sync: the threshold and the duration in ns")                \
+    X(DISK_FULL, "disk-full", "0, 1: full; 1, 0: space is available again")                       \
+    X(LOST, "lost", "number of events dropped before this one: the listener was slow")            \
     X(DIVERGED, "diverged", "enum mailraft_divergence")
 
 enum mailraft_event_kind {
@@ -318,67 +315,66 @@ enum mailraft_divergence {
 struct mailraft_event {
     size_t size;
     enum mailraft_event_kind kind;
-    uint32_t server;  /* whom it is about; 0: this one */
+    uint32_t server;  /* the server involved; 0: this one */
     uint64_t term;    /* when it happened, */
     uint64_t before;  /* the value before, */
     uint64_t now;     /* and now: see MAILRAFT_EVENTS */
     uint64_t time_ns; /* of the monotonic clock */
 };
 
-/* "state", and back; -1: there is no such word. */
+/* Convert between an event kind and its name, such as "state". An unknown name gives -1. */
 const char *mailraft_event_word(enum mailraft_event_kind kind);
 int mailraft_event_parse(const char *word);
 
 struct mailraft_listener;
 
-/* From now on `hear` is called for each event of the kinds in `kinds` (bits, 1 << kind; 0: all), in
- * their order, on a thread of its own. It may take its time: up to 1,024 events wait for it, what
- * does not fit is counted (LOST), and nobody else waits. `listener` may be NULL. */
+/* Calls `hear` for each event in `kinds` (a mask of 1 << kind; 0: all), in order, on a dedicated
+ * thread. A slow listener does not block the server: up to 1,024 events are queued, and further
+ * ones are dropped and counted (LOST). `listener` may be NULL. */
 enum mailraft_result mailraft_listen(struct mailraft *server, uint64_t kinds,
                                      void (*hear)(void *context,
                                                   const struct mailraft_event *event),
                                      void *context, struct mailraft_listener **listener);
-/* To be called once for each; mailraft_destroy ends those that are left. Returns when it will not
- * be called any more. Blocks; within `hear` itself it returns at once. NULL is a no-op. */
+/* Removes a listener; call it at most once for each. mailraft_destroy removes the rest. Blocks
+ * until `hear` can no longer be called, except within `hear` itself. NULL is a no-op. */
 void mailraft_unlisten(struct mailraft_listener *listener);
 
-/* ---- how it is ---- */
+/* ---- status ---- */
 
 enum { MAILRAFT_MEMBERS_MAX = 32, MAILRAFT_ADDRESS_SIZE = 256 };
 
 struct mailraft_member {
     uint32_t id;
     bool voter;                          /* false: a learner */
-    bool connected;                      /* our connection to it stands */
-    char address[MAILRAFT_ADDRESS_SIZE]; /* where its peers call it */
-    uint64_t match_index;                /* a leader's view: it has the log through here */
-    uint64_t silent_ns;                  /* a leader's view: since it was last heard */
+    bool connected;                      /* the outgoing connection is established */
+    char address[MAILRAFT_ADDRESS_SIZE]; /* its peer address */
+    uint64_t match_index;                /* on the leader: its last replicated index */
+    uint64_t silent_ns;                  /* on the leader: time since the last contact */
 };
 
 struct mailraft_status {
     size_t size;
     uint32_t id;
     char cluster[64];
-    char data[1024]; /* with the directories log and snapshots; "": all is in memory */
+    char data[1024]; /* contains the directories log and snapshots; "": in memory */
     enum mailraft_state state;
     uint32_t leader; /* 0: none is known */
     uint64_t term;
-    uint32_t voted_for; /* in this term; 0: nobody */
+    uint32_t voted_for; /* in this term; 0: none */
     uint64_t commit_index;
     uint64_t applied_index;
     uint64_t last_index; /* 0: the log is empty */
-    char last_entry[32]; /* what that is, such as "set" or "noop"; a machine's of its own: "command"
-                          */
+    char last_entry[32]; /* its type, such as "set" or "noop"; custom machines: "command" */
     uint64_t snapshot_index;
-    uint64_t digest;              /* of the state; equal on all servers that have applied as much */
-    uint64_t election_timeout_ns; /* the longest */
+    uint64_t digest;              /* of the state; equal on all servers at the same index */
+    uint64_t election_timeout_ns; /* the upper end of the range */
     uint64_t heartbeat_ns;
-    uint32_t quorum; /* so many voters must have an entry */
+    uint32_t quorum; /* the number of voters needed to commit */
     uint32_t member_count;
     struct mailraft_member members[MAILRAFT_MEMBERS_MAX];
-    uint64_t stalled_ns;  /* so long it has executed nothing, and gone on with nothing else; 0: it
-                           * goes on. What is said above is of before that */
-    bool stalled_on_disk; /* since the disk does not answer */
+    uint64_t stalled_ns;  /* how long the server has been stalled, or 0. The fields above date from
+                           * before the stall */
+    bool stalled_on_disk; /* the stall is caused by the disk */
     uint64_t first_index; /* of the oldest log entry that has not been compacted */
     bool initialized;     /* its data directory has been created; also set while it is stopped */
     bool joined;          /* it runs, and has bootstrapped or joined a cluster */
@@ -389,9 +385,9 @@ struct mailraft_status {
         .size = sizeof(struct mailraft_status) \
     }
 
-/* Never waits for the disk: where that has stalled, and from within a machine, the last known is
- * told; a listener may ask, too. Of a server that does not run there is little to tell (id, data,
- * state), and the result is MAILRAFT_STOPPED. Blocks for a moment. */
+/* Never waits for the disk: during a stall, and from within a state machine, it returns the last
+ * known status. A listener may call it too. If the server is not running, it sets id, data and
+ * state, and returns MAILRAFT_STOPPED. Blocks briefly. */
 enum mailraft_result mailraft_status(struct mailraft *server, struct mailraft_status *status,
                                      struct mailraft_error *error);
 
@@ -414,26 +410,26 @@ typedef bool mailraft_visit(void *context, const struct mailraft_log_entry *entr
 enum mailraft_result mailraft_log(struct mailraft *server, uint64_t first, mailraft_visit *visit,
                                   void *context, struct mailraft_error *error);
 
-/* ---- how well it is ---- */
+/* ---- health ---- */
 
 enum mailraft_verdict {
     MAILRAFT_CHECK_OK,
-    MAILRAFT_CHECK_WARN, /* it serves, and somebody should look */
-    MAILRAFT_CHECK_FAIL  /* it does not serve as it should */
+    MAILRAFT_CHECK_WARN, /* serving, but needs attention */
+    MAILRAFT_CHECK_FAIL  /* unhealthy */
 };
 
 struct mailraft_check {
     const char *name; /* "disk" */
     enum mailraft_verdict verdict;
-    char why[224]; /* one sentence; "": it is ok */
+    char why[224]; /* the reason; "" if the check passes */
 };
 
 enum { MAILRAFT_CHECKS_MAX = 16 };
 
 struct mailraft_health {
     size_t size;
-    /* Its thread goes on, or waits for the disk, which no new start would mend; and what it does
-     * otherwise has not taken more than 10 s. */
+    /* False if the server thread has been busy for over 10 s. Waiting for the disk does not count,
+     * because a restart would not help. */
     bool alive;
     bool ready; /* it runs, and no check fails */
     uint32_t check_count;
@@ -445,34 +441,34 @@ struct mailraft_health {
         .size = sizeof(struct mailraft_health) \
     }
 
-/* Whether the server serves as it should, and what is wrong: as RAFT.HEALTH says. Never waits for
- * the disk, as mailraft_status. Of a server that does not run the result is MAILRAFT_STOPPED, and
- * it is neither alive nor ready. Blocks for a moment. */
+/* Runs the health checks of RAFT.HEALTH. Like mailraft_status, it never waits for the disk. A
+ * server that is not running returns MAILRAFT_STOPPED, and is neither alive nor ready. Blocks
+ * briefly. */
 enum mailraft_result mailraft_health(struct mailraft *server, struct mailraft_health *health,
                                      struct mailraft_error *error);
 
-/* All that it knows of itself as Prometheus reads it, in the text format 0.0.4, for the program's
- * own HTTP server, or raftd's. Otherwise as mailraft_health. */
+/* Returns the metrics in Prometheus text format 0.0.4, to be served by the application's HTTP
+ * server. Otherwise like mailraft_health. */
 enum mailraft_result mailraft_metrics(struct mailraft *server, struct mailraft_answer *text,
                                       struct mailraft_error *error);
 
-/* ---- to change things while it runs ---- */
+/* ---- administration ---- */
 
-/* Says a line in the server's log, in its form and by its level. */
+/* Writes a line to the server's log, subject to its format and level. */
 void mailraft_say(struct mailraft *server, enum mailraft_level level, const char *sentence);
 
-/* A setting of cluster.conf, such as "heartbeat" to "20ms"; what depends on it follows at once.
- * Blocks for a moment. */
+/* Changes a setting of cluster.conf, such as "heartbeat" to "20ms", with immediate effect. Blocks
+ * briefly. */
 enum mailraft_result mailraft_set(struct mailraft *server, const char *key, const char *value,
                                   struct mailraft_error *error);
-/* Reads options.config_file again, as raftd does at SIGHUP: what may change at run time does, and
- * what became of each key is said. Blocks for a moment. */
+/* Reloads options.config_file, as raftd does on SIGHUP. Applies the settings that can change at run
+ * time, and logs the outcome for each key. Blocks briefly. */
 enum mailraft_result mailraft_reload(struct mailraft *server, struct mailraft_error *error);
-/* Its value as text, cut to `size`. */
+/* Returns a setting's value as text, truncated to `size`. */
 enum mailraft_result mailraft_get(struct mailraft *server, const char *key, char *value,
                                   size_t size, struct mailraft_error *error);
 
-/* Has a snapshot taken, and returns when it is on the disk. Blocks. */
+/* Takes a snapshot, and returns when it is on disk. Blocks. */
 enum mailraft_result mailraft_snapshot(struct mailraft *server, struct mailraft_error *error);
 
 /* Starts replacing this follower's diverged state with a snapshot from the leader, and keeps the
@@ -486,8 +482,8 @@ enum mailraft_result mailraft_repair(struct mailraft *server, struct mailraft_er
 enum mailraft_result mailraft_backup(struct mailraft *server, const char *path,
                                      struct mailraft_error *error);
 
-/* Hands leadership over (thesis §3.10), to that server; 0: to whoever can take over soonest.
- * Blocks. */
+/* Transfers leadership (thesis §3.10) to server `to`; 0 selects the server that can take over
+ * soonest. Blocks. */
 enum mailraft_result mailraft_transfer(struct mailraft *server, uint32_t to,
                                        struct mailraft_error *error);
 

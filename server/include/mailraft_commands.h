@@ -1,8 +1,7 @@
-/* mailraft_commands.h - commands that have names, for a machine of your own. Leave it out if yours
- * are bytes of another kind: nothing else knows of it.
+/* mailraft_commands.h - optional named commands for a custom state machine.
  *
- * Such a command is its name, a NUL, and its arguments, which are any bytes. A table says what
- * executes each:
+ * A named command consists of its name, a NUL and arbitrary argument bytes. A table maps names to
+ * handlers:
  *
  *     static const struct mailraft_command commands[] = {{"add", add}, {"reset", reset}};
  *
@@ -12,9 +11,9 @@
  *         mailraft_command_apply(commands, 2, state, entry, command, size, answer);
  *     }
  *
- * and whoever gives one makes it with mailraft_command_make. A name stays in the log for as long as
- * its entries do: to rename a command, keep the old name beside the new one. Add new ones to all
- * servers before anybody gives them, else their states part.
+ * Callers encode commands with mailraft_command_make. Names persist in the log, so keep the old
+ * name in the table when you rename a command. Deploy a new command to all servers before
+ * submitting it, or their states diverge.
  *
  * Thread: any. There is nothing to link. */
 #ifndef MAILRAFT_COMMANDS_H
@@ -31,8 +30,8 @@ struct mailraft_command {
                   size_t size, struct mailraft_writer *answer);
 };
 
-/* Writes the command to `to`, which has `room` bytes, as far as they go. Returns its size: if that
- * is more than `room`, it has not been made. `arguments` may be NULL when `size` is 0. */
+/* Encodes the command into `to`, which holds `room` bytes. Returns the encoded size; if that
+ * exceeds `room`, nothing was written. `arguments` may be NULL when `size` is 0. */
 static inline size_t mailraft_command_make(const char *name, const void *arguments, size_t size,
                                            void *to, size_t room)
 {
@@ -45,14 +44,14 @@ static inline size_t mailraft_command_make(const char *name, const void *argumen
     return name_size + size;
 }
 
-/* Its name, which lies in the command's own bytes; NULL: it has none, and is no such command. */
+/* Returns the name, which points into `command`, or NULL if it is not a named command. */
 static inline const char *mailraft_command_name(const void *command, size_t size)
 {
     return size > 0 && memchr(command, '\0', size) != NULL ? (const char *)command : NULL;
 }
 
-/* Executes the command by its name. One that is not in the table, or has no name, changes nothing,
- * and is answered with "unknown command", a space and the name. Returns whether it was there. */
+/* Dispatches the command by name. An unknown or unnamed command changes nothing, and its reply is
+ * "unknown command", a space and the name. Returns whether the command was found. */
 static inline bool mailraft_command_apply(const struct mailraft_command *commands, size_t count,
                                           void *state, const struct mailraft_entry *entry,
                                           const void *command, size_t size,

@@ -1,21 +1,21 @@
-/* mailraft_http.h - servers of a cluster that reach each other over HTTP.
+/* mailraft_http.h - a peer transport over HTTP.
  *
- * A transport (mailraft_transport.h) in a library of its own, libmailraft-http, which needs
+ * This transport (mailraft_transport.h) is a separate library, libmailraft-http, which needs
  * libmicrohttpd and libcurl.
  *
- * For networks in which only HTTP passes, and for programs that have an HTTP server anyway and want
- * one port for everything. A server calls another with
+ * Use it on networks that allow only HTTP, or to share the port of an application's HTTP server. A
+ * server connects to a peer with
  *
  *     GET /mailraft HTTP/1.1
  *     Connection: Upgrade
  *     Upgrade: mailraft
  *
- * and from the answer, 101, on the connection is a stream as any other. Proxies that pass
- * WebSockets pass this; which one is used is said as for curl, in its variables of the environment.
- * TCP is faster to connect, and the same after that.
+ * and after the 101 response the connection is an ordinary stream. It works through proxies that
+ * support WebSockets; curl's environment variables select the proxy. Plain TCP connects faster and
+ * is otherwise equivalent.
  *
- * A request for each message, as in other libraries, would lose their order, and have a large one
- * hold up nobody's patience: see mailraft_transport.h. */
+ * One request per message would lose message order and hide the progress of large messages: see
+ * mailraft_transport.h. */
 #ifndef MAILRAFT_HTTP_H
 #define MAILRAFT_HTTP_H
 
@@ -25,21 +25,21 @@
 extern "C" {
 #endif
 
-/* Every server that is given it answers HTTP at its own address ("server N HOST:PORT"). Destroy it
- * after the servers. NULL: there is no memory. Call it before there are other threads, since
- * libcurl may want that. */
+/* Each server that uses this transport serves HTTP at its own address ("server N HOST:PORT").
+ * Destroy it after the servers. Returns NULL if out of memory. Call it before starting other
+ * threads, which libcurl may require. */
 struct mailraft_transport *mailraft_http_create(void);
 
-/* The same for one server in a program that answers HTTP at that address itself: nothing is opened,
- * and the program hands each request for /mailraft to mailraft_http_answer. */
+/* The same for one server whose application already serves HTTP at that address. No port is opened;
+ * the application passes each request for /mailraft to mailraft_http_answer. */
 struct mailraft_transport *mailraft_http_create_within(void);
 
 struct MHD_Connection;
-/* Answers the request in the place of MHD_queue_response, and returns what that does. The daemon
- * was started with MHD_ALLOW_UPGRADE. Thread: any. */
+/* Responds to the request in place of MHD_queue_response, and returns its result. The daemon must
+ * be started with MHD_ALLOW_UPGRADE. Thread: any. */
 int mailraft_http_answer(struct mailraft_transport *http, struct MHD_Connection *connection);
 
-/* After all daemons that know it. NULL is a no-op. */
+/* Call it after stopping all daemons that use the transport. NULL is a no-op. */
 void mailraft_http_destroy(struct mailraft_transport *http);
 
 #ifdef __cplusplus

@@ -1,16 +1,17 @@
-/* mailraft_machine.h - a replicated state machine of your own (§2): all that it needs to include.
+/* mailraft_machine.h - the interface of a custom replicated state machine (§2).
  *
- * Every server applies the same commands in the same order, and must come to the same state and the
- * same answers. So a machine looks at its state, at the command and at the entry that it came in,
- * and at nothing else: no clock, no random numbers, no files, no addresses, no other threads. Time
- * is the entry's. Servers compare a digest of all commands and replies, and raise
- * MAILRAFT_EVENT_DIVERGED if it differs. A difference that no reply of apply shows goes unnoticed.
+ * Every server applies the same commands in the same order, and must produce the same state and
+ * replies. A state machine may therefore depend only on its state, the command and the log entry:
+ * no clocks, random numbers, files, addresses or other threads. Take the time from the entry.
+ * Servers compare a digest of all commands and replies, and raise MAILRAFT_EVENT_DIVERGED if it
+ * differs. A difference that no reply of apply shows goes unnoticed.
  *
- * Thread: one at a time for each state; the functions never wait, and call nothing of mailraft.h
- * (it answers MAILRAFT_MISUSE at once). What a function takes, all of the server waits for.
+ * Thread: one at a time for each state. The callbacks must not block, because the whole server
+ * waits for them. Blocking functions of mailraft.h return MAILRAFT_MISUSE there.
  *
- * Every struct here begins with its size, so that programs and library may be of different age:
- * fill them with {.size = sizeof(struct ...)}. Times are in nanoseconds, sizes in bytes. */
+ * Every struct begins with its size, so that the application and the library can have different
+ * versions: initialise with {.size = sizeof(struct ...)}. Times are in nanoseconds, sizes in
+ * bytes. */
 #ifndef MAILRAFT_MACHINE_H
 #define MAILRAFT_MACHINE_H
 
@@ -22,81 +23,79 @@
 extern "C" {
 #endif
 
-/* The entry of the log that a command came in. For a read: the last entry that was applied; the
- * time is what the next one would have. */
+/* The log entry that contains a command. For a read: the last applied entry, with the time that the
+ * next entry would have. */
 struct mailraft_entry {
     size_t size;
     uint64_t term;
     uint64_t index;   /* rises by at least one from command to command */
-    uint64_t time_ns; /* the log's clock: never falls, the same on all servers, and no wall clock */
-    uint32_t server;  /* where the command was given to the cluster; 0: a read */
+    uint64_t time_ns; /* the log's clock: monotonic, equal on all servers, not wall time */
+    uint32_t server;  /* the server that received the command; 0: a read */
     /* This server's commit index, at least `index`. It differs between servers and at replay: use
      * it for progress reports or to batch side effects, never in the state or in a reply. */
     uint64_t commit_index;
 };
 
-/* Takes bytes: an answer, or a state that is saved. Call write as often as you like. */
+/* Receives a reply or a saved state. Call write any number of times. */
 struct mailraft_writer {
     size_t size;
     void (*write)(struct mailraft_writer *writer, const void *data, size_t size);
 };
 
-/* Gives the bytes of a saved state back. */
+/* Supplies the bytes of a saved state. */
 struct mailraft_reader {
     size_t size;
     /* Puts up to `size` bytes into `data`; returns how many: fewer only at the end. */
     size_t (*read)(struct mailraft_reader *reader, void *data, size_t size);
 };
 
-/* What a machine can do. Optional functions may be NULL. */
+/* The callbacks of a state machine. Optional ones may be NULL. */
 struct mailraft_machine {
     size_t size;
     void *context; /* for create */
 
-    /* An empty state: at each start, and for each snapshot that comes from a leader. */
+    /* Creates an empty state: at each start, and for each snapshot received from a leader. */
     void *(*create)(void *context);
     void (*destroy)(void *state);
 
-    /* Executes a committed command, and answers it. A command that makes no sense has an answer,
-     * too, that says so; an empty answer is one. More than 64 MiB of it reach nobody. What is
-     * answered is part of the digest: even if nobody waits for it, it must be the same. */
+    /* Executes a committed command and writes its reply, which may be empty. Reject an invalid
+     * command with an error reply. A reply over 64 MiB is not delivered. Replies are part of the
+     * digest, so they must be deterministic even if no client is waiting. */
     void (*apply)(void *state, const struct mailraft_entry *entry, const void *command,
                   size_t command_size, struct mailraft_writer *answer);
-    /* Answers a question, which is not empty, and changes nothing. Optional: then nothing can be
-     * read. */
+    /* Replies to a non-empty query without changing the state. Optional; without it, reads fail. */
     void (*read)(void *state, const struct mailraft_entry *entry, const void *question,
                  size_t question_size, struct mailraft_writer *answer);
 
-    /* Snapshots (§7), the simple way: the whole state at once. The server waits for as long as save
-     * takes, and holds what it writes in memory until the disk has it; restore runs beside the
-     * server, on a state that nobody else has yet. restore returns false when the bytes are no
-     * state, and else has read all of them. Optional, but both or neither; without snapshots the
-     * log is kept for ever, and a server that comes new gets all of it. */
+    /* Simple snapshots (§7) of the whole state. The server pauses during save, and buffers its
+     * output in memory until it is on disk. restore runs concurrently with the server, on a private
+     * state. It must read all bytes, or return false if they are invalid. Optional, but define both
+     * or neither; without snapshots the log is never compacted, and a new server replays all of
+     * it. */
     void (*save)(void *state, struct mailraft_writer *to);
     bool (*restore)(void *state, struct mailraft_reader *from);
 
-    /* The same for large states, instead of save: from save_begin to save_end the machine keeps the
-     * state of that moment readable, while commands go on changing it. save_next writes the next
-     * piece, of about `bytes_max` bytes, and returns false when nothing is behind it. save_end may
-     * come in the middle. */
+    /* Incremental alternative to save, for large states. From save_begin to save_end the state
+     * machine keeps a point-in-time view while commands continue to change the state. save_next
+     * writes the next chunk, of about `bytes_max` bytes, and returns false if no more follow.
+     * save_end may be called early. */
     void (*save_begin)(void *state);
     bool (*save_next)(void *state, size_t bytes_max, struct mailraft_writer *to);
     void (*save_end)(void *state);
-    /* And instead of restore: the pieces as they come, cut anywhere; then NULL and 0, when that was
-     * all. Returns false when the bytes are no state. */
+    /* Incremental alternative to restore: called with chunks split at arbitrary offsets, then with
+     * NULL and 0 at the end. Returns false if the bytes are invalid. */
     bool (*restore_next)(void *state, const void *data, size_t size);
 };
 
-/* ---- your machine in the simulator ---- */
+/* ---- testing in the simulator ---- */
 
-/* What a shared object exports to be run by `raftsim chaos --machine ./mine.so`: on simulated
- * servers, with every fault that networks, processes and disks have, from one seed. Nothing else of
- * the library is there. */
+/* Export this from a shared object to run it with `raftsim chaos --machine ./mine.so`, under seeded
+ * network, process and disk faults. The rest of the library is not available there. */
 #define MAILRAFT_MACHINE_SYMBOL "mailraft_machine"
 const struct mailraft_machine *mailraft_machine(void);
 
-/* Optional: what its clients say there. Writes the command, or the question, that stands for this
- * number; the same for the same number always. Without it they say random bytes. */
+/* Optional workload generator. Writes a command or query that depends only on `number`. Without it,
+ * simulated clients send random bytes. */
 #define MAILRAFT_DRAW_SYMBOL "mailraft_draw"
 void mailraft_draw(uint64_t number, bool question, struct mailraft_writer *to);
 

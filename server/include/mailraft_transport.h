@@ -1,23 +1,21 @@
-/* mailraft_transport.h - another way between the servers of a cluster than TCP.
+/* mailraft_transport.h - custom transports between the servers of a cluster.
  *
- * A transport makes connections, and nothing else. Who may talk to whom, in which version, what has
- * to wait and what is lost, is the library's; so all that holds between servers holds over every
- * transport. What it has to do is in three functions; options.transport is given one.
+ * A transport only establishes connections. The library handles authentication, version
+ * negotiation, queueing and message loss, so its guarantees hold over any transport. Implement
+ * three functions and set options.transport.
  *
- * A connection is a stream socket, of whatever kind: what is written at one end comes out at the
- * other in order, all of it, or the connection ends. The library sets its options, and ends it by
- * shutdown and close, so that it does not matter whether somebody else still has a duplicate. A way
- * that is none of sockets keeps one end of a socketpair(AF_UNIX, SOCK_STREAM), gives the library
- * the other, and carries the bytes itself.
+ * A connection is any stream socket: it delivers all bytes in order, or closes. The library sets
+ * the socket options and closes it with shutdown and close, so duplicate descriptors do no harm. A
+ * transport that is not based on sockets gives the library one end of a socketpair(AF_UNIX,
+ * SOCK_STREAM) and relays the bytes from the other.
  *
- * Every server opens one connection to each other one, and sends on it; on those that it takes it
- * only reads, but for the first answer.
+ * Each server opens one connection to every peer and sends on it. On accepted connections it only
+ * reads, apart from the handshake.
  *
- * Rejected: a transport that is given messages one by one. It would have to keep them in order and
- * within bounds, hold back whoever sends too fast, and tell how far a large one has come; each
- * would do so in its own way.
+ * The interface is not message-based, because every transport would then have to implement
+ * ordering, limits, backpressure and progress reports for large messages.
  *
- * This header needs no other of the library's, and a transport none of its functions. */
+ * This header is self-contained, and a transport need not link against the library. */
 #ifndef MAILRAFT_TRANSPORT_H
 #define MAILRAFT_TRANSPORT_H
 
@@ -30,44 +28,44 @@ extern "C" {
 
 enum { MAILRAFT_TROUBLE_SIZE = 256 };
 
-/* A connection has come in. Takes over `socket`; `caller` says where from, for people. Thread: any.
- * Never blocks, and calls nothing: a lock may be held meanwhile. */
+/* Passes an accepted connection to the library, which takes ownership of `socket`. `caller`
+ * describes its origin for the log. Thread: any. Never blocks or calls back, so a lock may be
+ * held. */
 typedef void mailraft_take(void *taker, int socket, const char *caller);
 
-/* What goes wrong is a clause in `trouble`, which has MAILRAFT_TROUBLE_SIZE bytes: "connection
- * refused". Addresses are those of the configuration ("server N ADDRESS"), "NAME:NUMBER" always;
- * what they mean is the transport's business. */
+/* On failure, write a message such as "connection refused" to `trouble`, which holds
+ * MAILRAFT_TROUBLE_SIZE bytes. Addresses come from the configuration ("server N ADDRESS") and have
+ * the form "NAME:NUMBER"; the transport defines their meaning. */
 struct mailraft_transport {
     size_t size;
     void *context; /* for all three */
 
-    /* From now on who calls `address` reaches this server, by take(taker, ...). Sets `*port`, for
-     * unlisten. False: it cannot be. May block for a moment. */
+    /* Listens at `address` and calls take(taker, ...) for each connection. Sets `*port`, for
+     * unlisten. Returns false on failure. May block briefly. */
     bool (*listen)(void *context, const char *address, mailraft_take *take, void *taker,
                    void **port, char *trouble);
     /* When it returns, `take` is not being called, and never will be again. */
     void (*unlisten)(void *context, void *port);
 
-    /* Calls the server at `address`, in the name of the one at `caller`. Returns a connected
-     * socket; -1: there is none within `timeout_ms`, or `cancel` became readable, which is to be
-     * looked at and not read. Blocks so long. Thread: one for each server that is called, all at
-     * once. */
+    /* Connects the server at `caller` to the one at `address`. Blocks, and returns a connected
+     * socket, or -1 if there is none within `timeout_ms` or `cancel` becomes readable. Poll
+     * `cancel`, but do not read it. Thread: one per peer, concurrently. */
     int (*connect)(void *context, const char *caller, const char *address, int timeout_ms,
                    int cancel, char *trouble);
 };
 
 /* ---- all servers in one process ---- */
 
-/* A transport without a network: for tests, and to see what Raft does when there is none. Servers
- * that share it reach each other; addresses are only names. Destroy it after the servers. */
+/* An in-process transport for tests and partition experiments. Servers that share it can reach each
+ * other; addresses are only names. Destroy it after the servers. */
 struct mailraft_transport *mailraft_local_create(void);
 /* NULL is a no-op. */
 void mailraft_local_destroy(struct mailraft_transport *local);
 
-/* From now on nothing that the server at `from` says reaches the one at `to`; connections end that
- * are there. NULL: nobody, or anybody. Cut both ways, two servers know nothing of each other. */
+/* Blocks traffic from the server at `from` to the one at `to`, and closes existing connections.
+ * NULL matches any server. Cut both directions for a full partition. */
 void mailraft_local_cut(struct mailraft_transport *local, const char *from, const char *to);
-/* Takes back all cuts. */
+/* Removes all cuts. */
 void mailraft_local_heal(struct mailraft_transport *local);
 
 #ifdef __cplusplus

@@ -98,8 +98,8 @@ class Library(Case):
             other = re.match(r"\.so man3/(\w+)\.3$", text)
             return page(other.group(1)) if other else text
         for name, words in (("mailraft", "a Raft server inside your own program"),
-                            ("mailraft_do", "Returns when this is certain, with the machine's answer"),
-                            ("mailraft_machine", "The entry of the log that a command came in")):
+                            ("mailraft_do", "Returns when the command has been applied"),
+                            ("mailraft_machine", "The log entry that contains a command")):
             self.assertIn(words, re.sub(r"\s+", " ", page(name)))
 
     def test_a_counter(self):
