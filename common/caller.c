@@ -207,15 +207,14 @@ static enum error_code read_answers(struct caller *caller, struct error *error)
     ssize_t got;
     do {
         if (caller->in.size - caller->taken > ANSWER_MAX)
-            return error_set(error, ERROR_UNAVAILABLE, "an answer of more than %d bytes",
-                             ANSWER_MAX);
+            return error_set(error, ERROR_UNAVAILABLE, "reply exceeds %d bytes", ANSWER_MAX);
         u8 *to = buffer_reserve(&caller->in, READ_SIZE);
         got = recv(caller->socket, to, READ_SIZE, MSG_DONTWAIT);
         if (got > 0)
             caller->in.size += (size_t)got;
     } while (got == READ_SIZE);
     if (got == 0)
-        return error_set(error, ERROR_UNAVAILABLE, "it has hung up");
+        return error_set(error, ERROR_UNAVAILABLE, "connection closed by the server");
     return got < 0 ? judge_failure(errno, error) : ERROR_NONE;
 }
 
@@ -228,7 +227,7 @@ static enum error_code go_on_greeting(struct caller *caller, struct error *error
         return code;
     if (!tls_is_for(caller->tls, caller->host)) {
         char names[TLS_NAMES_SIZE];
-        return error_set(error, ERROR_MISMATCH, "its certificate is for %s, and not for %s",
+        return error_set(error, ERROR_MISMATCH, "its certificate is for %s, not for %s",
                          tls_names(caller->tls, names), caller->host);
     }
     memory_free(caller->host);
@@ -255,8 +254,7 @@ static enum error_code read_tls(struct caller *caller, struct error *error)
     enum error_code code;
     do {
         if (caller->in.size - caller->taken > ANSWER_MAX)
-            return error_set(error, ERROR_UNAVAILABLE, "an answer of more than %d bytes",
-                             ANSWER_MAX);
+            return error_set(error, ERROR_UNAVAILABLE, "reply exceeds %d bytes", ANSWER_MAX);
         code =
             tls_read(caller->tls, buffer_reserve(&caller->in, READ_SIZE), READ_SIZE, &got, error);
         caller->in.size += got;
@@ -279,8 +277,8 @@ static enum error_code serve_tls(struct caller *caller, struct error *error)
     if (!tls_send(caller->tls, caller->socket) && code == ERROR_NONE)
         code = judge_failure(errno, error);
     if (code == ERROR_NONE && ended)
-        code = error_set(error, ERROR_UNAVAILABLE, "it has hung up%s",
-                         caller->host != NULL ? " instead of speaking TLS" : "");
+        code = error_set(error, ERROR_UNAVAILABLE, "connection closed by the server%s",
+                         caller->host != NULL ? " during the TLS handshake" : "");
     return code;
 }
 
@@ -308,7 +306,7 @@ enum error_code caller_serve(struct caller *caller, struct error *error)
     bool connected = caller->connected;
     enum error_code code = ERROR_NONE;
     if (caller->socket < 0)
-        return error_set(error, ERROR_UNAVAILABLE, "there is no connection");
+        return error_set(error, ERROR_UNAVAILABLE, "not connected");
     if (!connected)
         code = go_on_connecting(caller, &connected, error);
     if (code == ERROR_NONE && connected && caller->tls != NULL)
@@ -407,7 +405,7 @@ enum error_code caller_take(struct caller *caller, struct answer **answer, struc
                            ? PIECE_PART
                            : measure(from, caller->in.size - caller->taken, &size, &count);
     if (piece == PIECE_WRONG)
-        return error_set(error, ERROR_FORMAT, "what answers there speaks another protocol");
+        return error_set(error, ERROR_FORMAT, "the server uses an unknown protocol");
     if (piece == PIECE_PART)
         return ERROR_NONE;
     *answer = make_answer(from, size, count);
@@ -439,7 +437,7 @@ static enum error_code serve_until(struct caller *caller, u64 until_ns, struct e
 {
     u64 now_ns = clock_monotonic_ns();
     if (now_ns >= until_ns)
-        return error_set(error, ERROR_UNAVAILABLE, "no answer in time");
+        return error_set(error, ERROR_UNAVAILABLE, "timed out waiting for a reply");
     struct pollfd polled = {.fd = caller->socket, .events = caller_events(caller)};
     (void)poll(&polled, 1, (int)((until_ns - now_ns) / NS_PER_MS) + 1);
     return caller_serve(caller, error);

@@ -34,7 +34,7 @@ void check_tell(void (*handler)(const char *sentence));
     ((condition) ? (void)0 : check_failed(__FILE__, __LINE__, __func__, #condition))
 
 /* For the place that control cannot reach, such as after a switch over all of an enum. */
-#define UNREACHABLE() check_failed(__FILE__, __LINE__, __func__, "this place is never reached")
+#define UNREACHABLE() check_failed(__FILE__, __LINE__, __func__, "unreachable code")
 
 #define WARN_UNUSED                   __attribute__((warn_unused_result))
 #define PRINTF_LIKE(format_at, first) __attribute__((format(printf, format_at, first)))

@@ -122,8 +122,8 @@ static enum error_code refuse_value(const struct config_key *key, const char *te
     buffer_init(&expected);
     config_describe(key, &expected);
     bool is_secret = (key->flags & CONFIG_SECRET) != 0;
-    error_set(error, ERROR_CONFIG, "%s: %s%.100s%s will not do; expected %.*s", key->name,
-              is_secret ? "what is given" : "\"", is_secret ? "" : text, is_secret ? "" : "\"",
+    error_set(error, ERROR_CONFIG, "%s: %s%.100s%s is invalid; expected %.*s", key->name,
+              is_secret ? "the value" : "\"", is_secret ? "" : text, is_secret ? "" : "\"",
               (int)expected.size, (const char *)expected.data);
     buffer_deinit(&expected);
     return ERROR_CONFIG;
@@ -236,7 +236,7 @@ static enum error_code refuse_key(const struct config_table *table, const char *
     size_t size = strcspn(name, "=: \"'");
     if (name[size] != '\0') /* the rest may be a password */
         return error_set(error, ERROR_CONFIG,
-                         "unknown key \"%.*s...\"; expected a key, a blank and its value",
+                         "unknown key \"%.*s...\"; expected a key, a space and a value",
                          (int)u64_min(size + 1, 64), name);
     for (const struct config_hint *hint = table->hints; hint != NULL && hint->name != NULL;
          hint++) {
@@ -282,7 +282,8 @@ enum error_code config_set(const struct config_table *table, void *values, const
     if (key == NULL)
         return refuse_key(table, name, error);
     if (key->type == CONFIG_LINE && (key->flags & CONFIG_RUNTIME) == 0)
-        return error_set(error, ERROR_CONFIG, "%s: can be given in the file only", key->name);
+        return error_set(error, ERROR_CONFIG, "%s: can only be set in the configuration file",
+                         key->name);
     if (running && (key->flags & CONFIG_RUNTIME) == 0)
         return error_set(error, ERROR_CONFIG, "%s: cannot be changed while the server runs",
                          key->name);
@@ -308,7 +309,7 @@ static enum error_code take_words(struct reader *reader, const struct config_lin
         return refuse_key(table, line->words[0], error);
     u32 *seen = &reader->seen[key - table->keys];
     if (*seen != 0 && (key->flags & CONFIG_REPEATED) == 0)
-        return error_set(error, ERROR_CONFIG, "%s: line %u has given it already; expected it once",
+        return error_set(error, ERROR_CONFIG, "%s: already set on line %u; expected it once",
                          key->name, *seen);
     *seen = line->number;
     if (key->type == CONFIG_LINE) {
@@ -392,8 +393,8 @@ enum error_code config_parse(const struct config_table *table, void *values, con
         return code;
     for (size_t i = 0; i < table->count; i++) {
         if ((table->keys[i].flags & CONFIG_REQUIRED) != 0 && reader.seen[i] == 0)
-            return error_set(error, ERROR_CONFIG, "%s: \"%s\" is missing; expected a line of it",
-                             file, table->keys[i].name);
+            return error_set(error, ERROR_CONFIG, "%s: required setting \"%s\" is missing", file,
+                             table->keys[i].name);
     }
     return ERROR_NONE;
 }
@@ -559,7 +560,7 @@ void config_describe(const struct config_key *key, struct buffer *text)
         }
         return;
     case CONFIG_LINE:
-        buffer_append_string(text, "the words of its line");
+        buffer_append_string(text, "a list of arguments");
         return;
     }
     UNREACHABLE();

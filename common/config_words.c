@@ -52,7 +52,7 @@ static const char *take_quoted(const char *from, char *to, struct error *error)
     while (*from != quote) {
         char byte = *from;
         if (byte == '\0') {
-            error_set(error, ERROR_FORMAT, "a quote is never closed; expected %c", quote);
+            error_set(error, ERROR_FORMAT, "unterminated quote; expected %c", quote);
             return NULL;
         }
         if (byte == '\\' && quote == '"') {
@@ -69,7 +69,7 @@ static const char *take_quoted(const char *from, char *to, struct error *error)
     }
     from++;
     if (*from != '\0' && !is_blank(*from)) {
-        error_set(error, ERROR_FORMAT, "text follows a closing quote; expected a blank");
+        error_set(error, ERROR_FORMAT, "text follows a closing quote; expected a space");
         return NULL;
     }
     /* The terminator goes at most where the closing quote stood, which has been read. */

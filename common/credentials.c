@@ -30,7 +30,7 @@ static enum error_code read_password(const char *path, char to[CREDENTIAL_SIZE],
         return error_add(error, "MAILRAFT_PASSWORD_FILE");
     return to[0] != '\0'
                ? ERROR_NONE
-               : error_set(error, ERROR_IO, "MAILRAFT_PASSWORD_FILE: nothing stands in %s", path);
+               : error_set(error, ERROR_IO, "MAILRAFT_PASSWORD_FILE: no password in %s", path);
 }
 
 enum error_code credentials_find(struct credentials *credentials, const char *fallback,

@@ -19,7 +19,7 @@ enum { SORTING_BYTES = 64 * 1024 }; /* a piece for which glibc looks at all that
 static _Noreturn void out_of_memory(size_t size)
 {
     char text[96];
-    int length = snprintf(text, sizeof(text), "out of memory: no %zu bytes to be had\n", size);
+    int length = snprintf(text, sizeof(text), "out of memory: cannot allocate %zu bytes\n", size);
     if (length > 0)
         check_end_words(text);
     _exit(EX_OSERR);

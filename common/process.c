@@ -27,7 +27,7 @@ static void check_output(int status, void *program)
     if (fflush(stdout) != 0)
         (void)error_set_errno(&error, ERROR_IO, errno, "standard output");
     else if (ferror(stdout) != 0)
-        (void)error_set(&error, ERROR_IO, "standard output: not all could be written");
+        (void)error_set(&error, ERROR_IO, "standard output: incomplete write");
     if (error.code == ERROR_NONE)
         return;
     error_print(program, &error);

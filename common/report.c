@@ -367,8 +367,7 @@ static u32 say_dropped(void *context, u64 count, char *to, u32 size)
 {
     const struct report *report = context;
     char message[128];
-    (void)snprintf(message, sizeof(message),
-                   "%llu lines dropped: nobody read standard error for a while",
+    (void)snprintf(message, sizeof(message), "%llu lines dropped: standard error was blocked",
                    (unsigned long long)count);
     struct line line;
     build_line(report, REPORT_WARN, "report", message, &line);
@@ -380,7 +379,7 @@ static u32 say_dropped(void *context, u64 count, char *to, u32 size)
 enum error_code report_open(struct report *report, struct error *error)
 {
     if (stderr_outlet != NULL)
-        return error_set(error, ERROR_EXISTS, "another report of this process has the outlet");
+        return error_set(error, ERROR_EXISTS, "the log writer of this process is already in use");
     const struct outlet_options options = {
         .fd = STDERR_FILENO,
         .buffer_bytes = STDERR_BUFFER_BYTES,

@@ -44,7 +44,7 @@ static enum error_code split(const char *address, char host[RESOLVER_HOST_SIZE],
     }
     size_t size = (size_t)(end - begin);
     if (size == 0 || size >= RESOLVER_HOST_SIZE)
-        return error_set(error, ERROR_CONFIG, "address %s has no proper host", address);
+        return error_set(error, ERROR_CONFIG, "address %s has an invalid host", address);
     memcpy(host, begin, size);
     host[size] = '\0';
     memcpy(port, colon + 1, strlen(colon + 1) + 1);
@@ -115,7 +115,7 @@ static enum error_code begin(struct resolver *resolver, const char *host, const 
     question->done = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     enum error_code code =
         question->done < 0
-            ? error_set_errno(error, ERROR_SYSTEM, errno, "make an eventfd")
+            ? error_set_errno(error, ERROR_SYSTEM, errno, "create an eventfd")
             : thread_start(&question->thread, "resolver", question_run, question, error);
     if (code != ERROR_NONE) {
         if (question->done >= 0)
@@ -146,7 +146,7 @@ static enum error_code await(const struct resolver_question *question, const cha
             return error_set(error, ERROR_BUSY, "resolve %s: interrupted", address);
         if (ready == 0 && clock_monotonic_ns() >= deadline_ns)
             return error_set(error, ERROR_UNAVAILABLE,
-                             "resolve %s: the name service has not answered as yet", address);
+                             "resolve %s: the name lookup is still pending", address);
     }
 }
 

@@ -147,7 +147,7 @@ static enum error_code check_chain(SSL_CTX *context, const char *authorities, u6
     X509_STORE_CTX_set_flags(check, X509_V_FLAG_NO_CHECK_TIME);
     if (code == ERROR_NONE && X509_verify_cert(check) != 1)
         code =
-            error_set(error, ERROR_CONFIG, "no authority in %s has signed the own certificate: %s",
+            error_set(error, ERROR_CONFIG, "no CA in %s signed the local certificate: %s",
                       authorities, X509_verify_cert_error_string(X509_STORE_CTX_get_error(check)));
     STACK_OF(X509) *chain = code == ERROR_NONE ? X509_STORE_CTX_get0_chain(check) : NULL;
     for (int i = 0; chain != NULL && i < sk_X509_num(chain); i++)
@@ -289,13 +289,12 @@ static enum error_code compare(const struct tls *tls, SSL_CTX *context, u64 expi
 {
     u64 now_s = clock_wall_ns() / NS_PER_S;
     if (expires_s != 0 && expires_s <= now_s && tls->expires_s > now_s)
-        return error_set(error, ERROR_CONFIG,
-                         "certificate %s, or one that it depends on, has expired", tls->paths[0]);
+        return error_set(error, ERROR_CONFIG, "certificate %s, or one in its chain, has expired",
+                         tls->paths[0]);
     if (is_another_ones(SSL_CTX_get0_certificate(context), tls->own_name) &&
         !is_another_ones(SSL_CTX_get0_certificate(tls->context), tls->own_name))
-        return error_set(error, ERROR_CONFIG,
-                         "certificate %s is for another server, and not for %s", tls->paths[0],
-                         tls->own_name);
+        return error_set(error, ERROR_CONFIG, "certificate %s is for another server, not for %s",
+                         tls->paths[0], tls->own_name);
     return verify_roles(tls, context, error);
 }
 
@@ -320,8 +319,7 @@ static void load_again(struct tls *tls, bool changed)
         tls->refused = error;
         mutex_unlock(&tls->lock);
         REPORT(tls->report, REPORT_ERROR, "tls",
-               "the certificates have changed, and are not taken; the old ones stay in use: %s",
-               error.text);
+               "certificate reload failed; the old certificates stay in use: %s", error.text);
         return;
     }
     mutex_lock(&tls->lock);
@@ -335,8 +333,7 @@ static void load_again(struct tls *tls, bool changed)
     SSL_CTX_free(old);
     X509_STORE_free(old_cas);
     tls->said_day = 0;
-    REPORT(tls->report, REPORT_INFO, "tls",
-           "the certificates have changed: new connections use the new ones");
+    REPORT(tls->report, REPORT_INFO, "tls", "certificates reloaded: new connections use them");
 }
 
 /* Whether the end is near or past; then `words` says so, to follow "the certificate". */
@@ -345,7 +342,7 @@ static bool describe_expiry(u64 expires_s, u64 now_s, char *words, size_t size)
     if (expires_s == 0 || expires_s > now_s + WARN_DAYS * DAY_S)
         return false;
     if (expires_s <= now_s)
-        (void)snprintf(words, size, "has expired: nobody who checks it connects any more");
+        (void)snprintf(words, size, "has expired: peers and clients that verify it cannot connect");
     else
         (void)snprintf(words, size, "expires in %llu days",
                        (unsigned long long)((expires_s - now_s) / DAY_S));
@@ -362,7 +359,7 @@ static void say_expiry(struct tls *tls)
         return;
     tls->said_day = now_s / DAY_S;
     REPORT(tls->report, expires_s <= now_s + ALARM_DAYS * DAY_S ? REPORT_ERROR : REPORT_WARN, "tls",
-           "the certificate %s, or one that it depends on, %s", tls->paths[0], words);
+           "the certificate %s, or one in its chain, %s", tls->paths[0], words);
 }
 
 static void keep(void *argument)
@@ -420,8 +417,7 @@ bool tls_has_trouble(struct tls *tls, char *why, size_t size)
     why[0] = '\0';
     mutex_lock(&tls->lock);
     if (tls->refused.code != ERROR_NONE)
-        (void)snprintf(why, size, "has changed, and the new one is not taken: %s",
-                       tls->refused.text);
+        (void)snprintf(why, size, "has changed, but could not be reloaded: %s", tls->refused.text);
     else if (tls->unusable.code != ERROR_NONE && tls->expires_s > now_s)
         (void)snprintf(why, size, "is unusable: %s", tls->unusable.text);
     else

@@ -130,8 +130,8 @@ static enum error_code explain(struct tls_stream *stream, struct error *error)
                          X509_verify_cert_error_string(verified));
     if (ERR_GET_REASON(failure) == SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED)
         return error_set(error, ERROR_MISMATCH,
-                         "it takes only those who show a certificate: for tools, MAILRAFT_CERT and "
-                         "MAILRAFT_KEY name one");
+                         "the server requires a client certificate: for tools, set MAILRAFT_CERT "
+                         "and MAILRAFT_KEY");
     return error_set(error, ERROR_MISMATCH, "TLS: %s", reason != NULL ? reason : "failed");
 }
 

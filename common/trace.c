@@ -150,7 +150,7 @@ enum error_code trace_file_open(struct trace_file *file, const char *path, struc
         fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC | O_NONBLOCK, 0600);
     while (fd < 0 && errno == EINTR);
     if (fd < 0 && errno == ENXIO)
-        return error_set(error, ERROR_IO, "open trace %s: a pipe that nobody reads", path);
+        return error_set(error, ERROR_IO, "open trace %s: the pipe has no reader", path);
     if (fd < 0)
         return error_set_errno(error, ERROR_IO, errno, "open trace %s", path);
     const struct outlet_options options = {

@@ -416,7 +416,7 @@ static enum error_code ram_make_directory(struct vfs *vfs, const char *path, str
     mutex_lock(&ram->lock);
     int number = make_node(ram, path, true);
     mutex_unlock(&ram->lock);
-    return judge(vfs, number, "make directory", path, error);
+    return judge(vfs, number, "create directory", path, error);
 }
 
 /* Appends the names in a directory, each with its NUL. NULL: nobody wants them. */
@@ -465,8 +465,8 @@ static enum error_code ram_lock(struct vfs *vfs, const char *path, struct error 
         node->locked = true;
     mutex_unlock(&ram->lock);
     if (held)
-        return error_set(error, ERROR_LOCKED, "lock %s/%s: held; only one can use it", vfs->root,
-                         path);
+        return error_set(error, ERROR_LOCKED, "lock %s/%s: already held; the lock is exclusive",
+                         vfs->root, path);
     return judge(vfs, node == NULL ? ENOENT : 0, "open", path, error);
 }
 

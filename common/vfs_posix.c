@@ -234,7 +234,7 @@ static enum error_code posix_size(struct vfs_file *file, u64 *size, struct error
     struct stat status;
     *size = 0;
     if (fstat(opened->fd, &status) != 0)
-        return fail_file(opened, ERROR_IO, "ask the size of", error);
+        return fail_file(opened, ERROR_IO, "get the size of", error);
     *size = (u64)status.st_size;
     return ERROR_NONE;
 }
@@ -294,7 +294,7 @@ static enum error_code posix_remove(struct vfs *vfs, const char *path, struct er
 static enum error_code posix_make_directory(struct vfs *vfs, const char *path, struct error *error)
 {
     if (mkdirat(posix_vfs_of(vfs)->root_fd, path, DIRECTORY_MODE) != 0)
-        return fail_path(vfs, "make directory", path, error);
+        return fail_path(vfs, "create directory", path, error);
     return ERROR_NONE;
 }
 
@@ -353,9 +353,9 @@ static enum error_code posix_lock(struct vfs *vfs, const char *path, struct erro
     while (result != 0 && errno == EINTR);
     enum error_code code = ERROR_NONE;
     if (result != 0 && errno == EWOULDBLOCK)
-        code =
-            error_set(error, ERROR_LOCKED,
-                      "lock %s/%s: another process holds it; only one can use it", vfs->root, path);
+        code = error_set(error, ERROR_LOCKED,
+                         "lock %s/%s: another process holds it; the lock is exclusive", vfs->root,
+                         path);
     else if (result != 0)
         code = error_set_errno(error, ERROR_IO, errno, "lock %s/%s", vfs->root, path);
     if (code != ERROR_NONE) {

@@ -137,11 +137,11 @@ static void end_impatiently(struct clients *clients, struct connection *connecti
         UNREACHABLE();
     case PATIENCE_HALF:
         clients->counters.half_commands++;
-        why = "it sent no more of a command that it had begun";
+        why = "it left a command incomplete";
         break;
     case PATIENCE_ANSWER:
         clients->counters.stalled++;
-        why = "it read none of its answers, while more of its commands wait";
+        why = "it read no replies while more commands were pending";
         break;
     case PATIENCE_HOST:
         clients->counters.vanished++;
@@ -149,12 +149,12 @@ static void end_impatiently(struct clients *clients, struct connection *connecti
         break;
     case PATIENCE_NAME:
         clients->counters.rejected++;
-        why = "it did not say who it is";
+        why = "it did not authenticate";
         break;
     }
     connection_address(connection, true, address, sizeof(address));
     REPORT_LIMITED(clients->report, &clients->stalls, REPORT_WARN, "clients",
-                   "client %llu at %s is hung up on: for %s (client-stall-timeout) %s",
+                   "client %llu at %s disconnected: for %s (client-stall-timeout) %s",
                    (unsigned long long)connection->id, address,
                    quantity_format_duration(clients->options.stall_ns_max, patience), why);
     port_close(clients, connection);
@@ -211,8 +211,8 @@ static void evict(struct clients *clients, struct connection *connection)
     clients->counters.evicted++;
     connection_address(connection, true, address, sizeof(address));
     REPORT_LIMITED(clients->report, &clients->evictions, REPORT_WARN, "clients",
-                   "client %llu at %s is hung up on: all clients together hold more than %s "
-                   "(clients-memory-bytes), and it holds %llu bytes, no command taken for %llu s",
+                   "client %llu at %s evicted: total client memory exceeds %s "
+                   "(clients-memory-bytes); it holds %llu bytes, no command accepted for %llu s",
                    (unsigned long long)connection->id, address,
                    quantity_format_bytes(clients->bounds.memory_max, all),
                    (unsigned long long)connection_memory(connection),
@@ -286,7 +286,7 @@ int bounds_timeout_ms(const struct clients *clients)
 void bounds_refuse_host(struct clients *clients, int fd)
 {
     static const char text[] =
-        "-ERR max number of clients of one address reached (max-clients-per-address)\r\n";
+        "-ERR max number of clients per address reached (max-clients-per-address)\r\n";
     (void)send(fd, text, sizeof(text) - 1, MSG_DONTWAIT | MSG_NOSIGNAL);
     (void)close(fd);
     clients->counters.rejected++;

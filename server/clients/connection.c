@@ -21,7 +21,7 @@ enum {
 };
 
 static const char overflow_text[] =
-    "-BUSY answers that this client has not read exceed their bound; the read was not answered\r\n";
+    "-BUSY unread replies exceed this client's output limit; the read was not answered\r\n";
 
 struct connection *connection_create(int fd, u64 id, u64 now_ns, struct connection_bounds *bounds)
 {
@@ -676,8 +676,7 @@ enum { WATCHED_MAX = 1024 * 1024 /* bytes: each transaction carries them into th
 void connection_watch_locked(struct connection *connection, const u8 **answer, size_t *size)
 {
     static const char ok[] = "+OK\r\n";
-    static const char too_much[] =
-        "-ERR all watched keys together have more than 1MiB: see UNWATCH\r\n";
+    static const char too_much[] = "-ERR watched keys exceed 1MiB in total: see UNWATCH\r\n";
     struct value value;
     size_t whole = value_read(*answer, *size, &value);
     if (whole != *size || value.kind != VALUE_BYTES) {

@@ -31,8 +31,8 @@ static void hang_up(struct clients *clients, struct connection *connection)
     clients->counters.slow_subscribers++;
     connection_address(connection, true, address, sizeof(address));
     REPORT_LIMITED(clients->report, &clients->slow, REPORT_WARN, "clients",
-                   "client %llu at %s is hung up on: it reads what it listens to too slowly, and "
-                   "%llu bytes of that wait (client-output-bytes: %s)",
+                   "client %llu at %s disconnected: slow subscriber with %llu bytes pending "
+                   "(client-output-bytes: %s)",
                    (unsigned long long)connection->id, address,
                    (unsigned long long)connection_memory(connection),
                    quantity_format_bytes(clients->bounds.output_max, most));

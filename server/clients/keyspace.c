@@ -158,9 +158,9 @@ static void find_place(struct clients *clients)
     if (keyspace->revision < oldest) {
         if (keyspace->revision > 0)
             REPORT_LIMITED(clients->report, &clients->slow, REPORT_WARN, "clients",
-                           "there are no keyspace notifications of revisions %" PRIu64
-                           " to %" PRIu64 ": what they changed was forgotten before it could be "
-                           "told (watch-history-bytes), or came in a snapshot",
+                           "keyspace notifications skipped for revisions %" PRIu64 " to %" PRIu64
+                           ": the changes were compacted before delivery (watch-history-bytes) or "
+                           "arrived in a snapshot",
                            keyspace->revision + 1, oldest);
         keyspace->revision = oldest;
     }

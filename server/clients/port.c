@@ -71,7 +71,7 @@ static void refuse_input(struct clients *clients, struct connection *connection,
     char address[SOCKET_NAME_SIZE];
     connection_address(connection, true, address, sizeof(address));
     REPORT_LIMITED(clients->report, &clients->strangers, REPORT_WARN, "clients",
-                   "client %llu at %s sent no valid command, and is hung up on: %s",
+                   "client %llu at %s disconnected after a protocol error: %s",
                    (unsigned long long)connection->id, address, parser->error);
     buffer_clear(&clients->reply);
     buffer_append_string(&clients->reply, "-");
@@ -347,7 +347,7 @@ static bool refuse_without_descriptor(struct clients *clients)
     if (clients->spare_fd < 0)
         watch_listener(clients, false);
     complain(clients,
-             "no file descriptor is left for another client: raise the limit on open files");
+             "cannot accept a client: out of file descriptors; raise the limit on open files");
     return fd >= 0;
 }
 
@@ -355,7 +355,7 @@ static bool refuse_without_descriptor(struct clients *clients)
 static void listen_later(struct clients *clients)
 {
     watch_listener(clients, false);
-    complain(clients, "the system has no memory for another client's connection");
+    complain(clients, "cannot accept a client: out of memory");
 }
 
 static void admit(struct clients *clients, int fd)

@@ -164,7 +164,7 @@ void command_run_raft_events(struct call *call)
         if (kind == ARRAY_LENGTH(words)) {
             char word[64];
             (void)argument_text(&call->arguments[i], word, sizeof(word));
-            reply_error(&call->reply, "ERR there are no events of kind '%s'", word);
+            reply_error(&call->reply, "ERR unknown event kind '%s'", word);
             return;
         }
         kinds |= 1U << kind;

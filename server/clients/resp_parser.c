@@ -239,7 +239,7 @@ static enum resp_result parse_bulks(struct resp_parser *parser, const struct res
             break;
         }
         if (data[offset + bulk] != '\r' || data[offset + bulk + 1] != '\n')
-            return fail(parser, "expected the line end that follows a bulk string");
+            return fail(parser, "expected CRLF after a bulk string");
         grow_places(parser);
         parser->places[parser->count++] = (struct resp_place){(u32)offset, (u32)bulk};
         offset += bulk + 2;

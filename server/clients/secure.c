@@ -27,7 +27,7 @@ static enum got refuse_plain(struct clients *clients, struct connection *connect
 {
     static const char text[] = TLS_ONLY ": redis-cli --tls\r\n";
     connection_answer_local(connection, (const u8 *)text, sizeof(text) - 1);
-    log_refusal(clients, connection, "it speaks no TLS, and client-tls is require");
+    log_refusal(clients, connection, "plaintext connection, but client-tls is require");
     return GOT_END;
 }
 

@@ -109,9 +109,9 @@ static void end_behind(struct clients *clients, struct connection *connection)
     clients->counters.slow_watchers++;
     connection_address(connection, true, address, sizeof(address));
     REPORT_LIMITED(clients->report, &clients->slow, REPORT_WARN, "clients",
-                   "client %" PRIu64 " at %s watches no more: it has heard of changes up to "
-                   "revision %" PRIu64 ", and those up to %" PRIu64
-                   " are forgotten (watch-history-bytes)",
+                   "client %" PRIu64
+                   " at %s had its watch cancelled: it received changes up to revision %" PRIu64
+                   ", but history up to %" PRIu64 " is compacted (watch-history-bytes)",
                    connection->id, address, revision, oldest);
     end_with(clients, connection, text, strlen(text));
 }
@@ -276,7 +276,7 @@ void watch_take_state(struct clients *clients, struct connection *connection, co
     if (head.kind != VALUE_ARRAY || head.count < 2 ||
         !read_number(&at, bytes + size, &watch->state_cursor) ||
         !read_number(&at, bytes + size, &revision)) {
-        static const char unknown[] = "TRYAGAIN the present state could not be had";
+        static const char unknown[] = "TRYAGAIN the current state could not be read";
         end_with(clients, connection, unknown, sizeof(unknown) - 1);
         return;
     }
@@ -482,11 +482,13 @@ void command_run_raft_watch(struct call *call)
     size_t count = call->count - (progress ? 1U : 0U);
     bool from = count == 4 && argument_is(&call->arguments[2], "from");
     if (history == NULL) {
-        reply_error(&call->reply, "ERR this server keeps no changes (watch-history-bytes)");
+        reply_error(&call->reply,
+                    "ERR watch history is disabled on this server (watch-history-bytes)");
         return;
     }
     if (call->connection->watch != NULL) {
-        reply_error(&call->reply, "ERR this connection watches already: RAFT.UNWATCH ends that");
+        reply_error(&call->reply,
+                    "ERR this connection already has a watch: cancel it with RAFT.UNWATCH");
         return;
     }
     if (count != 2 && !from) {

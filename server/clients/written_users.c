@@ -45,7 +45,7 @@ enum error_code written_users_add(struct kv_users **written, const struct config
     if (strcmp(line->words[1], "default") == 0)
         return error_set(error, ERROR_CONFIG, "user default is set by requirepass and ACL SETUSER");
     if (kv_users_find(*written, &name) != NULL)
-        return error_set(error, ERROR_CONFIG, "an earlier line has this user; expected each once");
+        return error_set(error, ERROR_CONFIG, "duplicate user; expected each once");
     if (*written != NULL && (*written)->count == KV_USERS_MAX - 1)
         return error_set(error, ERROR_CONFIG, "expected at most %d users", KV_USERS_MAX - 1);
     kv_user_new(&user, &name);

@@ -91,7 +91,7 @@ static enum MHD_Result reply(struct MHD_Connection *connection, unsigned status,
 
 static enum MHD_Result answer(struct gate *gate, struct MHD_Connection *connection)
 {
-    static char refusal[] = "This is where servers of mailraft call each other.\n";
+    static char refusal[] = "This is a mailraft peer endpoint.\n";
     const char *wanted =
         MHD_lookup_connection_value(connection, MHD_HEADER_KIND, MHD_HTTP_HEADER_UPGRADE);
     if (wanted != NULL && strcmp(wanted, "mailraft") == 0)
@@ -112,7 +112,7 @@ static enum MHD_Result handle(void *context, struct MHD_Connection *connection, 
                               const char *method, const char *version, const char *upload,
                               size_t *upload_size, void **request)
 {
-    static char seen, nothing[] = "There is nothing here.\n";
+    static char seen, nothing[] = "Not found.\n";
     (void)method, (void)version, (void)upload;
     *upload_size = 0;
     if (*request == NULL) { /* its head has come; it is called again when all has */
@@ -164,7 +164,7 @@ static int open_port(const char *address, char *trouble)
     struct addrinfo hints = {.ai_flags = AI_PASSIVE, .ai_socktype = SOCK_STREAM};
     struct addrinfo *found;
     if (!split(address, host, &port)) {
-        say(trouble, "it is not of the form host:port", "");
+        say(trouble, "expected host:port", "");
         return -1;
     }
     int failure = getaddrinfo(host, port, &hints, &found);
@@ -176,7 +176,7 @@ static int open_port(const char *address, char *trouble)
     for (const struct addrinfo *info = found; info != NULL && fd < 0; info = info->ai_next)
         fd = listen_at(info);
     if (fd < 0)
-        say(trouble, "the port cannot be had", strerrordesc_np(errno));
+        say(trouble, "cannot bind the port", strerrordesc_np(errno));
     freeaddrinfo(found);
     return fd;
 }
@@ -203,7 +203,7 @@ static bool listen_within(void *context, const char *address, mailraft_take *tak
     pthread_mutex_unlock(&http->within.lock);
     *port = &http->within;
     if (!is_free)
-        say(trouble, "another server has this transport", "");
+        say(trouble, "the transport is in use by another server", "");
     return is_free;
 }
 
@@ -230,7 +230,7 @@ static bool listen_alone(void *context, const char *address, mailraft_take *take
                              MHD_OPTION_CONNECTION_TIMEOUT, 10U, MHD_OPTION_END);
     }
     if (gate == NULL || gate->daemon == NULL) {
-        say(trouble, "libmicrohttpd does not start", "");
+        say(trouble, "cannot start libmicrohttpd", "");
         free(gate);
         (void)close(fd);
         return false;
@@ -273,7 +273,7 @@ static bool await(int fd, short events, int cancel, long long deadline_ms, char 
         ready = poll(polled, 2, rest_ms(deadline_ms));
     while (ready < 0 && errno == EINTR);
     if (ready <= 0 || polled[0].revents != 0)
-        say(trouble, ready <= 0 ? "no answer in time" : "interrupted", "");
+        say(trouble, ready <= 0 ? "timed out waiting for a reply" : "interrupted", "");
     return ready > 0 && polled[0].revents == 0;
 }
 
@@ -286,7 +286,7 @@ static int reach(CURLM *all, CURL *one, int cancel, long long deadline_ms, char 
         if (rest_ms(deadline_ms) == 0 ||
             curl_multi_poll(all, &also, 1, rest_ms(deadline_ms), NULL) != CURLM_OK ||
             also.revents != 0) {
-            say(trouble, also.revents != 0 ? "interrupted" : "no answer in time", "");
+            say(trouble, also.revents != 0 ? "interrupted" : "timed out waiting for a reply", "");
             return -1;
         }
     }
@@ -298,7 +298,7 @@ static int reach(CURLM *all, CURL *one, int cancel, long long deadline_ms, char 
         result = curl_easy_getinfo(one, CURLINFO_ACTIVESOCKET, &found);
     int fd = result == CURLE_OK ? fcntl(found, F_DUPFD_CLOEXEC, 0) : -1;
     if (fd < 0)
-        say(trouble, result == CURLE_OK ? "there is no descriptor" : curl_easy_strerror(result),
+        say(trouble, result == CURLE_OK ? "out of file descriptors" : curl_easy_strerror(result),
             "");
     return fd;
 }
@@ -324,7 +324,7 @@ static bool upgrade(int fd, const char *address, int cancel, long long deadline_
             return false;
         ssize_t got = recv(fd, text + have, sizeof(text) - 1 - have, MSG_DONTWAIT);
         if (got <= 0) {
-            say(trouble, "it ends without an answer to HTTP", "");
+            say(trouble, "connection closed without an HTTP response", "");
             return false;
         }
         have += (size_t)got;
@@ -334,7 +334,7 @@ static bool upgrade(int fd, const char *address, int cancel, long long deadline_
                    strstr(text, "\r\n\r\n") == text + have - strlen("\r\n\r\n");
     text[strcspn(text, "\r\n")] = '\0';
     if (!is_ours)
-        say(trouble, "it answers", text);
+        say(trouble, "unexpected response", text);
     return is_ours;
 }
 
@@ -356,7 +356,7 @@ static int http_connect(void *context, const char *caller, const char *address, 
         fd = reach(all, one, cancel, deadline_ms, trouble);
         (void)curl_multi_remove_handle(all, one);
     } else {
-        say(trouble, "libcurl has no memory", "");
+        say(trouble, "libcurl is out of memory", "");
     }
     curl_easy_cleanup(one);
     (void)curl_multi_cleanup(all);

@@ -32,8 +32,8 @@ static enum mailraft_result admit(struct mailraft *server, size_t size, u64 *dea
     mutex_unlock(&server->settings.lock);
     if (size > size_max)
         return error_say(error, MAILRAFT_TOO_LARGE,
-                         "%zu bytes are more than client-input-bytes, %zu: nothing was executed",
-                         size, (size_t)size_max);
+                         "%zu bytes exceed client-input-bytes, %zu: nothing was executed", size,
+                         (size_t)size_max);
     return MAILRAFT_OK;
 }
 
@@ -52,9 +52,8 @@ static enum mailraft_result post(struct mailraft *server, enum command_class cla
     if (result == MAILRAFT_OK)
         return result;
     return error_say(error, result, "%s: nothing was executed",
-                     result == MAILRAFT_STOPPED
-                         ? "this server does not run"
-                         : "more is under way than client-mail-bytes has room for");
+                     result == MAILRAFT_STOPPED ? "this server is not running"
+                                                : "commands in flight exceed client-mail-bytes");
 }
 
 /* Posts it and waits. */
@@ -64,9 +63,8 @@ static enum mailraft_result ask(struct mailraft *server, enum command_class clas
 {
     if (opening_is_inside()) {
         span_release(&body);
-        return error_say(
-            error, MAILRAFT_MISUSE,
-            "whom a server has called may not wait for it: mailraft_submit does not wait");
+        return error_say(error, MAILRAFT_MISUSE,
+                         "a server callback must not make blocking calls: use mailraft_submit");
     }
     struct wait *wait = wait_create();
     enum mailraft_result result = post(server, class, body, deadline_ns, wait_done, wait, error);
@@ -174,7 +172,7 @@ enum mailraft_result mailraft_set(struct mailraft *server, const char *key, cons
 {
     if (misuse_server(server, error) || MISUSE_NULL(key, error) || MISUSE_NULL(value, error))
         return MAILRAFT_MISUSE;
-    return set(server, key, value, "this server's program", error);
+    return set(server, key, value, "the embedding application", error);
 }
 
 enum mailraft_result mailraft_get(struct mailraft *server, const char *key, char *value,
@@ -192,7 +190,7 @@ static enum error_code set_again(void *context, const char *key, const char *val
                                  struct error *error)
 {
     struct mailraft_error failure = MAILRAFT_ERROR;
-    return set(context, key, value, "the file that was read again", &failure) == MAILRAFT_OK
+    return set(context, key, value, "configuration reload", &failure) == MAILRAFT_OK
                ? ERROR_NONE
                : error_set(error, ERROR_CONFIG, "%s", failure.text);
 }
@@ -204,9 +202,9 @@ enum mailraft_result mailraft_reload(struct mailraft *server, struct mailraft_er
     if (server->options.config_file == NULL)
         return error_say(error, MAILRAFT_MISUSE, "this server has no options.config_file");
     if (opening_is_inside())
-        return error_say(error, MAILRAFT_MISUSE, "whom a server has called may not wait for it");
+        return error_say(error, MAILRAFT_MISUSE, "a server callback must not make blocking calls");
     if (!mailraft_running(server))
-        return error_say(error, MAILRAFT_STOPPED, "this server does not run: nothing changes");
+        return error_say(error, MAILRAFT_STOPPED, "this server is not running: nothing changed");
     if (server_hold(server)) {
         tls_look(server->tls);
         server_release(server);

@@ -55,7 +55,7 @@ static enum error_code make_directories(char *path, struct error *error)
         int failed = mkdir(path, 0700) != 0 && errno != EEXIST;
         *slash = kept;
         if (failed)
-            return error_set_errno(error, ERROR_IO, errno, "make directory %s", path);
+            return error_set_errno(error, ERROR_IO, errno, "create directory %s", path);
         if (kept == '\0')
             return ERROR_NONE;
     }
@@ -93,8 +93,7 @@ static struct configuration new_configuration(const struct configuration *member
 /* What is still to be done for a cluster that was founded just now. */
 static const char *about_others(const struct configuration *configuration)
 {
-    return configuration->count == 1 ? ""
-                                     : "; make the directories of the other servers with --init";
+    return configuration->count == 1 ? "" : "; initialise the other servers with --init";
 }
 
 static bool give_state(void *context, u64 bytes_max, struct buffer *to)
@@ -163,7 +162,7 @@ static enum error_code bootstrap(struct making *making, struct error *error)
     if (code == ERROR_NONE)
         buffer_append_format(making->told,
                              "%s is ready for server %" PRIu32
-                             ", which founds cluster %s (%016" PRIx64 ")%s\n",
+                             ", which bootstraps cluster %s (%016" PRIx64 ")%s\n",
                              making->data, making->self->id, values->cluster_id,
                              configuration.incarnation, about_others(&configuration));
     return code;
@@ -187,7 +186,7 @@ static enum error_code init(struct making *making, struct error *error)
     if (code == ERROR_NONE)
         buffer_append_format(
             making->told,
-            "%s is ready for server %" PRIu32 ", and joins cluster %s when it meets it%s\n",
+            "%s is ready for server %" PRIu32 ", which joins cluster %s on first contact%s\n",
             making->data, making->self->id, values->cluster_id,
             making->automatic ? "; if all servers are new, they bootstrap it once all of them run"
                               : "");
@@ -228,7 +227,7 @@ static enum error_code try_snapshot(const struct machine *empty, struct vfs *vfs
     enum error_code code = snapshot_load_file(vfs, path, &taker, info, error);
     if (code == ERROR_NONE && !machine->ops->restore_end(machine))
         code = error_set(error, ERROR_CORRUPT,
-                         "%s: damaged: the state in it is not the one that was written", path);
+                         "%s: corrupt: the loaded state differs from the saved state", path);
     machine->ops->destroy(machine);
     return code;
 }
@@ -271,7 +270,7 @@ static enum error_code restore_from(struct making *making, struct vfs *from, con
     if (code == ERROR_NONE)
         buffer_append_format(
             making->told,
-            "%s is ready for server %" PRIu32 ", which founds cluster %s (%016" PRIx64
+            "%s is ready for server %" PRIu32 ", which bootstraps cluster %s (%016" PRIx64
             ") with the state of entry %" PRIu64 " in %s%s\n",
             making->data, making->self->id, values->cluster_id, configuration.incarnation,
             info.last.index, making->from, about_others(&configuration));
@@ -373,28 +372,26 @@ static void say_what_is_lost(const struct making *making, const struct salvage *
     const struct snapshot_head *head = &salvage->head;
     name_others(salvage, others, sizeof(others));
     buffer_append_format(making->told,
-                         "%s is that of server %" PRIu32 " in cluster %s (%016" PRIx64
+                         "%s belongs to server %" PRIu32 " in cluster %s (%016" PRIx64
                          "), and ends with entry %" PRIu64 " of term %" PRIu64 ".\n",
                          making->from, salvage->metadata.self, salvage->metadata.cluster_id,
                          salvage->metadata.incarnation, head->last.index, head->last.term);
-    buffer_append_format(
-        making->told,
-        "- Lost: what was acknowledged behind that entry, if anything was. raftdump DIR DIR... "
-        "says which of several directories is the newest.\n");
+    buffer_append_format(making->told,
+                         "- Lost: any writes acknowledged after that entry. Run raftdump DIR "
+                         "DIR... to find the newest of several directories.\n");
     if (salvage->lacks != NULL)
-        buffer_append_format(making->told, "- That may be much: %s.\n", salvage->lacks);
+        buffer_append_format(making->told, "- The loss may be large: %s.\n", salvage->lacks);
     if (salvage->commit_hint < head->last.index)
         buffer_append_format(
             making->told,
-            "- Kept: everything up to it, although what is behind entry %" PRIu64
-            " need not have been committed. A write whose client heard -TIMEOUT may turn out to "
-            "be done.\n",
+            "- Kept: everything up to that entry, although entries after entry %" PRIu64
+            " may be uncommitted. A write that returned -TIMEOUT may take effect.\n",
             salvage->commit_hint);
     if (others[0] != '\0')
         buffer_append_format(
             making->told,
-            "- Over: the old cluster. Do not let its servers %s run any more: the new one "
-            "refuses them, but a majority of them would go on serving clients.\n",
+            "- Retired: the old cluster. Never run its servers %s again: the new cluster rejects "
+            "them, but a majority of them would keep serving clients.\n",
             others);
 }
 
@@ -403,12 +400,11 @@ static enum error_code check_consent(const struct making *making, const struct s
 {
     if (salvage->lacks != NULL && !making->consent.incomplete)
         return error_set(error, ERROR_USAGE,
-                         "nothing was made, since %s: take another directory, or say --incomplete "
-                         "if there is none",
+                         "nothing was created, because %s: use another directory, or add "
+                         "--incomplete if there is none",
                          salvage->lacks);
     if (!making->consent.yes)
-        return error_set(error, ERROR_USAGE,
-                         "nothing was made: say --yes too, if that is what you want");
+        return error_set(error, ERROR_USAGE, "nothing was created: add --yes to confirm");
     return ERROR_NONE;
 }
 
@@ -418,11 +414,11 @@ enum error_code making_check_owner(const struct making *making, const struct met
     const char *cluster_id = making->settings->values.cluster_id;
     if (strcmp(found->cluster_id, cluster_id) != 0)
         return error_set(error, ERROR_MISMATCH,
-                         "it belongs to cluster %s, and the configuration says %s",
+                         "it belongs to cluster %s, but the configuration specifies %s",
                          found->cluster_id, cluster_id);
     if (found->self != making->self->id)
         return error_set(error, ERROR_MISMATCH,
-                         "it belongs to server %" PRIu32 ", and --id says %" PRIu32, found->self,
+                         "it belongs to server %" PRIu32 ", but --id is %" PRIu32, found->self,
                          making->self->id);
     return ERROR_NONE;
 }
@@ -464,9 +460,8 @@ static enum error_code found_alone(struct making *making, const struct salvage *
     if (code == ERROR_NONE)
         buffer_append_format(
             making->told,
-            "%s is ready for server %" PRIu32 ", which is cluster %s (%016" PRIx64
-            ") alone, with all that %s held; start it, and add servers with raftctl member "
-            "add\n",
+            "%s is ready for server %" PRIu32 ", the only member of cluster %s (%016" PRIx64
+            "), with all data from %s; start it, then add servers with raftctl member add\n",
             making->data, making->self->id, values->cluster_id, head.configuration.incarnation,
             making->from);
     return code;
@@ -481,8 +476,8 @@ static enum error_code refuse_in_place(const struct making *making, struct error
     if (stat(path, &found) != 0)
         return ERROR_NONE;
     return error_set(error, ERROR_EXISTS,
-                     "%s is in use, and the new cluster gets a directory of its own: move it away "
-                     "first, and name the one to begin with where it is then",
+                     "%s is in use, and the new cluster needs an empty directory: move it away "
+                     "first, then pass the new path as the source",
                      making->data);
 }
 

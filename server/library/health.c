@@ -107,7 +107,7 @@ enum mailraft_result mailraft_health(struct mailraft *server, struct mailraft_he
     }
     memcpy(health, &found, u64_min(health->size, sizeof(found)));
     return runs ? error_say(error, MAILRAFT_OK, "%s", "")
-                : error_say(error, MAILRAFT_STOPPED, "this server does not run");
+                : error_say(error, MAILRAFT_STOPPED, "this server is not running");
 }
 
 /* ---- for Prometheus ---- */
@@ -150,5 +150,5 @@ enum mailraft_result mailraft_metrics(struct mailraft *server, struct mailraft_a
     answer_put(text, written.data, written.size);
     buffer_deinit(&written);
     return runs ? error_say(error, MAILRAFT_OK, "%s", "")
-                : error_say(error, MAILRAFT_STOPPED, "this server does not run");
+                : error_say(error, MAILRAFT_STOPPED, "this server is not running");
 }

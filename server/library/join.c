@@ -41,7 +41,7 @@ static enum error_code ask(const struct link *link, const char *const *words, st
     while (words[count] != NULL)
         count++;
     if (caller_ask(link->caller, count, words, &got, error) != ERROR_NONE) {
-        (void)error_add(error, "%s: %s (is that the address for clients?)", link->name, words[0]);
+        (void)error_add(error, "%s: %s (is that the client address?)", link->name, words[0]);
         return ERROR_UNAVAILABLE;
     }
     enum error_code code = ERROR_NONE;
@@ -123,17 +123,15 @@ static enum error_code check_cluster(struct joining *joining, const char *name, 
     char cluster_id[CLUSTER_ID_SIZE];
     char leader[16];
     if (info_value(info, "raft_cluster_id", cluster_id, sizeof(cluster_id))[0] == '\0')
-        return error_set(error, ERROR_MISMATCH, "%s: what answers there is no mailraft server",
-                         name);
+        return error_set(error, ERROR_MISMATCH, "%s: not a mailraft server", name);
     if (joining->cluster_id[0] != '\0' && strcmp(joining->cluster_id, cluster_id) != 0)
         return error_set(error, ERROR_MISMATCH,
-                         "%s: it belongs to cluster %s, and the configuration says %s", name,
+                         "%s: it belongs to cluster %s, but the configuration specifies %s", name,
                          cluster_id, joining->cluster_id);
     if (strtoul(info_value(info, "raft_leader_id", leader, sizeof(leader)), NULL, 10) == 0)
-        return error_set(error, ERROR_UNAVAILABLE,
-                         "%s: the cluster has no leader now, and cannot take anybody in: raftctl "
-                         "status says what is wrong",
-                         name);
+        return error_set(
+            error, ERROR_UNAVAILABLE,
+            "%s: the cluster has no leader and cannot add a member: see raftctl status", name);
     memcpy(joining->cluster_id, cluster_id, sizeof(cluster_id));
     return ERROR_NONE;
 }
@@ -165,9 +163,9 @@ static enum error_code choose_addresses(const struct link *link, const char *inf
         getnameinfo((struct sockaddr *)&own, size, host, sizeof(host), NULL, 0, NI_NUMERICHOST) !=
             0 ||
         seen.peer[0] == '\0' || seen.client[0] == '\0')
-        return error_set(error, ERROR_USAGE,
-                         "say where this server is to listen: --listen HOST:PORT,HOST:PORT, for "
-                         "the other servers and for clients");
+        return error_set(
+            error, ERROR_USAGE,
+            "specify this server's peer and client addresses: --listen HOST:PORT,HOST:PORT");
     make_address(host, seen.peer, peer);
     make_address(host, seen.client, client);
     return ERROR_NONE;
@@ -180,8 +178,7 @@ static enum error_code split_listen(const char *listen, char peer[], char client
     size_t first = comma != NULL ? (size_t)(comma - listen) : 0;
     if (first == 0 || first >= ADDRESS_SIZE || strlen(comma + 1) >= ADDRESS_SIZE)
         return error_set(error, ERROR_USAGE,
-                         "--listen %s: expected HOST:PORT,HOST:PORT, for the other servers and for "
-                         "clients",
+                         "--listen %s: expected HOST:PORT,HOST:PORT (peer address, client address)",
                          listen);
     (void)snprintf(peer, ADDRESS_SIZE, "%.*s", (int)first, listen);
     (void)snprintf(client, ADDRESS_SIZE, "%s", comma + 1);
@@ -202,8 +199,8 @@ static enum error_code find_own(struct joining *joining, const char *info, const
         bool returns = joining->may_be_member && joining->id == seen.id;
         if ((seen.has_run && !returns) || (joining->id != SERVER_NONE && joining->id != seen.id))
             return error_set(error, ERROR_EXISTS,
-                             "server %" PRIu32 " of the cluster is at %s: say where this one is to "
-                             "listen (--listen HOST:PORT,HOST:PORT)",
+                             "server %" PRIu32 " of the cluster is at %s: specify this server's "
+                             "addresses (--listen HOST:PORT,HOST:PORT)",
                              seen.id, peer);
         joining->id = seen.id;
         *found = true;
@@ -263,7 +260,7 @@ static enum error_code add(struct joining *joining, struct link *link, const cha
     }
     if (code == ERROR_NONE && !found)
         code = error_set(error, ERROR_UNAVAILABLE,
-                         "%s: other changes of the members are in the way: try again", link->name);
+                         "%s: another membership change is in progress: try again", link->name);
     buffer_deinit(&answer);
     return code;
 }

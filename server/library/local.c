@@ -123,7 +123,7 @@ static bool local_listen(void *context, const char *address, mailraft_take *take
     }
     mutex_unlock(&local->lock);
     if (!is_free)
-        strcpy(trouble, "another server listens there");
+        strcpy(trouble, "address already in use");
     return is_free;
 }
 
@@ -165,11 +165,11 @@ static int local_connect(void *context, const char *caller, const char *address,
     look_around(local);
     const struct port *port = find_port(local, address);
     if (port == NULL) {
-        strcpy(trouble, "nobody listens there");
+        strcpy(trouble, "no server is listening");
     } else if (is_cut(local, caller, address)) {
-        strcpy(trouble, "the way there is cut");
+        strcpy(trouble, "the link is cut");
     } else if (!make_ends(ends)) {
-        strcpy(trouble, "there is no descriptor for it");
+        strcpy(trouble, "out of file descriptors");
         ends[0] = -1;
     } else {
         add_way(&local->connections, caller, address, ends[2]);

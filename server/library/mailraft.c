@@ -135,12 +135,11 @@ static enum error_code read_settings(struct mailraft *server, struct error *erro
     settings->values.faults_allowed = options->allow_faults;
     settings->values.no_clients = options->machine != NULL;
     if (options->config == NULL && options->config_file == NULL)
-        return error_set(error, ERROR_CONFIG,
-                         "there is neither options.config nor options.config_file");
+        return error_set(error, ERROR_CONFIG, "options.config or options.config_file is required");
     enum error_code code =
         settings_load_all(settings, options->config_file, options->config, error);
     if (code == ERROR_MISSING)
-        return error_add(error, "no configuration (name it with --config FILE)");
+        return error_add(error, "no configuration (specify --config FILE)");
     if (code == ERROR_NONE && options->design != NULL &&
         !server_design_parse(options->design, &settings->design))
         code = error_set(error, ERROR_CONFIG, "design \"%s\": expected per-state, dispatch or step",
@@ -166,8 +165,7 @@ static enum error_code find_self(struct mailraft *server, struct error *error)
                          ADDRESS_SIZE);
         return ERROR_NONE;
     }
-    return error_set(error, ERROR_CONFIG,
-                     "%s: there is no line \"server %u ...\", and --id says %u",
+    return error_set(error, ERROR_CONFIG, "%s: there is no line \"server %u ...\", but --id is %u",
                      options->config_file != NULL ? options->config_file : "options.config",
                      options->id, options->id);
 }
@@ -186,8 +184,8 @@ enum mailraft_result mailraft_create(const struct mailraft_options *options,
     if (!take_options(made, options)) {
         memory_free(made);
         return error_say(error, MAILRAFT_MISUSE,
-                         "options.size is %zu, and not that of any version up to this one: begin "
-                         "with MAILRAFT_OPTIONS",
+                         "options.size is %zu, which matches no supported version: initialise with "
+                         "MAILRAFT_OPTIONS",
                          options->size);
     }
     settings_init(&made->settings);

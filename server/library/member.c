@@ -54,8 +54,8 @@ static enum error_code read_file(const struct mailraft_options *options, struct 
                          "setting and its ID");
     if (code == ERROR_NONE && !*has_line && access(options->config_file, W_OK) != 0)
         code = error_set(error, ERROR_CONFIG,
-                         "%s cannot be written: add this server's line to it yourself, \"server N "
-                         "HOST:PORT client=HOST:PORT\", and say --id N",
+                         "%s cannot be written: add \"server N HOST:PORT client=HOST:PORT\" to it "
+                         "manually and pass --id N",
                          options->config_file);
     return code;
 }

@@ -36,11 +36,10 @@ static enum error_code await_one(struct waiting *waiting, const char *address, s
         if (said_ns == 0 || now_ns - said_ns >= SAY_NS) {
             said_ns = now_ns;
             REPORT(waiting->report, REPORT_WARN, "names",
-                   "the name of this server itself is not known as yet, trying again: %s",
-                   error->text);
+                   "cannot resolve this server's own host name yet, retrying: %s", error->text);
         }
         if (waiting->leave_off(waiting->context, PAUSE_NS))
-            return error_set(error, ERROR_BUSY, "stopped before it had started");
+            return error_set(error, ERROR_BUSY, "stopped during startup");
     }
     return ERROR_NONE;
 }

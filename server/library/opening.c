@@ -98,16 +98,17 @@ enum error_code opening_make(struct mailraft *server, struct buffer *told, struc
                             .context = options->context};
     if ((options->founding == MAILRAFT_RESTORE || options->founding == MAILRAFT_SALVAGE) &&
         options->from == NULL)
-        return error_set(error, ERROR_USAGE, "options.from is missing: the state to begin with");
+        return error_set(error, ERROR_USAGE,
+                         "options.from is missing: the path of the initial state");
     if (options->machine != NULL && server->settings.values.users != NULL)
-        return error_set(error, ERROR_CONFIG, "user lines are for the key-value store alone");
+        return error_set(error, ERROR_CONFIG, "user lines require the key-value store");
     struct machine *empty = opening_machine(server);
     making.empty = empty;
     enum error_code code = ERROR_NONE;
     if (options->from != NULL && empty->ops->restore == NULL) {
         empty->ops->destroy(empty);
         return error_set(error, ERROR_USAGE,
-                         "this machine has no snapshots: it cannot begin with a state");
+                         "this state machine has no snapshots: cannot load an initial state");
     }
     switch (options->founding) {
     case MAILRAFT_FOUND:
@@ -124,7 +125,8 @@ enum error_code opening_make(struct mailraft *server, struct buffer *told, struc
         code = making_force_new_cluster(&making, error);
         break;
     case MAILRAFT_EXISTING:
-        code = error_set(error, ERROR_USAGE, "options.founding does not say what to make");
+        code = error_set(error, ERROR_USAGE,
+                         "options.founding does not specify how to create the directory");
         break;
     }
     empty->ops->destroy(empty);
@@ -155,10 +157,9 @@ enum error_code opening_directory(struct mailraft *server, struct error *error)
         return ERROR_NONE;
     if (server->data == NULL) {
         server->vfs = vfs_memory_create(MEMORY_BYTES);
-        REPORT(
-            &server->report, REPORT_WARN, "raftd",
-            "everything is in memory: this server forgets its vote and its log when it stops, so "
-            "a cluster of such servers can lose what it has acknowledged");
+        REPORT(&server->report, REPORT_WARN, "raftd",
+               "in-memory storage: this server loses its vote and log when it stops, so the "
+               "cluster can lose acknowledged writes");
         return make(server, error);
     }
     enum error_code code = ERROR_NONE;
@@ -200,21 +201,21 @@ static void compare_members(struct mailraft *server)
         const struct member *known = configuration_member(found, member->id);
         if (known == NULL)
             REPORT(&server->report, REPORT_INFO, "raftd",
-                   "server %" PRIu32 " stands in %s, and is no member of the cluster in %s",
+                   "server %" PRIu32 " is listed in %s, but is not a member of the cluster in %s",
                    member->id, file, name_data(server));
         else if (strcmp(member->peer_address, known->peer_address) != 0 ||
                  strcmp(member->client_address, known->client_address) != 0)
             REPORT(&server->report, REPORT_WARN, "raftd",
                    "server %" PRIu32
-                   " is at %s, client=%s, says %s, and at %s, client=%s, says the "
-                   "cluster: raftctl member move tells it so",
+                   " is at %s, client=%s, according to %s, but at %s, client=%s, according to the "
+                   "cluster: update the cluster with raftctl member move",
                    member->id, member->peer_address, member->client_address, file,
                    known->peer_address, known->client_address);
     }
     for (u32 i = 0; i < found->count; i++) {
         if (configuration_member(ours, found->members[i].id) == NULL)
             REPORT(&server->report, REPORT_INFO, "raftd",
-                   "server %" PRIu32 " is a member of the cluster, and does not stand in %s",
+                   "server %" PRIu32 " is a member of the cluster, but is not listed in %s",
                    found->members[i].id, file);
     }
 }
@@ -226,8 +227,8 @@ static void compare_users(struct mailraft *server)
     if (server->settings.values.users != NULL && server->server->raft.log.last_index > 0 &&
         server->users != NULL && server->users->users == NULL)
         REPORT(&server->report, REPORT_WARN, "raftd",
-               "the cluster was founded without the user lines of %s: they count only for "
-               "--bootstrap, later use ACL SETUSER",
+               "the cluster was bootstrapped without the user lines of %s: they apply only at "
+               "bootstrap; use ACL SETUSER",
                name_config(server));
 }
 
@@ -237,8 +238,8 @@ enum error_code opening_check(struct mailraft *server, struct error *error)
     const char *cluster_id = server->settings.values.cluster_id;
     if (strcmp(found->cluster_id, cluster_id) != 0)
         return error_set(error, ERROR_MISMATCH,
-                         "%s belongs to cluster %s, and %s says %s: use the right directory, or "
-                         "make another with --init",
+                         "%s belongs to cluster %s, but %s specifies %s: use the correct "
+                         "directory, or create one with --init",
                          name_data(server), found->cluster_id, name_config(server), cluster_id);
     compare_members(server);
     compare_users(server);

@@ -313,8 +313,8 @@ enum mailraft_result wait_end(struct wait *wait, u64 deadline_ns, struct mailraf
     if (!wait->answered) {
         wait->result = MAILRAFT_UNKNOWN;
         (void)snprintf(wait->error.text, sizeof(wait->error.text),
-                       "the server has not answered in time, and may do so yet: has its disk "
-                       "stalled?");
+                       "timed out waiting for the server; the request may still complete: check "
+                       "for a stalled disk");
     }
     enum mailraft_result result = wait->result;
     if (answer != NULL) {

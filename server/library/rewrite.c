@@ -101,7 +101,7 @@ static enum error_code replace(struct settings *settings, const char *path,
     (void)snprintf(aside, size, "%s.XXXXXX", path);
     int fd = mkstemp(aside);
     if (fd < 0) {
-        (void)error_set_errno(error, ERROR_IO, errno, "make a file beside %s", path);
+        (void)error_set_errno(error, ERROR_IO, errno, "create a temporary file for %s", path);
         memory_free(aside);
         return error->code;
     }
@@ -154,7 +154,7 @@ enum error_code rewrite(struct settings *settings, const char *path, const char 
         REPORT(report, REPORT_ERROR, "raftd", "CONFIG REWRITE by %s: %s", who, error->text);
     else
         REPORT(report, REPORT_INFO, "raftd", "CONFIG REWRITE by %s: %s %s%.*s", who, path,
-               rewriting.names.size == 0 ? "says what holds already" : "has now ",
+               rewriting.names.size == 0 ? "is already up to date" : "now contains ",
                (int)rewriting.names.size, (const char *)rewriting.names.data);
     buffer_deinit(&rewriting.names);
     buffer_deinit(&rewriting.text);
@@ -224,7 +224,8 @@ void rewrite_answer(void *context, struct command *command)
     struct mailraft *server = context;
     struct error error;
     if (!server_hold(server)) {
-        answer_with(command, error_set(&error, ERROR_UNAVAILABLE, "this server ends"), &error);
+        answer_with(command, error_set(&error, ERROR_UNAVAILABLE, "this server is stopping"),
+                    &error);
         return;
     }
     struct job *job = memory_alloc_zero(1, sizeof(*job));

@@ -62,7 +62,7 @@ static enum error_code apply(struct salvage *salvage, const struct entry *entry)
                               &salvage->error);
     }
     return error_set(&salvage->error, ERROR_MISMATCH,
-                     "it has type %d, which this version does not know: use a newer one",
+                     "entry type %d is not supported by this version: use a newer one",
                      (int)entry->type);
 }
 
@@ -92,9 +92,9 @@ static const char *what_it_lacks(const struct salvage *salvage)
         return "its server had been removed from the cluster";
     if (metadata->non_voter || self->readmission.entry.index > metadata->readmitted ||
         (self->directory_id != 0 && self->directory_id != metadata->directory_id))
-        return "its server had been wiped or set back, and its vote did not count";
+        return "its server had been wiped or rolled back, and its vote did not count";
     if (!configuration_is_voter(members, metadata->self))
-        return "its server had no vote, and may have been far behind";
+        return "its server was a learner, and may have been far behind";
     return NULL;
 }
 
@@ -123,7 +123,7 @@ enum error_code salvage_read(struct salvage *salvage, const struct machine *empt
         return error->code;
     }
     if (salvage->head.last.index == 0)
-        return error_set(error, ERROR_MISSING, "%s holds no entry: there is nothing to begin with",
+        return error_set(error, ERROR_MISSING, "%s contains no entries: nothing to recover",
                          vfs->root);
     salvage->lacks = what_it_lacks(salvage);
     return ERROR_NONE;

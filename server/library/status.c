@@ -145,5 +145,5 @@ enum mailraft_result mailraft_status(struct mailraft *server, struct mailraft_st
     mutex_unlock(&server->settings.lock);
     memcpy(status, &found, u64_min(status->size, sizeof(found)));
     return runs ? error_say(error, MAILRAFT_OK, "%s", "")
-                : error_say(error, MAILRAFT_STOPPED, "this server does not run");
+                : error_say(error, MAILRAFT_STOPPED, "this server is not running");
 }

@@ -81,18 +81,18 @@ static void say(const struct watcher *watcher, enum watch_word word)
         return;
     case WATCH_DISK:
         REPORT(watcher->report, REPORT_WARN, "watcher",
-               "the disk has not answered for %s: until it does, this server saves nothing, "
-               "acknowledges nothing and executes nothing",
+               "the disk has been stalled for %s: this server cannot save, acknowledge or execute "
+               "commands",
                lasts);
         return;
     case WATCH_WORK:
         REPORT(watcher->report, REPORT_WARN, "watcher",
-               "the server's thread has been busy for %s, and not with the disk: until it looks "
-               "into its mailbox, this server acknowledges nothing and executes nothing",
+               "the server thread has been busy for %s (not on disk I/O): this server cannot "
+               "acknowledge or execute commands",
                lasts);
         return;
     case WATCH_GOES_ON:
-        REPORT(watcher->report, REPORT_INFO, "watcher", "this server goes on, after %s or more",
+        REPORT(watcher->report, REPORT_INFO, "watcher", "this server resumed after %s or more",
                lasts);
         return;
     }
@@ -121,10 +121,11 @@ static void look(struct watcher *watcher)
 /* The thread that is to end waits for the disk, and whoever ends it for that thread. */
 static void give_up(struct watcher *watcher)
 {
-    REPORT(
-        watcher->report, REPORT_ERROR, "watcher",
-        "ending without the server's thread, which %s: what it has not saved it has not promised",
-        watcher->watch.on_disk ? "waits for the disk" : "does not come to an end");
+    REPORT(watcher->report, REPORT_ERROR, "watcher",
+           "exiting without the server thread, which %s: no unsaved data was acknowledged "
+           "stalled_on=%s",
+           watcher->watch.on_disk ? "is waiting for the disk" : "is not responding",
+           watcher->watch.on_disk ? "disk" : "thread");
     watcher->ops->given_up(watcher->context);
 }
 

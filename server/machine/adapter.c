@@ -62,7 +62,7 @@ static void give_answer(const struct answer_writer *writer, const char *whose,
                         struct buffer *answer)
 {
     if (writer->size > ADAPTER_ANSWER_MAX)
-        value_error(answer, "ERR %s answer is larger than %d MiB", whose,
+        value_error(answer, "ERR %s reply is larger than %d MiB", whose,
                     ADAPTER_ANSWER_MAX / (1024 * 1024));
     else
         value_bytes(answer, writer->to->data, writer->to->size);
@@ -168,7 +168,7 @@ static void answer_question(struct machine *machine, const struct machine_contex
         return;
     }
     if (self->own.read == NULL) {
-        value_error(answer, "ERR this machine answers no questions");
+        value_error(answer, "ERR this state machine does not support queries");
         return;
     }
     struct answer_writer writer = begin_answer(self, true);
@@ -363,15 +363,15 @@ static bool asks_for_more(const struct mailraft_machine *machine)
 const char *adapter_check(const struct mailraft_machine *machine)
 {
     if (machine->size < offsetof(struct mailraft_machine, read))
-        return "has no size: it begins with .size = sizeof(struct mailraft_machine)";
+        return "has no size: set .size = sizeof(struct mailraft_machine)";
     if (asks_for_more(machine))
-        return "was made for a newer version of the library";
+        return "was built for a newer version of the library";
     struct mailraft_machine own = copy_of(machine);
     if (own.create == NULL || own.destroy == NULL || own.apply == NULL)
-        return "lacks a function: create, destroy and apply must be there";
+        return "lacks a function: create, destroy and apply are required";
     bool begins = own.save_begin != NULL;
     if (begins != (own.save_next != NULL) || begins != (own.save_end != NULL))
-        return "has only some of save_begin, save_next and save_end: they go together";
+        return "has only some of save_begin, save_next and save_end: define all or none";
     if ((own.save != NULL || begins) != (own.restore != NULL || own.restore_next != NULL))
         return "can save its state or restore it, but not both: snapshots need both, or neither";
     return NULL;

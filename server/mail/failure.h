@@ -15,34 +15,33 @@
 #include "server/rules/transfer.h"
 
 /* X(name, definite?, the sentence) */
-#define COMMAND_FAILURES(X)                                                                      \
-    X(COMMAND_NO_LEADER, true, "CLUSTERDOWN no leader is known; nothing was executed")           \
-    X(COMMAND_LEADER_LOST, true,                                                                 \
-      "CLUSTERDOWN the leader could not be reached; nothing was executed")                       \
-    X(COMMAND_BUSY, true, "BUSY too many commands are waiting; nothing was executed, try again") \
-    X(COMMAND_NO_SPACE, true, "NOSPACE the disk is full; nothing was executed")                  \
-    X(COMMAND_NO_DESCRIPTORS, true,                                                              \
-      "BUSY out of file descriptors for the log; nothing was executed")                          \
-    X(COMMAND_TOO_LARGE, true,                                                                   \
-      "ERR command is larger than the configured limits; nothing was executed")                  \
-    X(COMMAND_STOPPING, true, "CLUSTERDOWN this server is stopping; nothing was executed")       \
-    X(COMMAND_STALLED, true,                                                                     \
-      "CLUSTERDOWN this server has stalled, INFO raft says on what; nothing was executed")       \
-    X(COMMAND_DIVERGED, true,                                                                    \
-      "CLUSTERDOWN this server's state has diverged, use another server; nothing was executed")  \
-    X(COMMAND_NO_SNAPSHOT, true,                                                                 \
-      "ERR no snapshot could be taken, the server's log says why; nothing was executed")         \
-    X(COMMAND_SNAPSHOT_GONE, true,                                                               \
-      "NOSNAPSHOT that snapshot is not here any more, begin again; nothing was executed")        \
-    X(COMMAND_SNAPSHOT_UNREADABLE, true,                                                         \
-      "ERR the snapshot's file cannot be read, the server's log says why; nothing was executed") \
-    X(COMMAND_BEHIND, true,                                                                      \
-      "BUSY this server has not applied yet what the leader has; nothing was executed")          \
-    X(COMMAND_ORDER_FAILED, true, "ERR the order came to nothing; nothing was executed")         \
-    X(COMMAND_UNKNOWN_OUTCOME, false,                                                            \
-      "TIMEOUT outcome unknown: the command may or may not have been executed")                  \
-    X(COMMAND_ANSWER_LOST, false,                                                                \
-      "TIMEOUT the command was executed, or refused; a snapshot has taken its answer away")
+#define COMMAND_FAILURES(X)                                                                       \
+    X(COMMAND_NO_LEADER, true, "CLUSTERDOWN no leader is known; nothing was executed")            \
+    X(COMMAND_LEADER_LOST, true,                                                                  \
+      "CLUSTERDOWN the leader could not be reached; nothing was executed")                        \
+    X(COMMAND_BUSY, true, "BUSY too many commands are waiting; nothing was executed, try again")  \
+    X(COMMAND_NO_SPACE, true, "NOSPACE the disk is full; nothing was executed")                   \
+    X(COMMAND_NO_DESCRIPTORS, true,                                                               \
+      "BUSY out of file descriptors for the log; nothing was executed")                           \
+    X(COMMAND_TOO_LARGE, true,                                                                    \
+      "ERR command is larger than the configured limits; nothing was executed")                   \
+    X(COMMAND_STOPPING, true, "CLUSTERDOWN this server is stopping; nothing was executed")        \
+    X(COMMAND_STALLED, true,                                                                      \
+      "CLUSTERDOWN this server has stalled, see INFO raft; nothing was executed")                 \
+    X(COMMAND_DIVERGED, true,                                                                     \
+      "CLUSTERDOWN this server's state has diverged, use another server; nothing was executed")   \
+    X(COMMAND_NO_SNAPSHOT, true, "ERR snapshot failed, see the server log; nothing was executed") \
+    X(COMMAND_SNAPSHOT_GONE, true,                                                                \
+      "NOSNAPSHOT that snapshot no longer exists, start again; nothing was executed")             \
+    X(COMMAND_SNAPSHOT_UNREADABLE, true,                                                          \
+      "ERR cannot read the snapshot file, see the server log; nothing was executed")              \
+    X(COMMAND_BEHIND, true,                                                                       \
+      "BUSY this server has not caught up with the leader; nothing was executed")                 \
+    X(COMMAND_ORDER_FAILED, true, "ERR the admin request failed; nothing was executed")           \
+    X(COMMAND_UNKNOWN_OUTCOME, false,                                                             \
+      "TIMEOUT outcome unknown: the command may or may not have been executed")                   \
+    X(COMMAND_ANSWER_LOST, false,                                                                 \
+      "TIMEOUT the command was executed or rejected; its reply was lost in a snapshot install")
 
 enum command_failure {
 #define X(name, definite, text) name,

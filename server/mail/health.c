@@ -83,7 +83,8 @@ static void judge_disk(const struct server_status *status, struct health *health
         say(health, HEALTH_DISK, HEALTH_IS_WARN, "%s", HEALTH_DAMAGED);
     else if (slowest_ms >= HEALTH_SLOW_MS)
         say(health, HEALTH_DISK, HEALTH_IS_WARN,
-            "the disk is slow: within the last minute it took %s once", of_ms(slowest_ms, lasts));
+            "the disk is slow: an operation took %s within the last minute",
+            of_ms(slowest_ms, lasts));
 }
 
 /* ---- the others ---- */
@@ -115,16 +116,16 @@ static void judge_leader(const struct server_status *status, const struct health
     }
     if (status->raft_blank)
         COMPLAIN(health, HEALTH_LEADER,
-                 "no leader: the directory is blank, and no cluster has called yet; a first start "
-                 "needs ALL configured servers running, with identical server lines");
+                 "no leader: this server has not joined a cluster yet; a first start needs ALL "
+                 "configured servers running, with identical server lines");
     else if (reached * 2 <= voters)
         COMPLAIN(health, HEALTH_LEADER,
                  "no leader, and no quorum: of %" PRIu32 " voters %" PRIu32
-                 " can be reached, itself counted, and it takes %" PRIu32,
+                 " can be reached, including this server; a quorum is %" PRIu32,
                  voters, reached, voters / 2 + 1);
     else
         COMPLAIN(health, HEALTH_LEADER,
-                 "no leader is known in term %" PRIu64 ": an election goes on",
+                 "no leader is known in term %" PRIu64 ": an election is in progress",
                  status->raft_current_term);
 }
 
@@ -137,8 +138,7 @@ static void judge_applied(const struct server_status *status, struct health *hea
         COMPLAIN(health, HEALTH_APPLIED, "it has been waiting for its initial state for %s",
                  of_ms(status->raft_trails_ms, lasts));
     else
-        COMPLAIN(health, HEALTH_APPLIED,
-                 "it trails by %" PRIu64 " committed entries, and has for %s",
+        COMPLAIN(health, HEALTH_APPLIED, "lagging by %" PRIu64 " committed entries for %s",
                  status->raft_known_commit_index - status->raft_last_applied,
                  of_ms(status->raft_trails_ms, lasts));
 }
@@ -163,7 +163,7 @@ static void judge_room(const struct server_status *status, const struct health_w
             status->raft_state_bytes, quota);
     else if (world->free_bytes < world->log_file_bytes)
         say(health, HEALTH_ROOM, HEALTH_IS_WARN,
-            "the disk has %s left, and the next file of the log needs %s: it will be full soon",
+            "the disk has %s left, and the next log segment needs %s: it will be full soon",
             quantity_format_bytes(world->free_bytes, left),
             quantity_format_bytes(world->log_file_bytes, next));
 }
@@ -194,8 +194,8 @@ static void judge_clock(const struct server_status *status, struct health *healt
     bool fast = rate_ppm > 1000000;
     u64 off_ppm = fast ? rate_ppm - 1000000 : 1000000 - rate_ppm;
     COMPLAIN(health, HEALTH_CLOCK,
-             "the clock goes %" PRIu64 ".%" PRIu64
-             " %% %s than the leader's: keys and leases end at the wrong time",
+             "the clock runs %" PRIu64 ".%" PRIu64
+             " %% %s than the leader's: keys and leases expire at the wrong time",
              off_ppm / 10000, off_ppm % 10000 / 1000, fast ? "faster" : "slower");
 }
 
@@ -204,7 +204,7 @@ static void judge_identities(const struct server_status *status, struct health *
     if (!status->raft_may_vote && !status->raft_blank)
         COMPLAIN(health, HEALTH_VOTE, HEALTH_UNRECOGNISED, (server_id)status->raft_id);
     if (status->stranger_count > 0)
-        COMPLAIN(health, HEALTH_RECOGNISED, "server %" PRIu32 " is not recognised: %s",
+        COMPLAIN(health, HEALTH_RECOGNISED, "server %" PRIu32 " has an identity mismatch: %s",
                  status->strangers[0].head.server, status->strangers[0].why);
 }
 
@@ -238,18 +238,18 @@ static void judge_members(const struct server_status *status, const struct confi
         const struct status_member *member = member_of(status, line->id);
         if (member == NULL)
             COMPLAIN(health, HEALTH_MEMBERS,
-                     "cluster.conf names server %" PRIu32 ", which is no member", line->id);
+                     "cluster.conf lists server %" PRIu32 ", which is not a member", line->id);
         else if (strcmp(member->peer, line->peer_address) != 0 ||
                  strcmp(member->client, line->client_address) != 0)
             COMPLAIN(health, HEALTH_MEMBERS,
-                     "cluster.conf has another address of server %" PRIu32 " than the cluster",
+                     "cluster.conf and the cluster disagree on the address of server %" PRIu32,
                      line->id);
     }
     for (u32 i = 0; i < status->raft_members; i++) {
         server_id id = status->member[i].head.server;
         if (configuration_member(written, id) == NULL)
             COMPLAIN(health, HEALTH_MEMBERS,
-                     "server %" PRIu32 " is a member, and does not stand in cluster.conf", id);
+                     "server %" PRIu32 " is a member, but is not listed in cluster.conf", id);
     }
 }
 
@@ -274,7 +274,7 @@ void health_judge(const struct server_status *status, const struct health_world 
         judge_identities(status, health);
         judge_members(status, world->written, health);
     } else {
-        COMPLAIN(health, HEALTH_LEADER, "nothing is known of it yet");
+        COMPLAIN(health, HEALTH_LEADER, "no status is available yet");
     }
     health->ready = true;
     for (u32 kind = 0; kind < HEALTH_KINDS; kind++)

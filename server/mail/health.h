@@ -59,13 +59,13 @@ enum {
 
 /* What is also said of a server by those who look at it from outside (raftctl status, raftctl why);
  * %s is for how long, %u its number. */
-#define HEALTH_DISK_STALLED   "the disk has not answered for %s"
-#define HEALTH_WORK_STALLED   "it has been busy with one thing for %s"
-#define HEALTH_FULL           "the disk is full: it takes no writes"
+#define HEALTH_DISK_STALLED   "the disk has been stalled for %s"
+#define HEALTH_WORK_STALLED   "the server thread has been busy for %s"
+#define HEALTH_FULL           "the disk is full: writes are rejected"
 #define HEALTH_NO_DESCRIPTORS "out of file descriptors for the log: raise the limit on open files"
-#define HEALTH_DAMAGED        "the disk has lost entries, and gets them from the leader"
+#define HEALTH_DAMAGED        "the disk has lost entries; recovering them from the leader"
 #define HEALTH_UNRECOGNISED \
-    "not recognised, its vote does not count: raftctl member readmit %" PRIu32 " gives it back"
+    "identity mismatch, its vote does not count: raftctl member readmit %" PRIu32 " restores it"
 #define HEALTH_DIVERGED "its state has diverged from the majority: run raftctl repair %" PRIu32
 #define HEALTH_DISPUTED "replicas have diverged: state digests differ and no majority agrees"
 

@@ -90,10 +90,11 @@ void limits_learn(struct limits *limits, server_id other, const struct member_li
         u64 own = limit_of(&limits->own, (enum limit)i);
         u64 its = limit_of(told, (enum limit)i);
         if (its != 0 && its != own)
-            REPORT(report, REPORT_WARN, "server",
-                   "%s is %" PRIu64 " here, and %" PRIu64 " at server %" PRIu32
-                   ": the smaller one holds for clients of both; give all servers the same",
-                   keys[i], own, its, other);
+            REPORT(
+                report, REPORT_WARN, "server",
+                "%s is %" PRIu64 " here, but %" PRIu64 " on server %" PRIu32
+                ": the smaller limit applies to clients of both; use the same value on all servers",
+                keys[i], own, its, other);
     }
 }
 

@@ -108,8 +108,7 @@ static bool is_trusted(struct peers *peers, struct pending *pending, const struc
         return true;
     struct hello answer = handshake_hello(peers, hello->from);
     struct error error;
-    static const char why[] = "it does not prove that it knows the cluster's secret "
-                              "(cluster-secret)";
+    static const char why[] = "authentication failed: wrong or missing secret (cluster-secret)";
     (void)snprintf(answer.refusal, sizeof(answer.refusal), "%s", why);
     if (!was_challenged) {
         challenge_make(pending->challenge);
@@ -157,9 +156,8 @@ static void judge_pending(struct peers *peers, struct pending *pending, const st
         peer_address(peer, address);
         answer.version = 0;
         (void)snprintf(answer.refusal, sizeof(answer.refusal),
-                       "start %" PRIu64
-                       " of this data directory runs at %.50s: end that one, or this "
-                       "copy of it (start %" PRIu64 ")",
+                       "start %" PRIu64 " of this data directory is running at %.50s: stop that "
+                       "one or this copy (start %" PRIu64 ")",
                        beside, address, hello->start_count);
         peer = NULL;
     }
@@ -176,8 +174,8 @@ static void judge_pending(struct peers *peers, struct pending *pending, const st
     peer->refused.text[0] = '\0';
     socket_tune(pending->socket, true);
     REPORT_LIMITED(peers->report, &peer->arrivals, REPORT_INFO, "peers",
-                   "connection from server %" PRIu32 " at %s%s", peer->id, pending->name,
-                   pending->tls != NULL ? " with TLS" : "");
+                   "connection from server %" PRIu32 " at %s%s event=peer_accepted peer=%" PRIu32,
+                   peer->id, pending->name, pending->tls != NULL ? " with TLS" : "", peer->id);
     peer_learn_limits(peer, hello);
     peer_note_address(peer, hello->address);
     reader_give(peer, pending, hello, answer.version);
@@ -213,7 +211,7 @@ static struct pending *find_place(struct peers *peers)
         if (pending->since_ns < oldest->since_ns)
             oldest = pending;
     }
-    refuse_pending(peers, oldest, "too many connections that do not say who they are");
+    refuse_pending(peers, oldest, "too many unauthenticated connections");
     return oldest;
 }
 
@@ -252,7 +250,7 @@ static u64 expire_pending(struct peers *peers)
             continue;
         u64 deadline_ns = pending->since_ns + peers->options.handshake_ns_max;
         if (deadline_ns <= now_ns)
-            refuse_pending(peers, pending, "no complete hello in time");
+            refuse_pending(peers, pending, "handshake timed out");
         else
             next_ns = u64_min(next_ns, deadline_ns);
     }
@@ -311,7 +309,7 @@ void acceptor_run(void *argument)
             serve_waiting(peers, &waiting, may_accept);
         else if (ready < 0 && errno == EINVAL) /* the limit was lowered below what is open */
             for (u32 i = 0; i < waiting.count; i++)
-                refuse_pending(peers, waiting.pending[i], "too few descriptors");
+                refuse_pending(peers, waiting.pending[i], "out of file descriptors");
     }
     for (u32 i = 0; i < PENDING_MAX; i++)
         hang_up(&peers->pending[i]);

@@ -278,12 +278,12 @@ static enum error_code append_from_wire(const mailraft_AppendRequest *wire,
         .verdict = verdict_from_wire(wire->verdict),
     };
     if (!id_is_sound(request->prev) || request->prev.term > message->term)
-        return refuse(error, message, "impossible previous entry");
+        return refuse(error, message, "invalid previous entry");
     if (request->leader_commit > MESSAGE_NUMBER_MAX || request->round > MESSAGE_NUMBER_MAX)
         return refuse(error, message, "commit index or round out of range");
     if (request->count == 0 || parts->payload_size == 0) {
         if (request->count != 0 || parts->payload_size != 0)
-            return refuse(error, message, "count and records do not fit together");
+            return refuse(error, message, "count does not match the records");
         return ERROR_NONE;
     }
     const char *why = "";
@@ -327,7 +327,7 @@ static enum error_code append_reply_from_wire(const mailraft_AppendReply *wire,
     bool conflict_sound =
         reply->conflict.index <= MESSAGE_NUMBER_MAX && reply->conflict.term <= MESSAGE_NUMBER_MAX;
     if (!conflict_sound || (reply->result == APPEND_REFUSED_CONFLICT && reply->conflict.index == 0))
-        return refuse(error, message, "impossible conflict");
+        return refuse(error, message, "invalid conflict");
     return ERROR_NONE;
 }
 
@@ -354,11 +354,11 @@ static enum error_code forward_from_wire(const mailraft_ForwardRequest *wire,
         return refuse(error, message, "numbered writes without an attempt");
     if (wire->first_write > MESSAGE_NUMBER_MAX || wire->previous_write > MESSAGE_NUMBER_MAX ||
         (wire->first_write != 0 && wire->previous_write >= wire->first_write))
-        return refuse(error, message, "impossible serials of writes");
+        return refuse(error, message, "invalid write sequence numbers");
     if (wire->session != 0 && wire->first_write == 0)
-        return refuse(error, message, "a session without a serial");
+        return refuse(error, message, "a session without a sequence number");
     if (!count_fits(wire->count, parts->payload_size))
-        return refuse(error, message, "count and commands do not fit together");
+        return refuse(error, message, "count does not match the commands");
     return ERROR_NONE;
 }
 
@@ -375,7 +375,7 @@ static enum error_code forward_reply_from_wire(const mailraft_ForwardReply *wire
                                                        .leads = wire->leads};
     if (wire->result == FORWARD_DONE ? !count_fits(wire->count, parts->payload_size)
                                      : parts->payload_size != 0)
-        return refuse(error, message, "count and answers do not fit together");
+        return refuse(error, message, "count does not match the replies");
     return ERROR_NONE;
 }
 
@@ -393,10 +393,10 @@ static enum error_code install_from_wire(const mailraft_InstallRequest *wire,
     };
     if (!id_is_sound(request->last) || request->last.index == 0 ||
         request->last.term > message->term)
-        return refuse(error, message, "impossible last entry");
+        return refuse(error, message, "invalid last entry");
     if (request->size == 0 || request->size > MESSAGE_NUMBER_MAX ||
         request->offset > request->size || parts->payload_size > request->size - request->offset)
-        return refuse(error, message, "a piece that does not lie in its file");
+        return refuse(error, message, "a chunk outside its file");
     if (request->round > MESSAGE_NUMBER_MAX)
         return refuse(error, message, "round out of range");
     return ERROR_NONE;
@@ -422,7 +422,7 @@ static enum error_code vote_from_wire(const mailraft_VoteRequest *wire, struct m
         (struct vote_request){.last = id_from_wire(&wire->last), .transfer = wire->transfer};
     if (!id_is_sound(message->as.vote_request.last) ||
         message->as.vote_request.last.term > message->term)
-        return refuse(error, message, "impossible last entry");
+        return refuse(error, message, "invalid last entry");
     return ERROR_NONE;
 }
 
@@ -430,7 +430,7 @@ static enum error_code unrecognised_from_wire(const mailraft_Unrecognised *wire,
                                               struct message *message, struct error *error)
 {
     if (wire->why <= DISTRUST_NONE || wire->why >= DISTRUST_END)
-        return refuse(error, message, "no reason that is known");
+        return refuse(error, message, "unknown reason");
     if (wire->readmitted > MESSAGE_NUMBER_MAX)
         return refuse(error, message, "readmission out of range");
     message->as.unrecognised =
@@ -452,16 +452,16 @@ static enum error_code message_from_wire(const mailraft_Message *wire,
     message->term = wire->term;
     message->call = wire->call;
     if (wire->from == SERVER_NONE || wire->to == SERVER_NONE || wire->from == wire->to)
-        return refuse(error, message, "impossible sender or receiver");
+        return refuse(error, message, "invalid sender or receiver");
     if (wire->term == 0 || wire->term > MESSAGE_NUMBER_MAX)
         return refuse(error, message, "term out of range");
     if (wire->which_body != body_tag(message->kind))
-        return refuse(error, message, "not the body that belongs to its kind");
+        return refuse(error, message, "body does not match the message kind");
     if (parts->payload_size > 0 && wire->which_body != mailraft_Message_append_request_tag &&
         wire->which_body != mailraft_Message_forward_request_tag &&
         wire->which_body != mailraft_Message_forward_reply_tag &&
         wire->which_body != mailraft_Message_install_request_tag)
-        return refuse(error, message, "a payload where none belongs");
+        return refuse(error, message, "unexpected payload");
     switch (wire->which_body) {
     case mailraft_Message_vote_request_tag:
         return vote_from_wire(&wire->body.vote_request, message, error);
@@ -500,7 +500,7 @@ static enum error_code message_open(const u8 *frame, u32 size, struct message *m
         return code;
     u32 head_size;
     if (!frame_announces_payload(parts, &head_size))
-        return error_set(error, ERROR_FORMAT, "message whose head does not announce its payload");
+        return error_set(error, ERROR_FORMAT, "message whose header does not match its payload");
     mailraft_Message wire = mailraft_Message_init_zero;
     pb_istream_t stream = pb_istream_from_buffer(parts->head, head_size);
     if (!pb_decode(&stream, mailraft_Message_fields, &wire))

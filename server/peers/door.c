@@ -40,7 +40,7 @@ static enum error_code open_transport(struct door *door, struct error *error)
 {
     int ends[2];
     if (pipe2(ends, O_NONBLOCK | O_CLOEXEC) != 0)
-        return error_set_errno(error, ERROR_SYSTEM, errno, "make a pipe");
+        return error_set_errno(error, ERROR_SYSTEM, errno, "create a pipe");
     (void)fcntl(ends[1], F_SETPIPE_SZ, PIPE_SIZE);
     door->waiting = ends[0];
     door->taken = ends[1];

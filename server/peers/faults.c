@@ -84,7 +84,8 @@ static enum error_code take_fault(const char *word, struct link_fault *fault, st
         return quantity_parse_percent(value, chances[i].ppm)
                    ? ERROR_NONE
                    : error_set(error, ERROR_CONFIG,
-                               "%s: expected a part from 0%% to 100%%, such as 5%% or 0.1%%", word);
+                               "%s: expected a percentage from 0%% to 100%%, such as 5%% or 0.1%%",
+                               word);
     }
     if ((value = config_word_value(word, "delay")) != NULL)
         return quantity_parse_duration_range(value, &fault->delay) &&
@@ -98,11 +99,10 @@ static enum error_code take_fault(const char *word, struct link_fault *fault, st
                    : error_set(error, ERROR_CONFIG,
                                "%s: expected a kind of message, such as append or vote-reply",
                                word);
-    return error_set(
-        error, ERROR_CONFIG,
-        "\"%s\" is no fault: expected cut, loss=, delay=, duplicate=, reorder=, corrupt= "
-        "or only=",
-        word);
+    return error_set(error, ERROR_CONFIG,
+                     "\"%s\" is not a fault: expected cut, loss=, delay=, duplicate=, reorder=, "
+                     "corrupt= or only=",
+                     word);
 }
 
 static enum error_code take_link(const char *word, struct faults *faults, struct error *error)
@@ -110,14 +110,13 @@ static enum error_code take_link(const char *word, struct faults *faults, struct
     u64 id;
     if (!quantity_parse_u64(word, &id) || id == 0 || id > UINT32_MAX)
         return error_set(error, ERROR_CONFIG,
-                         "\"%s\": expected the number of a server, then what happens to messages "
-                         "to it",
+                         "\"%s\": expected a server ID, followed by the faults for messages to it",
                          word);
     if (faults_to(faults, (server_id)id).to != SERVER_NONE)
-        return error_set(error, ERROR_CONFIG, "server %s is there twice", word);
+        return error_set(error, ERROR_CONFIG, "server %s is listed twice", word);
     if (faults->count == SERVERS_MAX)
-        return error_set(error, ERROR_CONFIG, "server %s is one too many: at most %d", word,
-                         SERVERS_MAX);
+        return error_set(error, ERROR_CONFIG, "server %s exceeds the server limit: at most %d",
+                         word, SERVERS_MAX);
     faults->links[faults->count++] = (struct link_fault){.to = (server_id)id};
     return ERROR_NONE;
 }

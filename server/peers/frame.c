@@ -75,7 +75,7 @@ enum error_code frame_size(const u8 *prefix, u64 frame_bytes_max, u32 *size, enu
                          version, FRAME_VERSION);
     if (version == FRAME_VERSION &&
         crc32c(0, prefix, AT_PREFIX_CRC) != load_u32(prefix + AT_PREFIX_CRC))
-        return error_set(error, ERROR_FORMAT, "frame whose first bytes have a bad checksum");
+        return error_set(error, ERROR_FORMAT, "frame whose prefix has a bad checksum");
     if (prefix[AT_TYPE] < FRAME_MESSAGE || prefix[AT_TYPE] > FRAME_PUBLICATION)
         return error_set(error, ERROR_FORMAT, "frame of unknown type %u",
                          (unsigned)prefix[AT_TYPE]);
@@ -90,7 +90,7 @@ enum error_code frame_size(const u8 *prefix, u64 frame_bytes_max, u32 *size, enu
         return error_set(error, ERROR_FORMAT, "frame of %llu bytes, more than the %llu allowed",
                          (unsigned long long)whole, (unsigned long long)max);
     if (whole < frame_prefix_size(version) + (u64)head_size)
-        return error_set(error, ERROR_FORMAT, "frame of %llu bytes, too short for its head of %u",
+        return error_set(error, ERROR_FORMAT, "frame of %llu bytes, too short for its header of %u",
                          (unsigned long long)whole, head_size);
     *size = (u32)whole;
     return ERROR_NONE;
@@ -103,15 +103,16 @@ enum error_code frame_open(const u8 *frame, u32 size, enum frame_type wanted,
     enum frame_type type;
     u32 whole;
     if (size < FRAME_PREFIX_SIZE_1 || size < frame_prefix_size(frame[AT_VERSION]))
-        return error_set(error, ERROR_FORMAT, "frame cut short after %u bytes", size);
+        return error_set(error, ERROR_FORMAT, "frame truncated after %u bytes", size);
     enum error_code code = frame_size(frame, UINT64_MAX, &whole, &type, error);
     if (code != ERROR_NONE)
         return code;
     if (whole != size)
-        return error_set(error, ERROR_FORMAT, "frame of %u bytes says that it has %u", size, whole);
+        return error_set(error, ERROR_FORMAT, "frame of %u bytes with a declared size of %u", size,
+                         whole);
     if (type != wanted)
-        return error_set(error, ERROR_FORMAT, "frame of type %d where type %d belongs", (int)type,
-                         (int)wanted);
+        return error_set(error, ERROR_FORMAT, "frame of type %d where type %d was expected",
+                         (int)type, (int)wanted);
     u32 prefix_size = frame_prefix_size(frame[AT_VERSION]);
     u32 crc = crc32c(0, frame, AT_CRC);
     crc = crc32c(crc, frame + prefix_size, size - prefix_size);

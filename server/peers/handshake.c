@@ -42,7 +42,7 @@ enum error_code greeting_receive(struct greeting *greeting, int socket, struct t
     if (code != ERROR_NONE)
         return code;
     if (greeting->have > size)
-        return error_set(error, ERROR_FORMAT, "more bytes than its hello");
+        return error_set(error, ERROR_FORMAT, "unexpected data after its hello");
     if (greeting->have < size)
         return ERROR_BUSY;
     return hello_decode(greeting->bytes, size, answer, hello, error);
@@ -56,12 +56,12 @@ enum error_code greeting_send(int socket, struct tls_stream *tls, bool answer,
     if (tls != NULL && tls_write(tls, head.bytes, head.size) && tls_send(tls, socket))
         return ERROR_NONE;
     if (tls != NULL)
-        return error_set(error, ERROR_UNAVAILABLE, "send a hello: the connection has ended");
+        return error_set(error, ERROR_UNAVAILABLE, "send a hello: connection closed");
     ssize_t sent = send(socket, head.bytes, head.size, MSG_DONTWAIT | MSG_NOSIGNAL);
     if (sent < 0)
         return error_set_errno(error, ERROR_UNAVAILABLE, errno, "send a hello");
     if ((size_t)sent != head.size)
-        return error_set(error, ERROR_UNAVAILABLE, "send a hello: it went out in part");
+        return error_set(error, ERROR_UNAVAILABLE, "send a hello: short write");
     return ERROR_NONE;
 }
 
@@ -127,25 +127,23 @@ static enum error_code compare_clusters(struct peers *peers, const struct hello 
             return error_set(error, ERROR_MISMATCH,
                              "both were restored from one backup; the older restore yields");
         }
-        return error_set(error, ERROR_MISMATCH,
-                         "two clusters of this name: %016" PRIx64 " here, %016" PRIx64
-                         " there; put that server's own directory back, or make it a new one with "
-                         "raftd --init",
-                         own.incarnation, hello->incarnation);
+        return error_set(
+            error, ERROR_MISMATCH,
+            "two clusters share this name: %016" PRIx64 " here, %016" PRIx64
+            " there; put that server's own directory back, or create a new one with raftd --init",
+            own.incarnation, hello->incarnation);
     case KIN_NOT_MET:
         return error_set(error, ERROR_MISMATCH,
-                         "its directory is of an older cluster of this name, not of %016" PRIx64
-                         "; put its own back, or make it a new one with raftd --init",
+                         "its directory is from an older cluster of this name, not from %016" PRIx64
+                         "; put its own back, or create a new one with raftd --init",
                          own.incarnation);
     case KIN_WE_JOIN:
         return error_set(error, ERROR_MISMATCH,
-                         "the directory here is blank, and joins cluster %016" PRIx64
-                         " now: try again",
+                         "this server is still joining cluster %016" PRIx64 ": try again",
                          hello->incarnation);
     case KIN_IT_JOINS:
         return error_set(error, ERROR_MISMATCH,
-                         "its directory is blank, and is to join cluster %016" PRIx64
-                         " first: try again",
+                         "the peer must first join cluster %016" PRIx64 ": try again",
                          own.incarnation);
     case KIN_BOTH_BLANK:
         return error_set(error, ERROR_MISMATCH,
@@ -153,8 +151,8 @@ static enum error_code compare_clusters(struct peers *peers, const struct hello 
                          "one created with raftd --bootstrap");
     case KIN_TOO_OLD:
         return error_set(error, ERROR_MISMATCH,
-                         "feature level %" PRIu32 " of its program is too low for this cluster: "
-                         "start a newer version of raftd there",
+                         "its feature level %" PRIu32
+                         " is too low for this cluster: upgrade raftd on that server",
                          hello->feature);
     }
     UNREACHABLE();
@@ -185,7 +183,7 @@ static enum error_code judge(struct peers *peers, const struct hello *hello, boo
      */
     bool founded = handshake_hello(peers, hello->from).incarnation != 0 || hello->incarnation != 0;
     if (!founded && peers_find(peers, hello->from) == NULL)
-        return error_set(error, ERROR_MISMATCH, "server %" PRIu32 " is no member here",
+        return error_set(error, ERROR_MISMATCH, "server %" PRIu32 " is not a member here",
                          hello->from);
     if (!founded && hello->seed_crc != own->seed_crc)
         return error_set(error, ERROR_MISMATCH,
@@ -212,11 +210,11 @@ struct peer *handshake_judge(struct peers *peers, const struct hello *hello, str
         struct peer *peer = peers_find_or_add(peers, hello->from, hello->address);
         if (peer != NULL && !known)
             REPORT(peers->report, REPORT_WARN, "peers",
-                   "server %" PRIu32 " is no member here: it counts for nothing before it is added",
+                   "server %" PRIu32 " is not a member here: it is ignored until it is added",
                    hello->from);
         if (peer != NULL)
             return peer;
-        (void)error_set(&error, ERROR_BUSY, "too many servers have come and gone here");
+        (void)error_set(&error, ERROR_BUSY, "too many distinct peers since startup");
     }
     answer->version = 0;
     size_t size = strnlen(error.text, HELLO_REFUSAL_SIZE - 1);
@@ -238,12 +236,13 @@ enum error_code handshake_judge_answer(struct peer *peer, const struct hello *an
     if (peer->joining || code != ERROR_NONE)
         return code;
     if (answer->version == 0)
-        return error_set(error, ERROR_MISMATCH, "it refuses this server: %s",
-                         answer->refusal[0] != '\0' ? answer->refusal : "it does not say why");
+        return error_set(error, ERROR_MISMATCH, "rejected by the peer: %s",
+                         answer->refusal[0] != '\0' ? answer->refusal : "no reason given");
     if (answer->from != peer->id)
-        return error_set(error, ERROR_MISMATCH, "server %" PRIu32 " answers there", answer->from);
+        return error_set(error, ERROR_MISMATCH, "that address belongs to server %" PRIu32,
+                         answer->from);
     if (answer->version < PROTOCOL_VERSION_MIN || answer->version > PROTOCOL_VERSION_MAX)
-        return error_set(error, ERROR_MISMATCH, "it answers in protocol version %" PRIu32,
+        return error_set(error, ERROR_MISMATCH, "the peer replied with protocol version %" PRIu32,
                          answer->version);
     return code;
 }

@@ -95,19 +95,19 @@ enum error_code hello_decode(const u8 *frame, u32 size, bool answer, struct hell
     mailraft_Hello wire = mailraft_Hello_init_zero;
     pb_istream_t stream = pb_istream_from_buffer(parts.head, parts.head_size);
     if (parts.payload_size != 0)
-        return error_set(error, ERROR_FORMAT, "hello with bytes behind it");
+        return error_set(error, ERROR_FORMAT, "hello with trailing bytes");
     if (!pb_decode(&stream, mailraft_Hello_fields, &wire))
         return error_set(error, ERROR_FORMAT, "hello that cannot be decoded: %s",
                          PB_GET_ERROR(&stream));
     if (!cluster_id_is_sound(wire.cluster_id))
-        return error_set(error, ERROR_FORMAT, "hello without a proper cluster id");
+        return error_set(error, ERROR_FORMAT, "hello without a valid cluster id");
     if (wire.from == SERVER_NONE || wire.to == SERVER_NONE)
-        return error_set(error, ERROR_FORMAT, "hello that does not say from whom to whom");
+        return error_set(error, ERROR_FORMAT, "hello without a sender or receiver");
     if (wire.version_min == 0 || wire.version_min > wire.version_max)
-        return error_set(error, ERROR_FORMAT, "hello with an impossible range of versions");
+        return error_set(error, ERROR_FORMAT, "hello with an invalid range of versions");
     bool joined = wire.incarnation != 0 || wire.joined_through != 0;
     if ((wire.blank && joined) || wire.readmitted > MESSAGE_NUMBER_MAX)
-        return error_set(error, ERROR_FORMAT, "hello that contradicts itself");
+        return error_set(error, ERROR_FORMAT, "hello with inconsistent fields");
     *hello = (struct hello){
         .from = wire.from,
         .to = wire.to,

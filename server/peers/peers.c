@@ -217,8 +217,8 @@ void peers_spoil(struct peers *peers, const struct faults *faults)
         u64 spoiled = peer_spoil(peers->peer[i], &fault);
         if (spoiled > 0)
             REPORT(peers->report, REPORT_INFO, "peers",
-                   "%" PRIu64 " messages to server %" PRIu32
-                   " were lost, held back or changed: it was ordered so (raftctl fault)",
+                   "injected faults (raftctl fault) dropped, delayed or altered messages "
+                   "affected=%" PRIu64 " peer=%" PRIu32,
                    spoiled, peers->peer[i]->id);
     }
 }
@@ -309,8 +309,7 @@ static enum error_code add_peer_locked(struct peers *peers, server_id id, const 
     u32 count = atomic_load_explicit(&peers->count, memory_order_relaxed);
     if (count == PEERS_MAX)
         return error_set(error, ERROR_BUSY,
-                         "more than %d servers have come and gone since this one was started: "
-                         "restart it",
+                         "more than %d distinct peers since startup: restart this server",
                          PEERS_MAX);
     struct peer *peer = peer_create(peers, id, address);
     enum error_code code = wake_create(&peer->wake, error);
@@ -338,7 +337,7 @@ struct peer *peers_find_or_add(struct peers *peers, server_id id, const char *ad
     bool news = code != ERROR_NONE && said_anew(&peers->crowd, error.text);
     mutex_unlock(&peers->lock);
     if (news)
-        REPORT(peers->report, REPORT_ERROR, "peers", "server %u cannot be called: %s", id,
+        REPORT(peers->report, REPORT_ERROR, "peers", "cannot connect to server %u: %s", id,
                error.text);
     return peers_find(peers, id);
 }
@@ -433,7 +432,7 @@ enum error_code peers_create(const struct peers_options *options, struct mail_sl
     const struct member *self =
         configuration_member(options->configuration, options->identity.from);
     if (self == NULL)
-        return error_set(error, ERROR_CONFIG, "server %u is no member of its configuration",
+        return error_set(error, ERROR_CONFIG, "server %u is not a member of its configuration",
                          options->identity.from);
     ASSERT(options->frame_bytes_max > FRAME_HEAD_SIZE_MAX);
     const char *address =
@@ -453,7 +452,7 @@ enum error_code peers_create(const struct peers_options *options, struct mail_sl
         return error_add(error, "peers");
     }
     REPORT(report, REPORT_INFO, "peers", "listening for peers at %s (%s)", address,
-           options->transport != NULL ? "by another transport" : peers->door.listeners.names);
+           options->transport != NULL ? "custom transport" : peers->door.listeners.names);
     *result = peers;
     return ERROR_NONE;
 }

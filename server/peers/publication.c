@@ -31,7 +31,8 @@ enum error_code publication_decode(struct block *block, const u8 *frame, u32 siz
         return code;
     u32 head_size;
     if (!frame_announces_payload(&parts, &head_size))
-        return error_set(error, ERROR_FORMAT, "publication whose head does not announce its bytes");
+        return error_set(error, ERROR_FORMAT,
+                         "publication whose header does not match its payload");
     mailraft_Publication wire = mailraft_Publication_init_zero;
     pb_istream_t stream = pb_istream_from_buffer(parts.head, head_size);
     if (!pb_decode(&stream, mailraft_Publication_fields, &wire))

@@ -51,8 +51,7 @@ static enum error_code wait_for_rest(struct reader *reader, struct error *error)
 {
     static const u64 slice_ns = 100 * NS_PER_MS;
     if (reader->patience_ns == 0)
-        return error_set(error, ERROR_FORMAT, "frame of %u bytes that does not go on",
-                         reader->wanted);
+        return error_set(error, ERROR_FORMAT, "frame of %u bytes that stalled", reader->wanted);
     u64 before_ns = clock_monotonic_ns();
     struct pollfd polled = {.fd = reader->socket, .events = POLLIN};
     (void)poll(&polled, 1, (int)(slice_ns / NS_PER_MS));
@@ -144,7 +143,7 @@ static enum error_code deliver(struct reader *reader, struct block *block, const
     if (message->kind == MESSAGE_APPEND_ENTRIES)
         pulse_note(&reader->heard, message);
     if (!mail_post(peers->slot, mail))
-        return error_set(error, ERROR_BUSY, "this server takes no more mail");
+        return error_set(error, ERROR_BUSY, "this server's mailbox is closed");
     return ERROR_NONE;
 }
 
@@ -297,8 +296,8 @@ static void end_connection(struct reader *reader, const struct error *why)
                            why->text);
     } else {
         REPORT_LIMITED(peers->report, &reader->ends, REPORT_INFO, "peers",
-                       "the connection from server %" PRIu32 " has ended: %s", peer->id,
-                       replaced ? "a newer one took its place" : why->text);
+                       "the connection from server %" PRIu32 " closed: %s", peer->id,
+                       replaced ? "replaced by a newer connection" : why->text);
     }
     if (!replaced) {
         struct mail *mail = mail_create(MAIL_DISCONNECTED);

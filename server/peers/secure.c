@@ -75,8 +75,7 @@ static enum error_code check_certificate(struct peers *peers, server_id id,
     }
     if (!has_form && is_for_host_of(peers, id, tls))
         return ERROR_NONE;
-    return error_set(error, ERROR_MISMATCH,
-                     "the certificate is for %.80s, and not for server %" PRIu32,
+    return error_set(error, ERROR_MISMATCH, "the certificate is for %.80s, not for server %" PRIu32,
                      tls_names(tls, names), id);
 }
 
@@ -89,7 +88,7 @@ enum error_code secure_judge(struct peers *peers, server_id id, const struct tls
         return ERROR_NONE;
     return error_set(
         error, ERROR_MISMATCH,
-        "servers here speak TLS only (peer-tls require), and server %" PRIu32 " does not", id);
+        "TLS is required (peer-tls require), but server %" PRIu32 " connected without it", id);
 }
 
 /* ---- bytes ---- */
@@ -135,15 +134,16 @@ static enum error_code shake_hands(struct peer *peer, int socket, u64 deadline_n
         short events = (short)(POLLIN | (tls_unsent(peer->tls) > 0 ? POLLOUT : 0));
         enum socket_event event = socket_wait(socket, events, peer->wake, deadline_ns);
         if (event == SOCKET_EXPIRED)
-            return error_set(error, ERROR_UNAVAILABLE, "no answer to our greeting with TLS");
+            return error_set(error, ERROR_UNAVAILABLE, "no reply to the TLS handshake");
         if (event == SOCKET_WOKEN && peers_stopping(peer->peers))
             return error_set(error, ERROR_BUSY, "stopping");
         ssize_t got = recv(socket, part, sizeof(part), MSG_DONTWAIT);
         if (got > 0)
             tls_feed(peer->tls, part, (size_t)got);
         else if (got == 0 || (errno != EAGAIN && errno != EINTR))
-            return error_set(error, ERROR_UNAVAILABLE,
-                             "it has hung up instead of speaking TLS (is peer-tls off there?)");
+            return error_set(
+                error, ERROR_UNAVAILABLE,
+                "connection closed during the TLS handshake (is peer-tls off on the peer?)");
     }
     return code == ERROR_NONE ? check_certificate(peer->peers, peer->id, peer->tls, error) : code;
 }
@@ -167,8 +167,8 @@ enum error_code secure_call(struct peer *peer, int socket, u64 deadline_ns, stru
     if (code == ERROR_BUSY || mode != TLS_OFFER)
         return code;
     if (said_anew(&peer->unsafe, error->text))
-        REPORT(peers->report, REPORT_WARN, "peers", "server %" PRIu32 " is called without TLS: %s",
-               peer->id, error->text);
+        REPORT(peers->report, REPORT_WARN, "peers",
+               "connecting to server %" PRIu32 " without TLS: %s", peer->id, error->text);
     peer->tls_failed = true;
     return ERROR_BUSY;
 }

@@ -352,16 +352,16 @@ bool peer_send(struct peer *peer, struct message *message)
         wake_post(peer->wake);
     if (complain)
         REPORT(peer->peers->report, REPORT_ERROR, "peers",
-               "server %" PRIu32 " cannot be sent a message with %" PRIu64
-               " bytes: it takes no more than %" PRIu64
-               " (give it the segment-bytes and client-input-bytes of the others)",
+               "server %" PRIu32 " cannot be sent a message of %" PRIu64
+               " bytes: its limit is %" PRIu64
+               " (use the same segment-bytes and client-input-bytes on all servers)",
                peer->id, payload_size, frame_bytes_max - FRAME_HEAD_SIZE_MAX);
     if (lost)
-        REPORT_LIMITED(peer->peers->report, &peer->lost_answers, REPORT_WARN, "peers",
-                       "answers to commands that server %" PRIu32
-                       " has forwarded are lost: it takes them too slowly, and too many wait "
-                       "(peer-queue-bytes); its clients will hear -TIMEOUT",
-                       peer->id);
+        REPORT_LIMITED(
+            peer->peers->report, &peer->lost_answers, REPORT_WARN, "peers",
+            "dropped replies to commands forwarded by server %" PRIu32
+            ": its send queue is full (peer-queue-bytes); its clients will receive -TIMEOUT",
+            peer->id);
     message_release(message);
     return accepted;
 }

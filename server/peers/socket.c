@@ -234,7 +234,7 @@ enum error_code wake_create(int *wake, struct error *error)
 {
     *wake = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     if (*wake < 0)
-        return error_set_errno(error, ERROR_SYSTEM, errno, "make an eventfd");
+        return error_set_errno(error, ERROR_SYSTEM, errno, "create an eventfd");
     return ERROR_NONE;
 }
 

@@ -42,7 +42,7 @@ static enum error_code say_hello(struct peer *peer, int socket, u64 deadline_ns,
                 return error_set(error, ERROR_BUSY, "stopping");
             break;
         case SOCKET_EXPIRED:
-            return error_set(error, ERROR_UNAVAILABLE, "no answer to our hello");
+            return error_set(error, ERROR_UNAVAILABLE, "no reply to the handshake");
         }
     }
     return code;
@@ -56,10 +56,9 @@ static enum error_code check_secret(const struct peer_secrets *secrets, const st
         (secrets->is_optional && !challenge_is_given(answer->challenge)))
         return ERROR_NONE;
     if (answer->version == 0 && answer->refusal[0] != '\0')
-        return error_set(error, ERROR_MISMATCH, "it refuses this server: %s", answer->refusal);
+        return error_set(error, ERROR_MISMATCH, "rejected by the peer: %s", answer->refusal);
     return error_set(error, ERROR_MISMATCH,
-                     "who answers there does not prove that he knows the cluster's secret "
-                     "(cluster-secret)");
+                     "the peer failed authentication: wrong or missing secret (cluster-secret)");
 }
 
 /* Exchanges hellos on a new socket. Errors: ERROR_BUSY (woken: look around), ERROR_UNAVAILABLE,
@@ -167,7 +166,7 @@ static const char *pump(struct peer *peer, int socket)
         bool room = false;
         if (clock_monotonic_ns() >= look_ns) {
             if (tcp_host_is_gone(socket, SILENCE_NS))
-                return "the other host does not answer any more";
+                return "the remote host stopped responding";
             look_ns = clock_monotonic_ns() + LOOK_NS;
         }
         u64 held_ns = 0;
@@ -214,7 +213,7 @@ static void retract(struct peer *peer, const char *fate)
         post(peer, MAIL_ROOM);
     if (!peers_stopping(peers))
         REPORT_LIMITED(peers->report, &peer->calls, REPORT_INFO, "peers",
-                       "the connection to server %" PRIu32 " has ended: %s", peer->id, fate);
+                       "the connection to server %" PRIu32 " closed: %s", peer->id, fate);
 }
 
 /* Says why there is no connection, when that is news. */
@@ -223,8 +222,8 @@ static void complain(struct peer *peer, struct said *said, const struct error *e
     if (!said_anew(said, error->text))
         return;
     REPORT_LIMITED(peer->peers->report, &peer->calls, peer->joining ? REPORT_INFO : REPORT_WARN,
-                   "peers", "no connection to server %" PRIu32 " at %s, going on trying: %s",
-                   peer->id, peer->called, error->text);
+                   "peers", "no connection to server %" PRIu32 " at %s, retrying: %s", peer->id,
+                   peer->called, error->text);
 }
 
 /* Whether it is to be called at all. */

@@ -129,22 +129,22 @@ static void check_ways(const struct arguments *arguments, const struct argp_stat
 {
     bool forced = arguments->force_new_cluster != NULL;
     if (arguments->init + arguments->bootstrap + (arguments->restore != NULL) + forced > 1)
-        argp_error(state, "--bootstrap, --init, --restore, --force-new-cluster: a data directory "
-                          "is made in one of these ways, once");
+        argp_error(state,
+                   "--bootstrap, --init, --restore and --force-new-cluster are mutually exclusive");
     if (arguments->auto_init && (arguments->init || arguments->restore != NULL || forced ||
                                  (arguments->bootstrap && arguments->join != NULL)))
         argp_error(state,
                    "--auto-init goes with either --join or --bootstrap; run --init, --restore "
                    "and --force-new-cluster once, by themselves");
     if (arguments->consent != 0 && !forced)
-        argp_error(state, "--yes, --incomplete: these belong to --force-new-cluster DIR");
+        argp_error(state, "--yes and --incomplete require --force-new-cluster DIR");
     if (arguments->join != NULL
             ? !arguments->init && !arguments->auto_init
             : arguments->listen != NULL || arguments->learner || arguments->voter)
         argp_error(state, "--join belongs to --init or --auto-init, and --listen, --learner and "
                           "--voter to --join");
     if (arguments->learner && arguments->voter)
-        argp_error(state, "--learner, --voter: one of them");
+        argp_error(state, "--learner and --voter are mutually exclusive");
 }
 
 static error_t parse_more(int key, const char *value, struct arguments *arguments)
@@ -201,7 +201,7 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
     case 'i':
         if (!quantity_parse_u64(value, &arguments->id) || arguments->id == 0 ||
             arguments->id > UINT32_MAX)
-            argp_error(state, "--id %s: expected the number of a server, 1 or more", value);
+            argp_error(state, "--id %s: expected a server ID, 1 or more", value);
         return 0;
     case 'd':
         if (value[0] == '\0' || strlen(value) >= DATA_PATH_SIZE)

@@ -24,9 +24,9 @@ static void say(const char *text)
 static void tell_where(int number)
 {
     void *frames[FRAMES_MAX];
-    say("raftd: ended by SIG");
+    say("raftd: terminated by SIG");
     say(sigabbrev_np(number));
-    say(", called from:\n");
+    say(", backtrace:\n");
     backtrace_symbols_fd(frames, backtrace(frames, FRAMES_MAX), STDERR_FILENO);
     (void)raise(number); /* with its own effect, as soon as this returns */
 }

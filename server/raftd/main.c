@@ -191,15 +191,15 @@ static int join(struct raftd *raftd)
                       &told, &raftd->error) != MAILRAFT_OK)
         return fail(raftd);
     printf("%s, and %s when it runs: raftd%s%s --id %u", (const char *)told.data,
-           arguments->learner ? "follows it" : "gets a vote as soon as it has caught up,",
+           arguments->learner ? "remains a learner" : "becomes a voter, after catching up,",
            arguments->config != NULL ? " --config " : "",
            arguments->config != NULL ? arguments->config : "", options->id);
     mailraft_answer_free(&told);
     choose_data(raftd);
     printf(" --data %s\n", options->data);
     if (!has_config)
-        printf("%s names the members, and nothing else: if theirs has cluster-secret, requirepass "
-               "or lines that begin with tls-, client-tls or peer-tls, copy those first\n",
+        printf("%s lists only the members: first copy any cluster-secret, requirepass, tls-*, "
+               "client-tls and peer-tls settings from an existing server\n",
                arguments->config);
     return make(raftd);
 }
@@ -229,10 +229,9 @@ static int make_rescue(struct raftd *raftd)
     struct mailraft_answer password = MAILRAFT_ANSWER;
     choose_data(raftd);
     if (mailraft_rescue(&raftd->options, &password, &raftd->error) == MAILRAFT_OK)
-        printf(
-            "start server %u (again): then user rescue may do everything there, with the password "
-            "%s\n",
-            raftd->options.id, (const char *)password.data);
+        printf("start or restart server %u: user rescue then has full access to it, with the "
+               "password %s\n",
+               raftd->options.id, (const char *)password.data);
     mailraft_answer_free(&password);
     return fail(raftd);
 }
@@ -280,7 +279,7 @@ static void open_log_again(struct raftd *raftd)
     if (log_file_open(path, &error) != ERROR_NONE)
         mailraft_say(raftd->server, MAILRAFT_SAY_ERROR, error.text);
     else
-        mailraft_say(raftd->server, MAILRAFT_SAY_INFO, "SIGUSR1: the log file was opened again");
+        mailraft_say(raftd->server, MAILRAFT_SAY_INFO, "SIGUSR1: log file reopened");
 }
 
 /* Until a signal ends it, or it ends by itself. */
@@ -300,8 +299,8 @@ static void attend(struct raftd *raftd)
         return;
     char sentence[160];
     (void)snprintf(sentence, sizeof(sentence),
-                   "stopping because of SIG%s: what is under way is answered first; another "
-                   "SIGTERM or SIGINT ends it at once",
+                   "stopping because of SIG%s: draining requests in flight; another SIGTERM or "
+                   "SIGINT exits immediately",
                    sigabbrev_np(number));
     mailraft_say(raftd->server, MAILRAFT_SAY_INFO, sentence);
 }

@@ -49,10 +49,10 @@ static void say_meaningless(struct signals *signals, struct mailraft *server, in
     if (!report_allows(&signals->meaningless, &left_out))
         return;
     const char *name = sigabbrev_np(number);
-    int size = snprintf(sentence, sizeof(sentence),
-                        "signal %d (%s) came from process %d, and means nothing here: raftd --help "
-                        "tells which signals do",
-                        number, name != NULL ? name : "real-time", (int)info->si_pid);
+    int size =
+        snprintf(sentence, sizeof(sentence),
+                 "signal %d (%s) from process %d ignored: raftd --help lists the supported signals",
+                 number, name != NULL ? name : "real-time", (int)info->si_pid);
     if (left_out > 0)
         (void)snprintf(sentence + size, sizeof(sentence) - (size_t)size, " left_out=%llu",
                        (unsigned long long)left_out);

@@ -33,8 +33,8 @@ static void describe_stall(const struct mailraft_status *status, char *sentence)
     (void)quantity_format_duration(u64_max(status->stalled_ns / NS_PER_S, 1) * NS_PER_S, lasts);
     (void)snprintf(sentence, SENTENCE_SIZE,
                    status->stalled_on_disk
-                       ? "the disk has not answered for %s: nothing is saved or acknowledged"
-                       : "busy for %s, and answers nobody",
+                       ? "the disk has been stalled for %s: nothing is saved or acknowledged"
+                       : "busy for %s, not responding",
                    lasts);
 }
 
@@ -43,10 +43,10 @@ static void describe(const struct mailraft_status *status, char *sentence)
     if (status->stalled_ns != 0)
         describe_stall(status, sentence);
     else if (status->state == MAILRAFT_STATE_LEADER)
-        (void)snprintf(sentence, SENTENCE_SIZE, "leads in term %" PRIu64 ", %u members",
+        (void)snprintf(sentence, SENTENCE_SIZE, "leader in term %" PRIu64 ", %u members",
                        status->term, status->member_count);
     else if (status->leader != 0)
-        (void)snprintf(sentence, SENTENCE_SIZE, "follows server %u in term %" PRIu64,
+        (void)snprintf(sentence, SENTENCE_SIZE, "following server %u in term %" PRIu64,
                        status->leader, status->term);
     else
         (void)snprintf(sentence, SENTENCE_SIZE, "no leader is known in term %" PRIu64,
@@ -196,8 +196,8 @@ void supervisor_stopping(struct supervisor *supervisor)
     mutex_lock(&supervisor->lock);
     supervisor->stopping = true;
     mutex_unlock(&supervisor->lock);
-    (void)tell(supervisor, "STOPPING=1\nSTATUS=stopping: hands leadership over, and answers what "
-                           "is under way");
+    (void)tell(supervisor,
+               "STOPPING=1\nSTATUS=stopping: transferring leadership and draining requests");
 }
 
 void supervisor_end(struct supervisor *supervisor)

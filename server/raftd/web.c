@@ -71,9 +71,9 @@ static void tell_live(struct web *web, struct MHD_Connection *request, struct pa
     bool runs = mailraft_health(web->server, &health, NULL) == MAILRAFT_OK;
     bool alive = !runs || health.alive;
     page->status = alive ? MHD_HTTP_OK : MHD_HTTP_SERVICE_UNAVAILABLE;
-    buffer_append_string(&page->text, !runs   ? "not running yet, or not any more\n"
+    buffer_append_string(&page->text, !runs   ? "not running\n"
                                       : alive ? "ok\n"
-                                              : "busy with one thing for too long\n");
+                                              : "the server thread is stalled\n");
 }
 
 static void tell_ready(struct web *web, struct MHD_Connection *request, struct page *page)
@@ -196,12 +196,12 @@ static void choose_page(struct web *web, bool is_trusted, struct MHD_Connection 
 {
     if (!is_trusted && !is_plain_probe(connection, url)) {
         page->status = MHD_HTTP_UNAUTHORIZED;
-        buffer_append_string(&page->text, "The token is missing, or another one.\n");
+        buffer_append_string(&page->text, "Missing or invalid token.\n");
         return;
     }
     if (strcmp(method, MHD_HTTP_METHOD_GET) != 0 && strcmp(method, MHD_HTTP_METHOD_HEAD) != 0) {
         page->status = MHD_HTTP_METHOD_NOT_ALLOWED;
-        buffer_append_string(&page->text, "Only GET and HEAD are answered.\n");
+        buffer_append_string(&page->text, "Only GET and HEAD are supported.\n");
         return;
     }
     for (size_t i = 0; i < ARRAY_LENGTH(pages); i++) {
@@ -211,7 +211,7 @@ static void choose_page(struct web *web, bool is_trusted, struct MHD_Connection 
         }
     }
     page->status = MHD_HTTP_NOT_FOUND;
-    buffer_append_string(&page->text, "There are /livez, /readyz, /leader and /metrics.\n");
+    buffer_append_string(&page->text, "Not found. Try /livez, /readyz, /leader or /metrics.\n");
 }
 
 static enum MHD_Result reply(struct MHD_Connection *connection, const struct page *page)
@@ -254,7 +254,7 @@ static enum MHD_Result handle(void *context, struct MHD_Connection *connection, 
         buffer_append_string(&page.text, page.status == MHD_HTTP_OK ? "ok\n" : "unavailable\n");
     }
     if (page.status == MHD_HTTP_UNAUTHORIZED)
-        log_refusal(door, connection, "gave no token, or a wrong one");
+        log_refusal(door, connection, "sent a missing or invalid token");
     enum MHD_Result result = reply(connection, &page);
     buffer_deinit(&page.text);
     return result;
@@ -291,7 +291,7 @@ static void note_caller(void *context, struct MHD_Connection *connection, void *
         return;
     }
     if (!*(bool *)*has_asked && has_sent_anything(socket))
-        log_refusal(door, connection, "sent no valid request; this port speaks HTTP without TLS");
+        log_refusal(door, connection, "sent an invalid request; this port serves HTTP without TLS");
     memory_free(*has_asked);
     u32 at = 0;
     while (at < door->count && door->callers[at] != socket)
@@ -338,9 +338,10 @@ static enum error_code read_token(struct web *web, const char *path, struct erro
 {
     if (text_file_first_line(path, web->token, sizeof(web->token), error) != ERROR_NONE)
         return error_add(error, "http-token-file");
-    return web->token[0] != '\0' ? ERROR_NONE
-                                 : error_set(error, ERROR_CONFIG,
-                                             "http-token-file %s: there is no token in it", path);
+    return web->token[0] != '\0'
+               ? ERROR_NONE
+               : error_set(error, ERROR_CONFIG, "http-token-file %s: the file contains no token",
+                           path);
 }
 
 /* Hands the sockets over, a daemon each. */
@@ -351,11 +352,11 @@ static enum error_code serve(struct web *web, struct listeners *listeners, const
         web->doors[i].is_loopback = is_loopback(listeners->fd[i]);
         if (web->token[0] == '\0' && !web->doors[i].is_loopback &&
             strcmp(web->setting, "http-base") == 0)
-            return error_set(error, ERROR_CONFIG,
-                             "http-base: %s is no loopback address, so that anybody could ask: "
-                             "http-token-file must name a file with a token; or use http-bind, "
-                             "which without one serves only the probes",
-                             address);
+            return error_set(
+                error, ERROR_CONFIG,
+                "http-base: %s is not a loopback address, so http-token-file is required; or use "
+                "http-bind, which serves only the probes without a token",
+                address);
     }
     for (u32 i = 0; i < listeners->count; i++) {
         web->doors[i].web = web;
@@ -370,7 +371,7 @@ static enum error_code serve(struct web *web, struct listeners *listeners, const
             int number = errno;
             if (fd >= 0)
                 (void)close(fd);
-            return error_set_errno(error, ERROR_SYSTEM, number, "answer by HTTP at %s", address);
+            return error_set_errno(error, ERROR_SYSTEM, number, "serve HTTP at %s", address);
         }
     }
     return ERROR_NONE;
@@ -394,7 +395,7 @@ static enum error_code listen_at(struct web *web, const char *address, struct er
     code = serve(web, &listeners, address, error);
     if (code == ERROR_NONE) {
         char sentence[MAILRAFT_ADDRESS_SIZE + 64];
-        (void)snprintf(sentence, sizeof(sentence), "answering by HTTP at %s", address);
+        (void)snprintf(sentence, sizeof(sentence), "serving HTTP at %s", address);
         mailraft_say(web->server, MAILRAFT_SAY_INFO, sentence);
     }
     listeners_close(&listeners);

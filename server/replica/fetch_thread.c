@@ -44,7 +44,7 @@ static enum error_code read_named(struct fetcher *fetcher, const struct snapshot
                                             bytes_max, piece, &info, error);
     if (code == ERROR_NONE && (info.size != name->size || info.checksum != name->checksum)) {
         span_release(piece);
-        code = error_set(error, ERROR_MISSING, "another snapshot has taken its place");
+        code = error_set(error, ERROR_MISSING, "replaced by a newer snapshot");
     }
     return code;
 }
@@ -58,12 +58,11 @@ static bool say_failure(struct fetcher *fetcher, const struct fetch_order *order
     bool gone = error->code == ERROR_MISSING;
     if (!put_off || !fetcher->said_read)
         REPORT(fetcher->report, put_off || gone ? REPORT_WARN : REPORT_ERROR, "server",
-               "cannot read %s %llu for server %u from the disk%s: %s%s", what,
-               (unsigned long long)index, order->peer, put_off ? ", and will try again" : "",
-               error->text,
+               "cannot read %s %llu for server %u from the disk%s: %s%s event=read_failed", what,
+               (unsigned long long)index, order->peer, put_off ? ", will retry" : "", error->text,
                put_off || gone ? ""
-                               : "; a new snapshot is sent instead. This server's own copy is "
-                                 "made good when it is started again");
+                               : "; sending a new snapshot instead. The local copy is repaired at "
+                                 "the next restart");
     fetcher->said_read = put_off;
     return put_off;
 }
@@ -244,7 +243,7 @@ static bool start_thread(struct fetcher *fetcher)
     }
     if (!fetcher->said_thread)
         REPORT(fetcher->report, REPORT_WARN, "server",
-               "nobody can be caught up now, and no backup made: %s", error.text);
+               "follower catch-up and backups are unavailable: %s", error.text);
     return false;
 }
 

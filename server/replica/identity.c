@@ -31,26 +31,26 @@ void identity_recover(struct server *server, const struct storage_recovery *reco
 }
 
 /* The number that follows is the server's that is not recognised. */
-#define WHAT_TO_DO                                                                               \
-    "It gets entries and serves clients through the leader; to have a voter again, put its own " \
-    "newest data directory back, or, when that is gone for good, run: raftctl member readmit "   \
-    "%" PRIu32
+#define WHAT_TO_DO                                                                                \
+    "It still replicates and forwards client commands. To restore its vote, put its latest data " \
+    "directory back or, if that is permanently lost, run: raftctl member readmit %" PRIu32        \
+    " event=identity_mismatch"
 
 void identity_log(const struct server *server)
 {
     const struct identity *own = &server->raft.trust.own;
     if (own->non_voter)
         REPORT(server->world.report, REPORT_ERROR, "server",
-               "this server may not vote: the others did not recognise its data "
+               "this server may not vote: its peers reported an identity mismatch for its data "
                "directory. " WHAT_TO_DO,
                server->raft.self);
     if (own->blank)
         REPORT(server->world.report, REPORT_INFO, "server",
-               "the data directory is blank: it joins the cluster of the first member that it "
-               "meets. %s",
-               own->origin.automatic
-                   ? "If all configured servers are blank, the lowest ID bootstraps once all run"
-                   : "One server must have founded it, with raftd --bootstrap");
+               "this server has not joined a cluster yet: it joins that of the first member it "
+               "connects to. %s",
+               own->origin.automatic ? "If no configured server has joined one, the lowest ID "
+                                       "bootstraps once all are running"
+                                     : "Waiting for a member of the existing cluster");
 }
 
 void identity_seed_machine(struct machine *machine, u64 incarnation)
@@ -86,10 +86,10 @@ void identity_join(struct server *server, const struct identity *through)
     if (server->raft.current_term == 0)
         adopt_term(&server->raft, 1);
     REPORT(server->world.report, REPORT_INFO, "server",
-           "this server's directory was blank: it belongs to cluster %016" PRIx64
-           " from now on. Where it is no member yet, raftctl member add %" PRIu32 " makes it one",
+           "this server joined cluster %016" PRIx64
+           ". If it is not a member yet, run raftctl member add %" PRIu32,
            own->incarnation, server->raft.self);
-    save_own(server, "save which cluster this server belongs to");
+    save_own(server, "save the cluster UUID");
     if (server->failure.code == ERROR_NONE)
         identity_show(server);
 }
@@ -97,16 +97,16 @@ void identity_join(struct server *server, const struct identity *through)
 void identity_save_non_voter(struct server *server, server_id by, enum distrust why)
 {
     REPORT(server->world.report, REPORT_ERROR, "server",
-           "server %" PRIu32 " does not recognise this server: %s. It may have forgotten votes and "
-           "entries, so from now on it does not vote and does not campaign. " WHAT_TO_DO,
+           "server %" PRIu32 " reports an identity mismatch for this server: %s. It may have lost "
+           "votes and entries, so it no longer votes or campaigns. " WHAT_TO_DO,
            by, distrust_words(why), server->raft.self);
-    save_own(server, "save that this server may not vote");
+    save_own(server, "save the non-voting status");
 }
 
-#define REMOVED                                                  \
-    "this server was removed from the cluster by entry %" PRIu64 \
-    ". Its id is never used again: to "                          \
-    "have it back, make a new directory with raftd --init and add it as a new server"
+#define REMOVED                                                                                  \
+    "this server was removed from the cluster by entry %" PRIu64                                 \
+    ". Its ID cannot be reused: to rejoin, create a new directory with raftd --init and add it " \
+    "as a new server"
 
 enum error_code identity_check_removed(const struct server *server, struct error *error)
 {
@@ -118,7 +118,7 @@ enum error_code identity_check_removed(const struct server *server, struct error
 static void end_removed(struct server *server)
 {
     struct error why;
-    save_own(server, "save that this server was removed");
+    save_own(server, "save the removed status");
     if (server->failure.code != ERROR_NONE)
         return;
     if (identity_check_removed(server, &why) == ERROR_NONE)
@@ -138,25 +138,24 @@ void identity_save_own(struct server *server, enum own_standing standing)
         return;
     case STANDING_OTHER_DIRECTORY:
         REPORT(report, REPORT_ERROR, "server",
-               "the log names another data directory for this server than the one it runs on. It "
-               "may have forgotten votes and entries, so from now on it does not vote and does not "
-               "campaign. " WHAT_TO_DO,
+               "the log records a different data directory for this server. It may have lost votes "
+               "and entries, so it no longer votes or campaigns. " WHAT_TO_DO,
                server->raft.self);
         break;
     case STANDING_JOINED:
-        REPORT(report, REPORT_INFO, "server", "this cluster is %016" PRIx64 " from now on",
+        REPORT(report, REPORT_INFO, "server", "the cluster UUID is now %016" PRIx64,
                server->raft.trust.own.incarnation);
         break;
     case STANDING_READMITTED:
         REPORT(report, REPORT_WARN, "server",
-               "this server was readmitted by entry %" PRIu64 ": it votes and counts again",
+               "this server was readmitted by entry %" PRIu64 ": its vote is restored",
                server->raft.trust.own.readmitted);
         break;
     case STANDING_REMOVED:
         end_removed(server);
         return;
     }
-    save_own(server, "save what this server is to the others");
+    save_own(server, "save the membership status");
 }
 
 void identity_show(struct server *server)
@@ -207,16 +206,18 @@ static void say(const struct server *server, server_id peer, enum distrust distr
 {
     struct report *report = server->world.report;
     if (distrust == DISTRUST_NONE)
-        REPORT(report, REPORT_INFO, "server", "server %" PRIu32 " is recognised again", peer);
+        REPORT(report, REPORT_INFO, "server", "server %" PRIu32 " has a verified identity again",
+               peer);
     else if (distrust == DISTRUST_READMITTED)
         REPORT(report, REPORT_WARN, "server",
-               "server %" PRIu32 " is being readmitted: it counts again when its log has come as "
-               "far as the entry that says so",
+               "server %" PRIu32
+               " is being readmitted: its vote counts once it has replicated the readmission entry",
                peer);
     else
         REPORT(report, REPORT_ERROR, "server",
-               "server %" PRIu32 " is not recognised: %s. It may have forgotten votes and entries, "
-               "so its votes and acknowledgements do not count. " WHAT_TO_DO,
+               "server %" PRIu32
+               " has an identity mismatch: %s. It may have lost votes and entries, so its votes "
+               "and acknowledgements do not count. " WHAT_TO_DO,
                peer, distrust_words(distrust), peer);
 }
 
@@ -227,7 +228,7 @@ void identity_carry_out(struct server *server, server_id peer, const struct meet
     const struct trust *trust = &server->raft.trust;
     if (meeting->remember && storage_save_known_peers(server->storage, trust->met, trust->count,
                                                       &server->failure) != ERROR_NONE)
-        (void)server_disk_failed(server, "save what was seen of other servers");
+        (void)server_disk_failed(server, "save peer identities");
 }
 
 void identity_handle_hello(struct server *server, struct leader_pending *lead,

@@ -120,8 +120,8 @@ static void recover_entry(void *context, const struct entry *entry, const u8 *re
     recover_base(recovering);
     if (!entry_type_known((u8)entry->type)) {
         (void)error_set(&recovering->error, ERROR_MISMATCH,
-                        "entry %" PRIu64 " has type %d, which this version does not know: start a "
-                        "newer one",
+                        "entry %" PRIu64
+                        " has type %d, which this version does not support: upgrade this server",
                         entry->id.index, (int)entry->type);
         return;
     }
@@ -186,8 +186,8 @@ enum error_code server_load(struct server *server, struct error *error)
     server_id self = recovering.recovery.metadata.self;
     if (server->options.self != SERVER_NONE && server->options.self != self)
         return error_set(error, ERROR_MISMATCH,
-                         "%s belongs to server %" PRIu32 ", and --id says %" PRIu32
-                         ": a server must only ever run on its own directory",
+                         "%s belongs to server %" PRIu32 ", but --id is %" PRIu32
+                         ": each server must use its own directory",
                          server->world.vfs->root, self, server->options.self);
     server->opening = recovering.recovery.opening;
     server->metadata = recovering.recovery.metadata;

@@ -58,10 +58,10 @@ bool server_store_repaired(struct server *server)
 {
     struct entry_id nothing = {0, 0};
     REPORT(server->world.report, REPORT_INFO, "server",
-           "the log is repaired: what the disk had lost has been sent again");
+           "the log is repaired: all lost entries were recovered");
     if (storage_save_acked_through(server->storage, nothing, &server->failure) == ERROR_NONE)
         return true;
-    return server_disk_failed(server, "save that the log is repaired");
+    return server_disk_failed(server, "save the log repair status");
 }
 
 bool server_check_disk(struct server *server)

@@ -91,8 +91,7 @@ static bool start_thread(struct snapshot_thread *snapshots)
     if (snapshots->thread.started || thread_start(&snapshots->thread, "snapshots", snapshots_main,
                                                   snapshots, &error) == ERROR_NONE)
         return true;
-    REPORT(snapshots->report, REPORT_WARN, "server", "no snapshot can be written now: %s",
-           error.text);
+    REPORT(snapshots->report, REPORT_WARN, "server", "cannot write a snapshot: %s", error.text);
     return false;
 }
 
@@ -334,7 +333,7 @@ static void take_failed(struct snapshot_worker *worker, const struct error *erro
 {
     struct snapshot_thread *snapshots = worker->snapshots;
     REPORT(snapshots->report, REPORT_WARN, "server",
-           "the snapshot of entry %" PRIu64 " cannot be written, and will be tried again later: %s",
+           "the snapshot of entry %" PRIu64 " cannot be written, will retry: %s",
            worker->head.last.index, error->text);
     worker->writer = NULL;
     note_space(snapshots, error->code);
@@ -393,7 +392,7 @@ static void end_take(struct snapshot_worker *worker)
     worker->writer = NULL;
     note_space(snapshots, ERROR_NONE);
     REPORT(snapshots->report, REPORT_INFO, "server",
-           "snapshot of entry %" PRIu64 " taken: %" PRIu64 " bytes in %" PRIu64 " ms",
+           "snapshot of entry %" PRIu64 " taken event=snapshot_taken bytes=%" PRIu64 " ms=%" PRIu64,
            info.last.index, info.size, (clock_monotonic_ns() - worker->began_ns) / NS_PER_MS);
     mutex_lock(&snapshots->lock);
     snapshots->taken = (struct snapshot_point){.name = {info.last, info.size, info.checksum},
@@ -416,7 +415,7 @@ static void receive_failed(struct snapshot_worker *worker, const struct error *e
 {
     struct snapshot_thread *snapshots = worker->snapshots;
     REPORT(snapshots->report, REPORT_WARN, "server",
-           "the snapshot of entry %" PRIu64 " cannot be received, and is asked for again: %s",
+           "the snapshot of entry %" PRIu64 " cannot be received, requesting it again: %s",
            worker->point.name.last.index, error->text);
     note_space(snapshots, error->code);
     mutex_lock(&snapshots->lock);
@@ -488,7 +487,7 @@ static void end_receive(struct snapshot_worker *worker)
     worker->receiver = NULL;
     if (code == ERROR_NONE && !worker->deferred &&
         !worker->machine->ops->restore_end(worker->machine))
-        code = error_set(&error, ERROR_CORRUPT, "it does not hold a whole state");
+        code = error_set(&error, ERROR_CORRUPT, "its state is incomplete");
     if (code != ERROR_NONE) {
         destroy_machine(worker);
         receive_failed(worker, &error);
@@ -498,8 +497,9 @@ static void end_receive(struct snapshot_worker *worker)
     const struct snapshot_point *point = &worker->point;
     if (!worker->deferred)
         REPORT(snapshots->report, REPORT_INFO, "server",
-               "snapshot of entry %" PRIu64 " received and loaded: %" PRIu64 " bytes in %" PRIu64
-               " ms, of these %" PRIu64 " ms of loading",
+               "snapshot of entry %" PRIu64
+               " received and loaded event=snapshot_received bytes=%" PRIu64 " ms=%" PRIu64
+               " load_ms=%" PRIu64,
                point->name.last.index, point->name.size,
                (clock_monotonic_ns() - worker->received_began_ns) / NS_PER_MS,
                (clock_monotonic_ns() - complete_ns) / NS_PER_MS);

@@ -130,8 +130,8 @@ static void batch_answer(struct command_sink *sink, struct command *command, con
         struct buffer error;
         buffer_init(&error);
         if (too_large) {
-            value_error(&error, "ERR the command was executed, but its answer is too large to be "
-                                "forwarded: ask the leader itself");
+            value_error(&error, "ERR the command was executed, but its reply is too large to be "
+                                "forwarded: connect to the leader");
             answer = error.data;
             size = error.size;
         }

@@ -44,9 +44,9 @@ static bool may_take(const struct raft *raft, const struct entry *entry, const c
     if (lineage_check(raft, entry, &error) == ERROR_NONE)
         return true;
     *why = error.code == ERROR_MISMATCH
-               ? "an entry changes the members, or is of another incarnation of the cluster"
-               : "an entry has a configuration, or a feature level, that this version does not "
-                 "know: upgrade this server";
+               ? "an entry has an invalid membership change or a different cluster UUID"
+               : "an entry has a configuration or feature level that this version does not "
+                 "support: upgrade this server";
     return false;
 }
 
@@ -70,7 +70,7 @@ static bool plan_append(const struct raft *raft, const struct message *request,
             continue;
         }
         if (!entry_type_known((u8)entry.type)) {
-            *why = "an entry has a type that this version does not know: upgrade this server";
+            *why = "an entry has a type that this version does not support: upgrade this server";
             return false;
         }
         if (lineage_minds(entry.type) && !may_take(raft, &entry, why))

@@ -162,8 +162,8 @@ enum error_code feature_decode(const u8 *data, size_t size, u64 index,
     u32 level = load_u32(data);
     if (level > FEATURE_NEWEST)
         return error_set(error, ERROR_FORMAT,
-                         "the cluster uses feature level %u, and this program knows only %d: "
-                         "start a newer one",
+                         "the cluster uses feature level %u, but this version supports only %d: "
+                         "upgrade this server",
                          (unsigned)level, FEATURE_NEWEST);
     configuration->feature = level;
     configuration->index = index;
@@ -203,17 +203,17 @@ enum error_code configuration_add(struct configuration *configuration, server_id
                                   struct error *error)
 {
     if (id == SERVER_NONE)
-        return error_set(error, ERROR_CONFIG, "server id 0 means nobody; ids begin at 1");
+        return error_set(error, ERROR_CONFIG, "server ID 0 is reserved; IDs begin at 1");
     if (configuration_position(configuration, id) >= 0)
-        return error_set(error, ERROR_CONFIG, "server %u is there twice", id);
+        return error_set(error, ERROR_CONFIG, "server %u is listed twice", id);
     if (configuration->count == SERVERS_MAX)
-        return error_set(error, ERROR_CONFIG, "server %u is one too many: at most %d", id,
+        return error_set(error, ERROR_CONFIG, "server %u exceeds the server limit: at most %d", id,
                          SERVERS_MAX);
     if (strlen(peer_address) >= ADDRESS_SIZE || strlen(client_address) >= ADDRESS_SIZE)
         return error_set(error, ERROR_CONFIG, "server %u: address is longer than %d bytes", id,
                          ADDRESS_SIZE - 1);
     if (peer_address[0] == '\0')
-        return error_set(error, ERROR_CONFIG, "server %u: no address for its peers", id);
+        return error_set(error, ERROR_CONFIG, "server %u: no peer address", id);
     u32 position = 0;
     while (position < configuration->count && configuration->members[position].id < id)
         position++;
@@ -415,7 +415,8 @@ static enum error_code decode_member(struct cursor *cursor, struct configuration
     struct member *member = &configuration->members[position];
     const u8 *fixed = cursor_take(cursor, 5);
     if (fixed == NULL)
-        return error_set(error, ERROR_FORMAT, "configuration ends within member %u", position + 1);
+        return error_set(error, ERROR_FORMAT, "configuration is truncated at member %u",
+                         position + 1);
     member->id = load_u32(fixed);
     server_id before = position > 0 ? configuration->members[position - 1].id : SERVER_NONE;
     if (member->id <= before)
@@ -461,7 +462,7 @@ static enum error_code decode_head(struct cursor *cursor, u32 *count,
                          cursor->size);
     if (head[0] < FORMAT_PLAIN || head[0] > FORMAT_VERSION)
         return error_set(error, ERROR_FORMAT,
-                         "configuration has version %u, this program knows only %d",
+                         "configuration has version %u, this program supports only %d",
                          (unsigned)head[0], FORMAT_VERSION);
     if (head[1] > SERVERS_MAX)
         return error_set(error, ERROR_FORMAT, "configuration has %u members, more than %d",
@@ -473,17 +474,18 @@ static enum error_code decode_head(struct cursor *cursor, u32 *count,
     if (cursor_take_u64(cursor, &configuration->incarnation))
         level = cursor_take(cursor, 4);
     if (level == NULL)
-        return error_set(error, ERROR_FORMAT, "configuration ends within its head");
+        return error_set(error, ERROR_FORMAT, "configuration header is truncated");
     enum error_code code = feature_decode(level, 4, 0, configuration, error);
     if (code != ERROR_NONE)
         return code;
     u32 number = configuration->feature;
     if (number < FEATURE_IDENTITY || (number < FEATURE_MEMBERSHIP) != (head[0] == FORMAT_IDENTITY))
         return error_set(error, ERROR_FORMAT,
-                         "configuration of version %u with the impossible feature level %u",
+                         "configuration of version %u with invalid feature level %u",
                          (unsigned)head[0], (unsigned)number);
     if (head[0] >= FORMAT_CHANGES && !cursor_take_changes(cursor, configuration))
-        return error_set(error, ERROR_FORMAT, "configuration: bad changes in its head");
+        return error_set(error, ERROR_FORMAT,
+                         "configuration: invalid membership change in the header");
     return ERROR_NONE;
 }
 
@@ -523,8 +525,7 @@ static enum error_code check_changes(struct configuration *configuration, struct
     if (configuration->feature >= FEATURE_MEMBERSHIP &&
         (configuration->joint != 0) != (configuration->voters_old != 0))
         return error_set(error, ERROR_FORMAT,
-                         "configuration: two sets of voters without a change, or the other way "
-                         "round");
+                         "configuration: voter sets do not match the membership change");
     return ERROR_NONE;
 }
 
@@ -544,7 +545,7 @@ enum error_code configuration_decode(const u8 *data, size_t size, u64 index,
     if (data[0] == FORMAT_VERSION && !cursor_take_unused(&cursor, configuration))
         return error_set(error, ERROR_FORMAT, "configuration: bad list of unused server IDs");
     if (cursor.at != size)
-        return error_set(error, ERROR_FORMAT, "configuration has %zu bytes too many",
+        return error_set(error, ERROR_FORMAT, "configuration has %zu trailing bytes",
                          size - cursor.at);
     configuration->index = index;
     return check_changes(configuration, error);

@@ -15,19 +15,19 @@
 
 /* X(NAME, the clause that says it, the rule of the paper or of Ongaro's thesis behind it). Why a
  * server gives its vote, or a pre-vote, or does not. */
-#define VOTE_REASONS(X)                                                                      \
-    X(VOTE_IS_VOID, "this server is not recognised by the others and may not vote",          \
-      "Figure 2: a vote is kept on the disk, and this server's disk has lost some")          \
-    X(VOTE_STRANGER, "it is not the server that was met before",                             \
-      "Figure 2: a log and a vote are kept on the disk, and the candidate's disk lost some") \
-    X(VOTE_OLD_TERM, "its term would not be new", "§5.1: a candidate needs a newer term")    \
-    X(VOTE_HEARS_LEADER, "a leader is heard", "§6: no vote while a leader is heard")         \
-    X(VOTE_LOG_BEHIND, "its log is behind",                                                  \
-      "RequestVote 2, §5.4.1: no vote for a log that is less up to date than one's own")     \
-    X(VOTE_GIVEN_AWAY, "the vote of this term is given away",                                \
-      "RequestVote 2, §5.2: one vote a term, first come, first served")                      \
-    X(VOTE_WOULD_GET, "its log is up to date and no leader is heard",                        \
-      "thesis §9.6: a pre-vote, which binds nobody")                                         \
+#define VOTE_REASONS(X)                                                                         \
+    X(VOTE_IS_VOID, "this server is not recognised by the others and may not vote",             \
+      "Figure 2: votes must be durable, and this server has lost data")                         \
+    X(VOTE_STRANGER, "it is not the server that was met before",                                \
+      "Figure 2: the log and vote must be durable, and the candidate has lost data")            \
+    X(VOTE_OLD_TERM, "its term would not be new", "§5.1: a candidate needs a newer term")       \
+    X(VOTE_HEARS_LEADER, "a leader is heard", "§6: no vote while the current leader is active") \
+    X(VOTE_LOG_BEHIND, "its log is behind",                                                     \
+      "RequestVote 2, §5.4.1: no vote for a log that is less up to date than one's own")        \
+    X(VOTE_GIVEN_AWAY, "the vote of this term is given away",                                   \
+      "RequestVote 2, §5.2: one vote a term, first come, first served")                         \
+    X(VOTE_WOULD_GET, "its log is up to date and no leader is heard",                           \
+      "thesis §9.6: a pre-vote is not binding")                                                 \
     X(VOTE_GETS, "its log is up to date", "RequestVote 2, §5.4.1")
 
 enum vote_reason {

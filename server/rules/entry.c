@@ -75,11 +75,11 @@ bool records_check(const u8 *data, size_t size, u64 first, u32 count, const char
         struct entry entry;
         u32 record_size = record_decode(data + at, size - at, &entry);
         if (record_size == 0) {
-            *why = "a record is cut short, out of bounds, or fails its checksum";
+            *why = "a record is truncated, out of bounds, or fails its checksum";
             return false;
         }
         if (entry.id.index == 0 || entry.id.index != first + i) {
-            *why = "a record's index does not follow on";
+            *why = "a record's index is not consecutive";
             return false;
         }
         if (entry.id.term == 0 || entry.id.term < term) {

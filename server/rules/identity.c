@@ -12,5 +12,5 @@ const char *distrust_words(enum distrust distrust)
     case DISTRUST_END:
         break;
     }
-    return "it is not recognised";
+    return "identity mismatch";
 }

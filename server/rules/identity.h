@@ -51,13 +51,13 @@ struct introduction {
 
 /* X(NAME, words for people). Why nothing of a server counts. The order is the number on the wire;
  * never reuse. */
-#define DISTRUSTS(X)                                                          \
-    X(DISTRUST_NONE, "it is the server that was met before")                  \
-    X(DISTRUST_OTHER_DIRECTORY, "it has another data directory than before")  \
-    X(DISTRUST_SET_BACK, "its data directory was set back to an older copy")  \
-    X(DISTRUST_LOST_ENTRIES, "it lacks log entries that it had acknowledged") \
-    X(DISTRUST_TOLD, "another server did not recognise it, and it says so")   \
-    X(DISTRUST_READMITTED, "it was readmitted, and has not caught up with that yet")
+#define DISTRUSTS(X)                                                            \
+    X(DISTRUST_NONE, "its identity is verified")                                \
+    X(DISTRUST_OTHER_DIRECTORY, "its data directory was replaced")              \
+    X(DISTRUST_SET_BACK, "its data directory was rolled back to an older copy") \
+    X(DISTRUST_LOST_ENTRIES, "it lacks log entries that it had acknowledged")   \
+    X(DISTRUST_TOLD, "it reports that another server detected a mismatch")      \
+    X(DISTRUST_READMITTED, "it was readmitted, but has not caught up yet")
 
 enum distrust {
 #define X(name, words) name,

@@ -44,13 +44,13 @@ static enum error_code make(const struct raft *raft, const struct entry *entry,
      * may have drawn another. */
     u64 own = raft->trust.own.incarnation;
     if (made->incarnation != own && made->incarnation != 0 && own != 0)
-        return error_set(error, ERROR_MISMATCH,
-                         "a configuration entry is of incarnation %016llx of the cluster, and this "
-                         "server belongs to %016llx",
-                         (unsigned long long)made->incarnation, (unsigned long long)own);
+        return error_set(
+            error, ERROR_MISMATCH,
+            "a configuration entry has cluster UUID %016llx, but this server belongs to %016llx",
+            (unsigned long long)made->incarnation, (unsigned long long)own);
     if (now->index != 0 && made->feature < FEATURE_MEMBERSHIP && !has_same_members(made, now))
         return error_set(error, ERROR_MISMATCH,
-                         "the members change, and the cluster's feature level does not allow it");
+                         "the cluster's feature level does not allow membership changes");
     return ERROR_NONE;
 }
 

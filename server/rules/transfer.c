@@ -14,25 +14,24 @@ enum {
     HAND_OVER_TRIPS = 4
 };
 
-const char transfer_words_no_room[] =
-    "there is no room on this server's disk, so leadership is handed over to that one";
+const char transfer_words_no_room[] = "transferring leadership to it: the local disk is full";
 
 const char *transfer_words_parting(const struct raft *raft)
 {
     return divergence_is_quarantined(&raft->divergence)
                ? "this server's state has diverged, so it transfers leadership to that server"
-               : "this server has no vote any more, so leadership is handed over to that one";
+               : "transferring leadership to it: this server is no longer a voter";
 }
 
 const char *transfer_words_given_up(enum transfer_result result)
 {
     switch ((int)result) {
     case TRANSFER_LAGS:
-        return "leadership was not handed over: it did not catch up in time; this server leads on";
+        return "leadership transfer aborted: the target did not catch up in time";
     case TRANSFER_GONE:
-        return "leadership was not handed over: its connection has ended; this server leads on";
+        return "leadership transfer aborted: the target's connection closed";
     default:
-        return "leadership was not handed over: it did not take over in time; this server leads on";
+        return "leadership transfer aborted: the target did not take over in time";
     }
 }
 

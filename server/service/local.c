@@ -16,7 +16,8 @@ static void change_settings(struct server *server, const struct span *body, stru
         server->world.set != NULL
             ? server->world.set(server->world.set_context, change, body->size, &server->options,
                                 &error)
-            : error_set(&error, ERROR_CONFIG, "%s: this server takes no settings", change);
+            : error_set(&error, ERROR_CONFIG, "%s: this server does not support changing settings",
+                        change);
     if (code == ERROR_NONE) {
         server_apply_options(server);
         server->settings_changed = true;

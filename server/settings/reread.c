@@ -34,26 +34,22 @@ static void note_difference(void *context, const struct config_key *key, const c
 {
     struct changes *changes = context;
     if (strcmp(key->name, "user") == 0) {
-        REPORT(
-            changes->report, REPORT_WARN, "raftd",
-            "%s has other user lines now: they count only for --bootstrap, later use ACL SETUSER",
-            changes->path);
+        REPORT(changes->report, REPORT_WARN, "raftd",
+               "%s has changed user lines: they apply only at bootstrap; use ACL SETUSER",
+               changes->path);
     } else if (now == NULL) {
-        REPORT(
-            changes->report, REPORT_WARN, "raftd",
-            "%s has another %s now: the one before it holds until this server is started again%s",
-            changes->path, key->name,
-            strcmp(key->name, "requirepass") == 0
-                ? "; clients' passwords that were set by ACL SETUSER are changed by that alone"
-                : "");
+        REPORT(changes->report, REPORT_WARN, "raftd",
+               "%s changes %s: the old value applies until restart%s", changes->path, key->name,
+               strcmp(key->name, "requirepass") == 0
+                   ? "; passwords set by ACL SETUSER can only be changed by ACL SETUSER"
+                   : "");
     } else if (config_has_key(changes->given, key->name)) {
         REPORT(changes->report, REPORT_INFO, "raftd",
-               "%s says %s %s; it stays %s, as the command line has it", changes->path, key->name,
-               shown(wanted), shown(now));
+               "%s sets %s %s; it stays %s, because the command line takes precedence",
+               changes->path, key->name, shown(wanted), shown(now));
     } else if ((key->flags & CONFIG_RUNTIME) == 0) {
-        REPORT(changes->report, REPORT_WARN, "raftd",
-               "%s says %s %s now; it stays %s until this server is started again", changes->path,
-               key->name, shown(wanted), shown(now));
+        REPORT(changes->report, REPORT_WARN, "raftd", "%s sets %s %s; it stays %s until restart",
+               changes->path, key->name, shown(wanted), shown(now));
     } else {
         changes->change[changes->count++] = (struct change){key->name, memory_copy_string(wanted)};
     }
@@ -102,7 +98,8 @@ enum error_code reread(struct settings *settings, const char *path, const char *
     struct changes changes = {.report = report, .path = path, .given = given};
     if (settings_check_restart(settings, path, given, error) != ERROR_NONE ||
         settings_compare(settings, path, given, note_difference, &changes, error) != ERROR_NONE) {
-        REPORT(report, REPORT_ERROR, "raftd", "SIGHUP: nothing changes: %s", error->text);
+        REPORT(report, REPORT_ERROR, "raftd", "SIGHUP: reload failed, nothing changed: %s",
+               error->text);
         return error->code;
     }
     u32 count = 0;
@@ -115,12 +112,11 @@ enum error_code reread(struct settings *settings, const char *path, const char *
         struct change *change = &changes.change[i];
         if (change->wanted == NULL || check_one(settings, change, error) == ERROR_NONE)
             continue;
-        REPORT(report, REPORT_ERROR, "raftd", "%s: %s %s was not taken: %s", path, change->key,
+        REPORT(report, REPORT_ERROR, "raftd", "%s: %s %s was rejected: %s", path, change->key,
                change->wanted, error->text);
         memory_free(change->wanted);
     }
-    REPORT(report, REPORT_INFO, "raftd", "SIGHUP: %s was read again, and changed %u settings", path,
-           count);
+    REPORT(report, REPORT_INFO, "raftd", "SIGHUP: %s reloaded, changed %u settings", path, count);
     error_clear(error);
     return ERROR_NONE;
 }

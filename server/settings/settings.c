@@ -163,11 +163,11 @@ static const struct config_key keys[] = {
 static const struct config_hint hints[] = {
     {"bind", "write client-bind, and peer-bind for the peer port"},
     {"port", "ports are part of the server line: server 1 HOST:7001 client=HOST:6379"},
-    {"tls-port", "TLS shares the clients' port: write client-tls offer, or client-tls require"},
-    {"tls-replication", "write peer-tls require"},
-    {"tls-cluster", "write peer-tls require"},
-    {"masterauth", "servers prove who they are by cluster-secret or peer-tls"},
-    {"maxmemory-clients", "in this file it is called clients-memory-bytes"},
+    {"tls-port", "TLS shares the client port: use client-tls offer or client-tls require"},
+    {"tls-replication", "use peer-tls require"},
+    {"tls-cluster", "use peer-tls require"},
+    {"masterauth", "peers authenticate with cluster-secret or peer-tls"},
+    {"maxmemory-clients", "use clients-memory-bytes"},
     {"aclfile", "put its user lines into this file"},
     {"oom-score-adj", "set OOMScoreAdjust in the systemd unit, or start raftd with choom"},
     {NULL, NULL},
@@ -436,7 +436,7 @@ enum error_code settings_get(struct settings *settings, const char *key, char *v
 {
     const struct config_key *found = config_find(&table, key);
     if (found == NULL || !has_value(found))
-        return error_set(error, ERROR_CONFIG, "there is no setting \"%s\" that can be read", key);
+        return error_set(error, ERROR_CONFIG, "unknown or unreadable setting \"%s\"", key);
     struct buffer text;
     buffer_init(&text);
     mutex_lock(&settings->lock);
@@ -532,11 +532,10 @@ static void spoil_clock(struct report *report, const struct clock_fault *clock)
     faults_format_clock(clock, &text);
     clock_spoil(clock);
     if (report != NULL && text.size > 0)
-        REPORT(report, REPORT_INFO, "clock",
-               "the clocks go wrong from here on: it was ordered so (raftctl fault) %.*s",
+        REPORT(report, REPORT_INFO, "clock", "clock fault injected (raftctl fault) %.*s",
                (int)text.size, (const char *)text.data);
     else if (report != NULL)
-        REPORT(report, REPORT_INFO, "clock", "the clocks are right again from here on");
+        REPORT(report, REPORT_INFO, "clock", "clock fault cleared");
     buffer_deinit(&text);
 }
 

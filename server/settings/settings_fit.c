@@ -12,18 +12,18 @@ static enum error_code check_tls(const struct settings_values *values, struct er
     bool has_certificate = values->tls_cert_file[0] != '\0';
     if (has_certificate != (values->tls_key_file[0] != '\0'))
         return error_set(error, ERROR_CONFIG,
-                         "tls-cert-file and tls-key-file belong together: one of them is missing");
+                         "tls-cert-file and tls-key-file must be set together");
     if (values->client_tls != TLS_OFF && !has_certificate)
         return error_set(error, ERROR_CONFIG,
                          "client-tls needs a certificate: tls-cert-file and tls-key-file");
     if (values->peer_tls != TLS_OFF && (!has_certificate || values->tls_ca_cert_file[0] == '\0'))
         return error_set(error, ERROR_CONFIG,
-                         "peer-tls needs tls-cert-file, tls-key-file and tls-ca-cert-file: servers "
-                         "show each other certificates");
+                         "peer-tls needs tls-cert-file, tls-key-file and tls-ca-cert-file for "
+                         "mutual authentication");
     if (values->tls_auth_clients && values->tls_ca_cert_file[0] == '\0' &&
         values->tls_client_ca_cert_file[0] == '\0')
         return error_set(error, ERROR_CONFIG,
-                         "tls-auth-clients needs tls-ca-cert-file: who signs their certificates");
+                         "tls-auth-clients needs tls-ca-cert-file to verify client certificates");
     return ERROR_NONE;
 }
 
@@ -43,7 +43,7 @@ enum error_code settings_check_fit(const struct settings_values *values, struct 
     if (values->heartbeat * 2 > values->election_timeout.low)
         return error_set(error, ERROR_CONFIG,
                          "heartbeat must be at most half of the shortest election-timeout, or "
-                         "followers lose patience with a healthy leader");
+                         "followers time out on a healthy leader");
     if (values->client_input_bytes < values->max_value_bytes + values->max_key_bytes + KIB)
         return error_set(error, ERROR_CONFIG,
                          "client-input-bytes must hold max-value-bytes and max-key-bytes together "
@@ -52,18 +52,17 @@ enum error_code settings_check_fit(const struct settings_values *values, struct 
         values->clients_memory_bytes / 2 < values->client_output_bytes)
         return error_set(error, ERROR_CONFIG,
                          "clients-memory-bytes must be at least twice client-input-bytes and twice "
-                         "client-output-bytes, or one client could take what is for all");
+                         "client-output-bytes, or one client could exhaust it");
     if (values->keyspace_classes != 0 && values->watch_history_bytes == 0)
         return error_set(error, ERROR_CONFIG,
-                         "notify-keyspace-events needs watch-history-bytes: without a history "
-                         "there is nothing to tell");
+                         "notify-keyspace-events needs watch-history-bytes above 0");
     if (check_tls(values, error) != ERROR_NONE || check_exposure(values, error) != ERROR_NONE)
         return error->code;
     u64 record = values->client_input_bytes + 64 * KIB;
     if (values->segment_bytes < record)
         return error_set(error, ERROR_CONFIG,
                          "segment-bytes must exceed client-input-bytes by 64KiB, or the largest "
-                         "command would not fit into a file of the log");
+                         "command would not fit into a log segment");
     /* The bound on frames follows from client-input-bytes and is fixed while the server runs. */
     if (values->message_bytes > values->client_input_bytes)
         return error_set(error, ERROR_CONFIG,

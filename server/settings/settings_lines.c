@@ -29,8 +29,8 @@ static enum error_code check_address(const struct configuration *configuration, 
         if (strcmp(member->peer_address, address) == 0 ||
             strcmp(member->client_address, address) == 0)
             return error_set(error, ERROR_CONFIG,
-                             "\"%s\" is an address of server %u already; expected another", address,
-                             member->id);
+                             "\"%s\" is already used by server %u; expected a unique address",
+                             address, member->id);
     }
     return ERROR_NONE;
 }
@@ -44,7 +44,7 @@ static enum error_code take_server(struct settings_values *values, const struct 
     bool peers_alone = values->no_clients && line->count == 3;
     if ((line->count != 4 && !peers_alone) || !quantity_parse_u64(line->words[1], &id) || id == 0 ||
         id > UINT32_MAX)
-        return error_set(error, ERROR_CONFIG, "%s, with a number from 1 up", form);
+        return error_set(error, ERROR_CONFIG, "%s, with an ID of 1 or more", form);
     const char *peer = line->words[2];
     const char *client = peers_alone ? "" : config_word_value(line->words[3], "client");
     if (client == NULL)
@@ -65,7 +65,8 @@ static enum error_code take_server(struct settings_values *values, const struct 
         return code;
     if (strcmp(peer, client) == 0)
         return error_set(error, ERROR_CONFIG,
-                         "\"%s\" stands for peers and for clients; expected two addresses", peer);
+                         "\"%s\" is both the peer and the client address; expected two addresses",
+                         peer);
     return configuration_add(&values->configuration, (server_id)id, peer, client, error);
 }
 
@@ -74,7 +75,7 @@ static enum error_code take_dial(struct dials *dials, const char *number, const 
 {
     u64 id;
     if (!quantity_parse_u64(number, &id) || id == 0 || id > UINT32_MAX)
-        return error_set(error, ERROR_CONFIG, "\"%s\" is not the number of a server", number);
+        return error_set(error, ERROR_CONFIG, "\"%s\" is not a server ID", number);
     if (check_form(address, error) != ERROR_NONE)
         return error->code;
     if (!text_is_plain_word(address)) /* CONFIG REWRITE writes it without quotes */
@@ -84,11 +85,11 @@ static enum error_code take_dial(struct dials *dials, const char *number, const 
                          ADDRESS_SIZE - 1);
     for (u32 i = 0; i < dials->count; i++) {
         if (dials->dial[i].id == id)
-            return error_set(error, ERROR_CONFIG, "server %s is there twice", number);
+            return error_set(error, ERROR_CONFIG, "server %s is listed twice", number);
     }
     if (dials->count == SERVERS_MAX)
-        return error_set(error, ERROR_CONFIG, "server %s is one too many: at most %d", number,
-                         SERVERS_MAX);
+        return error_set(error, ERROR_CONFIG, "server %s exceeds the server limit: at most %d",
+                         number, SERVERS_MAX);
     dials->dial[dials->count].id = (server_id)id;
     (void)snprintf(dials->dial[dials->count].address, ADDRESS_SIZE, "%s", address);
     dials->count++;
@@ -121,10 +122,10 @@ static enum error_code take_faults(struct settings_values *values, const struct 
     bool none = line->count == 1 || (line->count == 2 && line->words[1][0] == '\0');
     if (line->number != 0 && !none)
         return error_set(error, ERROR_CONFIG,
-                         "faults are ordered while the server runs: raftctl fault");
+                         "faults can only be injected at run time: use raftctl fault");
     if (!values->faults_allowed && !none)
         return error_set(error, ERROR_CONFIG,
-                         "this server takes no faults: start it with --allow-faults");
+                         "fault injection is disabled: start the server with --allow-faults");
     return faults_parse(line->words + 1, none ? 0 : line->count - 1, &values->faults, error);
 }
 
@@ -175,7 +176,7 @@ static enum error_code take_secrets(struct settings_values *values, const struct
         if (strpbrk(line->words[i], " \t") != NULL)
             return error_set(
                 error, ERROR_CONFIG,
-                "a secret has no blanks; two secrets stand without quotes around them");
+                "a secret cannot contain spaces; write two secrets without enclosing quotes");
         size_t size = strlen(line->words[i]);
         /* Version 0.1.0 proves "=" for such a line, so accepting it would split a mixed cluster. */
         if (line->has_separator || (size > 0 && strspn(line->words[i], "=:") == size))
@@ -190,8 +191,8 @@ static enum error_code take_secrets(struct settings_values *values, const struct
                          "the secret is empty; give one (openssl rand -hex 32) or remove the line");
     return is_good ? ERROR_NONE
                    : error_set(error, ERROR_CONFIG,
-                               "expected: cluster-secret SECRET, and perhaps another one that is "
-                               "taken as well");
+                               "expected: cluster-secret SECRET, optionally followed by a second "
+                               "accepted secret");
 }
 
 enum error_code settings_take_line(void *context, const struct config_key *key,

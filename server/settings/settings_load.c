@@ -55,7 +55,7 @@ static enum error_code complete(struct settings *settings, struct error *error)
 {
     struct settings_values *values = &settings->values;
     if (values->configuration.count == 0)
-        return error_set(error, ERROR_CONFIG, "\"server\" is missing; expected a line of it");
+        return error_set(error, ERROR_CONFIG, "required setting \"server\" is missing");
     enum error_code code = read_secret(values, "requirepass", values->requirepass_file,
                                        values->requirepass[0] != '\0', error);
     if (settings->is_tool) /* its user may have a password of their own */

@@ -13,39 +13,39 @@
 #include "server/rules/install.h"
 
 /* X(NAME, word, what it tells). The words are those of the generated table. */
-#define STEP_EVENTS(X)                                                                           \
-    X(ON_APPEND, "Append", "a command for the log: the answer is its index")                     \
-    X(ON_READ, "Read", "a read: the answer is what must be confirmed, and applied, before it")   \
-    X(ON_TRANSFER, "Transfer", "an order to hand leadership over")                               \
-    X(ON_READMIT, "Readmit", "an order to let a server vote again")                              \
-    X(ON_CHANGE_MEMBERS, "ChangeMembers", "an order to change who the members are")              \
-    X(ON_TIMEOUT, "Timeout", "the alarm rang, and all that came before it has been told")        \
-    X(ON_APPEND_ENTRIES_REQ, "AppendEntriesReq", "from a leader")                                \
-    X(ON_APPEND_ENTRIES_RESP, "AppendEntriesResp", "from a follower")                            \
-    X(ON_VOTE_REQ, "VoteReq", "from a candidate")                                                \
-    X(ON_VOTE_RESP, "VoteResp", "from a voter")                                                  \
-    X(ON_PRE_VOTE_REQ, "PreVoteReq", "from somebody who would like to be a candidate")           \
-    X(ON_PRE_VOTE_RESP, "PreVoteResp", "from a voter")                                           \
-    X(ON_INSTALL_SNAPSHOT_REQ, "InstallSnapshotReq", "a piece of a leader's snapshot")           \
-    X(ON_INSTALL_SNAPSHOT_RESP, "InstallSnapshotResp", "from a follower")                        \
-    X(ON_FORWARD_REQ, "ForwardReq", "a follower's clients' commands")                            \
-    X(ON_FORWARD_RESP, "ForwardResp", "answers to commands that were forwarded")                 \
-    X(ON_UNRECOGNISED, "Unrecognised", "this server is not what a peer met before")              \
-    X(ON_TIMEOUT_NOW, "TimeoutNow", "the leader hands leadership over")                          \
-    X(ON_CAMPAIGN, "Campaign", "a person or test orders an election")                            \
-    X(ON_MET, "Met", "a peer has connected and shown who it is")                                 \
-    X(ON_CONNECTED, "Connected", "the connection to a peer is new")                              \
-    X(ON_CONNECTION_LOST, "ConnectionLost", "the connection from a peer has ended")              \
-    X(ON_PERSISTED, "Persisted", "stores have reached the disk")                                 \
-    X(ON_ENTRIES_READ, "EntriesRead", "old entries, wanted for a peer, have come from the disk") \
-    X(ON_PIECE_READ, "PieceRead", "a piece of a snapshot, wanted for a peer, has come")          \
-    X(ON_SNAPSHOT_TAKEN, "SnapshotTaken", "a snapshot of this server's own is on its disk")      \
-    X(ON_SNAPSHOT_RECEIVED, "SnapshotReceived", "a leader's is, and a machine made from it")     \
-    X(ON_SNAPSHOT_LOST, "SnapshotLost", "a leader's could not be written, or was damaged")       \
-    X(ON_ROOM, "Room", "how much the disk can take, and the log takes of it")                    \
-    X(ON_SETTINGS, "Settings", "settings of struct raft are others than before")                 \
-    X(ON_BATCH_END, "BatchEnd", "all mail of a round was told: send what is to be sent now")     \
-    X(ON_STOP, "Stop", "the server is to stop")
+#define STEP_EVENTS(X)                                                                       \
+    X(ON_APPEND, "Append", "a command for the log: the result is its index")                 \
+    X(ON_READ, "Read", "a read: the result is the round to confirm and the index to apply")  \
+    X(ON_TRANSFER, "Transfer", "a request to transfer leadership")                           \
+    X(ON_READMIT, "Readmit", "a request to restore a server's vote")                         \
+    X(ON_CHANGE_MEMBERS, "ChangeMembers", "a request to change the membership")              \
+    X(ON_TIMEOUT, "Timeout", "the timer expired, and all earlier events were delivered")     \
+    X(ON_APPEND_ENTRIES_REQ, "AppendEntriesReq", "from a leader")                            \
+    X(ON_APPEND_ENTRIES_RESP, "AppendEntriesResp", "from a follower")                        \
+    X(ON_VOTE_REQ, "VoteReq", "from a candidate")                                            \
+    X(ON_VOTE_RESP, "VoteResp", "from a voter")                                              \
+    X(ON_PRE_VOTE_REQ, "PreVoteReq", "from a prospective candidate")                         \
+    X(ON_PRE_VOTE_RESP, "PreVoteResp", "from a voter")                                       \
+    X(ON_INSTALL_SNAPSHOT_REQ, "InstallSnapshotReq", "a chunk of a leader's snapshot")       \
+    X(ON_INSTALL_SNAPSHOT_RESP, "InstallSnapshotResp", "from a follower")                    \
+    X(ON_FORWARD_REQ, "ForwardReq", "client commands forwarded by a follower")               \
+    X(ON_FORWARD_RESP, "ForwardResp", "replies to forwarded commands")                       \
+    X(ON_UNRECOGNISED, "Unrecognised", "a peer reports an identity mismatch")                \
+    X(ON_TIMEOUT_NOW, "TimeoutNow", "the leader transfers leadership")                       \
+    X(ON_CAMPAIGN, "Campaign", "an operator or test requests an election")                   \
+    X(ON_MET, "Met", "a peer has completed its handshake")                                   \
+    X(ON_CONNECTED, "Connected", "the connection to a peer is new")                          \
+    X(ON_CONNECTION_LOST, "ConnectionLost", "the connection from a peer closed")             \
+    X(ON_PERSISTED, "Persisted", "stores have reached the disk")                             \
+    X(ON_ENTRIES_READ, "EntriesRead", "old entries for a peer were read from disk")          \
+    X(ON_PIECE_READ, "PieceRead", "a snapshot chunk for a peer was read from disk")          \
+    X(ON_SNAPSHOT_TAKEN, "SnapshotTaken", "a local snapshot is durable")                     \
+    X(ON_SNAPSHOT_RECEIVED, "SnapshotReceived", "a leader's snapshot is durable and loaded") \
+    X(ON_SNAPSHOT_LOST, "SnapshotLost", "a leader's snapshot was unwritable or corrupt")     \
+    X(ON_ROOM, "Room", "free disk space and the size of the log")                            \
+    X(ON_SETTINGS, "Settings", "settings of struct raft have changed")                       \
+    X(ON_BATCH_END, "BatchEnd", "the round's mail was delivered: send pending messages")     \
+    X(ON_STOP, "Stop", "the server must stop")
 
 enum step_event_kind {
 #define X(name, word, what) name,

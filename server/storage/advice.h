@@ -3,8 +3,8 @@
 #define MAILRAFT_STORAGE_ADVICE_H
 
 /* What is left to do where a server's directory cannot be used any more. */
-#define ADVICE_BEGIN_BLANK                                                                         \
-    "move the directory away, make a blank one with raftd --init, with which the server gets the " \
-    "data again, and give it its vote back with raftctl member readmit"
+#define ADVICE_BEGIN_BLANK                                                                        \
+    "move the directory away, create a new one with raftd --init, start the server to replicate " \
+    "the data, and restore its vote with raftctl member readmit"
 
 #endif

@@ -46,8 +46,7 @@ static enum error_code read_exactly(struct window *window, u8 *to, u64 offset, s
     size_t got;
     enum error_code code = vfs_read_at(window->file, to, size, offset, &got, error);
     if (code == ERROR_NONE && got != size)
-        code = error_set(error, ERROR_IO,
-                         "read %s: the file ends at offset %" PRIu64 ", which is before its size",
+        code = error_set(error, ERROR_IO, "read %s: unexpected end of file at offset %" PRIu64,
                          window->path, offset + got);
     return code;
 }
@@ -67,9 +66,9 @@ static enum error_code read_parts(struct window *window, u8 *to, u64 offset, siz
             if (window->unreadable_count == WINDOW_PARTS_MAX)
                 return error_add(
                     error,
-                    "more than %d places of %s cannot be read: this is the disk, or "
-                    "the way to it, rather than single sectors. Nothing was changed; "
-                    "start again when the disk answers; if it never does, " ADVICE_BEGIN_BLANK,
+                    "more than %d regions of %s cannot be read, which suggests a device failure "
+                    "rather than bad sectors. Nothing was changed; restart when the disk works; if "
+                    "it does not recover, " ADVICE_BEGIN_BLANK,
                     WINDOW_PARTS_MAX, window->path);
             window->unreadable[window->unreadable_count++] = part;
             memset(to, WINDOW_UNREADABLE, piece);

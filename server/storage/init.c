@@ -82,15 +82,14 @@ static enum error_code refuse_unless_free(struct vfs *vfs, struct census *census
             vfs->root);
     if (census->other > 0)
         return error_set(error, ERROR_EXISTS,
-                         "%s: the directory is not empty (it has \"%s\"); a data directory must be "
-                         "made in an empty one",
+                         "%s: the directory is not empty (it contains \"%s\"); a new data "
+                         "directory must be empty",
                          vfs->root, census->name);
     if (census->ours > 0 && !census->metadata_new)
-        return error_set(
-            error, ERROR_EXISTS,
-            "%s: the directory has a log or snapshots but no metadata, so it was in use "
-            "and has lost them; it is left as it is",
-            vfs->root);
+        return error_set(error, ERROR_EXISTS,
+                         "%s: the directory has a log or snapshots but no metadata, so its "
+                         "metadata was lost; nothing was changed",
+                         vfs->root);
     return ERROR_NONE;
 }
 

@@ -128,12 +128,12 @@ static enum error_code decode(const u8 data[SLOT_PLACE], u64 directory_id, struc
     size_t size = HEAD_SIZE + (size_t)(earlier ? ITEM_SIZE_EARLIER : ITEM_SIZE) * slot->count;
     if (load_u32(data + size) != crc32c(0, data, size))
         return ERROR_CORRUPT;
-    *why = "a format version that this program does not know";
+    *why = "an unsupported format version";
     if (!earlier && format != FORMAT_VERSION)
         return ERROR_MISMATCH;
     slot->version = load_u64(data + 16);
     slot->directory_id = load_u64(data + 24);
-    *why = "another directory's";
+    *why = "the ID of a different directory";
     if (slot->directory_id != directory_id)
         return ERROR_CORRUPT;
     *why = "a field that is out of bounds";
@@ -179,13 +179,12 @@ static enum error_code read_slots(struct known_peers_file *known_peers, u64 dire
     *differ = versions[0] != versions[1];
     if (damaged == SLOTS)
         REPORT(report, REPORT_WARN, "storage",
-               "peers: no slot is whole: nothing is known any more of the servers that were met "
-               "before, and one of them that has lost its data would not be recognised by this "
-               "server alone");
+               "peers: no valid slot: the recorded peer identities are lost, so this server alone "
+               "cannot detect a peer that has lost its data");
     else if (damaged > 0)
         REPORT(report, REPORT_WARN, "storage",
-               "peers: one slot is damaged or was being written during a crash; the other one is "
-               "whole and is used, and both are written again");
+               "peers: one slot is corrupt or was torn by a crash; rewriting both from the valid "
+               "slot event=corruption");
     return ERROR_NONE;
 }
 
@@ -215,7 +214,7 @@ enum error_code known_peers_create(struct vfs *vfs, u64 directory_id, struct err
     for (int place = 0; place < SLOTS && code == ERROR_NONE; place++)
         code = write_slot(&made, place, bytes, error);
     known_peers_close(&made);
-    return code == ERROR_NONE ? code : error_add(error, "make the file peers");
+    return code == ERROR_NONE ? code : error_add(error, "create the peers file");
 }
 
 enum error_code known_peers_open(struct known_peers_file *known_peers, struct vfs *vfs,
@@ -266,5 +265,5 @@ enum error_code known_peers_save(struct known_peers_file *known_peers, u64 direc
     enum error_code code = write_slot(known_peers, first, bytes, error);
     if (code == ERROR_NONE)
         code = write_slot(known_peers, 1 - first, bytes, error);
-    return code == ERROR_NONE ? code : error_add(error, "save what was seen of other servers");
+    return code == ERROR_NONE ? code : error_add(error, "save peer identities");
 }

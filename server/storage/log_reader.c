@@ -19,7 +19,7 @@ static enum error_code damaged(const struct row_read *read, u64 offset, const ch
                                struct error *error)
 {
     return error_set(error, ERROR_CORRUPT,
-                     "%s: offset %" PRIu64 ": damaged: %s, where entry %" PRIu64 " was looked for",
+                     "%s: offset %" PRIu64 ": corrupt: %s, while reading entry %" PRIu64,
                      read->reader->path, offset, what, read->next);
 }
 
@@ -29,14 +29,14 @@ static enum error_code read_record(struct row_read *read, u64 at, u64 batch_end,
 {
     const u8 *data;
     if (at + RECORD_HEADER_SIZE > batch_end)
-        return damaged(read, at, "records that end before their number is reached", error);
+        return damaged(read, at, "fewer records than declared", error);
     enum error_code code = window_get(&read->reader->window, at, RECORD_HEADER_SIZE, &data, error);
     if (code != ERROR_NONE)
         return code;
     struct entry entry;
     *size = record_peek(data, &entry);
     if (*size < RECORD_HEADER_SIZE || *size > batch_end - at)
-        return damaged(read, at, "a record with an impossible size", error);
+        return damaged(read, at, "a record with an invalid size", error);
     if (index < read->next)
         return ERROR_NONE;
     if (read->to->size > 0 && read->to->size + *size > read->bytes_max) {
@@ -49,7 +49,7 @@ static enum error_code read_record(struct row_read *read, u64 at, u64 batch_end,
     if (record_decode(data, *size, &entry) != *size)
         return damaged(read, at, "a record that fails its checksum", error);
     if (entry.id.index != index)
-        return damaged(read, at, "a record with another index", error);
+        return damaged(read, at, "a record with an unexpected index", error);
     buffer_append(read->to, data, *size);
     read->next++;
     return ERROR_NONE;
@@ -71,7 +71,7 @@ static enum error_code read_batches(struct row_read *read, const struct segment_
             return damaged(read, offset, "no valid batch header", error);
         u64 total = batch_total_size(batch.size);
         if (batch.first > read->next || total > read->reader->window.file_size - offset)
-            return damaged(read, offset, "a batch that does not belong here", error);
+            return damaged(read, offset, "an unexpected batch", error);
         u64 at = offset + BATCH_HEADER_SIZE, batch_end = at + batch.size;
         u64 index = batch.first;
         offset += total;

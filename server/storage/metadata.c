@@ -169,7 +169,7 @@ enum error_code metadata_slot_decode(const u8 *data, struct metadata *metadata, 
     *why = "bad checksum";
     if (load_u32(data + at_crc) != crc32c(0, data, at_crc))
         return ERROR_CORRUPT;
-    *why = "a format version that this program does not know";
+    *why = "an unsupported format version";
     if (format < 1 || format > FORMAT_REMOVED)
         return ERROR_MISMATCH;
     metadata->self = load_u32(data + 12);
@@ -232,10 +232,8 @@ static enum error_code read_slots(struct metadata_file *metadata, struct report 
                                   struct error *error)
 {
     static const char *const refusal =
-        "metadata: slot A (offset 0): %s; slot B (offset %d): %s. Without one of them this "
-        "server's "
-        "term and vote are lost, and the directory must not be used any "
-        "more: " ADVICE_BEGIN_BLANK;
+        "metadata: slot A (offset 0): %s; slot B (offset %d): %s. This server's term and vote are "
+        "lost, and the directory must not be used again: " ADVICE_BEGIN_BLANK;
     const char *why[METADATA_SLOTS] = {NULL, NULL};
     u64 versions[METADATA_SLOTS] = {0, 0};
     int newest = -1;
@@ -248,7 +246,7 @@ static enum error_code read_slots(struct metadata_file *metadata, struct report 
             vfs_read_at(metadata->file, bytes, sizeof(bytes), offset, &got, error);
         if (code != ERROR_NONE) {
             error_clear(error);
-            why[slot] = "the disk cannot read it";
+            why[slot] = "disk read error";
             continue;
         }
         memset(bytes + got, 0, sizeof(bytes) - got);
@@ -269,8 +267,8 @@ static enum error_code read_slots(struct metadata_file *metadata, struct report 
     metadata->oldest = versions[0] == versions[1] ? 0 : 1 - newest;
     if (why[1 - newest] != NULL)
         REPORT(report, REPORT_WARN, "storage",
-               "metadata: slot %c (offset %d) is damaged or was being written during a crash (%s); "
-               "slot %c is whole and is used, and both are written again",
+               "metadata: slot %c (offset %d) is corrupt or was torn by a crash (%s); slot %c is "
+               "valid, rewriting both from it event=corruption",
                'A' + 1 - newest, (1 - newest) * METADATA_SLOT_PLACE, why[1 - newest], 'A' + newest);
     return ERROR_NONE;
 }

@@ -46,8 +46,8 @@ static enum error_code check_initialised(struct vfs *vfs, struct error *error)
     vfs_close(file);
     if (code == ERROR_MISSING)
         error_set(error, code,
-                  "%s is no data directory yet: start with --auto-init, or create it once with "
-                  "raftd --init or raftd --bootstrap",
+                  "%s is not an initialised data directory: start with --auto-init, or create it "
+                  "once with raftd --init or raftd --bootstrap",
                   vfs->root);
     return code;
 }
@@ -164,8 +164,8 @@ static enum error_code set_aside(struct vfs *vfs, struct entry_id id, struct err
 static enum error_code refuse_machine(struct entry_id id, struct error *error)
 {
     return error_set(error, ERROR_MISMATCH,
-                     "snapshot %" PRIu64 " is whole, and this program's machine does not take it: "
-                     "start the program that has saved it. Nothing was changed",
+                     "snapshot %" PRIu64 " is intact, but this program's state machine rejects it: "
+                     "start the program that saved it. Nothing was changed",
                      id.index);
 }
 
@@ -202,7 +202,7 @@ static enum error_code load_snapshot(struct storage *storage, const struct stora
         enum error_code read = snapshot_load(storage->vfs, id, &taker, info, &why);
         if (read == ERROR_NONE && !loader->snapshot_end(loader->context))
             read = error_set(&why, ERROR_CORRUPT,
-                             "snapshot %" PRIu64 ": the machine cannot be made from it", id.index);
+                             "snapshot %" PRIu64 ": cannot restore the state machine", id.index);
         if (read == ERROR_NONE) {
             memory_free(ids);
             return ERROR_NONE;
@@ -216,8 +216,8 @@ static enum error_code load_snapshot(struct storage *storage, const struct stora
         }
         tried = true;
         REPORT(storage->report, REPORT_ERROR, "storage",
-               "%s; this snapshot is not used: what it stands for comes from an older one and the "
-               "log, or else from the leader",
+               "%s; this snapshot is not used: recovering from an older one and the log, or from "
+               "the leader event=corruption",
                why.text);
         code = set_aside(storage->vfs, id, error);
     }
@@ -288,9 +288,10 @@ static enum error_code bridge_gap(struct storage *storage, struct recovered *rec
                                   struct entry_id snapshot, struct error *error)
 {
     REPORT(storage->report, REPORT_ERROR, "storage",
-           "the log begins behind entry %" PRIu64 ", and there is no snapshot that reaches so far "
-           "(the newest usable one ends with entry %" PRIu64 "); this server has lost entries, "
-           "gets them from the leader, and does not campaign before it has them",
+           "the log begins after entry %" PRIu64
+           ", but no snapshot covers that entry (the newest usable one ends with entry %" PRIu64
+           "); this server has lost entries and will not campaign until it recovers them from the "
+           "leader event=entries_lost",
            recovered->base.index, snapshot.index);
     enum error_code code = save_promise(storage, recovered, error);
     return code == ERROR_NONE ? begin_anew(storage, recovered, snapshot, error) : code;
@@ -323,8 +324,9 @@ static enum error_code repair_log(struct storage *storage, struct recovered *rec
     struct entry_id reached = recovered->reached;
     REPORT(storage->report, REPORT_ERROR, "storage",
            "the log can be used through entry %" PRIu64 "; it once reached %s%" PRIu64
-           " of term %" PRIu64 ". This server gets what is missing from the leader, and until then "
-           "does not campaign, and votes for nobody who lacks it",
+           " of term %" PRIu64
+           ". Until it recovers the missing entries from the leader, this server will not campaign "
+           "or vote for a candidate that lacks them event=entries_lost",
            recovered->last.index, recovered->reached_unknown ? "beyond entry " : "entry ",
            reached.index, reached.term);
     enum error_code code = save_promise(storage, recovered, error);
@@ -425,13 +427,13 @@ static void say_opened(const struct storage *storage, const struct storage_recov
                per_second(snapshot->size, opening->snapshot_ns));
     if (opening->entries == 0) {
         REPORT(storage->report, REPORT_INFO, "storage",
-               "log recovered: it is empty, and goes on behind entry %" PRIu64 " of term %" PRIu64,
+               "log recovered: empty, continues after entry %" PRIu64 " of term %" PRIu64,
                recovery->last.index, recovery->last.term);
         return;
     }
     REPORT(storage->report, REPORT_INFO, "storage",
            "log recovered: %" PRIu64 " entries, the last is %" PRIu64 " of term %" PRIu64
-           ", in %" PRIu64 " ms (%" PRIu64 " entries/s)",
+           " event=log_recovered ms=%" PRIu64 " entries_per_s=%" PRIu64,
            opening->entries, recovery->last.index, recovery->last.term, opening->log_ns / NS_PER_MS,
            per_second(opening->entries, opening->log_ns));
 }

@@ -83,9 +83,9 @@ static void attempt_failed_locked(struct preparer *preparer, const struct error 
     if (preparer->problem.code != problem->code)
         REPORT(preparer->report, may_pass(problem->code) ? REPORT_WARN : REPORT_ERROR, "storage",
                "%s; %s", problem->text,
-               may_pass(problem->code) ? "writes are refused when the segments at hand are full, "
-                                         "and go on when there is room"
-                                       : "this is final");
+               may_pass(problem->code) ? "writes are refused once the existing segments are full, "
+                                         "and resume when space is available"
+                                       : "the error is permanent");
     preparer->problem = *problem;
     preparer->retry_ns = may_pass(problem->code) ? clock_monotonic_ns() + RETRY_NS : UINT64_MAX;
     if (!may_pass(problem->code))
@@ -124,8 +124,8 @@ static void note_filled_locked(struct preparer *preparer, bool filled) REQUIRES(
 {
     if (filled && !preparer->fills)
         REPORT(preparer->report, REPORT_INFO, "storage",
-               "this file system cannot reserve space: the log's segments are written with zeros "
-               "beforehand, and twice as much goes to the disk");
+               "this file system cannot reserve space: log segments are zero-filled instead, which "
+               "doubles disk writes");
     preparer->fills = filled;
 }
 
@@ -155,7 +155,7 @@ static void make_one_locked(struct preparer *preparer) REQUIRES(preparer->lock)
     } else {
         if (preparer->problem.code != ERROR_NONE)
             REPORT(preparer->report, REPORT_INFO, "storage",
-                   "segment %" PRIu64 " is made: there is room again", made.info.id);
+                   "segment %" PRIu64 " created: disk space is available again", made.info.id);
         error_clear(&preparer->problem);
         note_filled_locked(preparer, !made.reserved);
         put_locked(preparer, made);

@@ -97,8 +97,8 @@ static void note_leftover(struct recovery *recovery, const struct scan *scan, bo
 static void say_damage(struct recovery *recovery, const char *path, u64 offset, const char *why)
 {
     recovery->damaged = true;
-    REPORT(recovery->report, REPORT_ERROR, "storage", "%s: offset %" PRIu64 ": damaged: %s", path,
-           offset, why);
+    REPORT(recovery->report, REPORT_ERROR, "storage",
+           "%s: offset %" PRIu64 ": corrupt: %s event=corruption", path, offset, why);
 }
 
 /* A batch follows. If its number is the next one then what lay between was none of the log's. */
@@ -116,8 +116,8 @@ static void judge_leftovers(struct recovery *recovery, u64 sequence)
             say_damage(recovery, path, leftover->offset, leftover->why);
         else
             REPORT(recovery->report, REPORT_WARN, "storage",
-                   "%s: offset %" PRIu64 ": bytes behind the segment's last batch that should be "
-                   "zero (%s); no batch is missing, so nothing is lost",
+                   "%s: offset %" PRIu64 ": non-zero bytes after the segment's last batch (%s); no "
+                   "batch is missing, so nothing is lost",
                    path, leftover->offset, leftover->why);
     }
     recovery->leftover_count = 0;
@@ -220,10 +220,11 @@ static void note_unreadable(struct recovery *recovery, const struct scan *scan, 
 {
     const struct window *window = &scan->window;
     recovery->out->unusable = id;
-    REPORT(recovery->report, REPORT_ERROR, "storage",
-           "%s: %" PRIu32 " places of %d bytes cannot be read, the first at offset %" PRIu64
-           ": what was there is taken for damaged, and nothing new is written to this file",
-           scan->path, window->unreadable_count, WINDOW_PART, window->unreadable[0] * WINDOW_PART);
+    REPORT(
+        recovery->report, REPORT_ERROR, "storage",
+        "%s: %" PRIu32 " regions of %d bytes cannot be read, the first at offset %" PRIu64
+        ": they are treated as corrupt, and nothing more is written to this file event=corruption",
+        scan->path, window->unreadable_count, WINDOW_PART, window->unreadable[0] * WINDOW_PART);
 }
 
 /* Reads one segment to its end. */
@@ -235,8 +236,8 @@ static enum error_code read_segment(struct recovery *recovery, u64 id, struct er
         scan_open(&scan, recovery->vfs, id, sequence == 0 ? 0 : sequence + 1, error);
     if (code == ERROR_NONE && scan.info.directory_id != recovery->directory_id)
         code = error_set(error, ERROR_MISMATCH,
-                         "%s: offset 32: the segment is of directory %016" PRIx64
-                         ", the metadata of %016" PRIx64,
+                         "%s: offset 32: the segment belongs to directory %016" PRIx64
+                         ", the metadata to %016" PRIx64,
                          scan.path, scan.info.directory_id, recovery->directory_id);
     recovery->out->disk_bytes += scan.window.file_size;
     if (code == ERROR_NONE)
@@ -275,8 +276,8 @@ static enum error_code cut(struct recovery *recovery, const struct leftover *lef
     segment_path(leftover->segment, path);
     u64 size = leftover->end - leftover->offset;
     REPORT(recovery->report, REPORT_WARN, "storage",
-           "%s: offset %" PRIu64 ": torn tail of %" PRIu64 " bytes is cut (%s); it was being "
-           "written when this server stopped, and nothing was promised for it",
+           "%s: offset %" PRIu64 ": torn tail of %" PRIu64
+           " bytes truncated (%s); the write was interrupted and never acknowledged",
            path, leftover->offset, size, leftover->why);
     struct vfs_file *file = NULL;
     enum error_code code = vfs_open(recovery->vfs, path, VFS_READ_WRITE, &file, error);
@@ -284,7 +285,7 @@ static enum error_code cut(struct recovery *recovery, const struct leftover *lef
         code = write_zeros(file, leftover->offset, leftover->end, error);
     vfs_close(file);
     if (code != ERROR_NONE)
-        error_add(error, "cut the torn tail of %s", path);
+        error_add(error, "truncate the torn tail of %s", path);
     recovery->out->torn_bytes += size;
     return code;
 }
@@ -376,8 +377,8 @@ static enum error_code settle(struct recovery *recovery, const u64 *ids, size_t 
         rebuild_lose_unknown(rebuild);
     if (rebuild->sequence == 0 && rebuild->damaged_first == 0)
         return error_set(error, ERROR_CORRUPT,
-                         "log: there is no batch in it, not even entry 1. The log on this disk is "
-                         "not what was written. Do not delete anything: " ADVICE_BEGIN_BLANK);
+                         "log: no batch found, not even entry 1. The log is corrupt. Do not delete "
+                         "anything: " ADVICE_BEGIN_BLANK);
     out->leave =
         rebuild->damaged_first != 0 || out->damaged_behind || out->unusable >= out->tail.id;
     code = secure_the_end(recovery, ids, count, error);
@@ -404,7 +405,7 @@ static void conclude(struct recovery *recovery)
     out->damaged_first = rebuild->damaged_first;
     if (recovery->damaged && rebuild->damaged_first == 0)
         REPORT(recovery->report, REPORT_INFO, "storage",
-               "what is damaged was replaced by later entries: the log is whole");
+               "the corrupt entries were superseded by later ones: the log is intact");
 }
 
 enum error_code recovery_run(struct vfs *vfs, u64 directory_id, struct report *report,

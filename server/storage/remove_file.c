@@ -34,6 +34,6 @@ enum error_code remove_file(struct vfs *vfs, const char *directory, const char *
         give_back(file, *size);
     vfs_close(file);
     if (code == ERROR_NONE && found == ERROR_MISSING)
-        return error_set(error, found, "remove %s: it is not there", path);
+        return error_set(error, found, "remove %s: no such file", path);
     return code;
 }

@@ -26,7 +26,7 @@ static enum error_code refuse_segment(struct scan *scan, enum error_code code, u
 static const char *cause(const struct scan *scan, u64 offset, u64 size, const char *why)
 {
     return window_is_unreadable(&scan->window, offset, size)
-               ? "the disk cannot read it, and it is taken for damaged"
+               ? "disk read error, treated as corruption"
                : why;
 }
 
@@ -34,8 +34,7 @@ static enum error_code check_header(struct scan *scan, u64 id, struct error *err
 {
     u64 file_size = scan->window.file_size;
     if (file_size < SEGMENT_HEADER_SIZE)
-        return refuse_segment(scan, ERROR_CORRUPT, file_size,
-                              "the file ends here, which is within its header");
+        return refuse_segment(scan, ERROR_CORRUPT, file_size, "the file ends within its header");
     const u8 *header;
     enum error_code code = window_get(&scan->window, 0, SEGMENT_HEADER_SIZE, &header, error);
     if (code != ERROR_NONE)
@@ -45,11 +44,11 @@ static enum error_code check_header(struct scan *scan, u64 id, struct error *err
     if (code != ERROR_NONE)
         return refuse_segment(scan, code, 0, "%s", cause(scan, 0, SEGMENT_HEADER_SIZE, why));
     if (scan->info.id != id)
-        return refuse_segment(scan, ERROR_CORRUPT, 0, "the header is that of segment %" PRIu64,
+        return refuse_segment(scan, ERROR_CORRUPT, 0, "the header belongs to segment %" PRIu64,
                               scan->info.id);
     if (scan->info.size != file_size)
         return refuse_segment(scan, ERROR_CORRUPT, file_size,
-                              "the file ends here, but its header says %" PRIu64 " bytes",
+                              "the file ends here, but its header declares %" PRIu64 " bytes",
                               scan->info.size);
     return ERROR_NONE;
 }
@@ -231,7 +230,7 @@ enum error_code scan_next(struct scan *scan, enum scan_found *found, struct erro
         return code;
     if (!batch_decode(&scan->info, data, &scan->batch)) {
         bool torn = batch_header_unfinished(data);
-        const char *why = torn ? "the header was not written wholly" : "the header is not valid";
+        const char *why = torn ? "the header is incomplete" : "the header is not valid";
         return judge_no_header(scan, torn, why, found, error);
     }
     u64 total = batch_total_size(scan->batch.size);
@@ -241,7 +240,7 @@ enum error_code scan_next(struct scan *scan, enum scan_found *found, struct erro
     scan->next_is_a_guess = false;
     if (scan->sequence != 0 && scan->batch.sequence != scan->sequence) {
         char gap[SCAN_WHY_SIZE / 2];
-        snprintf(gap, sizeof(gap), "batch %" PRIu64 " stands where batch %" PRIu64 " should",
+        snprintf(gap, sizeof(gap), "found batch %" PRIu64 " instead of batch %" PRIu64,
                  scan->batch.sequence, scan->sequence);
         scan->sequence_gap = true;
         return judge(scan, false, gap, found, error);

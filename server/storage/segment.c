@@ -165,14 +165,14 @@ enum error_code segment_header_decode(const u8 *data, struct segment_info *info,
         return ERROR_CORRUPT;
     }
     if (load_u32(data + 8) != SEGMENT_VERSION) {
-        *why = "the segment has a format version that this program does not know";
+        *why = "the segment has an unsupported format version";
         return ERROR_MISMATCH;
     }
     info->id = load_u64(data + 16);
     info->size = load_u64(data + 24);
     info->directory_id = load_u64(data + 32);
     if (info->size < SEGMENT_SIZE_MIN || info->size > SEGMENT_SIZE_MAX || info->size % 8 != 0) {
-        *why = "the segment header states an impossible size";
+        *why = "the segment header states an invalid size";
         return ERROR_CORRUPT;
     }
     *why = NULL;
@@ -191,7 +191,7 @@ static enum error_code segment_fill(struct vfs_file *file, const struct segment_
     segment_header_encode(info, piece);
     for (u64 at = 0; at < end && code == ERROR_NONE;) {
         if (pace != NULL && !pace->proceed(pace->context, at)) {
-            code = error_set(error, ERROR_BUSY, "given up before it was complete");
+            code = error_set(error, ERROR_BUSY, "cancelled before completion");
             break;
         }
         size_t size = (size_t)u64_min(WRITE_PIECE_SIZE, end - at);
@@ -235,7 +235,7 @@ close_file:
     if (vfs_remove(vfs, unfinished_path, &ignored) != ERROR_NONE)
         error_clear(&ignored);
 failed:
-    return error_add(error, "make segment %" PRIu64, info->id);
+    return error_add(error, "create segment %" PRIu64, info->id);
 }
 
 enum error_code segment_publish(struct vfs *vfs, u64 id, struct error *error)
@@ -246,7 +246,7 @@ enum error_code segment_publish(struct vfs *vfs, u64 id, struct error *error)
     if (code == ERROR_NONE)
         code = vfs_sync_directory(vfs, "log", error);
     if (code != ERROR_NONE)
-        error_add(error, "name segment %" PRIu64, id);
+        error_add(error, "rename segment %" PRIu64, id);
     return code;
 }
 
@@ -355,11 +355,11 @@ bool batch_check(const struct batch *batch, const u8 *data, const char **why)
         return false;
     }
     if (!bytes_are_zero(records + batch->size, (size_t)(trailer - records) - batch->size)) {
-        *why = "the padding behind the records is not zero";
+        *why = "the padding after the records is not zero";
         return false;
     }
     if (memcmp(data, trailer, BATCH_HEADER_SIZE) != 0) {
-        *why = "the trailer does not repeat the header";
+        *why = "the trailer does not match the header";
         return false;
     }
     if (batch->count == 0)
@@ -370,7 +370,7 @@ bool batch_check(const struct batch *batch, const u8 *data, const char **why)
     for (u32 at = 0; at < batch->size;)
         at += record_peek(records + at, &entry);
     if (entry.id.term != batch->last_term) {
-        *why = "the last record has another term than the header says";
+        *why = "the last record's term does not match the header";
         return false;
     }
     return true;

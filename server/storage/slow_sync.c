@@ -23,10 +23,11 @@ static void say(const struct slow_sync *slow, struct report *report)
                "the disk is slow: %s took %s, longer than slow-sync %s", slow->longest_what, took,
                limit);
     else
-        REPORT(report, REPORT_WARN, "storage",
-               "the disk is slow: %" PRIu64 " waits since this was last said took longer than "
-               "slow-sync %s, the longest, %s, %s",
-               slow->count, limit, slow->longest_what, took);
+        REPORT(
+            report, REPORT_WARN, "storage",
+            "the disk is slow: %" PRIu64
+            " operations since the last warning took longer than slow-sync %s, the longest, %s, %s",
+            slow->count, limit, slow->longest_what, took);
 }
 
 void slow_sync_note(struct slow_sync *slow, struct report *report, const char *what, u64 now_ns,

@@ -243,8 +243,7 @@ enum error_code snapshot_load_file(struct vfs *vfs, const char *path,
     enum snapshot_found found = SNAPSHOT_BLOCK;
     enum error_code code = snapshot_scan_open(&scan, vfs, path, error);
     if (code == ERROR_NONE && !taker->head(taker->context, &scan.head))
-        code = error_set(error, ERROR_CORRUPT, "%s: offset 0: damaged: the head is not acceptable",
-                         path);
+        code = error_set(error, ERROR_CORRUPT, "%s: offset 0: corrupt: invalid header", path);
     while (code == ERROR_NONE && found == SNAPSHOT_BLOCK) {
         code = snapshot_scan_next(&scan, &found, error);
         if (code != ERROR_NONE)
@@ -252,10 +251,10 @@ enum error_code snapshot_load_file(struct vfs *vfs, const char *path,
         switch (found) {
         case SNAPSHOT_BLOCK:
             if (!taker->piece(taker->context, scan.data, scan.size))
-                code = error_set(error, ERROR_CORRUPT,
-                                 "%s: offset %" PRIu64 ": damaged: a block whose data make no "
-                                 "sense to the machine",
-                                 path, scan.offset);
+                code =
+                    error_set(error, ERROR_CORRUPT,
+                              "%s: offset %" PRIu64 ": corrupt: the state machine rejected a block",
+                              path, scan.offset);
             break;
         case SNAPSHOT_END:
             *info = scan.info;
@@ -300,7 +299,7 @@ enum error_code snapshot_load(struct vfs *vfs, struct entry_id last,
     enum error_code code = snapshot_load_file(vfs, path, &guard, info, error);
     if (named.other)
         code = error_set(error, ERROR_CORRUPT,
-                         "%s: offset 16: damaged: it is another snapshot than its name says", path);
+                         "%s: offset 16: corrupt: the snapshot does not match its file name", path);
     return code;
 }
 
@@ -407,8 +406,9 @@ enum error_code snapshot_receiver_add(struct snapshot_receiver *receiver, const 
 {
     struct snapshot_draft *draft = &receiver->draft;
     if (piece->size > receiver->info.size - draft->size)
-        return error_set(error, ERROR_CORRUPT, "%s: more comes than the %" PRIu64 " bytes it has",
-                         draft->path, receiver->info.size);
+        return error_set(error, ERROR_CORRUPT,
+                         "%s: received more than the declared %" PRIu64 " bytes", draft->path,
+                         receiver->info.size);
     snapshot_stream_put(receiver->stream, piece);
     enum error_code code = snapshot_draft_write(draft, piece->data, piece->size, error);
     return code == ERROR_NONE ? code : error_add(error, "receive a snapshot");

@@ -47,9 +47,9 @@ struct head_rest {
 static const char *decode_head(const u8 *bytes, struct snapshot_head *head)
 {
     if (memcmp(bytes, head_magic, sizeof(head_magic)) != 0)
-        return "this is no snapshot: the magic is wrong";
+        return "not a snapshot: wrong magic";
     if (load_u32(bytes + 8) != crc32c(0, bytes + AT_VERSION, SNAPSHOT_HEAD_SIZE - AT_VERSION))
-        return "the head fails its checksum";
+        return "the header fails its checksum";
     *head = (struct snapshot_head){.last = {load_u64(bytes + 24), load_u64(bytes + 16)},
                                    .time_ns = load_u64(bytes + 32)};
     memcpy(head->cluster_id, bytes + 48, CLUSTER_ID_SIZE);
@@ -59,7 +59,7 @@ static const char *decode_head(const u8 *bytes, struct snapshot_head *head)
         load_u32(bytes + 112) > SNAPSHOT_CONFIGURATION_MAX ||
         load_u32(bytes + 120) > SNAPSHOT_SESSIONS_MAX ||
         !metadata_cluster_id_valid(head->cluster_id))
-        return "the head says what cannot be";
+        return "the header has invalid fields";
     return NULL;
 }
 
@@ -89,7 +89,7 @@ static enum snapshot_found note_damage(struct snapshot_scan *scan, u64 offset, u
     u64 size = behind > offset ? behind - offset : 1;
     scan->offset = offset;
     scan->why = window_is_unreadable(&scan->window, offset, size)
-                    ? "the disk cannot read it, and it is taken for damaged"
+                    ? "disk read error, treated as corruption"
                     : why;
     scan->behind = behind;
     return SNAPSHOT_DAMAGED;
@@ -147,7 +147,7 @@ static enum error_code read_head(struct snapshot_scan *scan, struct error *error
 {
     const u8 *bytes;
     if (!has(scan, 0, SNAPSHOT_HEAD_SIZE)) {
-        note_damage(scan, 0, 0, "the file ends within the head");
+        note_damage(scan, 0, 0, "the file ends within the header");
         return snapshot_scan_refuse(scan, error);
     }
     enum error_code code = window_get(&scan->window, 0, SNAPSHOT_HEAD_SIZE, &bytes, error);
@@ -166,10 +166,10 @@ static enum error_code read_head(struct snapshot_scan *scan, struct error *error
     }
     u32 version = load_u32(bytes + AT_VERSION);
     if (version < FORMAT_EARLIER || version > FORMAT_SESSIONS) {
-        note_damage(scan, AT_VERSION, 0, "a format version that this program does not know");
+        note_damage(scan, AT_VERSION, 0, "an unsupported format version");
         return error_set(error, ERROR_MISMATCH,
                          "%s: offset %d: format version %" PRIu32
-                         ", which this program does not know: use a newer one",
+                         ", which this program does not support: use a newer one",
                          scan->path, AT_VERSION, version);
     }
     pass(scan, bytes, SNAPSHOT_HEAD_SIZE);
@@ -218,7 +218,7 @@ static enum error_code next_end(struct snapshot_scan *scan, enum snapshot_found 
         note_damage(scan, at, 0, "neither a block nor the end of the snapshot");
     else if (!scan->skipped && (crc32c(scan->crc, bytes, SNAPSHOT_END_SIZE - 4) != checksum ||
                                 load_u64(bytes + 8) != scan->state_bytes))
-        note_damage(scan, at, 0, "the end does not fit what is before it");
+        note_damage(scan, at, 0, "the trailer does not match the contents");
     else
         *found = SNAPSHOT_END;
     scan->offset = at;
@@ -240,7 +240,7 @@ enum error_code snapshot_scan_next(struct snapshot_scan *scan, enum snapshot_fou
     if (size == 0)
         return next_end(scan, found, error);
     if (size > SNAPSHOT_BLOCK_SIZE) {
-        *found = note_damage(scan, at, 0, "a block with an impossible size");
+        *found = note_damage(scan, at, 0, "a block with an invalid size");
         return ERROR_NONE;
     }
     u64 total = SNAPSHOT_BLOCK_HEAD_SIZE + size;
@@ -304,7 +304,7 @@ enum error_code snapshot_scan_all(struct snapshot_scan *scan, struct vfs *vfs, c
 
 enum error_code snapshot_scan_refuse(const struct snapshot_scan *scan, struct error *error)
 {
-    return error_set(error, ERROR_CORRUPT, "%s: offset %" PRIu64 ": damaged: %s", scan->path,
+    return error_set(error, ERROR_CORRUPT, "%s: offset %" PRIu64 ": corrupt: %s", scan->path,
                      scan->offset, scan->why);
 }
 
@@ -321,8 +321,8 @@ enum error_code snapshot_scan_peek_end(struct vfs_file *file, const char *path,
         return code;
     if (got != sizeof(bytes) || !end_fits(bytes, size))
         return error_set(error, ERROR_CORRUPT,
-                         "%s: offset %" PRIu64 ": damaged: it does not end as a snapshot does",
-                         path, got == sizeof(bytes) ? size - SNAPSHOT_END_SIZE : 0);
+                         "%s: offset %" PRIu64 ": corrupt: invalid snapshot trailer", path,
+                         got == sizeof(bytes) ? size - SNAPSHOT_END_SIZE : 0);
     info->size = size;
     info->checksum = load_u32(bytes + SNAPSHOT_END_SIZE - 4);
     return ERROR_NONE;

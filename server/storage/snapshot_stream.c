@@ -106,8 +106,8 @@ static enum error_code stream_read_at(struct vfs_file *file, void *data, size_t 
     while (stream->end < offset + size && !stream->ended)
         condition_wait(&stream->changed, &stream->lock);
     if (stream->end < offset + size) {
-        code = error_set(error, ERROR_IO, "what comes of the snapshot ends at offset %" PRIu64,
-                         stream->end);
+        code =
+            error_set(error, ERROR_IO, "the snapshot stream ends at offset %" PRIu64, stream->end);
     } else {
         copy_locked(stream, data, size, offset);
         *got = size;
@@ -124,7 +124,7 @@ static const struct vfs_ops stream_ops = {
 struct snapshot_stream *snapshot_stream_create(u64 size)
 {
     struct snapshot_stream *stream = memory_alloc_zero(1, sizeof(*stream));
-    stream->vfs = (struct vfs){.ops = &stream_ops, .root = "what a leader sends"};
+    stream->vfs = (struct vfs){.ops = &stream_ops, .root = "incoming snapshot"};
     stream->file.vfs = &stream->vfs;
     stream->size = size;
     mutex_init(&stream->lock);

@@ -379,7 +379,7 @@ static enum error_code ensure_segments(struct storage *storage, size_t needed, s
     bool waited;
     enum error_code code = preparer_ensure(&storage->preparer, needed, &waited, error);
     if (waited)
-        note_wait(storage, &storage->timing.segments, "making a segment of the log", began_ns);
+        note_wait(storage, &storage->timing.segments, "creating a log segment", began_ns);
     else
         (void)end_wait(storage);
     if (code == ERROR_SYSTEM)
@@ -445,7 +445,7 @@ enum error_code storage_reset(struct storage *storage, struct entry_id base, str
 {
     enum error_code code = write_mark(storage, BATCH_BEGINNING, base, base.index, error);
     if (code != ERROR_NONE)
-        return error_add(error, "begin the log anew behind entry %" PRIu64, base.index);
+        return error_add(error, "reset the log after entry %" PRIu64, base.index);
     mutex_lock(&storage->lock);
     log_index_reset(&storage->index, base.index);
     mutex_unlock(&storage->lock);
@@ -458,7 +458,7 @@ enum error_code storage_cut(struct storage *storage, struct entry_id last, u64 c
 {
     enum error_code code = write_mark(storage, BATCH_END, last, commit_hint, error);
     if (code != ERROR_NONE)
-        return error_add(error, "cut the log behind entry %" PRIu64, last.index);
+        return error_add(error, "truncate the log after entry %" PRIu64, last.index);
     mutex_lock(&storage->lock);
     log_index_truncate(&storage->index, last.index);
     mutex_unlock(&storage->lock);

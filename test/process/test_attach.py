@@ -40,7 +40,7 @@ class Attach(Case):
     def check_that_all_is_well(self):
         """And known to raftcluster, whose files say which process is which."""
         text = self.do("status")
-        self.assertNotIn("does not run", text)
+        self.assertNotIn("is not running", text)
         self.assertIn("3 of 3 voters follow it", text)
         self.assertEqual(run(RAFTCTL, "fault", "-c", self.servers.config), (0, "no faults\n"))
         for server in self.servers.servers:
@@ -55,7 +55,7 @@ class Attach(Case):
         self.assertRegex(text, r"linearizable \| kept \| \d{3,} operations")
         self.assertIn("all servers hold the same | kept", text)
         self.assertIn("every fault had an effect | kept | 3 faults", text)
-        self.assertIn("2 processes ended by signal 9", text)
+        self.assertIn("2 processes killed by signal 9", text)
         self.check_that_all_is_well()
 
     def begin(self, fault, *more):
@@ -88,20 +88,20 @@ class Attach(Case):
         self.start()
         code, text = self.stress("--seconds", "2")
         self.assertEqual(code, 0, text)
-        self.assertIn("its servers were started without --allow-faults, so their network stays", text)
+        self.assertIn("its servers were started without --allow-faults, so network faults are", text)
         self.check_that_all_is_well()
         for words, expected, sentence in (
-                (["--nemesis", "partition"], 64, "partition cannot be done to this cluster; its servers were"),
+                (["--nemesis", "partition"], 64, "partition cannot be injected into this cluster; its servers were"),
                 (["--nemesis", "kill"], 64, "without --allow-kill no process is touched"),
-                (["--servers", "3"], 64, "the cluster of --cluster is as it is"),
-                (["--network", "proxy"], 64, "the cluster of --cluster is as it is")):
+                (["--servers", "3"], 64, "not allowed with --cluster"),
+                (["--network", "proxy"], 64, "not allowed with --cluster")):
             code, text = self.stress(*words)
             self.assertEqual(code, expected, text)
             self.assertIn(sentence, text)
         self.do("kill", "3")
         code, text = self.stress()
         self.assertEqual(code, 69, text)
-        self.assertIn("server 3 does not answer", text)
+        self.assertIn("server 3 is unreachable", text)
         self.do("stop")
         code, text = self.stress()
         self.assertEqual(code, 69, text)

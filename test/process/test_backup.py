@@ -226,14 +226,14 @@ class Backup(Case):
             path = os.path.join(directory, name)
             code, text = run(RAFTCTL, "backup", "--verify", path, cwd="/")
             self.assertEqual(code, 0, text)
-            self.assertIn("whole: the state of cluster a-shop", text)
+            self.assertIn("intact: the state of cluster a-shop", text)
             new = self.restore(path, count=1, name="new-%d" % number)
             with new[1].client() as client:
                 self.assertEqual(client.get("round"), str(number))
         self.finds_damage(os.path.join(directory, made[-1]), os.path.join(directory, made[-2]))
         # A damaged newest one does not count, and is left for people.
         text = self.backup(cluster, "--keep", "3", path=directory)
-        self.assertIn("is of no use", text)
+        self.assertIn("is unusable", text)
         self.assertIn("the state of cluster a-shop through entry", text)
 
     def finds_damage(self, path, other):
@@ -242,7 +242,7 @@ class Backup(Case):
         os.replace(other, path)
         code, text = run(RAFTCTL, "backup", "--verify", path)
         self.assertEqual(code, 65, text)
-        self.assertIn("another one than its name says", text)
+        self.assertIn("does not match its file name", text)
         for wrong in (whole[:-1], whole[:200] + bytes([whole[200] ^ 1]) + whole[201:], b""):
             with open(path, "wb") as file:
                 file.write(wrong)
@@ -275,7 +275,7 @@ class Backup(Case):
         cluster = self.cluster(settings=SMALL).start()
         self.write(cluster[1])
         self.assertIn("No such file", self.backup(cluster, path=self.path("not/there.snap"), code=66))
-        self.assertIn("no file's name", self.backup(cluster, path=self.directory + "/", code=64))
+        self.assertIn("not a valid file name", self.backup(cluster, path=self.directory + "/", code=64))
         self.assertIn("no such server", self.backup(cluster, "7", code=64))
         self.assertEqual(run(RAFTCTL, "backup", "-c", cluster.config)[0], 64)
         self.nothing_left()
@@ -306,7 +306,7 @@ class Backup(Case):
             make(path)
             before = os.lstat(path)
             for words in ((), ("--force",)):
-                self.assertIn("no regular file", self.backup(cluster, *words, code=73, path=path))
+                self.assertIn("not a regular file", self.backup(cluster, *words, code=73, path=path))
             self.assertEqual(os.lstat(path).st_ino, before.st_ino)
             self.assertEqual(glob.glob(path + ".*"), [])
 
@@ -347,7 +347,7 @@ class Backup(Case):
             server.kill()
         begun = time.monotonic()
         text = self.backup(cluster, code=69)
-        self.assertIn("no leader confirms what is acknowledged", text)
+        self.assertIn("no leader confirmed the commit index", text)
         self.assertLess(time.monotonic() - begun, 60 * SLOW)
         self.nothing_left()
 
@@ -360,7 +360,7 @@ class Backup(Case):
             file.seek(file.read().index(b"value-50"))
             file.write(b"V")
         text = self.backup(cluster, code=65)
-        self.assertIn("damaged, perhaps on its disk", text)
+        self.assertIn("corrupt, possibly on its disk", text)
         self.nothing_left()
         # Pieces of a snapshot that is not there, and orders that make no sense.
         with cluster[1].client() as client:

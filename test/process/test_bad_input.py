@@ -72,7 +72,7 @@ class BadInput(Case):
             throw(leader.port, b"*1\r\n$99999999999\r\n")
             throw(leader.port, b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03")  # TLS
         self.unharmed(cluster, attack)
-        self.said_and_counted(cluster, "sent no valid command")
+        self.said_and_counted(cluster, "after a protocol error")
 
     def test_at_the_port_for_peers(self):
         cluster = self.cluster(settings=CALM).start()
@@ -118,7 +118,7 @@ class Failing(Case):
         with server.client() as client:
             client.set("key", SECRET)
         self.assertEqual(server.end(signal.SIGSEGV), -signal.SIGSEGV)
-        self.assertRegex(server.log(), r"raftd: ended by SIGSEGV, called from:\n.*raftd\(\+0x")
+        self.assertRegex(server.log(), r"raftd: terminated by SIGSEGV, backtrace:\n.*raftd\(\+0x")
         paths = glob.glob(os.path.join(self.directory, "core*"))
         if not paths:
             self.skipTest("this machine writes no core files")

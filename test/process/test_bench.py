@@ -77,8 +77,8 @@ class Load(Case):
         self.assertIn(said["sent"] - said["errors"] * 3 // 2, (0, 1), text)
 
     def test_a_server_that_fails_gives_no_result(self):
-        for answers, why in (([b"+OK\r\n"] * 10, "a connection ended"),
-                             ([b"+OK\r\n+OK\r\n"], "an answer too many")):
+        for answers, why in (([b"+OK\r\n"] * 10, "a connection closed"),
+                             ([b"+OK\r\n+OK\r\n"], "unexpected extra reply")):
             server = Answers(answers, slow=False)
             code, text = run(LOAD, str(server.port), "1", "1", "5")
             server.thread.join()
@@ -191,7 +191,7 @@ class Turns(Case):
         contender = self.contender(cluster)
         timer = threading.Timer(0.2, os.kill, (follower.process.pid, signal.SIGKILL))
         timer.start()
-        with self.assertRaisesRegex(clusters.Failed, "a server of mailraft has ended"):
+        with self.assertRaisesRegex(clusters.Failed, "a server of mailraft exited"):
             turns.Turns(BUILD, self.directory, 0.5).time(contender, turns.Load("4", 4))
         timer.join()
 

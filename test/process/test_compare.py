@@ -99,7 +99,7 @@ class Compare(Case):
         os.chmod(file.name, 0o755)
         self.assertIn("attempt 3 of 3 failed", self.measure_until("[3/"))
         with open(os.path.join(self.directory, "out", "report.md"), encoding="utf-8") as report:
-            self.assertRegex(report.read(), r"\| writes a second, 1 client \| not measured \| \d+ \|")
+            self.assertRegex(report.read(), r"\| writes per second, 1 client \| not measured \| \d+ \|")
         text = self.measure_until("[2/")
         self.assertIn("run 1: per-state, 1 client", text)
         self.assertNotIn("run 1: dispatch, 1 client", text)

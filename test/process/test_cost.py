@@ -100,7 +100,7 @@ class Cost(Case):
             info = server.info()
             self.assertGreater(info["raft_log_segments"], 30)
             self.assertEqual(info["raft_segment_waits"], 0, "server %d" % server.number)
-            self.assertNotIn("making a segment of the log took", server.log())
+            self.assertNotIn("creating a log segment took", server.log())
 
     def test_bulk_writes_do_not_wait_for_the_next_segment(self):
         self.check_bulk_writes(self.cluster(settings=SMALL_SEGMENTS).start())

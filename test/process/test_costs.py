@@ -46,7 +46,7 @@ class Costs(Case):
                     connection.sendall(b"GET key\r\n" * 100000)
                 self.fail("all was taken, and nothing read")
             self.assertEqual(client.info("stats")["stalled_clients"], 1)
-        self.assertIn("read none of its answers", server.log())
+        self.assertIn("read no replies", server.log())
 
     def test_half_commands_end_and_idle_clients_stay(self):
         _, server = self.start("client-stall-timeout 1s\n")
@@ -60,7 +60,7 @@ class Costs(Case):
             self.assertEqual(client.info("stats")["half_command_clients"], 30)
             idle.sendall(b"PING\r\n")
             self.assertEqual(idle.recv(7), b"+PONG\r\n")
-        self.assertIn("a command that it had begun", server.log())
+        self.assertIn("left a command incomplete", server.log())
 
     def test_all_together_are_bounded_and_the_largest_go(self):
         _, server = self.start("clients-memory-bytes 64MiB\nclient-output-bytes 16MiB\n")

@@ -97,7 +97,7 @@ class DiskFull(SmallDisks):
         code, text = wait_until("raftctl tells", lambda: (lambda done: done if "writes are refused"
                                 in done[1] else None)(run(RAFTCTL, "status", "-c", cluster.config)))
         self.assertEqual(code, 69)
-        self.assertGreaterEqual(text.count("the disk is full: it takes no writes"), 2, text)
+        self.assertGreaterEqual(text.count("the disk is full: writes are rejected"), 2, text)
         for server in cluster.servers:
             self.assertIsNone(server.process.poll(), "server %d has ended" % server.number)
         for filler in fillers:
@@ -110,7 +110,7 @@ class DiskFull(SmallDisks):
                     return client.set("another", "x" * 60000)
                 except redis.ResponseError:
                     return False
-        wait_until("there is room again", writes)
+        wait_until("disk space is available again", writes)
         wait_until("raftctl is content", lambda: run(RAFTCTL, "status", "-c", cluster.config)[0] == 0)
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
 
@@ -129,7 +129,7 @@ class DiskFull(SmallDisks):
                 wait_until("a server has room", writes)
         others = [server for server in cluster.servers if server is not leader]
         wait_until("another leads", lambda: cluster.leader() in others)
-        self.assertIn("so leadership is handed over to that one", leader.log())
+        self.assertIn("transferring leadership to it", leader.log())
         os.unlink(filler)
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
 
@@ -158,7 +158,7 @@ class DiskFull(SmallDisks):
                     self.assertEqual(code, 69, text)
                     self.assertIn("full", text)
                     os.unlink(filler)
-                    wait_until("there is room again", lambda: self.writes(client, size))
+                    wait_until("disk space is available again", lambda: self.writes(client, size))
                 cluster.end_all()
 
     @staticmethod
@@ -194,8 +194,8 @@ class DiskFull(SmallDisks):
             for server in cluster.servers:
                 with server.client() as asker, self.assertRaises(redis.ResponseError):
                     asker.execute_command("RAFT.SNAPSHOT")
-                self.assertRegex(server.log(), "snapshot of entry [0-9]+ cannot be written, and "
-                                               "will be tried again later: .*No space left")
+                self.assertRegex(server.log(), "snapshot of entry [0-9]+ cannot be written, will retry: .*No space "
+                                               "left")
             for key, value in done.items():
                 self.assertEqual(client.get(key), value)
             for server in cluster.servers:
@@ -205,7 +205,7 @@ class DiskFull(SmallDisks):
                 os.unlink(filler)
             wait_until("snapshots are taken again", lambda: all(
                 self.snapshot_thread_taken(s) > n for s, n in zip(cluster.servers, taken)))
-            wait_until("there is room again", lambda: write(refused))
+            wait_until("disk space is available again", lambda: write(refused))
             for key, value in done.items():
                 self.assertEqual(client.get(key), value)
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
@@ -225,7 +225,7 @@ class DiskFull(SmallDisks):
             wait_until("the leader forgets what the other lacks", forgets)
             lagging.start()
             wait_until("the snapshot finds no room", lambda: re.search(
-                "cannot be received, and is asked for again: .*No space left on device",
+                "cannot be received, requesting it again: .*No space left on device",
                 lagging.log()))
             self.assertIsNone(lagging.process.poll())
             client.set("in the midst of it", 1)

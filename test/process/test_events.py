@@ -87,7 +87,7 @@ class Watch(Case):
     def test_no_such_kind(self):
         code, text = run(RAFTCTL, "watch", "-c", self.three.config, "nonsense")
         self.assertEqual(code, 64)
-        self.assertIn("there are no events of kind \"nonsense\"", text)
+        self.assertIn("unknown event kind \"nonsense\"", text)
         with self.three[1].raw() as raw:
             raw.sendall(b"RAFT.EVENTS nonsense\r\nRAFT.EVENTS term\r\nSET a b\r\nRAFT.EVENTS off\r\n"
                         b"SET a b\r\n")
@@ -95,7 +95,7 @@ class Watch(Case):
             while got.count(b"\r\n") < 5:
                 got += raw.recv(4096)
         self.assertEqual(got.split(b"\r\n")[:2],
-                         [b"-ERR there are no events of kind 'nonsense'", b"+OK"])
+                         [b"-ERR unknown event kind 'nonsense'", b"+OK"])
         self.assertIn(b"-ERR Can't execute 'set'", got)
         self.assertTrue(got.endswith(b"+OK\r\n+OK\r\n"), got)
 

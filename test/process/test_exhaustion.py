@@ -156,7 +156,7 @@ class Exhaustion(Case):
             self.assertGreater(told.count(b"+PONG\r\n"), 0)
             self.assertGreater(told.count(b"-ERR max number of clients reached\r\n") +
                                told.count(b""), 20)
-            wait_until("it says so", lambda: "no file descriptor is left for another client" in
+            wait_until("it says so", lambda: "cannot accept a client: out of file descriptors" in
                        leader.log())
             self.assert_works(client, "in the midst of it")
             # Now nothing at all can be opened, on no port: connections wait in the queue.
@@ -252,7 +252,7 @@ class Exhaustion(Case):
             self.assert_works(client, "before")
             with self.assertRaises(redis.ResponseError):
                 client.execute_command("RAFT.SNAPSHOT")
-            wait_until("it says why", lambda: "no snapshot can be written now: start thread" in
+            wait_until("it says why", lambda: "cannot write a snapshot: start thread" in
                        server.log())
             self.assert_works(client, "without a snapshot")
             self.assert_calm(server)
@@ -295,7 +295,7 @@ class Exhaustion(Case):
         self.assertEqual(errors, [])
         for server, code in zip(victims, codes):
             self.assertEqual(code, EX_OSERR, server.log()[-1000:])
-            self.assertEqual(len(re.findall("^out of memory: no [0-9]+ bytes to be had$",
+            self.assertEqual(len(re.findall("^out of memory: cannot allocate [0-9]+ bytes$",
                                             server.log(), re.MULTILINE)), 1)
             server.process = None
         return done
@@ -341,7 +341,7 @@ class Exhaustion(Case):
         server.kill()
         code, text = run(*server.words(), prepare=limited({resource.RLIMIT_AS: 50000000}))
         self.assertEqual(code, EX_OSERR, text)
-        self.assertRegex(text.splitlines()[-1], "^out of memory: no [0-9]+ bytes to be had$")
+        self.assertRegex(text.splitlines()[-1], "^out of memory: cannot allocate [0-9]+ bytes$")
         server.start()
         cluster.wait_for_leader()
         with server.client() as client:

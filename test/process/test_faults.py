@@ -36,7 +36,7 @@ class Faults(Case):
         cluster.wait_until_equal()
         with old.client() as client:
             self.assertEqual(client.mget("before", "during"), ["yes", "yes"])
-        self.assertRegex(old.log(), "[0-9]+ messages to server %d were lost" % new.number)
+        self.assertRegex(old.log(), "affected=[0-9]+ peer=%d" % new.number)
 
     def test_a_bad_network_costs_time_and_nothing_else(self):
         """Late, repeated, overtaken and damaged at once: connections end, and begin anew. Lost are only
@@ -81,12 +81,12 @@ class Faults(Case):
             self.assertLess(client.time()[0], time.time() - 3600)
             self.assertEqual(self.fault(cluster, "heal"), "no faults\n")
             self.assertAlmostEqual(client.time()[0], time.time(), delta=60)
-        self.assertRegex(leader.log(), "clocks go wrong .* clock-rate=4")
+        self.assertRegex(leader.log(), "clock fault injected .* clock-rate=4")
 
     def test_wrong_orders_change_nothing(self):
         cluster = self.start()
         self.assertIn("no server 7", self.fault(cluster, "cut 1 to 7", 64))
-        self.assertIn("only the network and clocks", self.fault(cluster, "kill 1", 64))
+        self.assertIn("only network and clock faults", self.fault(cluster, "kill 1", 64))
         self.assertIn("expected", self.fault(cluster, "delay all soon", 64))
         self.assertEqual(self.fault(cluster, ""), "no faults\n")
 

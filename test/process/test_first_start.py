@@ -117,6 +117,6 @@ class FirstStart(Case):
             os.remove(server.log_path)
             self.create(server, "--restore", backup)
             server.start()
-            wait_until("it refuses server 3", lambda: "two clusters of this name" in server.log())
+            wait_until("it refuses server 3", lambda: "two clusters share this name" in server.log())
         with cluster.wait_for_leader(cluster.servers[:2]).client() as client:
             self.assertEqual(client.get("key"), "saved")

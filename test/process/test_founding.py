@@ -45,8 +45,8 @@ class Founding(Case):
     def assert_both_say(self, stranger, others):
         for server in [stranger] + others:
             wait_until("server %d says that there are two clusters" % server.number,
-                       lambda: re.search(r"two clusters of this name: [0-9a-f]{16} here, "
-                                         r"[0-9a-f]{16} there; [^\n]*raftd --init", server.log()))
+                       lambda: re.search(r"two clusters share this name: [0-9a-f]{16} here, [0-9a-f]{16} there; "
+                                         r"[^\n]*raftd --init", server.log()))
 
     def assert_elects_without(self, cluster, absent):
         """The two others go on electing, each in turn; without anybody absent, all of them."""
@@ -166,10 +166,10 @@ class Founding(Case):
         wait_until("the others have a leader", lambda: cluster.leader(cluster.servers[1:]))
         code, text = run(RAFTCTL, "status", "-c", cluster.config)
         self.assertEqual(code, 69, text)
-        self.assertRegex(text, r"2 CLUSTERS are here under one name")
+        self.assertRegex(text, r"2 CLUSTERS share one name")
         self.assertRegex(text, r"cluster [0-9a-f]{16}: server 1 \(leads\)\n")
         self.assertRegex(text, r"cluster [0-9a-f]{16}: server (2 \(leads\), 3|2, 3 \(leads\))\n")
-        self.assertIn("2 clusters answer under one name", text)
+        self.assertIn("2 clusters share one name", text)
         code, text = run(RAFTCTL, "status", "-c", cluster.config, "-w", "json")
         self.assertEqual(code, 69, text)
         self.assertEqual(json.loads(text.splitlines()[0])["clusters"], 2)
@@ -236,7 +236,8 @@ class Founding(Case):
         original.start()
         wait_until("the others reconnect", lambda: all(s.log().count(connected) > before[s.number] for s in others))
         copy.start()
-        wait_until("the copy is refused", lambda: all("start 2 of this data directory runs" in s.log() for s in others))
+        wait_until("the copy is refused", lambda: all("start 2 of this data directory is "
+                                                      "running" in s.log() for s in others))
         for server in cluster.servers:
             self.assertEqual(server.info()["raft_unrecognised_servers"], 0)
         self.assertEqual(original.info()["raft_may_vote"], 1)
@@ -250,9 +251,9 @@ class Founding(Case):
         others = [server for server in cluster.servers if server is not original]
         for server in others:
             wait_until("server %d refuses the copy" % server.number, lambda: re.search(
-                r"refused a connection from server %d [^\n]*start 1 of this data directory runs at "
+                r"refused a connection from server %d [^\n]*start 1 of this data directory is running at "
                 r"127\.0\.0\.1:%d" % (original.number, original.peer_port), server.log()))
-        wait_until("the copy is told", lambda: "it refuses this server: start 1 of this data directory" in
+        wait_until("the copy is told", lambda: "rejected by the peer: start 1 of this data directory" in
                    copy.log())
         time.sleep(2)
         self.assertEqual(copy.info().get("raft_leader_id"), 0)

@@ -79,7 +79,7 @@ class InC(Lab):
                                  ("server_store_state(server, 1, 1);", "compile error", "unused-result"),
                                  ('__builtin_puts("1 played, all held"); __builtin_exit(0);', "compile error", "exit"),
                                  ("int pause(void); pause();", "compile error", "time is simulated"),
-                                 ("void *lost = __builtin_malloc(8);", "memory", "allocations behind")):
+                                 ("void *lost = __builtin_malloc(8);", "memory", "but leaked")):
             with self.subTest(code):
                 self.new(3, "--solved")
                 self.edit("server/replica/persist.c", place, code + place)

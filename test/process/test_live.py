@@ -70,7 +70,7 @@ class Live(Sites, Case):
             leader.kill()
             successor = wait_until("another one leads", lambda: cluster.leader(cluster.running()))
             wait_until("the page shows it", lambda: "server %d leads" % successor.number in text("#head"))
-            wait_until("the page shows who is gone", lambda: "no answer" in text("#server%d" % leader.number))
+            wait_until("the page shows who is gone", lambda: "unreachable" in text("#server%d" % leader.number))
             self.assertIn("server %d led in term" % successor.number, text("#changes"))
             shoot("killed")
             leader.start("--allow-faults")
@@ -81,7 +81,7 @@ class Live(Sites, Case):
                 r"server (?!%d)\d leads" % successor.number, text("#head")))
             shoot("isolated")
             page.run("document.querySelector('[data-order=heal]').click()")
-            wait_until("all is well", lambda: "all is as it should be" in text("#says"))
+            wait_until("all is well", lambda: "the cluster is healthy" in text("#says"))
             self.assertEqual(page.errors(), [])
 
 

@@ -51,9 +51,9 @@ class LostQuorum(Case):
         text = self.force(cluster[2], old, code=64)
         self.assertIn("ends with entry %d of term %d" % (before["raft_last_index"],
                                                          before["raft_current_term"]), text)
-        self.assertIn("Lost: what was acknowledged behind that entry", text)
-        self.assertIn("Do not let its servers 1, 3 run any more", text)
-        self.assertIn("say --yes", text)
+        self.assertIn("Lost: any writes acknowledged after that entry", text)
+        self.assertIn("Never run its servers 1, 3 again", text)
+        self.assertIn("add --yes", text)
         self.assertFalse(os.path.exists(cluster[2].data))
         self.force(cluster[2], old, "--yes")
         cluster[2].start()
@@ -68,7 +68,7 @@ class LostQuorum(Case):
         # Members come by the usual commands, under numbers that were never used.
         code, text = run(RAFTCTL, "member", "-c", cluster.config, "add", "3")
         self.assertEqual(code, 69, text)
-        self.assertIn("no id is used twice", text)
+        self.assertIn("IDs are never reused", text)
         new = []
         for _ in range(2):
             new.append(cluster.add_server())
@@ -81,8 +81,8 @@ class LostQuorum(Case):
         # One of the old ones comes back, and is refused; both say why.
         term = cluster.leader([cluster[2], *new]).info()["raft_current_term"]
         cluster[1].start()
-        wait_until("it says why", lambda: "two clusters of this name" in cluster[1].log())
-        wait_until("they say why", lambda: "two clusters of this name" in cluster[2].log())
+        wait_until("it says why", lambda: "two clusters share this name" in cluster[1].log())
+        wait_until("they say why", lambda: "two clusters share this name" in cluster[2].log())
         back = wait_until("it answers", cluster[1].info)  # its peers' port is open before its clients'
         self.assertEqual(back["raft_incarnation"], before["raft_incarnation"])
         self.assertNotEqual(back["raft_state"], "leader")
@@ -212,17 +212,17 @@ class LostQuorum(Case):
         shutil.rmtree(cluster[3].data)
         cluster[3].init()
         blank = self.move_away(cluster[3])
-        self.assertIn("holds no entry", self.force(cluster[3], blank, "--yes", code=66))
+        self.assertIn("contains no entries", self.force(cluster[3], blank, "--yes", code=66))
         os.rename(blank, cluster[3].data)
         cluster[1].data = old
         for server in cluster.servers:
             server.start()
-        wait_until("it is not recognised", lambda: cluster[3].info().get("raft_may_vote") == 0)
+        wait_until("identity mismatch", lambda: cluster[3].info().get("raft_may_vote") == 0)
         cluster.wait_until_equal()
         cluster[3].kill()
         wiped = self.move_away(cluster[3])
         text = self.force(cluster[3], wiped, "--yes", code=64)
-        self.assertIn("That may be much: its server had been wiped", text)
+        self.assertIn("The loss may be large: its server had been wiped", text)
         self.assertIn("--incomplete", text)
         self.assertFalse(os.path.exists(cluster[3].data))
         self.force(cluster[3], wiped, "--yes", "--incomplete")

@@ -93,14 +93,14 @@ class Members(Case):
         self.assertEqual(code, 0, text)
         code, text = member(cluster, "add", str(leader.number))
         self.assertEqual(code, 69, text)
-        self.assertIn("no id is used twice", text)
+        self.assertIn("IDs are never reused", text)
         # All that there is, at once; and who is not named leaves for good, as the help says.
         self.assertIn("every other voter leaves the cluster permanently",
                       " ".join(run(RAFTCTL, "member", "--help")[1].split()))
         self.change(cluster, "set", ",".join(str(server.number) for server in rest[1:]))
         self.await_removed(rest[0])
         self.assertEqual(members(cluster), ([server.number for server in rest[1:]], []))
-        self.assertIn("no id is used twice", member(cluster, "add", str(rest[0].number))[1])
+        self.assertIn("IDs are never reused", member(cluster, "add", str(rest[0].number))[1])
 
     def test_a_leader_that_leaves_answers_everybody(self):
         """It is removed, and the next one replaced, under load through all servers: nobody is left
@@ -140,7 +140,7 @@ class Members(Case):
                 self.assertGreater(change, 0)
                 wait_until("it is there", lambda: len(members(cluster)[1]) == 1)
                 added = members(cluster)[1][0]
-                with self.assertRaisesRegex(redis.ResponseError, "server 99 is no member"):
+                with self.assertRaisesRegex(redis.ResponseError, "server 99 is not a member"):
                     client.execute_command("RAFT.MEMBER", "REMOVE", "99")
                 client.execute_command("RAFT.MEMBER", "REMOVE", added)
                 wait_until("it is gone", lambda: not members(cluster)[1])
@@ -164,12 +164,12 @@ class Members(Case):
             self.assertFalse(os.path.exists(home.config))
         nobody, stranger = free_ports(2)
         refused(69, "Connection refused", "127.0.0.1:%d" % nobody)
-        refused(69, "is that the address for clients?", "127.0.0.1:%d" % follower.peer_port)
+        refused(69, "is that the client address?", "127.0.0.1:%d" % follower.peer_port)
         with socket.create_server(("127.0.0.1", stranger)) as listener:
             threading.Thread(target=lambda: listener.accept()[0].sendall(b"$3\r\nabc\r\n"),
                              daemon=True).start()
-            refused(78, "is no mailraft server", "127.0.0.1:%d" % stranger)
-        refused(73, "say where this one is to listen", "127.0.0.1:%d" % follower.port)
+            refused(78, "not a mailraft server", "127.0.0.1:%d" % stranger)
+        refused(73, "specify this server's addresses", "127.0.0.1:%d" % follower.port)
         refused(73, "is not empty", "127.0.0.1:%d" % follower.port, "--listen", listen,
                 data=follower.data)
         self.assertEqual(members(cluster), ([1, 2, 3], []))
@@ -177,6 +177,7 @@ class Members(Case):
         code, text = join("127.0.0.1:%d,127.0.0.1:%d" % (nobody, follower.port), "--listen", listen)
         self.assertEqual(code, 0, text)
         self.assertIn("server 4 is a member of cluster test", text)
+        self.assertNotIn("bootstrap", text)
         self.assertEqual(members(cluster), ([1, 2, 3], [4]))
         os.remove(home.config)
         shutil.rmtree(new.data)
@@ -185,6 +186,7 @@ class Members(Case):
         cluster.servers.append(new)
         new.start()
         wait_until("it has a vote", lambda: members(cluster) == ([1, 2, 3, 4], []))
+        self.assertNotIn("--bootstrap", new.log())
         cluster.wait_until_equal()
         for server in cluster.servers[1:3] + [new]:
             server.kill()
@@ -197,7 +199,7 @@ class Members(Case):
         leader = cluster.wait_for_leader()
         dead, alive = cluster.followers()
         dead.kill()
-        wait_until("it is seen to be gone", lambda: "too few voters answer" in
+        wait_until("it is seen to be gone", lambda: "too few voters are reachable" in
                    member(cluster, "remove", str(alive.number))[1])
         self.assertEqual(members(cluster), ([1, 2, 3], []))
         self.change(cluster, "remove", str(dead.number))
@@ -206,17 +208,17 @@ class Members(Case):
         self.await_removed(dead)
         code, text = member(cluster, "remove", "9")
         self.assertEqual(code, 69, text)
-        self.assertIn("server 9 is no member of the cluster; nothing changed", text)
+        self.assertIn("server 9 is not a member of the cluster; nothing changed", text)
         code, text = member(cluster, "add", "9")
         self.assertEqual(code, 64, text)
-        self.assertIn("or write its line into cluster.conf", text)
-        for words, why in (("remove", "which server?"), ("swap 1", "expected list, add,"),
-                           ("remove abc", "remove abc: expected the number of a server"),
-                           ("remove 0", "remove 0: expected the number of a server"),
-                           ("remove 1 2", "one server too many"), ("list 1", "one server too many"),
-                           ("demote 1 h:1", "one address too many"),
-                           ("move 1 here", "expected the number of a server, or HOST:PORT"),
-                           ("replace 1 1", "no server takes its own place")):
+        self.assertIn("or add it to cluster.conf", text)
+        for words, why in (("remove", "missing server ID"), ("swap 1", "expected list, add,"),
+                           ("remove abc", "remove abc: expected a server ID"),
+                           ("remove 0", "remove 0: expected a server ID"),
+                           ("remove 1 2", "too many servers"), ("list 1", "too many servers"),
+                           ("demote 1 h:1", "too many addresses"),
+                           ("move 1 here", "expected a server ID, or HOST:PORT"),
+                           ("replace 1 1", "a server cannot replace itself")):
             code, text = member(cluster, *words.split())
             self.assertEqual((code, why in text), (64, True), text)
         with leader.client() as client:
@@ -251,9 +253,9 @@ class Members(Case):
             config.write(text.replace("server %d " % gone.number, "server 9 "))
         server.start()
         cluster.wait_until_equal()
-        self.assertIn("server %d is a member of the cluster, and does not stand in" % gone.number,
+        self.assertIn("server %d is a member of the cluster, but is not listed in" % gone.number,
                       server.log())
-        self.assertIn("server 9 stands in", server.log())
+        self.assertIn("server 9 is listed in", server.log())
         self.assertEqual(server.info()["raft_members"], 3)
 
     def test_learner(self):

@@ -77,7 +77,7 @@ class Names(Case):
         """It is waited for, with a line, and is no wrong configuration."""
         cluster = self.prepare("127.0.0.1 elsewhere\n", 1)
         self.start(cluster[1])
-        wait_until("it says so", lambda: "is not known as yet, trying again: resolve raft1" in
+        wait_until("it says so", lambda: "own host name yet, retrying: resolve raft1" in
                    cluster[1].log())
         self.write_hosts("127.0.0.1 raft1\n")
         wait_until("it leads", lambda: cluster[1].info().get("raft_state") == "leader")
@@ -97,14 +97,14 @@ class Names(Case):
         for server in cluster.servers[:2]:
             self.start(server)
         cluster.wait_for_leader(cluster.servers[:2])
-        wait_until("it is said", lambda: "the name service has not answered as yet" in
+        wait_until("it is said", lambda: "the name lookup is still pending" in
                    cluster[1].log())
         for server in cluster.servers[:2]:
             begun = time.monotonic()
             self.assertEqual(server.end(signal.SIGTERM), 0)
             self.assertLess(time.monotonic() - begun, 8)  # the name service takes 30 s, or more
         self.start(cluster[3])
-        wait_until("it waits for its own name", lambda: "is not known as yet" in cluster[3].log())
+        wait_until("it waits for its own name", lambda: "own host name yet" in cluster[3].log())
         begun = time.monotonic()
         self.assertEqual(cluster[3].end(signal.SIGTERM), 0)
         self.assertLess(time.monotonic() - begun, 8)

@@ -110,7 +110,7 @@ class Observers(Case):
         # Somebody reads at last.
         text = self.read(readers[left])
         wait_until("it is said how many lines are missing",
-                   lambda: re.search(r"(\d+) lines dropped: nobody read standard error",
+                   lambda: re.search(r"(\d+) lines dropped: standard error was blocked",
                                      "".join(text)))
         self.ask_to_lead(cluster, cluster[3])
         wait_until("newer lines come", lambda: "leader -> follower" in "".join(text))
@@ -171,7 +171,7 @@ class Observers(Case):
         server.start("--trace", trace)
         self.assertEqual(server.process.wait(PATIENCE), 74)
         server.process = None
-        self.assertIn("a pipe that nobody reads", server.log())
+        self.assertIn("the pipe has no reader", server.log())
         reader = os.open(trace, os.O_RDONLY | os.O_NONBLOCK)
         fcntl.fcntl(reader, fcntl.F_SETPIPE_SZ, PIPE_BYTES)
         server.start("--trace", trace)
@@ -206,6 +206,6 @@ class Observers(Case):
                 connection.recv(100)
         time.sleep(11)
         self.bad_commands(cluster[1], 1)
-        wait_until("the count", lambda: re.search(r"no valid command.* left_out=2\d\d", cluster[1].log()))
-        self.assertLess(cluster[1].log().count("no valid command"), 40)
+        wait_until("the count", lambda: re.search(r"after a protocol error.* left_out=2\d\d", cluster[1].log()))
+        self.assertLess(cluster[1].log().count("after a protocol error"), 40)
         self.assertLess(cluster[1].log().count("closed a connection from"), 40)

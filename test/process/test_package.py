@@ -96,7 +96,7 @@ class Package(machine.Case):
         self.start_cluster()
         for number in (1, 2, 3):
             self.assertEqual(self.state(number, "ActiveState"), "active")
-            self.assertRegex(self.state(number, "StatusText"), "^(leads|follows server [123]) in term")
+            self.assertRegex(self.state(number, "StatusText"), "^(leader|following server [123]) in term")
         journal = self.machine.must("journalctl", "--unit=mailraft@1", "--output=json", "--no-pager")
         priorities = {json.loads(line).get("PRIORITY") for line in journal.splitlines() if "raftd" in line}
         self.assertIn("6", priorities)

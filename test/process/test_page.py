@@ -206,7 +206,7 @@ class Page(Case):
           const run = runs[2], event = [...run.differs.keys()][0];
           told.count = differenceCount(run); tell(run, event); told.about = by("about").textContent;
           told.same = runs[1].events.every(event => event.beat || runs[1].differs.has(event) || event.twins);""")
-        self.assertRegex(told["count"], r"^\d+ of \d+ events are not as in per-state$")
+        self.assertRegex(told["count"], r"^\d+ of \d+ events differ from per-state$")
         self.assertIn("Not the same in all designs.", told["about"])
         self.assertTrue(told["same"])
 

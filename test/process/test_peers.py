@@ -85,7 +85,7 @@ class Peers(Case):
                 wait_until("a bit was flipped", lambda: proxy.flipped == turn + 1)
                 client.set("key", "after %d" % turn)
         wait_until("it was noticed", lambda: re.search(
-            r"closed the connection from server 1: .*first bytes have a bad checksum", cluster[2].log()))
+            r"closed the connection from server 1: .*prefix has a bad checksum", cluster[2].log()))
         cluster.wait_until_equal()
 
     def test_a_member_is_called_elsewhere(self):
@@ -164,7 +164,7 @@ class Peers(Case):
         for server in cluster.servers:
             self.assertEqual(len(re.findall("max-value-bytes is", server.log())),
                              2 if server.number == 3 else 1)
-            self.assertEqual(len(re.findall("has ended", server.log())), 0)
+            self.assertEqual(len(re.findall(r"server \d+ closed: ", server.log())), 0)
 
     def test_what_was_taken_before_a_member_with_smaller_limits_came(self):
         """It gets that all the same, and nobody hangs up on anybody."""

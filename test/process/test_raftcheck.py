@@ -66,9 +66,9 @@ class Raftcheck(unittest.TestCase):
         self.assertIn("that of line 627, the get of client 2 at 2002. Without it\n", text)
         self.assertIn("every order leaves \"v0,v1,v2,", text)
         same = len(os.path.commonprefix([value, lost]))
-        self.assertIn("Both begin with the same %d bytes; then the key's goes on with \"%s" %
+        self.assertIn("Both begin with the same %d bytes; then the key's continues with \"%s" %
                       (same, value[same:same + 24]), text)
-        self.assertIn("and what was read goes on with \"%s" % lost[same:same + 24], text)
+        self.assertIn("and what was read continues with \"%s" % lost[same:same + 24], text)
         self.assertIn("627 of the key's operations are left out here.", text)
 
     def test_how_it_ends(self):
@@ -126,7 +126,7 @@ class Raftcheck(unittest.TestCase):
         self.pretend("--operations", "60000")
         self.assertGreater(os.path.getsize(self.path), 5 << 20)
         for mib, said in (("2", "operations alone need more than 2 MiB"),
-                          ("9", "before a key was judged")):
+                          ("9", "before a key was checked")):
             done = subprocess.run([sys.executable, "-c", MEASURE, RAFTCHECK, "--max-memory", mib,
                                    self.path], stdout=subprocess.PIPE, text=True, timeout=600)
             text, kib, status = done.stdout.rsplit(maxsplit=2)
@@ -152,7 +152,7 @@ class Raftcheck(unittest.TestCase):
         self.assertIn("gave up at the limit of time on 1 of 1 keys", done.stdout)
         told = os.read(terminal, 1 << 16).decode()
         os.close(terminal)
-        self.assertIn("\rraftcheck: 1 s: 0 of 28 operations judged", told)
+        self.assertIn("\rraftcheck: 1 s: 0 of 28 operations checked", told)
         self.assertEqual(raftcheck("--max-seconds", "1", self.path)[2], "")
 
 

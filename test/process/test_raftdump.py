@@ -122,7 +122,7 @@ class Raftdump(Case):
         summary = kinds["summary"][0]
         self.assertEqual((summary["verdict"], summary["damages"]), ("torn", 0))
         self.assertEqual(summary["last_index"], before["last_index"])
-        self.assertIn("ordinary after a crash", self.dump())
+        self.assertIn("normal after a crash", self.dump())
 
     def test_damaged_record_is_named_and_read_behind(self):
         path = self.stop()

@@ -33,10 +33,10 @@ class Raftsim(unittest.TestCase):
         path = os.path.join("/nowhere", "trace")
         for arguments, says in ((("chaos", "--trace", path), "raftsim replay --seed N"),
                                 (("chaos", "--story"), "raftsim replay --seed N"),
-                                (("differ", "--design", "step"), "no use for --design"),
-                                (("replay", "--jobs", "2"), "no use for --jobs"),
+                                (("differ", "--design", "step"), "does not accept --design"),
+                                (("replay", "--jobs", "2"), "does not accept --jobs"),
                                 (("replay", "--seeds", "1..2"), "raftsim chaos runs many"),
-                                (("play", "--without", "1", "x.scn"), "no use for --without")):
+                                (("play", "--without", "1", "x.scn"), "does not accept --without")):
             code, _, text = raftsim(*arguments)
             self.assertEqual(code, 64, text)
             self.assertIn(says, text)
@@ -53,7 +53,7 @@ class Raftsim(unittest.TestCase):
         """Figure 7: (c) refuses its vote. Figure 8 (c): a majority has entry 3, and it is not committed."""
         wrong, text = self.why("16-figure-7", "why", "did", "server 4 not vote for server 1?")
         self.assertTrue(wrong)
-        self.assertRegex(text, r"server 4: asked by server 1 .* it said no: its log is behind .*§5.4.1")
+        self.assertRegex(text, r"server 4: asked by server 1 .* it replied no: its log is behind .*§5.4.1")
         self.assertFalse(self.why("16-figure-7", "vote", "3", "1")[0])
         wrong, text = self.why("17-figure-8", "--at", "618ms", "why is index 3 not committed")
         self.assertTrue(wrong)
@@ -62,7 +62,7 @@ class Raftsim(unittest.TestCase):
     def test_why_tells_from_the_trace_what_servers_have_forgotten(self):
         for scenario, question, says in (
                 ("17-figure-8", "why did server 2 not vote for server 5 in term 3?", "no: its log is behind .*§5.4.1"),
-                ("17-figure-8", "vote 3 5", "term 5, .* yes.*\n.*term 4, it said no: .* given away, to server 1"),
+                ("17-figure-8", "vote 3 5", "term 5, .* yes.*\n.*term 4, it replied no: .* given away, to server 1"),
                 ("17-figure-8", "vote 1 5 in term 3", "server 1: server 5 asked .* has not reached it"),
                 ("17-figure-8", "vote 1 2 in term 3", "server 2: it did not ask server 1"),
                 ("17-figure-8", "leader in term 3", "server 5: it won .*\n.*ended: it lost power"),
@@ -80,7 +80,7 @@ class Raftsim(unittest.TestCase):
             for question, says in (("vote 2 1 in term 2", "the vote of server 2 has not reached it"),
                                    ("vote 3 1 in term 2", "no: its term would not be new"),
                                    ("leader in term 4", "no candidate got past the pre-vote.*\n.*a leader is heard"),
-                                   ("vote 2 5", "pre-vote in term 4, it said no: a leader is heard")):
+                                   ("vote 2 5", "pre-vote in term 4, it replied no: a leader is heard")):
                 self.assertRegex(raftsim("why", scenario.name, question)[1], says)
 
     def test_why_is_never_without_an_answer(self):
@@ -98,9 +98,9 @@ class Raftsim(unittest.TestCase):
         small = ("why", "--seed", "3", "--servers", "3", "--seconds", "3")
         code, text, told = raftsim(*small)
         self.assertEqual(code, 0, text + told)
-        self.assertIn("all is as it should be", text)
+        self.assertIn("the cluster is healthy", text)
         texts = [raftsim(*small, "--at", "%dms" % at)[1] for at in range(500, 3500, 500)]
-        self.assertTrue([text for text in texts if "all is as it should be" not in text], texts)
+        self.assertTrue([text for text in texts if "the cluster is healthy" not in text], texts)
 
     def test_why_names_what_was_broken(self):
         with tempfile.NamedTemporaryFile("w", suffix=".scn") as scenario:
@@ -124,12 +124,12 @@ class Raftsim(unittest.TestCase):
     def test_why_remarks_on_slowness_while_it_lasts(self):
         for fault, says in (("disk 2 slow=30ms\nrun 2s", r"server 2: its syncs took 3\dms"),
                             ("delay 1 -> 3 40ms\nrun 2s", r"server 3: round trips .* up to 4\dms"),
-                            ("reset 1 - 2\nrun 1s", "server 2: a connection from server 1 ended")):
+                            ("reset 1 - 2\nrun 1s", "server 2: a connection from server 1 closed")):
             for design in ("per-state", "dispatch", "step"):
                 scenario = "design %s\nlatency 1ms\nelect 1\nload 100/s for 9s\nrun 1s\n%s\n" % (design, fault)
                 code, text = self.why_of(scenario)
                 self.assertEqual(code, 0, text)
-                self.assertRegex(text, says + "(.*\n)+all is as it should be")
+                self.assertRegex(text, says + "(.*\n)+the cluster is healthy")
                 self.assertNotRegex(self.why_of(scenario + "heal\ndisk 2 heal\nrun 4s\n")[1], r"server \d:")
 
     def test_why_runs_the_final_checks(self):
@@ -242,7 +242,7 @@ class Machine(unittest.TestCase):
 
     def test_what_differs_between_processes_alone_is_found(self):
         """All servers of a process see the same address; and the next process has another."""
-        self.fails("the machine answered otherwise when this was run again",
+        self.fails("the state machine replied differently when rerun",
                    ("    say(answer, *from);", "    say(answer, (int64_t)(intptr_t)&machine);"),
                    ("static void transfer(", "static const struct mailraft_machine machine;\n"
                     "static void transfer("))
@@ -260,7 +260,7 @@ class Machine(unittest.TestCase):
         self.assertIn("raftsim play --machine has another machine execute it", text)
 
     def test_what_is_no_machine_is_refused(self):
-        for path, says in (("/nowhere/x.so", "cannot be read"), (__file__, "is no shared object"),
+        for path, says in (("/nowhere/x.so", "cannot be read"), (__file__, "is not a shared object"),
                            (self.build(("mailraft_machine(void)", "another(void);\n"
                                         "const struct mailraft_machine *another(void)")),
                             "has no function mailraft_machine()"),

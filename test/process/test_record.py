@@ -168,8 +168,8 @@ class Record(Case):
         one.setrange("old", 1, "u")
         self.assertEqual(one.get("old"), b"vulue")
         text = self.end()
-        self.assertIn("1 keys are not judged to the end", text)
-        self.assertRegex(text, "passed on, and not written: .*1 SETRANGE")
+        self.assertIn("1 keys are only partly checked", text)
+        self.assertRegex(text, "forwarded but not recorded: .*1 SETRANGE")
         self.assertIn("1 PUBLISH", text)
         self.check()
         last = [operation for operation in self.operations() if operation["k"] == "n"][-2:]
@@ -288,7 +288,7 @@ class Record(Case):
         self.assertEqual(code, 0, text)
         self.assertIn("1 operations done", text)
         for more, expected, sentence in (
-                ([str(taken)], 69, "no server answers"), (["x"], 64, "--to"),
+                ([str(taken)], 69, "no server is reachable"), (["x"], 64, "--to"),
                 ([server, "--out", "/nowhere/x"], 73, "/nowhere/x"),
                 ([server, "--listen", server], 75, "in use"),
                 ([server, "--", "/no/program"], 64, "/no/program: No such file")):

@@ -53,12 +53,12 @@ class Refusals(Case):
         cases = [("cluster-id test", "cluster-id test\nheartbeet 1s",
                   ':2: unknown key "heartbeet"; did you mean "heartbeat"?'),
                  ("cluster-id test", "cluster-id test\nheartbeat fast",
-                  ':2: heartbeat: "fast" will not do; expected a duration'),
+                  ':2: heartbeat: "fast" is invalid; expected a duration'),
                  ("cluster-id test", "cluster-id test\ncluster-id again",
-                  ":2: cluster-id: line 1 has given it already"),
-                 ("cluster-id test", "", ': "cluster-id" is missing'),
+                  ":2: cluster-id: already set on line 1"),
+                 ("cluster-id test", "", ': required setting "cluster-id" is missing'),
                  ("client=", "clients=", ":2: server: "),
-                 ("server 3", "server 2", ":4: server: server 2 is there twice")]
+                 ("server 3", "server 2", ":4: server: server 2 is listed twice")]
         for old, new, sentence in cases:
             path = self.edit_config(cluster, old, new)
             self.assert_refused([RAFTD, "-c", path, "--id", "1"], 78, path + sentence)
@@ -77,7 +77,7 @@ class Refusals(Case):
         open(os.path.join(two.data, "letter.txt"), "w").close()
         self.assert_refused(two.words("--init"), 73, "letter.txt")
         self.assert_refused([RAFTD, "-c", cluster.config, "--id", "2", "--data", one.data], 78,
-                            one.data + " belongs to server 1, and --id says 2")
+                            one.data + " belongs to server 1, but --id is 2")
         other = self.edit_config(cluster, "cluster-id test", "cluster-id elsewhere")
         self.assert_refused([RAFTD, "-c", other, "--id", "1", "--data", one.data], 78,
                             "belongs to cluster test, and", "elsewhere")
@@ -121,7 +121,7 @@ class Refusals(Case):
         cluster[1].start()
         wait_until("the log is repaired", lambda: "the log is repaired" in cluster[1].log())
         said = cluster[1].log()
-        self.assertRegex(said, r"level=error .*room=storage .*%s: offset \d+: damaged: "
+        self.assertRegex(said, r"level=error .*room=storage .*%s: offset \d+: corrupt: "
                          % os.path.basename(path))
         self.assertRegex(said, r"level=error .*the log can be used through entry \d+; it once reached")
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
@@ -133,7 +133,7 @@ class Refusals(Case):
             pass
         cluster[1].start()
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
-        self.assertIn("replaced by later entries: the log is whole", cluster[1].log())
+        self.assertIn("superseded by later ones: the log is intact", cluster[1].log())
         self.assertNotIn("once reached", cluster[1].log())
 
     def test_damaged_metadata(self):
@@ -178,7 +178,7 @@ class Refusals(Case):
         with server.client() as client:
             self.assertEqual(client.get("a"), "1")
             self.assertTrue(client.set("b", "2"))
-        self.assertRegex(server.log(), r"level=warn .*room=storage .*torn tail of \d+ bytes is cut")
+        self.assertRegex(server.log(), r"level=warn .*room=storage .*torn tail of \d+ bytes truncated")
 
     # ---- from the network ----
 
@@ -279,7 +279,7 @@ class Refusals(Case):
         stranger[4].init()
         stranger[4].start()
         wait_until("it is refused", lambda: any(
-            re.search(r"level=warn .*room=peers .*server 4 is no member", server.log())
+            re.search(r"level=warn .*room=peers .*server 4 is not a member", server.log())
             for server in cluster.servers))
         self.assert_unharmed(cluster)
 

@@ -42,7 +42,7 @@ class Restore(Case):
     def restored_cluster(self, backup, count=3):
         servers = self.cluster(count=count, name="new", cluster_id="new", settings=CALM)
         text = self.restore(servers[1], backup)
-        self.assertRegex(text, "server 1, which founds cluster new " + (".*--init" if count > 1 else ""))
+        self.assertRegex(text, "server 1, which bootstraps cluster new " + (".*--init" if count > 1 else ""))
         self.assertIn(backup, text)
         for server in servers.servers[1:]:
             server.init()
@@ -94,11 +94,11 @@ class Restore(Case):
         last = self.dump(new[1].data)["summary"][0]["last_index"]
         code, text = run(RAFTDUMP, new[1].data)
         self.assertEqual(code, 0, text)
-        self.assertRegex(text, r"\nlog .* batches, empty behind entry %d of term \d+, commit" % last)
+        self.assertRegex(text, r"\nlog .* batches, empty after entry %d of term \d+, commit" % last)
         self.assertNotIn("first entry", text)
         new[1].start()  # alone, and so without a leader, whose entry would end that
         wait_until("it answers", new[1].info)
-        self.assertIn("log recovered: it is empty, and goes on behind entry %d of term " % last,
+        self.assertIn("log recovered: empty, continues after entry %d of term " % last,
                       new[1].log())
         info = new[1].info()
         self.assertEqual((info["raft_log_first_index"], info["raft_last_index"]), (last + 1, last))
@@ -123,8 +123,8 @@ class Restore(Case):
         new[2].start()
         for server in new.servers:
             wait_until("server %d says so" % server.number,
-                       lambda: "two clusters of this name" in server.log())
-        self.assertRegex(new[2].log(), "make it a new one with raftd --init")
+                       lambda: "two clusters share this name" in server.log())
+        self.assertRegex(new[2].log(), "create a new one with raftd --init")
         new[2].kill()
         shutil.rmtree(new[2].data)
         new[2].init()
@@ -150,7 +150,7 @@ class Restore(Case):
             text = self.restore(server, damaged, code=65)
             self.assertIn(damaged, text)
             self.assertIn("offset " if offset == "" else offset, text)
-            self.assertIn("damaged: ", text)
+            self.assertIn("corrupt: ", text)
             self.assertFalse(os.path.exists(server.data), "a trace was left")
         self.assertIn("No such file", self.restore(server, damaged + ".not", code=66))
         self.restore(server, self.directory + "/", code=64)
@@ -238,4 +238,4 @@ class Restore(Case):
         for path in self.snapshots(new[1]):
             os.remove(path)
         damage = self.dump(new[1].data, code=65)["damage"][0]
-        self.assertIn("no whole snapshot", damage["what"])
+        self.assertIn("no intact snapshot", damage["what"])

@@ -117,7 +117,7 @@ class Rolling(SmallDisks):
         # And there is no way back, which is said.
         self.change(cluster[2], binary=PREVIOUS)
         self.assertEqual(cluster[2].process.wait(30), 78, cluster[2].log()[-1000:])
-        self.assertRegex(cluster[2].log(), "snap.* by another version of this program: .*: start a newer one")
+        self.assertRegex(cluster[2].log(), "snap.* by another version of this program: .*: (start a newer|upgrade)")
         cluster[2].process = None
         cluster[2].start()
         cluster.wait_until_equal()
@@ -153,7 +153,7 @@ class Rolling(SmallDisks):
             shutil.rmtree(cluster[3].data)
             cluster[3].init()
             cluster[3].start()
-            wait_until("it is not recognised", lambda: cluster[3].info().get("raft_may_vote") == 0)
+            wait_until("identity mismatch", lambda: cluster[3].info().get("raft_may_vote") == 0)
             cluster.wait_until_equal()
             code, text = run(RAFTCTL, "member", "-c", cluster.config, "readmit", "3")
             self.assertEqual(code, 0, text)
@@ -178,7 +178,7 @@ class Rolling(SmallDisks):
             with behind.client() as client:
                 self.assertEqual(client.get("key-49"), "x" * 100000 + leader.data)
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
-        self.assertNotIn("damaged", third.log())
+        self.assertNotRegex(third.log(), "damaged|corrupt")
 
     def test_there_is_a_way_back_until_all_are_new(self):
         cluster = self.old_cluster()

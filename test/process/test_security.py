@@ -36,14 +36,14 @@ class PeerIdentity(Secured):
         cluster = self.prepare(1, "peer-tls require\n").start()
         other = cluster.add_server()
         other.init()
-        for name, usage, why in (("IP:127.0.0.1", None, "and not for server 2"),
-                                 ("DNS:server-2.elsewhere", None, "elsewhere, and not for server 2"),
+        for name, usage, why in (("IP:127.0.0.1", None, "not for server 2"),
+                                 ("DNS:server-2.elsewhere", None, "elsewhere, not for server 2"),
                                  ("DNS:server-2.test", "clientAuth", "needs serverAuth")):
             self.authority.sign("2", name, usage=usage)
             other.start()
             wait_for_log(cluster[1], why)
             other.kill()
-        self.assertNotRegex(cluster[1].log(), "connection from server 2|server 2 is no member")
+        self.assertNotRegex(cluster[1].log(), "connection from server 2|server 2 is not a member")
 
     def test_members_may_have_host_certificates(self):
         cluster = self.prepare(2, "peer-tls require\n")
@@ -78,7 +78,7 @@ class PeerIdentity(Secured):
         wait_for_log(cluster[2], " is up")
         edit(cluster.config, "peer-tls require", "peer-tls off")
         cluster[1].start()
-        wait_for_log(cluster[2], "TLS only")
+        wait_for_log(cluster[2], "TLS is required")
         cluster[1].kill()
         edit(cluster.config, "peer-tls off", "peer-tls require")
         self.authority.sign("1", "DNS:application")

@@ -109,7 +109,7 @@ class Requests(Session):
         before = self.post("save"), events(self.trace)
         for path, text, says in (
                 ("order", "kill leader", "there is no leader"), ("order", "kill 8", "expected"),
-                ("order", "", "such as"), ("order", "seed 3", "such as"), ("order", "chaos 100s", "it waits"),
+                ("order", "", "such as"), ("order", "seed 3", "such as"), ("order", "chaos 100s", "waits and"),
                 ("order", "heal\nrun 1s", "one line"), ("order", 'set k "x"*9999', "too long"),
                 ("order", "load 99999/s for 9s", "too fast"), ("order", "exhaust 1 memory at 1", "not available"),
                 ("run", "soon", "a time"), ("why", "me", "a question"), ("open", "cluster 30", "at most 12"),

@@ -8,7 +8,7 @@ from cluster import CALM, RAFTCTL, SLOW, Case, run, wait_until
 from test_stop import command
 from test_supervision import Ear, environment
 
-STALLED = b"-CLUSTERDOWN this server has stalled, INFO raft says on what; nothing was executed\r\n"
+STALLED = b"-CLUSTERDOWN this server has stalled, see INFO raft; nothing was executed\r\n"
 
 
 def hear(link, size=1, until=b""):
@@ -57,15 +57,15 @@ class Stall(Case):
             self.stall(server)
             with server.raw() as writer:
                 writer.sendall(command("SET", "a", "b"))
-                at = ear.wait_for("^STATUS=the disk has not answered for")
+                at = ear.wait_for("^STATUS=the disk has been stalled for")
                 for _ in range(5):
                     at = ear.wait_for("^WATCHDOG=1$", after=at + 1)
                 self.release(server)
-                ear.wait_for("^STATUS=leads", after=at)
+                ear.wait_for("^STATUS=leader", after=at)
 
     def check_one(self, servers, server, role):
         servers.wait_until_equal()
-        said = server.log().count("the disk has not answered")
+        said = server.log().count("the disk has been stalled")
         writer, reader, late = server.raw(), server.raw(), server.raw()
         writer.sendall(command("SET", "before", role))
         self.assertEqual(hear(writer), b"+OK\r\n")
@@ -82,16 +82,16 @@ class Stall(Case):
         self.assertEqual((info["raft_stalled_on"], info["raft_id"], info["raft_state"]),
                          ("disk", server.number, role))
         self.assertGreater(info["raft_status_age_ms"], 0)
-        wait_until("the log tells", lambda: server.log().count("the disk has not answered") > said)
+        wait_until("the log tells", lambda: server.log().count("the disk has been stalled") > said)
         code, rows = self.status(servers)
         self.assertEqual(code, 69)
         self.assertGreater(rows[server.number]["stalled_ms"], 0)
         self.assertEqual([n for n, row in rows.items() if row.get("stalled_ms")], [server.number])
         text = run(RAFTCTL, "status", "-c", servers.config)[1]
-        self.assertRegex(text, r"the disk has not answered for \S+; this is of \S+ ago")
+        self.assertRegex(text, r"the disk has been stalled for \S+; status from \S+ ago")
         code, text = run(RAFTCTL, "health", "-c", servers.config, str(server.number))
         self.assertEqual(code, 69)
-        self.assertRegex(text, r"disk +fail +the disk has not answered for \S+s")
+        self.assertRegex(text, r"disk +fail +the disk has been stalled for \S+s")
         # What is new is refused at once; what needs no server is answered.
         late.sendall(command("SET", "late", role) + command("GET", "before") + command("PING") +
                      command("CONFIG", "SET", "heartbeat", "49ms"))
@@ -108,7 +108,7 @@ class Stall(Case):
         time.sleep(max(0, 2 - (time.monotonic() - begun)))
         self.release(server)
         wait_until("it goes on", lambda: server.info().get("raft_stalled_ms") == 0)
-        wait_until("it says so", lambda: "this server goes on, after" in server.log())
+        wait_until("it says so", lambda: "this server resumed after" in server.log())
         # The late answers went nowhere: each connection has its next answer next.
         for link in (writer, reader, late):
             wait_until("a leader", lambda l=link: (l.sendall(command("GET", "before")), hear(l))[1]

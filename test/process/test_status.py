@@ -107,7 +107,7 @@ class Status(Case):
         other[1].port = dead.port
         other.start()
         text = run(RAFTCTL, "status", "-s", "127.0.0.1:%d" % alive.port)[1]
-        self.assertIn("a server of cluster other answers there", text)
+        self.assertIn("that address belongs to cluster other", text)
 
     def test_start_is_said(self):
         server = self.cluster(count=1, settings="snapshot-log-bytes 1GiB\n").start()[1]
@@ -121,8 +121,8 @@ class Status(Case):
         self.assertGreaterEqual(info["raft_start_entries"], 100)
         self.assertGreater(info["raft_start_log_us"], 0)
         self.assertGreater(info["raft_start_snapshot_us"], 0)
-        self.assertRegex(server.log(), r"log recovered: 10\d entries, the last is 10\d of term \d+, "
-                                       r"in \d+ ms \(\d+ entries/s\)")
+        self.assertRegex(server.log(), r"log recovered: 10\d entries, the last is 10\d of term \d+. "
+                                       r"event=log_recovered ms=\d+ entries_per_s=\d+")
         self.assertRegex(server.log(), r"snapshot of entry 10\d loaded: \d+ bytes in \d+ ms")
 
     def test_log_and_snapshots_are_shown(self):
@@ -222,7 +222,7 @@ class Status(Case):
         self.assertEqual(info["raft_missing_entries"], last - info["raft_last_index"])
         self.assertGreaterEqual(info["raft_missing_entries"], 29)
         text = run(RAFTCTL, "status", "-c", servers.config)[1]
-        self.assertRegex(text, r"damaged: gets entries from the leader \(missing: \d+\)")
+        self.assertRegex(text, r"corrupt: recovering entries from the leader \(missing: \d+\)")
         text = run(RAFTCTL, "status", "-c", servers.config, "-w", "json")[1]
         self.assertIn('"repairing":true,"missing_entries":%d' % info["raft_missing_entries"], text)
         servers[2].start()
@@ -234,7 +234,7 @@ class Status(Case):
         code, text = run(RAFTDUMP, servers[1].data)
         self.assertEqual(code, 0, text)
         self.assertIn("DAMAGE", text)
-        self.assertIn("verdict   whole: what is damaged was replaced by later entries", text)
+        self.assertIn("verdict   whole: the corrupt entries were superseded by later ones", text)
         servers[1].start()
-        wait_until("raftd finds it whole", lambda: "was replaced by later entries: the log is whole"
+        wait_until("raftd finds it whole", lambda: "superseded by later ones: the log is intact"
                    in servers[1].log())

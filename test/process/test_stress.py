@@ -87,10 +87,10 @@ class Stress(Case):
         path = os.path.join(self.directory, "file.scn")
         for line, sentence in (("hold 1 -> 2 append", "\"hold ... append\" cannot be played on real "
                                 "processes: all messages of a link"),
-                               ("expect log 2 \"1 1\"", "\"expect log 2\" cannot be judged of real "
-                                "processes: where an entry stands"),
-                               ("jump 2", "\"jump\" is no word of a scenario"),
-                               ("until expect peace within 1s", "\"expect peace\" is no word of a scenario")):
+                               ("expect log 2 \"1 1\"", "\"expect log 2\" cannot be checked on real "
+                                "processes: an entry"),
+                               ("jump 2", "\"jump\" is not a scenario statement"),
+                               ("until expect peace within 1s", "\"expect peace\" is not a scenario statement")):
             with open(path, "w", encoding="utf-8") as file:
                 file.write("cluster 3\n%s\n" % line)
             code, text = run(*words, path)
@@ -100,7 +100,7 @@ class Stress(Case):
             file.write("isolate all\nexpect leader none\nuntil expect leader one within 1s\n")
         code, text = run(*words, path, env=self.environment, cwd=self.directory, timeout=3 * PATIENCE)
         self.assertEqual(code, 1, text)
-        self.assertIn("file.scn:3: until expect leader one within 1s: it is not so", text)
+        self.assertIn("file.scn:3: until expect leader one within 1s: expectation failed", text)
         self.assertRegex(text, r"\(raftctl why: (server \d leads|no leader)")
 
     def test_a_scenario_with_most_words(self):
@@ -208,14 +208,14 @@ expect value k "two words"
         text, _ = process.communicate(timeout=PATIENCE)
         self.assertIn(process.returncode, (0, 2), text)  # 2: there was no time to work before
         self.assertRegex(text, r"linearizable \| kept")
-        self.assertRegex(text, r"kill -9 of all .*\| 3 processes ended by signal 9")
+        self.assertRegex(text, r"kill -9 of all .*\| 3 processes killed by signal 9")
         self.wait_until_nothing_is_left()
 
     def test_why_is_asked_during_a_fault(self):
         text = subprocess.run(self.words("--why", "--rounds", "1", "--nemesis", "kill:one"), text=True,
                               capture_output=True, env=self.environment, cwd=self.directory,
                               timeout=6 * PATIENCE).stdout
-        self.assertRegex(text, r"why: 1 asked, 0 unknown.*\n.*\n.*kill -9 of one.*it does not answer")
+        self.assertRegex(text, r"why: 1 asked, 0 unknown.*\n.*\n.*kill -9 of one.*unreachable")
 
     def test_killed_it_leaves_nothing(self):
         process = self.begin()
@@ -264,11 +264,11 @@ expect value k "two words"
     def test_what_the_ledgers_show(self):
         good = [("done", "1,"), ("unknown", "2,"), ("refused", "3,"), ("done", "4,"), ("unknown", "5,")]
         for held, sentence in (("1,4,", None), ("1,2,4,", None), ("1,4,2,5,", None),
-                               ("1,", "4 was acknowledged, and is lost"),
+                               ("1,", "4 was acknowledged, but is lost"),
                                ("1,4,4,", "4 was executed 2 times"),
                                ("1,2,4,2,", "2 was executed 2 times"),
-                               ("1,3,4,", "3 was refused, and is there"),
-                               ("4,1,", "another order")):
+                               ("1,3,4,", "3 was refused, but was executed"),
+                               ("4,1,", "out of order")):
             verdict = ledger(*good, ("read", held))
             self.assertEqual(verdict.state, "BROKEN" if sentence else "kept", held)
             self.assertTrue(re.search(sentence or "3 appends|2 appends", verdict.words), verdict)

@@ -70,7 +70,7 @@ class Supervision(Case):
             ear.wait_for("^STATUS=no leader is known")
             for server in servers.servers[1:]:
                 server.start()
-            ear.wait_for("^STATUS=(leads|follows server [23]) in term [0-9]+")
+            ear.wait_for("^STATUS=(leader|following server [23]) in term [0-9]+")
             ear.wait_for("^WATCHDOG=1$")
             servers[1].signal(signal.SIGHUP)
             reloading = ear.wait_for("^RELOADING=1\nMONOTONIC_USEC=[0-9]+$")
@@ -94,7 +94,7 @@ class Supervision(Case):
             before, after = old.read(), new.read()
         self.assertIn("is up", before)
         self.assertNotIn("SIGTERM", before)
-        self.assertIn("opened again", after)
+        self.assertIn("reopened", after)
         self.assertIn("stopping because of SIGTERM", after)
         self.assertEqual(server.log(), "")  # nothing went the old way
         self.assertEqual(os.stat(path).st_mode & 0o777, 0o600)
@@ -144,10 +144,10 @@ class Supervision(Case):
             config.write("leader-wait 3s\nmax-clients 10\n")
         server.signal(signal.SIGHUP)
         wait_until("the file was read to its end",
-                   lambda: "was read again, and changed 3 settings" in server.log())
+                   lambda: "reloaded, changed 3 settings" in server.log())
         log = server.log().replace('\\"', "'")
-        self.assertIn("leader-wait '2s' -> '3s', by the file that was read again", log)
-        self.assertRegex(log, "max-clients 10 now; it stays 20000 until this server is started again")
+        self.assertIn("leader-wait '2s' -> '3s', by configuration reload", log)
+        self.assertRegex(log, "max-clients 10; it stays 20000 until restart")
 
     @unittest.skipUnless(shutil.which("systemd-analyze"), "there is no systemd here")
     @pytest.mark.extended

@@ -140,7 +140,7 @@ class Clients(Tls):
         with open(self.authority.path("1.key"), "w") as key:
             key.write("no key")
         server.signal(signal.SIGHUP)
-        wait_until("it is not taken", lambda: "the old ones stay in use" in server.log())
+        wait_until("it is not taken", lambda: "the old certificates stay in use" in server.log())
         self.assertEqual(self.connect(server).getpeercert()["serialNumber"], old)
         self.sign(1)  # without a signal: it is noticed
         wait_until("it is taken",
@@ -153,18 +153,18 @@ class Clients(Tls):
         server = self.prepare().start()[1]
         old = self.connect(server).getpeercert()["serialNumber"]
         for sign, sentence in (
-                (lambda: self.sign(1, days=0), r"certificate \S+/1.crt, or one \S+ it depends on, has expired"),
+                (lambda: self.sign(1, days=0), r"certificate \S+/1.crt, or one in its chain, has expired"),
                 (lambda: self.authority.sign("1", "DNS:server-2.test", "DNS:localhost"),
-                 r"certificate \S+/1.crt is for another server, and not for server-1.test")):
+                 r"certificate \S+/1.crt is for another server, not for server-1.test")):
             sign()
             server.signal(signal.SIGHUP)
             wait_until("it is not taken", lambda s=sentence: re.search(
-                "not taken; the old ones stay in use: " + s, server.log()))
+                "reload failed; the old certificates stay in use: " + s, server.log()))
             self.assertEqual(self.connect(server).getpeercert()["serialNumber"], old)
             for command in "health", "status":
                 code, text = run(RAFTCTL, command, "-s", "127.0.0.1:%d" % server.port)
                 self.assertEqual(code, 0, text)
-                self.assertRegex(text, "certificate .*the new one is not taken: " + sentence)
+                self.assertRegex(text, "certificate .*could not be reloaded: " + sentence)
         self.sign(1)
         wait_until("it is taken",
                    lambda: self.connect(server).getpeercert()["serialNumber"] != old)
@@ -200,7 +200,7 @@ class Clients(Tls):
         cluster = self.prepare()
         server = cluster[1]
         for change, sentence in (
-                (lambda text: text.replace("tls-key-file", "#"), "belong together"),
+                (lambda text: text.replace("tls-key-file", "#"), "must be set together"),
                 (lambda text: text.replace("{id}.crt", "nobody.crt"),
                  "nobody.crt: No such file or directory"),
                 (lambda text: text.replace("{id}.key", "authority.key"), "key values mismatch"),
@@ -302,7 +302,7 @@ class Peers(Tls):
         cluster[2].kill()
         load.wait_for_more()
         cluster[2].start()  # whose file says "off": nobody speaks with it
-        wait_until("it is refused", lambda: "TLS only" in cluster[2].log())
+        wait_until("it is refused", lambda: "TLS is required" in cluster[2].log())
         with cluster[2].client(patient=False) as client:
             client.config_set("peer-tls", "require")
         load.wait_for_more()
@@ -317,10 +317,10 @@ class Peers(Tls):
         for server in cluster.servers:
             server.start()
         cluster.wait_for_leader(cluster.servers[:2])
-        sentence = r"the certificate is for server-2\.test, localhost, 127\.0\.0\.1, and not for server 3"
+        sentence = r"the certificate is for server-2\.test, localhost, 127\.0\.0\.1, not for server 3"
         for server in cluster.servers[:2]:
             wait_until("it is refused", lambda s=server: re.search(sentence, s.log()))
-        wait_until("it hears why", lambda: re.search("it refuses this server: " + sentence,
+        wait_until("it hears why", lambda: re.search("rejected by the peer: " + sentence,
                                                      cluster[3].log()))
         self.assertEqual(cluster[3].info()["raft_leader_id"], 0)
         self.sign(3)
@@ -357,7 +357,7 @@ class Peers(Tls):
         load.check(self, cluster)
 
     def read_again(self, cluster):
-        said = "new connections use the new ones"
+        said = "new connections use them"
         for server in cluster.servers:
             before = server.log().count(said)
             server.signal(signal.SIGHUP)

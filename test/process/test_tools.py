@@ -32,7 +32,7 @@ class Raftctl(Case):
         code, text = run(RAFTCTL, "status", "-c", cluster.config, "--wait")
         self.assertEqual(code, 0, text)
         lines = text.splitlines()
-        for title in ("id", "address", "state", "term", "leader", "commit", "trails by",
+        for title in ("id", "address", "state", "term", "leader", "commit", "lags by",
                       "last contact"):
             self.assertIn(title, lines[0])
         for server in cluster.servers:
@@ -63,7 +63,7 @@ class Raftctl(Case):
         self.assertEqual((row["reachable"], row["trouble"]), (False, "Connection refused"))
         paused.signal(signal.SIGSTOP)
         code, text = run(RAFTCTL, "status", "-c", cluster.config, "--timeout", "300ms")
-        self.assertIn("no answer in time", text)
+        self.assertIn("timed out waiting for a reply", text)
         self.assertLess(time.monotonic() - begun, 20 * SLOW)
         # Alone, the leader steps down: there is none that a majority follows.
         wait_until("no leader", lambda: run(RAFTCTL, "status", "-c", cluster.config,
@@ -93,7 +93,7 @@ class Raftctl(Case):
                                                         None)(*run(*line)))
         self.assertIn("2 of 3 voters follow it", text)
         self.assertIn("server %d does not follow the leader" % mute.number, text)
-        self.assertRegex(text, r"\n +%d .*the leader gets no answer from it\n" % mute.number)
+        self.assertRegex(text, r"\n +%d .*it is not replying to the leader\n" % mute.number)
         self.assertEqual(mute.info()["raft_leader_id"], leader.number)
         with mute.client() as client:
             client.config_set("dial", "")
@@ -110,7 +110,7 @@ class Raftctl(Case):
                                       "client=127.0.0.1:%d" % other[1].port))
         code, text = run(RAFTCTL, "status", "-c", path, "--wait")
         self.assertEqual(code, 0, text)
-        self.assertIn("a server of cluster other answers there", text)
+        self.assertIn("that address belongs to cluster other", text)
 
     def test_wrong_usage(self):
         cluster = self.cluster()
@@ -180,12 +180,12 @@ class Raftcluster(Case):
         self.assertEqual(line.strip(), "redis-cli -p %d set hello world" % self.servers[1].port)
         self.assertEqual(run(*line.split()), (0, "OK\n"))
         before = [self.process(number) for number in (1, 2, 3)]
-        self.assertIn("server 2 runs already (process %d)" % before[1], self.do("start", code=0))
+        self.assertIn("server 2 is already running (process %d)" % before[1], self.do("start", code=0))
         self.assertEqual(before, [self.process(number) for number in (1, 2, 3)])
 
         self.do("kill", "2", code=0)
-        self.assertIn("server 2: does not run", self.status())
-        self.assertIn("server 2 does not run", self.do("kill", "2", code=69))
+        self.assertIn("server 2: is not running", self.status())
+        self.assertIn("server 2 is not running", self.do("kill", "2", code=69))
         self.do("restart", "2", code=0)
         self.do("restart", "1", code=0)
         self.assertNotEqual(before[0], self.process(1))
@@ -194,7 +194,7 @@ class Raftcluster(Case):
                 self.assertEqual(client.get("hello"), "world")
 
         self.do("stop", code=0)
-        self.assertIn("no server runs", self.do("stop", code=0))
+        self.assertIn("no server is running", self.do("stop", code=0))
         self.do("status", code=69)
         self.do("start", code=0)
         with self.servers[3].client() as client:
@@ -231,7 +231,7 @@ class Raftcluster(Case):
         # Who is no member has no place to give, and nothing is made for nothing.
         before = self.made()
         for _ in range(2):
-            self.assertIn("is no member of the cluster: nothing changed", self.do("replace", "2", code=69))
+            self.assertIn("is not a member of the cluster: nothing changed", self.do("replace", "2", code=69))
         self.assertEqual(self.made(), before)
         text = self.do("start", code=0)
         self.assertIn("server 2 was removed from the cluster: take its line out of", text)
@@ -250,7 +250,7 @@ class Raftcluster(Case):
         self.assertRegex(self.do("add", code=0), r"(?m)^ +4  voter ")
         def health():
             return run(os.path.join(BUILD, "raftctl"), "health", "-c", self.servers.config)
-        wait_until("all have read who is a member now", lambda: "does not stand in" not in health()[1])
+        wait_until("all have read who is a member now", lambda: "is not listed in" not in health()[1])
         self.assertEqual(health()[0], 0, health())
 
     def test_addresses_in_brackets_and_another_configuration(self):
@@ -263,7 +263,7 @@ class Raftcluster(Case):
         line = [self.script, "-c", other, "-d", self.data, "-w", "%ds" % PATIENCE]
         code, text = run(*line, "start", timeout=3 * PATIENCE)
         self.assertEqual(code, 64, text)
-        self.assertIn("with another configuration than " + other, text)
+        self.assertIn("with a configuration other than " + other, text)
         self.do("stop", code=0)
         shutil.rmtree(self.data)
         try:
@@ -283,7 +283,7 @@ class Raftcluster(Case):
             for pid in (stranger.pid, self.process(2)):
                 with open(os.path.join(self.data, "1.pid"), "w") as file:
                     file.write("%d\n" % pid)
-                self.assertIn("does not run", self.do("kill", "1", code=69))
+                self.assertIn("is not running", self.do("kill", "1", code=69))
                 self.do("restart", "1", code=0)
                 self.do("kill", "1", code=0)
             self.do("stop", code=0)
@@ -342,8 +342,8 @@ class Raftcluster(Case):
             file.write(text)
         text = self.do("-w", "5s", "start", code=69)
         self.assertIn("waiting for a leader, for 5s at most", text)
-        self.assertIn("(server 1 founds the cluster)", text)
-        self.assertIn("runs on", text)
+        self.assertIn("(server 1 bootstraps the cluster)", text)
+        self.assertIn("keep running", text)
         self.assertIn("data in", self.do("status", code=69))
 
 

@@ -74,18 +74,18 @@ class Transfer(Case):
         leader = cluster.wait_for_leader()
         dead, follower = cluster.followers()
         code, text = transfer(cluster, "9")
-        self.assertEqual((code, text), (69, "raftctl: ERR server 9 is no member of the cluster\n"))
+        self.assertEqual((code, text), (69, "raftctl: ERR server 9 is not a member of the cluster\n"))
         dead.kill()
-        wait_until("it is known to be down", lambda: "has not answered for an election timeout"
+        wait_until("it is known to be down", lambda: "has not replied for an election timeout"
                    in transfer(cluster, str(dead.number))[1])
         self.assertEqual(transfer(cluster, "nobody")[0], 64)
         self.assertEqual(transfer(cluster, "1", "2")[0], 64)
         with follower.client() as client:
             with self.assertRaisesRegex(redis.ResponseError,
-                                        "does not lead: order it from server %d" % leader.number):
+                                        "is not the leader: send the request to server %d" % leader.number):
                 client.execute_command("RAFT.TRANSFER")
         with leader.client() as client:
-            with self.assertRaisesRegex(redis.ResponseError, "takes the number of a server"):
+            with self.assertRaisesRegex(redis.ResponseError, "takes a server ID"):
                 client.execute_command("RAFT.TRANSFER", "two")
             self.assertEqual(client.execute_command("RAFT.TRANSFER", leader.number), leader.number)
             self.assertEqual(client.execute_command("RAFT.TRANSFER"), follower.number)
@@ -110,7 +110,7 @@ class Transfer(Case):
         cluster = self.cluster(count=1).start()
         leader = cluster.wait_for_leader()
         code, text = transfer(cluster)
-        self.assertEqual((code, text), (69, "raftctl: ERR no server but 1 could lead now\n"))
+        self.assertEqual((code, text), (69, "raftctl: ERR no server other than 1 is eligible to lead\n"))
         self.assertEqual(leader.end(signal.SIGTERM), 0)
         cluster = self.cluster(name="of three", settings=CALM).start()
         leader = cluster.wait_for_leader()

@@ -15,12 +15,12 @@ class Unrecognised(Case):
             if server is not lost:
                 wait_until("server %d does not recognise it" % server.number, lambda: words in
                            str(server.info().get("raft_unrecognised_%d" % lost.number)))
-                self.assertRegex(server.log(), "server %d is not recognised: [^\n]*%s" %
+                self.assertRegex(server.log(), "server %d has an identity mismatch: [^\n]*%s" %
                                  (lost.number, words))
         wait_until("it knows", lambda: lost.info().get("raft_may_vote") == 0)
-        self.assertRegex(lost.log(), "does not recognise this server: [^\n]*" + words)
-        self.assertRegex(lost.log(), "put its own newest data directory back, or, [^\n]*run: "
-                         "raftctl member readmit %d" % lost.number)
+        self.assertRegex(lost.log(), "reports an identity mismatch for this server: [^\n]*" + words)
+        self.assertRegex(lost.log(), "put its latest data directory back or, [^\n]*run: raftctl member readmit "
+                                     "%d" % lost.number)
 
     def await_met(self, cluster, server):
         """The others have met this start of the server: their disks know of it."""
@@ -58,8 +58,8 @@ class Unrecognised(Case):
         self.assertEqual(rest[0].info()["raft_leader_id"], 0)
         code, text = run(RAFTCTL, "status", "-c", cluster.config)
         self.assertEqual(code, 69)
-        self.assertIn("no leader; 1 of 3 voters answer and count, and one needs 2", text)
-        self.assertRegex(text, r"\n +%d .* not recognised, its vote does not count" % lost.number)
+        self.assertIn("no leader; 1 of 3 voters are reachable and eligible; a quorum is 2", text)
+        self.assertRegex(text, r"\n +%d .* identity mismatch, its vote does not count" % lost.number)
         self.assertEqual(rest[0].info()["raft_current_term"], elections)
         needed.start()
         cluster.wait_for_leader()
@@ -73,8 +73,8 @@ class Unrecognised(Case):
         shutil.rmtree(lost.data)
         lost.init()
         lost.start()
-        self.await_unrecognised(cluster, lost, "another data directory")
-        wait_until("raftctl says so", lambda: "not recognised, its vote does not count" in
+        self.await_unrecognised(cluster, lost, "data directory was replaced")
+        wait_until("raftctl says so", lambda: "identity mismatch, its vote does not count" in
                    run(RAFTCTL, "status", "-c", cluster.config)[1])
         wait_until("it is not counted", lambda: "2 of 3 voters follow it" in
                    run(RAFTCTL, "status", "-c", cluster.config)[1])
@@ -109,7 +109,7 @@ class Unrecognised(Case):
         shutil.rmtree(lost.data)
         os.rename(copy, lost.data)
         lost.start()
-        self.await_unrecognised(cluster, lost, "set back to an older copy")
+        self.await_unrecognised(cluster, lost, "rolled back to an older copy")
         load.wait_for_more()
         load.stop()
         load.check(self, cluster)
@@ -118,7 +118,7 @@ class Unrecognised(Case):
         words = [RAFTCTL, "member", "readmit", str(lost.number), "-c", cluster.config]
         if code == 0:  # a leader that is new, or is met anew, may ask for another try
             wait_until("it is readmitted", lambda: run(*words)[0] in (0, None) or
-                       "is readmitted already" in run(*words)[1])
+                       "is already readmitted" in run(*words)[1])
             return
         got, text = run(*words)
         self.assertEqual(got, code, text)
@@ -148,11 +148,11 @@ class Unrecognised(Case):
         shutil.rmtree(lost.data)
         lost.init()
         lost.start()
-        self.await_unrecognised(cluster, lost, "another data directory")
+        self.await_unrecognised(cluster, lost, "data directory was replaced")
         words = [RAFTCTL, "-s", "127.0.0.1:%d" % follower.port, "member", "readmit", str(lost.number)]
         answers = []
         wait_until("it is readmitted", lambda: answers.append(run(*words)) or answers[-1][0] == 0 or
-                   "is readmitted already" in answers[-1][1])
+                   "is already readmitted" in answers[-1][1])
         self.assertNotIn("there is no leader", "".join(text for _, text in answers[-1:]))
         self.assert_votes_again(cluster, lost)
 
@@ -167,12 +167,12 @@ class Unrecognised(Case):
         shutil.rmtree(lost.data)
         lost.init()
         lost.start()
-        self.await_unrecognised(cluster, lost, "another data directory")
+        self.await_unrecognised(cluster, lost, "data directory was replaced")
         for server in (cluster.wait_for_leader(), lost):
             with server.client() as client:
-                with self.assertRaisesRegex(redis.ResponseError, "server 9 is no member"):
+                with self.assertRaisesRegex(redis.ResponseError, "server 9 is not a member"):
                     client.execute_command("RAFT.MEMBER", "READMIT", 9)
-                with self.assertRaisesRegex(redis.ResponseError, "takes the number of a server"):
+                with self.assertRaisesRegex(redis.ResponseError, "takes a server ID"):
                     client.execute_command("RAFT.MEMBER", "READMIT", "x")
                 with self.assertRaisesRegex(redis.ResponseError, "unknown subcommand"):
                     client.execute_command("RAFT.MEMBER", "FORGET", 1)
@@ -208,9 +208,9 @@ class Unrecognised(Case):
         shutil.rmtree(lost.data)
         os.rename(copy, lost.data)
         lost.start()
-        self.await_unrecognised(cluster, lost, "set back to an older copy")
+        self.await_unrecognised(cluster, lost, "rolled back to an older copy")
         # The starts that were seen may be another copy's, which runs somewhere.
-        self.assertIn("a later start of server", self.readmit(cluster, lost, code=69))
+        self.assertIn("also ran on a copy of its directory", self.readmit(cluster, lost, code=69))
         for _ in range(3):
             self.assertEqual(lost.end(signal.SIGTERM), 0)
             lost.start()
@@ -229,7 +229,7 @@ class Unrecognised(Case):
         os.rename(lost.data, own)
         lost.init()
         lost.start()
-        self.await_unrecognised(cluster, lost, "another data directory")
+        self.await_unrecognised(cluster, lost, "data directory was replaced")
         self.assertEqual(lost.end(signal.SIGTERM), 0)
         shutil.rmtree(lost.data)
         os.rename(own, lost.data)
@@ -238,7 +238,7 @@ class Unrecognised(Case):
             wait_until("server %d knows nobody unrecognised" % server.number,
                        lambda: server.info().get("raft_unrecognised_servers") == 0)
             if server is not lost:
-                self.assertIn("server %d is recognised again" % lost.number, server.log())
+                self.assertIn("server %d has a verified identity again" % lost.number, server.log())
         self.assertEqual(lost.info()["raft_may_vote"], 1)
         cluster.wait_until_equal()
         # Its vote makes a majority again.

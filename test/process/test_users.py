@@ -54,8 +54,8 @@ class Secrets(Case):
         for line in ("", "cluster-secret wrong\n"):
             self.configure(cluster, stranger, line)
             told = len(stranger.log())
-            wait_until("it says so", lambda: "cluster's secret (cluster-secret)" in stranger.log()[told:])
-            wait_until("they say so", lambda: "it does not prove that it knows the cluster's secret" in
+            wait_until("it says so", lambda: "wrong or missing secret (cluster-secret)" in stranger.log()[told:])
+            wait_until("they say so", lambda: "authentication failed: wrong or missing secret" in
                        cluster[1].log())
             with cluster[1].client() as client:
                 client.set("k", "v")
@@ -117,7 +117,7 @@ class Passwords(Case):
                 self.assertRaisesRegex(redis.RedisError, "invalid username-password", client.get, "k")
         with server.client(patient=False, password=None) as client:
             self.assertRaisesRegex(redis.RedisError, "Authentication required", client.get, "k")
-        self.assertIn("gave a wrong user or password", server.log())
+        self.assertIn("failed to authenticate: wrong user or password", server.log())
         self.assertNotIn(PASSWORD, server.log())
 
     def test_tools_find_it(self):
@@ -334,7 +334,7 @@ class Passwords(Case):
         cluster.wait_until_equal()
         self.assertEqual(cluster[1].client().acl_users(), ["default", "reader"])
         wait_until("it says so", lambda: "differs from the cluster in user app and 0 more" in cluster[1].log())
-        self.assertNotIn("founded without", cluster[1].log())
+        self.assertNotIn("bootstrapped without", cluster[1].log())
         self.assertEqual(run("grep", "-rl", "hush-", cluster[1].data, cluster[1].log_path), (1, ""))
 
     def test_user_lines_that_come_too_late(self):
@@ -342,10 +342,10 @@ class Passwords(Case):
         with open(cluster.config, "a") as config:
             config.write("user app on >hush\n")
         cluster[1].signal(signal.SIGHUP)
-        wait_until("it says so", lambda: "has other user lines now" in cluster[1].log())
+        wait_until("it says so", lambda: "has changed user lines" in cluster[1].log())
         cluster[1].kill()
         cluster[1].start()
-        wait_until("it says so again", lambda: "founded without the user lines" in cluster[1].log())
+        wait_until("it says so again", lambda: "bootstrapped without the user lines" in cluster[1].log())
 
     def test_the_log_names_the_user_who_changed_a_setting(self):
         server = self.cluster(1, "user ann on >pw +@admin\n").start()[1]

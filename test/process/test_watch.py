@@ -87,7 +87,7 @@ class Published(Case):
         stats = wait_until("the slow one is cut off", lambda: self.three[3].client().info("stats")[
             "slow_subscribers"])
         self.assertEqual(stats, 1)
-        self.assertIn("it reads what it listens to too slowly", self.three[3].log())
+        self.assertIn("slow subscriber", self.three[3].log())
         slow.close()
 
 
@@ -293,7 +293,7 @@ class Watched(Case):
                     client.execute_command("RAFT.WATCH", "", "FROM", before)
                 self.assertIn(watcher.ask("GET none"), ("", None))
             self.assertEqual(client.info("stats")["slow_watchers"], 2)
-        self.assertIn("watches no more", one.log())
+        self.assertIn("had its watch cancelled", one.log())
 
 
 # What Redis tells of each; {at} is a time of the wall clock that is far away.

@@ -148,17 +148,17 @@ class Web(Case):
         servers.init()
         code, text = run(*servers[1].words())
         self.assertEqual(code, 78, text)
-        self.assertIn("http-token-file must name a file with a token", text)
+        self.assertIn("http-token-file is required", text)
         with open(servers.config, "a") as config:
             config.write("http-token-file %s\n" % token)
         servers[1].start()
         wait_until("it answers", lambda: get(base + 1, "/livez", Authorization="Bearer open sesame")
-                   if "answering by HTTP" in servers[1].log() else None)
+                   if "serving HTTP" in servers[1].log() else None)
         for given in ({}, {"Authorization": "Bearer open"}, {"Authorization": "Bearer open sesamE"},
                       {"Authorization": "Bearer open sesame!"}, {"Authorization": "open sesame"}):
             self.assertEqual(get(base + 1, "/metrics", **given)[0], 401, given)
         self.assertEqual(get(base + 1, "/livez", Authorization="Bearer open sesame")[0], 200)
-        wait_until("refusals are logged", lambda: "at 127.0.0.1 gave no token, or a wrong one" in servers[1].log())
+        wait_until("refusals are logged", lambda: "at 127.0.0.1 sent a missing or invalid token" in servers[1].log())
         self.assertNotIn("sesam", servers[1].log())
 
     def test_bad_input_is_logged_within_bounds(self):
@@ -172,5 +172,5 @@ class Web(Case):
                      b"POST / HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\nfffffffffffffffff\r\n"):
             throw(server.web, data)
         self.assertEqual(get(server.web, "/livez"), (200, "ok\n"))
-        lines = wait_until("it is logged", lambda: server.log().count("at 127.0.0.1 sent no valid request"))
+        lines = wait_until("it is logged", lambda: server.log().count("at 127.0.0.1 sent an invalid request"))
         self.assertLessEqual(lines, 10 + 10 * ((time.monotonic() - began) // 10))

@@ -53,7 +53,7 @@ class Why(Case):
         self.ask_until(cluster, (), "silent", first.number)
         self.ask_until(cluster, ("lag", str(first.number)), "lags", first.number, "it lacks", "§5.3")
         second.kill()
-        self.ask_until(cluster, (), "no-quorum", 0, "1 of 3 voters answer and count", "§5.2")
+        self.ask_until(cluster, (), "no-quorum", 0, "1 of 3 voters are reachable and eligible", "§5.2")
         self.ask_until(cluster, ("why", "is", "there", "no", "leader"), "silent", second.number)
         self.ask_until(cluster, ("refused", "CLUSTERDOWN"), "refusal", 0, "was not executed")
         self.ask_until(cluster, ("vote %d %d" % (first.number, leader.number),), "silent",
@@ -74,9 +74,9 @@ class Why(Case):
         self.ask_until(cluster, ("refused", str(refused.exception)), "health", leader.number)
         # Nobody hears anybody: all answer us, and yet no vote arrives.
         self.fault(cluster, "partition", "1", "/", "2", "/", "3")
-        self.ask_until(cluster, ("leader",), "no-leader", 0, "3 of 3 voters answer and count")
+        self.ask_until(cluster, ("leader",), "no-leader", 0, "3 of 3 voters are reachable and eligible")
         wait_until("it is said that no request comes", lambda: any(
-            row["reason"] == "unheard" and "no request for its vote" in row["text"]
+            row["reason"] == "unheard" and "no vote request" in row["text"]
             for row in self.ask(cluster, "leader")))
 
     def test_a_vote_that_is_refused(self):
@@ -111,7 +111,7 @@ class Why(Case):
         for server in cluster.servers:
             server.kill()
         question = "vote %(nid)s %(candidate)s in term %(term)d" % vote
-        self.assertIn("it said yes: its log is up to date", run(RAFTCTL, "why", trace, question)[1])
+        self.assertIn("it replied yes: its log is up to date", run(RAFTCTL, "why", trace, question)[1])
         others = [other for other in traces.values() if other != trace]
         for words, status, says in (([], 64, "raftd --trace"), (["--trace", cluster.config], 65, "holds no events"),
                                     (["--trace", "none"], 66, "open trace none")):
@@ -125,7 +125,7 @@ class Why(Case):
         cluster = self.start()
         leader = cluster.wait_for_leader()
         leader.signal(signal.SIGSTOP)
-        self.ask_until(cluster, (), "silent", leader.number, "no answer in time")
+        self.ask_until(cluster, (), "silent", leader.number, "timed out waiting for a reply")
         leader.signal(signal.SIGCONT)
         self.ask_until(cluster, (), "fine")
 
@@ -177,7 +177,7 @@ class Why(Case):
         words = ["-s", "127.0.0.1:%d" % cluster[1].port]
         code, text = run(RAFTCTL, "why", *words)
         self.assertEqual(code, 69)
-        self.assertIn("it answers, and refuses to talk to us: NOAUTH", text)
+        self.assertIn("reachable, but it rejected the request: NOAUTH", text)
         code, text = run(RAFTCTL, "why", *words, "refused", "NOAUTH Authentication required.")
         self.assertIn("a password is needed first", text)
 
@@ -191,7 +191,7 @@ class Why(Case):
         victim.disk.order(stalled=1)
         with cluster.wait_for_leader().client() as client:
             client.set("key", "value")
-        self.ask_until(cluster, (), "stalled", victim.number, "the disk has not answered for")
+        self.ask_until(cluster, (), "stalled", victim.number, "the disk has been stalled for")
         self.ask_until(cluster, ("lag", str(victim.number)), "lags", victim.number)
 
     def test_full_disks(self):

@@ -234,7 +234,7 @@ def honest_client(port, number, until, waits, errors):
                     answer, expected = answers.readline().rstrip(), value
                 waits.append((time.monotonic() - began) * 1000)
                 if answer != expected:
-                    errors.append(answer.decode(errors="replace") or "the connection ended")
+                    errors.append(answer.decode(errors="replace") or "connection closed")
                     if not answer:
                         return
                     break  # what was not written need not be read

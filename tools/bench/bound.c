@@ -228,7 +228,7 @@ static void take_commands(struct client *client)
     u32 commands = 0;
     for (; (next = whole_command(at, end)) != NULL; at = next) {
         size_t size = (size_t)(next - at);
-        check(batch->size + size <= BATCH_MAX, "more commands at once than it can hold");
+        check(batch->size + size <= BATCH_MAX, "too many commands in flight");
         memcpy(batch->data + batch->size, at, size);
         batch->size += size;
         commands++;
@@ -261,7 +261,7 @@ static void answer_batch(struct batch *batch)
 {
     static char answers[ANSWERS_MAX];
     for (struct owed *owed = batch->owed; owed < batch->owed + batch->owed_count; owed++) {
-        check(owed->commands <= ANSWERS_MAX / 5, "more answers at once than it can hold");
+        check(owed->commands <= ANSWERS_MAX / 5, "too many replies in flight");
         for (u32 i = 0; i < owed->commands; i++)
             memcpy(answers + 5 * i, "+OK\r\n", 5);
         if (owed->client->fd != 0)
@@ -292,7 +292,7 @@ static void store(void)
         return;
     u32 head[2] = {(u32)(batch->size - HEAD), crc32c(0, batch->data + HEAD, batch->size - HEAD)};
     last++;
-    check(last - answered < WAITING_MAX - 1, "the others are too slow");
+    check(last - answered < WAITING_MAX - 1, "the followers are too slow");
     memcpy(batch->data, head, sizeof(head));
     memcpy(batch->data + 8, &last, sizeof(last));
     for (int i = 0; i < FOLLOWERS; i++)
@@ -305,7 +305,7 @@ static void take_acknowledgements(int i)
 {
     u64 numbers[512];
     ssize_t got = recv(followers[i], numbers, sizeof(numbers), MSG_DONTWAIT);
-    check(got > 0 && got % 8 == 0, "another process is gone");
+    check(got > 0 && got % 8 == 0, "another process exited");
     acknowledged[i] = numbers[got / 8 - 1];
 }
 

@@ -150,7 +150,7 @@ def lines(found):
 
 
 def show(found):
-    print("What things cost here, for `raftsim predict --costs FILE`:\n")
+    print("Cost model of this host, for `raftsim predict --costs FILE`:\n")
     print("\n".join("    " + line for line in lines(found)) + "\n")
-    print("They explain what was worked to %s.\n" % ", ".join(
+    print("The model matches the measured CPU time to %s.\n" % ", ".join(
         "%.0f %% (%s)" % (100 * off, worker) for worker, off in found["off"].items()))

@@ -29,7 +29,7 @@ def measure(program, how, window):
 
 def main():
     build, rounds = sys.argv[1], int((sys.argv[2:] or ["3"])[0])
-    print("| servers in | under way | %s | ratio |" % " | ".join(
+    print("| servers in | in flight | %s | ratio |" % " | ".join(
         "%s: writes/s, p50" % name for name in NAMES.values()))
     print("|---|---|---|---|---|")
     for how in ("three", "one"):

@@ -35,7 +35,7 @@ def measure(bench):
 
 def show(found):
     print("kill -9 of the leader under load, to the first write acknowledged through another server:\n")
-    table(["design", "kills", "median ms", "9 of 10 within", "worst"],
+    table(["design", "kills", "median ms", "p90 ms", "worst"],
           [[design, str(len(times)), *("%.1f" % figure for figure in (
               statistics.median(times), part(times, 0.9), times[-1]))] for design, times in found.items()])
     return found

@@ -19,12 +19,12 @@ def measure(bench):
             cluster.ask(number, "config", "resetstat")
         felt = adversary.attack([s.port for s in cluster.servers.values()], cluster.peer_ports, seconds)
         time.sleep(1)
-        rows = [["honest clients: answers; p50, p99, longest wait in ms", "%s; %.1f, %.1f, %.0f" % (
+        rows = [["normal clients: replies; p50, p99, max latency in ms", "%s; %.1f, %.1f, %.0f" % (
                     format(len(felt.waits), ","), felt.wait(0.5), felt.wait(0.99), felt.waits[-1])],
                 ["their errors", "%d: %s" % (len(felt.errors), "; ".join(sorted(set(felt.errors))))]]
         for number, server in cluster.servers.items():
             status = cluster.status(number)
-            rows.append(["server %d (%s): longest round, elections, memory at most and now" % (
+            rows.append(["server %d (%s): longest round, elections, peak and current memory" % (
                 number, "leader" if number == leader else "follower"),
                 "%.0f ms, %d, %.0f MiB, %.0f MiB" % (
                     status["raft_loop_us_max"] / 1000, status["raft_elections_begun"] - before[number],
@@ -33,4 +33,4 @@ def measure(bench):
 
 
 def show(found):
-    table(["beside all adversaries for %d s" % found["seconds"], ""], found["rows"])
+    table(["with all adversaries for %d s" % found["seconds"], ""], found["rows"])

@@ -79,7 +79,7 @@ static int end_call(nghttp2_session *session, int32_t stream, u32 error, void *c
         load_digits(value + value_head, call->asked.key);
         right = memmem(call->answer, call->got, value, value_head + load_value_size) != NULL;
     }
-    load_answered(client, &call->asked, right ? NULL : "etcd says no\n", 13, seen_ns);
+    load_answered(client, &call->asked, right ? NULL : "etcd returned an error\n", 13, seen_ns);
     free(call->answer);
     free(call);
     return 0;

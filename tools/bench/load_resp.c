@@ -122,7 +122,7 @@ static void take(struct client *client, const char *bytes, size_t size, u64 now)
     struct reader *reader = client->protocol;
     const char *end = bytes + size;
     while (bytes < end) {
-        load_check(client->owed > 0, "an answer too many");
+        load_check(client->owed > 0, "unexpected extra reply");
         if (reader->body_left > 0) {
             u64 part =
                 (u64)(end - bytes) < reader->body_left ? (u64)(end - bytes) : reader->body_left;
@@ -131,7 +131,7 @@ static void take(struct client *client, const char *bytes, size_t size, u64 now)
             reader->body_left -= part;
             bytes += part;
             if (reader->body_left == 0)
-                answered(client, reader->wrong ? "another value\n" : NULL, 14, now);
+                answered(client, reader->wrong ? "unexpected value\n" : NULL, 14, now);
             continue;
         }
         if (reader->line_size < LINE_MAX_SIZE - 1)

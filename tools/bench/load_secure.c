@@ -37,7 +37,7 @@ size_t load_receive(struct client *client, char *to, size_t room)
     if (got < 0 && errno == EAGAIN)
         return 0;
     errno = got == 0 ? ECONNRESET : errno;
-    load_check(got > 0, "a connection ended");
+    load_check(got > 0, "a connection closed");
     if (client->tls == NULL)
         return (size_t)got;
     struct error error;

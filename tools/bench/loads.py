@@ -42,8 +42,7 @@ def show(found):
     turns.show_ratios(found)
     turns.show_costs([row for row in found if not row["open"]])
     if any(row["open"] for row in found):
-        print("Open loop: so many commands are due each second, whatever was answered, and waits count from"
-              " when they were due.\n")
+        print("Open loop: commands are scheduled at a fixed rate, and latency is measured from the scheduled time.\n")
         turns.show_costs([row for row in found if row["open"]])
     turns.show_counts(found)
 

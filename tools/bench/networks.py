@@ -52,7 +52,7 @@ class Distant(clusters.Mailraft):
         self.proxy.stdin.write(" ".join(map(str, words)) + "\n")
         self.proxy.stdin.flush()
         if not self.proxy.stdout.readline():
-            raise clusters.Failed("the proxy has ended")
+            raise clusters.Failed("the proxy exited")
 
     def dial_through_proxy(self, caller):
         dials = []
@@ -64,7 +64,7 @@ class Distant(clusters.Mailraft):
                 dials.append("%d 127.0.0.1:%d" % (called, own))
         said = self.ask(caller, "config", "set", "dial", " ".join(dials))
         if said.strip() != "OK":
-            raise clusters.Failed("server %d does not call others through the proxy: %s" % (caller, said))
+            raise clusters.Failed("server %d does not connect to its peers through the proxy: %s" % (caller, said))
 
     def end(self):
         super().end()
@@ -107,7 +107,7 @@ def measure(bench):
 
 def show(found):
     costs.show(found["costs"])
-    print("Writes a second, and how long half and all but a hundredth of them took at most, in ms:\n")
+    print("Writes per second, and p50 and p99 latency in ms:\n")
     turns.table(["", "", "predicted", "measured", "writes, predicted / measured"],
                 [[row["place"], row["load"],
                   *("%s; %s, %s" % tuple(turns.number(row[how][key]) for key in ("rate", "p50", "p99"))

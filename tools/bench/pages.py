@@ -36,14 +36,15 @@ def main():
     if len(sys.argv) != 2 or not browser.BROWSER:
         sys.exit("usage: pages.py BUILD; chromium comes with tools/setup look")
     worst = 0
-    print("| events | size | load | a frame, all in sight: p50, p95 | zoomed in, and moved along: p50, p95 |\n|---|---|---|---|---|")
+    print("| events | size | load | frame time, full view: p50, p95 | zoomed and panning: p50, p95 "
+          "|\n|---|---|---|---|---|")
     with tempfile.TemporaryDirectory() as directory:
         for options in RUNS:
             path = os.path.join(directory, "run.html")
             page(sys.argv[1], path, options)
             told = browser.look(path, SCRUB)
             if told["errors"]:
-                sys.exit("pages.py: the page complains: " + told["errors"][0])
+                sys.exit("pages.py: page error: " + told["errors"][0])
             figures = ["%.1f, %.1f ms" % (told[name][150], told[name][285]) for name in ("all", "near")]
             print("| %s | %.1f MB | %.2f s | %s | %s |" % (
                 format(told["events"], ","), os.path.getsize(path) / 1e6, told["load"] / 1e3, *figures))

@@ -6,7 +6,7 @@ import os
 from bench import clusters, loads, turns
 
 FILE = os.path.join(os.path.dirname(os.path.realpath(__file__)), "reference.json")
-RATIOS = {"of_bound": "the bound's", "of_redis": "Redis'"}
+RATIOS = {"of_bound": "the baseline's", "of_redis": "Redis'"}
 WORSE = 0.8  # of the ratio that was kept: a fifth less
 MORE_ROUNDS = 3  # for what seems worse, before it is said: a busy moment looks like a slow server
 
@@ -34,7 +34,7 @@ def measure(bench):
         seem = {which for which, *_ in worse(ratios(turns.summary(rows, {})), before)}
         again = [load for load in turns.QUICK if any(which.startswith(load.name + ", ") for which in seem)]
         if again and not bench.options.keep:
-            bench.note("once more, as it seems worse: " + "; ".join(sorted(seem)))
+            bench.note("repeating a possible regression: " + "; ".join(sorted(seem)))
             run.time_all(servers, again, MORE_ROUNDS, bench.note, rows)
     found = turns.summary(rows, {})
     if bench.options.keep:
@@ -50,6 +50,6 @@ def measure(bench):
 def show(found):
     loads.show(found["rows"])
     for which, key, now, kept in found["worse"]:
-        print("**WORSE**: %s: %.2f of %s commands a second; it was %.2f" % (which, now, RATIOS[key], kept))
+        print("**WORSE**: %s: %.2f of %s commands per second; it was %.2f" % (which, now, RATIOS[key], kept))
     if not found["worse"]:
         print("No ratio is worse by a fifth than those of %s." % os.path.basename(FILE))

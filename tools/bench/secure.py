@@ -27,7 +27,7 @@ class WithUser(clusters.Mailraft):
         os.environ["LOAD_PASSWORD"] = password = secrets.token_hex(16)
         said = self.ask(self.leader(), "acl", "setuser", "load", "on", ">" + password, *PATTERNS, "+@read", "+@write")
         if said.strip() != "OK":
-            raise clusters.Failed("the user cannot be made: " + said)
+            raise clusters.Failed("cannot create the user: " + said)
         return self
 
 
@@ -99,7 +99,7 @@ def server_thread_seconds(pid):
         with contextlib.suppress(FileNotFoundError), open(task + "/comm") as name, open(task + "/schedstat") as times:
             if name.read() == "server\n":
                 return int(times.read().split()[0]) / 1e9
-    raise clusters.Failed("/proc/%d/task does not tell the server thread's processor time" % pid)
+    raise clusters.Failed("/proc/%d/task does not report the server thread's CPU time" % pid)
 
 
 def one_scrape(cluster):
@@ -135,7 +135,7 @@ def show(found):
                 [[row["load"], row["server"], turns.number(row["rate"]),
                   ratio(row, "Redis" if row["server"].startswith("Redis") else "plain"), ratio(row, "Redis, TLS")]
                  for row in found["rows"]])
-    print("With TLS, the processor time of a command includes its share of the clients' handshakes.\n")
+    print("With TLS, the CPU time of a command includes its share of the clients' handshakes.\n")
     turns.show_costs(found["rows"])
-    print("A scrape of the leader has %(metrics)d metrics in %(series)d series, %(bytes)d bytes. It takes %(wait).0f µs,"
-          " and %(process).0f µs of processor, %(server_thread).0f µs of them on the server thread.\n" % found["scrape"])
+    print("A scrape of the leader has %(metrics)d metrics in %(series)d series, %(bytes)d bytes. It takes %(wait).0f "
+          "µs, and %(process).0f µs of CPU, %(server_thread).0f µs of them on the server thread.\n" % found["scrape"])

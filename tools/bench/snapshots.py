@@ -5,6 +5,7 @@ import os
 import re
 import time
 
+from lib.harness import log_events
 from bench.clusters import SMALL_FILES, Failed, Mailraft
 from bench.turns import Turns, table
 from lib.harness.probe import Probe
@@ -36,7 +37,7 @@ def during(cluster, name, number, action):
     finally:
         gc.enable()
     if probe.errors or not probe.writes:
-        raise Failed("the writer found: %s" % ", ".join(probe.errors))
+        raise Failed("the writer failed: %s" % ", ".join(probe.errors))
     took = sorted((done - sent) * 1000 for sent, done in probe.writes)
     status = cluster.status(number)
     pauses = ["%.2f, %.2f" % tuple(status["raft_loop_%s_us_%s" % (what, word)] / 1000
@@ -113,9 +114,9 @@ def catch_up(cluster, follower, leader, first, count):
         cluster.servers[follower].start()
         wait_for(cluster, follower, "raft_last_applied", commit)
 
-    seconds, row = during(cluster, "a follower restarts, and gets %s entries that it lacks" % format(count, ","),
+    seconds, row = during(cluster, "a follower restarts and catches up on %s entries" % format(count, ","),
                           leader, lag)
-    _, recovered_ms = cluster.servers[follower].said(r"log recovered: (\d+) entries, .* in (\d+) ms")
+    (recovered_ms,) = cluster.servers[follower].said(log_events.LOG_RECOVERED)
     return seconds - recovered_ms / 1000, row
 
 
@@ -131,17 +132,16 @@ def install(cluster, follower, leader):
         wait_for(cluster, follower, "raft_last_applied", commit)
         memory.append(lagging.memory_kib("VmHWM"))
 
-    seconds, row = during(cluster, "a follower that lags is sent it, and loads it", leader, lag)
+    seconds, row = during(cluster, "a lagging follower installs the snapshot", leader, lag)
     time.sleep(5)
     memory.append(lagging.memory_kib())
-    size, took, loading = lagging.said(
-        r"received and loaded: (\d+) bytes in (\d+) ms, of these (\d+) ms of loading")
+    size, took, loading = lagging.said(log_events.SNAPSHOT_RECEIVED)
     rate = size / 1048576 / (took / 1000)
     return row, [
-        ["from the follower's start until it has what was committed then", "%.1f s" % seconds],
-        ["received and loaded", "%.1f s: %.0f MiB a second" % (took / 1000, rate)],
-        ["of these sent", "%.1f s" % ((took - loading) / 1000)],
-        ["the follower's memory: when it has started, at most until then, and 5 s later",
+        ["from the follower's start until it has caught up", "%.1f s" % seconds],
+        ["received and loaded", "%.1f s: %.0f MiB/s" % (took / 1000, rate)],
+        ["of which transfer", "%.1f s" % ((took - loading) / 1000)],
+        ["follower memory: at start, peak, and 5 s later",
          "%.0f MiB, %.0f, %.0f" % tuple(kib / 1024 for kib in memory)]], rate
 
 
@@ -172,11 +172,11 @@ def measure_cluster(bench, cluster, keys):
     peaks = [cluster.servers[number].memory_kib("VmHWM") / 1024 for number in (follower, leader)]
     cluster.servers[follower].kill()
     fill(cluster, leader, 2 * part, max(keys - 2 * part, 1000))
-    rows.append(during(cluster, "nothing else goes on", leader, lambda: time.sleep(3))[1])
+    rows.append(during(cluster, "no background work", leader, lambda: time.sleep(3))[1])
     rows.append(during(cluster, "the leader takes a snapshot", leader,
                        lambda: cluster.ask(leader, "raft.snapshot"))[1])
     taken = syncs(cluster.status(leader), "snapshot")
-    size, took = cluster.servers[leader].said(r"taken: (\d+) bytes in (\d+) ms")
+    size, took = cluster.servers[leader].said(log_events.SNAPSHOT_TAKEN)
     row, lines, installed = install(cluster, follower, leader)
     rows.append(row)
     received = syncs(cluster.status(follower), "snapshot_incoming")
@@ -185,27 +185,27 @@ def measure_cluster(bench, cluster, keys):
     return {
         "keys": keys, "rows": rows, "restart": [applied, restarted], "catch_up": [part, caught_up],
         "installed_mib_s": installed, "disk_mib_s": disk, "lines": [
-            ["most memory of the follower that caught up, and of its leader", "%.0f MiB, %.0f" % tuple(peaks)],
-            ["the snapshot, taken", "%.0f MiB, %.0f MiB a second" % (
+            ["peak memory of the follower that caught up, and of its leader", "%.0f MiB, %.0f" % tuple(peaks)],
+            ["snapshot written", "%.0f MiB, %.0f MiB/s" % (
                 size / 1048576, size / 1048576 / max(took / 1000, 0.001))], *lines,
-            ["this disk, one file written in order and synced", "%.0f MiB a second" % disk],
-            ["syncs of the file that was taken: how many; p50, p99, longest", taken],
-            ["syncs of the file that was received", received],
+            ["sequential write and sync on this disk", "%.0f MiB/s" % disk],
+            ["syncs of the written snapshot: count; p50, p99, max", taken],
+            ["syncs of the received snapshot", received],
             ["restart from the snapshot", "%.1f s" % from_snapshot],
             ["log on disk afterwards", "%.0f MiB" % directory_mib(*folder, "log")],
-            ["touching %d MiB of this machine's memory, and once more" % mib,
+            ["touching %d MiB of host memory: first and second pass" % mib,
              "%.1f s, %.1f s" % tuple(touched)]]}
 
 
 def rate(count, seconds):
-    return "%s entries in %.1f s: %s a second" % (
+    return "%s entries in %.1f s: %s per second" % (
         format(count, ","), seconds, format(round(count / seconds), ","))
 
 
 def show(found):
-    print("%s keys of %d bytes. One client's writes to the leader, its memory, and how long its server thread"
-          " did anything but wait and sync:\n" % (format(found["keys"], ","), VALUE))
+    print("%s keys of %d bytes. One client's write latency, the leader's memory, and pauses of its server thread "
+          "excluding waits and syncs:\n" % (format(found["keys"], ","), VALUE))
     table(["while", "s", "writes", "p50 ms", "p99", "p99.9", "worst", "pauses: p99.9, longest",
-           "work in them", "memory MiB, peak"], found["rows"])
+           "CPU time in pauses", "memory MiB, peak"], found["rows"])
     table(["", ""], [["restart from the log alone", rate(*found["restart"])],
                      ["catch-up of a follower from the log", rate(*found["catch_up"])], *found["lines"]])

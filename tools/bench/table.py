@@ -50,7 +50,7 @@ def redis_bytes(keys):
                 for first in range(0, keys, 100000):
                     ask(path, "EVAL", FILL, "0", str(first), str(min(first + 100000, keys) - 1))
                 if int(ask(path, "DBSIZE")) != keys:
-                    fail("redis-server has not all keys")
+                    fail("redis-server is missing keys")
                 return (used_memory(path) - before) / keys
             finally:
                 server.terminate()

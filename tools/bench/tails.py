@@ -73,7 +73,7 @@ def measure(bench):
     with bench.started(*loads.contenders(bench, ["sync", *clusters.DESIGNS], settings=SETTINGS)) as servers:
         run.fill(servers)
         for done in range(bench.options.rounds):
-            bench.note("the slowest answers, round %d of %d" % (done + 1, bench.options.rounds))
+            bench.note("tail latency, round %d of %d" % (done + 1, bench.options.rounds))
             for contender in servers:
                 runs.setdefault(contender.name, []).append(time_one(run, contender, 5 * bench.options.seconds))
     return [{"server": name, **sorted(rows, key=lambda row: row["p99"])[len(rows) // 2]}
@@ -81,13 +81,12 @@ def measure(bench):
 
 
 def show(found):
-    print("The slowest of 64 clients' writes, while new files of the log begin and snapshots are taken (in"
-          " brackets as multiples of p50); and the leader's longest rounds: in all, without waiting for the"
-          " disk, and what of that it worked, the rest being put aside by the machine. Nobody is answered"
-          " meanwhile.\n")
+    print("Tail latency of 64 clients' writes during segment rotation and snapshots (multiples of p50 in brackets). "
+          "The leader sends no replies during a round; its longest round is shown in total, without disk waits, and as "
+          "CPU time. The remainder is preemption.\n")
     turns.table(
-        ["", "files, snapshots", "p50 ms", "p99", "p99.9", "longest", "longest round ms", "without the disk",
-         "its work"],
+        ["", "segments, snapshots", "p50 ms", "p99", "p99.9", "longest", "longest round ms", "without the disk",
+         "CPU time"],
         [[row["server"], "%d, %d" % (row["segments"], row["snapshots"]) if "rounds" in row else "-",
           "%.2f" % row["p50"], *("%.1f (%.1f)" % (row[key], row[key] / max(row["p50"], 0.001))
                                  for key in ("p99", "p999", "longest")),

@@ -12,19 +12,19 @@ OF_REDIS = {"SET, 64": 0.9, "SET, 256": 0.9, "SET, 64 x 16": 1.15, "GET, 64": 0.
 def of_loads(found):
     own, bound = ({row["load"]: row for row in found if row["server"] == name} for name in (DESIGN, "bound"))
     for load, target in OF_BOUND.items():
-        yield load + ": ops/s, of the bound's", own[load]["of_bound"], AT_LEAST, target
-    for key, words, target in (("p99", "p99", 2), ("cpu", "CPU a write", 1.5)):
+        yield load + ": ops/s relative to the baseline", own[load]["of_bound"], AT_LEAST, target
+    for key, words, target in (("p99", "p99", 2), ("cpu", "CPU per write", 1.5)):
         for load in OF_BOUND:
-            yield "%s: %s, of the bound's" % (load, words), own[load][key] / bound[load][key], AT_MOST, target
+            yield "%s: %s relative to the baseline" % (load, words), own[load][key] / bound[load][key], AT_MOST, target
     for load, target in OF_REDIS.items():
         if load in own:
-            yield load + ": ops/s, of one Redis'", own[load]["of_redis"], AT_LEAST, target
+            yield load + ": ops/s relative to one Redis", own[load]["of_redis"], AT_LEAST, target
 
 
 def of_tails(found):
     row = next(row for row in found if row["server"] == DESIGN)
-    yield "with snapshots: p99, of p50", row["p99"] / row["p50"], AT_MOST, 3
-    yield "with snapshots: p99.9, of p50", row["p999"] / row["p50"], AT_MOST, 10
+    yield "with snapshots: p99 / p50", row["p99"] / row["p50"], AT_MOST, 3
+    yield "with snapshots: p99.9 / p50", row["p999"] / row["p50"], AT_MOST, 10
 
 
 def of_kills(found):
@@ -41,8 +41,8 @@ def of_sentinel(found):
 def of_snapshots(found):
     for key, words, target in (("restart", "restart", 1000000), ("catch_up", "catch-up", 500000)):
         entries, seconds = found[key]
-        yield words + ": entries a second", entries / seconds, AT_LEAST, target
-    yield "a snapshot installed, of the disk's speed", found["installed_mib_s"] / found["disk_mib_s"], AT_LEAST, 0.7
+        yield words + ": entries per second", entries / seconds, AT_LEAST, target
+    yield "snapshot install relative to disk speed", found["installed_mib_s"] / found["disk_mib_s"], AT_LEAST, 0.7
 
 
 PARTS = {"loads": of_loads, "small": of_loads, "tails": of_tails, "kills": of_kills, "snapshots": of_snapshots,

@@ -113,7 +113,7 @@ class Turns:
         done = subprocess.run(list(map(str, words)), stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                               text=True)
         if done.returncode != 0:
-            raise Failed("%s: %s" % (contender.name, done.stderr.strip() or "%s ended with %d" % (
+            raise Failed("%s: %s" % (contender.name, done.stderr.strip() or "%s exited with status %d" % (
                 words[0], done.returncode)))
         return {**json.loads(done.stdout), "said": done.stderr.strip()}
 
@@ -133,7 +133,7 @@ class Turns:
             machine, took = machine_used() - machine, time.monotonic() - began
             memory = sum(memory_kib(pid) for pid in pids) / 1024
         except OSError as error:
-            raise Failed("a server of %s has ended: %s" % (contender.name, error))
+            raise Failed("a server of %s exited: %s" % (contender.name, error))
         row["load_cpu"], row["moved"] = row["cpu"], contender.find()[0] != port
         rest = machine - row["load_cpu"] * row["sent"] - (after["cpu"] - before["cpu"])
         row["others"] = max(rest / took / 1e6, 0)  # processors that others kept busy
@@ -192,7 +192,7 @@ class Turns:
         """{(load, contender): counts of a command}"""
         perf = perf_counts()
         if not perf:
-            note("system calls are not counted: there is no perf, or it is not allowed to")
+            note("system calls are not counted: perf is missing or not permitted")
         self.fill(contenders)
         return {(load, contender.name): self.count(contender, load, perf)
                 for load in loads for contender in contenders if contender.reads or not load.gets}
@@ -235,26 +235,26 @@ def show_ratios(found):
     closed = [row for row in found if not row["open"]]
     cells = {(row["load"], row["server"]): "%s (%s, %s)" % (
         number(row["rate"]), number(row["of_bound"]), number(row["of_redis"])) for row in closed}
-    print("Commands a second (of the bound's, of Redis'):\n")
+    print("Commands per second (relative to the no-consensus baseline, and to Redis):\n")
     table(["", *servers], [[load, *(cells.get((load, server), "-") for server in servers)]
                            for load in dict.fromkeys(row["load"] for row in closed)])
 
 
 def show_costs(found):
-    table(["", "server", "ops/s", "±", "p50, p99, p99.9 ms", "CPU µs", "sleeps", "put aside", "bytes to disk",
+    table(["", "server", "ops/s", "±", "p50, p99, p99.9 ms", "CPU µs", "sleeps", "preempted", "bytes to disk",
            "memory MiB"],
           [[row["load"], row["server"], number(row["rate"]), "%.0f %%" % (100 * row["spread"]),
             "%.3f, %.2f, %.2f" % (row["p50"], row["p99"], row["p999"]),
             *(number(row[key]) for key in ("cpu", "waits", "preempted", "disk", "memory"))] +
            (["%d errors" % row["errors"]] if row["errors"] else []) for row in found])
     others = [run["others"] for row in found for run in row["runs"]]
-    print("What was not measured kept %.2f processors busy meanwhile (median), %.2f at most: the less, the"
-          " more these figures are worth.\n" % (statistics.median(others), max(others)))
+    print("Background load during the measurement: %.2f CPUs (median), %.2f at most. Lower is more "
+          "reliable.\n" % (statistics.median(others), max(others)))
 
 
 def show_counts(found):
     rows = [row for row in found if any(row[key] is not None for key in COUNTED)]
     if rows:
-        print("Counted apart, for a command, on all servers together:\n")
+        print("Per command, summed over all servers, in a separate run:\n")
         table(["", "server", "system calls", "of these futex", "locks", "allocations"],
               [[row["load"], row["server"], *(number(row[key]) for key in COUNTED)] for row in rows])

@@ -17,7 +17,7 @@ LEGEND = ("Each column is a thread, read from the top down. A thread can block i
           "the lock where the background is yellow. A purple arrow is a hand-off: one thread wakes another.")
 LABELS = {"input": "wait for input", "lock": "wait for the lock", "put": "queue the mail", "wake": "wake the server",
           "wait": "sleep until needed", "take": "take all mail", "handle": "handle the mail",
-          "send-early": "send entries", "apply": "apply, answer", "save": "wait for the disk",
+          "send-early": "send entries", "apply": "apply, reply", "save": "wait for the disk",
           "send": "send the rest", "timeout": "check timeouts", "actions": "do the actions",
           "persisted": "report the sync"}
 BLOCKING = ("input", "lock", "wait", "save")

@@ -488,7 +488,7 @@ def show(event):
         state, why = event.text
         text = ["→ " + state[len("RAFT_"):].lower() + why + " "]
     elif event.kind == "timer":
-        text = ["winds up the election timer "]
+        text = ["resets the election timer "]
     else:
         text = [Code(event.text), " "]
     text.append(Ref(event.file, event.line))
@@ -549,7 +549,7 @@ def term_cell(source, design, state, verdict):
         walk = Walk(source, design)
         walk.run(body[labels.index(True):], Known(state, None), function)
         lines += shown(walk.events)
-    return lines or Lines(["goes on"])
+    return lines or Lines(["continues"])
 
 
 # ---- the table ----

@@ -109,8 +109,8 @@ def sync_seconds(directory, count=200):
 
 
 def machine(directory):
-    return ("%s, Linux %s, %d processors, load %.1f before it began; one fdatasync of 512 bytes "
-            "took %.0f µs" % (platform.machine(), platform.release(), os.cpu_count(),
+    return ("%s, Linux %s, %d CPUs, initial load %.1f; one fdatasync of 512 bytes took %.0f "
+            "µs" % (platform.machine(), platform.release(), os.cpu_count(),
                               os.getloadavg()[0], sync_seconds(directory) * 1e6))
 
 
@@ -195,7 +195,7 @@ def measure(found, say):
 
 def load_series(found):
     for load in LOADS:
-        yield "writes a second, " + load, found.of(load, lambda result: result["rps"]), 0
+        yield "writes per second, " + load, found.of(load, lambda result: result["rps"]), 0
     for name, words in (("p50_latency_ms", "median"), ("p99_latency_ms", "99th percentile")):
         yield "latency of 1 client, %s, ms" % words, found.of("1 client", lambda result: result[name]), 3
 
@@ -213,7 +213,7 @@ def cost_series(found, role):
 def path_series(found):
     for role in ("leader", "follower"):
         locks, hand_offs = cost_series(found, role)
-        yield role + ": threads it has", found.of(PATH, lambda run: run[role]["threads"]), 0
+        yield role + ": threads", found.of(PATH, lambda run: run[role]["threads"]), 0
         yield locks
         for i, words in enumerate(COUNTS[1:], 1):
             yield "%s: %s" % (role, words), found.of(PATH, lambda run: run[role]["counts"][i]), 2
@@ -254,12 +254,10 @@ def blocks(found):
     runs = found.runs
     columns = [""] + found.designs
     return [heading(2, "What a committed write passes through"),
-            paragraph("Three servers, one client that writes %d values of %d bytes one after the "
-                      "other, per write; the median of %s. Counted from inside by a library that "
-                      "stands in front of the C library's locks and calls; a thread that goes to "
-                      "sleep (the kernel's voluntary context switches) is a hand-off: it waits for "
-                      "another thread, another machine or the disk. Heartbeats and the segment "
-                      "preparer's work are in the numbers." %
+            paragraph("Per write, with three servers and one client that writes %d values of %d bytes sequentially; "
+                      "the median of %s. A preloaded library counts the C library's locks and calls. A hand-off is a "
+                      "voluntary context switch: a thread waits for another thread, another host or the disk. The "
+                      "numbers include heartbeats and segment preallocation." %
                       (COUNTED_WRITES, VALUE_SIZE, times(runs))),
             table(columns, rows(path_series(found)), numbers=True),
             heading(2, "Measured side by side"),

@@ -48,6 +48,6 @@ def blocks(source):
         elif line and (design is None or design in source.designs):
             text = text_of(source, line, missing)
             found.append(paragraph(text) if design is None else items([text]))
-    missing += ["prose.md says nothing of the design " + d for d in source.designs
+    missing += ["prose.md does not describe the design " + d for d in source.designs
                 if d not in said]
     return found, missing

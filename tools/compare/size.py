@@ -106,7 +106,7 @@ PLACES = (("state", "that change the state"),
           ("timer", "that set the election timer"),
           ("term", "that check a message's term"),
           ("adopt", "that adopt a newer term without shared code"),
-          ("save", "that save to disk, or flush: save and speak"),
+          ("save", "that save to disk, or flush: save and send"),
           ("wait", "that wait for something to happen"),
           ("lock", "that take a lock"))
 

@@ -169,8 +169,8 @@ def slide(source, design, found):
         left = [f for f in left if f not in called]
 
 
-FOLDED = ("“…” is what Figure 2 does not speak of. Beside a line stand the rules of Figure 2 to which it leads; each "
-          "case ends before the next one.")
+FOLDED = ("“…” marks code outside Figure 2. Each line is annotated with the rules of Figure 2 that it reaches; cases "
+          "do not fall through.")
 
 
 def code(source, design, found):

@@ -69,17 +69,17 @@ function stretch(anchors) {
 // Why an event is not the same, or not in the same order, in another design.
 function whyDiffers(run, event) {
   const other = run.differs.get(event), delay = run.delay;
-  if (other && Math.abs(other.at - event.at) < delay / 100) return "The same happens at the same moment, in another order: each design does the work of one batch of messages in its own order.";
+  if (other && Math.abs(other.at - event.at) < delay / 100) return "The same events at the same time, in a different order: each design processes a batch of messages in its own order.";
   if (event.name === "Commit" || event.name === "Apply" || event.name === "Persist")
-    return "The same entries, in other portions: each design ends a batch of messages at a moment of its own, and commits and syncs then.";
-  if (other) return "The same happens " + duration(Math.abs(other.at - event.at)) + (other.at < event.at ? " later" : " earlier") + ": a batch of messages ended at another moment, or another timeout was drawn.";
-  if (event.msg && event.msg.type.startsWith("append")) return "Other entries travel in one message: what had come when the message was made was not the same.";
+    return "The same entries, batched differently: each design decides when to end a batch, commit and sync.";
+  if (other) return "The same happens " + duration(Math.abs(other.at - event.at)) + (other.at < event.at ? " later" : " earlier") + ": a batch ended at a different time, or a different timeout was drawn.";
+  if (event.msg && event.msg.type.startsWith("append")) return "The message carries different entries: different commands had arrived when it was built.";
   if (/vote|timeout-now/.test(event.msg ? event.msg.type : "") || event.name.startsWith("Become"))
-    return "Another election: timeouts are random, and the designs draw them in another order.";
+    return "A different election: timeouts are random, and the designs draw them in a different order.";
   return "It follows from an earlier difference.";
 }
 
 function differenceCount(run) {
   const all = run.events.filter(event => !event.beat).length;
-  return run.differs.size === 0 ? "the same " + all + " events, in the same order, as in " + runs[0].design : run.differs.size + " of " + all + " events are not as in " + runs[0].design;
+  return run.differs.size === 0 ? "the same " + all + " events, in the same order, as in " + runs[0].design : run.differs.size + " of " + all + " events differ from " + runs[0].design;
 }

@@ -132,7 +132,7 @@ function begin() {
   if (isCompared()) addKind("differences", "◯", "var(--focus)", shown.differs = true, on => { shown.differs = on; });
   addKind("idle time shortened", "", "", shorten, on => { shorten = on; layOutAgain(); });
   for (const [value, words] of [[.0002, "slower"], [.001, "slow"], [.005, "fast"], [.03, "faster"]]) by("speed").add(new Option(words, value, value === .001, value === .001));
-  if (!runs.some(run => run.servers.length)) { by("about").textContent = "There is no event of a server in this trace."; return; }
+  if (!runs.some(run => run.servers.length)) { by("about").textContent = "This trace contains no server events."; return; }
   if (runs[0].name) { by("name").textContent = runs[0].name.replace(/^.*\/|\.scn$/g, "").replace(/^\d+-/, ""); document.title = "mailraft: " + by("name").textContent; }
   addEventListener("resize", fit);
   matchMedia("(prefers-color-scheme: dark)").onchange = fit;

@@ -179,5 +179,5 @@ function understand(run) {
 // Of who has no trace here nobody can say what it received.
 function fateOf(run, message, end) {
   if (message.end !== null) return "arrived";
-  return !run.lanes.has(message.to) ? "not known" : end - message.begin < 20 ? "under way" : "lost";
+  return !run.lanes.has(message.to) ? "not known" : end - message.begin < 20 ? "in flight" : "lost";
 }

@@ -52,7 +52,7 @@ static void choose(const struct open_site *site, struct MHD_Connection *connecti
     const struct site *given = site->given;
     if (!is_for_us(site, connection)) {
         page->status = SITE_FORBIDDEN;
-        buffer_append_format(&page->text, "This page is http://127.0.0.1:%u/ and nothing else.\n",
+        buffer_append_format(&page->text, "This page is served only at http://127.0.0.1:%u/\n",
                              site->port);
     } else if (order != NULL && !may_order(site, connection)) {
         page->status = SITE_FORBIDDEN;
@@ -144,7 +144,7 @@ enum error_code site_serve(const struct site *given, struct error *error)
         return error_set_errno(error, ERROR_SYSTEM, errno, "listen at 127.0.0.1:%u", site.port);
     if (site.port == 0) /* before anybody knows where to ask */
         site.port = MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_BIND_PORT)->port;
-    printf("http://127.0.0.1:%u/%s%s shows the cluster; Ctrl-C ends it\n", site.port,
+    printf("http://127.0.0.1:%u/%s%s shows the cluster; press Ctrl-C to stop\n", site.port,
            site.token[0] != '\0' ? "#" : "", site.token);
     (void)fflush(stdout);
     while (MHD_run_wait(daemon, -1) == MHD_YES)

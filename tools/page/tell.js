@@ -21,22 +21,22 @@ const FIGURE_2 = {
   "Leaders 3, §5.3": "If last log index ≥ nextIndex for a follower: send AppendEntries with entries starting at nextIndex",
   "Leaders 4, §5.3, §5.4.2": "If there exists an N > commitIndex, a majority of matchIndex[i] ≥ N, and log[N].term == currentTerm: set commitIndex = N"};
 const THESIS = {
-  "pre-vote": "Thesis §9.6: asks whether it could win, before it begins a term. Nobody's term or vote changes by it.",
-  "pre-vote-reply": "Thesis §9.6: yes only from who hears no leader, to a log at least as up-to-date as its own.",
-  "timeout-now": "Thesis §3.10: the leader hands leadership over; its target begins an election at once.",
-  forward: "§8: a follower passes its clients' commands on to the leader.",
-  "forward-reply": "§8: the leader has executed them, or has not taken them.",
-  unrecognised: "Its data directory is not the one that is known here, so its vote does not count."};
+  "pre-vote": "Thesis §9.6: a server asks whether it could win before it starts a term. No term or vote changes.",
+  "pre-vote-reply": "Thesis §9.6: granted only if the voter has no active leader and the candidate's log is at least as up-to-date.",
+  "timeout-now": "Thesis §3.10: the leader transfers leadership; the target starts an election immediately.",
+  forward: "§8: a follower forwards its clients' commands to the leader.",
+  "forward-reply": "§8: the leader has executed or rejected the forwarded commands.",
+  unrecognised: "Identity mismatch: its data directory was replaced or rolled back, so its vote does not count."};
 const EVENTS = {
   BecomeFollower: "becomes follower", BecomeCandidate: "becomes candidate", BecomeLeader: "becomes leader", Stop: "stops",
   InitState: "starts from its disk", Persist: "has synced term, vote and log to its disk", Commit: "advances its commit index",
-  Apply: "applies an entry", Replicate: "appends a new entry", InstallSnapshot: "has taken over the leader's snapshot",
-  PowerLost: "lost power", ProcessKilled: "was killed", ProcessPaused: "is paused", ProcessResumed: "goes on", ProcessStarted: "is started",
-  ProcessStopped: "has ended", StopAsked: "is told to stop", ConnectionEnded: "has lost a connection", ConnectionsReset: "has lost its connections",
+  Apply: "applies an entry", Replicate: "appends a new entry", InstallSnapshot: "has installed the leader's snapshot",
+  PowerLost: "lost power", ProcessKilled: "was killed", ProcessPaused: "is paused", ProcessResumed: "continues", ProcessStarted: "is started",
+  ProcessStopped: "has exited", StopAsked: "is asked to stop", ConnectionEnded: "has lost a connection", ConnectionsReset: "has lost its connections",
   NetworkCut: "is cut off", NetworkHealed: "the network is healed", NetworkJoined: "is connected again"};
 const FIELDS = {term: "term", index: "prevLogIndex", logTerm: "prevLogTerm", commit: "leaderCommit", entries: "entries", round: "heartbeat round",
-  hintIndex: "look from index", hintTerm: "conflicting term", transfer: "leadership transfer", commands: "commands", offset: "offset", bytes: "bytes",
-  size: "snapshot's size", next: "next offset", serial: "first serial"};
+  hintIndex: "retry from index", hintTerm: "conflicting term", transfer: "leadership transfer", commands: "commands", offset: "offset", bytes: "bytes",
+  size: "snapshot's size", next: "next offset", serial: "first sequence number"};
 // What the sources call a kind of message: as mail, and in the step machine.
 const MAIL = {"pre-vote": ["PRE_VOTE", "PRE_VOTE"], vote: ["REQUEST_VOTE", "VOTE"], append: ["APPEND_ENTRIES", "APPEND_ENTRIES"],
   snapshot: ["INSTALL_SNAPSHOT", "INSTALL_SNAPSHOT"], forward: ["FORWARD", "FORWARD"], "timeout-now": ["TIMEOUT_NOW", "TIMEOUT_NOW"], unrecognised: ["UNRECOGNISED", "UNRECOGNISED"]};

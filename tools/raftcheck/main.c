@@ -106,12 +106,12 @@ static error_t option_parse(int key, char *argument, struct argp_state *state)
         return 0;
     case ARGP_KEY_ARG:
         if (options->file != NULL)
-            argp_error(state, "one file at a time");
+            argp_error(state, "expected only one FILE");
         options->file = argument;
         return 0;
     case ARGP_KEY_END:
         if (options->file == NULL)
-            argp_error(state, "which file?");
+            argp_error(state, "missing FILE");
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;
@@ -140,8 +140,8 @@ static void progress_end(struct run *run)
 static void judge_progress(void *context, size_t done, size_t all, bool together)
 {
     struct run *run = context;
-    (void)snprintf(run->doing, sizeof(run->doing), "%zu of %zu operations judged%s", done, all,
-                   together ? ", those of transactions together" : "");
+    (void)snprintf(run->doing, sizeof(run->doing), "%zu of %zu operations checked%s", done, all,
+                   together ? ", transactions jointly" : "");
     progress_show(run);
 }
 
@@ -198,7 +198,7 @@ static int verdict_print(const struct linearizability_result *result)
         return EXIT_NOT_LINEARIZABLE;
     case GAVE_UP:
         if (result->keys == 0)
-            printf("gave up at the limit of %s before a key was judged\n", result->limit);
+            printf("gave up at the limit of %s before a key was checked\n", result->limit);
         else
             printf("gave up at the limit of %s on %zu of %zu keys; the others are linearizable\n",
                    result->limit, result->keys_given_up, result->keys);

@@ -39,7 +39,7 @@ static enum error_code choose_targets(struct raftctl *raftctl, struct error *err
     if (raftctl->target_count > 0 && raftctl->config == NULL)
         return ERROR_NONE;
     if (raftctl->target_count > 0)
-        return error_set(error, ERROR_USAGE, "either -c or -s, not both");
+        return error_set(error, ERROR_USAGE, "-c and -s are mutually exclusive");
     enum error_code code = conf_load(raftctl, error);
     if (raftctl->standalone) {
         (void)snprintf(raftctl->targets[raftctl->target_count++].address, ADDRESS_SIZE, "%s",
@@ -47,7 +47,7 @@ static enum error_code choose_targets(struct raftctl *raftctl, struct error *err
         return code;
     }
     if (code == ERROR_MISSING)
-        (void)error_add(error, "no configuration (name it with -c FILE, or a server with -s)");
+        (void)error_add(error, "no configuration (specify -c FILE, or a server with -s)");
     const struct configuration *configuration = &raftctl->settings.values.configuration;
     for (u32 i = 0; code == ERROR_NONE && i < configuration->count; i++) {
         struct target *target = &raftctl->targets[raftctl->target_count++];
@@ -96,15 +96,15 @@ static void check_who_answers(const struct raftctl *raftctl, struct target *targ
     char cluster_id[WORD_SIZE];
     info_value(target, "raft_cluster_id", cluster_id);
     if (target->state[0] == '\0')
-        set_trouble(target, "something that is no mailraft server answers there");
+        set_trouble(target, "not a mailraft server");
     else if (target->id != 0 && strcmp(cluster_id, raftctl->settings.values.cluster_id) != 0)
-        set_trouble(target, "a server of cluster %.64s answers there", cluster_id);
+        set_trouble(target, "that address belongs to cluster %.64s", cluster_id);
     else if (target->id != 0 && target->id != target->answered_id)
-        set_trouble(target, "server %u answers there", target->answered_id);
+        set_trouble(target, "that address belongs to server %u", target->answered_id);
     else if (target->told_id != 0 && strcmp(cluster_id, target->told_cluster) != 0)
-        set_trouble(target, "a server of cluster %.64s answers there", cluster_id);
+        set_trouble(target, "that address belongs to cluster %.64s", cluster_id);
     else if (target->told_id != 0 && target->told_id != target->answered_id)
-        set_trouble(target, "server %u answers there", target->answered_id);
+        set_trouble(target, "that address belongs to server %u", target->answered_id);
 }
 
 static void take_answer(const struct raftctl *raftctl, struct target *target,
@@ -112,7 +112,7 @@ static void take_answer(const struct raftctl *raftctl, struct target *target,
 {
     if (reply->kind != VALUE_BYTES) {
         target->refuses = true;
-        give_up(target, reply->kind == VALUE_ERROR ? reply->text : "not an answer to INFO");
+        give_up(target, reply->kind == VALUE_ERROR ? reply->text : "invalid reply to INFO");
         return;
     }
     target_take_info(target, reply->text);
@@ -161,7 +161,7 @@ void ask_all(struct raftctl *raftctl)
             return;
         if (now_ns >= deadline_ns) {
             for (nfds_t i = 0; i < count; i++)
-                give_up(who[i], "no answer in time");
+                give_up(who[i], "timed out waiting for a reply");
             return;
         }
         if (poll(polled, count, (int)((deadline_ns - now_ns) / NS_PER_MS) + 1) < 0)

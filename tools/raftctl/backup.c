@@ -84,7 +84,7 @@ static enum error_code find_acknowledged(struct raftctl *raftctl, u64 *index, st
             (void)error_set(error, ERROR_UNAVAILABLE, "%s: %s", leader->address, leader->trouble);
         }
         if (clock_monotonic_ns() >= deadline_ns)
-            return error_add(error, "no leader confirms what is acknowledged");
+            return error_add(error, "no leader confirmed the commit index");
         rest();
     }
 }
@@ -101,8 +101,8 @@ static enum error_code take_snapshot(const struct raftctl *raftctl, const struct
         return code;
     *index = (u64)reply->integer;
     if (reply->kind != VALUE_INTEGER)
-        code = error_set(error, ERROR_UNAVAILABLE, "%s answered something else than a number",
-                         server->address);
+        code =
+            error_set(error, ERROR_UNAVAILABLE, "%s returned a non-integer reply", server->address);
     answer_free(reply);
     return code;
 }
@@ -300,10 +300,10 @@ static enum error_code verify(struct backup *backup, struct error *error)
          info.size != wanted->size || info.checksum != wanted->checksum))
         code = error_set(error, ERROR_CORRUPT, "it is not the snapshot that was announced");
     if (code == ERROR_CORRUPT)
-        return error_add(error,
-                         "what %s sent is damaged, perhaps on its disk: make the backup from "
-                         "another server",
-                         backup->server->address);
+        return error_add(
+            error,
+            "the snapshot from %s is corrupt, possibly on its disk: back up from another server",
+            backup->server->address);
     return code;
 }
 
@@ -314,12 +314,11 @@ static enum error_code refuse_existing(const struct raftctl *raftctl, struct err
     struct stat there;
     if (lstat(raftctl->file, &there) == 0 && !S_ISREG(there.st_mode))
         return error_set(error, ERROR_EXISTS,
-                         "%s is there already, and no regular file: give the backup another name",
+                         "%s already exists and is not a regular file: choose another name",
                          raftctl->file);
     if (raftctl->force)
         return ERROR_NONE;
-    return error_set(error, ERROR_EXISTS, "%s is there already; --force replaces it",
-                     raftctl->file);
+    return error_set(error, ERROR_EXISTS, "%s already exists; --force replaces it", raftctl->file);
 }
 
 /* Gives the file its name, and never another's without being told to. */
@@ -345,7 +344,7 @@ static enum error_code open_part(struct backup *backup, struct error *error)
     char directory[PATH_SIZE];
     size_t size = strlen(raftctl->file);
     if (size == 0 || size >= PATH_SIZE - 32 || raftctl->file[size - 1] == '/')
-        return error_set(error, ERROR_USAGE, "\"%.100s\" is no file's name", raftctl->file);
+        return error_set(error, ERROR_USAGE, "\"%.100s\" is not a valid file name", raftctl->file);
     const char *slash = strrchr(raftctl->file, '/');
     size_t before = slash == NULL ? 0 : (size_t)(slash - raftctl->file) + 1;
     (void)snprintf(directory, sizeof(directory), "%.*s", (int)before, raftctl->file);

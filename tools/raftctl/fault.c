@@ -45,7 +45,8 @@ static enum error_code read_faults(const struct raftctl *raftctl, struct party *
             code = faults_parse(found, count, &party->faults, error);
         memory_free(text);
     } else {
-        code = error_set(error, ERROR_UNAVAILABLE, "%s knows no faults: it is an older server",
+        code = error_set(error, ERROR_UNAVAILABLE,
+                         "%s does not support fault injection: it runs an older version",
                          party->target->address);
     }
     answer_free(reply);
@@ -67,7 +68,7 @@ static enum error_code look(struct raftctl *raftctl, struct network *network, st
             return code;
     }
     return network->count > 0 ? ERROR_NONE
-                              : error_set(error, ERROR_UNAVAILABLE, "no server answers");
+                              : error_set(error, ERROR_UNAVAILABLE, "no server is reachable");
 }
 
 /* ---- who is meant ---- */
@@ -132,7 +133,7 @@ static enum error_code resolve(const struct network *network, const struct serve
         *set |= all & ~majority(network);
     *set = random_others(network, *set, list->randoms);
     if ((*set & ~all) != 0)
-        return error_set(error, ERROR_UNAVAILABLE, "server %d does not answer",
+        return error_set(error, ERROR_UNAVAILABLE, "server %d is unreachable",
                          __builtin_ctz(*set & ~all) + 1);
     return ERROR_NONE;
 }
@@ -314,11 +315,11 @@ static enum error_code change(struct network *network, const struct statement *o
     case STATEMENT_CORRUPT:
         return change_named(network, order, error);
     default:
-        return error_set(error, ERROR_USAGE,
-                         "%s: only the network and clocks can be made worse here: partition, "
-                         "isolate, cut, join, ring, bridge, delay, loss, duplicate, reorder, "
-                         "corrupt, clock, heal",
-                         order->text);
+        return error_set(
+            error, ERROR_USAGE,
+            "%s: only network and clock faults are supported: partition, isolate, cut, join, ring, "
+            "bridge, delay, loss, duplicate, reorder, corrupt, clock, heal",
+            order->text);
     }
 }
 
@@ -460,6 +461,6 @@ error_t fault_parse(int key, char *value, struct argp_state *state)
     size_t used = strlen(raftctl->fault);
     size_t left = sizeof(raftctl->fault) - used;
     if ((size_t)snprintf(raftctl->fault + used, left, "%s%s", used > 0 ? " " : "", value) >= left)
-        argp_error(state, "that are too many words");
+        argp_error(state, "too many arguments");
     return 0;
 }

@@ -49,7 +49,7 @@ static bool ask_health(const struct raftctl *raftctl, const struct target *targe
     struct error error = {0};
     struct answer *reply;
     if (ask_one(target, raftctl->timeout_ns, 1, words, &reply, &error) != ERROR_NONE) {
-        printf("%s NOT READY\n  it does not answer: %s\n", target->address, error.text);
+        printf("%s NOT READY\n  unreachable: %s\n", target->address, error.text);
         return false;
     }
     bool ready = print_health(target, reply->text, raftctl->voter && !is_voting(target));

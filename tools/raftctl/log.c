@@ -27,7 +27,7 @@ static enum error_code fetch(struct caller *connection, const struct target *ser
         return code;
     answer_free(*reply);
     *reply = NULL;
-    return error_set(error, ERROR_UNAVAILABLE, "%s answered something else than entries",
+    return error_set(error, ERROR_UNAVAILABLE, "%s returned an invalid reply to RAFT.LOG",
                      server->address);
 }
 
@@ -59,7 +59,7 @@ static enum error_code print(const struct raftctl *raftctl, struct caller *conne
         u32 size = record_decode(at, left, &entry);
         if (size == 0 || entry.id.index != *next)
             return error_set(error, ERROR_CORRUPT,
-                             "%s: what came behind entry %" PRIu64 " is damaged", server->address,
+                             "%s: the data after entry %" PRIu64 " is corrupt", server->address,
                              *next - 1);
         if (entry.type != ENTRY_SESSION)
             learn_taker(connection, server, entry.session, takers);

@@ -242,7 +242,7 @@ static error_t parse_member(int key, char *value, struct argp_state *state)
         return 0;
     case ARGP_KEY_END:
         if (raftctl->word_count == 0)
-            argp_error(state, "what about the members? \"member list\" shows them");
+            argp_error(state, "missing subcommand; \"member list\" shows the members");
         member_check_words(raftctl, state);
         return 0;
     case ARGP_KEY_INIT:
@@ -260,9 +260,9 @@ static error_t parse_transfer(int key, char *value, struct argp_state *state)
     switch (key) {
     case ARGP_KEY_ARG:
         if (raftctl->to != SERVER_NONE)
-            argp_error(state, "one server can lead, not two");
+            argp_error(state, "expected at most one target server");
         if (!quantity_parse_u64(value, &id) || id == 0 || id > UINT32_MAX)
-            argp_error(state, "%s: expected the number of a server", value);
+            argp_error(state, "%s: expected a server ID", value);
         raftctl->to = (server_id)id;
         return 0;
     case ARGP_KEY_INIT:
@@ -279,7 +279,7 @@ static error_t parse_snapshot(int key, char *value, struct argp_state *state)
     switch (key) {
     case ARGP_KEY_ARG:
         if (raftctl->where != NULL)
-            argp_error(state, "one server, not two");
+            argp_error(state, "expected at most one server");
         raftctl->where = value;
         return 0;
     case ARGP_KEY_INIT:
@@ -328,12 +328,12 @@ static error_t parse_backup(int key, char *value, struct argp_state *state)
     }
     if (key == OPTION_EVERY) {
         if (!quantity_parse_duration(value, &raftctl->every_ns) || raftctl->every_ns < NS_PER_S)
-            argp_error(state, "--every %s: expected a time from 1s up, such as 1h", value);
+            argp_error(state, "--every %s: expected a duration of at least 1s, such as 1h", value);
         return 0;
     }
     if (key == OPTION_KEEP) {
         if (!quantity_parse_u64(value, &raftctl->keep) || raftctl->keep == 0)
-            argp_error(state, "--keep %s: expected a number from 1 up", value);
+            argp_error(state, "--keep %s: expected a positive number", value);
         return 0;
     }
     if (key == ARGP_KEY_ARG && raftctl->file == NULL) {
@@ -341,7 +341,7 @@ static error_t parse_backup(int key, char *value, struct argp_state *state)
         return 0;
     }
     if (key == ARGP_KEY_NO_ARGS)
-        argp_error(state, "FILE is missing: where the backup goes");
+        argp_error(state, "FILE is missing: the backup destination");
     return parse_snapshot(key, value, state);
 }
 
@@ -687,10 +687,9 @@ int main(int argc, char **argv)
         code = choice.command->run(&raftctl, &error);
     if (code == ERROR_UNAVAILABLE && raftctl.standalone && !raftctl.targets[0].refuses &&
         !target_is_valid(&raftctl.targets[0]))
-        code =
-            error_set(&error, ERROR_MISSING,
-                      "no configuration (name it with -c FILE, or a server with -s): there is no "
-                      "cluster.conf here, and no server at " STANDALONE_CLIENT_ADDRESS);
+        code = error_set(&error, ERROR_MISSING,
+                         "no configuration (specify -c FILE, or a server with -s): there is no "
+                         "cluster.conf here, and no server at " STANDALONE_CLIENT_ADDRESS);
     (void)fflush(stdout);
     if (code != ERROR_NONE && error.text[0] != '\0')
         error_print("raftctl", &error);

@@ -37,8 +37,8 @@ static enum error_code no_leader(const struct raftctl *raftctl, struct error *er
                              target->address, target->trouble);
     }
     return error_set(error, ERROR_UNAVAILABLE,
-                     "there is no leader: raftctl status says who answers, and what is wrong. "
-                     "Where a majority is lost for good, only raftd --force-new-cluster goes on");
+                     "there is no leader: see raftctl status. If a majority is permanently lost, "
+                     "recover with raftd --force-new-cluster");
 }
 
 /* ---- members, as a server lists them ---- */
@@ -107,19 +107,19 @@ static void progress_words(const struct target *leader, server_id id, char words
     if (match == 0 && field_number(value, "snapshot_bytes", &bytes) && bytes > 0 &&
         field_number(value, "snapshot_offset", &offset))
         (void)snprintf(words, SENTENCE_SIZE,
-                       "server %u gets a snapshot: %" PRIu64 " of %" PRIu64 " KiB", id,
+                       "server %u is receiving a snapshot: %" PRIu64 " of %" PRIu64 " KiB", id,
                        offset / KIB, bytes / KIB);
     else if (match == 0)
         (void)snprintf(words, SENTENCE_SIZE,
-                       "server %u has not answered yet: start it, on a directory made with "
-                       "raftd --init --id %u",
+                       "server %u has not replied yet: start it on a directory created with raftd "
+                       "--init --id %u",
                        id, id);
     else if (contact_ms > 1000)
-        (void)snprintf(words, SENTENCE_SIZE, "server %u has not answered for %" PRIu64 " s", id,
+        (void)snprintf(words, SENTENCE_SIZE, "server %u has not replied for %" PRIu64 " s", id,
                        contact_ms / 1000);
     else
-        (void)snprintf(words, SENTENCE_SIZE, "server %u catches up: %" PRIu64 " entries to go", id,
-                       trails);
+        (void)snprintf(words, SENTENCE_SIZE, "server %u is catching up: %" PRIu64 " entries to go",
+                       id, trails);
 }
 
 /* ---- raftctl member list ---- */
@@ -184,14 +184,15 @@ static bool has_ended(const struct target *leader, u64 change, struct error *err
     u64 who = info_number(leader, "raft_change_end_server");
     if (strcmp(how, "cancelled") == 0)
         (void)error_set(error, ERROR_UNAVAILABLE,
-                        "server %" PRIu64 ", for which the change waited, was removed; the voters "
-                        "are those of before",
+                        "server %" PRIu64
+                        ", for which the change waited, was removed; the voters are unchanged",
                         who);
     else
         (void)error_set(error, ERROR_UNAVAILABLE,
-                        "server %" PRIu64 " did not catch up%s: it held the log through entry "
-                        "%" PRIu64 ". It stays a learner, and the voters are those of before",
-                        who, strcmp(how, "late") == 0 ? " in time" : "; it falls behind faster",
+                        "server %" PRIu64
+                        " did not catch up%s: it held the log through entry %" PRIu64
+                        ". It stays a learner, and the voters are unchanged",
+                        who, strcmp(how, "late") == 0 ? " in time" : "; its lag is growing",
                         info_number(leader, "raft_change_end_reached"));
     return true;
 }
@@ -245,7 +246,7 @@ static enum error_code follow(struct raftctl *raftctl, u64 change, struct error 
         const struct target *leader = ask_for_leader(raftctl);
         u64 now_ns = clock_monotonic_ns();
         if (leader == NULL && now_ns >= heard_ns + PATIENCE_NS)
-            return error_add(error, "change %" PRIu64 " goes on as soon as there is a leader",
+            return error_add(error, "change %" PRIu64 " resumes as soon as there is a leader",
                              change);
         if (leader == NULL) {
             (void)no_leader(raftctl, error);
@@ -295,11 +296,11 @@ static enum error_code add_addresses(const struct raftctl *raftctl, struct order
     server_id id = last != NULL ? (server_id)strtoul(last, NULL, 10) : SERVER_NONE;
     const struct member *member = configuration_member(&raftctl->settings.values.configuration, id);
     if (needed && member == NULL)
-        return error_set(error, ERROR_USAGE,
-                         "where is that server? Name the addresses for its peers and its clients "
-                         "(member %s N HOST:PORT HOST:PORT), or write its line into cluster.conf: "
-                         "server N HOST:PORT client=HOST:PORT",
-                         what);
+        return error_set(
+            error, ERROR_USAGE,
+            "unknown server address. Specify its peer and client addresses (member %s N HOST:PORT "
+            "HOST:PORT), or add it to cluster.conf: server N HOST:PORT client=HOST:PORT",
+            what);
     if (!brings || member == NULL)
         return ERROR_NONE;
     order->words[order->count++] = member->peer_address;
@@ -316,8 +317,8 @@ static enum error_code check_level(const struct target *leader, const struct ord
         info_number(leader, "raft_feature_level") >= FEATURE_MEMBERSHIP)
         return ERROR_NONE;
     return error_set(error, ERROR_UNAVAILABLE,
-                     "members can change when all servers run this version; one that does not, or "
-                     "does not answer, is still to be upgraded");
+                     "membership changes require all servers to run this version; at least one is "
+                     "older or unreachable");
 }
 
 /* Gives the order to the leader, again while another one is in its way. `*change`: its number; 0:
@@ -368,7 +369,8 @@ enum error_code member_run(struct raftctl *raftctl, struct error *error)
         return code;
     }
     if (raftctl->no_wait) {
-        printf("change %" PRIu64 " goes on by itself: raftctl member list shows how far it is\n",
+        printf("change %" PRIu64
+               " continues in the background: raftctl member list shows its progress\n",
                change);
         return code;
     }

@@ -48,16 +48,16 @@ void member_check_words(const struct raftctl *raftctl, struct argp_state *state)
             continue;
         }
         if (!quantity_parse_u64(word, id) || *id == 0 || *id > UINT32_MAX)
-            argp_error(state, "%s %s: expected the number of a server%s", form->order, word,
+            argp_error(state, "%s %s: expected a server ID%s", form->order, word,
                        form->addresses_max > 0 ? ", or HOST:PORT" : "");
         servers++;
     }
     if (servers < form->servers_min)
-        argp_error(state, "%s: which server?", form->order);
+        argp_error(state, "%s: missing server ID", form->order);
     if (servers > form->servers_max)
-        argp_error(state, "%s: that is one server too many", form->order);
+        argp_error(state, "%s: too many servers", form->order);
     if (addresses > form->addresses_max)
-        argp_error(state, "%s: that is one address too many", form->order);
+        argp_error(state, "%s: too many addresses", form->order);
     if (strcmp(form->order, "replace") == 0 && ids[0] == ids[1])
-        argp_error(state, "replace: no server takes its own place");
+        argp_error(state, "replace: a server cannot replace itself");
 }

@@ -119,11 +119,11 @@ static enum error_code look_at(const char *path, struct snapshot_info *info, u64
         code = snapshot_load_file(vfs, name, &taker, info, error);
     if (code == ERROR_NONE && !looked_at.custom &&
         !looked_at.machine->ops->restore_end(looked_at.machine))
-        code = error_set(error, ERROR_CORRUPT, "%s: the state in it is not whole", path);
+        code = error_set(error, ERROR_CORRUPT, "%s: its state is incomplete", path);
     if (code == ERROR_NONE && read_name(name, &named) &&
         (named.checksum != info->checksum || named.index != info->last.index))
         code =
-            error_set(error, ERROR_CORRUPT, "%s: whole, but another one than its name says", path);
+            error_set(error, ERROR_CORRUPT, "%s: intact, but does not match its file name", path);
     *keys =
         code == ERROR_NONE && !looked_at.custom ? kv_key_count(looked_at.machine) : KEYS_UNKNOWN;
     memcpy(cluster_id, looked_at.cluster_id, CLUSTER_ID_SIZE);
@@ -144,7 +144,7 @@ static enum error_code verify_file(const struct raftctl *raftctl, struct error *
     char contents[48] = "custom state machine (checksums only)";
     if (keys != KEYS_UNKNOWN)
         (void)snprintf(contents, sizeof(contents), "%" PRIu64 " keys", keys);
-    printf("%s: whole: the state of cluster %s through entry %" PRIu64 ", %s, %" PRIu64 " bytes\n",
+    printf("%s: intact: the state of cluster %s through entry %" PRIu64 ", %s, %" PRIu64 " bytes\n",
            raftctl->file, cluster_id, info.last.index, contents, info.size);
     return code;
 }
@@ -188,7 +188,7 @@ static void find_newest(const char *directory, struct snapshot_info *newest)
     if (count > 0) {
         (void)snprintf(path, sizeof(path), "%s/%s", directory, entries[0]->d_name);
         if (look_at(path, newest, &keys, cluster_id, &error) != ERROR_NONE) {
-            (void)error_add(&error, "the newest backup is of no use, and stays for you to look at");
+            (void)error_add(&error, "the newest backup is unusable and is kept for inspection");
             error_print("raftctl", &error);
             *newest = (struct snapshot_info){0};
         }

@@ -97,13 +97,13 @@ static void print_disk_news(const struct target *target)
 {
     char missing[WORD_SIZE];
     if (info_number(target, "raft_repairing") != 0)
-        printf("  damaged: gets entries from the leader (missing: %s), does not campaign",
+        printf("  corrupt: recovering entries from the leader (missing: %s), does not campaign",
                info_value(target, "raft_missing_entries", missing));
     if (info_number(target, "raft_snapshot_going_on") != 0)
-        printf("  takes a snapshot");
+        printf("  taking a snapshot");
     u64 size = info_number(target, "raft_snapshot_incoming_size");
     if (size != 0)
-        printf("  receives a snapshot: %" PRIu64 "%%",
+        printf("  receiving a snapshot: %" PRIu64 "%%",
                info_number(target, "raft_snapshot_incoming_bytes") * 100 / size);
 }
 
@@ -146,10 +146,10 @@ static void print_absent(const struct raftctl *raftctl, const struct verdict *ve
     const char *comma = "";
     for (u32 i = 0; i < raftctl->target_count; i++) {
         const struct target *target = &raftctl->targets[i];
-        const char *why = target->info == NULL                       ? "does not answer"
-                          : !target_is_valid(target)                 ? "is another one"
+        const char *why = target->info == NULL                       ? "is unreachable"
+                          : !target_is_valid(target)                 ? "is a different server"
                           : stalled_ms(target) != 0                  ? "has stalled"
-                          : !is_recognised(raftctl, verdict, target) ? "is not recognised"
+                          : !is_recognised(raftctl, verdict, target) ? "has an identity mismatch"
                                                                      : NULL;
         if (why == NULL)
             continue;
@@ -182,7 +182,7 @@ void status_print(const struct raftctl *raftctl, const struct verdict *verdict)
         digits = (int)u64_max((u64)digits,
                               1 + (u64)snprintf(NULL, 0, "%" PRIu64, raftctl->targets[i].commit));
     printf(row_format, "id", width, "address", "state", "term", "leader", digits, "commit",
-           digits - 1, "trails by", "last contact");
+           digits - 1, "lags by", "last contact");
     printf("\n");
     for (u32 i = 0; i < raftctl->target_count; i++)
         print_row(raftctl, verdict, &raftctl->targets[i], width, digits);

@@ -244,9 +244,9 @@ static void show(struct top *top)
     struct verdict verdict = judge(raftctl);
     ask_costs(top);
     (void)strftime(clock, sizeof(clock), "%H:%M:%S", localtime_r(&now, &local));
-    printf("\033[H\033[Jmailraft  %s  q ends\n\n", clock);
+    printf("\033[H\033[Jmailraft  %s  q quits\n\n", clock);
     status_print(raftctl, &verdict);
-    printf("\n id  commands a second, and how long each took\n");
+    printf("\n id  commands per second and latency\n");
     for (u32 i = 0; i < raftctl->target_count; i++)
         print_costs(&raftctl->targets[i], &top->now[i], &top->before_that[i]);
     print_events(top);

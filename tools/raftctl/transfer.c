@@ -11,8 +11,7 @@ enum error_code transfer_run(struct raftctl *raftctl, struct error *error)
 {
     const struct target *leader = ask_for_leader(raftctl);
     if (leader == NULL)
-        return error_set(error, ERROR_UNAVAILABLE,
-                         "there is no leader: raftctl status says who answers, and what is wrong");
+        return error_set(error, ERROR_UNAVAILABLE, "there is no leader: see raftctl status");
     char to[16];
     (void)snprintf(to, sizeof(to), "%u", raftctl->to);
     const char *words[] = {"RAFT.TRANSFER", to};
@@ -24,8 +23,8 @@ enum error_code transfer_run(struct raftctl *raftctl, struct error *error)
     if (reply->kind == VALUE_INTEGER)
         printf("server %" PRId64 " leads\n", reply->integer);
     else
-        code = error_set(error, ERROR_UNAVAILABLE, "%s answered something else than a number",
-                         leader->address);
+        code =
+            error_set(error, ERROR_UNAVAILABLE, "%s returned a non-integer reply", leader->address);
     answer_free(reply);
     return code;
 }

@@ -111,7 +111,7 @@ static void print_text(const struct told *told)
         printf("%s, more than %s\n", now, before);
         return;
     case MAILRAFT_EVENT_DISK_FULL:
-        printf("%s\n", told->now != 0 ? "yes" : "there is room again");
+        printf("%s\n", told->now != 0 ? "yes" : "disk space is available again");
         return;
     case MAILRAFT_EVENT_DIVERGED:
         printf("%s\n", told->now == MAILRAFT_DIVERGENCE_MINORITY   ? "differs from the majority"
@@ -119,7 +119,7 @@ static void print_text(const struct told *told)
                                                                    : "matches the majority again");
         return;
     case MAILRAFT_EVENT_LOST:
-        printf("%" PRIu64 " events were not told\n", told->now);
+        printf("%" PRIu64 " events were dropped\n", told->now);
         return;
     case MAILRAFT_EVENT_KINDS:
         return;
@@ -271,7 +271,7 @@ static int prepare(struct watching *watching, struct pollfd polled[SERVERS_MAX])
         struct watched *server = &watching->servers[i];
         bool late = now_ns >= server->deadline_ns && !server->hears;
         if (server->connection != NULL && late)
-            hang_up(watching, i, "no answer in time");
+            hang_up(watching, i, "timed out waiting for a reply");
         else if (server->connection == NULL && now_ns >= server->deadline_ns)
             begin(watching, i);
         polled[i] = (struct pollfd){.fd = -1};
@@ -295,7 +295,7 @@ static enum error_code choose_kinds(struct watching *watching, struct error *err
         while (kind < ARRAY_LENGTH(words) && strcmp(raftctl->words[i], words[kind]) != 0)
             kind++;
         if (kind == ARRAY_LENGTH(words))
-            return error_set(error, ERROR_USAGE, "watch: there are no events of kind \"%s\"",
+            return error_set(error, ERROR_USAGE, "watch: unknown event kind \"%s\"",
                              raftctl->words[i]);
         watching->question[watching->question_size++] = words[kind];
     }

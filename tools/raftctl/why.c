@@ -33,15 +33,15 @@ error_t why_parse(int key, char *value, struct argp_state *state)
         return 0;
     case ARGP_KEY_ARG:
         if (raftctl->word_count == ARRAY_LENGTH(raftctl->words))
-            argp_error(state, "that are too many words");
+            argp_error(state, "too many arguments");
         raftctl->words[raftctl->word_count++] = value;
         return 0;
     case ARGP_KEY_END:
         if (question_parse(raftctl->words, raftctl->word_count, &raftctl->question, &strange))
             return 0;
         if (strange != NULL)
-            argp_error(state, "\"%s\" is no word of the questions that can be answered", strange);
-        argp_error(state, "a number is missing, or one too many: vote 2 3, index 17, lag 3");
+            argp_error(state, "\"%s\" is not part of a supported question", strange);
+        argp_error(state, "wrong number of arguments; examples: vote 2 3, index 17, lag 3");
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;

@@ -142,7 +142,7 @@ static void show_torn(struct dump *dump, const struct scan *scan)
                                {"what", json_text(scan->why)}));
     else
         printf("torn      %s: offset %" PRIu64 ": %" PRIu64
-               " bytes of an unfinished write (%s); raftd cuts them at its next start\n",
+               " bytes of an unfinished write (%s); raftd truncates them at its next start\n",
                scan->path, scan->offset, size, scan->why);
 }
 
@@ -232,7 +232,7 @@ static enum error_code dump_segment(struct dump *dump, u64 id, struct error *err
         bool foreign = dump->directory_id != 0 && scan.info.directory_id != dump->directory_id;
         dump->foreign |= foreign;
         if (foreign)
-            damage(dump, scan.path, 32, "the segment is of directory %016" PRIx64,
+            damage(dump, scan.path, 32, "the segment belongs to directory %016" PRIx64,
                    scan.info.directory_id);
         code = dump_batches(dump, &scan, error);
     }
@@ -317,8 +317,7 @@ static void print_range(const struct dump *dump, u64 first)
     if (first == 0)
         printf("no entries");
     else if (first > dump->last.index)
-        printf("empty behind entry %" PRIu64 " of term %" PRIu64, dump->last.index,
-               dump->last.term);
+        printf("empty after entry %" PRIu64 " of term %" PRIu64, dump->last.index, dump->last.term);
     else
         printf("first entry %" PRIu64 ", last entry %" PRIu64 " of term %" PRIu64, first,
                dump->last.index, dump->last.term);
@@ -345,8 +344,8 @@ static void show_summary(const struct dump *dump)
     print_range(dump, first);
     printf(", commit hint %" PRIu64 "\nverdict   %s%s\n", dump->commit_hint, verdict,
            is_damaged(dump)       ? ": see the lines that begin with DAMAGE"
-           : dump->damages > 0    ? ": what is damaged was replaced by later entries"
-           : dump->torn_bytes > 0 ? ", which is ordinary after a crash"
+           : dump->damages > 0    ? ": the corrupt entries were superseded by later ones"
+           : dump->torn_bytes > 0 ? ", which is normal after a crash"
                                   : "");
 }
 
@@ -356,7 +355,7 @@ static enum error_code dump_contents(struct dump *dump, struct error *error)
 {
     enum error_code code = dump_metadata(dump, error);
     if (code == ERROR_MISSING)
-        error_set(error, code, "%s is no data directory: it has no metadata", dump->path);
+        error_set(error, code, "%s is not a data directory: it has no metadata", dump->path);
     if (code == ERROR_NONE)
         code = judge_log(dump, error);
     if (code == ERROR_NONE)
@@ -365,8 +364,8 @@ static enum error_code dump_contents(struct dump *dump, struct error *error)
         return code;
     if (dump->run_count > 0 && dump->runs[0].base > dump->snapshot.index)
         damage(dump, "log", 0,
-               "it begins with entry %" PRIu64 ", and there is no whole snapshot that reaches so "
-               "far",
+               "it begins with entry %" PRIu64
+               ", but no intact snapshot covers the earlier entries",
                dump->runs[0].base + 1);
     struct takers takers = {0};
     for (size_t i = 0; i < dump->run_count && dump->entries; i++)
@@ -501,7 +500,7 @@ static error_t option_parse(int key, char *argument, struct argp_state *state)
         return 0;
     case ARGP_KEY_END:
         if (command->count == 0)
-            argp_error(state, "which directory or file?");
+            argp_error(state, "missing directory or file");
         if (command->count > 1 && strcmp(command->paths[0], "log") == 0) {
             dump->entries = true;
             command->paths++;

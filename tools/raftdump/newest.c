@@ -48,11 +48,11 @@ static enum error_code check_one_cluster(const struct standing *standings, size_
         bool founded = a->incarnation != 0 && b->incarnation != 0;
         if (strcmp(a->cluster_id, b->cluster_id) != 0 ||
             (founded && a->incarnation != b->incarnation))
-            return error_set(error, ERROR_MISMATCH,
-                             "%s is of cluster %s (%016" PRIx64 "), %s of cluster %s (%016" PRIx64
-                             "): only directories of one cluster can be compared",
-                             a->path, a->cluster_id, a->incarnation, b->path, b->cluster_id,
-                             b->incarnation);
+            return error_set(
+                error, ERROR_MISMATCH,
+                "%s belongs to cluster %s (%016" PRIx64 "), %s to cluster %s (%016" PRIx64
+                "): only directories of one cluster can be compared",
+                a->path, a->cluster_id, a->incarnation, b->path, b->cluster_id, b->incarnation);
     }
     return ERROR_NONE;
 }
@@ -64,8 +64,8 @@ static const char *compared_words(const struct standing *newest, const struct st
     bool same = !other->damaged && other->last.index == newest->last.index &&
                 other->last.term == newest->last.term;
     (void)snprintf(words, TEXT_SIZE, "ends with entry %" PRIu64 " of term %" PRIu64 "%s",
-                   other->last.index, other->last.term, other->damaged ? ", but damaged" : "");
-    return same ? "is as new" : words;
+                   other->last.index, other->last.term, other->damaged ? ", but corrupt" : "");
+    return same ? "is equally recent" : words;
 }
 
 enum error_code show_newest(struct standing *standings, size_t count, bool json,
@@ -88,7 +88,7 @@ enum error_code show_newest(struct standing *standings, size_t count, bool json,
     printf("newest    %s: it ends with entry %" PRIu64 " of term %" PRIu64
            "%s, committed through %" PRIu64 " at least; ",
            newest->path, newest->last.index, newest->last.term,
-           newest->damaged ? ", if the damage allows it" : "", newest->commit_hint);
+           newest->damaged ? ", if it can be recovered" : "", newest->commit_hint);
     for (size_t i = 1; i < count; i++)
         printf("%s%s %s", i == 1 ? "" : ", ", standings[i].path,
                compared_words(newest, &standings[i], words));

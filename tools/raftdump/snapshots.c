@@ -53,7 +53,7 @@ enum error_code dump_snapshot(struct dump *dump, struct vfs *vfs, const char *pa
                head->last.index, head->last.term);
     if (scan.head_valid && dump->cluster_id[0] != '\0' &&
         strcmp(head->cluster_id, dump->cluster_id) != 0)
-        damage(dump, path, 48, "the snapshot is of cluster %s", head->cluster_id);
+        damage(dump, path, 48, "the snapshot belongs to cluster %s", head->cluster_id);
     if (code == ERROR_NONE && scan.head_valid)
         show_snapshot(dump, &scan, ended);
     if (ended && !scan.skipped && head->last.index > dump->snapshot.index)

@@ -160,7 +160,7 @@ static enum error_code files_size(struct vfs_file *file, u64 *size, struct error
 static enum error_code files_truncate(struct vfs_file *file, u64 size, struct error *error)
 {
     (void)file;
-    return error_set(error, ERROR_IO, "truncate to %llu: not in this file system",
+    return error_set(error, ERROR_IO, "truncate to %llu: not supported by this file system",
                      (unsigned long long)size);
 }
 

@@ -133,14 +133,14 @@ static const char *fault_of(const struct message *message, const struct pipe_ord
     if (message->from != order->from || message->to != self)
         return "the message is from or for another server";
     if (is_reply && order->type == 'R')
-        return "the message is a reply: it belongs into a P frame";
+        return "the message is a reply: expected it in a P frame";
     if (!is_reply && order->type == 'P')
-        return "the message is a request: it belongs into an R frame";
+        return "the message is a request: expected it in an R frame";
     if (message->kind == MESSAGE_FORWARD || message->kind == MESSAGE_FORWARD_REPLY)
-        return "no raftpipe forwards commands";
+        return "raftpipe does not support forwarded commands";
     if (message->kind == MESSAGE_APPEND_ENTRIES && message->span_count > 0 &&
         !pipe_commands_are_tagged(message->spans[0].data, message->spans[0].size))
-        return "a command that no raftpipe has proposed";
+        return "a command that was not proposed by raftpipe";
     return NULL;
 }
 
@@ -169,7 +169,7 @@ static enum error_code read_mail(struct fields *fields, server_id self, u32 coun
     if (fields->too_short)
         return complain(error, "the payload is too short");
     if (number >= count || number + 1 == self)
-        return complain(error, "from: no other server has that number");
+        return complain(error, "from: not the ID of a peer");
     order->from = number + 1;
     if (order->type == 'P' && fields->left == 0)
         return ERROR_NONE; /* to a request that has no reply of Raft's own */
@@ -185,7 +185,7 @@ static enum error_code read_begin(struct fields *fields, bool no_noop, struct pi
     order->count = take_u32(fields);
     const u8 *data = take_bytes(fields, &order->state_size);
     order->snapshot = take_bytes(fields, &order->snapshot_size);
-    if (at_end(fields, "bytes behind the snapshot", error) != ERROR_NONE)
+    if (at_end(fields, "trailing bytes after the snapshot", error) != ERROR_NONE)
         return error->code;
     if (order->count == 0 || order->count > PIPE_SERVERS_MAX || me >= order->count)
         return complain(error, "me and count: 0 <= me < count <= 32 is expected");
@@ -194,7 +194,7 @@ static enum error_code read_begin(struct fields *fields, bool no_noop, struct pi
                                                  &order->state, error) != ERROR_NONE)
         return error->code;
     if (order->state.base.index == 0 && order->snapshot_size > 0)
-        return complain(error, "the state in the I frame knows of no snapshot, and there is one");
+        return complain(error, "the I frame has a snapshot, but its state refers to none");
     return ERROR_NONE;
 }
 
@@ -219,12 +219,12 @@ enum error_code pipe_order_read(const struct pipe_frame *frame, server_id self, 
         return at_end(&fields, "", error);
     case 'G':
         order->id = take_u32(&fields);
-        return at_end(&fields, "bytes behind the id", error);
+        return at_end(&fields, "trailing bytes after the id", error);
     case 'N':
         order->index = load_u64(take(&fields, sizeof(u64)));
         order->data = take_rest(&fields, &order->size);
         return at_end(&fields, "", error);
     default:
-        return complain(error, "no frame has this type");
+        return complain(error, "unknown frame type");
     }
 }

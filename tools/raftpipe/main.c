@@ -174,7 +174,7 @@ static void snapshot_taken_by_application(struct pipe *pipe, const struct pipe_f
     u64 term;
     u64 index = order->index;
     if (index > atomic_load(&pipe->applied))
-        refuse(frame, "the snapshot covers an entry that was not given to be applied");
+        refuse(frame, "the snapshot covers an entry that was not yet delivered for applying");
     if (!pipe_store_term(pipe->storage, index, &term))
         return; /* an older one: what it covers is gone already */
     struct snapshot_head head = {.last = {term, index}, .configuration = pipe->configuration};

@@ -18,7 +18,7 @@ static void write_all(const u8 *data, size_t size)
         if (written < 0 && errno == EINTR)
             continue;
         if (written <= 0) {
-            static const char words[] = "raftpipe: standard output: nobody reads it any more\n";
+            static const char words[] = "raftpipe: standard output: closed by the reader\n";
             check_last_words(words, sizeof(words) - 1);
             _exit(74);
         }
@@ -283,7 +283,7 @@ static void machine_read(struct machine *machine, const struct machine_context *
     (void)machine;
     (void)command;
     (void)size;
-    buffer_append_string(to, "-ERR nothing can be read through a pipe\r\n");
+    buffer_append_string(to, "-ERR raftpipe does not support reads\r\n");
 }
 
 static u64 machine_digest(const struct machine *machine)

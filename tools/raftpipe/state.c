@@ -42,13 +42,13 @@ bool pipe_commands_are_tagged(const u8 *records, u32 size)
 static const char *fault_of_head(const struct pipe_state *state, u32 servers)
 {
     if (state->start_count > START_COUNT_MAX)
-        return "no server has started that often";
+        return "its start count is out of bounds";
     if (state->current_term == 0 || state->current_term > MESSAGE_NUMBER_MAX)
         return "its term is out of bounds";
     if (state->voted_for > servers)
-        return "its vote is for no server";
+        return "its vote is for an unknown server";
     if ((state->base.index == 0) != (state->base.term == 0))
-        return "a snapshot of an index without a term, or the contrary";
+        return "a snapshot index without a term, or a term without an index";
     if (state->base.index > MESSAGE_NUMBER_MAX || state->base.term > state->current_term)
         return "its snapshot is out of bounds";
     return NULL;
@@ -58,22 +58,22 @@ static const char *fault_of_records(const struct pipe_state *state, bool no_noop
 {
     const char *why = NULL;
     if (state->count == 0 && state->records_size > 0)
-        return "bytes behind its end";
+        return "trailing bytes";
     if (state->count > 0 && !records_check(state->records, state->records_size,
                                            state->base.index + 1, state->count, &why))
         return why;
     if (!pipe_commands_are_tagged(state->records, state->records_size))
-        return "a command that no raftpipe has proposed";
+        return "a command that was not proposed by raftpipe";
     u64 term = state->base.term;
     for (u32 at = 0; at < state->records_size;) {
         struct entry entry;
         at += record_peek(state->records + at, &entry);
         if (entry.id.term < term || entry.id.term > state->current_term)
-            return "a term that is below the one before, or above its own";
+            return "an entry's term is below the previous entry's or above the current term";
         if (no_noop && entry.type != ENTRY_COMMAND)
-            return "an entry that is no command: it was not started with --no-noop";
+            return "an entry is not a command: it was not started with --no-noop";
         if (!no_noop && entry.id.index == 1 && entry.type != ENTRY_CONFIGURATION)
-            return "its first entry is no configuration: it was started with --no-noop";
+            return "its first entry is not a configuration: it was started with --no-noop";
         term = entry.id.term;
     }
     if (!no_noop && state->base.index == 0 && state->count == 0)
@@ -86,9 +86,9 @@ enum error_code pipe_state_read(const u8 *data, u32 size, u32 servers, bool no_n
 {
     const char *fault = NULL;
     if (size < PIPE_STATE_HEAD_SIZE || memcmp(data, "mrPS", AT_VERSION) != 0)
-        fault = "it is not one of raftpipe's";
+        fault = "not written by raftpipe";
     else if (load_u32(data + AT_VERSION) != VERSION)
-        fault = "a version that this raftpipe does not know";
+        fault = "unsupported version";
     if (fault == NULL) {
         *state = (struct pipe_state){
             .start_count = load_u64(data + AT_START_COUNT),

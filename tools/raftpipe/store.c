@@ -352,7 +352,7 @@ enum error_code storage_save_own(struct storage *storage, const struct identity 
     (void)own;
     (void)current_term;
     (void)voted_for;
-    return error_set(error, ERROR_MISMATCH, "a server of a pipe is always a voter");
+    return error_set(error, ERROR_MISMATCH, "a raftpipe server is always a voter");
 }
 
 enum error_code storage_save_known_peers(struct storage *storage,

@@ -187,8 +187,8 @@ static void check_use(struct argp_state *state, const struct arguments *argument
         if (used)
             continue;
         bool one = strcmp(arguments->command, "chaos") == 0 && strchr("tSH", key) != NULL;
-        argp_error(state, "%s has no use for --%s%s", arguments->command, option_word(key),
-                   one ? ", since it runs many seeds, some at a time: raftsim replay --seed N (and "
+        argp_error(state, "%s does not accept --%s%s", arguments->command, option_word(key),
+                   one ? ", because it runs many seeds in parallel: raftsim replay --seed N (and "
                          "the same --servers, --seconds, --load, --design) repeats one of them"
                        : "");
     }
@@ -530,7 +530,7 @@ int main(int argc, char **argv)
     FILE *trace = NULL;
     struct error error;
     if (arguments.trace != NULL && arguments.html != NULL) {
-        (void)fprintf(stderr, "raftsim: --trace, --html: one of them\n");
+        (void)fprintf(stderr, "raftsim: --trace and --html are mutually exclusive\n");
         return 64;
     }
     if (arguments.trace != NULL && (trace = fopen(arguments.trace, "we")) == NULL) {

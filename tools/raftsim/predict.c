@@ -412,7 +412,7 @@ static int run(const struct arguments *arguments)
         code = 74;
     }
     if (code == 0 && arguments->plot != NULL && !draw(arguments, rows, count)) {
-        (void)fprintf(stderr, "raftsim: gnuplot does not draw %s\n", arguments->plot);
+        (void)fprintf(stderr, "raftsim: gnuplot failed to draw %s\n", arguments->plot);
         code = 69;
     }
     free(rows);

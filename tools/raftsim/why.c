@@ -34,37 +34,36 @@ static const char *rule_of(const char *property)
         {"one vote a term", "RequestVote 2, §5.2: one vote a term, first come, first served"},
         {"leader append-only", "Figure 3, §5.3: a leader only appends to its log"},
         {"log matching", "Figure 3, §5.3: same index and term, same log up to there"},
-        {"leader completeness", "Figure 3, §5.4: who leads has all that is committed"},
+        {"leader completeness", "Figure 3, §5.4: a leader has every committed entry"},
         {"state machine safety", "Figure 3, §5.4.3: no two servers apply different entries"},
         {"commit needs a quorum", "Leaders 4, §5.3 and §5.4.2: a majority has it, of this term"},
         {"terms never fall", "§5.1: the current term rises"},
         {"commit never falls", "Figure 2: commitIndex increases monotonically"},
         {"promises survive", "Figure 2: term, vote and log are kept on the disk"},
-        {"speak after saving", "Figure 2: saved first, then answered"},
+        {"speak after saving", "Figure 2: persist before replying"},
         {"linearizability", "§8: each command is executed once, between its call and its answer"},
         {"connection order", "thesis §6.3: a client's pipelined commands take effect in order"},
         {"definite errors", "§8: a command that was rejected is never executed"},
         {"reads need a quorum", "§8: a leader confirms its leadership before it serves a read"},
-        {"registrations move forward", "thesis §6.3: a session that has ended is never reopened"},
+        {"registrations move forward", "thesis §6.3: an expired session is never reopened"},
         {"applied in order", "All Servers 1, §5.3: committed entries are applied in log order"},
         {"applied once", "§8: each command is executed once"},
         {"acknowledged after it is applied",
          "Leaders 2, §5.3: the leader answers after applying the entry"},
         {"no acknowledged write is lost", "§5.4: committed entries survive every change of leader"},
         {"the unrecognised stand back",
-         "Figure 2: a server whose disk lost its vote has none to give"},
+         "Figure 2: a server that lost its persistent state must not vote"},
         {"terms of entries", "§5.3: an entry has the term of the leader that created it"},
         {"times of entries", "thesis §6.3: expiry goes by the time in the log, which must neither "
                              "go back nor run ahead"},
         {"reads see what was done", "§8: a read must not return stale data"},
         {"what is restored is what was taken", "§7: a snapshot holds the whole state"},
         {"agreement", "§5.3: the leader retries until all followers have all entries"},
-        {"progress", "§5.6: a majority that can talk elects a leader, and goes on"},
-        {"cut-off leaders step down", "thesis §6.2: a leader that a majority does not answer steps "
-                                      "down"},
-        {"who hears a leader waits", "§6: no vote while a leader is heard"},
-        {"no lease ends early", "thesis §6.4.1: leases trust clocks as far as they are said to be "
-                                "right"}};
+        {"progress", "§5.6: a connected majority elects a leader and makes progress"},
+        {"cut-off leaders step down",
+         "thesis §6.2: a leader steps down without replies from a majority"},
+        {"who hears a leader waits", "§6: no vote while the current leader is active"},
+        {"no lease ends early", "thesis §6.4.1: leases assume bounded clock drift"}};
     for (size_t i = 0; i < ARRAY_LENGTH(rules); i++) {
         if (strcmp(rules[i][0], property) == 0)
             return rules[i][1];
@@ -114,7 +113,7 @@ static bool explain_failure(struct cluster *cluster, const struct cluster_failur
     bool broken = !cluster_is_linearizable(cluster, &why);
     if (broken)
         reasons_add(reasons, REASON_BROKEN, SERVER_NONE,
-                    "what clients were told is not linearizable:\n%.*s", (int)why.size,
+                    "the client history is not linearizable:\n%.*s", (int)why.size,
                     (const char *)why.data)
             ->rule = rule_of("linearizability");
     buffer_deinit(&why);
@@ -288,8 +287,8 @@ bool why_begin(const char *file, const char *const *words, u32 count, bool json,
         return true;
     }
     (void)fprintf(stderr, "raftsim why: %s%s\n",
-                  strange != NULL ? "no scenario, and no word of a question: "
-                                  : "a number is missing, or one too many",
+                  strange != NULL ? "neither a scenario nor part of a question: "
+                                  : "wrong number of arguments",
                   strange != NULL ? strange : "");
     return false;
 }

@@ -74,7 +74,7 @@ async def ask(host, port, tls, commands):
         while len(answers) < len(commands):
             data = await asyncio.wait_for(stream.read(1 << 18), CALL_SECONDS)
             if not data:
-                raise ConnectionError("%s:%d hung up" % (host, port))
+                raise ConnectionError("%s:%d closed the connection" % (host, port))
             reader.feed(data)
             answers += iter(reader.next, MORE)
     finally:

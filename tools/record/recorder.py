@@ -31,7 +31,7 @@ class Command:
         """`table`: as Recorder has it. Raises Malformed."""
         self.number = None  # (session, number), if the command may be sent again under it
         if not all(isinstance(word, bytes) for word in words):
-            raise Malformed("this is no command: %r" % words)
+            raise Malformed("not a command: %r" % words)
         self.name = words[0].lower()
         if self.name == b"raft.do" and len(words) > 3:
             self.number, words = tuple(words[1:3]), words[3:]
@@ -159,9 +159,9 @@ class Recorder:
         yield "%d operations done, %d of unknown outcome, %d refused, on %d keys" % (
             *(self.counts[status] for status in (DONE, UNKNOWN, REFUSED)), len(self.keys))
         if left:
-            yield "%d keys are not judged to the end: raftcheck has no word for what was done to them" % left
+            yield "%d keys are only partly checked: raftcheck does not model the commands used on them" % left
         if self.passed:
-            yield "passed on, and not written: " + ", ".join(
+            yield "forwarded but not recorded: " + ", ".join(
                 "%d %s" % (count, name.decode("ascii", "replace").upper())
                 for name, count in self.passed.most_common())
 

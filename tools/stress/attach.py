@@ -112,7 +112,7 @@ class AttachedServer(Server):
 
     def start(self):
         if self.made is None:
-            raise Stuck("server %d has ended, and whoever started it must do so again" % self.number)
+            raise Stuck("server %d exited and must be restarted externally" % self.number)
         self.faults = {"clocks": "", "messages": ""}
         self.process = start_again(self.made, self.pid)
         self.pid = self.process.pid
@@ -137,7 +137,7 @@ class Spoilers(network.Inside):
     """Where a log cannot be read, it counts what the server has agreed to do."""
 
     def effects(self):
-        return {**super().effects(), "orders taken by servers whose logs are elsewhere": sum(
+        return {**super().effects(), "faults accepted by servers whose logs are unavailable": sum(
             server.agreed for server in self.servers)}
 
 
@@ -167,7 +167,7 @@ class AttachedCluster(Cluster):
         self.clear()
 
     def note_end(self, server):
-        self.ended.append("server %d ended by itself: %s" % (server.number, server.last_words()))
+        self.ended.append("server %d exited unexpectedly: %s" % (server.number, server.last_words()))
 
     def heal(self):
         for server in self.servers:
@@ -255,11 +255,11 @@ def members(options):
     addresses = [line.split()[2] for line in listed.stdout.splitlines()]
     found = [names for names, _ in filter(None, map(info, addresses))]
     if not found:
-        raise Refused(UNAVAILABLE, "no server of %s answers (%s): start the cluster first" % (
+        raise Refused(UNAVAILABLE, "no server of %s is reachable (%s): start the cluster first" % (
             options.cluster, ", ".join(addresses)))
     leading = [names for names in found if names.get("raft_state") == "leader"]
     if not leading:
-        raise Refused(UNAVAILABLE, "the servers of %s have no leader: raftctl status tells more" %
+        raise Refused(UNAVAILABLE, "the servers of %s have no leader: see raftctl status" %
                       options.cluster)
     names = max(leading, key=lambda names: int(names["raft_current_term"]))
     return {int(name[len("raft_member_"):]): re.search(r"client=([^,]*)", text).group(1)
@@ -269,7 +269,7 @@ def members(options):
 def takes_faults(number, address, others):
     """Whether this server spoils messages when it is told to."""
     if ask(address, "config", "get", "fault")[0][1] != b"":
-        raise Refused(UNAVAILABLE, "server %d spoils messages already: raftctl fault heal ends that" % number)
+        raise Refused(UNAVAILABLE, "server %d already has injected faults: clear them with raftctl fault heal" % number)
     try:
         ask(address, "config", "set", "fault", "%d loss=0%%" % others[0])
         ask(address, "config", "set", "fault", "")
@@ -284,8 +284,8 @@ def attach(options, directory):
     for number, address in found.items():
         answer = info(address)
         if answer is None:
-            raise Refused(UNAVAILABLE, "server %d does not answer at %s: a run begins with a cluster that is "
-                          "well" % (number, address))
+            raise Refused(UNAVAILABLE, "server %d is unreachable at %s: a run needs a healthy "
+                                       "cluster" % (number, address))
         made = None
         if options.allow_kill:
             if answer[1] == 0:
@@ -303,14 +303,14 @@ def attach(options, directory):
         name in NEED_PROCESSES and options.allow_kill)]
     for name in options.nemesis or []:
         if name.partition(":")[0] not in able:
-            raise Refused(USAGE, "%s cannot be done to this cluster; %s" % (name, missing(options, spoil)))
+            raise Refused(USAGE, "%s cannot be injected into this cluster; %s" % (name, missing(options, spoil)))
     return AttachedCluster(directory, options.build, "raftstress-%d:" % options.seed, servers), able
 
 
 def missing(options, spoil):
     return "; ".join(filter(None, (
-        "" if spoil else "its servers were started without --allow-faults, so their network stays as it is",
-        "" if options.allow_kill else "without --allow-kill no process is touched"))) or "others can"
+        "" if spoil else "its servers were started without --allow-faults, so network faults are unavailable",
+        "" if options.allow_kill else "without --allow-kill no process is touched"))) or "other faults can"
 
 
 class AttachedRun(Run):
@@ -359,7 +359,7 @@ class AttachedRun(Run):
     def effects(self):
         if self.options.nemesis:
             return super().effects()
-        return Verdict("every fault had an effect", KEPT, "there was none to be: " +
+        return Verdict("every fault had an effect", KEPT, "none could be injected: " +
                        missing(self.options, False))
 
     def go(self):

@@ -101,17 +101,17 @@ def ledger_faults(key, found, told):
     there = collections.Counter(found)
     for number in told[resp.DONE]:
         if there[number] == 0:
-            yield "%s: %s was acknowledged, and is lost" % (key, number)
+            yield "%s: %s was acknowledged, but is lost" % (key, number)
     for number, times in there.items():
         if times > 1:
             yield "%s: %s was executed %d times" % (key, number, times)
     for number in told[resp.REFUSED]:
         if there[number]:
-            yield "%s: %s was refused, and is there" % (key, number)
+            yield "%s: %s was refused, but was executed" % (key, number)
     known = set(told[resp.DONE])
     order = [number for number in found if number in known]
     if sorted(order, key=int) != order:
-        yield "%s: what was acknowledged stands in another order" % key
+        yield "%s: acknowledged writes are out of order" % key
 
 
 # ---- the servers ----
@@ -132,7 +132,7 @@ def digests(cluster):
             return verdict(promise, wrong, "%s keys, digest %s, through entry %s" % (
                 next(iter(infos.values()))["machine_keys"], *found, *applied) if not wrong else "")
         if not patience.is_left():
-            return verdict(promise, ["they do not come to the same entry: applied %s" % {
+            return verdict(promise, ["the servers did not converge: applied %s" % {
                 number: info["raft_last_applied"] for number, info in infos.items()}], "")
 
 
@@ -148,8 +148,8 @@ def progress(healings, operations, shortage):
         seconds = (first - since) / 1e9
         longest = max(longest, seconds)
         if seconds - shortage.seconds(since, first) > PROGRESS_SECONDS:
-            wrong.append("no write for %.1f s, and the machine was short of processors or disks for "
-                         "%.1f s of them" % (seconds, shortage.seconds(since, first)))
+            wrong.append("no write for %.1f s, including %.1f s of CPU or disk pressure on the "
+                         "host" % (seconds, shortage.seconds(since, first)))
     return verdict(promise, wrong, "%.2f s at most, after %d times" % (longest, len(healings)))
 
 
@@ -183,7 +183,7 @@ def stop_all(cluster):
     statuses = {}
     for server in cluster.running():
         statuses[server.number] = server.end(15)
-    return ["server %d ended with status %d after SIGTERM" % pair for pair in statuses.items()
+    return ["server %d exited with status %d after SIGTERM" % pair for pair in statuses.items()
             if pair[1] != 0]
 
 

@@ -26,7 +26,7 @@ class Clock(Nemesis):
         self.seen = self.look()
         return "clocks of %s (%s) are %s" % (target, numbers(self.victims), {
             "rate": "%g times as fast" % rate, "jump": "%s ahead" % self.jump,
-            "strobe": "%s ahead, and right, by turns" % self.jump}[self.kind])
+            "strobe": "alternately %s ahead and correct" % self.jump}[self.kind])
 
     def order(self, words):
         for victim in self.victims:

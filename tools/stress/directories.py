@@ -8,7 +8,7 @@ import shutil
 import signal
 import subprocess
 
-from lib.harness import resp
+from lib.harness import log_events, resp
 from lib.harness.patience import ANSWER_SECONDS, Patience, Stuck
 from stress.nemesis import Nemesis, choose
 
@@ -42,16 +42,15 @@ class OneDirectory(Nemesis):
         """Starts the victim, and returns what its log says until it serves."""
         begin = len(self.victim.log_text())
         self.victim.start()
-        self.wait("it does not come back", self.own_info)
+        self.wait("it did not restart", self.own_info)
         return self.victim.log_text()[begin:]
 
 
 class Flip(OneDirectory):
     """Bit flips on one server's disk, repaired from the leader."""
     name = "flip"
-    explains = (r"storage msg=.*(damaged|is not used|lost entries|the log can be used through)",
-                r"server msg=.*cannot read .* from the disk")
-    FOUND = re.compile(r'room=storage msg=".*(?:damaged|is not used)')
+    explains = (log_events.CORRUPTION, log_events.ENTRIES_LOST, log_events.READ_FAILED)
+    FOUND = re.compile(log_events.CORRUPTION)
 
     def begin(self, target):
         self.victim = choose(target, self.cluster, self.dice)[0]
@@ -98,15 +97,14 @@ class Flip(OneDirectory):
                 self.victim.end(signal.SIGKILL)
             self.found = len(self.FOUND.findall(self.start()))
             self.restart_damaged()
-        self.wait("it does not get back what its disk has lost", lambda: not self.is_member() or
+        self.wait("it did not recover its lost entries", lambda: not self.is_member() or
                   self.own_info().get("raft_repairing") == "0")
-        return "%d places found damaged, and repaired" % self.found
+        return "%d corrupt regions found and repaired" % self.found
 
 
 class Forgetful(OneDirectory):
     """One that has forgotten what it promised: it must be found out, and is readmitted in the end."""
-    explains = (r"server msg=.*(does not recognise this server|is not recognised|may not vote"
-                r"|names another data directory)",)
+    explains = (log_events.IDENTITY_MISMATCH,)
 
     def forget(self):
         """Makes the directory another one, of the victim, which does not run."""
@@ -117,7 +115,7 @@ class Forgetful(OneDirectory):
         self.victim.end(signal.SIGKILL)
         self.forget()
         self.start()
-        self.wait("nobody notices that %s" % self.words,
+        self.wait("no server detected that %s" % self.words,
                   lambda: self.own_info().get("raft_may_vote") == "0")
         return "%s (%s, server %d)" % (self.words, target, self.victim.number)
 
@@ -137,7 +135,7 @@ class Forgetful(OneDirectory):
             return False
 
         self.wait("it is not readmitted", is_over)
-        return "it was not recognised, and is readmitted"
+        return "its identity mismatch was detected, and it is readmitted"
 
 
 class Wipe(Forgetful):
@@ -154,20 +152,20 @@ class Wipe(Forgetful):
 class SetBack(Forgetful):
     """A data directory is rolled back; the server must be detected, and is readmitted."""
     name = "set-back"
-    words = "a data directory is set back to an older copy"
+    words = "a data directory is rolled back to an older copy"
 
     def forget(self):
         """The copy is made, and a life of the server passes that the others know of."""
         victim, copy = self.victim, self.victim.data + ".copy"
         self.note("disk %d copy")
         shutil.copytree(victim.data, copy)
-        said = "connection from server %d " % victim.number
+        said = re.compile(log_events.peer_accepted(victim.number))
         others = [server for server in self.cluster.running() if server is not victim]
-        before = {other: other.log_text().count(said) for other in others}
+        before = {other: len(said.findall(other.log_text())) for other in others}
         self.start()
-        self.wait("not all others meet it", lambda: all(
-            other.process is None or other.log_text().count(said) > before[other] for other in others))
-        self.wait("it takes no writes", self.writes)
+        self.wait("not all peers accepted its connection", lambda: all(
+            other.process is None or len(said.findall(other.log_text())) > before[other] for other in others))
+        self.wait("it accepts no writes", self.writes)
         victim.end(signal.SIGKILL)
         self.note("disk %d set-back")
         shutil.rmtree(victim.data)

@@ -63,7 +63,7 @@ def add_interface(number):
         packets = os.open(TUN, os.O_RDWR)
         fcntl.ioctl(packets, TUNSETIFF, struct.pack("=16sH22x", INTERFACE.encode(), IFF_TUN | IFF_NO_PI))
     except OSError as error:
-        raise Missing("%s is missing or closed to this user: %s (the kernel's module tun)" % (
+        raise Missing("%s is missing or not accessible: %s (kernel module tun)" % (
             TUN, error.strerror)) from None
     for request, text in ((SIOCSIFADDR, address(number)), (SIOCSIFNETMASK, NETMASK)):
         _change(request, INTERFACE, socket.AF_INET, struct.pack("=H4s", 0, socket.inet_aton(text)))

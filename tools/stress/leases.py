@@ -74,11 +74,11 @@ class Leases:
         self.over.set()
         for thread in self.threads:
             thread.join()
-        wrong = ["%s does not end" % lease.key for lease in self.left]
+        wrong = ["%s did not expire" % lease.key for lease in self.left]
         for lease in self.ended:
             passed_ms = self.clocks.passed_ns(lease.since_ns, lease.gone_ns) / 1e6
             if passed_ms < PROMISED * lease.life_ms:
-                wrong.append("%s was to live for %d ms, and was gone after %.1f" % (
+                wrong.append("%s had a TTL of %d ms, but expired after %.1f" % (
                     lease.key, lease.life_ms, passed_ms))
         return checks.verdict("keys that end by themselves do, and none too early", wrong,
                               "%d keys" % len(self.ended))

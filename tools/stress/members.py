@@ -24,7 +24,7 @@ class Members(Nemesis):
         self.cluster.steps.watch_server(self.new)
         self.old.may_end_with.add(self.REMOVED)
         self.ask_to_replace()
-        return "server %d takes the place of %d" % (self.new.number, self.old.number)
+        return "server %d replaces %d" % (self.new.number, self.old.number)
 
     def ask(self, *words):
         """Lets raftctl say it to the cluster, and does not wait for it."""
@@ -54,7 +54,7 @@ class Members(Nemesis):
                 ask_again()
             if not patience.is_left():
                 self.asked.kill()
-                raise Stuck("the members do not change (%s of server %d): %s" % (
+                raise Stuck("membership change failed (%s of server %d): %s" % (
                     self.target, self.old.number, self.asked.communicate()[0].strip()))
         self.asked.kill()
         self.asked.wait()
@@ -64,12 +64,12 @@ class Members(Nemesis):
             for word, vote in (("demote", False), ("promote", True)):
                 self.ask(word, self.old.number)
                 self.wait_for(self.old, vote, lambda word=word: self.ask(word, self.old.number))
-            return "it had none, and has it again"
+            return "it was demoted and promoted again"
         self.wait_for(self.new, True, self.ask_to_replace)
         self.wait_for(self.old, None, self.ask_to_replace)
         patience = Patience(60 * self.cluster.slow)
         while self.old.process is not None and self.old.process.poll() is None:
             if not patience.is_left():
-                raise Stuck("server %d was removed, and does not end" % self.old.number)
+                raise Stuck("server %d was removed, but did not exit" % self.old.number)
         self.cluster.remove_server(self.old)
-        return "%d has a vote, %d has ended" % (self.new.number, self.old.number)
+        return "%d is a voter, %d has exited" % (self.new.number, self.old.number)

@@ -8,7 +8,7 @@ import errno
 import signal
 import time
 
-from lib.harness import disk
+from lib.harness import disk, log_events
 from lib.harness.patience import Patience
 from stress.network import CUT, HELD, Rule
 
@@ -87,7 +87,7 @@ class Kill(Nemesis):
     def end(self):
         self.cluster.start_all()
         killed = [number for number, status in self.ended.items() if status == -signal.SIGKILL]
-        return "%d processes ended by signal 9%s" % (len(killed), self.lost) if killed else None
+        return "%d processes killed by signal 9%s" % (len(killed), self.lost) if killed else None
 
 
 class Crashes(Kill):
@@ -97,7 +97,7 @@ class Crashes(Kill):
 
     def begin(self, target):
         self.target, self.count, self.until = target, 0, 0
-        return "crashes of %s, again and again" % target
+        return "repeated crashes of %s" % target
 
     def go_on(self):
         if time.monotonic() < self.until:
@@ -108,7 +108,7 @@ class Crashes(Kill):
         self.until = time.monotonic() + self.dice.uniform(0.2, 1.2) * self.cluster.slow
 
     def end(self):
-        return "%d processes ended by signal 9" % self.count if self.count else None
+        return "%d processes killed by signal 9" % self.count if self.count else None
 
 
 class Pause(Nemesis):
@@ -126,7 +126,7 @@ class Pause(Nemesis):
         stopped = [v for v in self.victims if v.process is not None and v.is_stopped()]
         for victim in stopped:
             victim.signal(signal.SIGCONT)
-        return "%d processes stood still" % len(stopped) if stopped else None
+        return "%d processes paused" % len(stopped) if stopped else None
 
 
 class Stutter(Nemesis):
@@ -176,13 +176,13 @@ class Restart(Nemesis):
             status = victim.end(signal.SIGTERM)
             self.ended[victim.number] = 0 if victim.may_have_ended(process, status) else status
             victim.start()
-        return "orderly restart of %s (%s)" % (target, numbers(victims))
+        return "graceful restart of %s (%s)" % (target, numbers(victims))
 
     def end(self):
         wrong = {number: status for number, status in self.ended.items() if status != 0}
         if wrong:
-            raise Wrong("after SIGTERM these ended with a status that is not 0: %s" % wrong)
-        return "%d processes ended in an orderly way" % len(self.ended)
+            raise Wrong("non-zero exit status after SIGTERM: %s" % wrong)
+        return "%d processes exited cleanly" % len(self.ended)
 
 
 class Disk(Nemesis):
@@ -192,7 +192,7 @@ class Disk(Nemesis):
     layer = 2
     explains = (r"stopping: .*(No space left on device|Input/output error)",
                 r"storage msg=.*(No space left on device|Input/output error)",
-                r"ending without the server's thread, which waits for the disk")
+                log_events.EXIT_ON_STALLED_DISK)
     ORDERS = {"slow": {"slow_ms": 30}, "stalled": {"stalled": 1}, "full": {"write_errno": errno.ENOSPC},
               "failed": {"sync_errno": errno.EIO}}
 
@@ -216,7 +216,7 @@ class Disk(Nemesis):
             victim.may_end_with.discard(disk.FAILED)
             if victim.disk.disturbed() > self.before[victim]:
                 victim.failing = victim.process  # one that stands still has still to find out
-        return "%d calls failed or waited, %d servers ended" % (calls, len(ended)) if calls else None
+        return "%d calls failed or waited, %d servers exited" % (calls, len(ended)) if calls else None
 
 
 class Wrong(Exception):
@@ -244,27 +244,27 @@ def cuts(target, cluster, dice):
     half = len(everybody) // 2
     if target in ("leader", "one"):
         alone = choose(target, cluster, dice)[:1] or cluster.servers[:1]
-        return between([alone[0].number], set(everybody) - {alone[0].number}), "server %d is alone" % (
+        return between([alone[0].number], set(everybody) - {alone[0].number}), "server %d is isolated" % (
             alone[0].number)
     if target == "all":
-        return between(everybody, everybody), "each is alone"
+        return between(everybody, everybody), "every server is isolated"
     if target == "halves":
         return between(everybody[:half], everybody[half:]), "%s / %s" % tuple(
             ",".join(map(str, sorted(part))) for part in (everybody[:half], everybody[half:]))
     if target == "bridge":
-        return between(everybody[:half], everybody[half + 1:]), "%d alone hears both halves" % (
+        return between(everybody[:half], everybody[half + 1:]), "only %d reaches both halves" % (
             everybody[half])
     if target == "ring":
         ends = everybody[:1] if len(everybody) > 3 else []  # or all would be neighbours
         near = both_ways(zip(everybody, everybody[1:] + ends))
         return {(a, b) for a in everybody for b in everybody if a != b} - near, (
-            "each hears its neighbours alone")
+            "each server reaches only its neighbours")
     if target == "one-way":
         if dice.randrange(2):
             return {(leader, other) for other in everybody if other != leader}, (
-                "nobody hears server %d" % leader)
+                "server %d cannot send" % leader)
         return {(other, leader) for other in everybody if other != leader}, (
-            "server %d hears nobody" % leader)
+            "server %d cannot receive" % leader)
     pairs = [(a, b) for a in everybody for b in everybody if a != b]
     some = set(dice.sample(pairs, max(1, len(pairs) // 3)))
     some.add((leader, dice.choice([other for other in everybody if other != leader])))
@@ -302,7 +302,7 @@ class Partition(OnNetwork):
         rule = self.dice.choice((CUT, HELD))
         pairs, words = cuts(target, self.cluster, self.dice)
         self.cluster.network.set(dict.fromkeys(pairs, rule))
-        return "partition, %s (%s%s)" % (target, words, "; mail comes late" if rule.hold else "")
+        return "partition, %s (%s%s)" % (target, words, "; messages are delivered late" if rule.hold else "")
 
 
 class Flap(OnNetwork):
@@ -360,7 +360,7 @@ class Duplicate(Everywhere):
 
     def rule(self):
         part = self.dice.choice((5, 50))
-        return Rule(duplicate=part / 100), "%d %% of the messages twice" % part
+        return Rule(duplicate=part / 100), "%d %% of the messages duplicated" % part
 
 
 class Reorder(Everywhere):
@@ -370,7 +370,7 @@ class Reorder(Everywhere):
 
     def rule(self):
         part = self.dice.choice((5, 50))
-        return Rule(reorder=part / 100, delay=(0, 0.005)), "%d %% of the messages overtaken" % part
+        return Rule(reorder=part / 100, delay=(0, 0.005)), "%d %% of the messages reordered" % part
 
 
 class Corrupt(Everywhere):

@@ -12,6 +12,7 @@ import re
 import socket
 import subprocess
 
+from lib.harness import log_events
 from lib.harness.patience import free_ports
 from stress import hosts
 
@@ -89,9 +90,9 @@ class Inside(Network):
 
     def effects(self):
         """Servers say so in their logs when the rule changes."""
-        pattern = re.compile(r'msg="(\d+) messages to server \d+ were lost, held back or changed')
+        pattern = re.compile(log_events.MESSAGES_AFFECTED)
         return {"messages lost, late or changed": sum(
-            int(count) for server in self.servers for count in pattern.findall(server.log_text()))}
+            int(new or old) for server in self.servers for new, old in pattern.findall(server.log_text()))}
 
 
 class Proxy(Network):
@@ -135,7 +136,7 @@ class Proxy(Network):
         self.tell("reset %d %d %d" % (*pair, both))
 
     def effects(self):
-        names = ("bytes lost", "pieces late", "bits flipped", "connections reset")
+        names = ("bytes lost", "chunks delayed", "bits flipped", "connections reset")
         return dict(zip(names, map(int, self.counts.split())))
 
 
@@ -212,8 +213,8 @@ class Netns(Network):
     def effects(self):
         """Counts that are up to date with the next command."""
         self.tell("counts")
-        names = ("packets lost", "packets late", "packets twice", "packets overtaken", "packets damaged",
-                 "of them with right checksums", "connections reset")
+        names = ("packets lost", "packets delayed", "packets duplicated", "packets reordered", "packets corrupted",
+                 "of them with valid checksums", "connections reset")
         return dict(zip(names, map(int, self.counts.split())))
 
 

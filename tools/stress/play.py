@@ -7,7 +7,7 @@ import signal
 import subprocess
 import time
 
-from lib.harness import disk
+from lib.harness import disk, log_events
 from lib.harness.patience import Patience, Stuck
 from lib.harness.scenario import Scenario, Unplayable, seconds
 from stress import nemeses, nemesis, speakers
@@ -21,7 +21,7 @@ NETWORK = {"partition", "isolate", "cut", "join", "ring", "bridge", "heal", "del
 CLIENT = {"set", "get", "incr", "append", "cas", "del"}
 EXPECT_SECONDS = 10
 # What servers say at level error when a disk was taken from them, or they from the cluster.
-EXPLAINED = (*nemesis.Disk.explains, r"recognise", r"removed from the cluster")
+EXPLAINED = (*nemesis.Disk.explains, log_events.IDENTITY_MISMATCH, r"removed from the cluster")
 ORDERS = {"sync=EIO": {"sync_errno": errno.EIO}, "write=EIO": {"write_errno": errno.EIO},
           "write=ENOSPC": {"write_errno": errno.ENOSPC}, "stall": {"stalled": 1}}
 
@@ -264,7 +264,7 @@ class Play(Run):
         self.note(words)
         for server in self.chosen(words[1]):
             if server.disk is None:
-                raise Unplayable("disks fail in builds without a sanitizer only")
+                raise Unplayable("disk faults need a build without sanitizers")
             usual = {"slow_ms": int(sum(self.scenario.disk_sync) * 500)}
             orders = self.disks.setdefault(server, dict(usual))
             if words[2] == "heal":
@@ -332,7 +332,7 @@ class Play(Run):
         patience = Patience(EXPECT_SECONDS * self.cluster.slow)
         while bool(holds(words[2:])) is not wanted:
             if not patience.is_left():
-                raise Stuck("it is not so (the last answer was %s)" % self.last)
+                raise Stuck("expectation failed (the last reply was %s)" % self.last)
             self.look_for_ends()
             self.pass_time(0.05)
 

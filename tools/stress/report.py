@@ -66,7 +66,7 @@ class Report:
             rows.append(("%d, at %.1f s" % (number, (fault.began_ns - self.run.began_ns) / 1e9),
                          fault.words, fault.proof or "none", *felt))
         yield ("", "fault", "effect", "longest time without a write", "operations/s",
-               "answered after: p50, p99"), rows
+               "latency: p50, p99"), rows
         if self.run.faults:
             yield summary.silence_table([self.facts()])
         if self.run.answers:

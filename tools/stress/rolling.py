@@ -55,7 +55,7 @@ class Rolling(Nemesis):
         process = server.process
         status = server.end(signal.SIGTERM)
         if status != 0 and not server.may_have_ended(process, status):
-            raise Wrong("server %d ended with status %d after SIGTERM" % (server.number, status))
+            raise Wrong("server %d exited with status %d after SIGTERM" % (server.number, status))
         server.raftd = raftd
         server.start()
         self.count += 1
@@ -65,7 +65,7 @@ class Rolling(Nemesis):
             if int(info.get("raft_last_applied", -1)) >= int(leader.get("raft_commit_index", 0)):
                 return
             if not patience.is_left():
-                raise Stuck("server %d does not catch up after an orderly restart" % server.number)
+                raise Stuck("server %d did not catch up after a graceful restart" % server.number)
 
     def end(self):
         while self.left:

@@ -9,7 +9,7 @@ CHANCES = ("loss", "duplicate", "reorder", "corrupt")
 def part(text):
     """5% is 0.05."""
     if not text.endswith("%"):
-        raise ValueError("expected a part, such as 5%%: %s" % text)
+        raise ValueError("expected a percentage, such as 5%%: %s" % text)
     return float(text[:-1]) / 100
 
 

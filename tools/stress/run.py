@@ -261,7 +261,7 @@ class Run:
                     return connection.ask("set", self.cluster.prefix + "healed", server.number)
             except (OSError, resp.Refusal) as error:
                 if not patience.is_left():
-                    raise Stuck("after healing, server %d takes no writes: %s" % (
+                    raise Stuck("after healing, server %d accepts no writes: %s" % (
                         server.number, error)) from None
 
     def collect(self):
@@ -314,12 +314,15 @@ class Run:
         found = {}
         for line in self.ask_why("--json"):
             for row in json.loads(line)["reasons"] if line.startswith("{") else []:
-                if row["text"].startswith("the disk is slow"):
+                if (row["reason"], row.get("check")) == ("warning", "disk"):
                     row["reason"] = "slow-disk"  # this warning outlasts its fault by a minute
                 if row["reason"] in REMARKS and not any(describes(row, one) for one in at_work):
                     continue
-                if row["reason"] not in SYMPTOMS and "no leader is known" not in row["text"]:
-                    found.setdefault(row["reason"], "server %(server)d: %(text)s" % row if row["server"] else row["text"])
+                if row["reason"] not in SYMPTOMS:
+                    kind = "leader" if row.get("check") == "leader" else row["reason"]
+                    found.setdefault(kind, "server %(server)d: %(text)s" % row if row["server"] else row["text"])
+        if len(found) > 1:
+            found.pop("leader", None)  # a failed leader check is a symptom of any other cause
         return list(found.values())
 
     def go(self):
@@ -330,7 +333,7 @@ class Run:
             except KeyboardInterrupt:
                 if part != self.drive:
                     raise
-                self.say("interrupted: what there is will be checked; once more ends it at once")
+                self.say("interrupted: checking the history so far; interrupt again to exit immediately")
             except (Stuck, nemesis.Wrong) as problem:
                 self.wrong.append(str(problem) + self.why())
             if self.clients is None:

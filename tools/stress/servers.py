@@ -97,7 +97,7 @@ class Server(launcher.Server):
                 return
             except (OSError, resp.Refusal) as error:
                 if not patience.is_left():
-                    raise Stuck("server %d does not take \"%s\": %s" % (
+                    raise Stuck("server %d rejected \"%s\": %s" % (
                         self.number, words, error)) from None
 
     def spoilt_by_others(self):
@@ -124,7 +124,7 @@ class Server(launcher.Server):
         patience = Patience(60 * self.cluster.slow)
         while self.process.poll() is None:
             if not patience.is_left():
-                raise Stuck("server %d does not end after signal %d" % (self.number, number))
+                raise Stuck("server %d did not exit after signal %d" % (self.number, number))
         status, self.process = self.process.returncode, None
         self.ended_ns.append(time.monotonic_ns())
         return status
@@ -240,7 +240,7 @@ class Cluster(launcher.Cluster):
         """Nobody has told this server to end, unless a fault did."""
         if server.may_have_ended(server.process, server.process.returncode):
             return
-        self.ended.append("server %d ended by itself with status %d: %s" % (
+        self.ended.append("server %d exited unexpectedly with status %d: %s" % (
             server.number, server.process.returncode, server.last_words()))
 
     def look_for_ends(self):

@@ -52,7 +52,7 @@ class Shortage(Nemesis):
 class Descriptors(Shortage):
     """File descriptor exhaustion."""
     name = "descriptors"
-    words = "no descriptor is left"
+    words = "out of file descriptors"
     explains = (r"Too many open files",)
 
     def take_away(self, victim):
@@ -65,20 +65,20 @@ class Descriptors(Shortage):
             victim.is_deaf = False
             if victim.process is not None:
                 limit(victim, resource.RLIMIT_NOFILE, None)
-        return "%d servers let nobody in" % len(closed) if closed else None
+        return "%d servers accepted no connections" % len(closed) if closed else None
 
 
 class Memory(Shortage):
     """Memory exhaustion; the server exits and is restarted."""
     name = "memory"
-    words = "no memory is left"
+    words = "out of memory"
     targets = ("leader", "one", "minority", "majority")
     OUT_OF_MEMORY = 71  # the exit status
     HALF = b"*3\r\n$3\r\nset\r\n$5\r\nnever\r\n$%d\r\n" % (500 << 10) + bytes(400 << 10)
 
     @staticmethod
     def why_not(build):
-        return "sanitizers want memory of their own" if os.path.basename(build) in (
+        return "sanitizers need additional memory" if os.path.basename(build) in (
             "asan", "tsan") else None
 
     def take_away(self, victim):
@@ -112,13 +112,13 @@ class Memory(Shortage):
         self.cluster.start_all()
         for victim in self.victims:
             victim.may_end_with.discard(self.OUT_OF_MEMORY)
-        return "%d servers ended for want of memory" % len(ended) if ended else None
+        return "%d servers exited for lack of memory" % len(ended) if ended else None
 
 
 class Processor(Shortage):
     """CPU starvation by busy processes."""
     name = "processor"
-    words = "hardly any processor"
+    words = "CPU starvation"
     OTHERS = 6
 
     def begin(self, target):
@@ -163,13 +163,13 @@ class Processor(Shortage):
         for other in self.others:
             other.kill()
             other.wait()
-        return "their threads waited %.2f s for it" % waited if waited > 0.01 else None
+        return "their threads waited %.2f s for a CPU" % waited if waited > 0.01 else None
 
 
 class Sink(Shortage):
     """Blocked log output: standard error is a full pipe."""
     name = "sink"
-    words = "nobody reads the log"
+    words = "blocked log output"
     layer = 3
 
     def take_away(self, victim):
@@ -204,7 +204,7 @@ class Sink(Shortage):
             if runs:
                 victim.wait_for_end(signal.SIGTERM)
                 victim.start()
-        return "%d lines had waited" % held if held else None
+        return "%d lines were queued" % held if held else None
 
 
 class Full(Nemesis):
@@ -228,7 +228,7 @@ class Full(Nemesis):
         however they end."""
         libc = ctypes.CDLL(None, use_errno=True)
         if not cls.is_alone and libc.unshare(cls.CLONE_NEWNS) != 0:
-            raise Stuck("no mounts of one's own: " + os.strerror(ctypes.get_errno()))
+            raise Stuck("no private mount namespace: " + os.strerror(ctypes.get_errno()))
         if not cls.is_alone:
             cls.call("mount", "--make-rprivate", "/")
         cls.is_alone = True
@@ -311,7 +311,7 @@ class Full(Nemesis):
             patience = Patience(60 * self.cluster.slow)
             while victim.process.poll() is None and not self.is_well(victim):
                 if not patience.is_left():
-                    raise Stuck("server %d does not go on when its disk has room" % victim.number)
+                    raise Stuck("server %d did not resume after disk space was freed" % victim.number)
             said += len(self.FULL.findall(victim.log_text())) - self.said[victim]
             victim.end(signal.SIGTERM)
             self.move(victim, False)

@@ -2,7 +2,7 @@
 import datetime
 import re
 
-from lib.harness import history
+from lib.harness import history, log_events
 
 
 class Clocks:
@@ -27,7 +27,7 @@ class Clocks:
 
 UNITS = {"ns": 1e-9, "us": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600}
 STAMP = re.compile(r"time=(\S+)Z ")
-ORDER = re.compile(r"raftctl fault\)(?: clock-rate=([\d.]+))?(?: clock-jump=(-?\d+)(\w+))?")
+ORDER = re.compile(r"(?= clock-)(?: clock-rate=([\d.]+))?(?: clock-jump=(-?\d+)(\w+))?")
 
 
 def right_times(text):
@@ -39,7 +39,7 @@ def right_times(text):
         if not stamp:
             continue
         shown = datetime.datetime.fromisoformat(stamp.group(1) + "+00:00").timestamp()
-        if "room=clock" in line or " is up: peers at " in line:  # a new process has right clocks
+        if "room=clock" in line or re.search(log_events.STARTED, line):  # a new process has right clocks
             order = ORDER.search(line)
             since, jump, rate = shown, 0, 1
             if order:

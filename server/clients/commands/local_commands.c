@@ -67,7 +67,7 @@ void command_run_quit(struct call *call)
 void command_run_http(struct call *call)
 {
     REPORT_LIMITED(call->clients->report, &call->clients->strangers, REPORT_WARN, "clients",
-                   "client %llu speaks HTTP, perhaps made to by a web page: connection closed",
+                   "client %llu sent HTTP, possibly a cross-protocol attack: connection closed",
                    (unsigned long long)call->connection->id);
     call->outcome = CALL_DROP;
 }
@@ -209,8 +209,8 @@ void command_run_backup(struct call *call)
         }
     }
     if (numbers[0] == 0 || numbers[3] > UINT32_MAX || numbers[5] == 0) {
-        reply_error(&call->reply, "ERR RAFT.BACKUP takes index, term, size and checksum of a "
-                                  "snapshot, an offset, and a count from 1 up");
+        reply_error(&call->reply, "ERR RAFT.BACKUP takes a snapshot's index, term, size and "
+                                  "checksum, an offset and a positive count");
         return;
     }
     const struct backup_order order = {.last = {.index = numbers[0], .term = numbers[1]},
@@ -229,8 +229,7 @@ void command_run_log(struct call *call)
     if (!argument_number(&call->arguments[1], &order.offset) ||
         !argument_number(&call->arguments[2], &order.bytes_max) || order.offset == 0 ||
         order.bytes_max == 0) {
-        reply_error(&call->reply, "ERR RAFT.LOG takes the index of an entry, and how many bytes of "
-                                  "entries are wanted, both from 1 up");
+        reply_error(&call->reply, "ERR RAFT.LOG takes a log index and a byte count, both positive");
         return;
     }
     order.bytes_max = u64_min(order.bytes_max, LOG_BYTES_MAX);
@@ -248,7 +247,7 @@ void command_run_transfer(struct call *call)
     }
     if (call->count == 2 &&
         (!argument_number(&call->arguments[1], &target) || target == 0 || target > UINT32_MAX)) {
-        reply_error(&call->reply, "ERR RAFT.TRANSFER takes the number of a server");
+        reply_error(&call->reply, "ERR RAFT.TRANSFER takes a server ID");
         return;
     }
     call->body = command_order_body((server_id)target);
@@ -333,7 +332,7 @@ static enum error_code take_pairs(struct call *call, struct buffer *change, char
     for (u32 i = 2; i < call->count; i += 2) {
         if (!argument_text(&call->arguments[i], key, SETTING_TEXT_MAX) ||
             !argument_text(&call->arguments[i + 1], value, sizeof(value)))
-            return error_set(error, ERROR_CONFIG, "it is too long, or holds a zero byte");
+            return error_set(error, ERROR_CONFIG, "argument is too long or contains a NUL byte");
         if (strcasecmp(key, memory_parameter) == 0)
             (void)snprintf(key, SETTING_TEXT_MAX, "clients-memory-bytes");
         for (u32 other = 2; other < i; other += 2) {

@@ -108,7 +108,7 @@ static void change_members(struct call *call, const struct member_word *word)
     }
     struct membership_order order = order_of(word, &taken);
     if (order.kind == MEMBERSHIP_REPLACE && order.server == order.replaced) {
-        reply_error(&call->reply, "ERR RAFT.MEMBER REPLACE: no server takes its own place");
+        reply_error(&call->reply, "ERR RAFT.MEMBER REPLACE: a server cannot replace itself");
         return;
     }
     address_replace_wildcard(order.peer_address, ADDRESS_SIZE, "");
@@ -125,7 +125,7 @@ static void readmit(struct call *call)
         return;
     }
     if (!argument_number(&call->arguments[2], &target) || target == 0 || target > UINT32_MAX) {
-        reply_error(&call->reply, "ERR RAFT.MEMBER READMIT takes the number of a server");
+        reply_error(&call->reply, "ERR RAFT.MEMBER READMIT takes a server ID");
         return;
     }
     call->body = command_readmit_body((server_id)target);
@@ -146,6 +146,6 @@ void command_run_member(struct call *call)
             return;
         }
     }
-    reply_error(&call->reply, "ERR unknown subcommand of RAFT.MEMBER: there are ADD, REMOVE, "
-                              "PROMOTE, DEMOTE, REPLACE, SET, MOVE and READMIT");
+    reply_error(&call->reply, "ERR unknown subcommand of RAFT.MEMBER: expected ADD, REMOVE, "
+                              "PROMOTE, DEMOTE, REPLACE, SET, MOVE or READMIT");
 }

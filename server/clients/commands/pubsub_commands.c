@@ -151,7 +151,7 @@ static void list_channels(struct call *call)
                               .steps_left = TOPIC_STEPS_MAX};
     subscribers_each_channel(&call->clients->subscribers, list_channel, &listing);
     if (listing.steps_left == 0) {
-        reply_error(&call->reply, "ERR the pattern takes too many steps to compare");
+        reply_error(&call->reply, "ERR the pattern is too complex to match");
     } else {
         reply_array(&call->reply, listing.count);
         buffer_append(call->reply.to, names.data, names.size);

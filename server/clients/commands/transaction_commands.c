@@ -27,10 +27,10 @@ static bool has_room(const struct transaction *transaction, const struct clients
 {
     if (transaction->count == KV_TRANSACTION_COMMANDS_MAX ||
         transaction->words + words > clients->limits.arguments_max)
-        reply_error(reply, "ERR a transaction has at most %d commands, and %u arguments",
+        reply_error(reply, "ERR a transaction is limited to %d commands and %u arguments",
                     KV_TRANSACTION_COMMANDS_MAX, clients->limits.arguments_max);
     else if (transaction->commands.size > clients->limits.bytes_max)
-        reply_error(reply, "ERR a transaction has at most %llu bytes (client-input-bytes)",
+        reply_error(reply, "ERR a transaction is limited to %llu bytes (client-input-bytes)",
                     (unsigned long long)clients->limits.bytes_max);
     else
         return true;
@@ -183,10 +183,10 @@ void command_run_exec(struct call *call)
         reply_error(&call->reply, "EXECABORT Transaction discarded because of previous errors.");
     } else if (kv_transaction_size(&watched, &transaction->commands) >
                call->clients->limits.bytes_max) {
-        reply_error(&call->reply,
-                    "ERR the transaction and its watched keys have more than %llu "
-                    "bytes (client-input-bytes)",
-                    (unsigned long long)call->clients->limits.bytes_max);
+        reply_error(
+            &call->reply,
+            "ERR the transaction and its watched keys exceed %llu bytes (client-input-bytes)",
+            (unsigned long long)call->clients->limits.bytes_max);
     } else {
         call->body = encode_body(call->clients, &watched, &transaction->commands);
         call->outcome = CALL_WRITE;

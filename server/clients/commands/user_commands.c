@@ -26,18 +26,17 @@ static const struct kv_argument default_name = {(const u8 *)"default", 7};
 
 bool users_keep_out(struct clients *clients, int fd)
 {
-    static const char text[] =
-        "-DENIED This server is in protected mode: it has no password, so it takes clients of its "
-        "own machine alone, by a loopback address. Set requirepass in its cluster.conf; or, if "
-        "nobody can reach this port who should not, protected-mode no.\r\n";
+    static const char text[] = "-DENIED This server is in protected mode: no password is set, so "
+                               "it accepts loopback connections only. Set requirepass in its "
+                               "cluster.conf or, on a trusted network only, protected-mode no.\r\n";
     if (!clients->access.is_open || access_is_local(fd) ||
         !atomic_load_explicit(&clients->is_protected, memory_order_relaxed))
         return false;
     (void)send(fd, text, sizeof(text) - 1, MSG_DONTWAIT | MSG_NOSIGNAL);
     (void)close(fd);
-    REPORT_LIMITED(clients->report, &clients->denials, REPORT_WARN, "clients",
-                   "a client of another machine was refused: there is no password (requirepass), "
-                   "and protected-mode is on");
+    REPORT_LIMITED(
+        clients->report, &clients->denials, REPORT_WARN, "clients",
+        "remote client refused: no password is set (requirepass) and protected-mode is on");
     return true;
 }
 
@@ -67,7 +66,7 @@ bool call_authenticate(struct call *call, const struct kv_argument *user,
     char address[SOCKET_NAME_SIZE];
     connection_address(call->connection, true, address, sizeof(address));
     REPORT_LIMITED(clients->report, &clients->denials, REPORT_WARN, "clients",
-                   "a client at %s gave a wrong user or password", address);
+                   "a client at %s failed to authenticate: wrong user or password", address);
     reply_error(&call->reply, "WRONGPASS invalid username-password pair or user is disabled.");
     return false;
 }
@@ -175,7 +174,7 @@ static void compare_password(struct clients *clients)
     if (!fits && !is_said)
         REPORT(clients->report, REPORT_WARN, "clients",
                "requirepass in the configuration is not the password of user default: the "
-               "cluster's log says who the users are (ACL SETUSER)");
+               "replicated ACL takes precedence (ACL SETUSER)");
 }
 
 /* The same for its `user` lines: logged whenever more of them differ than before. */
@@ -194,7 +193,7 @@ static void compare_written(struct clients *clients)
     if (example != NULL && count > clients->users_differing)
         REPORT(clients->report, REPORT_WARN, "clients",
                "the configuration differs from the cluster in user %.*s and %u more: user lines "
-               "count only for --bootstrap, later use ACL SETUSER",
+               "apply only at bootstrap; use ACL SETUSER",
                (int)example->name.size, (const char *)example->name.data, count - 1);
     clients->users_differing = count;
 }
@@ -335,7 +334,7 @@ static void set_user(struct call *call)
         return;
     }
     if (!clients->access.is_of_log && clients->options.password.is_set) {
-        reply_error(&call->reply, "BUSY the cluster takes over requirepass first; try again");
+        reply_error(&call->reply, "BUSY requirepass is still being replicated; try again");
         return;
     }
     dispatch_take_members(clients);

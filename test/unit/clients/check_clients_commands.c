@@ -261,7 +261,7 @@ START_TEST(transfer__to_whom)
     for (size_t i = 0; i < ARRAY_LENGTH(wrong); i++) {
         char line[64];
         (void)snprintf(line, sizeof(line), "RAFT.TRANSFER %s\r\n", wrong[i]);
-        ask(fd, line, "-ERR RAFT.TRANSFER takes the number of a server\r\n");
+        ask(fd, line, "-ERR RAFT.TRANSFER takes a server ID\r\n");
     }
     ask(fd, "RAFT.TRANSFER 1 2\r\n",
         "-ERR wrong number of arguments for 'raft.transfer' command\r\n");
@@ -290,7 +290,7 @@ START_TEST(member__orders)
          "-ERR RAFT.MEMBER ADD takes [server] host:port [host:port for clients] [LEARNER]"},
         {"REMOVE", "-ERR RAFT.MEMBER REMOVE takes server [FORCE]"},
         {"REMOVE 3 4", "-ERR RAFT.MEMBER REMOVE takes server [FORCE]"},
-        {"REPLACE 4 4", "-ERR RAFT.MEMBER REPLACE: no server takes its own place"},
+        {"REPLACE 4 4", "-ERR RAFT.MEMBER REPLACE: a server cannot replace itself"},
         {"PROMOTE 0", "-ERR RAFT.MEMBER PROMOTE takes server"},
         {"MOVE 2 h:7 h:6 h:5",
          "-ERR RAFT.MEMBER MOVE takes server host:port [host:port for clients]"},
@@ -327,8 +327,8 @@ START_TEST(backup__which_bytes_of_which_snapshot)
         char line[64];
         (void)snprintf(line, sizeof(line), "RAFT.BACKUP %s\r\n", senseless[i]);
         ask(fd, line,
-            "-ERR RAFT.BACKUP takes index, term, size and checksum of a snapshot, an offset, and a "
-            "count from 1 up\r\n");
+            "-ERR RAFT.BACKUP takes a snapshot's index, term, size and checksum, an offset and a "
+            "positive count\r\n");
     }
     ask(fd, "RAFT.BACKUP 7 3 9 1 0\r\n",
         "-ERR wrong number of arguments for 'raft.backup' command\r\n");

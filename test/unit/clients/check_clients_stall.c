@@ -4,7 +4,7 @@
 #include "test/unit/support/clients_unit.h"
 
 static const char stalled[] =
-    "-CLUSTERDOWN this server has stalled, INFO raft says on what; nothing was executed\r\n";
+    "-CLUSTERDOWN this server has stalled, see INFO raft; nothing was executed\r\n";
 static const char unknown[] =
     "-TIMEOUT outcome unknown: the command may or may not have been executed\r\n";
 

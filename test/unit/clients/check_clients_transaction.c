@@ -141,15 +141,15 @@ START_TEST(queue__holds_what_one_command_may_have)
     for (int i = 0; i < 3; i++) {
         say(fd, head);
         say_bytes(fd, value, VALUE + 2);
-        expect(fd, i < 2
-                       ? "+QUEUED\r\n"
-                       : "-ERR a transaction has at most 16777216 bytes (client-input-bytes)\r\n");
+        expect(fd,
+               i < 2 ? "+QUEUED\r\n"
+                     : "-ERR a transaction is limited to 16777216 bytes (client-input-bytes)\r\n");
     }
     ask(fd, "EXEC\r\n", aborted);
     ask(fd, "MULTI\r\n", "+OK\r\n");
     for (int i = 0; i < 512; i++)
         ask(fd, "INCR n\r\n", "+QUEUED\r\n");
-    ask(fd, "INCR n\r\n", "-ERR a transaction has at most 65536 commands, and 1024 arguments\r\n");
+    ask(fd, "INCR n\r\n", "-ERR a transaction is limited to 65536 commands and 1024 arguments\r\n");
     ask(fd, "EXEC\r\n", aborted);
     ask(fd, "MGET k n\r\n", "*2\r\n$-1\r\n$-1\r\n");
     memory_free(value);
@@ -290,8 +290,7 @@ START_TEST(watch__no_more_keys_than_a_transaction_should_carry)
             say(fd, text);
             say_bytes(fd, key, sizeof(key));
         }
-        expect(fd, i == 0 ? "+OK\r\n"
-                          : "-ERR all watched keys together have more than 1MiB: see UNWATCH\r\n");
+        expect(fd, i == 0 ? "+OK\r\n" : "-ERR watched keys exceed 1MiB in total: see UNWATCH\r\n");
     }
     ask(fd, "MULTI\r\nEXEC\r\n", "+OK\r\n");
     expect(fd, aborted);

@@ -15,8 +15,7 @@ START_TEST(enter__each_host_has_a_bound)
     ask(first, "PING\r\n", "+PONG\r\n");
     ask(second, "PING\r\n", "+PONG\r\n");
     int third = dial(rig);
-    expect(third,
-           "-ERR max number of clients of one address reached (max-clients-per-address)\r\n");
+    expect(third, "-ERR max number of clients per address reached (max-clients-per-address)\r\n");
     expect_end(third);
     /* Another address of this machine has its own. */
     int other = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);

@@ -144,8 +144,7 @@ START_TEST(parse__malformed_lengths)
         assert_story(bulk[i], strlen(bulk[i]), "!ERR Protocol error: invalid bulk length");
     ASSERT_STORY("*1\r\nPING\r\n", "!ERR Protocol error: expected '$', got 'P'");
     ASSERT_STORY("*1\r\n\x01", "!ERR Protocol error: expected '$', got '?'");
-    ASSERT_STORY("*1\r\n$4\r\nPINGxx",
-                 "!ERR Protocol error: expected the line end that follows a bulk string");
+    ASSERT_STORY("*1\r\n$4\r\nPINGxx", "!ERR Protocol error: expected CRLF after a bulk string");
 }
 END_TEST
 

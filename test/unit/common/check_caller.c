@@ -195,7 +195,7 @@ START_TEST(caller_wait__a_last_answer_before_the_end)
     ck_assert_str_eq(answer->text, "OK");
     answer_free(answer);
     ck_assert_int_eq(caller_wait(caller, &answer, &error), ERROR_UNAVAILABLE);
-    ck_assert_str_eq(error.text, "it has hung up");
+    ck_assert_str_eq(error.text, "connection closed by the server");
     hang_up();
 }
 END_TEST
@@ -206,7 +206,7 @@ START_TEST(caller_wait__silence)
     listen_somewhere();
     ck_assert_int_eq(caller_begin(address, 10 * NS_PER_MS, &caller, &error), ERROR_NONE);
     ck_assert_int_eq(caller_wait(caller, &answer, &error), ERROR_UNAVAILABLE);
-    ck_assert_str_eq(error.text, "no answer in time");
+    ck_assert_str_eq(error.text, "timed out waiting for a reply");
     server = -1;
     hang_up();
 }

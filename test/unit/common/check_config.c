@@ -155,33 +155,33 @@ START_TEST(parse__each_refusal_says_where_and_what)
         {"\nroom 7", "inn.conf:2: unknown key \"room\"; did you mean \"rooms\"?"},
         {"brekfast 1s", "inn.conf:1: unknown key \"brekfast\"; did you mean \"breakfast\"?"},
         {"quorum 3", "inn.conf:1: unknown key \"quorum\""},
-        {"rooms 7\n#\nrooms 8", "inn.conf:3: rooms: line 1 has given it already; expected it once"},
-        {"owner a\nowner b", "inn.conf:2: owner: line 1 has given it already; expected it once"},
+        {"rooms 7\n#\nrooms 8", "inn.conf:3: rooms: already set on line 1; expected it once"},
+        {"owner a\nowner b", "inn.conf:2: owner: already set on line 1; expected it once"},
         {"rooms many",
-         "inn.conf:1: rooms: \"many\" will not do; expected a whole number from 1 to 99"},
-        {"rooms 0", "inn.conf:1: rooms: \"0\" will not do; expected a whole number from 1 to 99"},
+         "inn.conf:1: rooms: \"many\" is invalid; expected a whole number from 1 to 99"},
+        {"rooms 0", "inn.conf:1: rooms: \"0\" is invalid; expected a whole number from 1 to 99"},
         {"rooms 100",
-         "inn.conf:1: rooms: \"100\" will not do; expected a whole number from 1 to 99"},
+         "inn.conf:1: rooms: \"100\" is invalid; expected a whole number from 1 to 99"},
         {"rooms", "inn.conf:1: rooms: 0 values; expected one, a whole number from 1 to 99"},
         {"rooms 1 2", "inn.conf:1: rooms: 2 values; expected one, a whole number from 1 to 99"},
-        {"cellar-bytes 1", "inn.conf:1: cellar-bytes: \"1\" will not do; expected a size of at "
+        {"cellar-bytes 1", "inn.conf:1: cellar-bytes: \"1\" is invalid; expected a size of at "
                            "least 1KiB, such as 64KiB"},
-        {"last-call 150", "inn.conf:1: last-call: \"150\" will not do; expected a duration from "
-                          "1ms to 1h, such as 250ms"},
-        {"breakfast 2s..1s", "inn.conf:1: breakfast: \"2s..1s\" will not do; expected a range of "
+        {"last-call 150", "inn.conf:1: last-call: \"150\" is invalid; expected a duration from 1ms "
+                          "to 1h, such as 250ms"},
+        {"breakfast 2s..1s", "inn.conf:1: breakfast: \"2s..1s\" is invalid; expected a range of "
                              "durations from 1ms to 1m, such as 150ms..300ms"},
-        {"breakfast 1s..2m", "inn.conf:1: breakfast: \"1s..2m\" will not do; expected a range of "
+        {"breakfast 1s..2m", "inn.conf:1: breakfast: \"1s..2m\" is invalid; expected a range of "
                              "durations from 1ms to 1m, such as 150ms..300ms"},
-        {"dogs maybe", "inn.conf:1: dogs: \"maybe\" will not do; expected yes or no"},
-        {"wine blue", "inn.conf:1: wine: \"blue\" will not do; expected red, white or none"},
+        {"dogs maybe", "inn.conf:1: dogs: \"maybe\" is invalid; expected yes or no"},
+        {"wine blue", "inn.conf:1: wine: \"blue\" is invalid; expected red, white or none"},
         {"sign 12345678901234567890123456789012345678901",
-         "inn.conf:1: sign: \"12345678901234567890123456789012345678901\" will not do; expected a "
+         "inn.conf:1: sign: \"12345678901234567890123456789012345678901\" is invalid; expected a "
          "text with a length from 0 to 40"},
         {"guest anna", "inn.conf:1: guest: 1 words; expected NAME room=N"},
         {"guest anna roof=1", "inn.conf:1: guest: \"roof=1\"; expected room=N"},
-        {"sign \"open", "inn.conf:1: a quote is never closed; expected \""},
-        {"sign 'open\\'", "inn.conf:1: a quote is never closed; expected '"},
-        {"sign \"a\"b", "inn.conf:1: text follows a closing quote; expected a blank"},
+        {"sign \"open", "inn.conf:1: unterminated quote; expected \""},
+        {"sign 'open\\'", "inn.conf:1: unterminated quote; expected '"},
+        {"sign \"a\"b", "inn.conf:1: text follows a closing quote; expected a space"},
         {"sign \"\\q\"", "inn.conf:1: bad escape; expected one of \\\" \\\\ \\n \\r \\t "
                          "\\a \\b \\xHH"},
         {"sign \"\\xz0\"",
@@ -236,7 +236,7 @@ START_TEST(parse__required_keys)
     struct error error;
     config_init(&small, &values);
     ck_assert_int_eq(config_parse(&small, &values, "f", "# id 3\n", 7, &error), ERROR_CONFIG);
-    ck_assert_str_eq(error.text, "f: \"id\" is missing; expected a line of it");
+    ck_assert_str_eq(error.text, "f: required setting \"id\" is missing");
     ck_assert_int_eq(config_parse(&small, &values, "f", "id 3\n", 5, &error), ERROR_NONE);
     ck_assert_uint_eq(values.id, 3);
     config_deinit(&small, &values);
@@ -290,7 +290,7 @@ START_TEST(set__running_and_not)
     ck_assert_int_eq(config_set(&table, &inn, "sign", inn.sign + 1, true, &error), ERROR_NONE);
     ck_assert_str_eq(inn.sign, "ew");
     ck_assert_int_eq(config_set(&table, &inn, "guest", "x", false, &error), ERROR_CONFIG);
-    ck_assert_str_eq(error.text, "guest: can be given in the file only");
+    ck_assert_str_eq(error.text, "guest: can only be set in the configuration file");
     /* All lines of such a key at once. */
     ck_assert_int_eq(parse(&inn, "absent a\nabsent b\n", &error), ERROR_NONE);
     ck_assert_uint_eq(inn.absent, 2);

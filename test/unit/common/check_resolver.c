@@ -87,7 +87,7 @@ START_TEST(ask__a_slow_name_is_asked_once)
     let_go = false;
     for (int i = 0; i < 3; i++) {
         ck_assert_int_eq(ask(&resolver, "slow:1", soon(), &error), ERROR_UNAVAILABLE);
-        ck_assert_ptr_nonnull(strstr(error.text, "has not answered as yet"));
+        ck_assert_ptr_nonnull(strstr(error.text, "is still pending"));
     }
     let_go = true;
     ck_assert_int_eq(ask(&resolver, "slow:1", patience(), &error), ERROR_NONE);

@@ -222,7 +222,7 @@ START_TEST(lock__one_holder)
     write_text(world.vfs, "LOCK", VFS_CREATE, "", 0);
     OK(vfs_lock(world.vfs, "LOCK", error));
     FAILS(ERROR_LOCKED, vfs_lock(world.vfs, "LOCK", error));
-    ck_assert_ptr_nonnull(strstr(error->text, "only one can use it"));
+    ck_assert_ptr_nonnull(strstr(error->text, "the lock is exclusive"));
     write_text(world.vfs, "LOCK", VFS_READ_WRITE, "closing another descriptor", 0);
     FAILS(ERROR_LOCKED, vfs_lock(world.vfs, "LOCK", error));
     world_deinit(&world);

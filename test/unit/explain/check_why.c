@@ -130,11 +130,11 @@ START_TEST(explain__all_is_well)
     begin();
     ck_assert(!why("123", ""));
     CK_SAYS("server 1 leads in term 5; 3 of 3 voters follow it [§5.2");
-    CK_SAYS("all is as it should be\n");
+    CK_SAYS("the cluster is healthy\n");
     ck_assert(!why("123", "leader"));
     CK_SAYS("server 1: it has led for 60 s: a quorum voted for it");
     ck_assert(!why("123", "lag 2"));
-    CK_SAYS("server 2: it has all that the leader has");
+    CK_SAYS("server 2: it is up to date with the leader");
 }
 END_TEST
 
@@ -143,9 +143,9 @@ START_TEST(explain__no_quorum)
     begin();
     status[2].raft_leader_id = 0;
     ck_assert(why("2", "leader"));
-    CK_SAYS("no leader; 1 of 3 voters answer and count, and one needs 2 [§5.2");
-    CK_SAYS("server 1: it does not answer at host:1: Connection refused");
-    CK_SAYS("server 3: it does not answer at host:3: Connection refused");
+    CK_SAYS("no leader; 1 of 3 voters are reachable and eligible; a quorum is 2 [§5.2");
+    CK_SAYS("server 1: unreachable at host:1: Connection refused");
+    CK_SAYS("server 3: unreachable at host:3: Connection refused");
     ck_assert(why("", "leader"));
     CK_SAYS("no leader");
 }
@@ -169,11 +169,10 @@ START_TEST(explain__an_election_that_nobody_wins)
                                               .ago_ms = 40,
                                               .why = vote_reasons[VOTE_LOG_BEHIND].words};
     ck_assert(why("123", "leader"));
-    CK_SAYS("server 3: it asks for votes, in term 5: the election timed out");
-    CK_SAYS(
-        "server 1: asked by server 3 for its pre-vote in term 6, 40ms ago, it said no: its log is "
-        "behind [RequestVote 2, §5.4.1");
-    CK_SAYS("server 2: no request for its vote has come from server 3");
+    CK_SAYS("server 3: it is campaigning in term 5: the election timed out");
+    CK_SAYS("server 1: asked by server 3 for its pre-vote in term 6, 40ms ago, it replied no: its "
+            "log is behind [RequestVote 2, §5.4.1");
+    CK_SAYS("server 2: no vote request has arrived from server 3");
 }
 END_TEST
 
@@ -194,9 +193,9 @@ START_TEST(explain__every_reason_for_a_vote)
     CK_SAYS("server 3: it has not asked server 2");
     CK_SAYS("server 3: it follows server 1");
     (void)why("12", "vote 3 2");
-    CK_SAYS("server 3: it does not answer");
+    CK_SAYS("server 3: unreachable");
     (void)why("123", "vote 2 9");
-    CK_SAYS("server 9 is no member of this cluster");
+    CK_SAYS("server 9 is not a member of this cluster");
 }
 END_TEST
 
@@ -232,17 +231,17 @@ START_TEST(explain__a_server_that_lags)
     status[3].raft_full = 1;
     ck_assert(why("123", "lag 3"));
     CK_SAYS("server 3: it lacks 7 entries, from 3 on [§5.3");
-    CK_SAYS("it gets a snapshot, and has 100 of 400 bytes [§7");
-    CK_SAYS("server 3: the disk is full: it takes no writes [Figure 2");
+    CK_SAYS("it is receiving a snapshot, and has 100 of 400 bytes [§7");
+    CK_SAYS("server 3: the disk is full: writes are rejected [Figure 2");
     status[1].peers[1].mode = "probe";
     status[1].peers[1].next = 3;
     for (u32 id = 1; id <= 3; id++)
         status[id].member[2].voter = 0;
     ck_assert(why("123", "lag 3"));
-    CK_SAYS("the leader looks for where their logs part, and tries entry 3 [§5.3");
+    CK_SAYS("the leader is probing for the last matching entry, now at entry 3 [§5.3");
     CK_SAYS("server 3: it is a learner");
     ck_assert(!why("123", "lag 1"));
-    CK_SAYS("server 1: it leads");
+    CK_SAYS("server 1: it is the leader");
 }
 END_TEST
 
@@ -255,7 +254,7 @@ START_TEST(explain__a_refusal)
     CK_SAYS("BUSY: the command was not executed");
     ck_assert(why("1", "why was my command refused CLUSTERDOWN"));
     CK_SAYS("CLUSTERDOWN: the command was not executed: the server knew no leader");
-    CK_SAYS("server 3: it does not answer");
+    CK_SAYS("server 3: unreachable");
     (void)why("123", "TIMEOUT");
     CK_SAYS("it is not known whether the command was executed");
     CK_SAYS_NOT("not executed:");
@@ -264,8 +263,9 @@ END_TEST
 
 START_TEST(reasons_json__one_object)
 {
-    static const char wanted[] = "{\"wrong\":true,\"reasons\":[{\"reason\":\"full\",\"wrong\":true,"
-                                 "\"server\":2,\"text\":\"a \\\"b\\\"\",\"rule\":\"\"}]}\n";
+    static const char wanted[] =
+        "{\"wrong\":true,\"reasons\":[{\"reason\":\"full\",\"wrong\":true,"
+        "\"server\":2,\"text\":\"a \\\"b\\\"\",\"rule\":\"\",\"check\":\"\"}]}\n";
     memset(&reasons, 0, sizeof(reasons));
     reasons_add(&reasons, REASON_FULL, 2, "a \"%s\"", "b")->rule = "";
     buffer_clear(&said);
@@ -285,13 +285,13 @@ START_TEST(explain__slowness_is_no_complaint)
     status[1].peers[0].trip_us = status[1].peers[1].trip_us = 50000;
     status[1].peers[1].contact_ms = 400;
     ck_assert(!why("123", ""));
-    CK_SAYS("server 3: it is running, but has not answered the leader for 400ms");
-    CK_SAYS("server 1: it had work but no processor for at least 300ms of the last 800ms");
+    CK_SAYS("server 3: it is running, but has not replied to the leader for 400ms");
+    CK_SAYS("server 1: it waited for a CPU for at least 300ms of the last 800ms");
     CK_SAYS("server 2: its syncs took 30ms");
     CK_SAYS("server 3: round trips from the leader take up to 50ms");
     CK_SAYS_NOT("server 2: round trips");
-    CK_SAYS_NOT("server 2: it had work");
-    CK_SAYS("all is as it should be");
+    CK_SAYS_NOT("server 2: it waited for a CPU");
+    CK_SAYS("the cluster is healthy");
 }
 END_TEST
 

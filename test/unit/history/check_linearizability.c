@@ -371,16 +371,17 @@ START_TEST(linearizability_check__names_one_wrong_read_of_many_appends)
         u64 end = add_appends(&history, 625);
         add_get(&history, end, end + 1, read, kind == 0 ? 600 : kind == 1 ? 1248 : 1250);
         size_t lines = describe(&history, &result);
-        ck_says(&result, "1 of its 626 operations contradict what those before them left\n");
+        ck_says(&result,
+                "1 of its 626 operations contradict the state left by earlier operations\n");
         ck_says(&result, "after 6245 the key holds \"a0a1");
-        ck_says(&result, "the 625 operations answered by then allow nothing else");
+        ck_says(&result, "the 625 operations completed by then allow nothing else");
         ck_says(&result, "the get of client 77 at 6250. Without it\n");
         ck_says(&result, "every order leaves \"a0a1");
-        ck_says(&result, kind == 0 ? "the same 600 bytes; then the key's goes on with \"e0e1e2"
-                                   : "the same 601 bytes; then the key's goes on with \"0e1e2");
+        ck_says(&result, kind == 0 ? "the same 600 bytes; then the key's continues with \"e0e1e2"
+                                   : "the same 601 bytes; then the key's continues with \"0e1e2");
         ck_says(&result, kind == 0   ? "and what was read ends."
-                         : kind == 1 ? "and what was read goes on with \"1e2"
-                                     : "and what was read goes on with \"1e0");
+                         : kind == 1 ? "and what was read continues with \"1e2"
+                                     : "and what was read continues with \"1e0");
         ck_says(&result, "625 of the key's operations are left out here.\n");
         ck_assert_uint_lt(lines, 10);
         linearizability_result_deinit(&result);

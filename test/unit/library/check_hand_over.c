@@ -33,7 +33,7 @@ static enum transfer_result result_of(const char *text)
         return TRANSFER_FAILED;
     if (strstr(text, "already") != NULL)
         return TRANSFER_BUSY;
-    if (strstr(text, "could lead now") != NULL)
+    if (strstr(text, "is eligible to lead") != NULL)
         return TRANSFER_NOBODY;
     return text[0] == ':' ? TRANSFER_DONE : TRANSFER_NOT_LEADER;
 }
@@ -146,7 +146,7 @@ END_TEST
 START_TEST(hand_over_say__who_never_led_has_nothing_to_hand_over)
 {
     static const char *const texts[] = {
-        "-ERR this server does not lead: order it from server 3\r\n", NULL};
+        "-ERR this server is not the leader: send the request to server 3\r\n", NULL};
     u64 took_ns;
     begin();
     ck_assert_uint_eq(say(texts, LONG, &took_ns), 1);
@@ -159,7 +159,7 @@ START_TEST(hand_over_say__what_came_to_nothing_is_tried_again)
 {
     static const char *const texts[] = {
         "-ERR server 2 did not take over in time; nothing changed\r\n",
-        "-BUSY leadership is being handed to server 3 already\r\n", ":3\r\n", NULL};
+        "-BUSY leadership is already being transferred to server 3\r\n", ":3\r\n", NULL};
     u64 took_ns;
     begin();
     ck_assert_uint_eq(say(texts, LONG, &took_ns), 3);
@@ -171,7 +171,7 @@ END_TEST
 
 START_TEST(hand_over_say__not_for_ever)
 {
-    static const char again[] = "-ERR no server but 1 could lead now\r\n";
+    static const char again[] = "-ERR no server other than 1 is eligible to lead\r\n";
     static const char *const texts[] = {again, again, again, again, again, again, NULL};
     u64 took_ns;
     begin();

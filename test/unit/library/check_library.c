@@ -323,7 +323,7 @@ START_TEST(mailraft_do__does_not_call_refused_what_was_executed)
     begin(1);
     ck_assert_str_eq(done(1, "5"), "5");
     ck_assert_int_eq(mailraft_do(servers[1], "*", 1, &answer, &error), MAILRAFT_UNKNOWN);
-    ck_assert_ptr_nonnull(strstr(error.text, "executed, but its answer is larger than 64 MiB"));
+    ck_assert_ptr_nonnull(strstr(error.text, "executed, but its reply is larger than 64 MiB"));
     ck_assert_str_eq(done(1, "0"), "6");
     end();
 }

@@ -153,7 +153,7 @@ START_TEST(mailraft_health__of_one_that_has_stalled)
     } while (check_of(&health, "thread")->verdict == MAILRAFT_CHECK_OK);
     ck_assert(!health.ready);
     ck_assert_int_eq(check_of(&health, "disk")->verdict, MAILRAFT_CHECK_OK);
-    ck_assert_ptr_nonnull(strstr(check_of(&health, "thread")->why, "busy with one thing"));
+    ck_assert_ptr_nonnull(strstr(check_of(&health, "thread")->why, "server thread has been busy"));
     atomic_store(&held, false);
     while (atomic_load(&done) == -1)
         continue;

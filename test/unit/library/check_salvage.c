@@ -234,7 +234,7 @@ START_TEST(salvage_read__names_what_speaks_against_it)
     struct configuration members = members_of_three();
     members.voters = 1U << 0 | 1U << 2;
     append_members(&old, &members);
-    must_lack(&old, "had no vote");
+    must_lack(&old, "was a learner");
 
     old = old_directory();
     members = members_of_three();
@@ -268,7 +268,7 @@ START_TEST(salvage_read__refuses_what_it_cannot_take)
     append(&old, (enum entry_type)99, 1, &payload);
     append_word(&old, "a", 1);
     ck_assert_int_eq(read_all(&old, &salvage), ERROR_MISMATCH);
-    ck_assert_ptr_nonnull(strstr(old.error.text, "entry 2: it has type 99"));
+    ck_assert_ptr_nonnull(strstr(old.error.text, "entry 2: entry type 99"));
     salvage_deinit(&salvage);
     old_end(&old);
 

@@ -247,7 +247,7 @@ START_TEST(adapter_check__tells_what_is_missing)
     ck_assert_ptr_nonnull(strstr(adapter_check(&own), "both, or neither"));
     own = large;
     own.save_end = NULL;
-    ck_assert_ptr_nonnull(strstr(adapter_check(&own), "go together"));
+    ck_assert_ptr_nonnull(strstr(adapter_check(&own), "define all or none"));
     own = without;
     own.restore = diary_restore;
     ck_assert_ptr_nonnull(strstr(adapter_check(&own), "both, or neither"));
@@ -325,7 +325,7 @@ START_TEST(adapter_apply__a_huge_answer_is_an_error)
     struct machine *other = adapter_create(&without);
     world.answers = (size_t)ADAPTER_ANSWER_MAX + 1;
     tell(machine, "a", &answer);
-    check_value(VALUE_ERROR, "ERR the command was executed, but its answer is larger than 64 MiB");
+    check_value(VALUE_ERROR, "ERR the command was executed, but its reply is larger than 64 MiB");
     tell(other, "a", NULL);
     ck_assert_uint_eq(digest_of(machine), digest_of(other));
     world.answers = 0;
@@ -334,7 +334,7 @@ START_TEST(adapter_apply__a_huge_answer_is_an_error)
     check_value(VALUE_BYTES, "ab");
     world.answers = (size_t)ADAPTER_ANSWER_MAX + 1;
     ask(machine, "?");
-    check_value(VALUE_ERROR, "ERR the answer is larger than 64 MiB");
+    check_value(VALUE_ERROR, "ERR the reply is larger than 64 MiB");
     other->ops->destroy(other);
     end(machine);
 }
@@ -405,7 +405,7 @@ START_TEST(adapter_read__may_be_missing)
     own.read = NULL;
     struct machine *machine = begin(&own);
     ask(machine, "?");
-    check_value(VALUE_ERROR, "ERR this machine answers no questions");
+    check_value(VALUE_ERROR, "ERR this state machine does not support queries");
     ask(machine, "");
     check_value(VALUE_BYTES, "");
     end(machine);

@@ -156,7 +156,7 @@ START_TEST(command_fail__reaches_the_sink_as_numbers_or_as_a_value)
     ck_assert_str_eq(sink.text,
                      "-BUSY too many commands are waiting; nothing was executed, try again\r\n");
     command_fail_order(command_of(&sink, "x", 1), TRANSFER_GONE, 7);
-    ck_assert_str_eq(sink.text, "-ERR the connection from server 7 has ended; nothing changed\r\n");
+    ck_assert_str_eq(sink.text, "-ERR the connection from server 7 is closed; nothing changed\r\n");
     ck_assert_int_eq(sink.answers, 2);
 
     sink.sink.ops = &wise_ops;

@@ -71,14 +71,14 @@ START_TEST(health_judge__a_stall_is_the_disks_or_the_threads)
     status.head.parts |= STATUS_STALL;
     status.raft_stalled_on = "disk";
     status.raft_stalled_ms = 3600 * 1000;
-    ck_complains(HEALTH_DISK, HEALTH_IS_FAIL, "has not answered for 3600.0s");
+    ck_complains(HEALTH_DISK, HEALTH_IS_FAIL, "has been stalled for 3600.0s");
     ck_assert(health.alive); /* a new start would mend nothing */
     status.raft_stalled_on = "snapshot";
     ck_complains(HEALTH_THREAD, HEALTH_IS_FAIL, "loading a snapshot for 3600.0s");
     ck_assert(health.alive);
     status.raft_stalled_on = "work";
     status.raft_stalled_ms = 1234;
-    ck_complains(HEALTH_THREAD, HEALTH_IS_FAIL, "busy with one thing for 1.2s");
+    ck_complains(HEALTH_THREAD, HEALTH_IS_FAIL, "busy for 1.2s");
     ck_assert(health.alive);
     status.raft_stalled_ms = HEALTH_ALIVE_MS;
     ck_complains(HEALTH_THREAD, HEALTH_IS_FAIL, "busy");
@@ -93,7 +93,7 @@ START_TEST(health_judge__the_disk_was_slow_or_has_lost_something)
     health_judge(&status, &world, &health);
     ck_assert_int_eq(health.checks[HEALTH_DISK].verdict, HEALTH_IS_OK);
     status.raft_disk_us_max_recent = 1500 * 1000;
-    ck_complains(HEALTH_DISK, HEALTH_IS_WARN, "took 1.5s once");
+    ck_complains(HEALTH_DISK, HEALTH_IS_WARN, "an operation took 1.5s");
     status.raft_repairing = 1;
     ck_complains(HEALTH_DISK, HEALTH_IS_WARN, "has lost entries");
 }
@@ -103,13 +103,13 @@ START_TEST(health_judge__why_there_is_no_leader)
 {
     be_well();
     status.raft_leader_id = SERVER_NONE;
-    ck_complains(HEALTH_LEADER, HEALTH_IS_FAIL, "an election goes on");
+    ck_complains(HEALTH_LEADER, HEALTH_IS_FAIL, "an election is in progress");
     world.connected_count = 1;
     ck_complains(HEALTH_LEADER, HEALTH_IS_FAIL,
-                 "an election goes on"); /* two of three are enough */
+                 "an election is in progress"); /* two of three are enough */
     world.connected_count = 0;
     ck_complains(HEALTH_LEADER, HEALTH_IS_FAIL,
-                 "no quorum: of 3 voters 1 can be reached, itself counted, and it takes 2");
+                 "no quorum: of 3 voters 1 can be reached, including this server; a quorum is 2");
     /* A learner's help is none. */
     world.connected_count = 1;
     status.member[1].voter = 0;
@@ -117,7 +117,7 @@ START_TEST(health_judge__why_there_is_no_leader)
     ck_complains(HEALTH_LEADER, HEALTH_IS_FAIL, "no quorum: of 2 voters 1 can be reached");
     status.raft_blank = 1;
     status.raft_may_vote = 0;
-    ck_complains(HEALTH_LEADER, HEALTH_IS_FAIL, "the directory is blank");
+    ck_complains(HEALTH_LEADER, HEALTH_IS_FAIL, "has not joined a cluster");
 }
 END_TEST
 
@@ -130,7 +130,7 @@ START_TEST(health_judge__trailing_counts_by_time)
     ck_assert(health.ready);
     status.raft_last_applied = 400000;
     status.raft_trails_ms = HEALTH_APPLY_MS;
-    ck_complains(HEALTH_APPLIED, HEALTH_IS_FAIL, "trails by 600000 committed entries");
+    ck_complains(HEALTH_APPLIED, HEALTH_IS_FAIL, "lagging by 600000 committed entries");
     status.raft_last_applied = 0;
     ck_complains(HEALTH_APPLIED, HEALTH_IS_FAIL, "waiting for its initial state");
 }
@@ -148,7 +148,7 @@ START_TEST(health_judge__room_and_clock)
     ck_assert_int_eq(health.checks[HEALTH_ROOM].verdict, HEALTH_IS_OK);
     world.free_bytes -= 1024;
     ck_complains(HEALTH_ROOM, HEALTH_IS_WARN,
-                 "the disk has 1023KiB left, and the next file of the log needs 1MiB");
+                 "the disk has 1023KiB left, and the next log segment needs 1MiB");
     be_well();
     status.raft_clock_rate_ppm = 1000000 + HEALTH_CLOCK_PPM;
     health_judge(&status, &world, &health);
@@ -168,7 +168,8 @@ START_TEST(health_judge__who_is_recognised)
     be_well();
     status.stranger_count = 1;
     status.strangers[0] = (struct status_stranger){.head.server = 3, .why = "it is a copy"};
-    ck_complains(HEALTH_RECOGNISED, HEALTH_IS_WARN, "server 3 is not recognised: it is a copy");
+    ck_complains(HEALTH_RECOGNISED, HEALTH_IS_WARN,
+                 "server 3 has an identity mismatch: it is a copy");
 }
 END_TEST
 
@@ -184,13 +185,13 @@ START_TEST(health_judge__the_members_and_the_file)
 {
     be_well();
     strcpy(status.member[1].client, "elsewhere:1");
-    ck_complains(HEALTH_MEMBERS, HEALTH_IS_WARN, "another address of server 2");
+    ck_complains(HEALTH_MEMBERS, HEALTH_IS_WARN, "disagree on the address of server 2");
     be_well();
     status.raft_members = 2;
-    ck_complains(HEALTH_MEMBERS, HEALTH_IS_WARN, "names server 3, which is no member");
+    ck_complains(HEALTH_MEMBERS, HEALTH_IS_WARN, "lists server 3, which is not a member");
     be_well();
     written.count = 2;
-    ck_complains(HEALTH_MEMBERS, HEALTH_IS_WARN, "server 3 is a member, and does not stand in");
+    ck_complains(HEALTH_MEMBERS, HEALTH_IS_WARN, "server 3 is a member, but is not listed in");
     world.written = NULL;
     health_judge(&status, &world, &health);
     ck_assert_int_eq(health.checks[HEALTH_MEMBERS].verdict, HEALTH_IS_OK);
@@ -202,7 +203,7 @@ START_TEST(health_judge__of_which_nothing_is_known)
     memset(&status, 0, sizeof(status));
     be_well();
     status.head.parts = 0;
-    ck_complains(HEALTH_LEADER, HEALTH_IS_FAIL, "nothing is known");
+    ck_complains(HEALTH_LEADER, HEALTH_IS_FAIL, "no status is available");
 }
 END_TEST
 

@@ -43,13 +43,19 @@ START_TEST(faults_parse__says_what_is_wrong)
     static const struct {
         const char *text;
         const char *why;
-    } wrong[] = {{"cut", "number of a server"},    {"0 cut", "number of a server"},
-                 {"1 cut 1 cut", "twice"},         {"1 loss=101%", "from 0% to 100%"},
-                 {"1 loss=5", "from 0% to 100%"},  {"1 delay=soon", "a range like"},
-                 {"1 delay=2m", "up to 60s"},      {"1 only=love", "kind of message"},
-                 {"1 noise=3%", "is no fault"},    {"clock-rate=0", "from 0.01 to 100"},
-                 {"clock-jump=400000h", "a year"}, {"clock-stop", "clock-rate="},
-                 {"1 clock-rate=2", "is no fault"}};
+    } wrong[] = {{"cut", "a server ID"},
+                 {"0 cut", "a server ID"},
+                 {"1 cut 1 cut", "twice"},
+                 {"1 loss=101%", "from 0% to 100%"},
+                 {"1 loss=5", "from 0% to 100%"},
+                 {"1 delay=soon", "a range like"},
+                 {"1 delay=2m", "up to 60s"},
+                 {"1 only=love", "kind of message"},
+                 {"1 noise=3%", "is not a fault"},
+                 {"clock-rate=0", "from 0.01 to 100"},
+                 {"clock-jump=400000h", "a year"},
+                 {"clock-stop", "clock-rate="},
+                 {"1 clock-rate=2", "is not a fault"}};
     for (size_t i = 0; i < ARRAY_LENGTH(wrong); i++) {
         struct faults faults;
         struct error error;

@@ -10,7 +10,7 @@ START_TEST(handshake__every_refusal_says_why)
     static const char *const whys[] = {
         "this is cluster 'test', not 'tset'",
         "this is server 1, not 3",
-        "server 7 is no member here",
+        "server 7 is not a member here",
         "server 1 is this server itself",
         "initialised with another configuration",
         "no common protocol version: 1 to 3 here, 4 to 9 there",
@@ -285,7 +285,7 @@ START_TEST(handshake__limits_are_told_and_the_smaller_holds)
     ck_assert_uint_eq(limits_command_bytes(&limits), 16 * MIB);
     ck_assert_uint_eq(limits_key_bytes(&limits), 64 * KIB);
     ck_assert_uint_eq(limits_value_bytes(&limits), MIB);
-    ck_assert_uint_eq(node_lines_with(&house->node[0], "the smaller one holds"), 2);
+    ck_assert_uint_eq(node_lines_with(&house->node[0], "the smaller limit applies"), 2);
     ck_assert_uint_eq(node_lines_with(&house->node[0], "max-value-bytes is 8388608 here"), 1);
     /* It was given the same as the others; so was a third, which is from before and says nothing.
      */

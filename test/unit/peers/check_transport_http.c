@@ -62,9 +62,9 @@ START_TEST(http__who_answers_otherwise_is_named)
     int listener = raw_listen(house->port[1]);
     node_start(house, 0);
     answer_once(listener, "HTTP/1.1 403 Forbidden\r\nContent-Length: 0\r\n\r\n");
-    node_await_line(&house->node[0], "it answers: HTTP/1.1 403 Forbidden");
+    node_await_line(&house->node[0], "unexpected response: HTTP/1.1 403 Forbidden");
     answer_once(listener, "+PONG\r\n");
-    node_await_line(&house->node[0], "it ends without an answer to HTTP");
+    node_await_line(&house->node[0], "connection closed without an HTTP response");
     close(listener);
     house_destroy(house);
 }
@@ -114,7 +114,7 @@ START_TEST(http_answer__one_port_for_everything)
     house->options.identity.from = 1;
     ck_assert_int_eq(peers_create(&house->options, &node->slot, &node->report, &second, &error),
                      ERROR_UNAVAILABLE);
-    ck_assert_ptr_nonnull(strstr(error.text, "another server has this transport"));
+    ck_assert_ptr_nonnull(strstr(error.text, "the transport is in use by another server"));
     house_destroy(house);
     MHD_stop_daemon(daemon);
     mailraft_http_destroy(within);
@@ -130,12 +130,12 @@ START_TEST(http_listen__says_what_is_wrong)
     struct peers *second;
     ck_assert_int_eq(peers_create(&house->options, &node->slot, &node->report, &second, &error),
                      ERROR_UNAVAILABLE);
-    ck_assert_ptr_nonnull(strstr(error.text, "the port cannot be had: Address already in use"));
+    ck_assert_ptr_nonnull(strstr(error.text, "cannot bind the port: Address already in use"));
     node_stop(house, 0);
     strcpy(house->configuration.members[0].peer_address, "nothing");
     ck_assert_int_eq(peers_create(&house->options, &node->slot, &node->report, &second, &error),
                      ERROR_UNAVAILABLE);
-    ck_assert_ptr_nonnull(strstr(error.text, "it is not of the form host:port"));
+    ck_assert_ptr_nonnull(strstr(error.text, "expected host:port"));
     house_destroy(house);
 }
 END_TEST

@@ -19,7 +19,7 @@ START_TEST(local_cut__one_way)
     struct house *house = house_of_two();
     mailraft_local_cut(house->transport, address_of(house, 0), address_of(house, 1));
     node_await(&house->node[1], MAIL_DISCONNECTED, 1);
-    node_await_line(&house->node[0], "the way there is cut");
+    node_await_line(&house->node[0], "the link is cut");
     ck_assert(!send_numbered(&house->node[0], 2, 1, 10));
     ck_assert(send_numbered(&house->node[1], 1, 2, 10)); /* the other way goes on */
     ck_assert_uint_eq(take_numbered(&house->node[0], 10), 2);
@@ -64,7 +64,7 @@ START_TEST(local_listen__address_in_use)
     struct node *node = &house->node[0];
     ck_assert_int_eq(peers_create(&house->options, &node->slot, &node->report, &second, &error),
                      ERROR_UNAVAILABLE);
-    ck_assert_ptr_nonnull(strstr(error.text, "another server listens there"));
+    ck_assert_ptr_nonnull(strstr(error.text, "address already in use"));
     house_destroy(house);
 }
 END_TEST

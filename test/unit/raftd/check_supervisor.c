@@ -94,7 +94,7 @@ START_TEST(supervisor__says_that_it_is_ready_and_how_it_is)
     start();
     ck_assert(hear_next(heard, CLUSTER_PATIENCE_NS));
     ck_assert_str_eq(heard, "READY=1");
-    await("STATUS=leads in term ");
+    await("STATUS=leader in term ");
     supervisor_reloading(&supervisor, true);
     await("RELOADING=1\nMONOTONIC_USEC=");
     supervisor_reloading(&supervisor, false);
@@ -143,7 +143,7 @@ START_TEST(supervisor__the_watchdog)
     }
     ck_assert(!fed);
     atomic_store(&held, false);
-    await("STATUS=leads");
+    await("STATUS=leader");
     await("WATCHDOG=1");
     end();
 }

@@ -67,7 +67,7 @@ START_TEST(barrier_settle__nobody_waits_for_ever)
     server->options.forward_timeout_ns = 1;
     barrier_hold(server, command_of('A', COMMAND_READ, 1, ""), (const u8 *)":3\r\n", 4);
     commit(2);
-    ck_assert_ptr_nonnull(strstr(tape, "answer A1:-BUSY this server has not applied"));
+    ck_assert_ptr_nonnull(strstr(tape, "answer A1:-BUSY this server has not caught"));
     tape[0] = '\0';
     end();
 }

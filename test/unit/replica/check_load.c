@@ -139,7 +139,7 @@ START_TEST(server_load__an_entry_that_is_not_known_is_refused)
     machine->ops = &machine_ops;
     ck_assert_int_eq(try_start(&options, machine, &error), ERROR_MISMATCH);
     ck_assert_ptr_nonnull(strstr(error.text, "entry 3 has type 77"));
-    ck_assert_ptr_nonnull(strstr(error.text, "start a newer one"));
+    ck_assert_ptr_nonnull(strstr(error.text, "upgrade this server"));
     memory_destroy(disk);
 }
 END_TEST
@@ -172,7 +172,7 @@ START_TEST(server_load__another_servers_directory_is_refused)
     struct machine *machine = malloc(sizeof(*machine));
     machine->ops = &machine_ops;
     ck_assert_int_eq(try_start(&options, machine, &error), ERROR_MISMATCH);
-    ck_assert_ptr_nonnull(strstr(error.text, "belongs to server 1, and --id says 2"));
+    ck_assert_ptr_nonnull(strstr(error.text, "belongs to server 1, but --id is 2"));
     options.self = 1;
     start(&options);
     ck_assert_uint_eq(server->raft.self, 1);
@@ -414,7 +414,7 @@ START_TEST(server_load__a_program_that_has_changed_harms_nothing)
         another.save = snapshots ? another_save : NULL;
         another.restore = snapshots ? another_restore : NULL;
         ck_assert_int_eq(try_start(&options, adapter_create(&another), &error), ERROR_MISMATCH);
-        ck_assert_ptr_nonnull(strstr(error.text, "snapshot 3 is whole"));
+        ck_assert_ptr_nonnull(strstr(error.text, "snapshot 3 is intact"));
         ck_assert_ptr_nonnull(strstr(error.text, "Nothing was changed"));
     }
     start(&options);

@@ -369,7 +369,7 @@ START_TEST(leader__that_refuses_an_order_says_why)
         struct command *order = command_create(COMMAND_TRANSFER, command_order_body(2), &one_sink);
         order->slot = 1;
         one_ask(order);
-        one_await(one_answers, "1:-ERR the connection from server 2 has ended; nothing changed");
+        one_await(one_answers, "1:-ERR the connection from server 2 is closed; nothing changed");
         ck_assert_uint_eq(one_order_result, TRANSFER_GONE);
         one_end();
     }
@@ -517,8 +517,7 @@ START_TEST(snapshots__that_cannot_be_taken_down_are_lost_and_asked_for_again)
     {
         one_begin(design);
         one_ask(one_command(COMMAND_SNAPSHOT, 1, ""));
-        one_await(one_answers, "1:-ERR no snapshot could be taken, the server's log says why; "
-                               "nothing was executed");
+        one_await(one_answers, "1:-ERR snapshot failed, see the server log; nothing was executed");
         struct message piece = {.kind = MESSAGE_INSTALL_SNAPSHOT, .from = 2, .term = 2, .call = 3};
         struct block *block = block_create(100);
         memset(block->data, 0, 100);

@@ -231,7 +231,7 @@ START_TEST(server_save__a_promise_that_cannot_be_forgotten_stops_it)
     disk_fails = "sync metadata";
     ck_assert(!server_save(server));
     CK_TAPE("write metadata, sync metadata");
-    CK_SAID("stopping: save that the log is repaired");
+    CK_SAID("stopping: save the log repair status");
     end();
 }
 END_TEST

@@ -54,7 +54,7 @@ START_TEST(identity_handle_hello__who_is_met_is_remembered_across_starts)
     CK_TAPE("");
     restart();
     hello(6, 1);
-    CK_SAID("server 2 is not recognised: ");
+    CK_SAID("server 2 has an identity mismatch: ");
     CK_SAID("raftctl member readmit 2");
     ck_assert(!trust_counts(&server->raft, 2));
     end();
@@ -68,7 +68,7 @@ START_TEST(identity_handle_hello__who_comes_back_is_recognised_again)
     hello(6, 1);
     said[0] = '\0';
     hello(5, 4);
-    CK_SAID("server 2 is recognised again");
+    CK_SAID("server 2 has a verified identity again");
     ck_assert(trust_counts(&server->raft, 2));
     end();
 }
@@ -79,7 +79,7 @@ START_TEST(identity_handle_hello__a_disk_that_fails_stops_the_server)
     begin("1");
     disk_fails = "sync peers";
     hello(5, 3);
-    CK_SAID("stopping: save what was seen of other servers");
+    CK_SAID("stopping: save peer identities");
     ck_assert_int_eq(server->failure.code, ERROR_IO);
     ck_assert(!server_flush(server, NULL));
     end();
@@ -107,7 +107,7 @@ START_TEST(identity_handle_acknowledgement__who_lost_entries_is_named_once)
     struct progress progress = {.id = 2, .lost_acked = true};
     struct append_reply reply = {0};
     identity_handle_acknowledgement(server, &progress, &reply);
-    CK_SAID("server 2 is not recognised: ");
+    CK_SAID("server 2 has an identity mismatch: ");
     CK_TAPE(PEERS);
     said[0] = '\0';
     identity_handle_acknowledgement(server, &progress, &reply);
@@ -137,7 +137,7 @@ START_TEST(identity_handle_unrecognised__is_saved_before_anything_else)
     struct message own = told(server->raft.trust.own.directory_id);
     ck_assert(identity_handle_unrecognised(server, &own));
     CK_TAPE(METADATA);
-    CK_SAID("server 2 does not recognise this server");
+    CK_SAID("server 2 reports an identity mismatch for this server");
     ck_assert(!raft_may_campaign(&server->raft));
     identity_settle(server, NULL);
     ck_assert_uint_eq(shown, 1);                            /* so do new connections */
@@ -180,11 +180,11 @@ START_TEST(identity_join__a_blank_one_belongs_to_the_first_cluster_that_it_meets
     begin_shown("1");
     server->raft.trust.own.blank = true;
     identity_log(server);
-    CK_SAID("the data directory is blank");
+    CK_SAID("has not joined a cluster yet");
     struct identity through = {.directory_id = 5, .incarnation = 0xabc};
     identity_join(server, &through);
     CK_TAPE(METADATA);
-    CK_SAID("belongs to cluster 0000000000000abc from now on");
+    CK_SAID("joined cluster 0000000000000abc");
     ck_assert_uint_eq(shown, 1);
     through.incarnation = 0xdef;
     identity_join(server, &through);

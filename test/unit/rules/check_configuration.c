@@ -222,7 +222,7 @@ START_TEST(configuration_encode__identities)
     store_u32(encoded.data + 10, FEATURE_NEWEST + 1);
     ck_assert_int_eq(configuration_decode(encoded.data, encoded.size, 1, &got, &error),
                      ERROR_FORMAT);
-    ck_assert_ptr_nonnull(strstr(error.text, "start a newer one"));
+    ck_assert_ptr_nonnull(strstr(error.text, "upgrade this server"));
     store_u32(encoded.data + 10, 0);
     ck_assert_int_eq(configuration_decode(encoded.data, encoded.size, 1, &got, &error),
                      ERROR_FORMAT);

@@ -168,12 +168,12 @@ START_TEST(records_check__refuses_what_is_no_run)
     const char *why = NULL;
     size_t size = encode_run(bytes, 4, (u64[]){1, 1, 2}, 3);
     ck_assert(!records_check(bytes, size, 5, 3, &why));
-    ck_assert_str_eq(why, "a record's index does not follow on");
+    ck_assert_str_eq(why, "a record's index is not consecutive");
     ck_assert(!records_check(bytes, size, 4, 2, &why));
     ck_assert_str_eq(why, "bytes follow the last record");
     ck_assert(!records_check(bytes, size, 4, 4, &why));
     ck_assert(!records_check(bytes, size - 1, 4, 3, &why));
-    ck_assert_str_eq(why, "a record is cut short, out of bounds, or fails its checksum");
+    ck_assert_str_eq(why, "a record is truncated, out of bounds, or fails its checksum");
     size = encode_run(bytes, 4, (u64[]){1, 3, 2}, 3);
     ck_assert(!records_check(bytes, size, 4, 3, &why));
     ck_assert_str_eq(why, "a record's term is below the one before it");

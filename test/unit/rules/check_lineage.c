@@ -124,7 +124,7 @@ START_TEST(lineage_take__two_leaders_may_draw_two_incarnations)
     struct configuration third = identified(99, 101);
     ck_assert(!append_one(made_of(&third, 0, (struct entry_id){3, 4}), 3, (struct entry_id){3, 3},
                           3, &why));
-    ck_assert_ptr_nonnull(strstr(why, "another incarnation"));
+    ck_assert_ptr_nonnull(strstr(why, "different cluster UUID"));
     ck_assert_uint_eq(raft.log.last_index, 3);
     raft_deinit(&raft);
 }
@@ -140,7 +140,7 @@ START_TEST(lineage_check__refuses_what_this_version_does_not_know)
     ck_assert_int_eq(configuration_add(&more, 9, "host:9", "", &error), ERROR_NONE);
     ck_assert(!append_one(made_of(&more, 0, (struct entry_id){2, 2}), 2, (struct entry_id){1, 1}, 0,
                           &why));
-    ck_assert_ptr_nonnull(strstr(why, "changes the members"));
+    ck_assert_ptr_nonnull(strstr(why, "invalid membership change"));
     ck_assert(!append_one(made_of(NULL, FEATURE_NEWEST + 1, (struct entry_id){2, 2}), 2,
                           (struct entry_id){1, 1}, 0, &why));
     ck_assert_ptr_nonnull(strstr(why, "upgrade this server"));

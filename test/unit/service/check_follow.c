@@ -143,7 +143,7 @@ START_TEST(follow_take_command__what_asks_this_very_server_is_answered)
     begin_following(2);
     take('A', COMMAND_RESET_STATISTICS, 1, "");
     follow_take_command(server, &forwarding, order_of('A', 2, 3));
-    CK_TAPE("answer A1:+OK, answer A2:-ERR this server does not lead: order it");
+    CK_TAPE("answer A1:+OK, answer A2:-ERR this server is not the leader: send");
     end_following();
 }
 END_TEST
@@ -162,7 +162,7 @@ START_TEST(follow_take_command__a_change_of_the_members_goes_to_the_leader)
         follow_take_command(server, &forwarding, command);
     }
     server->raft.configuration.feature = FEATURE_MEMBERSHIP;
-    ck_assert_ptr_nonnull(strstr(tape, "this server does not lead"));
+    ck_assert_ptr_nonnull(strstr(tape, "this server is not the leader"));
     ck_assert_uint_eq(forwarding.writes.count, 1);
     forward(T_MS);
     const struct message *message = newest(MESSAGE_FORWARD);

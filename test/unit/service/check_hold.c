@@ -102,7 +102,7 @@ START_TEST(hold_expire__an_order_ends_with_what_became_of_it)
     order->wait_index = 2; /* a transfer to server 2 went on */
     command_list_put(&server->parked, order);
     (void)hold_expire(server, WAIT + 10 * T_MS);
-    CK_TAPE("answer A1:-TIMEOUT leadership was given to server ");
+    CK_TAPE("answer A1:-TIMEOUT leadership was offered to serve");
     end();
 }
 END_TEST

@@ -187,7 +187,7 @@ START_TEST(lead_take__an_order_that_cannot_be_is_answered_at_once)
     begin_leading("1 1");
     take(order_of('A', 1, 1));
     take(order_of('A', 2, 9));
-    CK_TAPE("answer A1::1, answer A2:-ERR server 9 is no member of the cluste");
+    CK_TAPE("answer A1::1, answer A2:-ERR server 9 is not a member of the clu");
     struct command *order = order_of('A', 3, 2);
     order->wait_index = 2; /* of an earlier leadership: this server leads again */
     take(order);
@@ -417,7 +417,7 @@ START_TEST(lead_take_append_reply__who_says_that_it_may_not_vote_does_not_count)
     lead_take_append_reply(server, &lead, &reply, begun_ns);
     ck_assert(!trust_counts(&server->raft, 3));
     ck_assert(!commit_advance(&server->raft, &lead.leadership));
-    CK_SAID("server 3 is not recognised");
+    CK_SAID("server 3 has an identity mismatch");
     end_leading();
 }
 END_TEST

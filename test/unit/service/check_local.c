@@ -70,7 +70,7 @@ START_TEST(server_answer_local__a_server_may_take_no_settings)
     static const char body[] = "heartbeat\0007ms";
     begin("1");
     change(body, sizeof(body));
-    CK_TAPE("answer A0:-ERR heartbeat: this server takes no set");
+    CK_TAPE("answer A0:-ERR heartbeat: this server does not sup");
     end();
 }
 END_TEST
@@ -134,7 +134,7 @@ START_TEST(server_answer_local__a_machine_without_snapshots_says_so)
 {
     begin("1");
     server_answer_local(server, NULL, command_of('A', COMMAND_SNAPSHOT, 1, ""));
-    CK_TAPE("answer A1:-ERR no snapshot could be taken, the ser");
+    CK_TAPE("answer A1:-ERR snapshot failed, see the server log");
     end();
 }
 END_TEST

@@ -111,8 +111,8 @@ static bool has_line_of(const char *text, const char *key)
 START_TEST(cluster_secret__has_no_blanks)
 {
     assert_refused("cluster-id c\ncluster-secret \"old new\"\n",
-                   ":2: cluster-secret: a secret has no blanks; two secrets stand without quotes "
-                   "around them");
+                   ":2: cluster-secret: a secret cannot contain spaces; write two secrets without "
+                   "enclosing quotes");
 }
 END_TEST
 
@@ -210,24 +210,23 @@ START_TEST(load__each_refusal_says_where_and_what)
         const char *sentence;
     } cases[] = {
         {"requirepass:hush",
-         ":1: unknown key \"requirepass:...\"; expected a key, a blank and its value"},
-        {"tls-port 6380", ":1: unknown key \"tls-port\"; TLS shares the clients' port: write "
-                          "client-tls offer, or client-tls require"},
+         ":1: unknown key \"requirepass:...\"; expected a key, a space and a value"},
+        {"tls-port 6380", ":1: unknown key \"tls-port\"; TLS shares the client port: use "
+                          "client-tls offer or client-tls require"},
         {"user app on hush",
          ":1: user: word 4: Syntax error; expected: user NAME on >PASSWORD ~PATTERN +@CATEGORY"},
         {"user app on #0123 ~*",
          ":1: user: no password; expected >PASSWORD, \"#SHA256\" in quotes, or nopass"},
         {"user default off", ":1: user: user default is set by requirepass and ACL SETUSER"},
-        {"user app off\nuser app off",
-         ":2: user: an earlier line has this user; expected each once"},
+        {"user app off\nuser app off", ":2: user: duplicate user; expected each once"},
         {"heartbeet 50ms", ":1: unknown key \"heartbeet\"; did you mean \"heartbeat\"?"},
         {"heartbeat 50",
-         ":1: heartbeat: \"50\" will not do; expected a duration from 1ms to 30s, such as 250ms"},
-        {"cluster-id other", ":2: cluster-id: line 1 has given it already; expected it once"},
-        {"server", ":1: server: expected: server NUMBER HOST:PORT client=HOST:PORT, with a number "
-                   "from 1 up"},
-        {"server 0 a:1 client=a:2", ":1: server: expected: server NUMBER HOST:PORT "
-                                    "client=HOST:PORT, with a number from 1 up"},
+         ":1: heartbeat: \"50\" is invalid; expected a duration from 1ms to 30s, such as 250ms"},
+        {"cluster-id other", ":2: cluster-id: already set on line 1; expected it once"},
+        {"server",
+         ":1: server: expected: server NUMBER HOST:PORT client=HOST:PORT, with an ID of 1 or more"},
+        {"server 0 a:1 client=a:2",
+         ":1: server: expected: server NUMBER HOST:PORT client=HOST:PORT, with an ID of 1 or more"},
         {"server 4 a:1 clients=a:2", ":1: server: \"clients=a:2\" is not client=HOST:PORT; "
                                      "expected: server NUMBER HOST:PORT client=HOST:PORT"},
         {"server 4 a client=a:2", ":1: server: \"a\" is not HOST:PORT with a port of 1..65535"},
@@ -237,21 +236,19 @@ START_TEST(load__each_refusal_says_where_and_what)
         {"server 4 a:0 client=a:2", ":1: server: \"a:0\" is not HOST:PORT with a port of 1..65535"},
         {"dial 3", ":1: dial: expected: dial NUMBER HOST:PORT"},
         {"dial", ":1: dial: expected: dial NUMBER HOST:PORT"},
-        {"dial x a:1", ":1: dial: \"x\" is not the number of a server"},
+        {"dial x a:1", ":1: dial: \"x\" is not a server ID"},
         {"dial 3 a", ":1: dial: \"a\" is not HOST:PORT with a port of 1..65535"},
-        {"dial 3 a:1 3 b:1", ":1: dial: server 3 is there twice"},
-        {"heartbeat 100ms",
-         ": heartbeat must be at most half of the shortest election-timeout, or followers lose "
-         "patience with a healthy leader"},
+        {"dial 3 a:1 3 b:1", ":1: dial: server 3 is listed twice"},
+        {"heartbeat 100ms", ": heartbeat must be at most half of the shortest election-timeout, or "
+                            "followers time out on a healthy leader"},
         {"max-value-bytes 16MiB",
          ": client-input-bytes must hold max-value-bytes and max-key-bytes together and 1KiB "
          "more, or the largest values could not be sent"},
         {"message-bytes 17MiB",
          ": message-bytes must be at most client-input-bytes, or peers would refuse the largest "
          "messages"},
-        {"segment-bytes 16MiB",
-         ": segment-bytes must exceed client-input-bytes by 64KiB, or the largest command would "
-         "not fit into a file of the log"},
+        {"segment-bytes 16MiB", ": segment-bytes must exceed client-input-bytes by 64KiB, or the "
+                                "largest command would not fit into a log segment"},
         {"window-bytes 64MiB",
          ": peer-queue-bytes must be at least window-bytes and message-bytes together, or "
          "messages that the window allows would be dropped"},
@@ -261,21 +258,22 @@ START_TEST(load__each_refusal_says_where_and_what)
         snprintf(text, sizeof(text), "%s\ncluster-id c\n%s", cases[i].line, members);
         assert_refused(text, cases[i].sentence);
     }
-    assert_refused("cluster-id c\n", ": \"server\" is missing; expected a line of it");
-    assert_refused(members, ": \"cluster-id\" is missing; expected a line of it");
+    assert_refused("cluster-id c\n", ": required setting \"server\" is missing");
+    assert_refused(members, ": required setting \"cluster-id\" is missing");
 }
 END_TEST
 
 START_TEST(load__members_and_names_that_clash)
 {
     assert_refused("cluster-id c\nserver 1 a:1 client=a:2\nserver 1 b:1 client=b:2\n",
-                   ":3: server: server 1 is there twice");
+                   ":3: server: server 1 is listed twice");
     assert_refused("cluster-id c\nserver 1 a:1 client=a:2\nserver 2 a:1 client=b:2\n",
-                   ":3: server: \"a:1\" is an address of server 1 already; expected another");
+                   ":3: server: \"a:1\" is already used by server 1; expected a unique address");
     assert_refused("cluster-id c\nserver 1 a:1 client=a:2\nserver 2 b:1 client=a:1\n",
-                   ":3: server: \"a:1\" is an address of server 1 already; expected another");
-    assert_refused("cluster-id c\nserver 1 a:1 client=a:1\n",
-                   ":2: server: \"a:1\" stands for peers and for clients; expected two addresses");
+                   ":3: server: \"a:1\" is already used by server 1; expected a unique address");
+    assert_refused(
+        "cluster-id c\nserver 1 a:1 client=a:1\n",
+        ":2: server: \"a:1\" is both the peer and the client address; expected two addresses");
     assert_refused("cluster-id 'a b'\nserver 1 a:1 client=a:2\n",
                    ": cluster-id may have letters, digits, '.', '_' and '-' only");
 }
@@ -408,13 +406,12 @@ START_TEST(set__refused_values_leave_all_as_it_was)
         const char *sentence;
     } cases[] = {
         {"heartbeat", "0",
-         "heartbeat: \"0\" will not do; expected a duration from 1ms to 30s, "
-         "such as 250ms"},
+         "heartbeat: \"0\" is invalid; expected a duration from 1ms to 30s, such as 250ms"},
         {"heartbeat", "76ms",
-         "heartbeat must be at most half of the shortest election-timeout, "
-         "or followers lose patience with a healthy leader"},
+         "heartbeat must be at most half of the shortest election-timeout, or followers time out "
+         "on a healthy leader"},
         {"segment-bytes", "128MiB", "segment-bytes: cannot be changed while the server runs"},
-        {"server", "4", "server: can be given in the file only"},
+        {"server", "4", "server: can only be set in the configuration file"},
         {"haertbeat", "5ms", "unknown key \"haertbeat\"; did you mean \"heartbeat\"?"},
     };
     struct settings settings;

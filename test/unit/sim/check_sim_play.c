@@ -151,7 +151,7 @@ START_TEST(time__until_ends_as_soon_as_it_holds)
     ck_assert(result.held);
     ck_assert_uint_lt(result.virtual_ns, 5 * NS_PER_S);
     fails("elect 1\nuntil expect leader 2 within 1s\n",
-          "t.scn:2: until expect leader 2 within 1s: did not come in time: server 1 leads");
+          "t.scn:2: until expect leader 2 within 1s: timed out waiting for: server 1 leads");
     holds("elect 1\ncrash 1\nuntil not expect leader 1 within 1s\n");
 }
 END_TEST
@@ -187,8 +187,8 @@ START_TEST(expectations__fail_with_what_is)
     fails("elect 1\nexpect state 1 follower\n", "server 1 is leader");
     fails("elect 1\ncrash 1\nexpect state 1 leader\n", "server 1 is not alive");
     fails("elect 1\nexpect term 9\n", "the term is 2, and should be 9");
-    fails("elect 1\nset k v\nexpect answer error\n", "the answer is OK \"OK\"");
-    fails("elect 1\nget k\nexpect answer OK\n", "the answer is nil \"nil\"");
+    fails("elect 1\nset k v\nexpect answer error\n", "the reply is OK \"OK\"");
+    fails("elect 1\nget k\nexpect answer OK\n", "the reply is nil \"nil\"");
     fails("elect 1\nset k v\nexpect value k w\n", "the value of k is \"v\"");
     fails("elect 1\nset k v\nrun 200ms\nexpect value k w on 2\n", "server 2 holds \"v\" under k");
     fails("feature 2\nelect 1\nrun 200ms\nexpect committed 3\n", "the highest commit index is 2");
@@ -197,7 +197,7 @@ START_TEST(expectations__fail_with_what_is)
     fails("feature 2\nelect 1\nrun 200ms\nexpect log 3 \"1 1\"\n",
           "the log of server 3 is \"1 2\"");
     fails("expect stopped 1\n", "server 1 did not stop");
-    fails("run 1s\nexpect said 1 \"the disk\"\n", "server 1 said so in 0 lines");
+    fails("run 1s\nexpect said 1 \"the disk\"\n", "server 1 logged that in 0 lines");
     fails("run 1s\nexpect messages all -> all any = 0\n", "there were ");
     fails("elect 1\nisolate 2\nset k v\nexpect agree\n", "server");
 }

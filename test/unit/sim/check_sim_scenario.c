@@ -85,44 +85,45 @@ START_TEST(head__mistakes)
     refuses("cluster 0\n", "t.scn:1: 0 is out of range, expected a number of servers from 1 to 32");
     refuses("cluster 33", "t.scn:1: 33 is out of range, expected a number of servers from 1 to 32");
     refuses("cluster five",
-            "t.scn:1: \"five\" is no number, expected a number of servers from 1 to 32");
+            "t.scn:1: \"five\" is not a valid number, expected a number of servers from 1 to 32");
     refuses("cluster",
             "t.scn:1: the line ends too early, expected a number of servers from 1 to 32");
-    refuses("cluster 3 4", "t.scn:1: \"4\" is too much, expected the end of the line");
+    refuses("cluster 3 4", "t.scn:1: \"4\" is an extra argument, expected the end of the line");
     refuses("cluster 3\n\ncluster 5\n",
             "t.scn:3: cluster was already given in line 1, expected it once");
     refuses("cluster 30\nspares 3",
             "t.scn:2: 33 servers are too many, expected at most 32 with spares");
     refuses("log 1 \"1\"\ncluster 5", "t.scn:2: the number of servers comes too late, expected it "
                                       "before log and term");
-    refuses("design loops", "t.scn:1: \"loops\" is no design, expected per-state, dispatch, step, "
-                            "mixed or all");
-    refuses("seed x", "t.scn:1: \"x\" is no number, expected a seed");
-    refuses("seeds 20..1", "t.scn:1: \"20..1\" is no range of seeds, expected one like 1..20");
-    refuses("seeds 5", "t.scn:1: \"5\" is no range of seeds, expected one like 1..20");
+    refuses("design loops",
+            "t.scn:1: \"loops\" is not a design, expected per-state, dispatch, step, mixed or all");
+    refuses("seed x", "t.scn:1: \"x\" is not a valid number, expected a seed");
+    refuses("seeds 20..1", "t.scn:1: \"20..1\" is not a range of seeds, expected one like 1..20");
+    refuses("seeds 5", "t.scn:1: \"5\" is not a range of seeds, expected one like 1..20");
     refuses("seed 1\nseeds 1..2",
             "t.scn:2: the seed was already given in line 1, expected it once");
     refuses("election-timeout 300ms..150ms",
             "t.scn:1: 300ms..150ms runs backwards, expected the shorter time first");
-    refuses("latency 5", "t.scn:1: \"5\" is no range of times, expected one like 5ms..20ms, or a "
-                         "single time");
-    refuses("heartbeat soon", "t.scn:1: \"soon\" is no time, expected one like 250ms, 2s or 1.5s");
+    refuses("latency 5", "t.scn:1: \"5\" is not a valid range of times, expected one like "
+                         "5ms..20ms, or a single time");
+    refuses("heartbeat soon",
+            "t.scn:1: \"soon\" is not a valid time, expected one like 250ms, 2s or 1.5s");
     refuses("option segment-bytes", "t.scn:1: the line ends too early, expected its value");
     refuses("option a 1\noption a 2",
             "t.scn:2: option a was already given in line 1, expected it once");
-    refuses("log 2 1", "t.scn:1: \"1\" is no text in quotes, expected terms that do not fall, the "
-                       "first of them 1: \"1 1 2 3\"");
-    refuses("log 2 \"1 2 1\"", "t.scn:1: the log is wrong at its entry 3, expected terms that do "
-                               "not fall, the first of them 1: \"1 1 2 3\"");
-    refuses("log 2 \"2\"", "t.scn:1: the log is wrong at its entry 1, expected terms that do not "
-                           "fall, the first of them 1: \"1 1 2 3\"");
+    refuses("log 2 1", "t.scn:1: \"1\" is not a valid text in quotes, expected non-decreasing "
+                       "terms that start at 1: \"1 1 2 3\"");
+    refuses("log 2 \"1 2 1\"", "t.scn:1: the log is wrong at its entry 3, expected non-decreasing "
+                               "terms that start at 1: \"1 1 2 3\"");
+    refuses("log 2 \"2\"", "t.scn:1: the log is wrong at its entry 1, expected non-decreasing "
+                           "terms that start at 1: \"1 1 2 3\"");
     refuses("log 2 \"\"",
             "t.scn:1: the log is empty, expected at least entry 1, the configuration's");
     refuses("log 4 \"1\"", "t.scn:1: there is no server 4, expected 1 to 3");
     refuses("log leader \"1\"",
-            "t.scn:1: \"leader\" means nobody before the start, expected a number");
+            "t.scn:1: \"leader\" is undefined before the start, expected a server ID");
     refuses("log 1-2 \"1\"",
-            "t.scn:1: \"1-2\" is no single server, expected a number, leader or random");
+            "t.scn:1: \"1-2\" is not a valid single server, expected a number, leader or random");
     refuses("term 1 0", "t.scn:1: 0 is out of range, expected a term from 1 to 4294967295");
     refuses("term 1 4294967296",
             "t.scn:1: 4294967296 is out of range, expected a term from 1 to 4294967295");
@@ -135,7 +136,7 @@ START_TEST(head__mistakes)
             "t.scn:1: 1s..86401s is too long, expected at most a day (86400s)");
     refuses("run 86401s", "t.scn:1: 86401s is too long, expected at most a day (86400s)");
     refuses("run 1s\ncluster 5",
-            "t.scn:2: \"cluster\" belongs to the head, expected it before the first action");
+            "t.scn:2: \"cluster\" belongs in the header, expected it before the first action");
 }
 END_TEST
 
@@ -178,18 +179,18 @@ START_TEST(words__mistakes_in_lists)
     refuses("crash 4", "t.scn:1: there is no server 4, expected 1 to 3");
     refuses("crash 0", "t.scn:1: there is no server 0, expected 1 to 3");
     refuses("crash 2-9", "t.scn:1: there is no server 9, expected 1 to 3");
-    refuses("crash 3-1",
-            "t.scn:1: \"3-1\" is no list of servers, expected numbers (1,2,5) or a range (1-3)");
-    refuses("crash 1,,2", "t.scn:1: \"1,,2\" is no list of servers, expected numbers (1,2,5), a "
-                          "range (1-3), all, leader, followers, majority, minority or random");
+    refuses("crash 3-1", "t.scn:1: \"3-1\" is not a valid list of servers, expected numbers "
+                         "(1,2,5) or a range (1-3)");
+    refuses("crash 1,,2",
+            "t.scn:1: \"1,,2\" is not a valid list of servers, expected numbers (1,2,5), a range "
+            "(1-3), all, leader, followers, majority, minority or random");
     refuses("crash everyone",
-            "t.scn:1: \"everyone\" is no list of servers, expected numbers (1,2,5), a range (1-3), "
-            "all, leader, followers, majority, minority or random");
+            "t.scn:1: \"everyone\" is not a valid list of servers, expected numbers (1,2,5), a "
+            "range (1-3), all, leader, followers, majority, minority or random");
     refuses("crash", "t.scn:1: the line ends too early, expected servers");
     refuses("crash 99999999999999999999999",
-            "t.scn:1: \"99999999999999999999999\" is no list of "
-            "servers, expected numbers (1,2,5), a range (1-3), "
-            "all, leader, followers, majority, minority or random");
+            "t.scn:1: \"99999999999999999999999\" is not a valid list of servers, expected numbers "
+            "(1,2,5), a range (1-3), all, leader, followers, majority, minority or random");
 }
 END_TEST
 
@@ -205,13 +206,12 @@ START_TEST(words__texts_in_quotes)
     ck_assert_str_eq(statement->command.value, "ababab");
     WITH("set k \"\"", statement)
     ck_assert_str_eq(statement->command.value, "");
-    refuses("set k \"abc", "t.scn:1: a text has no end, expected another \"");
-    refuses("set k \"a\\n\"", "t.scn:1: a \\ stands alone in a text, expected \\\" or \\\\");
-    refuses("set k \"a\"*0", "t.scn:1: the text is to be repeated a wrong number of times, "
-                             "expected \"text\"*1 to \"text\"*16777216");
-    refuses("set k \"a\"b", "t.scn:1: a text goes on behind its end, expected a blank");
-    refuses("set k a\"b", "t.scn:1: a word holds a strange byte (0x22), expected letters, digits "
-                          "and signs");
+    refuses("set k \"abc", "t.scn:1: unterminated string, expected another \"");
+    refuses("set k \"a\\n\"", "t.scn:1: invalid \\ escape in a string, expected \\\" or \\\\");
+    refuses("set k \"a\"*0",
+            "t.scn:1: invalid repeat count, expected \"text\"*1 to \"text\"*16777216");
+    refuses("set k \"a\"b", "t.scn:1: text follows a closing quote, expected a space");
+    refuses("set k a\"b", "t.scn:1: invalid byte (0x22), expected letters, digits and punctuation");
     refuses("set k \"aa\"*16777216",
             "t.scn:1: a text is too long, expected at most 16777216 bytes");
 }
@@ -229,11 +229,11 @@ START_TEST(words__times)
     ck_assert_uint_eq(statement->time_ns, 500);
     WITH("run 0.000001ms", statement)
     ck_assert_uint_eq(statement->time_ns, 1);
-    refuses("run 5", "t.scn:1: \"5\" is no time, expected one like 250ms, 2s or 1.5s");
-    refuses("run 5h", "t.scn:1: \"5h\" is no time, expected one like 250ms, 2s or 1.5s");
-    refuses("run .5s", "t.scn:1: \".5s\" is no time, expected one like 250ms, 2s or 1.5s");
-    refuses("run -5s", "t.scn:1: \"-5s\" is no time, expected one like 250ms, 2s or 1.5s");
-    refuses("run 1.s", "t.scn:1: \"1.s\" is no time, expected one like 250ms, 2s or 1.5s");
+    refuses("run 5", "t.scn:1: \"5\" is not a valid time, expected one like 250ms, 2s or 1.5s");
+    refuses("run 5h", "t.scn:1: \"5h\" is not a valid time, expected one like 250ms, 2s or 1.5s");
+    refuses("run .5s", "t.scn:1: \".5s\" is not a valid time, expected one like 250ms, 2s or 1.5s");
+    refuses("run -5s", "t.scn:1: \"-5s\" is not a valid time, expected one like 250ms, 2s or 1.5s");
+    refuses("run 1.s", "t.scn:1: \"1.s\" is not a valid time, expected one like 250ms, 2s or 1.5s");
     refuses("run", "t.scn:1: the line ends too early, expected one like 250ms, 2s or 1.5s");
 }
 END_TEST
@@ -255,14 +255,17 @@ START_TEST(time__at_and_after_hold_a_step)
         ck_assert_int_eq(statement->kind, STATEMENT_AFTER);
         ck_assert_int_eq(statement->inner->kind, STATEMENT_EXPECT);
     }
-    refuses("at 1s run 2s", "t.scn:1: \"run\" is no statement that can stand here, expected an "
-                            "action such as crash, partition or set, or an expectation");
-    refuses("at 1s elect 1", "t.scn:1: what lets time pass cannot be done at a set time, expected "
-                             "an action that does not wait");
-    refuses("after 1s chaos 2s", "t.scn:1: what lets time pass cannot be done at a set time, "
-                                 "expected an action that does not wait");
-    refuses("after 1s expect value k v", "t.scn:1: what lets time pass cannot be done at a set "
-                                         "time, expected an action that does not wait");
+    refuses("at 1s run 2s", "t.scn:1: \"run\" is not a valid statement here, expected an action "
+                            "such as crash, partition or set, or an expectation");
+    refuses(
+        "at 1s elect 1",
+        "t.scn:1: a blocking action cannot be scheduled, expected an action that does not wait");
+    refuses(
+        "after 1s chaos 2s",
+        "t.scn:1: a blocking action cannot be scheduled, expected an action that does not wait");
+    refuses(
+        "after 1s expect value k v",
+        "t.scn:1: a blocking action cannot be scheduled, expected an action that does not wait");
     refuses("after 1s", "t.scn:1: the line ends too early, expected an action or an expectation");
 }
 END_TEST
@@ -286,12 +289,13 @@ START_TEST(time__repeat_holds_lines)
     }
     refuses("repeat 0 {\n}", "t.scn:1: 0 is out of range, expected how often, 1 to 1000000");
     refuses("repeat 2\n", "t.scn:1: the line ends too early, expected \"{\"");
-    refuses("repeat 2 { ring }", "t.scn:1: \"ring\" is too much, expected the end of the line");
+    refuses("repeat 2 { ring }",
+            "t.scn:1: \"ring\" is an extra argument, expected the end of the line");
     refuses("repeat 2 {\nring\n",
-            "t.scn:2: the text ends inside of the repeat of line 1, expected \"}\"");
+            "t.scn:2: end of file inside the repeat of line 1, expected \"}\"");
     refuses("ring\n}\n", "t.scn:2: \"}\" closes nothing, expected a statement");
     refuses("repeat 2 {\nseed 3\n}",
-            "t.scn:2: \"seed\" belongs to the head, expected it before the first action");
+            "t.scn:2: \"seed\" belongs in the header, expected it before the first action");
 }
 END_TEST
 

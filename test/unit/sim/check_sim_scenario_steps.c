@@ -183,23 +183,24 @@ END_TEST
 
 START_TEST(faults__mistakes)
 {
-    refuses("crsh 1", "t.scn:1: \"crsh\" is no statement that can stand here, expected an action "
-                      "such as crash, partition or set, or an expectation");
-    refuses("partition 1,2", "t.scn:1: one part is no partition, expected \"/\" and another part");
+    refuses("crsh 1", "t.scn:1: \"crsh\" is not a valid statement here, expected an action such as "
+                      "crash, partition or set, or an expectation");
+    refuses("partition 1,2",
+            "t.scn:1: a partition needs two parts, expected \"/\" and another part");
     refuses("partition 1 / ", "t.scn:1: the line ends too early, expected servers");
     refuses("cut 1 3", "t.scn:1: \"3\" is out of place, expected \"->\"");
     refuses("bridge 1,2",
-            "t.scn:1: \"1,2\" is no single server, expected a number, leader or random");
+            "t.scn:1: \"1,2\" is not a valid single server, expected a number, leader or random");
     refuses("delay all", "t.scn:1: the line ends too early, expected one like 5ms..20ms, or a "
                          "single time");
-    refuses("loss all 101%",
-            "t.scn:1: \"101%\" is no percentage, expected one from 0% to 100%, such as 5% or 0.1%");
-    refuses("loss all 5",
-            "t.scn:1: \"5\" is no percentage, expected one from 0% to 100%, such as 5% or 0.1%");
-    refuses("hold 1 -> 2 mail", "t.scn:1: \"mail\" is no kind of message, expected vote, pre-vote, "
-                                "append or snapshot, each also with -reply, or any");
+    refuses("loss all 101%", "t.scn:1: \"101%\" is not a valid percentage, expected one from 0% to "
+                             "100%, such as 5% or 0.1%");
+    refuses("loss all 5", "t.scn:1: \"5\" is not a valid percentage, expected one from 0% to 100%, "
+                          "such as 5% or 0.1%");
+    refuses("hold 1 -> 2 mail", "t.scn:1: \"mail\" is not a valid kind of message, expected vote, "
+                                "pre-vote, append or snapshot, each also with -reply, or any");
     refuses("release 1 -> 2 backwards",
-            "t.scn:1: \"backwards\" is too much, expected the end of the line");
+            "t.scn:1: \"backwards\" is an extra argument, expected the end of the line");
     refuses("reset 1-3", "t.scn:1: the line ends too early, expected \"-\"");
     refuses("timers maybe", "t.scn:1: timers are \"maybe\", expected on or off");
     refuses("disk 2 sync=EPERM", "t.scn:1: a disk does not do \"sync=EPERM\", expected sync=EIO, "
@@ -213,7 +214,8 @@ START_TEST(faults__mistakes)
     refuses("disk 2 tear log", "t.scn:1: \"log\" is out of place, expected \"snapshot\"");
     refuses("disk 2 flip log", "t.scn:1: the line ends too early, expected the index of an entry, "
                                "1 or more");
-    refuses("disk 2 slow=x", "t.scn:1: \"x\" is no time, expected one like 250ms, 2s or 1.5s");
+    refuses("disk 2 slow=x",
+            "t.scn:1: \"x\" is not a valid time, expected one like 250ms, 2s or 1.5s");
     refuses("crash-at-write 2 0",
             "t.scn:1: 0 is out of range, expected which write from now, 1 or more, or off");
     refuses("exhaust 2 patience at 1",
@@ -222,11 +224,11 @@ START_TEST(faults__mistakes)
     refuses("exhaust 2 memory 1", "t.scn:1: \"1\" is out of place, expected \"at\"");
     refuses("exhaust 2 memory at 0",
             "t.scn:1: 0 is out of range, expected which use from now, 1 or more");
-    refuses("clock 2 stop", "t.scn:1: a clock does not do \"stop\", expected rate or jump");
+    refuses("clock 2 stop", "t.scn:1: unknown clock fault \"stop\", expected rate or jump");
     refuses("clock 2 rate 0",
-            "t.scn:1: \"0\" is no rate, expected one from 0.01 to 100, such as 1.2");
+            "t.scn:1: \"0\" is not a valid rate, expected one from 0.01 to 100, such as 1.2");
     refuses("clock 2 jump 0s",
-            "t.scn:1: \"0s\" is no jump of a clock, expected one like 10s or -1.5s");
+            "t.scn:1: \"0s\" is not a valid clock jump, expected one like 10s or -1.5s");
 }
 END_TEST
 
@@ -316,19 +318,21 @@ START_TEST(work__mistakes)
     refuses("set k", "t.scn:1: the line ends too early, expected a value");
     refuses("set", "t.scn:1: the line ends too early, expected a key");
     refuses("cas k a", "t.scn:1: the line ends too early, expected the new value");
-    refuses("set k v over 2", "t.scn:1: \"over\" is too much, expected the end of the line");
+    refuses("set k v over 2",
+            "t.scn:1: \"over\" is an extra argument, expected the end of the line");
     refuses("set k v via all",
-            "t.scn:1: \"all\" is no single server, expected a number, leader or random");
-    refuses("async A crash 1", "t.scn:1: \"crash\" is no command of a client, expected set, get, "
-                               "incr, cas, del or do");
-    refuses("once S x incr n", "t.scn:1: \"x\" is no number, expected a serial, 1 or more");
-    refuses("load 50 for 10s", "t.scn:1: \"50\" is no rate, expected one like 50/s");
+            "t.scn:1: \"all\" is not a valid single server, expected a number, leader or random");
+    refuses("async A crash 1",
+            "t.scn:1: \"crash\" is not a client command, expected set, get, incr, cas, del or do");
+    refuses("once S x incr n",
+            "t.scn:1: \"x\" is not a valid number, expected a sequence number, 1 or more");
+    refuses("load 50 for 10s", "t.scn:1: \"50\" is not a rate, expected one like 50/s");
     refuses("load 50/s 10s", "t.scn:1: \"10s\" is out of place, expected \"for\"");
     refuses("load", "t.scn:1: the line ends too early, expected a rate like 50/s");
-    refuses("member invite 3", "t.scn:1: \"invite\" is no change of members, expected add, remove, "
-                               "promote, demote, replace, set or move");
+    refuses("member invite 3", "t.scn:1: \"invite\" is not a membership change, expected add, "
+                               "remove, promote, demote, replace, set or move");
     refuses("elect 1-2",
-            "t.scn:1: \"1-2\" is no single server, expected a number, leader or random");
+            "t.scn:1: \"1-2\" is not a valid single server, expected a number, leader or random");
 }
 END_TEST
 
@@ -486,22 +490,22 @@ START_TEST(expectations__mistakes)
     refuses("not crash 1", "t.scn:1: \"crash\" is out of place, expected \"expect\"");
     refuses("expect leader", "t.scn:1: the line ends too early, expected servers");
     refuses("expect state 1 king",
-            "t.scn:1: \"king\" is no state, expected follower, candidate or leader");
+            "t.scn:1: \"king\" is not a state, expected follower, candidate or leader");
     refuses("expect term", "t.scn:1: the line ends too early, expected a term, or \"same\"");
     refuses("expect answer", "t.scn:1: the line ends too early, expected OK, error, moved, "
                              "timeout, a \"text\", or a client");
     refuses("expect answer A B",
-            "t.scn:1: \"B\" is no answer, expected OK, error, moved, timeout or a \"text\"");
+            "t.scn:1: \"B\" is not a reply, expected OK, error, moved, timeout or a \"text\"");
     refuses("expect value k", "t.scn:1: the line ends too early, expected a value, or nil");
-    refuses("expect committed x", "t.scn:1: \"x\" is no number, expected an index");
+    refuses("expect committed x", "t.scn:1: \"x\" is not a valid number, expected an index");
     refuses("expect commit 3 >= 1", "t.scn:1: \"3\" is out of place, expected \"on\"");
     refuses("expect commit on 3 == 1",
-            "t.scn:1: \"==\" is no comparison, expected >=, <=, =, < or >");
+            "t.scn:1: \"==\" is not a comparison, expected >=, <=, =, < or >");
     refuses("expect messages 1 append <= 1",
             "t.scn:1: \"append\" is out of place, expected \"->\"");
-    refuses("expect said 2", "t.scn:1: the line ends too early, expected a \"text\" that it said");
+    refuses("expect said 2", "t.scn:1: the line ends too early, expected a \"text\" from its log");
     refuses("expect stopped 2 checksum",
-            "t.scn:1: \"checksum\" is too much, expected the end of the line");
+            "t.scn:1: \"checksum\" is an extra argument, expected the end of the line");
 }
 END_TEST
 

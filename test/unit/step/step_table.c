@@ -390,7 +390,7 @@ static const struct situation {
     {ON_CAMPAIGN, "", campaign},
     {ON_UNRECOGNISED, "it is about this start of this directory", unrecognised},
     {ON_MET, "for the first time", met_new},
-    {ON_MET, "it has another data directory than before", met_wiped},
+    {ON_MET, "its data directory was replaced", met_wiped},
     {ON_CONNECTED, "", connected},
     {ON_CONNECTION_LOST, "the leader's, if there is one", connection_lost},
     {ON_PERSISTED, "what this state was waiting for", persisted_entries},

@@ -123,7 +123,7 @@ START_TEST(window_get__lenient_has_an_end)
     window.lenient = true;
     memory_make_bad(memory, "file", 4096, WINDOW_PARTS_MAX * WINDOW_PART + 1);
     ck_assert_int_eq(window_get(&window, 0, SIZE, &data, &error), ERROR_IO);
-    ck_assert_ptr_nonnull(strstr(error.text, "more than 64 places of file cannot be read"));
+    ck_assert_ptr_nonnull(strstr(error.text, "more than 64 regions of file cannot be read"));
     end();
 }
 END_TEST

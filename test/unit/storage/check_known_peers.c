@@ -141,7 +141,7 @@ START_TEST(known_peers_open__survives_damage_to_either_slot)
         slot[40] ^= 1;
         file = opened(memory, DIRECTORY);
         must_be(&one);
-        ck_assert_ptr_nonnull(strstr(lines, "one slot is damaged"));
+        ck_assert_ptr_nonnull(strstr(lines, "one slot is corrupt"));
         /* Both are written anew, the damaged one first. */
         ck_assert_uint_eq(memory->last_offset, (1 - place) * SLOT);
         known_peers_close(&file);
@@ -167,7 +167,7 @@ START_TEST(known_peers_open__with_both_damaged_says_that_nothing_is_known)
     file = opened(memory, DIRECTORY);
     ck_assert_uint_eq(count, 0);
     ck_assert_ptr_nonnull(strstr(lines, "level=warn"));
-    ck_assert_ptr_nonnull(strstr(lines, "no slot is whole"));
+    ck_assert_ptr_nonnull(strstr(lines, "no valid slot"));
     save(&file, &one, 1);
     known_peers_close(&file);
     file = opened(memory, DIRECTORY);
@@ -318,7 +318,7 @@ START_TEST(known_peers_open__a_slot_that_cannot_be_read)
         memory_make_bad(memory, "peers", slot * SLOT, SLOT);
         file = opened(memory, DIRECTORY);
         must_be(&first);
-        ck_assert_ptr_nonnull(strstr(lines, "one slot is damaged"));
+        ck_assert_ptr_nonnull(strstr(lines, "one slot is corrupt"));
         ck_assert_uint_eq(memory->bad_size, 0); /* healed */
         save(&file, &second, 1);
         known_peers_close(&file);

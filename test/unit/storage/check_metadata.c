@@ -248,12 +248,12 @@ START_TEST(metadata_open__refuses_when_both_slots_are_damaged)
     data[0] ^= 1;
     data[METADATA_SLOT_PLACE + 105] ^= 1;
     ck_assert_int_eq(open_at(memory, &metadata, NULL, &error), ERROR_CORRUPT);
-    ck_assert_str_eq(error.text,
-                     "metadata: slot A (offset 0): wrong magic; slot B (offset 4096): bad "
-                     "checksum. Without one of them this server's term and vote are lost, and the "
-                     "directory must not be used any more: move the directory away, make a "
-                     "blank one with raftd --init, with which the server gets the data again, and "
-                     "give it its vote back with raftctl member readmit");
+    ck_assert_str_eq(
+        error.text,
+        "metadata: slot A (offset 0): wrong magic; slot B (offset 4096): bad checksum. This "
+        "server's term and vote are lost, and the directory must not be used again: move the "
+        "directory away, create a new one with raftd --init, start the server to replicate the "
+        "data, and restore its vote with raftctl member readmit");
     content_resize(memory_content_of(memory, "metadata"), 0);
     ck_assert_int_eq(open_at(memory, &metadata, NULL, &error), ERROR_CORRUPT);
     memory_destroy(memory);
@@ -281,7 +281,7 @@ START_TEST(metadata_open__a_slot_that_cannot_be_read)
         metadata_close(&metadata);
         memory_make_bad(memory, "metadata", 0, METADATA_FILE_SIZE);
         ck_assert_int_eq(open_at(memory, &metadata, NULL, &error), ERROR_CORRUPT);
-        ck_assert_ptr_nonnull(strstr(error.text, "slot B (offset 4096): the disk cannot read it"));
+        ck_assert_ptr_nonnull(strstr(error.text, "slot B (offset 4096): disk read error"));
         memory_destroy(memory);
     }
 }

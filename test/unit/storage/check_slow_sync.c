@@ -61,7 +61,7 @@ START_TEST(note__one_line_in_ten_seconds)
     ck_assert_uint_eq(sayings->count, 1);
     /* The first sync after the 10 s tells of the others, though it is quick itself. */
     slow_sync_note(&slow, &sayings->report, "a sync of the log", MS(11000), MS(1));
-    check_says(sayings, 2, "20 waits since this was last said");
+    check_says(sayings, 2, "20 operations since the last warning");
     check_says(sayings, 2, "the longest, a sync of the metadata, 900ms");
     slow_sync_note(&slow, &sayings->report, "a sync of the log", MS(60000), MS(1));
     ck_assert_uint_eq(sayings->count, 2);

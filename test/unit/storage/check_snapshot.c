@@ -192,11 +192,11 @@ START_TEST(snapshot_load__asks_the_taker)
     struct sample_taker taken = {.refuse_head = true};
     struct snapshot_taker taker = {sample_take_head, sample_take_piece, &taken};
     ck_assert_int_eq(snapshot_load(&memory->vfs, sample_id, &taker, &info, &error), ERROR_CORRUPT);
-    ck_assert_ptr_nonnull(strstr(error.text, "the head is not acceptable"));
+    ck_assert_ptr_nonnull(strstr(error.text, "invalid header"));
     ck_assert_uint_eq(taken.size, 0);
     taken = (struct sample_taker){.refuse_piece = true};
     ck_assert_int_eq(snapshot_load(&memory->vfs, sample_id, &taker, &info, &error), ERROR_CORRUPT);
-    ck_assert_ptr_nonnull(strstr(error.text, "make no sense to the machine"));
+    ck_assert_ptr_nonnull(strstr(error.text, "the state machine rejected a block"));
     memory_destroy(memory);
 }
 END_TEST
@@ -262,7 +262,7 @@ static void must_be_refused(struct memory_vfs *memory, u64 at, const u64 *parts,
     for (int i = 0; i < SMALL_BLOCKS + 3; i++)
         part = parts[i] <= at ? parts[i] : part;
     char expected[SNAPSHOT_PATH_SIZE + 64];
-    snprintf(expected, sizeof(expected), "%s: offset %llu: damaged: ", sample_path,
+    snprintf(expected, sizeof(expected), "%s: offset %llu: corrupt: ", sample_path,
              (unsigned long long)part);
     ck_assert_msg(strncmp(error.text, expected, strlen(expected)) == 0, "%s %llu: %s, not %s", how,
                   (unsigned long long)at, error.text, expected);
@@ -355,7 +355,7 @@ START_TEST(damage__whole_blocks_that_change_places_are_found)
     memcpy(data + parts[2], data + parts[3], sizeof(kept));
     memcpy(data + parts[3], kept, sizeof(kept));
     ck_assert_int_eq(sample_load(&memory->vfs, sample_id, &taken, &info, &error), ERROR_CORRUPT);
-    ck_assert_ptr_nonnull(strstr(error.text, "the end does not fit"));
+    ck_assert_ptr_nonnull(strstr(error.text, "the trailer does not match"));
     memory_destroy(memory);
 }
 END_TEST

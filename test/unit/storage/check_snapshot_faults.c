@@ -439,9 +439,9 @@ START_TEST(snapshot_load__what_cannot_be_read_is_damaged)
         enum error_code code = sample_load(&faulty.vfs, sample_id, &taken, &info, &error);
         (void)faulty_vfs_disarm(&faulty);
         if (code == ERROR_CORRUPT)
-            ck_assert_ptr_nonnull(strstr(error.text, "the disk cannot read it"));
+            ck_assert_ptr_nonnull(strstr(error.text, "disk read error"));
         else /* too much of it */
-            ck_assert_ptr_nonnull(strstr(error.text, "more than 64 places"));
+            ck_assert_ptr_nonnull(strstr(error.text, "more than 64 regions"));
     }
     faulty_vfs_deinit(&faulty);
     memory_destroy(memory);

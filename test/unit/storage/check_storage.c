@@ -52,7 +52,7 @@ START_TEST(storage_init__refuses_what_is_in_use)
     ck_assert_int_eq(vfs_remove(&world.memory->vfs, "metadata", &world.error), ERROR_NONE);
     ck_assert_int_eq(story_init(&world.memory->vfs, SMALL_SEGMENT, &other, &world.error),
                      ERROR_EXISTS);
-    ck_assert_ptr_nonnull(strstr(world.error.text, "lost them"));
+    ck_assert_ptr_nonnull(strstr(world.error.text, "metadata was lost"));
     world_end(&world);
     struct memory_vfs *memory = memory_create();
     struct vfs_file *file;

@@ -348,7 +348,7 @@ START_TEST(storage_open__the_machine_refuses_the_snapshot)
     seen.refuse_end = false;
     ck_assert(seen.forgotten);
     ck_assert_uint_eq(seen.recovery.snapshot.last.index, 0);
-    ck_assert_ptr_nonnull(strstr(seen.lines, "the machine cannot be made from it"));
+    ck_assert_ptr_nonnull(strstr(seen.lines, "cannot restore the state machine"));
     memory_destroy(memory);
 }
 END_TEST

@@ -89,7 +89,7 @@ START_TEST(peers__too_large_for_a_frame)
     struct house *house = house_of_two();
     ck_assert(!send_numbered(&house->node[0], 2, 1, FRAME_MAX));
     ck_assert(!send_numbered(&house->node[0], 2, 2, FRAME_MAX));
-    ck_assert_uint_eq(node_lines_with(&house->node[0], "cannot be sent a message with"), 1);
+    ck_assert_uint_eq(node_lines_with(&house->node[0], "cannot be sent a message of"), 1);
     ck_assert(send_numbered(&house->node[0], 2, 3, FRAME_MAX - FRAME_HEAD_SIZE_MAX));
     ck_assert_uint_eq(take_numbered(&house->node[1], FRAME_MAX - FRAME_HEAD_SIZE_MAX), 3);
     house_destroy(house);
@@ -231,7 +231,7 @@ START_TEST(peers__answers_go_beyond_the_queue)
     /* Some of it may have got into the socket since then. */
     ck_assert_uint_gt(status.queue_bytes, 16 * MIB);
     ck_assert_uint_lt(status.queue_bytes, 33 * MIB);
-    node_await_line(&house->node[0], "answers to commands that server 2 has forwarded are lost");
+    node_await_line(&house->node[0], "dropped replies to commands forwarded by server 2");
     ck_assert(!send_numbered(&house->node[0], 2, 1, 10)); /* others do not */
     house_destroy(house);
 }
@@ -273,12 +273,12 @@ START_TEST(peers__two_servers_of_different_clusters)
     node_start(house, 1);
     node_await_line(&house->node[0], "refused a connection from server 2");
     node_await_line(&house->node[0], "this is cluster 'test', not 'other'");
-    node_await_line(&house->node[1], "it refuses this server: this is cluster 'test'");
+    node_await_line(&house->node[1], "rejected by the peer: this is cluster 'test'");
     node_await_line(&house->node[1], "refused a connection from server 1");
     /* They go on trying, and say no more of it. */
     usleep(300000);
     ck_assert_uint_eq(node_lines_with(&house->node[0], "refused a connection from server 2"), 1);
-    ck_assert_uint_eq(node_lines_with(&house->node[1], "it refuses this server"), 1);
+    ck_assert_uint_eq(node_lines_with(&house->node[1], "rejected by the peer"), 1);
     ck_assert(!send_numbered(&house->node[0], 2, 1, 10));
     ck_assert_uint_eq(node_mail_count(&house->node[0]), 0);
     house_destroy(house);
@@ -300,7 +300,7 @@ START_TEST(peers__who_is_added_is_called_and_who_has_moved_is_found)
     configuration_remove(&house->configuration, 2);
     node_start(house, 0);
     ck_assert(!send_numbered(&house->node[0], 3, 1, 10));
-    node_await_line(&house->node[2], "server 3 is no member here");
+    node_await_line(&house->node[2], "server 3 is not a member here");
     identify(&house->node[0], &all);
     node_await(&house->node[0], MAIL_CONNECTED, 3);
     node_await(&house->node[2], MAIL_CONNECTED, 1);
@@ -327,7 +327,7 @@ START_TEST(peers__a_server_of_the_same_cluster_is_answered_without_being_a_membe
     node_start(house, 1);
     configuration_remove(&house->configuration, 1);
     node_start(house, 0);
-    node_await_line(&house->node[0], "server 2 is no member here");
+    node_await_line(&house->node[0], "server 2 is not a member here");
     node_await(&house->node[0], MAIL_CONNECTED, 2); /* it has said where it listens */
     ck_assert(send_numbered(&house->node[0], 2, 1, 10));
     ck_assert_uint_eq(take_numbered(&house->node[1], 10), 1);

@@ -299,7 +299,7 @@ START_TEST(servers__one_that_comes_back_without_its_directory)
     cluster_end(cluster, 2);
     directory_remove(strdup(cluster->data[2]));
     cluster_start(cluster, 2);
-    await_said(cluster, 2, "does not recognise this server");
+    await_said(cluster, 2, "reports an identity mismatch for this server");
     cluster_do(cluster, 0, 1);
     cluster_expect_all(cluster);
     cluster_destroy(cluster);

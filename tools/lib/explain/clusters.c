@@ -61,12 +61,11 @@ static void print_one(const struct raftctl *raftctl, const struct target *first)
 
 void clusters_print(const struct raftctl *raftctl)
 {
-    printf("\n%u CLUSTERS are here under one name, and refuse each other:\n",
-           clusters_count(raftctl));
+    printf("\n%u CLUSTERS share one name and reject each other:\n", clusters_count(raftctl));
     for (u32 i = 0; i < raftctl->target_count; i++) {
         if (is_first(raftctl, i))
             print_one(raftctl, &raftctl->targets[i]);
     }
-    printf("Decide which one is yours; end the servers of the other, and put their own directories "
-           "back, or make them new ones with raftd --init.\n");
+    printf("Choose the cluster to keep. Stop the other cluster's servers, then put their own "
+           "directories back or create new ones with raftd --init.\n");
 }

@@ -38,7 +38,7 @@ static const char *vote_words(const struct configuration *configuration, u32 pos
     bool votes = (configuration->voters >> position & 1) != 0;
     bool voted = (configuration->voters_old >> position & 1) != 0;
     if (configuration->joint != 0 && votes != voted)
-        return votes ? " (gets a vote)" : " (loses its vote)";
+        return votes ? " (being promoted)" : " (being demoted)";
     return votes ? "" : " (learner)";
 }
 

@@ -63,10 +63,10 @@ static void explain_silence(const struct target *target, struct reasons *reasons
     if (target->info != NULL)
         (void)reasons_add(reasons, REASON_STRANGER, id, "%s", target->trouble);
     else if (target->refuses)
-        (void)reasons_add(reasons, REASON_REFUSES, id, "it answers, and refuses to talk to us: %s",
+        (void)reasons_add(reasons, REASON_REFUSES, id, "reachable, but it rejected the request: %s",
                           target->trouble);
     else
-        (void)reasons_add(reasons, REASON_SILENT, id, "it does not answer%s%s: %s",
+        (void)reasons_add(reasons, REASON_SILENT, id, "unreachable%s%s: %s",
                           target->address[0] != '\0' ? " at " : "", target->address,
                           target->trouble);
 }
@@ -88,7 +88,7 @@ void explain_server(const struct raftctl *raftctl, const struct verdict *verdict
                                             disk ? HEALTH_DISK_STALLED : HEALTH_WORK_STALLED,
                                             reason_ms(stalled_ms(target), lasts));
         size_t used = strlen(reason->text);
-        (void)snprintf(reason->text + used, sizeof(reason->text) - used, "; this is of %s ago",
+        (void)snprintf(reason->text + used, sizeof(reason->text) - used, "; status from %s ago",
                        reason_ms(info_number(target, "raft_status_age_ms"), age));
     }
     if (info_number(target, "raft_out_of_descriptors") != 0)
@@ -96,7 +96,7 @@ void explain_server(const struct raftctl *raftctl, const struct verdict *verdict
     else if (is_full(target))
         (void)reasons_add(reasons, REASON_FULL, id, "%s", HEALTH_FULL);
     if (verdict->leader != NULL && !answers_leader(target, verdict->leader))
-        (void)reasons_add(reasons, REASON_UNHEARD, id, "the leader gets no answer from it");
+        (void)reasons_add(reasons, REASON_UNHEARD, id, "it is not replying to the leader");
     if (!is_recognised(raftctl, verdict, target))
         (void)reasons_add(reasons, REASON_UNRECOGNISED, id, HEALTH_UNRECOGNISED, id);
     if (info_number(target, "raft_diverged") != 0)
@@ -127,16 +127,16 @@ static void explain_check(const char *line, size_t size, server_id id, struct re
             reasons_have(reasons, twice[i].said, id))
             return;
     }
-    (void)reasons_add(reasons, colon[1] == 'f' ? REASON_HEALTH : REASON_WARNING, id, "%.*s",
-                      (int)(line + size - colon - 6), colon + 6);
+    struct reason *reason = reasons_add(reasons, colon[1] == 'f' ? REASON_HEALTH : REASON_WARNING,
+                                        id, "%.*s", (int)(line + size - colon - 6), colon + 6);
+    (void)snprintf(reason->check, sizeof(reason->check), "%.*s", (int)(colon - line), line);
 }
 
 static void explain_faults(const struct target *target, struct reasons *reasons)
 {
     if (target->faults != NULL && !reasons_have(reasons, REASON_FAULTS, target_known_id(target)))
         (void)reasons_add(reasons, REASON_FAULTS, target_known_id(target),
-                          "faults are in force (as raftctl fault makes and heals them): %s",
-                          target->faults);
+                          "injected faults are active (see raftctl fault): %s", target->faults);
 }
 
 /* All that is wrong with a server, by whoever says it. */
@@ -176,14 +176,15 @@ void explain_cluster(const struct verdict *verdict, struct reasons *reasons)
                           "server %" PRIu32 " leads in term %" PRIu64 "; %" PRIu32 " of %" PRIu32
                           " voters follow it%s",
                           leader->answered_id, leader->term, verdict->following, verdict->voters,
-                          verdict->agreed ? "" : ", which is no majority");
+                          verdict->agreed ? "" : ", which is not a majority");
     else if (verdict->voters == 0)
         (void)reasons_add(reasons, REASON_NO_LEADER, SERVER_NONE, "no leader");
     else
         (void)reasons_add(
             reasons, verdict->counted * 2 > verdict->voters ? REASON_NO_LEADER : REASON_NO_QUORUM,
             SERVER_NONE,
-            "no leader; %" PRIu32 " of %" PRIu32 " voters answer and count, and one needs %" PRIu32,
+            "no leader; %" PRIu32 " of %" PRIu32
+            " voters are reachable and eligible; a quorum is %" PRIu32,
             verdict->counted, verdict->voters, verdict->voters / 2 + 1);
     if (verdict->agreed && !verdict->writable && verdict->out_of_descriptors)
         (void)reasons_add(reasons, REASON_NOT_WRITABLE, SERVER_NONE, "%s", HEALTH_NO_DESCRIPTORS);
@@ -205,7 +206,7 @@ static bool explain_answer(const struct target *voter, server_id candidate, stru
     bool granted = row_number(row, "granted") != 0;
     reasons_add(
         reasons, granted ? REASON_VOTED : REASON_REFUSED_VOTE, target_known_id(voter),
-        "asked by server %" PRIu32 " for its %s in term %" PRIu64 ", %s ago, it said %s: %s",
+        "asked by server %" PRIu32 " for its %s in term %" PRIu64 ", %s ago, it replied %s: %s",
         candidate, row_number(row, "pre_vote") != 0 ? "pre-vote" : "vote", row_number(row, "term"),
         reason_ms(row_number(row, "ago_ms"), ago), granted ? "yes" : "no", why)
         ->rule = reason_rule_of_vote(why);
@@ -224,8 +225,8 @@ static void explain_campaign(const struct target *candidate, const struct target
         (void)explain_answer(voter, candidate->answered_id, reasons);
     else if (!heard && since_ms >= HEARD_MS)
         (void)reasons_add(reasons, REASON_UNHEARD, voter->answered_id,
-                          "no request for its vote has come from server %" PRIu32
-                          ": the network between them is cut, or loses much",
+                          "no vote request has arrived from server %" PRIu32
+                          ": the link between them is cut or lossy",
                           candidate->answered_id);
 }
 
@@ -241,7 +242,7 @@ static void explain_campaigns(const struct raftctl *raftctl, const struct verdic
             continue;
         candidates++;
         (void)reasons_add(reasons, REASON_ELECTION, candidate->answered_id,
-                          "it asks for votes, in term %" PRIu64 ": %s", candidate->term,
+                          "it is campaigning in term %" PRIu64 ": %s", candidate->term,
                           info_value(candidate, "raft_state_why", why));
         for (u32 j = 0; j < raftctl->target_count; j++) {
             if (j != i && target_is_valid(&raftctl->targets[j]))
@@ -250,8 +251,8 @@ static void explain_campaigns(const struct raftctl *raftctl, const struct verdic
     }
     if (candidates == 0 && verdict->counted * 2 > verdict->voters)
         (void)reasons_add(reasons, REASON_ELECTION, SERVER_NONE,
-                          "enough voters are there, and nobody asks for their votes yet: the first "
-                          "one will whose election timeout passes");
+                          "a quorum is reachable, but no server is campaigning yet: waiting for an "
+                          "election timeout");
 }
 
 /* Who leads, and whether all that answer are one cluster. */
@@ -259,7 +260,7 @@ static void explain_whole(const struct verdict *verdict, struct reasons *reasons
 {
     if (verdict->clusters > 1)
         (void)reasons_add(reasons, REASON_CLUSTERS, SERVER_NONE,
-                          "%" PRIu32 " clusters answer under one name, and refuse each other",
+                          "%" PRIu32 " clusters share one name and reject each other",
                           verdict->clusters);
     explain_cluster(verdict, reasons);
 }
@@ -294,7 +295,7 @@ static void explain_not_asked(const struct raftctl *raftctl, const struct verdic
     if (is_learner(raftctl, verdict, id))
         (void)reasons_add(reasons, REASON_LEARNER, id, "it is a learner, and never campaigns");
     else if (target_is_valid(candidate) && candidate->leader == id)
-        (void)reasons_add(reasons, REASON_LEADS, id, "it leads by the votes of others");
+        (void)reasons_add(reasons, REASON_LEADS, id, "it was elected by other voters");
     else if (target_is_valid(candidate) && candidate->leader != SERVER_NONE)
         (void)reasons_add(reasons, REASON_FOLLOWS, id, "it follows server %" PRIu32,
                           candidate->leader);
@@ -307,10 +308,10 @@ static void explain_no_member(const struct raftctl *raftctl, const struct verdic
     const struct target *by = witness(raftctl, verdict);
     if (by == NULL)
         (void)reasons_add(reasons, REASON_SILENT, SERVER_NONE,
-                          "no server answers that could say who server %" PRIu64 " is", id);
+                          "no reachable server can identify server %" PRIu64, id);
     else
         (void)reasons_add(reasons, REASON_NO_MEMBER, SERVER_NONE,
-                          "server %" PRIu64 " is no member of this cluster", id);
+                          "server %" PRIu64 " is not a member of this cluster", id);
 }
 
 static void explain_vote(const struct raftctl *raftctl, const struct verdict *verdict,
@@ -322,8 +323,7 @@ static void explain_vote(const struct raftctl *raftctl, const struct verdict *ve
         explain_no_member(raftctl, verdict, voter == NULL ? question->number : question->other,
                           reasons);
     else if (voter == candidate)
-        (void)reasons_add(reasons, REASON_VOTED, question->other,
-                          "a candidate begins with its own vote");
+        (void)reasons_add(reasons, REASON_VOTED, question->other, "a candidate votes for itself");
     else if (!target_is_valid(voter))
         explain_server(raftctl, verdict, voter, reasons);
     else if (!explain_answer(voter, question->other, reasons))
@@ -341,27 +341,29 @@ static void explain_progress(const struct target *leader, const struct target *t
     (void)row_of(leader, "raft_peer_", id, row);
     u64 trails = row_number(row, "trails");
     if (row[0] == '\0') {
-        (void)reasons_add(reasons, REASON_NO_MEMBER, id, "the leader sends it nothing");
+        (void)reasons_add(reasons, REASON_NO_MEMBER, id, "the leader is not replicating to it");
         return;
     }
     if (trails == 0) {
-        (void)reasons_add(reasons, REASON_FOLLOWS, id, "it has all that the leader has");
+        (void)reasons_add(reasons, REASON_FOLLOWS, id, "it is up to date with the leader");
         return;
     }
     if (row_number(row, "match") == 0)
-        (void)reasons_add(reasons, REASON_LAGS, id, "the leader does not know yet what it has");
+        (void)reasons_add(reasons, REASON_LAGS, id, "the leader does not know its match index yet");
     else
         (void)reasons_add(reasons, REASON_LAGS, id, "it lacks %" PRIu64 " %s, from %" PRIu64 " on",
                           trails, trails == 1 ? "entry" : "entries", row_number(row, "match") + 1);
     if (strstr(row, "mode=snapshot") != NULL)
-        (void)reasons_add(reasons, REASON_SNAPSHOT, id,
-                          "the log does not reach back so far: it gets a snapshot, and has %" PRIu64
-                          " of %" PRIu64 " bytes",
-                          row_number(row, "snapshot_offset"), row_number(row, "snapshot_bytes"));
+        (void)reasons_add(
+            reasons, REASON_SNAPSHOT, id,
+            "those entries are compacted: it is receiving a snapshot, and has %" PRIu64
+            " of %" PRIu64 " bytes",
+            row_number(row, "snapshot_offset"), row_number(row, "snapshot_bytes"));
     else if (strstr(row, "mode=probe") != NULL)
-        (void)reasons_add(reasons, REASON_PROBE, id,
-                          "the leader looks for where their logs part, and tries entry %" PRIu64,
-                          row_number(row, "next"));
+        (void)reasons_add(
+            reasons, REASON_PROBE, id,
+            "the leader is probing for the last matching entry, now at entry %" PRIu64,
+            row_number(row, "next"));
     if (row_number(row, "no_space") != 0 && !reasons_have(reasons, REASON_FULL, id))
         (void)reasons_add(reasons, REASON_FULL, id, "%s", HEALTH_FULL);
 }
@@ -377,7 +379,7 @@ static void explain_lag(const struct raftctl *raftctl, const struct verdict *ver
     if (verdict->leader == NULL)
         explain_leader(raftctl, verdict, reasons);
     else if (target == verdict->leader)
-        (void)reasons_add(reasons, REASON_LEADS, (server_id)id, "it leads, and trails nobody");
+        (void)reasons_add(reasons, REASON_LEADS, (server_id)id, "it is the leader and cannot lag");
     else
         explain_progress(verdict->leader, target, reasons);
     if (verdict->leader != NULL) {
@@ -420,7 +422,7 @@ static void explain_index(const struct raftctl *raftctl, const struct verdict *v
         if (!target_is_valid(target) || target->commit < index)
             continue;
         (void)reasons_add(reasons, REASON_COMMITTED, target->answered_id,
-                          "entry %" PRIu64 " is committed, and all through %" PRIu64, index,
+                          "entry %" PRIu64 " is committed; the commit index is %" PRIu64, index,
                           target->commit);
         return;
     }
@@ -458,7 +460,7 @@ void explain(const struct raftctl *raftctl, const struct verdict *verdict,
         if (verdict->leader == NULL)
             explain_campaigns(raftctl, verdict, reasons);
         if (!reasons_complain(reasons))
-            (void)reasons_add(reasons, REASON_FINE, SERVER_NONE, "all is as it should be");
+            (void)reasons_add(reasons, REASON_FINE, SERVER_NONE, "the cluster is healthy");
         return;
     case WHY_LEADER:
         explain_leader(raftctl, verdict, reasons);

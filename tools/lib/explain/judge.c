@@ -212,8 +212,7 @@ enum error_code verdict_complain(const struct verdict *verdict, struct error *er
 {
     if (verdict->clusters > 1)
         return error_set(error, ERROR_UNAVAILABLE,
-                         "%u clusters answer under one name, and only one of them can be yours",
-                         verdict->clusters);
+                         "%u clusters share one name; keep only one of them", verdict->clusters);
     if (verdict->leader == NULL)
         return error_set(error, ERROR_UNAVAILABLE, "there is no leader");
     if (!verdict->agreed)

@@ -62,7 +62,7 @@ static void tell_answer(const struct fact *answer, enum reason_kind kind, struct
     if (strcmp(answer->why, vote_reasons[VOTE_GIVEN_AWAY].words) == 0)
         (void)snprintf(to, sizeof(to), ", to server %" PRIu32, answer->voted_for);
     reasons_add(reasons, kind, answer->server,
-                "asked by server %" PRIu32 " for its %s in term %" PRIu64 ", it said %s: %s%s",
+                "asked by server %" PRIu32 " for its %s in term %" PRIu64 ", it replied %s: %s%s",
                 answer->peer, vote_word(answer), answer->term, answer->granted ? "yes" : "no",
                 answer->why, to)
         ->rule = reason_rule_of_vote(answer->why);

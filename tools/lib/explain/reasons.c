@@ -27,6 +27,7 @@ struct reason *reasons_add(struct reasons *reasons, enum reason_kind kind, serve
     va_list arguments;
     reason->kind = kind;
     reason->server = server;
+    reason->check[0] = '\0';
     reason->rule = kinds[kind].rule;
     va_start(arguments, format);
     (void)vsnprintf(reason->text, sizeof(reason->text), format, arguments);
@@ -74,7 +75,8 @@ json_t *reasons_json(const struct reasons *reasons)
                                                 {"wrong", json_boolean(kinds[reason->kind].wrong)},
                                                 {"server", json_u64(reason->server)},
                                                 {"text", json_text(reason->text)},
-                                                {"rule", json_text(reason->rule)}));
+                                                {"rule", json_text(reason->rule)},
+                                                {"check", json_text(reason->check)}));
     }
     return JSON_FIELDS({"wrong", json_boolean(reasons_complain(reasons))}, {"reasons", list});
 }

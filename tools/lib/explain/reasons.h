@@ -11,61 +11,64 @@
 
 #define A_MAJORITY    "§5.2: a leader needs the votes of a majority"
 #define OWN_TERM_ONLY "§5.4.2: only entries of the leader's own term are committed by counting"
-#define ON_A_DISK     "Figure 2: what a server answers for is on its disk first"
+#define ON_A_DISK     "Figure 2: a server persists its state before it replies"
 
 /* X(NAME, the word for programs, whether something is wrong, the rule of the paper or of Ongaro's
  * thesis; "": none) */
-#define REASONS(X)                                                                              \
-    X(REASON_FINE, "fine", false, "")                                                           \
-    X(REASON_LEADS, "leads", false, "§5.2: the candidate with the votes of a majority leads")   \
-    X(REASON_FOLLOWS, "follows", false, "§5.3: a follower takes what its leader sends")         \
-    X(REASON_COMMITTED, "committed", false,                                                     \
-      "§5.3: committed is what the leader knows to be on a majority")                           \
-    X(REASON_WARNING, "warning", false, "")                                                     \
-    X(REASON_VOTED, "voted", false, "")                                                         \
-    X(REASON_REFUSAL, "refusal", false, "")                                                     \
-    X(REASON_EARLIER, "earlier", false, "")                                                     \
-    X(REASON_SLOW_DISK, "slow-disk", false, ON_A_DISK)                                          \
-    X(REASON_SLOW_CPU, "slow-cpu", false, "§5.6: timing affects availability, never safety")    \
-    X(REASON_SLOW_TRIP, "slow-trip", false, "§5.3: a commit takes a round trip to a majority")  \
-    X(REASON_DISCONNECTED, "disconnected", false, "§5.5: lost requests are sent again")         \
-    X(REASON_QUIET, "quiet", false, "§5.5: lost requests are sent again")                       \
-    X(REASON_OMITTED, "omitted", true, "")                                                      \
-    X(REASON_UNKNOWN, "unknown", true, "")                                                      \
-    X(REASON_BROKEN, "broken", true, "")                                                        \
-    X(REASON_CLUSTERS, "clusters", true, "")                                                    \
-    X(REASON_NO_LEADER, "no-leader", true, A_MAJORITY)                                          \
-    X(REASON_NO_QUORUM, "no-quorum", true, A_MAJORITY)                                          \
-    X(REASON_ELECTION, "election", true, "§5.2: who hears no leader in time asks for votes")    \
-    X(REASON_NOT_FOLLOWED, "not-followed", true,                                                \
-      "thesis §6.2: a leader that a majority does not answer steps down")                       \
-    X(REASON_NOT_WRITABLE, "not-writable", true, "§5.3: an entry needs room on a majority")     \
-    X(REASON_SILENT, "silent", true, "§5.5: the others go on, and send again until it answers") \
-    X(REASON_REFUSES, "refuses", true, "")                                                      \
-    X(REASON_STRANGER, "stranger", true, "")                                                    \
-    X(REASON_STALLED, "stalled", true, ON_A_DISK)                                               \
-    X(REASON_BUSY, "busy", true, "")                                                            \
-    X(REASON_FULL, "full", true, ON_A_DISK)                                                     \
-    X(REASON_DIVERGED, "diverged", true, "§2: state machines must be deterministic")            \
-    X(REASON_UNHEARD, "unheard", true, "§5.5: requests are sent again until they are answered") \
-    X(REASON_UNRECOGNISED, "unrecognised", true,                                                \
-      "Figure 2: a server whose disk lost its vote has none to give")                           \
-    X(REASON_CERTIFICATE, "certificate", true, "")                                              \
-    X(REASON_DAMAGED, "damaged", true, ON_A_DISK)                                               \
-    X(REASON_HEALTH, "health", true, "")                                                        \
-    X(REASON_FAULTS, "faults", true, "")                                                        \
-    X(REASON_REFUSED_VOTE, "refused-vote", true, "")                                            \
-    X(REASON_NOT_ASKED, "not-asked", false, "§5.2: only who hears no leader in time asks")      \
-    X(REASON_LEARNER, "learner", false, "thesis §4.2.1: it gets the log, and has no vote")      \
-    X(REASON_NO_MEMBER, "no-member", true, "§6: the members stand in the log")                  \
-    X(REASON_NO_ENTRY, "no-entry", true, "")                                                    \
-    X(REASON_MAJORITY_LACKS, "majority-lacks", true,                                            \
-      "§5.3: an entry is committed when a majority has it")                                     \
-    X(REASON_OLD_TERM, "old-term", true, OWN_TERM_ONLY)                                         \
-    X(REASON_LAGS, "lags", true, "§5.3: the leader sends it what it lacks")                     \
-    X(REASON_SNAPSHOT, "snapshot", true, "§7: who lacks what is compacted gets a snapshot")     \
-    X(REASON_PROBE, "probe", true,                                                              \
-      "§5.3: the leader looks for the last entry that both logs have")                          \
+#define REASONS(X)                                                                                \
+    X(REASON_FINE, "fine", false, "")                                                             \
+    X(REASON_LEADS, "leads", false, "§5.2: the candidate with the votes of a majority leads")     \
+    X(REASON_FOLLOWS, "follows", false, "§5.3: a follower accepts its leader's entries")          \
+    X(REASON_COMMITTED, "committed", false,                                                       \
+      "§5.3: the leader commits entries that a majority has stored")                              \
+    X(REASON_WARNING, "warning", false, "")                                                       \
+    X(REASON_VOTED, "voted", false, "")                                                           \
+    X(REASON_REFUSAL, "refusal", false, "")                                                       \
+    X(REASON_EARLIER, "earlier", false, "")                                                       \
+    X(REASON_SLOW_DISK, "slow-disk", false, ON_A_DISK)                                            \
+    X(REASON_SLOW_CPU, "slow-cpu", false, "§5.6: timing affects availability, never safety")      \
+    X(REASON_SLOW_TRIP, "slow-trip", false, "§5.3: a commit takes a round trip to a majority")    \
+    X(REASON_DISCONNECTED, "disconnected", false, "§5.5: lost requests are sent again")           \
+    X(REASON_QUIET, "quiet", false, "§5.5: lost requests are sent again")                         \
+    X(REASON_OMITTED, "omitted", true, "")                                                        \
+    X(REASON_UNKNOWN, "unknown", true, "")                                                        \
+    X(REASON_BROKEN, "broken", true, "")                                                          \
+    X(REASON_CLUSTERS, "clusters", true, "")                                                      \
+    X(REASON_NO_LEADER, "no-leader", true, A_MAJORITY)                                            \
+    X(REASON_NO_QUORUM, "no-quorum", true, A_MAJORITY)                                            \
+    X(REASON_ELECTION, "election", true, "§5.2: a follower campaigns after an election timeout")  \
+    X(REASON_NOT_FOLLOWED, "not-followed", true,                                                  \
+      "thesis §6.2: a leader steps down without replies from a majority")                         \
+    X(REASON_NOT_WRITABLE, "not-writable", true, "§5.3: an entry needs disk space on a majority") \
+    X(REASON_SILENT, "silent", true,                                                              \
+      "§5.5: the other servers continue, and retry until it replies")                             \
+    X(REASON_REFUSES, "refuses", true, "")                                                        \
+    X(REASON_STRANGER, "stranger", true, "")                                                      \
+    X(REASON_STALLED, "stalled", true, ON_A_DISK)                                                 \
+    X(REASON_BUSY, "busy", true, "")                                                              \
+    X(REASON_FULL, "full", true, ON_A_DISK)                                                       \
+    X(REASON_DIVERGED, "diverged", true, "§2: state machines must be deterministic")              \
+    X(REASON_UNHEARD, "unheard", true, "§5.5: requests are sent again until they are answered")   \
+    X(REASON_UNRECOGNISED, "unrecognised", true,                                                  \
+      "Figure 2: a server that lost its persistent state must not vote")                          \
+    X(REASON_CERTIFICATE, "certificate", true, "")                                                \
+    X(REASON_DAMAGED, "damaged", true, ON_A_DISK)                                                 \
+    X(REASON_HEALTH, "health", true, "")                                                          \
+    X(REASON_FAULTS, "faults", true, "")                                                          \
+    X(REASON_REFUSED_VOTE, "refused-vote", true, "")                                              \
+    X(REASON_NOT_ASKED, "not-asked", false, "§5.2: only an election timeout starts a campaign")   \
+    X(REASON_LEARNER, "learner", false,                                                           \
+      "thesis §4.2.1: a learner replicates the log but does not vote")                            \
+    X(REASON_NO_MEMBER, "no-member", true, "§6: the membership is stored in the log")             \
+    X(REASON_NO_ENTRY, "no-entry", true, "")                                                      \
+    X(REASON_MAJORITY_LACKS, "majority-lacks", true,                                              \
+      "§5.3: an entry is committed when a majority has it")                                       \
+    X(REASON_OLD_TERM, "old-term", true, OWN_TERM_ONLY)                                           \
+    X(REASON_LAGS, "lags", true, "§5.3: the leader sends the missing entries")                    \
+    X(REASON_SNAPSHOT, "snapshot", true,                                                          \
+      "§7: a follower that needs compacted entries gets a snapshot")                              \
+    X(REASON_PROBE, "probe", true,                                                                \
+      "§5.3: the leader looks for the last entry that both logs have")                            \
     X(REASON_APPLIES, "applies", true, "§5.3: committed entries are applied in order")
 
 enum reason_kind {
@@ -80,6 +83,7 @@ struct reason {
     enum reason_kind kind;
     server_id server;       /* whom it is about; SERVER_NONE: the cluster */
     const char *rule;       /* a constant; "": none */
+    char check[16];         /* the health check that reported it, or "" */
     char text[REASON_SIZE]; /* a clause; who it is about is not named in it */
 };
 

@@ -18,41 +18,41 @@ static const struct {
      ""},
     {"OOM", false, NOT_DONE ": the data exceeds maxmemory; delete keys or raise it", ""},
     {"NOSPACE", true, NOT_DONE ": the leader's disk, or those of a majority, are full",
-     "§5.3: an entry needs room on a majority"},
+     "§5.3: an entry needs disk space on a majority"},
     {"TIMEOUT", true,
-     "it is not known whether the command was executed: it had been sent to a leader, who was lost "
-     "or had no majority before the answer came; RAFT.DO makes it safe to send again",
-     "§8: a command may be executed and its answer lost"},
-    {"MOVED", false, NOT_DONE ": this connection wants to be told who leads (RAFT.REDIRECT on)",
+     "it is not known whether the command was executed: the leader failed or lost its majority "
+     "before replying; RAFT.DO makes retries safe",
+     "§8: a command may be executed and its reply lost"},
+    {"MOVED", false,
+     NOT_DONE ": this connection requested redirects to the leader (RAFT.REDIRECT on)",
      "§8: a follower names the leader"},
     {"NOAUTH", false, NOT_DONE ": a password is needed first (AUTH, or REDISCLI_AUTH)", ""},
-    {"WRONGPASS", false, NOT_DONE ": the user or the password is another one, or the user is off",
-     ""},
-    {"NOPERM", false, NOT_DONE ": this user may not do that, or not with these keys (ACL GETUSER)",
-     ""},
+    {"WRONGPASS", false, NOT_DONE ": wrong user or password, or the user is disabled", ""},
+    {"NOPERM", false,
+     NOT_DONE ": this user has no permission for the command or its keys (ACL GETUSER)", ""},
     {"DENIED", false,
-     NOT_DONE ": protected mode; without a password a server takes clients of its own machine "
-              "alone (requirepass in cluster.conf)",
+     NOT_DONE ": protected mode; without a password a server accepts only loopback clients "
+              "(requirepass in cluster.conf)",
      ""},
     {"NOSESSION", false,
-     "the session has ended: it is not known whether the command was executed before; it was not "
-     "now",
+     "the session expired or was closed: it is not known whether the command was executed earlier; "
+     "this attempt was not",
      "thesis §6.3: sessions make writes happen once"},
     {"FORGOTTEN", false,
-     "the session has forgotten this number: it is not known whether the command was executed "
-     "before; it was not now",
+     "the session evicted this sequence number: it is not known whether the command was executed "
+     "earlier; this attempt was not",
      "thesis §6.3: sessions make writes happen once"},
-    {"EXECUTED", false, "the command was executed before, and its answer was too large to be kept",
+    {"EXECUTED", false, "the command was executed before, and its reply was too large to cache",
      "thesis §6.3: sessions make writes happen once"},
-    {"TRYAGAIN", true, NOT_DONE ": the present state could not be had; send it again", ""},
+    {"TRYAGAIN", true, NOT_DONE ": the current state could not be read; retry", ""},
     {"COMPACTED", false,
-     "the changes that were asked for are forgotten (watch-history-bytes): read anew, and go on "
-     "from there",
+     "the requested changes are compacted (watch-history-bytes): read the current state and resume "
+     "from its revision",
      "§7: a log is compacted"},
     {"EXECABORT", false,
      NOT_DONE ": a command of the transaction was refused before EXEC, so none was executed", ""},
     {"WRONGTYPE", false, NOT_DONE ": the key holds another kind of value", ""},
-    {"ERR", false, NOT_DONE ": it is wrong by itself, and the error's own text says how", ""},
+    {"ERR", false, NOT_DONE ": the command is invalid; see the error message", ""},
 };
 
 /* What redis-cli and libraries put before an error is left out. */
@@ -85,8 +85,8 @@ bool refusal_explain(const char *error, struct reasons *reasons)
     size_t i = error != NULL ? find(error) : ARRAY_LENGTH(refusals);
     if (i == ARRAY_LENGTH(refusals)) {
         (void)reasons_add(reasons, REASON_REFUSAL, SERVER_NONE,
-                          "a command is refused for what stands here, or for itself: name the "
-                          "error's first word (why refused BUSY), and it is explained");
+                          "a command is refused for the reasons listed here, or because it is "
+                          "invalid: add the error code for details (why refused BUSY)");
         return true;
     }
     reasons_add(reasons, REASON_REFUSAL, SERVER_NONE, "%s: %s", refusals[i].word, refusals[i].text)

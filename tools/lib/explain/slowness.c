@@ -25,7 +25,7 @@ void slowness_explain(const struct target *target, const char *peer_row, struct 
     u64 off_ms = info_number(target, "raft_recent_off_cpu_us") / 1000;
     if (off_ms > 0 && off_ms * 100 >= window_ms * OFF_CPU_PERCENT)
         (void)reasons_add(reasons, REASON_SLOW_CPU, id,
-                          "it had work but no processor for at least %s of the last %s",
+                          "it waited for a CPU for at least %s of the last %s",
                           reason_ms(off_ms, took), window);
 
     /* A request may wait for the sync in progress, and then for its own. The leader may also
@@ -43,13 +43,13 @@ void slowness_explain(const struct target *target, const char *peer_row, struct 
         contact_ms > info_number(target, "raft_election_timeout_ms") &&
         !reasons_have(reasons, REASON_UNHEARD, id))
         (void)reasons_add(reasons, REASON_QUIET, id,
-                          "it is running, but has not answered the leader for %s",
+                          "it is running, but has not replied to the leader for %s",
                           reason_ms(contact_ms, took));
 
     u64 peer = info_number(target, "raft_disconnected_peer");
     u64 ago_ms = info_number(target, "raft_disconnected_ms");
     if (peer != SERVER_NONE && ago_ms < DISCONNECTED_MS)
         (void)reasons_add(reasons, REASON_DISCONNECTED, id,
-                          "a connection from server %" PRIu64 " ended %s ago", peer,
+                          "a connection from server %" PRIu64 " closed %s ago", peer,
                           reason_ms(ago_ms, took));
 }

@@ -117,7 +117,7 @@ class Process:
         found = re.findall(pattern, self.log_text(), re.M)
         if not found:
             raise Stuck(f"{self.log_path} does not contain {pattern!r}")
-        return [int(number) for number in found[-1]]
+        return [int(number) for number in found[-1] if number]
 
     def memory_kib(self, field: str = "VmRSS") -> int:
         return memory_kib(self.popen.pid, field)

@@ -150,14 +150,14 @@ class Reader:
             return self.number(rest)
         if kind + rest in CONSTANTS:
             return CONSTANTS[kind + rest]
-        raise Malformed("this is no RESP: %r" % (kind + rest)[:60])
+        raise Malformed("invalid RESP: %r" % (kind + rest)[:60])
 
     @staticmethod
     def number(text):
         try:
             return int(text)
         except ValueError:
-            raise Malformed("this is no RESP: %r for a number" % text[:60]) from None
+            raise Malformed("invalid RESP: %r is not a number" % text[:60]) from None
 
     @staticmethod
     def words(line):
@@ -264,7 +264,7 @@ class Connection:
             if value is MORE:
                 data = self.socket.recv(1 << 16)
                 if not data:
-                    raise ConnectionError("the server hung up")
+                    raise ConnectionError("connection closed by the server")
                 self.reader.feed(data)
             value = self.reader.next()
         return value

@@ -13,19 +13,19 @@ UNITS = {"us": 1e-6, "ms": 1e-3, "s": 1, "m": 60}
 WORD = re.compile(r'"((?:\\.|[^"\\])*+)"(?:\*(\d+))?|(#.*)|([^\s#]\S*)')
 SETTINGS = ("election-timeout", "heartbeat")
 
-TIMERS = "nobody can hold or fire their election timers"
+TIMERS = "their election timers cannot be frozen or fired"
 EMPTY = "they begin with an empty log"
-BUILD = "all are of this build, and begin together"
-COUNTED = "nobody counts their calls"
+BUILD = "all run this build and start together"
+COUNTED = "their calls are not counted"
 REFUSED = {"timers": TIMERS, "timeout": TIMERS, "log": EMPTY, "term": EMPTY, "feature": BUILD,
            "founded": BUILD, "upgrade": BUILD, "crash-at-write": COUNTED, "kill-at-write": COUNTED,
-           "exhaust": "memory, threads and descriptors are this machine's",
-           "once": "half of the clients that always work have sessions",
-           "full": "the queues between them are the kernel's", "swap": "a directory stays where it is"}
-POSITION = "where an entry stands depends on the load"
-MESSAGES = "nobody counts their messages"
+           "exhaust": "memory, threads and descriptors belong to the host",
+           "once": "half of the background clients already use sessions",
+           "full": "the kernel manages the queues between them", "swap": "data directories cannot be moved"}
+POSITION = "an entry's position depends on the load"
+MESSAGES = "their messages are not counted"
 NOT_EXPECTED = {"log": POSITION, "log-bytes": POSITION, "messages": MESSAGES, "bytes": MESSAGES,
-                "said": "how often they say it is chance"}
+                "said": "the number of log lines is not deterministic"}
 DISK = re.compile(r"sync=EIO|write=EIO|write=ENOSPC|slow=[\d.]+m?s|stall|heal")
 
 
@@ -73,21 +73,21 @@ def why_not(words, can_reset):
     if verb == "expect":
         what = words[1]
         if what == "term" and words[2] != "same":
-            reason = "how many elections there were is chance"
+            reason = "the number of elections is not deterministic"
         else:
             reason = NOT_EXPECTED.get(what)
             if what in ("snapshot", "commit") and words[-2] in ("=", "<=", "<", ">"):
                 reason = POSITION
-        return reason and "\"%s\" cannot be judged of real processes: %s" % (" ".join(words[:3]), reason)
+        return reason and "\"%s\" cannot be checked on real processes: %s" % (" ".join(words[:3]), reason)
     reason = REFUSED.get(verb)
     if verb == "disk" and not DISK.fullmatch(" ".join(words[2:])):
         verb, reason = "disk ... " + " ".join(words[2:]), "only its calls can fail or wait"
     if verb in ("hold", "release") and words[4:] not in ([], ["any"]):
         verb, reason = "%s ... %s" % (verb, words[4]), "all messages of a link can be held, not one kind"
     if verb == "reset" and not can_reset:
-        reason = "only links that end somewhere between can be reset (--network proxy)"
+        reason = "only proxied links can be reset (--network proxy)"
     if verb == "member" and words[1] == "move":
-        verb, reason = "member move", "they stay at their addresses"
+        verb, reason = "member move", "their addresses are fixed"
     return reason and "\"%s\" cannot be played on real processes: %s" % (verb, reason)
 
 
@@ -132,7 +132,7 @@ class Scenario:
                         self.fail(number, reason)
                     found.append((number, words, None))
             except (ValueError, IndexError) as error:
-                self.fail(number, str(error) if isinstance(error, ValueError) else "there is a word missing")
+                self.fail(number, str(error) if isinstance(error, ValueError) else "missing argument")
         return found
 
     def refusal(self, words):
@@ -146,7 +146,7 @@ class Scenario:
         if words[0] in ("until", "not"):
             return self.unknown(words[1:])
         verb = " ".join(words[:2]) if words[0] == "expect" else words[0]
-        return None if verb in self.verbs else "\"%s\" is no word of a scenario" % verb
+        return None if verb in self.verbs else "\"%s\" is not a scenario statement" % verb
 
     def take_head(self, words):
         if words[0] == "cluster":

@@ -399,7 +399,7 @@ static void left_show(const struct shrink *shrink, struct buffer *text)
 {
     buffer_append_format(text, "  after %" PRIu64 " the key holds ", shrink->operations[0].t0);
     state_show(shrink->left.text, text);
-    buffer_append_format(text, ": the %zu operation%s answered by then allow nothing else\n",
+    buffer_append_format(text, ": the %zu operation%s completed by then allow nothing else\n",
                          shrink->replaced, shrink->replaced == 1 ? "" : "s");
 }
 
@@ -413,7 +413,7 @@ static void end_show(const struct text *text, size_t from, struct buffer *to)
     struct text *part = memory_alloc(sizeof(*part) + size);
     part->size = (u32)size;
     memcpy(part->data, text->data + from, size);
-    buffer_append_string(to, "goes on with ");
+    buffer_append_string(to, "continues with ");
     format_text(to, part, TEXT_DIFFERENCE);
     memory_free(part);
 }
@@ -437,7 +437,7 @@ static void difference_show(const struct text *met, const struct text *out, stru
 static void reason_show(const struct shrink *shrink, struct buffer *text)
 {
     const struct operation *last = &shrink->last;
-    buffer_append_string(text, "  The first answer that nothing explains is ");
+    buffer_append_string(text, "  The first inconsistent reply is ");
     if (last->line > 0)
         buffer_append_format(text, "that of line %" PRIu32 ", ", last->line);
     buffer_append_format(text, "the %s of client %" PRIu64 " at %" PRIu64 ".",
@@ -446,10 +446,10 @@ static void reason_show(const struct shrink *shrink, struct buffer *text)
         buffer_append_string(text, "\n");
         return;
     }
-    buffer_append_format(text, " Without it\n  all up to there can be ordered, and %s leaves ",
+    buffer_append_format(text, " Without it\n  the history so far can be ordered, and %s leaves ",
                          shrink->met.only ? "every order" : "one order");
     state_show(shrink->met.text, text);
-    buffer_append_string(text, ";\n  it says ");
+    buffer_append_string(text, ";\n  it returned ");
     format_operation(text, last);
     buffer_append_string(text, ".\n");
     if (last->kind == OPERATION_GET)
@@ -476,7 +476,7 @@ static void part_show(struct shrink *shrink, size_t all, struct buffer *text)
     buffer_append_string(text, "key ");
     format_text(text, shrink->last.key, 0);
     buffer_append_format(text, ": %zu of its %zu operations contradict %s%s\n", strong, all,
-                         shrink->fixed == 0 ? "each other" : "what those before them left",
+                         shrink->fixed == 0 ? "each other" : "the state left by earlier operations",
                          shrink->stopped ? " (a smaller part may exist)" : "");
     if (shrink->fixed > 0)
         left_show(shrink, text);
@@ -488,11 +488,11 @@ static void part_show(struct shrink *shrink, size_t all, struct buffer *text)
         line_show(&timeline, &lines[i], text);
     timeline_deinit(&timeline);
     if (writes > 0)
-        buffer_append_format(text,
-                             "  and %zu more write%s: even if each of them may take effect at any "
-                             "time after its\n  invocation, or never, no order explains these "
-                             "answers\n",
-                             writes, writes == 1 ? "" : "s");
+        buffer_append_format(
+            text,
+            "  and %zu more write%s: even if each of them may take effect at any time after its\n  "
+            "invocation, or never, no order explains these replies\n",
+            writes, writes == 1 ? "" : "s");
     reason_show(shrink, text);
     buffer_append_format(text, "  %zu of the key's operations are left out here.\n", all - shown);
     memory_free(lines);

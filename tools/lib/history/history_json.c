@@ -305,7 +305,7 @@ enum error_code history_json_read(struct history *history, FILE *file, const cha
             continue;
         code = history_json_parse(history, (const char *)line.data, line.size, number, error);
         if (code == ERROR_NONE && reader != NULL && !reader->go_on(reader->context, history))
-            code = error_set(error, ERROR_BUSY, "the reading was ended");
+            code = error_set(error, ERROR_BUSY, "reading was interrupted");
         if (code != ERROR_NONE)
             error_add(error, "%s:%" PRIu32, name, number);
     }

@@ -30,7 +30,7 @@ static bool parse_state(struct line_reader *reader, struct expectation *expectat
             return true;
         }
     }
-    return line_fail(reader, "\"%s\" is no state, expected follower, candidate or leader",
+    return line_fail(reader, "\"%s\" is not a state, expected follower, candidate or leader",
                      line_peek(reader));
 }
 
@@ -75,8 +75,7 @@ static bool parse_answer(struct line_reader *reader, struct expectation *expecta
         return false;
     return accept_answer(reader, expectation) ||
            line_fail(reader,
-                     "\"%s\" is no answer, expected OK, error, moved, timeout or a "
-                     "\"text\"",
+                     "\"%s\" is not a reply, expected OK, error, moved, timeout or a \"text\"",
                      line_peek(reader));
 }
 
@@ -120,7 +119,7 @@ static bool parse_comparison(struct line_reader *reader, struct expectation *exp
     bool taken;
     if (accept_comparison(reader, expectation, &taken))
         return taken;
-    return line_fail(reader, "\"%s\" is no comparison, expected >=, <=, =, < or >",
+    return line_fail(reader, "\"%s\" is not a comparison, expected >=, <=, =, < or >",
                      line_peek(reader));
 }
 
@@ -160,7 +159,7 @@ static bool parse_said(struct line_reader *reader, struct expectation *expectati
     expectation->number = 0;
     bool taken;
     if (!take_servers(reader, &expectation->who) ||
-        !take_quoted(reader, "a \"text\" that it said", &expectation->text))
+        !take_quoted(reader, "a \"text\" from its log", &expectation->text))
         return false;
     return !accept_comparison(reader, expectation, &taken) || taken;
 }
@@ -170,7 +169,7 @@ static bool parse_stopped(struct line_reader *reader, struct expectation *expect
     if (!take_servers(reader, &expectation->who))
         return false;
     bool says = reader->at < reader->count && reader->words[reader->at].quoted;
-    return !says || take_quoted(reader, "a \"text\" that it said", &expectation->text);
+    return !says || take_quoted(reader, "a \"text\" from its log", &expectation->text);
 }
 
 /* By themselves, or by the others on which it is. */

@@ -187,8 +187,7 @@ static bool head_design(struct parser *parser)
         return false;
     return scenario_design_parse(word, &reader->scenario->design) ||
            line_fail(reader,
-                     "\"%s\" is no design, expected per-state, dispatch, step, mixed or "
-                     "all",
+                     "\"%s\" is not a design, expected per-state, dispatch, step, mixed or all",
                      word);
 }
 
@@ -216,7 +215,7 @@ static bool head_seeds(struct parser *parser, bool several)
         right = false;
     }
     if (!right)
-        return line_fail(reader, "\"%s\" is no range of seeds, expected one like 1..20", word);
+        return line_fail(reader, "\"%s\" is not a range of seeds, expected one like 1..20", word);
     reader->at++;
     return true;
 }
@@ -247,7 +246,8 @@ static bool head_start(struct parser *parser, bool log)
     if (!take_server(reader, &list))
         return false;
     if (list.numbers == 0)
-        return line_fail(reader, "\"%s\" means nobody before the start, expected a number", word);
+        return line_fail(reader, "\"%s\" is undefined before the start, expected a server ID",
+                         word);
     struct scenario_start *start = &reader->scenario->starts[__builtin_ctz(list.numbers)];
     if (!log)
         return take_number(reader, "a term from 1 to 4294967295", 1, UINT32_MAX,
@@ -315,7 +315,7 @@ static enum head_result parse_head(struct parser *parser)
         return HEAD_NONE;
     bool done = false;
     if (parser->acting) {
-        line_fail(reader, "\"%s\" belongs to the head, expected it before the first action",
+        line_fail(reader, "\"%s\" belongs in the header, expected it before the first action",
                   words[which]);
         return HEAD_FAILED;
     }
@@ -382,8 +382,10 @@ static bool parse_timed(struct parser *parser, struct statement *statement)
     bool waits = inner->kind == STATEMENT_ELECT || inner->kind == STATEMENT_CHAOS ||
                  (inner->kind == STATEMENT_EXPECT && expectation->kind == EXPECT_VALUE &&
                   server_list_is_empty(&expectation->who));
-    return !waits || line_fail(reader, "what lets time pass cannot be done at a set time, expected "
-                                       "an action that does not wait");
+    return !waits ||
+           line_fail(
+               reader,
+               "a blocking action cannot be scheduled, expected an action that does not wait");
 }
 
 static bool parse_repeat(struct parser *parser, struct statement *statement)
@@ -393,7 +395,7 @@ static bool parse_repeat(struct parser *parser, struct statement *statement)
         !take_this(reader, "{") || !take_end(reader))
         return false;
     if (parser->depth == REPEAT_DEPTH_MAX)
-        return line_fail(reader, "repeat stands too deep in repeat, expected at most %d",
+        return line_fail(reader, "repeat is nested too deeply, expected at most %d",
                          REPEAT_DEPTH_MAX);
     parser->depth++;
     bool parsed = parse_block(parser, &statement->inner, statement->line);
@@ -463,10 +465,8 @@ static bool parse_block(struct parser *parser, struct statement **list, u32 open
     }
     if (reader->error->code != ERROR_NONE)
         return false;
-    return opened == 0 || line_fail(reader,
-                                    "the text ends inside of the repeat of line %u, "
-                                    "expected \"}\"",
-                                    opened);
+    return opened == 0 ||
+           line_fail(reader, "end of file inside the repeat of line %u, expected \"}\"", opened);
 }
 
 /* ---- the whole ---- */

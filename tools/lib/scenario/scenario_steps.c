@@ -13,7 +13,7 @@ static bool parse_partition(struct line_reader *reader, struct statement *statem
             return false;
     } while (line_accept(reader, "/"));
     if (statement->group_count < 2 && reader->at == reader->count)
-        return line_fail(reader, "one part is no partition, expected \"/\" and another part");
+        return line_fail(reader, "a partition needs two parts, expected \"/\" and another part");
     return true;
 }
 
@@ -225,7 +225,7 @@ static bool parse_clock(struct line_reader *reader, struct statement *statement)
         return take_rate(reader, &statement->ppm);
     if (line_accept(reader, "jump"))
         return take_jump(reader, &statement->jump_ns);
-    return line_fail(reader, "a clock does not do \"%s\", expected rate or jump",
+    return line_fail(reader, "unknown clock fault \"%s\", expected rate or jump",
                      line_peek(reader));
 }
 
@@ -260,10 +260,9 @@ static bool parse_client_command(struct line_reader *reader, struct scenario_com
         else if (line_accept(reader, "do"))
             command->operation = OPERATION_DO;
         else
-            return line_fail(reader,
-                             "\"%s\" is no command of a client, expected set, get, incr, "
-                             "cas, del or do",
-                             line_peek(reader));
+            return line_fail(
+                reader, "\"%s\" is not a client command, expected set, get, incr, cas, del or do",
+                line_peek(reader));
         if (!take_text(reader, "a key", &command->key))
             return false;
     }
@@ -285,7 +284,7 @@ static bool parse_async(struct line_reader *reader, struct statement *statement)
 static bool parse_once(struct line_reader *reader, struct statement *statement)
 {
     return take_text(reader, "the name of a session", &statement->client) &&
-           take_number(reader, "a serial, 1 or more", 1, UINT64_MAX, &statement->count) &&
+           take_number(reader, "a sequence number, 1 or more", 1, UINT64_MAX, &statement->count) &&
            parse_client_command(reader, &statement->command);
 }
 
@@ -301,7 +300,7 @@ static bool parse_load(struct line_reader *reader, struct statement *statement)
         const char *word = line_peek(reader);
         size_t size = strlen(word);
         if (size < 3 || strcmp(word + size - 2, "/s") != 0)
-            return line_fail(reader, "\"%s\" is no rate, expected one like 50/s", word);
+            return line_fail(reader, "\"%s\" is not a rate, expected one like 50/s", word);
         reader->words[reader->at].text = scenario_copy(reader->scenario, word, size - 2);
     }
     return take_number(reader, expected, 1, 1000000, &statement->per_second) &&
@@ -322,8 +321,8 @@ static bool parse_member(struct line_reader *reader, struct statement *statement
         i++;
     if (i == ARRAY_LENGTH(actions))
         return line_fail(reader,
-                         "\"%s\" is no change of members, expected add, remove, promote, demote, "
-                         "replace, set or move",
+                         "\"%s\" is not a membership change, expected add, remove, promote, "
+                         "demote, replace, set or move",
                          line_peek(reader));
     statement->member = actions[i].action;
     if (statement->member == MEMBER_SET)
@@ -425,7 +424,7 @@ bool parse_step(struct line_reader *reader, struct statement *statement)
     if (reader->at == reader->count)
         return line_fail(reader, "the line ends too early, expected an action or an expectation");
     return line_fail(reader,
-                     "\"%s\" is no statement that can stand here, expected an action such "
-                     "as crash, partition or set, or an expectation",
+                     "\"%s\" is not a valid statement here, expected an action such as crash, "
+                     "partition or set, or an expectation",
                      word);
 }

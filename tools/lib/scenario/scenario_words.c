@@ -67,7 +67,8 @@ static bool fail_word(struct line_reader *reader, const char *is_no, const char 
 {
     if (reader->at == reader->count)
         return line_fail(reader, "the line ends too early, expected %s", expected);
-    return line_fail(reader, "\"%s\" is no %s, expected %s", line_peek(reader), is_no, expected);
+    return line_fail(reader, "\"%s\" is not a valid %s, expected %s", line_peek(reader), is_no,
+                     expected);
 }
 
 /* "text"*N makes a small file expand, so the file's size does not bound the tree's. */
@@ -101,8 +102,7 @@ static bool split_times(struct line_reader *reader, const char *text, size_t siz
         if (*times < 100000000)
             *times = *times * 10 + (u64)(text[*at] - '0');
     if (digits == 0 || *times == 0 || *times > 16 * MIB)
-        return line_fail(reader, "the text is to be repeated a wrong number of times, expected "
-                                 "\"text\"*1 to \"text\"*16777216");
+        return line_fail(reader, "invalid repeat count, expected \"text\"*1 to \"text\"*16777216");
     return true;
 }
 
@@ -113,13 +113,13 @@ static bool split_quoted(struct line_reader *reader, const char *text, size_t si
     size_t used = 0;
     for (;; (*at)++) {
         if (*at == size)
-            return line_fail(reader, "a text has no end, expected another \"");
+            return line_fail(reader, "unterminated string, expected another \"");
         if (text[*at] == '"')
             break;
         if (text[*at] == '\\') {
             (*at)++;
             if (*at == size || (text[*at] != '"' && text[*at] != '\\'))
-                return line_fail(reader, "a \\ stands alone in a text, expected \\\" or \\\\");
+                return line_fail(reader, "invalid \\ escape in a string, expected \\\" or \\\\");
         }
         plain[used++] = text[*at];
     }
@@ -128,7 +128,7 @@ static bool split_quoted(struct line_reader *reader, const char *text, size_t si
     if (!split_times(reader, text, size, at, &times))
         return false;
     if (*at != size && !is_blank(text[*at]) && text[*at] != '#')
-        return line_fail(reader, "a text goes on behind its end, expected a blank");
+        return line_fail(reader, "text follows a closing quote, expected a space");
     if (used != 0 && times > 16 * MIB / used)
         return line_fail(reader, "a text is too long, expected at most 16777216 bytes");
     if (!has_memory(reader, used * times))
@@ -168,8 +168,7 @@ bool line_split(struct line_reader *reader, const char *text, size_t size)
         while (at < size && !is_blank(text[at]) && text[at] != '#') {
             if ((unsigned char)text[at] < ' ' || text[at] == '"')
                 return line_fail(reader,
-                                 "a word holds a strange byte (0x%02x), expected letters, "
-                                 "digits and signs",
+                                 "invalid byte (0x%02x), expected letters, digits and punctuation",
                                  (unsigned char)text[at]);
             at++;
         }
@@ -224,7 +223,8 @@ bool take_end(struct line_reader *reader)
 {
     if (reader->at == reader->count)
         return true;
-    return line_fail(reader, "\"%s\" is too much, expected the end of the line", line_peek(reader));
+    return line_fail(reader, "\"%s\" is an extra argument, expected the end of the line",
+                     line_peek(reader));
 }
 
 /* ---- numbers and times ---- */
@@ -363,7 +363,7 @@ bool take_jump(struct line_reader *reader, i64 *ns)
     text += back ? 1 : 0;
     u64 size;
     if (!read_time(&text, &size) || *text != '\0' || size == 0 || size > (u64)INT64_MAX)
-        return fail_word(reader, "jump of a clock", "one like 10s or -1.5s");
+        return fail_word(reader, "clock jump", "one like 10s or -1.5s");
     *ns = back ? -(i64)size : (i64)size;
     reader->at++;
     return true;
@@ -467,7 +467,7 @@ bool take_links(struct line_reader *reader, struct link_list *links)
 
 /* ---- messages and logs ---- */
 
-static const char terms_expected[] = "terms that do not fall, the first of them 1: \"1 1 2 3\"";
+static const char terms_expected[] = "non-decreasing terms that start at 1: \"1 1 2 3\"";
 
 bool take_message_kind(struct line_reader *reader, message_set *set)
 {

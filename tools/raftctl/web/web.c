@@ -34,20 +34,20 @@ static void respond(void *context, const char *path, const char *order, struct s
         tell_cluster(context, &changes, &answer->text);
     } else {
         answer->status = SITE_NOT_FOUND;
-        buffer_append_string(&answer->text, "There are / and /state.\n");
+        buffer_append_string(&answer->text, "Not found. Try / or /state.\n");
     }
 }
 
 enum error_code web_run(struct raftctl *raftctl, struct error *error)
 {
-    const struct site site = {
-        .port = (u16)raftctl->port,
-        .page = _binary_tools_raftctl_web_live_html_start,
-        .page_end = _binary_tools_raftctl_web_live_html_end,
-        .takes_orders = raftctl->force,
-        .order_size_max = sizeof(raftctl->fault) - 1,
-        .refusal = "Orders need raftctl web --allow-faults, and the address that it has printed.\n",
-        .answer = respond,
-        .context = raftctl};
+    const struct site site = {.port = (u16)raftctl->port,
+                              .page = _binary_tools_raftctl_web_live_html_start,
+                              .page_end = _binary_tools_raftctl_web_live_html_end,
+                              .takes_orders = raftctl->force,
+                              .order_size_max = sizeof(raftctl->fault) - 1,
+                              .refusal = "Fault injection requires raftctl web --allow-faults and "
+                                         "the full URL that it prints.\n",
+                              .answer = respond,
+                              .context = raftctl};
     return site_serve(&site, error);
 }

@@ -83,7 +83,7 @@ static const char *objection_to(const struct statement *statement)
     case STATEMENT_EXPECT:
     case STATEMENT_ELECT:
     case STATEMENT_CHAOS:
-        return "it waits or judges, expected a fault or a command";
+        return "waits and expectations are not allowed, expected a fault or a command";
     case STATEMENT_EXHAUST: /* questions to a server use its memory, and would change the run */
     case STATEMENT_ONCE:
         return "not available in a live session";
@@ -300,7 +300,7 @@ static enum error_code read_head(const struct scenario *scenario, const char *te
         size_t size = strcspn(text, "\n");
         if (used + size + 2 > sizeof(script->head))
             return error_set(error, ERROR_FORMAT,
-                             "%s:%u: the head is too long, expected less than %d bytes",
+                             "%s:%u: the header is too long, expected less than %d bytes",
                              scenario->file, line, SESSION_HEAD_SIZE);
         if (size > 0 && *text != '#') {
             memcpy(script->head + used, text, size);
@@ -325,7 +325,7 @@ static enum error_code read_orders(const struct scenario *scenario, struct scrip
             continue;
         }
         const char *objection = script->count == SESSION_ORDERS_MAX ? "too many statements"
-                                : awaits_answer(next)               ? "it waits for its answer"
+                                : awaits_answer(next)               ? "waiting for a reply"
                                                                     : objection_to(next);
         if (objection != NULL)
             return error_set(error, ERROR_FORMAT, "%s:%u: %.60s: %s" SEE_PLAY, scenario->file,

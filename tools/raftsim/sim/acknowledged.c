@@ -60,13 +60,13 @@ static void in_sending_order(const struct sim_server *server, u64 index,
         cluster_fail(server->cluster, "a connection's writes in order", cluster_set_of(server->id),
                      "server %u applies entry " U64 ", which is command " U64
                      " of its client; command " U64
-                     ", sent behind it on the same connection, was applied before, as entry " U64,
+                     ", sent after it on the same connection, was applied earlier, as entry " U64,
                      server->id, index, sent->number, connection->number, connection->index);
     if (sent->overtaken != 0)
         cluster_fail(server->cluster, "a connection's writes in order", cluster_set_of(server->id),
                      "server %u applies entry " U64 ", which is command " U64
                      " of its client; command " U64
-                     ", a read sent behind it on the same connection, was answered before",
+                     ", a read sent after it on the same connection, completed earlier",
                      server->id, index, sent->number, sent->overtaken);
     *connection = (struct applied_connection){sent->number, index};
 }
@@ -144,8 +144,8 @@ static void compare(const struct sim_server *server, const struct applied_entry 
                  "server %u applies entry " U64 " of term " U64
                  ", where another has applied %s of term " U64 "%s",
                  server->id, id.index, id.term,
-                 first->term == 0 ? "none, or one that is no command," : "one", first->term,
-                 first->claimed ? ", of which its client knows" : "");
+                 first->term == 0 ? "no entry, or a non-command entry," : "one", first->term,
+                 first->claimed ? ", which was acknowledged to its client" : "");
 }
 
 static void see(struct sim_server *server, const struct machine *machine,
@@ -331,8 +331,8 @@ void acknowledged_answered(struct sim_server *server, const struct flight *fligh
         return;
     }
     cluster_fail(cluster, "acknowledged after it is applied", cluster_set_of(server->id),
-                 "server %u answers \"%s\" to client %s, and no server has applied that write of "
-                 "\"%s\" with that answer, or only for another client",
+                 "server %u replies \"%s\" to client %s, but no server applied that client's write "
+                 "of \"%s\" with that reply",
                  server->id, answer->text, flight->client->name, request->key);
 }
 
@@ -390,7 +390,7 @@ static void keeps_values(struct cluster *cluster, const struct sim_server *serve
         if (!is_value(&answer, item))
             cluster_fail(cluster, lost, cluster_set_of(server->id),
                          "server %u has applied all through entry " U64
-                         ", and \"%.*s\" is not what the writes up to there make of it",
+                         ", and \"%.*s\" does not match the writes up to that entry",
                          server->id, server->server->raft.last_applied, (int)item->key_size,
                          (const char *)item->key);
     }
@@ -426,7 +426,7 @@ static void keeps_entries(struct cluster *cluster, const struct sim_server *serv
             continue;
         cluster_fail(cluster, lost, cluster_set_of(server->id),
                      "server %u, in term " U64 ", does not hold entry " U64 " of term " U64
-                     ", of which its client knows (it holds one of term " U64 ")",
+                     ", which was acknowledged to its client (it holds one of term " U64 ")",
                      server->id, server->server->raft.current_term, index, entry->term, term);
         return;
     }

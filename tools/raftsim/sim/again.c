@@ -77,8 +77,8 @@ bool again_run(char *const *arguments, int count, FILE *to)
         }
         differ = true;
         (void)fprintf(to,
-                      "FAILED  the same run, the same answers: the machine answered otherwise when "
-                      "this was run again, in another process\nreplay: %s",
+                      "FAILED  the same run, the same answers: the state machine replied "
+                      "differently when rerun in another process\nreplay: %s",
                       strchr(line, ':') + 2);
         break;
     }
@@ -87,8 +87,8 @@ bool again_run(char *const *arguments, int count, FILE *to)
         continue;
     if (!differ && same < lines_of(&noted)) {
         differ = true;
-        (void)fprintf(to, "FAILED  the same run, the same answers: what had held failed when it "
-                          "was run again, in another process\n");
+        (void)fprintf(to, "FAILED  the same run, the same answers: a passing run failed when rerun "
+                          "in another process\n");
     }
     if (!differ)
         (void)fprintf(to, "%u run twice, in two processes, with the same answers\n", same);

@@ -93,8 +93,8 @@ static void demand_progress(struct cluster *cluster)
             first != SERVER_NONE ? cluster_stop_reason(cluster, first) : NULL;
         bool stopped = reason != NULL && reason->code != ERROR_NONE;
         cluster_fail(cluster, "progress", late,
-                     "all is healed and all servers run, and they do not come to the same state; "
-                     "behind or stopped: server %u%s%s",
+                     "the servers did not converge after all faults were healed; lagging or "
+                     "stopped: server %u%s%s",
                      first, stopped ? ": " : "", stopped ? reason->text : "");
     }
     struct buffer why;
@@ -119,7 +119,8 @@ static void demand_progress(struct cluster *cluster)
             kind = client_answer(reader)->kind;
         }
         if (!cluster->failed && kind != ANSWER_OK && kind != ANSWER_NIL)
-            cluster_fail(cluster, "progress", 0, "all is well, and %s cannot be read: %s", name,
+            cluster_fail(cluster, "progress", 0,
+                         "the cluster is healthy, but %s cannot be read: %s", name,
                          client_answer(reader)->text);
     }
     /* Snapshots are written, and heartbeats tell of all commits; a leader that was elected

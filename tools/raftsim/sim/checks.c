@@ -58,7 +58,7 @@ static void log_matching(struct cluster *cluster, const struct sim_server *serve
                      index, term, previous_term, server->id, known->previous_term);
     if (crc_known && known->crc_known && known->crc != crc)
         cluster_fail(cluster, "log matching", cluster_set_of(server->id),
-                     "entry " U64 " of term " U64 " on server %u is not the one of the others",
+                     "entry " U64 " of term " U64 " on server %u differs from the other servers'",
                      index, term, server->id);
     if (crc_known && !known->crc_known) {
         known->crc = crc;
@@ -125,7 +125,7 @@ static void machines_agree(struct cluster *cluster, const struct sim_server *ser
     if (*known != 0 && *known != digest)
         cluster_fail(cluster, "state machine safety", cluster_set_of(server->id),
                      "server %u has applied all through entry " U64
-                     ", and its machine differs from another server's that had",
+                     ", and its state differs from another server's at that entry",
                      server->id, index);
     *known = digest;
 }
@@ -176,8 +176,8 @@ static void remembers_its_promises(struct cluster *cluster, const struct sim_ser
     cluster_set self = cluster_set_of(server->id);
     if (raft->current_term < judged->promised_term)
         cluster_fail(cluster, "promises survive", self,
-                     "server %u spoke in term " U64 " and has restarted in term " U64, server->id,
-                     judged->promised_term, raft->current_term);
+                     "server %u sent a message in term " U64 " and has restarted in term " U64,
+                     server->id, judged->promised_term, raft->current_term);
     if (raft->current_term == judged->promised_term && judged->promised_vote != SERVER_NONE &&
         raft->voted_for != judged->promised_vote)
         cluster_fail(cluster, "promises survive", self,
@@ -301,8 +301,8 @@ static void quorum_holds(struct cluster *cluster, const struct sim_server *serve
             return;
     }
     cluster_fail(cluster, "commit needs a quorum", cluster_set_of(server->id),
-                 "server %u takes entry " U64 " of term " U64
-                 " for committed, and %u of %u voters have it on disk",
+                 "server %u considers entry " U64 " of term " U64
+                 " committed, but %u of %u voters have it on disk",
                  server->id, index, checks_committed(&cluster->checks, index)->term, holders,
                  voters);
 }
@@ -470,8 +470,8 @@ static void cut_off_leader_steps_down(struct cluster *cluster, struct sim_server
     u64 bound = 2 * cluster->config.election_timeout.max_ns + 100 * NS_PER_MS;
     if (now > heard + bound)
         cluster_fail(cluster, "cut-off leaders step down", cluster_set_of(server->id),
-                     "leader %u of term " U64 " has heard no quorum for " U64 " ms", server->id,
-                     server->server->raft.current_term, (now - heard) / NS_PER_MS);
+                     "leader %u of term " U64 " has had no contact with a quorum for " U64 " ms",
+                     server->id, server->server->raft.current_term, (now - heard) / NS_PER_MS);
 }
 
 /* While nothing stands in the way, there is a leader and its entries are committed. */
@@ -493,7 +493,7 @@ static void progress(struct cluster *cluster)
     u64 bound = checks_progress_bound_ns(cluster);
     if (now > since + bound)
         cluster_fail(cluster, "progress", 0,
-                     "a quorum is well and connected for " U64
+                     "a quorum has been healthy and connected for " U64
                      " ms, and there is no leader with an entry of its term committed",
                      (now - since) / NS_PER_MS);
 }

@@ -149,7 +149,7 @@ static void look_at_flights(struct cluster *cluster, const struct sim_server *se
         for (u32 i = 0; i < progress->flight_count; i++)
             bytes += progress->flights[(progress->flight_first + i) % IN_FLIGHT_MAX].bytes;
         if (progress->flight_bytes != bytes)
-            wrong_count(cluster, server, "on their way to a peer", progress->flight_bytes, bytes);
+            wrong_count(cluster, server, "in flight to a peer", progress->flight_bytes, bytes);
     }
 }
 
@@ -159,7 +159,7 @@ static void look_at_lead(struct cluster *cluster, const struct sim_server *serve
     const struct raft *raft = &server->server->raft;
     u64 bytes = log_bytes(&raft->log, raft->commit_index + 1, raft->log.last_index);
     if (lead->leadership.uncommitted_bytes != bytes)
-        wrong_count(cluster, server, "behind its commit index", lead->leadership.uncommitted_bytes,
+        wrong_count(cluster, server, "after its commit index", lead->leadership.uncommitted_bytes,
                     bytes);
     look_at_list(cluster, server, &lead->writes, "of writes that wait");
     look_at_list(cluster, server, &lead->reads, "of reads that wait");
@@ -192,7 +192,8 @@ void checks_counters(struct cluster *cluster, const struct sim_server *server)
         look_at_lead(cluster, server, lead);
     look_at_list(cluster, server, &live->parked, "of commands that wait for a leader");
     for (u32 i = 0; i < live->ways_back.count; i++)
-        look_at_list(cluster, server, &live->ways_back.ways[i].waiting, "of reads without room");
+        look_at_list(cluster, server, &live->ways_back.ways[i].waiting,
+                     "of reads under backpressure");
     look_at_mailbox(cluster, server, &live->mailbox);
     look_at_list(cluster, server, &live->forwarding.writes, "of writes for the leader");
     look_at_list(cluster, server, &live->forwarding.reads, "of reads for the leader");
@@ -213,10 +214,10 @@ static void look_at_rest(struct cluster *cluster, const struct sim_server *serve
         {"messages wait for the disk", outbox_is_empty(&live->outbox) ? 0 : 1},
         {"writes wait", lead != NULL ? lead->writes.count : 0},
         {"reads wait", lead != NULL ? lead->reads.count : 0},
-        {"reads wait for room for their answers", ways_back_waiting(&live->ways_back)},
+        {"reads wait for reply queue space", ways_back_waiting(&live->ways_back)},
         {"commands are held", lead != NULL ? lead->held.count : 0},
         {"bytes are uncommitted", lead != NULL ? lead->leadership.uncommitted_bytes : 0},
-        {"bytes are on their way", 0},
+        {"bytes are in flight", 0},
     };
     /* Who was removed ends without an answer, and is forgotten after a while. */
     for (u32 position = 0; lead != NULL && position < lead->leadership.count; position++) {
@@ -226,8 +227,8 @@ static void look_at_rest(struct cluster *cluster, const struct sim_server *serve
     for (size_t i = 0; i < ARRAY_LENGTH(waits); i++) {
         if (waits[i].count != 0)
             cluster_fail(cluster, "counters of bytes", cluster_set_of(server->id),
-                         "all is at rest, and at server %u " U64 " %s", server->id, waits[i].count,
-                         waits[i].what);
+                         "the cluster is idle, but on server %u " U64 " %s", server->id,
+                         waits[i].count, waits[i].what);
     }
 }
 

@@ -128,7 +128,7 @@ void checks_no_error(struct cluster *cluster, const struct sim_server *server, e
 {
     if (code == ERROR_NONE && server->stop_reason.code != ERROR_NONE)
         cluster_fail(cluster, "errors", cluster_set_of(server->id),
-                     "server %u goes on or ended well, and yet leaves an error: %s", server->id,
+                     "server %u is running or exited cleanly, but left an error: %s", server->id,
                      server->stop_reason.text);
 }
 
@@ -222,8 +222,8 @@ void checks_readmission(struct cluster *cluster, const struct sim_server *server
     if (!holds || raft->current_term < term ||
         (raft->current_term == term && raft->voted_for == SERVER_NONE))
         cluster_fail(cluster, "readmission is earned", cluster_set_of(server->id),
-                     "server %u takes itself for readmitted by entry " U64
-                     ", and has neither that committed nor its term's vote spent",
+                     "server %u considers itself readmitted by entry " U64
+                     ", but has neither committed that entry nor used its vote in that term",
                      server->id, index);
     judged->lost = false;
     sim_free(judged->kept_terms);

@@ -276,7 +276,7 @@ void flight_take_answer(struct flight *flight, const u8 *data, size_t size)
         break;
     case VALUE_NONE:
     case VALUE_OTHER:
-        ASSERT(!"an answer of a kind that these commands do not have");
+        ASSERT(!"unexpected reply type");
     }
 }
 

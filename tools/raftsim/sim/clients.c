@@ -149,14 +149,14 @@ static void gave_up(void *object, u64 serial)
 {
     struct flight *flight = flight_of(object, serial);
     if (flight != NULL)
-        conclude_without(flight, ANSWER_UNKNOWN, "no answer in time");
+        conclude_without(flight, ANSWER_UNKNOWN, "timed out waiting for a reply");
 }
 
 static void connection_ended(void *object, u64 serial)
 {
     struct flight *flight = flight_of(object, serial);
     if (flight != NULL)
-        conclude_without(flight, ANSWER_UNKNOWN, "the connection has ended");
+        conclude_without(flight, ANSWER_UNKNOWN, "connection closed");
 }
 
 void client_answer_leaves(struct client *client, u64 serial)

@@ -26,7 +26,7 @@ static enum error_code config_check(const struct cluster_config *config, struct 
         for (u32 i = 0; i < initial->log_count; i++) {
             if (i == 0 ? initial->log_terms[0] != 1 : initial->log_terms[i] < term)
                 return error_set(error, ERROR_CONFIG,
-                                 "log of server %u: terms begin with 1 and do not fall", id);
+                                 "log of server %u: terms must start at 1 and never decrease", id);
             term = initial->log_terms[i];
         }
         if (initial->term != 0 && initial->term < term)

@@ -9,14 +9,14 @@
     }
 
 static const struct config_key keys[] = {
-    TIME("client-turn", client.turn_ns, "7.5us", "a client takes answers and asks again"),
+    TIME("client-turn", client.turn_ns, "7.5us", "a client reads replies and sends again"),
     TIME("client-command", client.command_ns, "0.1us", "each of its commands"),
     TIME("client-kib", client.kib_ns, "0.3us", "each KiB of them"),
     TIME("port-turn", port.turn_ns, "2.1us", "the client port reads what a connection has sent"),
     TIME("port-command", port.command_ns, "0.1us", "each command in it"),
     TIME("port-kib", port.kib_ns, "0.4us", "each KiB of them"),
     TIME("leader-turn", leader.turn_ns, "2.7us", "a round of the leader's loop"),
-    TIME("leader-command", leader.command_ns, "0.5us", "appending, applying, answering"),
+    TIME("leader-command", leader.command_ns, "0.5us", "appending, applying, replying"),
     TIME("leader-kib", leader.kib_ns, "1.6us", "each KiB of them"),
     TIME("follower-turn", follower.turn_ns, "3.8us", "a round of a follower's loop"),
     TIME("follower-command", follower.command_ns, "0.5us", "appending and applying"),
@@ -25,11 +25,11 @@ static const struct config_key keys[] = {
     TIME("reader-command", reader.command_ns, "0.1us", "each command in it"),
     TIME("reader-kib", reader.kib_ns, "0.3us", "each KiB of it"),
     TIME("send", send_ns, "5.6us", "a message into a socket"),
-    TIME("sync-work", sync_work_ns, "40us", "the processor's part of a write and its sync"),
+    TIME("sync-work", sync_work_ns, "40us", "CPU time of a write and its sync"),
     {"sync", CONFIG_DURATION_RANGE, 0, offsetof(struct costs, sync), 0, 10 * NS_PER_S,
-     "100us..120us", NULL, "what a sync takes besides"},
-    TIME("sync-apart", sync_apart_ns, "95us", "for so long the disk syncs for nobody else"),
-    TIME("wake", wake_ns, "1us", "until a thread that sleeps goes on"),
+     "100us..120us", NULL, "additional latency of a sync"},
+    TIME("sync-apart", sync_apart_ns, "95us", "time for which a sync blocks other syncs"),
+    TIME("wake", wake_ns, "1us", "wake-up latency of a thread"),
     TIME("wake-work", wake_work_ns, "15.7us", "and the work of waking it"),
 };
 

@@ -42,38 +42,40 @@ struct differ_world;
 /* X(NAME, word, numbers that follow it, what it does). s: a server; a b: servers, from and to; n: a
  * position among the messages on their way from a to b, 0 the oldest, counted around; k: a key;
  * v: names a value. */
-#define DIFFER_EVENTS(X)                                                                           \
-    X(TIMEOUT, "timeout", 1, "s: its election timer goes off")                                     \
-    X(CAMPAIGN, "campaign", 1, "s: an election is ordered")                                        \
-    X(HANDOVER, "handover", 2, "a b: a, if it leads, tells b to campaign")                         \
-    X(DELIVER, "deliver", 3, "a b n: the message arrives")                                         \
-    X(COPY, "copy", 3, "a b n: the message arrives, and stays on its way: a duplicate")            \
-    X(DROP, "drop", 3, "a b n: the message is lost")                                               \
-    X(FLOW, "flow", 2, "a b: all messages on their way arrive, in order")                          \
-    X(SET, "set", 3, "s k v: a client of s writes")                                                \
-    X(APPEND, "append", 3, "s k v: the same")                                                      \
-    X(INCR, "incr", 2, "s k: the same")                                                            \
-    X(MULTI, "multi", 3, "s k v: the same, as one: it appends, adds to a number, and reads")       \
-    X(GET, "get", 2, "s k: a client of s reads")                                                   \
-    X(GET_AFTER, "get-after", 2, "s k: the same, while a write of that client is under way")       \
-    X(SET_HERE, "set-here", 3, "s k v: a client of s writes, and wants redirects")                 \
-    X(GET_HERE, "get-here", 2, "s k: a client of s reads, and wants redirects")                    \
-    X(TRANSFER, "transfer", 2, "s t: a client of s orders leadership to go to t, 0: to any")       \
-    X(MEMBER, "member", 3, "s t n: a client of s orders a change that is about t: DIFFER_CHANGES") \
-    X(SNAPSHOT, "snapshot", 1, "s: a client asks it to take a snapshot")                           \
-    X(DISCONNECT, "disconnect", 2, "a b: the connection that a has opened to b ends")              \
-    X(CONNECT, "connect", 2, "a b: it is made again")                                              \
-    X(CRASH, "crash", 1, "s: power loss")                                                          \
-    X(KILL, "kill", 1, "s: its process dies, the kernel closes its connections")                   \
-    X(CRASH_AT, "crash-at", 2, "s n: power loss at its nth write or sync from now")                \
-    X(KILL_AT, "kill-at", 2, "s n: its process dies at its nth write or sync from now")            \
-    X(STOP, "stop", 1, "s: it is asked to end in good order")                                      \
-    X(START, "start", 1, "s: it is started again")                                                 \
-    X(FULL, "full", 1, "s: its disk has no more space")                                            \
-    X(FAIL, "fail", 1, "s: syncs of its disk fail")                                                \
-    X(ROOM, "room", 1, "s: its disk has space again, and fails no more")                           \
-    X(WAIT, "wait", 1, "n: n milliseconds pass, on all servers")                                   \
-    X(SETTLE, "settle", 0, "all messages arrive, until a leader has nothing more to say")
+#define DIFFER_EVENTS(X)                                                                     \
+    X(TIMEOUT, "timeout", 1, "s: its election timer goes off")                               \
+    X(CAMPAIGN, "campaign", 1, "s: an election is requested")                                \
+    X(HANDOVER, "handover", 2, "a b: a, if it leads, tells b to campaign")                   \
+    X(DELIVER, "deliver", 3, "a b n: the message arrives")                                   \
+    X(COPY, "copy", 3, "a b n: the message arrives, and a duplicate stays in flight")        \
+    X(DROP, "drop", 3, "a b n: the message is lost")                                         \
+    X(FLOW, "flow", 2, "a b: all messages in flight arrive, in order")                       \
+    X(SET, "set", 3, "s k v: a client of s writes")                                          \
+    X(APPEND, "append", 3, "s k v: the same")                                                \
+    X(INCR, "incr", 2, "s k: the same")                                                      \
+    X(MULTI, "multi", 3, "s k v: the same, as one: it appends, adds to a number, and reads") \
+    X(GET, "get", 2, "s k: a client of s reads")                                             \
+    X(GET_AFTER, "get-after", 2, "s k: the same, while a write of that client is in flight") \
+    X(SET_HERE, "set-here", 3, "s k v: a client of s writes, and wants redirects")           \
+    X(GET_HERE, "get-here", 2, "s k: a client of s reads, and wants redirects")              \
+    X(TRANSFER, "transfer", 2,                                                               \
+      "s t: a client of s requests a leadership transfer to t, 0: to any")                   \
+    X(MEMBER, "member", 3,                                                                   \
+      "s t n: a client of s requests a membership change for t: DIFFER_CHANGES")             \
+    X(SNAPSHOT, "snapshot", 1, "s: a client asks it to take a snapshot")                     \
+    X(DISCONNECT, "disconnect", 2, "a b: the connection that a has opened to b ends")        \
+    X(CONNECT, "connect", 2, "a b: it is made again")                                        \
+    X(CRASH, "crash", 1, "s: power loss")                                                    \
+    X(KILL, "kill", 1, "s: its process dies, the kernel closes its connections")             \
+    X(CRASH_AT, "crash-at", 2, "s n: power loss at its nth write or sync from now")          \
+    X(KILL_AT, "kill-at", 2, "s n: its process dies at its nth write or sync from now")      \
+    X(STOP, "stop", 1, "s: graceful shutdown")                                               \
+    X(START, "start", 1, "s: it is started again")                                           \
+    X(FULL, "full", 1, "s: its disk has no more space")                                      \
+    X(FAIL, "fail", 1, "s: syncs of its disk fail")                                          \
+    X(ROOM, "room", 1, "s: its disk has space again, and fails no more")                     \
+    X(WAIT, "wait", 1, "n: n milliseconds pass, on all servers")                             \
+    X(SETTLE, "settle", 0, "all messages arrive, until the leader is idle")
 
 enum differ_kind {
 #define X(name, word, numbers, what) DIFFER_##name,

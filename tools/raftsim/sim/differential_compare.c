@@ -406,7 +406,7 @@ static void compare_committed(struct differ *differ)
         if (same < count || first->entry_count != other->entry_count)
             differ_complain(differ,
                             "per-state has committed " U64 " entries, %s " U64 "; in the order of "
-                            "terms and payloads, " U64 " are equal before the first that is not\n",
+                            "terms and payloads, " U64 " match before the first difference\n",
                             first->entry_count, world_words[world], other->entry_count, same);
     }
 }

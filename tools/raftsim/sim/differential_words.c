@@ -89,8 +89,8 @@ enum error_code differ_parse(const char *text, struct differ_schedule *schedule,
             return error_set(error, ERROR_CONFIG, "more than %d events", DIFFER_EVENTS_MAX);
         const char *next = parse_event(text, &schedule->events[schedule->count]);
         if (next == NULL)
-            return error_set(error, ERROR_CONFIG, "event %u is none: \"%.*s\"", schedule->count + 1,
-                             (int)strcspn(text, ";,"), text);
+            return error_set(error, ERROR_CONFIG, "event %u is invalid: \"%.*s\"",
+                             schedule->count + 1, (int)strcspn(text, ";,"), text);
         schedule->count++;
         text = next;
     }

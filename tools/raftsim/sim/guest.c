@@ -244,8 +244,9 @@ void guest_answered(const struct sim_server *server, const struct machine_contex
     show(command, size, asked, sizeof(asked));
     show(value.data, value.size, text, sizeof(text));
     cluster_fail(cluster, same_answers, cluster_set_of(server->id),
-                 "server %u's machine answers entry " U64 ", \"%s\", with \"%s\" (%zu bytes); one "
-                 "that was given the same commands, and never restarted, with \"%s\" (%u bytes)%s",
+                 "server %u's state machine answers entry " U64
+                 ", \"%s\", with \"%s\" (%zu bytes); a reference that applied the same commands "
+                 "without restarts, with \"%s\" (%u bytes)%s",
                  server->id, context->id.index, asked, text, value.size, known->text, known->size,
                  server->witness.restored ? ". This server's was restored from a snapshot" : "");
 }
@@ -327,8 +328,8 @@ void guest_state_restored(const struct sim_server *server, struct machine *machi
             continue;
         show_question(cluster, question_number(taken->digest, i), question, sizeof(question));
         cluster_fail(cluster, "what is restored is what was taken", cluster_set_of(server->id),
-                     "server %u has restored its machine from a snapshot, and it answers the "
-                     "question \"%s\" otherwise than the one whose state was saved",
+                     "server %u restored its state machine from a snapshot, and it answers the "
+                     "query \"%s\" differently from the one that was saved",
                      server->id, question);
     }
 }
@@ -353,8 +354,8 @@ void guest_compare(struct cluster *cluster, const struct sim_server *server)
         show_question(cluster, number, question, sizeof(question));
         (void)process_enter(&cluster->world, before);
         cluster_fail(cluster, same_answers, cluster_set_of(server->id),
-                     "server %u's machine answers the question \"%s\" otherwise than one that was "
-                     "given the same commands, and never restarted",
+                     "server %u's state machine answers the query \"%s\" differently from a "
+                     "reference that applied the same commands without restarts",
                      server->id, question);
     }
 }
@@ -386,7 +387,7 @@ void guest_read_told(const struct sim_server *server, const struct flight *fligh
     }
     if (newest < flight->claimed_before)
         cluster_fail(cluster, "reads see what was done", cluster_set_of(server->id),
-                     "server %u answers client %s's question \"%s\" from a state of entry " U64
+                     "server %u answers client %s's query \"%s\" from the state at entry " U64
                      ", and entry " U64 " was acknowledged before it was asked",
                      server->id, flight->client->name, flight->request->key, newest,
                      flight->claimed_before);

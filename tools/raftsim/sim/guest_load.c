@@ -105,7 +105,8 @@ enum error_code guest_imports(const char *path, struct buffer *names, struct err
     buffer_init(&image.bytes);
     enum error_code code = read_all(path, &image.bytes, error);
     if (code == ERROR_NONE && !find_sections(&image))
-        code = error_set(error, ERROR_FORMAT, "%s is no shared object of this machine", path);
+        code =
+            error_set(error, ERROR_FORMAT, "%s is not a shared object for this architecture", path);
     for (u32 i = 0; code == ERROR_NONE && i < image.count; i++) {
         if (image.sections[i].sh_type == SHT_DYNSYM)
             take_names(&image, &image.sections[i], names);
@@ -153,8 +154,8 @@ enum error_code guest_load(const char *path, FILE *complaints, struct guest *gue
     enum error_code code = guest_imports(path, &names, error);
     if (code == ERROR_NONE && names.size > 0)
         (void)fprintf(complaints,
-                      "raftsim: %s imports %.*s: a machine that uses such things comes to another "
-                      "state on each server. Time is in struct mailraft_entry\n",
+                      "raftsim: %s imports %.*s: a state machine that calls it is not "
+                      "deterministic. Take the time from struct mailraft_entry\n",
                       path, (int)names.size, (const char *)names.data);
     buffer_deinit(&names);
     if (code != ERROR_NONE)

@@ -359,7 +359,7 @@ bool cluster_agrees(struct cluster *cluster, struct buffer *why)
         }
         if (cluster_applied_index(cluster, first) != cluster_applied_index(cluster, id) ||
             cluster_digest(cluster, first) != cluster_digest(cluster, id)) {
-            buffer_append_format(why, "the machines of servers %u and %u differ", first, id);
+            buffer_append_format(why, "the state machines of servers %u and %u differ", first, id);
             return false;
         }
     }

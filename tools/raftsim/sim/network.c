@@ -189,14 +189,14 @@ static bool deliver(struct link *link, const struct frame *frame)
         (void)process_enter(&cluster->world, before);
         if (!frame->corrupted)
             cluster_fail(cluster, "frames", cluster_set_of(to->id),
-                         "a frame that was not damaged is refused: %s", error.text);
+                         "an intact frame was rejected: %s", error.text);
         story_note(cluster, to->id, "FrameRefused");
         connection_reset(link);
         return true;
     }
     if (frame->corrupted)
         cluster_fail(cluster, "checksums", cluster_set_of(to->id),
-                     "a damaged frame from %u was taken for a %s", link->from,
+                     "a corrupt frame from %u was accepted as a %s", link->from,
                      message_kind_word(frame->kind));
     mail->kind = (enum mail_kind)mail->as.message.kind;
     checks_received(cluster, to, &mail->as.message);

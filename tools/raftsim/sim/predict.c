@@ -195,7 +195,7 @@ static enum error_code measure(struct run *run, struct prediction *prediction, s
         return error_set(error, ERROR_UNAVAILABLE, "a command was refused");
     if (run->count == 0)
         return error_set(error, ERROR_UNAVAILABLE,
-                         "nothing was answered in the time measured: it is too short");
+                         "no command completed: the measurement period is too short");
     sum_up(run, frames_to_one(cluster, leader) - frames,
            timed_worked_ns(cluster, leader) - worked_ns, prediction);
     return ERROR_NONE;

@@ -28,7 +28,7 @@ bool cluster_run_until(struct cluster *cluster, bool (*holds)(void *context), vo
         instant = world->now_ns;
         if (steps > STEPS_AT_ONCE_MAX)
             cluster_fail(cluster, "progress of time", ran != NULL ? cluster_set_of(ran->server) : 0,
-                         "a million steps in one instant: somebody waits for nothing");
+                         "a million steps without time advancing: a thread is spinning");
     }
 }
 
@@ -69,7 +69,7 @@ void cluster_finish(struct cluster *cluster)
     buffer_init(&why);
     const char *violated = check_history(cluster, &why);
     if (violated != NULL)
-        cluster_fail(cluster, violated, 0, "the clients' history has no order:\n%.*s",
+        cluster_fail(cluster, violated, 0, "the client history is not linearizable:\n%.*s",
                      (int)why.size, (const char *)why.data);
     buffer_deinit(&why);
     acknowledged_finish(cluster);

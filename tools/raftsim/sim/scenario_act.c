@@ -155,7 +155,7 @@ static void act_on_disk(struct player *player, const struct statement *statement
     }
     if (!done)
         player_fail(player, statement, "action", cluster_set_of(id),
-                    "server %u's disk holds no such thing, or was never copied", id);
+                    "server %u's disk has no such item, or was never copied", id);
 }
 
 static void act_exhaust(struct cluster *cluster, const struct statement *statement, server_id id)
@@ -314,11 +314,12 @@ static void act_command(struct player *player, const struct statement *statement
     cluster_set via = 0;
     bool has_guest = cluster_has_guest(player->cluster);
     if (request.op != CLIENT_GET && (request.op == CLIENT_DO) != has_guest) {
-        player_fail(player, statement, "action", 0,
-                    has_guest ? "that is a command of the key-value store; with --machine clients "
-                                "say: do TEXT, get TEXT"
-                              : "the key-value store has no such command; raftsim play --machine "
-                                "has another machine execute it");
+        player_fail(
+            player, statement, "action", 0,
+            has_guest
+                ? "that is a command of the key-value store; with --machine use: do TEXT, get TEXT"
+                : "the key-value store has no such command; raftsim play --machine "
+                  "has another machine execute it");
         return;
     }
     if (!player_resolve(player, statement, &command->via, &via))
@@ -386,7 +387,7 @@ static void act_member(struct player *player, const struct statement *statement,
 static void act_as_client(struct player *player, const struct statement *statement, bool wait)
 {
     if (cluster_has_guest(player->cluster) && statement->kind == STATEMENT_LEASES) {
-        player_fail(player, statement, "action", 0, "only the key-value store has keys that end");
+        player_fail(player, statement, "action", 0, "only the key-value store supports key expiry");
         return;
     }
     if (statement->kind == STATEMENT_TRANSFER || statement->kind == STATEMENT_READMIT)

@@ -187,7 +187,7 @@ static bool judge_answer(struct player *player, const struct expectation *expect
     const char *text = answer->kind == ANSWER_NIL ? "nil" : answer->text;
     /* A client that waits has no answer to its last command, whatever it was told before. */
     enum client_answer_kind kind = client_is_idle(client) ? answer->kind : ANSWER_NONE;
-    buffer_append_format(why, "the answer is %s \"%s\"", words[kind], text);
+    buffer_append_format(why, "the reply is %s \"%s\"", words[kind], text);
     switch (expectation->answer) {
     case SAYS_OK:
         return kind == ANSWER_OK;
@@ -317,7 +317,7 @@ static bool judge_said(struct player *player, const struct expectation *expectat
 {
     u32 count = cluster_said(player->cluster, id, expectation->text);
     buffer_clear(why);
-    buffer_append_format(why, "server %u said so in %u lines", id, count);
+    buffer_append_format(why, "server %u logged that in %u lines", id, count);
     return compares(expectation->comparison, count, expectation->number);
 }
 

@@ -139,7 +139,7 @@ static void judge_until(struct player *player, const struct statement *statement
     if (held)
         player_mark(player);
     else if (player_goes_on(player))
-        player_fail(player, statement, "expectation", 0, "did not come in time: %.*s",
+        player_fail(player, statement, "expectation", 0, "timed out waiting for: %.*s",
                     (int)waiting.why.size, (const char *)waiting.why.data);
     buffer_deinit(&waiting.why);
 }

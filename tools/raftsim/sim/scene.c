@@ -61,7 +61,7 @@ static void write_link(const struct link *link, struct trace_line *to)
 
 static void write_message(const struct frame *frame, u64 arrival_ns, struct trace_line *to)
 {
-    char words[128] = "damaged on its way";
+    char words[128] = "corrupted in transit";
     struct message message;
     struct error ignored = {0};
     struct block *block = block_create_copy(frame->bytes, frame->size);

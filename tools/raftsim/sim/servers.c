@@ -172,7 +172,7 @@ static void process_is_over(void *object, u64 incarnation)
     checks_faults_changed(server->cluster);
     if (left != 0)
         cluster_fail(server->cluster, "memory", cluster_set_of(server->id),
-                     "server %u stopped in good order and left %llu allocations behind", server->id,
+                     "server %u stopped cleanly but leaked %llu allocations", server->id,
                      (unsigned long long)left);
 }
 

@@ -25,7 +25,7 @@ static const char *install_word(u64 result)
 {
     switch ((enum install_result)result) {
     case INSTALL_CONTINUE:
-        return "goes on at";
+        return "continues at";
     case INSTALL_DONE:
         return "done:";
     case INSTALL_BUSY:

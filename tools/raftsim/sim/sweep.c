@@ -202,7 +202,7 @@ static void failed(const struct sweep_options *options, struct sweep_result *res
         (void)fprintf(stderr, "\n");
     (void)printf("seed %" PRIu64 " FAILED\n", seed);
     if (options->shrink && options->progress_ns != 0)
-        (void)fprintf(stderr, "looking for the smallest form of it, which may take minutes\n");
+        (void)fprintf(stderr, "minimising the failure, which may take minutes\n");
     struct chaos_options chaos = options->chaos;
     chaos.seed = seed;
     bool *left_out = sim_alloc_zero(faults, sizeof(*left_out));
