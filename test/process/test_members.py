@@ -149,7 +149,8 @@ class Members(Case):
         cluster = self.cluster(settings=CALM).start()
         cluster.wait_until_equal()
         follower = cluster.followers()[0]
-        home = types.SimpleNamespace(directory=os.path.join(self.directory, "home"), password=None)
+        home = types.SimpleNamespace(directory=os.path.join(self.directory, "home"), password=None,
+                                     raftd=cluster.raftd, design=cluster.design, options=cluster.options)
         home.config = os.path.join(home.directory, "new.conf")
         os.mkdir(home.directory)
         new = Server(home, 4, *free_ports(2))

@@ -4,7 +4,6 @@ import re
 import signal
 import socket
 import threading
-import types
 
 import redis
 
@@ -141,8 +140,7 @@ class Peers(Case):
         path = server.data + ".conf"
         with open(path, "w") as config:
             config.write(text)
-        server.cluster = types.SimpleNamespace(config=path, directory=server.cluster.directory,
-                                               servers=server.cluster.servers, password=None)
+        server.own_config = path
 
     def test_members_with_different_limits(self):
         """The smaller ones hold for the clients of all; the difference is said once."""

@@ -80,7 +80,7 @@ END_TEST
 START_TEST(caller_secure_if_told__calls_again)
 {
     static const char *const words[] = {"PING"};
-    static const struct tls_files none = {NULL, NULL, NULL, NULL};
+    static const struct tls_files none = {0};
     struct tls *tls;
     u8 first = 0;
     ck_assert_int_eq(tls_create(&none, NULL, &tls, &error), ERROR_NONE);

@@ -203,10 +203,11 @@ START_TEST(faults__mistakes)
             "t.scn:1: \"backwards\" is an extra argument, expected the end of the line");
     refuses("reset 1-3", "t.scn:1: the line ends too early, expected \"-\"");
     refuses("timers maybe", "t.scn:1: timers are \"maybe\", expected on or off");
-    refuses("disk 2 sync=EPERM", "t.scn:1: a disk does not do \"sync=EPERM\", expected sync=EIO, "
-                                 "write=EIO, write=ENOSPC, slow=TIME, read=TIME, mib=TIME, stall, "
-                                 "heal, flip, unreadable, tear, "
-                                 "remove, copy, set-back, stray, empty or own");
+    refuses("disk 2 sync=EPERM",
+            "t.scn:1: a disk does not do \"sync=EPERM\", expected sync=EIO, "
+            "write=EIO, write=ENOSPC, slow=TIME, read=TIME, mib=TIME, size=BYTES, stall, "
+            "heal, flip, unreadable, tear, "
+            "remove, copy, set-back, stray, empty or own");
     refuses(
         "disk 2 flip lid",
         "t.scn:1: \"lid\" cannot be damaged, expected log N, replaced N, spare, metadata, slot or "
