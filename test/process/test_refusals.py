@@ -80,7 +80,7 @@ class Refusals(Case):
                             one.data + " belongs to server 1, but --id is 2")
         other = self.edit_config(cluster, "cluster-id test", "cluster-id elsewhere")
         self.assert_refused([RAFTD, "-c", other, "--id", "1", "--data", one.data], 78,
-                            "belongs to cluster test, and", "elsewhere")
+                            "belongs to cluster test, but", "elsewhere")
 
     def test_second_process_on_the_same_directory(self):
         cluster = self.cluster().start()

@@ -23,12 +23,9 @@ static const char *forward_reply_stale(void)
 static const char *unrecognised(void)
 {
     struct message message = message_of(MESSAGE_UNRECOGNISED, 2, 0);
-    message.as.unrecognised = (struct unrecognised){f.raft.trust.own.directory_id,
-                                                    f.raft.trust.own.start_count,
-                                                    DISTRUST_OTHER_DIRECTORY,
-                                                    0,
-                                                    0,
-                                                    0};
+    message.as.unrecognised = (struct unrecognised){.directory_id = f.raft.trust.own.directory_id,
+                                                    .start_count = f.raft.trust.own.start_count,
+                                                    .why = DISTRUST_SET_BACK};
     return tell_message(&f, message);
 }
 static const char *met(u64 directory_id)
