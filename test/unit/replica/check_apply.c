@@ -121,6 +121,23 @@ START_TEST(server_apply_committed__applies_each_entry_once_and_no_uncommitted_on
 }
 END_TEST
 
+START_TEST(server_apply_committed__a_quarantined_leader_withholds_results)
+{
+    for (int batched = 0; batched <= 1; batched++) {
+        with_kv = batched;
+        begin_leading("1");
+        (void)write('A', 1, "x");
+        server->raft.commit_index = write('A', 2, "y");
+        server->raft.divergence.own.verdict = DIGEST_DIVERGED;
+        while (server->raft.last_applied < server->raft.commit_index)
+            server_apply_committed(server, &lead);
+        ck_assert_msg(strstr(tape, "A1:-TIMEOUT") && strstr(tape, "A2:-TIMEOUT"), "%s", tape);
+        end_leading();
+    }
+    with_kv = false;
+}
+END_TEST
+
 /* In a row as well as alone: what comes again is passed over, and what a batch leaves is not lost.
  */
 START_TEST(server_apply_committed__what_comes_again_is_not_executed_again)
@@ -404,6 +421,7 @@ UNIT_MAIN("apply", server_apply__a_command_is_applied_and_its_writer_answered,
           server_apply_committed__much_is_applied_in_batches,
           server_apply_committed__a_batch_counts_what_the_machine_touches,
           server_apply_committed__a_follower_does_more_when_entries_pile_up,
+          server_apply_committed__a_quarantined_leader_withholds_results,
           server_apply_committed__is_traced_entry_by_entry,
           server_read__is_answered_from_the_machine, server_apply__large_scratch_does_not_stay,
           server_answer_reads__only_when_confirmed,
