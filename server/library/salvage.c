@@ -5,6 +5,7 @@
 
 #include "common/rng.h"
 #include "server/replica/apply.h"
+#include "server/storage/diverged.h"
 
 /* ---- what storage_open finds ---- */
 
@@ -125,8 +126,11 @@ enum error_code salvage_read(struct salvage *salvage, const struct machine *empt
     if (salvage->head.last.index == 0)
         return error_set(error, ERROR_MISSING, "%s contains no entries: nothing to recover",
                          vfs->root);
-    salvage->lacks = what_it_lacks(salvage);
-    return ERROR_NONE;
+    enum diverged_mark mark;
+    code = diverged_load_mark(vfs, &mark, error);
+    salvage->lacks = mark == MARK_DIVERGED ? "its state has diverged from the majority's"
+                                           : what_it_lacks(salvage);
+    return code;
 }
 
 void salvage_deinit(struct salvage *salvage)

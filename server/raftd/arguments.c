@@ -107,7 +107,7 @@ static const struct argp_option argp_options[] = {
     {"yes", OPTION_YES, NULL, 0,
      "confirm --force-new-cluster, which otherwise only reports what may be lost", 0},
     {"incomplete", OPTION_INCOMPLETE, NULL, 0,
-     "allow --force-new-cluster from a directory known to lack acknowledged writes", 0},
+     "allow --force-new-cluster from a diverged directory or one lacking acknowledged writes", 0},
     {"rescue", OPTION_RESCUE, NULL, 0,
      "print a password for the administrator \"rescue\", valid on this server during its next run "
      "only",

@@ -75,6 +75,16 @@ class Divergence(Case):
         self.assertIn(b"stale-value", kept.read_bytes())
         self.assertEqual(run(RAFTCTL, "backup", "--verify", str(kept))[0], 0)
 
+    def test_a_new_cluster_from_a_diverged_directory_needs_a_second_flag(self):
+        server = self.cluster(count=1).start()[1]
+        server.kill()
+        old = Path(server.data).rename(server.data + ".old")
+        (old / "diverged").touch()
+        force = server.words("--force-new-cluster", str(old), "--yes")
+        code, text = run(*force)
+        self.assertEqual((code, "has diverged" in text, Path(server.data).exists()), (64, True, False), text)
+        self.assertEqual(run(*force, "--incomplete")[0], 0)
+
     def test_override_when_only_the_diverged_server_has_the_newest_entries(self):
         cluster = self.cluster(settings=CALM).start()
         diverged = cluster.followers()[0]
