@@ -144,7 +144,7 @@ static void choose(struct raftd *raftd)
     options->context = raftd;
     if (arguments->auto_init)
         options->founding = MAILRAFT_AUTO;
-    if (arguments->bootstrap)
+    else if (arguments->bootstrap)
         options->founding = MAILRAFT_FOUND;
     if (arguments->init)
         options->founding = arguments->join != NULL ? MAILRAFT_JOIN : MAILRAFT_AUTO;
@@ -204,8 +204,9 @@ static int join(struct raftd *raftd)
     return make(raftd);
 }
 
-/* For --auto-init --join. The directory never gets the permission to bootstrap. */
-static bool join_if_empty(struct raftd *raftd)
+/* For --auto-init with --join, whose directory may never bootstrap, or with --bootstrap. The latter
+ * is repeated after a lost disk, so it counts as automatic (rules/bootstrap.h). */
+static bool create_if_empty(struct raftd *raftd)
 {
     const struct arguments *arguments = &raftd->arguments;
     char metadata[DATA_PATH_SIZE + sizeof("/metadata")];
@@ -214,6 +215,8 @@ static bool join_if_empty(struct raftd *raftd)
     (void)snprintf(metadata, sizeof(metadata), "%s/metadata", options.data);
     if (access(metadata, F_OK) == 0)
         return true;
+    if (arguments->join == NULL)
+        return !arguments->bootstrap || mailraft_make(&options, NULL, &raftd->error) == MAILRAFT_OK;
     options.data = NULL; /* mailraft_make checks it, and resumes after an interrupted attempt */
     if (mailraft_join(&options, arguments->join, arguments->listen, arguments->learner, &options.id,
                       NULL, &raftd->error) != MAILRAFT_OK)
@@ -381,7 +384,7 @@ int main(int argc, char **argv)
     if (raftd.arguments.rescue)
         return make_rescue(&raftd);
     if (raftd.arguments.auto_init)
-        return raftd.arguments.join == NULL || join_if_empty(&raftd) ? serve(&raftd) : fail(&raftd);
+        return create_if_empty(&raftd) ? serve(&raftd) : fail(&raftd);
     if (raftd.arguments.join != NULL)
         return join(&raftd);
     return raftd.options.founding != MAILRAFT_EXISTING ? make(&raftd) : serve(&raftd);

@@ -76,7 +76,9 @@ class FirstStart(Case):
         self.create(cluster[1], "--init")
         cluster[1].start()
         self.assertEqual(cluster[1].process.wait(PATIENCE), 78)
+        shutil.rmtree(cluster[1].data)
         cluster[1].process = None
+        self.assertEqual(run(*cluster[1].words("--auto-init", "--bootstrap"))[0], 78)
         cluster.end_all()
         code, text = run(*cluster[1].words())
         self.assertEqual(code, 78, text)
