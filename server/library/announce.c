@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "common/clock.h"
-#include "server/library/directory.h"
 #include "server/mail/status.h"
 
 #define POLL_NS  (100 * NS_PER_MS)
@@ -90,9 +89,13 @@ enum error_code announce_start(struct mailraft *server, struct error *error)
     const struct membership_order move = own_move(server);
     const struct member *known =
         configuration_member(&server->server->raft.configuration, move.server);
-    bool may = server->options.founding == MAILRAFT_AUTO ||
-               making_seed_crc(&server->settings.values.configuration) !=
-                   server->server->metadata.seed_crc;
+    const struct member *written = configuration_member(&server->settings.written, move.server);
+    u32 announced = server->server->metadata.origin.address_crc;
+    bool is_edited = announced != 0 && announced != server->server->world.address_crc;
+    /* Older releases recorded the line with its wildcards. */
+    bool is_verbatim =
+        known != NULL && bootstrap_address_crc(known) == bootstrap_address_crc(written);
+    bool may = server->options.founding == MAILRAFT_AUTO || is_edited || is_verbatim;
     if (!may || (known != NULL &&
                  compare(known->peer_address, known->client_address, &move) == RECORD_CURRENT))
         return ERROR_NONE;

@@ -1,8 +1,8 @@
 /* announce.h - a server that has moved records its new addresses in the replicated configuration,
  * as `raftctl member move` would, so that redirects and tools follow it.
  *
- * It does so once after a start: with MAILRAFT_AUTO, or if the `server` lines have changed since
- * the data directory was created. Otherwise a difference was made by an operator, and stays.
+ * It does so once after a start: with MAILRAFT_AUTO, or if its own `server` line has changed
+ * since it was last recorded. Otherwise a difference was made by an operator, and stays.
  *
  * Thread: one of its own, until the addresses are recorded. */
 #ifndef MAILRAFT_LIBRARY_ANNOUNCE_H

@@ -68,6 +68,7 @@ static struct metadata new_identity(const struct making *making)
     struct metadata identity = {.self = making->self->id,
                                 .directory_id = rng_entropy(),
                                 .seed_crc = making_seed_crc(&values->configuration),
+                                .origin.address_crc = bootstrap_address_crc(making->self),
                                 .origin.automatic = making->automatic};
     (void)snprintf(identity.cluster_id, sizeof(identity.cluster_id), "%s", values->cluster_id);
     return identity;

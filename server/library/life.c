@@ -107,6 +107,7 @@ static enum error_code open_server(struct mailraft *server, struct error *error)
                                  .removed_context = server,
                                  .tell = tell_event,
                                  .tell_context = server,
+                                 .address_crc = bootstrap_address_crc(server->self),
                                  .initial_members = &server->settings.values.configuration,
                                  .initial_context = &server->settings.values};
     if (server->options.machine == NULL && server->settings.values.users != NULL)

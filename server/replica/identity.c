@@ -77,7 +77,8 @@ void identity_join(struct server *server, const struct identity *through)
     own->blank = false;
     own->incarnation = through->incarnation;
     own->origin = (struct origin){.provisional_index = through->origin.provisional_index,
-                                  .restore_id = through->origin.restore_id};
+                                  .restore_id = through->origin.restore_id,
+                                  .address_crc = own->origin.address_crc};
     if (through->incarnation == 0)
         own->joined_through =
             through->joined_through != 0 ? through->joined_through : through->directory_id;
@@ -158,6 +159,23 @@ void identity_save_own(struct server *server, enum own_standing standing)
     save_own(server, "save the membership status");
 }
 
+/* Remembers the `server` line once the cluster has committed it, so that it is announced only once
+ * (library/announce.h). An upgraded directory takes its first line as already announced. */
+static void save_announced_line(struct server *server)
+{
+    struct raft *raft = &server->raft;
+    u32 *saved = &raft->trust.own.origin.address_crc;
+    u32 line = server->world.address_crc;
+    if (*saved == line || server->failure.code != ERROR_NONE)
+        return;
+    const struct member *self = configuration_member(&raft->configuration, raft->self);
+    if (*saved == 0 || (self != NULL && raft->configuration.index <= raft->commit_index &&
+                        bootstrap_address_crc(self) == line)) {
+        *saved = line;
+        save_own(server, "save this server's addresses");
+    }
+}
+
 void identity_show(struct server *server)
 {
     const struct raft *raft = &server->raft;
@@ -168,6 +186,7 @@ void identity_show(struct server *server)
     bool news = server->identity_changed || server->shown_configuration != raft->trust.settled;
     if (!news || server->transport == NULL)
         return;
+    save_announced_line(server);
     server->identity_changed = false;
     server->shown_configuration = raft->trust.settled;
     if (server->transport->ops->identify != NULL)

@@ -113,6 +113,7 @@ struct server_world {
     void (*initial_state)(const void *context, struct machine *machine,
                           const struct machine_context *entry);
     const void *initial_context;
+    u32 address_crc; /* of this server's `server` line; 0: it has none */
 };
 
 enum { SERVER_SINKS_MAX = 8 };

@@ -1,6 +1,8 @@
 /* bootstrap.c - see bootstrap.h. */
 #include "server/rules/bootstrap.h"
 
+#include "common/crc32c.h"
+
 #define FALLBACK_JUMP ((u64)1 << 40)
 
 u64 bootstrap_recovery_index(u64 last_index, u64 wall_ns)
@@ -42,6 +44,12 @@ struct configuration bootstrap_configuration(const struct configuration *members
     for (u32 p = 0; p < first.count; p++)
         configuration_use_id(&first, first.members[p].id);
     return first;
+}
+
+u32 bootstrap_address_crc(const struct member *member)
+{
+    u32 crc = crc32c(0, member->peer_address, strlen(member->peer_address) + 1);
+    return crc32c(crc, member->client_address, strlen(member->client_address)) | 1;
 }
 
 bool bootstrap_is_provisional(const struct raft *raft)

@@ -40,6 +40,9 @@ bool bootstrap_roll_call(struct roll_call *call, const struct raft *raft,
 struct configuration bootstrap_configuration(const struct configuration *members, server_id founder,
                                              u64 directory_id, u32 feature, u64 incarnation);
 
+/* The checksum of a member's two addresses. Never 0. */
+u32 bootstrap_address_crc(const struct member *member);
+
 /* Whether this server may still yield. Once false, origin.provisional_index must be cleared. */
 bool bootstrap_is_provisional(const struct raft *raft);
 

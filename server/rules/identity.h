@@ -17,6 +17,7 @@ enum {
 struct origin {
     u64 provisional_index; /* base index of a restored cluster not known to have had a leader */
     u32 restore_id;        /* checksum of the backup and the member list; 0: not restored */
+    u32 address_crc;       /* of its last `server` line that needs no announcement; 0: unknown */
     bool automatic;        /* it may bootstrap, or did, without an explicit --bootstrap */
     bool discard;          /* it has yielded: its log and snapshots are deleted at the next open */
     bool superseded;       /* it took the place of a live cluster's lost directory */

@@ -16,7 +16,7 @@
  *      116    4  checksum of what cluster.conf said of the members when it was made
  *      120    4  flags; bit 0: it may not vote; bit 1: it is blank; bits 2, 3, 4: automatic,
  *               discard, superseded (struct origin); the others are zero
- *      124    4  zero
+ *      124    4  address checksum (struct origin)
  *      128    8  promised: term
  *      136    8  promised: index; both 0: the log has lost nothing
  *      144   64  random ids of the last 8 starts, newest first; 0: there was none
@@ -70,6 +70,7 @@ enum {
     AT_PROMISED = 128,
     AT_STARTS = 144,
     AT_INCARNATION = 208,
+    AT_ADDRESS_CRC = 124,
     AT_READMITTED = 216,
     AT_JOINED_THROUGH = 224,
     AT_REMOVED = 232,
@@ -127,6 +128,7 @@ void metadata_slot_encode(const struct metadata *metadata, u64 version, u8 to[ME
     store_u64(to + AT_JOINED_THROUGH, metadata->joined_through);
     store_u64(to + AT_REMOVED, metadata->removed);
     store_u64(to + AT_PROVISIONAL, metadata->origin.provisional_index);
+    store_u32(to + AT_ADDRESS_CRC, metadata->origin.address_crc);
     store_u32(to + AT_RESTORE_ID, metadata->origin.restore_id);
     store_u32(to + AT_CRC, crc32c(0, to, AT_CRC));
 }
@@ -151,6 +153,7 @@ static void decode_identity(const u8 *data, struct metadata *metadata)
     u32 flags = load_u32(data + AT_FLAGS);
     metadata->origin = (struct origin){.provisional_index = load_u64(data + AT_PROVISIONAL),
                                        .restore_id = load_u32(data + AT_RESTORE_ID),
+                                       .address_crc = load_u32(data + AT_ADDRESS_CRC),
                                        .automatic = (flags & FLAG_AUTOMATIC) != 0,
                                        .discard = (flags & FLAG_DISCARD) != 0,
                                        .superseded = (flags & FLAG_SUPERSEDED) != 0};

@@ -1,4 +1,5 @@
 """One command line for every start: defaults, flags, variables, secret files and addresses."""
+import glob
 import os
 import signal
 import subprocess
@@ -121,6 +122,38 @@ class StartLine(Case):
         wait_until("-MOVED names the leader's new address", redirected)
         code, text = run(RAFTCTL, "-c", cluster.config, "member", "move", "1")
         self.assertEqual((code, "0.0.0.0" in text), (0, False), text)
+
+    def test_member_move_holds_until_the_servers_own_line_changes(self):
+        cluster = self.cluster(count=1).start()
+        server = cluster[1]
+
+        def restart():
+            server.end(signal.SIGTERM)
+            server.start()
+            wait_until("it leads", lambda: server.info().get("raft_leader_id") == 1)
+
+        def recorded():
+            return server.info()["raft_member_1"]["client"]
+
+        def wait_for_line():
+            wait_until("its line is recorded", lambda: recorded() == "127.0.0.1:%d" % server.port)
+        original = read(cluster.config), server.peer_port, server.port
+        cluster.move_server(server)
+        restart()
+        wait_for_line()
+        public = "localhost:%d" % server.port
+        code, text = run(RAFTCTL, "-c", cluster.config, "member", "move", "1", "127.0.0.1:%d" % server.peer_port,
+                         public)
+        self.assertEqual(code, 0, text)
+        cluster.add_server()
+        restart()
+        wait_until("no announcement is pending", lambda: "announcer" not in run(
+            "grep", "-sh", "", *glob.glob("/proc/%d/task/*/comm" % server.process.pid))[1])
+        self.assertEqual(recorded(), public)
+        text, server.peer_port, server.port = original
+        write(cluster.config, text)
+        restart()
+        wait_for_line()
 
     def test_remove_the_server_that_is_asked(self):
         leader = self.cluster().start().wait_for_leader()
