@@ -48,6 +48,24 @@ class SmallDisks(Case):
         return cluster
 
 
+class FirstStartWithoutSpace(SmallDisks):
+    def test_the_same_command_succeeds_once_there_is_space(self):
+        cluster = self.cluster_on_small_disks(16 * MIB)
+        founder = cluster[1]
+
+        def resize(size):
+            subprocess.run(["mount", "-o", "remount,size=%d" % size, founder.data], check=True)
+        for size in 4096, MIB // 2:
+            resize(size)
+            code, text = run(*founder.words("--auto-init"))
+            self.assertEqual((code, "No space left" in text), (74, True), text)
+        resize(16 * MIB)
+        for server in cluster.servers:
+            server.start("--auto-init")
+        with cluster.wait_for_leader().client() as client:
+            self.assertTrue(client.set("key", 1))
+
+
 class DiskFull(SmallDisks):
     @staticmethod
     def fill(server, left=0):
