@@ -349,7 +349,7 @@ static enum error_code forward_from_wire(const mailraft_ForwardRequest *wire,
                                                            .previous_write = wire->previous_write,
                                                            .session = wire->session};
     if (wire->serial == 0)
-        return refuse(error, message, "serial 0");
+        return refuse(error, message, "sequence number 0");
     if (wire->attempt == 0 && (wire->first_write != 0 || wire->previous_write != 0))
         return refuse(error, message, "numbered writes without an attempt");
     if (wire->first_write > MESSAGE_NUMBER_MAX || wire->previous_write > MESSAGE_NUMBER_MAX ||

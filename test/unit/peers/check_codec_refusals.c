@@ -165,10 +165,10 @@ START_TEST(message_decode__replies_out_of_range)
     check_message_refused(&message, "result");
     message = sample(MESSAGE_FORWARD_REPLY);
     message.as.forward_reply.result = FORWARD_NOT_LEADER;
-    check_message_refused(&message, "answers");
+    check_message_refused(&message, "replies");
     message = sample(MESSAGE_FORWARD_REPLY);
     message.as.forward_reply.count = 6;
-    check_message_refused(&message, "answers");
+    check_message_refused(&message, "replies");
 }
 END_TEST
 
@@ -176,16 +176,16 @@ START_TEST(message_decode__forwards_out_of_range)
 {
     struct message message = sample(MESSAGE_FORWARD);
     message.as.forward_request.serial = 0;
-    check_message_refused(&message, "serial");
+    check_message_refused(&message, "sequence number");
     message = sample(MESSAGE_FORWARD);
     message.as.forward_request.attempt = 0;
     check_message_refused(&message, "attempt");
     message = sample(MESSAGE_FORWARD);
     message.as.forward_request.previous_write = message.as.forward_request.first_write;
-    check_message_refused(&message, "serials");
+    check_message_refused(&message, "sequence numbers");
     message = sample(MESSAGE_FORWARD);
     message.as.forward_request.first_write = UINT64_MAX;
-    check_message_refused(&message, "serials");
+    check_message_refused(&message, "sequence numbers");
     message = sample(MESSAGE_FORWARD);
     message.as.forward_request.count = 0;
     check_message_refused(&message, "commands");
