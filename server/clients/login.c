@@ -24,6 +24,16 @@ bool login_has_caught_up(struct clients *clients)
     return clients->users_were_current;
 }
 
+static bool is_config_set(const struct kv_argument *arguments, u32 count, const char *key)
+{
+    if (count < 4 || !argument_is(&arguments[0], "config") || !argument_is(&arguments[1], "set"))
+        return false;
+    for (u32 i = 2; i < count; i += 2)
+        if (argument_is(&arguments[i], key))
+            return true;
+    return false;
+}
+
 bool login_is_due(struct clients *clients, const struct connection *connection,
                   const struct local_command *local, const struct kv_argument *arguments, u32 count)
 {
@@ -35,8 +45,12 @@ bool login_is_due(struct clients *clients, const struct connection *connection,
         return true;
     if (connection->login.is_confirmed || access_is_rescuer(&clients->access, connection->user))
         return false;
-    if (local == NULL)
+    if (local == NULL || is_config_set(arguments, count, "maxmemory")) /* a replicated write */
         return true;
+    /* These decide where data is sent and who can read it in transit. */
+    if (is_config_set(arguments, count, "dial") || is_config_set(arguments, count, "peer-tls") ||
+        is_config_set(arguments, count, "client-tls"))
+        return clients->access.guarded || !login_has_caught_up(clients);
     if (command_has(local, LOCAL_NO_DATA) ||
         access_right_of(&local->access, arguments + 1, count - 1) == 0)
         return false;

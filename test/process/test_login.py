@@ -47,10 +47,13 @@ class OutdatedServer(Logins):
                 shutil.rmtree(server.data)
                 server.init()
             self.restart(server)
-            commands += ["RAFT.LOG 1 9999", "PUBLISH news forged"]
+            commands += ["RAFT.LOG 1 9999", "PUBLISH news forged", "CONFIG SET maxmemory 1",
+                         "CONFIG SET dial '' log-level info", "config set log-level info PEER-TLS off",
+                         "CONFIG SET client-tls off"]
         early, idle = (Wire(self, server, *self.credentials) for _ in range(2))
         self.assertIn("raft_id", idle("INFO raft"))
         self.assertNotRegex(idle("RAFT.HEALTH"), "^-")
+        self.assertEqual(idle("CONFIG SET log-level info"), "+OK")
         for reply in early.pipeline(*commands):
             self.assertRegex(reply, "^-CLUSTERDOWN")
         if how == "restarted":
@@ -94,6 +97,7 @@ class OutdatedServer(Logins):
         password = run(*cluster[1].words("--rescue"))[1].split()[-1]
         self.restart(cluster[1])
         self.assertEqual(Wire(self, cluster[1], "rescue", password)("ACL USERS"), ["default"])
+        self.assertEqual(Wire(self, cluster[1], "rescue", password)("CONFIG SET dial ''"), "+OK")
         self.assertRegex(Wire(self, cluster[1], "word")("ACL USERS"), "^-CLUSTERDOWN")
 
     def test_a_namesake_does_not_inherit_connections(self):
