@@ -287,9 +287,7 @@ static enum error_code join_through(struct joining *joining, struct link *link, 
     return code;
 }
 
-/* `at_once`: TLS from the first byte on; else with members that ask for it. */
-static enum error_code join_with(struct joining *joining, struct tls *tls, bool at_once,
-                                 struct error *error)
+enum error_code join_cluster(struct joining *joining, struct error *error)
 {
     enum error_code code = error_set(
         error, ERROR_USAGE, "--join %s: expected HOST:PORT[,HOST:PORT...]", joining->through);
@@ -304,10 +302,10 @@ static enum error_code join_with(struct joining *joining, struct tls *tls, bool 
             return error_add(error, "--join");
         code = caller_begin(address, ANSWER_NS, &link.caller, error);
         if (code == ERROR_NONE) {
-            if (at_once)
-                caller_secure(link.caller, tls);
+            if (joining->tls_at_once)
+                caller_secure(link.caller, joining->tls);
             else
-                caller_secure_if_told(link.caller, tls);
+                caller_secure_if_told(link.caller, joining->tls);
             code = caller_connect(link.caller, CONNECT_NS, error);
         }
         if (code != ERROR_NONE) {
@@ -321,20 +319,6 @@ static enum error_code join_with(struct joining *joining, struct tls *tls, bool 
             break; /* else another one may do better */
     }
     return code == ERROR_NONE ? code : error_add(error, "--join");
-}
-
-enum error_code join_cluster(struct joining *joining, struct error *error)
-{
-    struct tls_files files = {0};
-    struct tls *tls;
-    tls_files_find(&files);
-    if (joining->tls != NULL || files.authorities == NULL)
-        return join_with(joining, joining->tls, joining->tls_at_once, error);
-    enum error_code code = tls_create(&files, NULL, &tls, error);
-    if (code == ERROR_NONE)
-        code = join_with(joining, tls, true, error);
-    tls_destroy(tls);
-    return code;
 }
 
 static bool write_line(int file, const struct member *member)

@@ -11,8 +11,8 @@
 #include "server/library/join.h"
 #include "server/library/misuse.h"
 
-static enum error_code choose_tls(const struct settings_values *values, struct joining *joining,
-                                  struct error *error)
+static enum error_code take_access(const struct settings_values *values, struct joining *joining,
+                                   struct error *error)
 {
     struct credentials credentials;
     struct tool_tls chosen = {0};
@@ -22,6 +22,20 @@ static enum error_code choose_tls(const struct settings_values *values, struct j
                                  &chosen, error);
     joining->tls = chosen.tls;
     joining->tls_at_once = chosen.at_once;
+    joining->password = memory_copy_string(values->requirepass);
+    return code;
+}
+
+/* Flags and variables apply even if the configuration file does not exist yet. */
+static enum error_code read_overrides(const char *given, struct joining *joining,
+                                      struct error *error)
+{
+    struct settings settings;
+    settings_init(&settings);
+    enum error_code code = settings_load_client(&settings, given, error);
+    if (code == ERROR_NONE)
+        code = take_access(&settings.values, joining, error);
+    settings_deinit(&settings);
     return code;
 }
 
@@ -44,8 +58,7 @@ static enum error_code read_file(const struct mailraft_options *options, struct 
             joining->listen = listen;
         }
         (void)snprintf(joining->cluster_id, sizeof(joining->cluster_id), "%s", values->cluster_id);
-        joining->password = memory_copy_string(values->requirepass);
-        code = choose_tls(values, joining, error);
+        code = take_access(values, joining, error);
     }
     settings_deinit(&settings);
     if (code == ERROR_NONE && !*has_line && options->config_file == NULL)
@@ -78,6 +91,8 @@ enum mailraft_result mailraft_join(const struct mailraft_options *options, const
     enum error_code code = ERROR_NONE;
     if (is_there)
         code = read_file(options, &joining, own_line, &has_line, &failure);
+    else
+        code = read_overrides(options->config, &joining, &failure);
     if (code == ERROR_NONE && options->data != NULL)
         code = making_check_empty(options->data, &failure);
     if (code == ERROR_NONE)

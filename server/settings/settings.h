@@ -126,6 +126,11 @@ WARN_UNUSED enum error_code settings_load(struct settings *settings, const char 
 WARN_UNUSED enum error_code settings_load_all(struct settings *settings, const char *path,
                                               const char *given, struct error *error);
 
+/* For a client without a configuration file: takes the password and the TLS settings from `given`,
+ * which may be NULL or incomplete. The result has no members. */
+WARN_UNUSED enum error_code settings_load_client(struct settings *settings, const char *given,
+                                                 struct error *error);
+
 /* Reads the file once more, and calls `differs` for each key of which it says something else than
  * holds now, with both values as one would write them, or NULL for secrets; keys of the form of a
  * line are left out, as they are compared with the log: `reread` has them. Changes nothing else.

@@ -92,6 +92,19 @@ enum error_code settings_load_all(struct settings *settings, const char *path, c
     return code == ERROR_NONE ? code : error_add(error, "%s", path != NULL ? path : "config");
 }
 
+enum error_code settings_load_client(struct settings *settings, const char *given,
+                                     struct error *error)
+{
+    struct settings_values *values = &settings->values;
+    if (given != NULL && config_parse_more(settings_table(), values, "config", given, strlen(given),
+                                           error) != ERROR_NONE)
+        return error->code;
+    values->configuration = (struct configuration){0};
+    enum error_code code = read_secret(values, "requirepass", values->requirepass_file,
+                                       values->requirepass[0] != '\0', error);
+    return settings->is_tool ? error_forgive(error, code, ERROR_CONFIG) : code;
+}
+
 enum error_code settings_load(struct settings *settings, const char *path, struct error *error)
 {
     return settings_load_all(settings, path, NULL, error);

@@ -5,11 +5,14 @@ import socket
 import subprocess
 import time
 from pathlib import Path
+from unittest import mock
 
 import redis
 
-from cluster import PATIENCE, RAFTCTL, RAFTD, Case, die_with_parent, run, wait_until
+from cluster import BUILD, PATIENCE, RAFTCTL, RAFTD, Case, die_with_parent, run, wait_until
+from lib.harness import resp
 from lib.harness.authority import Authority
+from stress import attach
 from test_tls import SETTINGS, Tls
 
 
@@ -104,19 +107,46 @@ class PeerIdentity(Secured):
 
 
 class Tools(Secured):
+    def assert_starts_with_tls(self, port, words, **variables):
+        with socket.create_server(("127.0.0.1", port)) as listener, \
+                subprocess.Popen(words, preexec_fn=die_with_parent, env={**os.environ, **variables}) as tool:
+            listener.settimeout(PATIENCE)
+            with listener.accept()[0] as link:
+                first = link.recv(1)
+                tool.kill()
+        self.assertEqual(first, b"\x16", words)
+
+    def test_variables_enable_tls_without_a_file(self):
+        server = self.prepare()[1]
+        address = "127.0.0.1:%d" % server.port
+        join = [RAFTD, "-c", os.path.join(self.directory, "new.conf"), "--init", "--join", address]
+        for words in join, [RAFTCTL, "status", "-s", address]:
+            self.assert_starts_with_tls(server.port, words, REDISCLI_AUTH="hush", MAILRAFT_CLIENT_TLS="require",
+                                        MAILRAFT_TLS_CA_CERT_FILE=self.authority.certificate)
+
+    def test_raftstress_reads_settings_as_the_server_does(self):
+        config = Path(self.prepare().config)
+        base = config.read_text()
+        secret = Path(self.directory, "password")
+        secret.write_text("hush\n")
+        for lines, variables, credentials in (
+                ("client-tls = require\nrequirepass = hush", {}, ("default", "hush")),
+                ("CLIENT-TLS=offer\nrequirepass-file %s" % secret, {}, ("default", "hush")),
+                ("requirepass hush", {"MAILRAFT_CLIENT_TLS": "require"}, ("default", "hush")),
+                ("client-tls offer", {}, None)):
+            config.write_text(base + lines)
+            with mock.patch.dict(os.environ, variables):
+                attach.take_secrets(BUILD, config)
+                self.assertEqual(os.environ.get("MAILRAFT_CACERT"), self.authority.certificate, lines)
+                self.assertEqual(resp.credentials(), credentials, lines)
+
     def test_the_first_byte_is_tls(self):
         cluster = self.prepare(2, "requirepass hush\nclient-tls offer\n")
         join = cluster[2].words("--init", "--join", "127.0.0.1:%d" % cluster[1].port)
         for mode in "offer", "require":
             edit(cluster.config, "client-tls offer", "client-tls " + mode)
             for words in join, [RAFTCTL, "status", "-c", cluster.config]:
-                with socket.create_server(("127.0.0.1", cluster[1].port)) as listener, \
-                        subprocess.Popen(words, preexec_fn=die_with_parent) as tool:
-                    listener.settimeout(PATIENCE)
-                    with listener.accept()[0] as link:
-                        first = link.recv(1)
-                        tool.kill()
-                self.assertEqual(first, b"\x16", (mode, words))
+                self.assert_starts_with_tls(cluster[1].port, words)
         os.remove(self.authority.certificate)
         code, text = run(*join)
         self.assertEqual(code, 78, text)

@@ -37,7 +37,7 @@ static struct credentials own;
 static enum error_code choose_targets(struct raftctl *raftctl, struct error *error)
 {
     if (raftctl->target_count > 0 && raftctl->config == NULL)
-        return ERROR_NONE;
+        return conf_load_environment(raftctl, error);
     if (raftctl->target_count > 0)
         return error_set(error, ERROR_USAGE, "-c and -s are mutually exclusive");
     enum error_code code = conf_load(raftctl, error);

@@ -43,6 +43,18 @@ enum error_code conf_load(struct raftctl *raftctl, struct error *error)
     return code;
 }
 
+enum error_code conf_load_environment(struct raftctl *raftctl, struct error *error)
+{
+    struct buffer given;
+    buffer_init(&given);
+    raftctl->settings.is_tool = true;
+    enum error_code code = overrides_add_environment(&given, error);
+    if (code == ERROR_NONE)
+        code = settings_load_client(&raftctl->settings, overrides_text(&given), error);
+    buffer_deinit(&given);
+    return code;
+}
+
 static enum error_code set_values(const void *context, struct buffer *text, struct error *error)
 {
     const struct raftctl *raftctl = context;

@@ -233,16 +233,24 @@ def info(address):
     return names, 0
 
 
-def take_secrets(path):
-    """The password and whom to trust, as raftctl finds them in the same file, if the environment says nothing."""
-    with open(path, encoding="utf-8") as file:
-        values = {words[0]: words[1] for words in (shlex.split(line, comments=True) for line in file) if words[1:]}
-    if values.get("requirepass") and "MAILRAFT_PASSWORD_FILE" not in os.environ:
-        os.environ.setdefault("REDISCLI_AUTH", values["requirepass"])
-    mode = values.get("client-tls", "off").lower()
+def take_secrets(build, path):
+    """Puts the password and the CA that raftctl would use into the environment, unless it names them already."""
+    def setting(key):
+        return subprocess.check_output([os.path.join(build, "raftctl"), "conf", "get", key, "-c", path], text=True)[:-1]
+
+    with open(path, encoding="utf-8-sig") as file:  # raftctl never prints a password
+        line = re.search(r"(?im)^[ \t]*requirepass(?:=|[ \t]+=[ \t]|[ \t])(.*)", file.read())
+    password = os.environ.get("MAILRAFT_REQUIREPASS") or (line and next(iter(shlex.split(line[1], comments=True)), ""))
+    password_file = setting("requirepass-file")
+    if os.access(password_file, os.R_OK):
+        os.environ.setdefault("MAILRAFT_PASSWORD_FILE", password_file)
+    if password and "MAILRAFT_PASSWORD_FILE" not in os.environ:
+        os.environ.setdefault("REDISCLI_AUTH", password)
+    mode, ca = setting("client-tls"), setting("tls-ca-cert-file")
     has_password = "REDISCLI_AUTH" in os.environ or "MAILRAFT_PASSWORD_FILE" in os.environ
-    if mode == "require" or (mode == "offer" and has_password):
-        os.environ.setdefault("MAILRAFT_CACERT", values.get("tls-ca-cert-file", ""))  # "": the system's CAs
+    possible = os.access(ca, os.R_OK) and ("MAILRAFT_CERT" in os.environ or setting("tls-auth-clients") == "no")
+    if mode == "require" or (mode == "offer" and (has_password or possible)):
+        os.environ.setdefault("MAILRAFT_CACERT", ca)  # "": the system's CAs
 
 
 def members(options):
@@ -251,7 +259,7 @@ def members(options):
                             stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
     if listed.returncode != 0:
         raise Refused(listed.returncode, listed.stderr.strip().partition(": ")[2])
-    take_secrets(options.cluster)
+    take_secrets(options.build, options.cluster)
     addresses = [line.split()[2] for line in listed.stdout.splitlines()]
     found = [names for names, _ in filter(None, map(info, addresses))]
     if not found:
