@@ -191,6 +191,15 @@ static error_t parse_trial(int key, const char *value, struct arguments *argumen
     }
 }
 
+/* A stray word may be part of an unquoted secret, as in --cluster-secret NEW OLD. */
+static const char *redact(struct arguments *arguments, const char *word)
+{
+    const char *given = overrides_text(&arguments->settings);
+    bool has_secret = config_has_key(given, "cluster-secret") ||
+                      config_has_key(given, "requirepass") || config_has_key(given, "user");
+    return has_secret ? "(hidden; quote a value of several words)" : word;
+}
+
 static error_t parse_option(int key, char *value, struct argp_state *state)
 {
     struct arguments *arguments = state->input;
@@ -249,7 +258,7 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         arguments->design = value;
         return 0;
     case ARGP_KEY_ARG:
-        argp_error(state, "unexpected argument \"%s\"", value);
+        argp_error(state, "unexpected argument \"%s\"", redact(arguments, value));
         return 0;
     case ARGP_KEY_END:
         check_ways(arguments, state);

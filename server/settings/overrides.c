@@ -24,6 +24,8 @@ static void format_lines(const struct config_key *key, const char *value, struct
 {
     bool is_list = strcmp(key->name, "server") == 0 || strcmp(key->name, "dial") == 0;
     const char *separators = is_list ? ",\n" : "\n";
+    if (key->type == CONFIG_LINE && (key->flags & CONFIG_REPEATED) == 0)
+        value += strspn(value, " \t\r\n"); /* a blank value is empty, not absent */
     if (key->type != CONFIG_LINE || value[0] == '\0') {
         buffer_append_format(to, "%s ", key->name);
         config_quote(to, value);

@@ -242,6 +242,14 @@ class Secrets(Case):
             self.assertRegex(text, r"cluster.conf:\d")
             self.assertNotIn("Q", text)
 
+    def test_malformed_secrets_in_flags_are_refused_and_not_repeated(self):
+        server = self.cluster(1)[1]
+        for flags in (("--cluster-secret", "QQQ", "QQQ"), ("--requirepass", "=", "QQQ"), ("--user", "app", ">QQQ"),
+                      ("--cluster-secret", "= QQQ"), ("--cluster-secret", " "), ("--cluster-secret", "\n")):
+            code, text = run(*server.words("--bootstrap", *flags))
+            self.assertEqual(code, 64, flags)
+            self.assertNotIn("QQQ", text)
+
     def test_weak_secrets_are_logged(self):
         for secret, mode, warns in ("short", 0o644, True), ("x" * 16, 0o640, False):
             cluster = self.cluster(1, "cluster-secret %s\n" % secret, name=secret)
