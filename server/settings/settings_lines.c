@@ -78,8 +78,6 @@ static enum error_code take_dial(struct dials *dials, const char *number, const 
         return error_set(error, ERROR_CONFIG, "\"%s\" is not a server ID", number);
     if (check_form(address, error) != ERROR_NONE)
         return error->code;
-    if (!text_is_plain_word(address)) /* CONFIG REWRITE writes it without quotes */
-        return error_set(error, ERROR_CONFIG, "an address " TEXT_PLAIN_WORD_RULE);
     if (strlen(address) >= ADDRESS_SIZE)
         return error_set(error, ERROR_CONFIG, "server %s: address is longer than %d bytes", number,
                          ADDRESS_SIZE - 1);
@@ -109,6 +107,9 @@ static enum error_code take_dials(struct settings_values *values, const struct c
     if (line->count % 2 == 0 || line->count == 1)
         return error_set(error, ERROR_CONFIG, "expected: dial NUMBER HOST:PORT");
     for (size_t i = 1; i < line->count; i += 2) {
+        /* CONFIG REWRITE writes it unquoted. Files that 0.1.0 wrote must still load. */
+        if (line->number == 0 && !text_is_plain_word(line->words[i + 1]))
+            return error_set(error, ERROR_CONFIG, "an address " TEXT_PLAIN_WORD_RULE);
         if (take_dial(&values->dials, line->words[i], line->words[i + 1], error) != ERROR_NONE)
             return error->code;
     }

@@ -274,6 +274,11 @@ class UserText(Case):
                           ("RAFT.MEMBER", "MOVE", 1, "127.0.0.1:1", address)):
                 self.assertRaisesRegex(redis.ResponseError, "must not contain", client.execute_command, *words)
 
+    def test_a_dial_line_written_by_the_previous_release_loads(self):
+        dials = "8 a,b:1 9 a#b:1"
+        client = self.cluster(1, "dial %s\n" % dials).start()[1].client()
+        self.assertEqual(client.config_get("dial"), {"dial": dials})
+
     def test_control_characters_do_not_reach_the_terminal(self):
         cluster = self.cluster(1).start()
         cluster[1].client().set("\u009b7m\u00e9", 1)
