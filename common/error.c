@@ -40,21 +40,13 @@ static void mark_cut(char *text, int size)
         memcpy(text + ERROR_TEXT_SIZE - 4, "...", 4);
 }
 
-/* A text may quote what somebody wrote into a file or sent, and goes to a log, a terminal and into
- * answers, all of which it would break. */
-static void make_one_line(char *text)
-{
-    for (size_t left = strlen(text); left > 0; text++, left--)
-        memset(text, '?', text_control_length((const u8 *)text, left));
-}
-
 /* Makes a text beside the error's, since the arguments may include that. */
 __attribute__((format(printf, 2, 0))) static void make_text(char text[ERROR_TEXT_SIZE],
                                                             const char *format, va_list arguments)
 {
     int size = vsnprintf(text, ERROR_TEXT_SIZE, format, arguments);
     mark_cut(text, size);
-    make_one_line(text);
+    text_mask_controls(text);
 }
 
 /* Appends to the text, and keeps to its bound. */

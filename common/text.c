@@ -54,6 +54,12 @@ bool text_has_controls(const char *text)
     return false;
 }
 
+void text_mask_controls(char *text)
+{
+    for (size_t left = strlen(text); left > 0; text++, left--)
+        memset(text, '?', text_control_length((const u8 *)text, left));
+}
+
 bool text_is_plain_word(const char *text)
 {
     return !text_has_controls(text) && strpbrk(text, " \"',#") == NULL;

@@ -22,6 +22,9 @@ size_t text_control_length(const u8 *from, size_t size);
 
 bool text_has_controls(const char *text);
 
+/* Replaces control characters with '?', so that `text` is safe in a reply line or a terminal. */
+void text_mask_controls(char *text);
+
 /* Whether `text` can be one unquoted word of cluster.conf and one field of an INFO line. */
 bool text_is_plain_word(const char *text);
 #define TEXT_PLAIN_WORD_RULE "must not contain control characters, blanks, quotes, ',' or '#'"

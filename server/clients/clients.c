@@ -12,6 +12,7 @@
 
 #include "common/clock.h"
 #include "common/memory.h"
+#include "common/text.h"
 #include "common/resolver.h"
 #include "server/clients/commands.h"
 
@@ -25,10 +26,20 @@ enum {
 
 /* ---- settings ---- */
 
+/* The port only displays addresses, and an old log may hold control characters in them. */
+static void copy_members(struct configuration *to, const struct configuration *from)
+{
+    *to = *from;
+    for (u32 i = 0; i < to->count; i++) {
+        text_mask_controls(to->members[i].peer_address);
+        text_mask_controls(to->members[i].client_address);
+    }
+}
+
 void clients_follow_members(struct clients *clients, const struct configuration *configuration)
 {
     mutex_lock(&clients->lock);
-    clients->newest = *configuration;
+    copy_members(&clients->newest, configuration);
     clients->members_changed = true;
     mutex_unlock(&clients->lock);
 }
@@ -109,8 +120,8 @@ static struct clients *make_clients(const struct clients_options *options, struc
     struct clients *clients = memory_alloc_zero(1, sizeof(*clients));
     clients->sink.ops = &clients_sink_ops;
     clients->options = *options;
-    clients->configuration = *options->configuration;
-    clients->newest = *options->configuration;
+    copy_members(&clients->configuration, options->configuration);
+    clients->newest = clients->configuration;
     clients->options.configuration = &clients->configuration;
     clients->bounds.output_max = options->output_bytes_max;
     clients->bounds.memory_max = options->memory_bytes_max;

@@ -4,6 +4,7 @@
 #include <stddef.h>
 
 #include "common/clock.h"
+#include "common/text.h"
 #include "server/replica/snapshot.h"
 #include "server/rules/trust.h"
 #include "server/service/tolerance.h"
@@ -296,6 +297,8 @@ static void take_members(const struct configuration *configuration, struct serve
                                      .becomes = goal_words[member->plan.goal]};
         memcpy(to->peer, member->peer_address, sizeof(to->peer));
         memcpy(to->client, member->client_address, sizeof(to->client));
+        text_mask_controls(to->peer);
+        text_mask_controls(to->client);
     }
 }
 

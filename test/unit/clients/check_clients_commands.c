@@ -185,6 +185,10 @@ START_TEST(cluster__redirect)
     ask(fd, "SET foo 2\r\nGET foo\r\nDBSIZE\r\n",
         "-MOVED 12182 127.0.0.1:6002\r\n-MOVED 12182 127.0.0.1:6002\r\n-MOVED 0 127.0.0.1:6002"
         "\r\n");
+    struct configuration with_escape = rig->configuration;
+    with_escape.members[1].client_address[0] = '\033';
+    clients_follow_members(rig->clients, &with_escape);
+    ask(fd, "GET foo\r\n", "-MOVED 12182 ?27.0.0.1:6002\r\n");
     ask(fd, "RAFT.REDIRECT off\r\nGET foo\r\n", "+OK\r\n$1\r\n1\r\n");
     close(fd);
     rig_destroy(rig);

@@ -249,6 +249,18 @@ static void send_peer_2_a_snapshot(void)
 
 /* ---- server_take_status ---- */
 
+START_TEST(server_take_status__masks_control_characters_in_addresses)
+{
+    begin("1 1");
+    struct member *member = &server->raft.configuration.members[1];
+    (void)snprintf(member->peer_address, ADDRESS_SIZE, "a\r\nb:1");
+    (void)snprintf(member->client_address, ADDRESS_SIZE, "\033[7m:2");
+    describe(NULL);
+    ck_assert_ptr_nonnull(strstr(value_of("raft_member_2"), "peer=a??b:1,client=?[7m:2,"));
+    end();
+}
+END_TEST
+
 START_TEST(server_take_status__of_a_follower)
 {
     begin("1 1");
@@ -510,6 +522,7 @@ START_TEST(server_note_status__leaves_a_copy_when_somebody_looks)
 END_TEST
 
 UNIT_MAIN("status", server_take_status__of_a_follower, server_take_status__for_how_long_it_trails,
+          server_take_status__masks_control_characters_in_addresses,
           server_take_status__of_a_leader,
           server_take_status__of_a_peer_that_gets_a_snapshot_and_of_a_transfer,
           server_take_status__while_the_log_is_repaired,

@@ -30,6 +30,7 @@ void describe_members(const struct configuration *configuration, char *to, size_
         used +=
             (size_t)snprintf(to + used, to_size - used, "%s%u %s", i == 0 ? "" : ", ",
                              configuration->members[i].id, configuration->members[i].peer_address);
+    text_mask_controls(to);
 }
 
 /* What is to be said of a member's vote, if it is not simply a voter. */
@@ -61,6 +62,7 @@ void describe_identities(const struct configuration *configuration, char *to, si
                                  " (readmitted on start %" PRIu64 " by entry %" PRIu64 ")",
                                  member->readmission.start_count, member->readmission.entry.index);
     }
+    text_mask_controls(to);
 }
 
 enum {
