@@ -301,6 +301,10 @@ enum access_answer access_to_port(const struct kv_user *user, const struct port_
     bool publishes = rule->keys == PORT_KEYS_CHANNEL;
     if (!is_pattern && !publishes && rule->keys != PORT_KEYS_CHANNELS)
         return ACCESS_GRANTED;
+    /* Sentinel clients send their password to the address that such a message names. */
+    if (publishes && count > 0 && is_sentinel_topic(&arguments[0]) &&
+        (user->rights & KV_MAY_ADMIN) == 0)
+        return ACCESS_NO_CHANNEL;
     for (u32 i = 0; i < (publishes && count > 1 ? 1 : count); i++)
         if (!may_hear(user, &arguments[i], is_pattern) &&
             (publishes || !is_sentinel_topic(&arguments[i])))

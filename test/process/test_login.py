@@ -169,6 +169,15 @@ class Rules(Logins):
         self.assertIn("!" + "*" * 96, records)
         self.assertNotRegex(records, "[0-9a-f]{32}")
 
+    def test_only_administrators_publish_sentinel_events(self):
+        server = self.start(1)[1]
+        self.ok("ACL SETUSER app on >pw ~app:* &* +@read +@write")
+        app = Wire(self, server, "app", "pw")
+        self.assertEqual(app("PUBLISH news text"), 0)
+        for channel in "+switch-master", "+slave", "+sentinel":
+            self.assertRegex(str(app("PUBLISH", channel, "text")), "^-NOPERM")
+            self.assertEqual(self.admin("PUBLISH", channel, "text"), 0)
+
     def test_events_end_with_the_right_to_them(self):
         server = self.start(1)[1]
         self.ok("ACL SETUSER app on >pw +@read")
