@@ -24,12 +24,13 @@ bool login_has_caught_up(struct clients *clients)
     return clients->users_were_current;
 }
 
+/* "require" does not count: it exposes nothing, and a server may need it to reach its peers. */
 static bool is_config_set(const struct kv_argument *arguments, u32 count, const char *key)
 {
     if (count < 4 || !argument_is(&arguments[0], "config") || !argument_is(&arguments[1], "set"))
         return false;
-    for (u32 i = 2; i < count; i += 2)
-        if (argument_is(&arguments[i], key))
+    for (u32 i = 2; i + 1 < count; i += 2)
+        if (argument_is(&arguments[i], key) && !argument_is(&arguments[i + 1], "require"))
             return true;
     return false;
 }
