@@ -102,7 +102,7 @@ class OutdatedServer(Logins):
 
     def test_a_namesake_does_not_inherit_connections(self):
         cluster = self.start(3, settings="trailing-entries 0\nsegment-bytes 256KiB\nclient-input-bytes 128KiB\n"
-                             "message-bytes 64KiB\nmax-value-bytes 32KiB\n")
+                             "message-bytes 64KiB\nmax-value-bytes 32KiB\nsnapshot-log-bytes 32KiB\n")
         server = cluster.followers()[0]
         self.ok("ACL SETUSER stays on >pw %R~s* &news +@read")
         for by_snapshot in False, True:
