@@ -12,8 +12,8 @@
 
 #include "common/clock.h"
 #include "common/memory.h"
-#include "common/text.h"
 #include "common/resolver.h"
+#include "common/text.h"
 #include "server/clients/commands.h"
 
 enum {
