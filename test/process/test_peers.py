@@ -104,9 +104,9 @@ class Peers(Case):
             with self.assertRaisesRegex(redis.ResponseError, "dial: .*not HOST:PORT"):
                 client.config_set("dial", "2 nowhere")
         # The file is read again: what it says now counts, without a restart.
-        with open(cluster[1].cluster.config) as config:
+        with open(cluster[1].own_config) as config:
             text = config.read().replace("dial 2 127.0.0.1:%d\n" % port, "")
-        with open(cluster[1].cluster.config, "w") as config:
+        with open(cluster[1].own_config, "w") as config:
             config.write(text)
         cluster[1].signal(signal.SIGHUP)
         wait_until("it is called at its own address", lambda:

@@ -110,7 +110,7 @@ class Passwords(Case):
         self.assertEqual(self.cli(server, "set", "k", "v", REDISCLI_AUTH=PASSWORD), "OK")
         with server.client() as client:
             self.assertEqual(client.get("k"), "v")
-            self.assertEqual(client.config_get("*pass*"), {})
+            self.assertEqual(client.config_get("*pass*"), {"requirepass-file": ""})
             self.assertNotIn(PASSWORD, str(client.config_get("*")))
         for wrong in ({"password": "wrong"}, {"password": PASSWORD, "username": "somebody"}):
             with server.client(patient=False, **wrong) as client:
