@@ -108,7 +108,7 @@ HELPERS := $(addprefix $(B)/,proxy switch disk.so machine count.so slow.so \
 all: $(BINARIES) $(HELPERS) ## build raftd and the tools (VARIANT=release|asan|tsan|coverage)
 
 help: ## this list
-	@awk -F ':.*## ' '/^[a-z][a-z-]*:.*## /{printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z][a-z-]*:.*## /{printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 # ---- building ----
 # Rewritten only when the compiler or a flag changes, which then rebuilds everything.
@@ -247,7 +247,7 @@ $(B)/libmailraft-http.so.0: $(HTTP_LIBRARY)
 	$(Q)ln -sf libmailraft-http.so.0 $(B)/libmailraft-http.so
 LIBRARIES := mailraft $(if $(HTTP),mailraft-http)
 .PHONY: library
-library: $(LIBRARIES:%=$(B)/lib%.a) $(LIBRARIES:%=$(B)/lib%.so.0) ## build libmailraft: a server inside your own program
+library: $(LIBRARIES:%=$(B)/lib%.a) $(LIBRARIES:%=$(B)/lib%.so.0) ## build libmailraft, the embeddable server
 
 # ---- tests ----
 CHECK_LIBS := $(shell pkg-config --libs check 2>/dev/null)
@@ -293,10 +293,10 @@ $(B)/step_table: $(B)/test/unit/step/step_table.o $(B)/libmachine.a
 	$(Q)$(CC) $(LINK) $^ $(CHECK_LIBS) -o $@
 
 .PHONY: table check-table
-table: ## write server/step/TABLE.md from the running code
+table: ## regenerate server/step/TABLE.md
 	@$(MAKE) --no-print-directory VARIANT=table build/table/step_table
 	build/table/step_table >server/step/TABLE.md
-check-table: ## fail when server/step/TABLE.md is not what the code does
+check-table: ## fail if server/step/TABLE.md is stale
 	@$(MAKE) --no-print-directory VARIANT=table build/table/step_table
 	@build/table/step_table | diff -u server/step/TABLE.md - && echo "server/step/TABLE.md is true"
 
@@ -318,7 +318,7 @@ endif
 unit-programs: $(addprefix $(B)/test/unit/,$(UNIT_TESTS))
 
 .PHONY: bound
-bound: $(B)/bound $(B)/load $(B)/machine $(B)/count.so $(B)/slow.so ## what raftbench needs besides raftd
+bound: $(B)/bound $(B)/load $(B)/machine $(B)/count.so $(B)/slow.so ## build raftbench's load generator and no-consensus baseline
 # liburing's inline functions take what its io_uring_get_sqe gives: never NULL with two in eight.
 $(B)/tools/bench/bound.o: COMPILE += -Wno-null-dereference
 $(B)/bound: $(B)/tools/bench/bound.o $(B)/librooms.a
@@ -332,7 +332,7 @@ $(B)/machine: $(B)/tools/bench/machine.o
 	$(Q)$(CC) $(LINK) $^ -o $@
 
 .PHONY: bench-small
-bench-small: all bound ## what a write costs beside the bound and Redis, in about a minute
+bench-small: all bound ## compare the cost of a write with the baseline and Redis (a minute)
 	tools/raftbench --build $(B) --only small
 
 $(B)/embedded: $(B)/tools/bench/embedded.o $(B)/libmailraft.a
@@ -342,26 +342,26 @@ $(B)/embedded_raft: $(B)/tools/bench/embedded_raft.o
 	@echo "  LINK  $@"
 	$(Q)$(CC) $(LINK) $^ -lraft -luv -o $@
 .PHONY: bench-embedded
-bench-embedded: $(B)/embedded $(B)/embedded_raft ## writes through libmailraft beside canonical/raft's library (tools/setup bench)
+bench-embedded: $(B)/embedded $(B)/embedded_raft ## compare libmailraft's write speed with canonical/raft (tools/setup bench)
 	tools/bench/embedded.py $(B)
 
 .PHONY: bench figures bench-kv
-bench: all bound ## two minutes: fails if mailraft is slower than it was, beside the bound and Redis (tools/setup bench)
+bench: all bound ## fail on a slowdown relative to the baseline and Redis (two minutes; tools/setup bench)
 	tools/raftbench --build $(B) --only quick --seconds 0.5
 figures: all bound ## regenerate the results in docs/performance.md and README.md (ten minutes on an idle machine)
 	rm -f $(B)/figures.json
 	tools/raftbench --build $(B) --seconds 0.5 --data 512 --json $(B)/figures.json
 	tools/bench/publish.py $(B)/figures.json
 BENCH ?= 4000000 256
-bench-kv: $(B)/test/unit/bench_kv ## pauses and speed of a large machine (BENCH="4000000 256": 5 GB)
+bench-kv: $(B)/test/unit/bench_kv ## measure pauses and speed of a large store (BENCH="4000000 256" needs 5 GB)
 	@$< $(BENCH)
 
 .PHONY: bench-table
-bench-table: $(B)/test/unit/bench_kv ## the table at 10,000 to 10,000,000 keys, beside Redis' memory (8 GB)
+bench-table: $(B)/test/unit/bench_kv ## measure the hash table at 10,000 to 10,000,000 keys, and Redis' memory (8 GB)
 	@tools/bench/table.py $<
 
 .PHONY: bench-page
-bench-page: all ## size, load time and frames of the page that shows a run, with 1,000 and 100,000 events (tools/setup look)
+bench-page: all ## measure size, load time and frame times of the HTML timeline (tools/setup look)
 	@PYTHONPATH=tools python3 -B -m bench.pages $(B)
 
 .PHONY: bench-check
@@ -379,7 +379,7 @@ process: all $(if $(filter release,$(VARIANT)),library) $(B)/load $(B)/count.so 
 	@test/run-process -j $(PROCESS_JOBS) $(TIER:%=--tier %) $(B) $(PROCESS)
 
 .PHONY: labs
-labs: all ## the course: the shipped code gets full marks, and each hole and each mistake loses points
+labs: all ## test the course: solutions get full marks, and mutants lose points (tools/setup examples)
 	tools/raftlab check --grade 1 2 3 4
 	@ALL_LABS=yes test/run-process -j 1 --tier extended --tier nightly --tier separate $(B) test_lab
 
@@ -416,7 +416,7 @@ sim: scenarios ## all scenarios in all designs, the designs compared, and a swee
 	$(B)/raftsim chaos --servers 3 --seconds 20 --seeds $(SEEDS) -j $(JOBS)
 	$(B)/raftsim chaos --servers 5 --seconds 20 --seeds $(SEEDS) -j $(JOBS) --design mixed
 
-coverage: ## what the simulator alone reaches of the rules, the designs and the storage
+coverage: ## report the simulator's coverage of the rules, designs and storage
 	@test/run-coverage
 
 .PHONY: sim-coverage
@@ -427,7 +427,7 @@ sim-coverage: ## list the branches of the consensus code that chaos never takes;
 
 PLANTED ?=
 PLANTED_JOBS ?= 1
-planted: all ## plant mistakes one by one; each one's judge must catch it (PLANTED=names, PLANTED_JOBS=1)
+planted: all ## mutation tests: fail if a mutant survives (PLANTED=names, PLANTED_JOBS=1)
 	@test/planted/run -j $(PLANTED_JOBS) $(B) $(PLANTED)
 
 # Eight runs: each design, and all together, by both networks, and for root by a third one; one that breaks
@@ -449,13 +449,13 @@ stress: all ## real servers under faults for an hour or more (STRESS_SECONDS=450
 # Those of test/planted that processes, networks and disks can show, and a run of a minute finds.
 STRESS_PLANTED ?= 01-vote-twice 02-vote-without-comparing-logs 08-no-fdatasync 09-failed-sync-ignored \
     12-half-is-a-quorum 14-no-truncation 15-commit-beyond-the-verified 19-read-without-round sessions-executed-again
-stress-planted: all ## servers with planted mistakes, which raftstress must find (STRESS_PLANTED=names)
+stress-planted: all ## check that raftstress detects mutants (STRESS_PLANTED=names)
 	@test/planted/run --judge stress $(B) $(STRESS_PLANTED)
 
 FUZZ_SECONDS ?= 60
 FUZZ ?= $(FUZZ_TARGETS)
 .PHONY: fuzz fuzzers
-fuzz: ## each reader of bytes fed with made-up ones (FUZZ_SECONDS=60 each, FUZZ=fuzz_segment: only that)
+fuzz: ## fuzz every parser for FUZZ_SECONDS=60, or one: FUZZ=fuzz_segment (tools/setup fuzz)
 	@$(MAKE) -s --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(JOBS)) VARIANT=fuzz fuzzers
 	@test/run-fuzz build/fuzz $(FUZZ_SECONDS) $(JOBS) $(FUZZ)
 fuzzers: $(addprefix $(B)/,$(FUZZ))
@@ -478,7 +478,7 @@ compare: all ## the designs side by side: build/compare/report.md and report.htm
 	tools/raftcompare --build $(B)
 
 .PHONY: pages
-pages: all ## an election, a write, ..., Figures 7 and 8 as pages for a browser: build/pages/index.html
+pages: all ## generate slides and HTML timelines: build/pages/index.html
 	tools/raftcompare --build $(B) --pages build/pages
 
 .PHONY: book
@@ -526,7 +526,7 @@ lint-structure: all
 
 # Only what is shipped: gcc 12 does not see that the tests' and the simulator's allocations end the
 # program when they fail.
-analyze: $(B)/proto/raft.pb.h ## gcc's analysis of paths through what is shipped
+analyze: $(B)/proto/raft.pb.h ## run gcc -fanalyzer on the server and tools
 	@printf '%s\n' $(filter-out test/% tools/raftsim/sim/% tools/lib/history/% tools/lib/scenario/% tools/bench/% tools/examples/%,$(C_SOURCES)) | xargs -P $(JOBS) -I FILE \
 	    $(CC) $(STANDARD) -O2 -fanalyzer -Werror $(INCLUDES) -c FILE -o /dev/null
 	@echo "gcc -fanalyzer: clean"
@@ -534,7 +534,7 @@ analyze: $(B)/proto/raft.pb.h ## gcc's analysis of paths through what is shipped
 # ---- installing ----
 .PHONY: manuals
 MANUALS := $(B)/manuals
-manuals: $(MANUALS)/man5/cluster.conf.5 ## manual pages, and completions for bash and zsh, of what the programs say
+manuals: $(MANUALS)/man5/cluster.conf.5 ## generate manual pages and shell completions from the --help texts
 $(MANUALS)/man5/cluster.conf.5: $(BINARIES) $(addprefix tools/,$(INSTALLED_SCRIPTS)) cluster.conf \
 		$(wildcard tools/package/*.awk) tools/package/manuals
 	tools/package/manuals $(B) $(VERSION) $(BINARIES) $(addprefix tools/,$(INSTALLED_SCRIPTS))
@@ -582,16 +582,16 @@ install-library: library
 	done
 
 .PHONY: dist deb
-dist: ## the sources as build/package/mailraft-VERSION.tar.gz, the same bytes each time
+dist: ## build a reproducible source tarball in build/package
 	@tools/package/dist build/package $(VERSION)
-deb: ## Debian packages in build/package, of what git knows (tools/setup package)
+deb: ## build Debian packages from the tracked files, in build/package (tools/setup package)
 	@tools/package/dist build/package $(VERSION) deb
 
 .PHONY: package-test trial reproducible
-package-test: deb ## the packages on machines of their own: installed, upgraded under load, removed (root)
+package-test: deb ## install, upgrade under load and remove the packages in containers (root)
 	lintian --fail-on error,warning build/package/*.changes
 	@PACKAGES=$(CURDIR)/build/package test/run-process -j 1 $(B) test_package
-trial: deb ## an operator's year with the packages in minutes: upgrade, full disk, lost machine, backup, new certificates (root)
+trial: deb ## test the packages through an upgrade, full disk, lost host, restore and CA rotation (root)
 	@PACKAGES=$(CURDIR)/build/package test/run-process -v -j 1 $(B) test_trial
 reproducible: deb ## build the packages again elsewhere, and compare every byte
 	@tools/package/dist build/package/again $(VERSION) deb
