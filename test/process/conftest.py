@@ -1,4 +1,5 @@
 """Selects process tests by name and tier, and turns unexpected skips into failures."""
+import functools
 import os
 import re
 import resource
@@ -61,9 +62,14 @@ def pytest_runtest_setup():
     resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard, max(soft, 20000)), hard))
 
 
+@functools.cache
+def can_unshare():
+    """Being root is not enough: a container may withhold the capability."""
+    return subprocess.run(["unshare", "-nm", "true"], capture_output=True).returncode == 0
+
+
 def is_privileged():
-    return os.path.exists("/dev/net/tun") and subprocess.run(["unshare", "-nm", "true"],
-                                                             capture_output=True).returncode == 0
+    return os.path.exists("/dev/net/tun") and can_unshare()
 
 
 def is_expected(reason):

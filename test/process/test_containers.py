@@ -12,6 +12,7 @@ import pytest
 import yaml
 
 from cluster import PATIENCE, RAFTCTL, RAFTD, TOP, Case, die_with_parent, run, wait_until
+from conftest import can_unshare
 
 PACKAGE = Path(TOP, "tools", "package")
 PASSWORD = "a-password-for-tests"
@@ -78,7 +79,7 @@ def kubernetes_containers():
             for ordinal in range(stateful_set["replicas"])]
 
 
-@unittest.skipUnless(os.geteuid() == 0, "namespaces need root")
+@unittest.skipUnless(can_unshare(), "namespaces need root")
 class Containers(Case):
     def setUp(self):
         super().setUp()

@@ -10,6 +10,7 @@ import time
 import unittest
 
 from cluster import CALM, PATIENCE, SLOW, Case, run, wait_until
+from conftest import can_unshare
 
 MEBIBYTE = 1024 * 1024
 
@@ -206,7 +207,7 @@ class Vanished(Case):
 
     def setUp(self):
         super().setUp()
-        if os.geteuid() != 0 or run("unshare", "-n", "true")[0] != 0:
+        if not can_unshare():
             self.skipTest("only root may make network namespaces")
         name = "mailraft-%d" % os.getpid()
         self.ours, self.theirs = name + "-s", name + "-c"

@@ -2,7 +2,6 @@
 a mount namespace with an /etc/hosts of the test's own."""
 import os
 import re
-import shutil
 import signal
 import socket
 import subprocess
@@ -10,13 +9,14 @@ import time
 import unittest
 
 from cluster import CALM, Case, die_with_parent, wait_until
+from conftest import can_unshare
 
 # In the namespace the files of the test stand in the places of the system's.
 SCRIPT = 'mount --bind "$1" /etc/hosts && mount --bind "$2" /etc/resolv.conf && ' \
          'mount --bind "$3" /etc/nsswitch.conf && shift 3 && exec "$@"'
 
 
-@unittest.skipUnless(os.geteuid() == 0 and shutil.which("unshare") and
+@unittest.skipUnless(can_unshare() and
                      all(os.path.exists(path) for path in
                          ("/etc/hosts", "/etc/resolv.conf", "/etc/nsswitch.conf")),
                      "an /etc/hosts of its own needs root")

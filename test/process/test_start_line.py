@@ -8,6 +8,7 @@ import unittest
 import redis
 
 from cluster import RAFTCTL, RAFTD, Case, die_with_parent, free_ports, run, wait_until
+from conftest import can_unshare
 from test_web import get
 
 
@@ -29,7 +30,7 @@ class StartLine(Case):
         self.addCleanup(process.kill)
         return process
 
-    @unittest.skipUnless(os.geteuid() == 0, "a private loopback for the default ports needs root")
+    @unittest.skipUnless(can_unshare(), "a private loopback for the default ports needs root")
     def test_no_arguments(self):
         network = self.spawn("unshare", "-n", "sh", "-c", "ip link set lo up && echo up && exec sleep infinity")
         self.assertEqual(network.stdout.readline(), "up\n")

@@ -13,6 +13,7 @@ import xml.etree.ElementTree
 import pytest
 
 from cluster import BUILD, PATIENCE, TOP, Case, limited, run, wait_until
+from conftest import is_privileged
 
 from stress import checks, leases, nemeses, skew, vitals
 from stress.nemesis import OnNetwork
@@ -58,7 +59,7 @@ class Stress(Case):
                 pass
 
     def needs_hosts(self):
-        if os.geteuid() != 0 or not os.path.exists("/dev/net/tun") or run("unshare", "-n", "true")[0] != 0:
+        if not is_privileged():
             self.skipTest("only root may make network namespaces, and where there is /dev/net/tun")
 
     @staticmethod

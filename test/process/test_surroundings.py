@@ -14,6 +14,7 @@ import redis
 
 from cluster import (BUILD, CALM, PATIENCE, RAFTCLUSTER, RAFTCTL, RAFTD, RAFTDUMP, TOP, Case,
                      die_with_parent, run, wait_until)
+from conftest import can_unshare
 
 
 def closing(*descriptors):
@@ -289,7 +290,7 @@ class Modes(Case):
         self.assertGreater(self.assert_private(data), 6)
 
 
-@unittest.skipUnless(os.geteuid() == 0 and shutil.which("unshare"), "mounts need root")
+@unittest.skipUnless(can_unshare(), "mounts need root")
 class Missing(Case):
     def test_a_server_needs_little(self):
         """No /dev, /proc, /tmp, and no environment: it is made, runs, and serves."""
