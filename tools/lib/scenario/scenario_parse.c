@@ -89,10 +89,10 @@
  *   times       = time [ ".." time ] ;
  *   percent     = decimal "%" ;
  *   decimal     = number [ "." number ] ;
- *   terms       = quoted , { quoted } ;      (a number for each entry, parted by blanks)
+ *   terms       = quoted , { quoted } ;      (a number for each entry, separated by spaces)
  *   text        = quoted | word ;
  *   name        = word ;
- *   quoted      = '"' , { any sign } , '"' , [ "*" number ] ;
+ *   quoted      = '"' , { any character } , '"' , [ "*" number ] ;
  *
  * Where words follow one another without "," in this grammar, no blank stands between them.
  * In `at` and `after` nothing may stand that lets time pass: elect, chaos, `expect value` through
