@@ -38,8 +38,11 @@ QUIET_tsan := -Wno-null-dereference
 QUIET_coverage := -Wno-null-dereference -Wno-format-nonliteral
 # clang does not know all of these warnings, and some it means otherwise; `make lint` has its say.
 QUIET_clang := -Wno-unknown-warning-option -Wno-conversion -Wno-sign-conversion -Wno-format-nonliteral
-# Forked workers write their counters. Atomic counters would slow the simulator down.
-DEFINES_coverage := -DCOVERAGE -fprofile-update=single
+# Forked workers write their counters.
+DEFINES_coverage := -DCOVERAGE
+# Instruments only the modules that `make sim-coverage` reports, so that a sweep stays fast.
+DEFINES_simcov := -DCOVERAGE
+OPTIMISE_simcov := -O2
 # In this variant rules tell that they act: server/rules/rule.h.
 DEFINES_table := -DRULE_WITNESS
 OPTIMISE_table := -O0
@@ -421,9 +424,12 @@ coverage: ## report the simulator's coverage of the rules, designs and storage
 
 .PHONY: sim-coverage
 COVERAGE_SEEDS ?= 1000
+$(foreach module,rules roles requests service replica,build/simcov/server/$(module)/%.o): \
+	private COMPILE += -O0 --coverage -fprofile-update=single $(QUIET_coverage)
+build/simcov/raftsim: private LINK += --coverage
 sim-coverage: ## list the branches of the consensus code that chaos never takes; fail below 90%
-	@$(MAKE) --no-print-directory VARIANT=coverage build/coverage/raftsim
-	@test/sim-coverage --seeds $(COVERAGE_SEEDS) --jobs $(JOBS) build/coverage
+	@$(MAKE) --no-print-directory VARIANT=simcov build/simcov/raftsim
+	@test/sim-coverage --seeds $(COVERAGE_SEEDS) --jobs $(JOBS) build/simcov
 
 PLANTED ?=
 PLANTED_JOBS ?= 1
