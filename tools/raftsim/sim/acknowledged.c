@@ -301,6 +301,16 @@ struct machine *acknowledged_watch(struct sim_server *server, struct machine *ma
     witness->ops.read = witness_read;
     if (server->cluster->config.guest != NULL && machine->ops->snapshot_begin != NULL)
         witness->ops.snapshot_begin = witness_snapshot_begin;
+    if (server->cluster->config.plain_machine) {
+        witness->ops.apply_batch = NULL;
+        witness->ops.expect = NULL;
+        witness->ops.hint = NULL;
+        witness->ops.set_seed = NULL;
+        witness->ops.items = NULL;
+        witness->ops.name = NULL;
+        witness->ops.tidy = NULL;
+        witness->ops.work = NULL;
+    }
     machine->ops = &witness->ops;
     return machine;
 }

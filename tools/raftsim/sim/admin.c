@@ -65,7 +65,7 @@ static struct span backup_body(const struct raft *raft, struct rng *rng)
     if (raft->snapshot.last.index != 0 && rng_chance(rng, 1, 2)) {
         order.last = raft->snapshot.last;
         order.size = raft->snapshot.size;
-        order.checksum = raft->snapshot.checksum;
+        order.checksum = raft->snapshot.checksum + rng_chance(rng, 1, 4); /* or a stale name */
     } else {
         order.offset = rng_range(rng, u64_max(raft->log.base.index, 1), raft->log.last_index + 1);
     }

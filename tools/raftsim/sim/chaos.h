@@ -13,67 +13,70 @@
 #include "tools/raftsim/sim/cluster.h"
 
 /* X(NAME, name in printed plans, weight, family). Kinds of weight 0 are scheduled separately. */
-#define CHAOS_KINDS(X)                                    \
-    X(PARTITION, "partition", 6, network)                 \
-    X(ISOLATE_LEADER, "isolate leader", 5, network)       \
-    X(ISOLATE_ANY, "isolate", 3, network)                 \
-    X(CUT_ONE_WAY, "cut one way", 4, network)             \
-    X(CUT_PAIR, "cut two servers apart", 4, network)      \
-    X(BRIDGE, "bridge", 2, network)                       \
-    X(RING, "ring", 2, network)                           \
-    X(FLAP, "flapping links", 2, network)                 \
-    X(DELAY, "delay", 3, network)                         \
-    X(LOSS, "loss", 4, network)                           \
-    X(QUEUE_FULL, "full send queue", 3, network)          \
-    X(DUPLICATE, "duplicate", 3, network)                 \
-    X(REORDER, "reorder", 3, network)                     \
-    X(CORRUPT, "corrupt", 2, network)                     \
-    X(STALL, "stalled links", 6, network)                 \
-    X(RESET, "reset", 3, reset)                           \
-    X(RESET_ONE_WAY, "reset one way", 4, reset)           \
-    X(LOSE_THEN_RESET, "drop, then reset", 4, network)    \
-    X(CRASH_ANY, "crash", 5, outage)                      \
-    X(CRASH_LEADER, "crash leader", 5, outage)            \
-    X(CRASH_MANY, "crash many", 3, outage)                \
-    X(KILL_ANY, "kill", 3, outage)                        \
-    X(KILL_LEADER, "kill leader", 3, outage)              \
-    X(STOP_ANY, "stop", 3, outage)                        \
-    X(CRASH_AT_WRITE, "crash at write", 8, at_write)      \
-    X(KILL_AT_WRITE, "kill at write", 4, at_write)        \
-    X(RESTART, "restart", 4, restart)                     \
-    X(KILL_THEN_CRASH, "kill, start, crash", 3, restart)  \
-    X(PAUSE_ANY, "pause", 3, pause)                       \
-    X(PAUSE_LEADER, "pause leader", 4, pause)             \
-    X(DISK_SLOW, "slow syncs", 2, disk)                   \
-    X(DISK_SLOW_READS, "slow reads", 2, disk)             \
-    X(DISK_STALL, "stalled disk", 3, disk)                \
-    X(DISK_SYNC_EIO, "sync=EIO", 2, disk)                 \
-    X(DISK_WRITE_EIO, "write=EIO", 2, disk)               \
-    X(DISK_FULL, "full disk", 6, disk)                    \
-    X(EXHAUST, "exhausted", 4, shortage)                  \
-    X(DAMAGE_LOG, "damaged log", 3, damage)               \
-    X(DAMAGE_SNAPSHOT, "damaged snapshot", 2, damage)     \
-    X(DAMAGE_SLOT, "damaged slot", 1, damage)             \
-    X(DAMAGE_SPARE, "damaged spare", 2, damage)           \
-    X(DAMAGE_CUT_OFF, "cut off, damaged", 3, damage)      \
-    X(CLOCK_RATE, "clock rate", 3, clock)                 \
-    X(CLOCK_JUMP, "clock jump", 2, clock)                 \
-    X(TIMEOUT, "election timeout", 3, leadership)         \
-    X(TRANSFER, "transfer", 5, leadership)                \
-    X(TRANSFER_LATE, "delayed transfer", 3, leadership)   \
-    X(TRANSFER_BACK, "leadership returns", 6, leadership) \
-    X(WIPE, "wiped disk", 2, loss)                        \
-    X(SET_BACK, "older copy of a disk", 2, loss)          \
-    X(STRAY, "another cluster's disk", 2, mount)          \
-    X(SWAP, "swapped disks", 1, mount)                    \
-    X(EMPTY, "empty directories", 3, mount)               \
-    X(READMIT, "readmit", 3, readmit)                     \
-    X(RESTORE, "restore", 1, recovery)                    \
-    X(FORCE_NEW, "force new cluster", 1, recovery)        \
-    X(SETTINGS, "settings change", 5, settings)           \
-    X(LIMITS, "tight limits", 3, settings)                \
-    X(OPERATOR, "admin commands", 5, operator)            \
-    X(UPGRADE, "rolling upgrade", 0, upgrade)             \
+#define CHAOS_KINDS(X)                                      \
+    X(PARTITION, "partition", 6, network)                   \
+    X(ISOLATE_LEADER, "isolate leader", 5, network)         \
+    X(ISOLATE_ANY, "isolate", 3, network)                   \
+    X(CUT_ONE_WAY, "cut one way", 4, network)               \
+    X(CUT_PAIR, "cut two servers apart", 4, network)        \
+    X(BRIDGE, "bridge", 2, network)                         \
+    X(RING, "ring", 2, network)                             \
+    X(FLAP, "flapping links", 2, network)                   \
+    X(DELAY, "delay", 3, network)                           \
+    X(LOSS, "loss", 4, network)                             \
+    X(QUEUE_FULL, "full send queue", 3, network)            \
+    X(DUPLICATE, "duplicate", 3, network)                   \
+    X(REORDER, "reorder", 3, network)                       \
+    X(CORRUPT, "corrupt", 2, network)                       \
+    X(STALL, "stalled links", 6, network)                   \
+    X(RESET, "reset", 3, reset)                             \
+    X(RESET_ONE_WAY, "reset one way", 4, reset)             \
+    X(LOSE_THEN_RESET, "drop, then reset", 4, network)      \
+    X(CRASH_ANY, "crash", 5, outage)                        \
+    X(CRASH_LEADER, "crash leader", 5, outage)              \
+    X(CRASH_MANY, "crash many", 3, outage)                  \
+    X(KILL_ANY, "kill", 3, outage)                          \
+    X(KILL_LEADER, "kill leader", 3, outage)                \
+    X(STOP_ANY, "stop", 3, outage)                          \
+    X(CRASH_AT_WRITE, "crash at write", 8, at_write)        \
+    X(KILL_AT_WRITE, "kill at write", 4, at_write)          \
+    X(RESTART, "restart", 4, restart)                       \
+    X(KILL_THEN_CRASH, "kill, start, crash", 3, restart)    \
+    X(PAUSE_ANY, "pause", 3, pause)                         \
+    X(PAUSE_LEADER, "pause leader", 4, pause)               \
+    X(DISK_SLOW, "slow syncs", 2, disk)                     \
+    X(DISK_SLOW_READS, "slow reads", 2, disk)               \
+    X(DISK_STALL, "stalled disk", 3, disk)                  \
+    X(DISK_SYNC_EIO, "sync=EIO", 2, disk)                   \
+    X(DISK_WRITE_EIO, "write=EIO", 2, disk)                 \
+    X(DISK_FULL, "full disk", 6, disk)                      \
+    X(EXHAUST, "exhausted", 4, shortage)                    \
+    X(DAMAGE_LOG, "damaged log", 3, damage)                 \
+    X(DAMAGE_SNAPSHOT, "damaged snapshot", 2, damage)       \
+    X(DAMAGE_SLOT, "damaged slot", 1, damage)               \
+    X(DAMAGE_SPARE, "damaged spare", 2, damage)             \
+    X(DAMAGE_CUT_OFF, "cut off, damaged", 3, damage)        \
+    X(DAMAGE_NEEDED, "damaged snapshot, needed", 2, damage) \
+    X(CLOCK_RATE, "clock rate", 3, clock)                   \
+    X(CLOCK_JUMP, "clock jump", 2, clock)                   \
+    X(TIMEOUT, "election timeout", 3, leadership)           \
+    X(TRANSFER, "transfer", 5, leadership)                  \
+    X(TRANSFER_LATE, "delayed transfer", 3, leadership)     \
+    X(TRANSFER_BACK, "leadership returns", 6, leadership)   \
+    X(WIPE, "wiped disk", 2, loss)                          \
+    X(SET_BACK, "older copy of a disk", 2, loss)            \
+    X(STRAY, "another cluster's disk", 2, mount)            \
+    X(SWAP, "swapped disks", 1, mount)                      \
+    X(EMPTY, "empty directories", 3, mount)                 \
+    X(READMIT, "readmit", 3, readmit)                       \
+    X(RESTORE, "restore", 1, recovery)                      \
+    X(FORCE_NEW, "force new cluster", 1, recovery)          \
+    X(SETTINGS, "settings change", 5, settings)             \
+    X(LIMITS, "tight limits", 3, settings)                  \
+    X(DISK_SMALL, "small disks", 3, pressure)               \
+    X(BULK, "bulk load", 2, pressure)                       \
+    X(OPERATOR, "admin commands", 5, operator)              \
+    X(UPGRADE, "rolling upgrade", 0, upgrade)               \
     X(MEMBERS, "change of members", 0, members)
 
 enum chaos_kind {

@@ -76,6 +76,20 @@ const struct chaos_family chaos_leadership = {election_fault_begin, election_fau
 
 /* ---- membership ---- */
 
+/* Usually the lowest one. SERVER_NONE: there is none, or no leader to ask. */
+static server_id unused_id(const struct cluster *cluster, struct rng *rng)
+{
+    server_id leader = cluster_leader(cluster);
+    cluster_set unused = 0;
+    for (server_id id = 1; leader != SERVER_NONE && id <= cluster->count; id++) {
+        if (!configuration_id_is_used(&cluster->servers[leader].server->raft.configuration, id))
+            unused |= cluster_set_of(id);
+    }
+    if (unused == 0)
+        return SERVER_NONE;
+    return rng_chance(rng, 1, 5) ? cluster_pick(rng, unused) : cluster_set_first(unused);
+}
+
 /* What is ordered may be refused, or come to nothing with its leader. The members are between 1 and
  * MEMBERS_MAX, as far as that is known when it is drawn. */
 static struct cluster_change draw_change(struct cluster *cluster, struct rng *rng)
@@ -83,11 +97,9 @@ static struct cluster_change draw_change(struct cluster *cluster, struct rng *rn
     enum { MEMBERS_MAX = 7 };
     server_id leader = cluster_leader(cluster);
     cluster_set members = cluster_members_now(cluster);
-    server_id next = leader != SERVER_NONE
-                         ? cluster->servers[leader].server->raft.configuration.highest_id + 1
-                         : cluster->count + 1;
+    server_id next = unused_id(cluster, rng);
     /* A blank directory joins the first cluster that it meets, for good. */
-    bool may_join = next <= cluster->count && !cluster_is_misplaced(cluster);
+    bool may_join = next != SERVER_NONE && !cluster_is_misplaced(cluster);
     u64 dice = rng_range(rng, 0, 99);
     /* What is a minority of many may be half of fewer: then nobody could make good what it lost. */
     if ((dice >= 50 || !may_join) && checks_damaged_count(cluster, SERVER_NONE) > 0)
@@ -97,7 +109,7 @@ static struct cluster_change draw_change(struct cluster *cluster, struct rng *rn
     struct cluster_change change = {.server = cluster_pick(rng, members)};
     change.force = rng_chance(rng, 1, 8);
     if (rng_chance(rng, 1, 12))
-        next = change.server; /* another mistake: the ID is taken */
+        next = cluster_pick(rng, members); /* another mistake: the ID is taken */
     if (dice < 35 && may_join && cluster_set_count(members) < MEMBERS_MAX) {
         change.kind = MEMBERSHIP_ADD;
         change.server = next;
@@ -177,7 +189,7 @@ static void operate(void *context)
 {
     struct chaos_fault *fault = context;
     struct sim_server *server = &fault->cluster->servers[chaos_one(fault)];
-    for (u64 count = rng_range(&fault->rng, 1, 3); count > 0; count--)
+    for (u64 count = rng_range(&fault->rng, 1, 6); count > 0; count--)
         admin_send_random(server, &fault->rng);
     chaos_later(fault, rng_range(&fault->rng, 1, fault->for_ns / 4 + 1), operate);
 }

@@ -75,9 +75,14 @@ static void damage_begin(struct chaos_fault *fault)
     struct rng *rng = &fault->rng;
     server_id id = chaos_one(fault);
     server_id leader = cluster_leader(cluster);
-    if (leader != SERVER_NONE && rng_chance(rng, 1, fault->kind == CHAOS_DAMAGE_CUT_OFF ? 1 : 4))
+    if (leader != SERVER_NONE && rng_chance(rng, 1, fault->kind >= CHAOS_DAMAGE_CUT_OFF ? 1 : 4))
         id = leader;
     fault->struck = cluster_set_of(id);
+    if (fault->kind == CHAOS_DAMAGE_NEEDED) { /* a follower falls behind the leader's snapshot */
+        chaos_links_isolate(fault, cluster_set_of(chaos_other(fault, id)));
+        chaos_later(fault, fault->for_ns / 4 * 3, take_snapshot);
+        return;
+    }
     if (fault->kind == CHAOS_DAMAGE_CUT_OFF) {
         chaos_links_isolate(fault, fault->struck);
         chaos_later(fault, fault->for_ns / 3, damage_uncommitted);
@@ -104,6 +109,9 @@ static void damage_begin(struct chaos_fault *fault)
 
 static void damage_end(struct chaos_fault *fault)
 {
+    server_id id = struck_server(fault);
+    if (fault->kind == CHAOS_DAMAGE_NEEDED && chaos_may_damage(fault->cluster, id))
+        damage_place(fault->cluster, id, flip_or_unreadable(&fault->rng), CLUSTER_SNAPSHOT, 0);
     if (fault->kind == CHAOS_DAMAGE_SPARE)
         cluster_crash(fault->cluster, struck_server(fault));
 }

@@ -68,6 +68,12 @@ void chaos_later(struct chaos_fault *fault, u64 after_ns, void (*action)(void *f
         cluster_at(fault->cluster, time_ns, action, fault);
 }
 
+void chaos_constrain(const struct chaos_fault *fault)
+{
+    fault->cluster->constrained = chaos_struck(fault->plan, CHAOS_LIMITS, CHAOS_BULK);
+    checks_faults_changed(fault->cluster);
+}
+
 bool chaos_is_answered(struct cluster *cluster, const char *name)
 {
     const struct client *client = cluster_client(cluster, name);

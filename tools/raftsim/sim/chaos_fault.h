@@ -31,6 +31,7 @@ extern const struct chaos_family chaos_mount;
 extern const struct chaos_family chaos_readmit;
 extern const struct chaos_family chaos_recovery;
 extern const struct chaos_family chaos_settings;
+extern const struct chaos_family chaos_pressure;
 extern const struct chaos_family chaos_operator;
 extern const struct chaos_family chaos_upgrade;
 extern const struct chaos_family chaos_members;
@@ -51,6 +52,8 @@ void chaos_each(struct cluster *cluster, cluster_set set,
                 void (*act)(struct cluster *cluster, server_id server));
 /* Calls action(fault) after that time, unless the fault has ended by then. */
 void chaos_later(struct chaos_fault *fault, u64 after_ns, void (*action)(void *fault));
+/* Recomputes cluster.constrained from the active faults. */
+void chaos_constrain(const struct chaos_fault *fault);
 /* Whether no request of this client can still take effect. */
 bool chaos_is_answered(struct cluster *cluster, const char *name);
 /* Whether a majority stays intact, in every pending configuration, if this server loses data. */

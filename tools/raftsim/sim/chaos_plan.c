@@ -31,7 +31,7 @@ struct swarm {
 
 static bool is_in_scope(const struct chaos_scope *scope, u32 kind)
 {
-    if (kind == CHAOS_SETTINGS || kind == CHAOS_LIMITS)
+    if (kind >= CHAOS_SETTINGS && kind <= CHAOS_BULK)
         return scope->settings;
     if (kind == CHAOS_FORCE_NEW) /* the cluster should be able to grow again */
         return scope->recovery && scope->members;
@@ -48,6 +48,8 @@ static void draw_swarm(struct swarm *swarm, struct rng *rng, const struct chaos_
             bool allowed = is_in_scope(scope, kind);
             swarm->weights[kind] =
                 allowed && rng_chance(rng, percent, 100) ? kinds[kind].weight : 0;
+            if (kind == CHAOS_READMIT) /* so that lost servers come back */
+                swarm->weights[kind] += swarm->weights[CHAOS_WIPE] + swarm->weights[CHAOS_SET_BACK];
             swarm->total += swarm->weights[kind];
         }
     }

@@ -18,6 +18,7 @@ static const struct {
     {"snapshot-ratio", {"0", "200", "1000", "3000"}},
     {"trailing-entries", {"0", "0", "3", "40"}},
     {"maxmemory", {"0", "0", "100000", "1200"}},
+    {"memory-bytes", {"64MiB", "4096MiB", "65536MiB", "65536MiB"}},
     {"slow-sync", {"0ms", "0ms", "20ms", "200ms"}},
     {"heartbeat", {"25ms", "50ms", "50ms", "50ms"}},
     {"election-timeout", {"150ms..300ms", "150ms..300ms", "150ms..240ms", "210ms..300ms"}},
@@ -58,6 +59,9 @@ void chaos_settings_init(struct cluster *cluster)
 {
     struct rng rng;
     rng_init(&rng, world_stream(&cluster->world, "settings", 0));
+    if (rng_chance(&rng, 1, 4))
+        atomic_store(&cluster->servers[1].report.level,
+                     rng_chance(&rng, 1, 2) ? REPORT_ERROR : REPORT_DEBUG);
     bool differ = rng_chance(&rng, 1, 2);
     for (size_t i = 0; i < ARRAY_LENGTH(settings); i++) {
         draw_setting(cluster, &rng, ~(cluster_set)0, i);
@@ -78,12 +82,11 @@ static void settings_begin(struct chaos_fault *fault)
         return;
     }
     fault->struck = set;
-    cluster->constrained |= set;
     for (size_t i = 0; i < ARRAY_LENGTH(limits); i++) {
         if (rng_chance(&fault->rng, 1, 2))
             configure(cluster, set, limits[i].key, limits[i].tight);
     }
-    checks_faults_changed(cluster);
+    chaos_constrain(fault);
 }
 
 static void settings_end(struct chaos_fault *fault)
@@ -91,10 +94,10 @@ static void settings_end(struct chaos_fault *fault)
     struct cluster *cluster = fault->cluster;
     if (fault->kind != CHAOS_LIMITS)
         return;
-    cluster->constrained = chaos_struck(fault->plan, CHAOS_LIMITS, CHAOS_LIMITS);
+    cluster_set limited = chaos_struck(fault->plan, CHAOS_LIMITS, CHAOS_LIMITS);
     for (size_t i = 0; i < ARRAY_LENGTH(limits); i++)
-        configure(cluster, fault->struck & ~cluster->constrained, limits[i].key, limits[i].usual);
-    checks_faults_changed(cluster);
+        configure(cluster, fault->struck & ~limited, limits[i].key, limits[i].usual);
+    chaos_constrain(fault);
 }
 
 const struct chaos_family chaos_settings = {settings_begin, settings_end};

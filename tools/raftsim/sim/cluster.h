@@ -100,6 +100,7 @@ struct cluster_config {
     u64 disk_read_ns;             /* what a read takes; 0: no time */
     bool disk_fills;              /* disks cannot reserve space: segments are written with zeros */
     bool clocks_are_fair;         /* chaos makes none more than 1 % fast or slow */
+    bool plain_machine;           /* without the optional functions, like a user's state machine */
     bool observe_events;          /* subscribe to the library's events, and check them */
     bool skip_protobuf;           /* serialize only on links that corrupt; see message_loop_back */
     struct cluster_range disk_sync; /* duration of a sync */

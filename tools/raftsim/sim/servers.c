@@ -17,8 +17,7 @@ enum {
 static void remember_line(void *context, enum report_level level, const char *line, size_t size)
 {
     struct sim_server *server = context;
-    (void)level;
-    if (size > SAID_SIZE)
+    if (level > REPORT_WARN || size > SAID_SIZE)
         return;
     while (server->said_size + size > SAID_SIZE) {
         const char *end = memchr(server->said, '\n', server->said_size);
