@@ -67,6 +67,12 @@ void chaos_links_isolate(struct chaos_fault *fault, cluster_set group);
 /* Recomputes the fault's links from all active faults. */
 void chaos_links_update(const struct chaos_fault *fault);
 
+/* ---- chaos_diverge.c ---- */
+
+/* In some seeds, demands that a corrupted state is detected and repaired. Call after
+ * cluster_finish, with all clients idle. Lets time pass. */
+void chaos_diverge(struct cluster *cluster);
+
 /* ---- chaos_settings.c ---- */
 
 /* Draws the initial settings of all servers, before any has run. */
