@@ -71,7 +71,9 @@ struct link {
     bool stalled; /* frames queue up in `backlog` */
     struct cluster_range latency;
     u32 loss_ppm;
-    u32 full_ppm; /* not taken for sending */
+    u32 full_ppm;    /* not taken for sending */
+    u32 refusals;    /* for that reason, */
+    u64 refusals_ms; /* in this millisecond */
     u32 duplicate_ppm;
     u32 reorder_ppm;
     u32 corrupt_ppm;

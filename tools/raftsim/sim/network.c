@@ -311,6 +311,23 @@ static void launch(struct link *link, struct frame *frame)
     schedule(link, frame, !by_chance(rng, link->reorder_ppm));
 }
 
+/* A queue that keeps overflowing takes nothing until it has drained a little. Steps take no time,
+ * so without this bound a sender that retries on every reply would multiply messages endlessly. */
+static bool is_queue_full(struct link *link)
+{
+    enum { REFUSALS_MAX = 8 };
+    if (link->full_ppm == 0)
+        return false;
+    u64 now_ms = link->cluster->world.now_ns / NS_PER_MS;
+    if (link->refusals_ms != now_ms)
+        link->refusals = 0;
+    link->refusals_ms = now_ms;
+    bool full =
+        link->refusals >= REFUSALS_MAX || by_chance(&link->cluster->net_rng, link->full_ppm);
+    link->refusals += full;
+    return full;
+}
+
 bool network_send(struct transport *transport, struct message *message)
 {
     struct sim_server *server = CONTAINER_OF(transport, struct sim_server, transport);
@@ -321,7 +338,7 @@ bool network_send(struct transport *transport, struct message *message)
     struct link *link = cluster_link(cluster, server->id, message->to);
     link->sent[message->kind]++;
     link->sent_bytes[message->kind] += message_payload_size(message);
-    if (!link->connected || by_chance(&cluster->net_rng, link->full_ppm)) {
+    if (!link->connected || is_queue_full(link)) {
         message_release(message);
         return false;
     }

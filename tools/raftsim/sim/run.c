@@ -24,11 +24,11 @@ bool cluster_run_until(struct cluster *cluster, bool (*holds)(void *context), vo
             return false;
         if (ran != NULL && ran->server != SERVER_NONE)
             checks_ran(cluster, &cluster->servers[ran->server]);
-        steps = world->now_ns == instant ? steps + 1 : 0;
+        steps = world->now_ns / NS_PER_MS == instant / NS_PER_MS ? steps + 1 : 0;
         instant = world->now_ns;
         if (steps > STEPS_AT_ONCE_MAX)
             cluster_fail(cluster, "progress of time", ran != NULL ? cluster_set_of(ran->server) : 0,
-                         "a million steps without time advancing: a thread is spinning");
+                         "a million steps in one millisecond: a thread is spinning");
     }
 }
 
