@@ -22,12 +22,14 @@ void healthy_disturb(struct cluster *cluster)
     healthy->since_ns = 0;
 }
 
-/* Storage notices that a shortage is over only at its next attempt, up to a second later. */
+/* Storage notices that a shortage is over only at its next attempt or measurement, up to a second
+ * later. */
 static bool awaits_retry(const struct cluster *cluster)
 {
     for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1) {
         const struct server *server = cluster->servers[cluster_set_first(rest)].server;
-        if (server != NULL && server->storage->preparer.problem.code != ERROR_NONE)
+        if (server != NULL && (server->storage->preparer.problem.code != ERROR_NONE ||
+                               server->disk_space.budget.log_bytes != 0))
             return true;
     }
     return false;
