@@ -18,7 +18,7 @@ static void send_bulk(struct chaos_fault *fault, enum client_op op)
         return;
     if (op == CLIENT_SET)
         memset(value, 'x', BULK_VALUE_BYTES);
-    fault->cluster->skips_search = true; /* it knows FLUSHALL's effect on the load's keys only */
+    client->unrecorded = true; /* the history expands FLUSHALL to the load's keys only */
     client_pipeline(client, BULK_PIPELINE);
     for (u32 i = 0; i < BULK_KEYS; i++) {
         (void)snprintf(key, sizeof(key), "bulk%u", i);

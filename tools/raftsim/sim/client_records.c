@@ -78,8 +78,8 @@ void flight_record(struct flight *flight)
 {
     struct cluster *cluster = flight->client->cluster;
     const struct asked *request = flight->request;
-    if (cluster->skips_search || request->op == CLIENT_COMMAND || request->op == CLIENT_TRANSFER ||
-        request->life_ms != 0 || cluster->config.guest != NULL)
+    if (cluster->skips_search || flight->client->unrecorded || request->op == CLIENT_COMMAND ||
+        request->op == CLIENT_TRANSFER || request->life_ms != 0 || cluster->config.guest != NULL)
         return;
     struct process *before = process_enter(&cluster->world, NULL);
     char key[LOAD_KEY_SIZE];
