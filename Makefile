@@ -93,7 +93,8 @@ INSTALLED_SCRIPTS := raftcluster $(PYTHON_TOOLS)
 
 PROTO_SOURCES := $(B)/proto/raft.pb.c
 object = $(patsubst %.c,$(B)/%.o,$(1))
-ROOMS    := $(call object,$(COMMON_SOURCES) $(SERVER_SOURCES)) $(PROTO_SOURCES:.c=.o)
+LUA      := $(B)/lua.o
+ROOMS    := $(call object,$(COMMON_SOURCES) $(SERVER_SOURCES)) $(PROTO_SOURCES:.c=.o) $(LUA)
 WORLD    := $(call object,$(WORLD_SOURCES))
 SIM      := $(call object,$(SIM_SOURCES))
 SCENARIO := $(call object,$(wildcard tools/lib/scenario/*.c))
@@ -136,6 +137,12 @@ $(B)/%.o: %.c $(B)/flags | $(B)/proto/raft.pb.h
 	@mkdir -p $(@D)
 	@echo "  CC    $@"
 	$(Q)$(CC) $(COMPILE) -MMD -MP -c $< -o $@
+
+# Lua is linked statically: a system update must not change what a logged script does.
+$(LUA): server/kv/lua/link-lua server/kv/lua/meter.h
+	@mkdir -p $(@D)
+	@echo "  LINK  $@"
+	$(Q)$< $@ $(CC)
 
 # Archives, so that a program links only the rooms it uses.
 $(B)/lib%.a:
@@ -225,7 +232,7 @@ $(LAB_KIT) &: $(LAB_OBJECTS) $(WORLD) $(B)/tools/lab/guard.o
 # the names in the map are seen from outside, so that a program may have any others.
 LIBRARY_SOURCES := $(WORLD_SOURCES) $(filter-out common/process.c,$(COMMON_SOURCES)) \
 	$(filter-out server/raftd/%,$(SERVER_SOURCES))
-LIBRARY  := $(call object,$(LIBRARY_SOURCES)) $(PROTO_SOURCES:.c=.o)
+LIBRARY  := $(call object,$(LIBRARY_SOURCES)) $(PROTO_SOURCES:.c=.o) $(LUA)
 LIBRARY_MAP := server/library/mailraft.map
 LIBRARY_HEADERS := $(filter-out $(if $(HTTP),,%_http.h),$(wildcard server/include/mailraft*.h))
 $(B)/libmailraft.a: $(LIBRARY) $(LIBRARY_MAP)

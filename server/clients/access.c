@@ -3,10 +3,10 @@
 
 #include <netinet/in.h>
 #include <string.h>
-#include <strings.h>
 #include <sys/socket.h>
 
 #include "common/rng.h"
+#include "server/kv/kv_access.h"
 
 static const struct kv_argument default_name = {(const u8 *)"default", 7};
 static const struct kv_argument everything = {(const u8 *)"*", 1};
@@ -128,16 +128,6 @@ const struct kv_user *access_admit(const struct access *access, const struct kv_
 
 /* ---- commands of the machine ---- */
 
-/* SCAN cursor [MATCH pattern] ...: the last pattern counts. */
-static const struct kv_argument *scanned(const struct kv_argument *arguments, u32 count)
-{
-    const struct kv_argument *pattern = &everything;
-    for (u32 i = 1; i + 1 < count; i += 2)
-        if (arguments[i].size == 5 && strncasecmp((const char *)arguments[i].data, "match", 5) == 0)
-            pattern = &arguments[i + 1];
-    return pattern;
-}
-
 /* A session holds answers about keys, and its end removes those that are bound to it: so it is its
  * owner's, and the administrators'. An administrator's name says only whose a new one is. */
 struct kv_argument access_name(const struct access *access, const struct kv_user *user,
@@ -151,51 +141,6 @@ struct kv_argument access_name(const struct access *access, const struct kv_user
     bool is_rescuer = access_is_rescuer(access, user);
     bool opens = info->command == KV_RAFT_SESSION && kv_word_is(&arguments[0], "open");
     return is_rescuer || ((user->rights & KV_MAY_ADMIN) != 0 && !opens) ? none : user->name;
-}
-
-/* What a command needs of the key at `position`. As in Redis, a write needs read access too if it
- * returns, compares or moves the value; so does every write that is not listed here. */
-static enum kv_scope scope_of(const struct kv_command_info *info,
-                              const struct kv_argument *arguments, u32 count, u32 position)
-{
-    static const enum kv_command blind[] = {
-        KV_SET,      KV_SETEX,     KV_PSETEX,  KV_SETNX,    KV_MSET,     KV_MSETNX,
-        KV_APPEND,   KV_SETRANGE,  KV_DEL,     KV_UNLINK,   KV_EXPIRE,   KV_PEXPIRE,
-        KV_EXPIREAT, KV_PEXPIREAT, KV_PERSIST, KV_FLUSHALL, KV_RAFT_BIND};
-    if (!info->writes || (info->command == KV_COPY && position == 0))
-        return KV_SCOPE_READ;
-    if (position == 1 &&
-        (info->command == KV_COPY || info->command == KV_RENAME || info->command == KV_RENAMENX))
-        return KV_SCOPE_WRITE;
-    for (u32 i = 2; info->command == KV_SET && i < count; i++)
-        if (kv_word_is(&arguments[i], "get"))
-            return KV_SCOPE_KEYS;
-    for (size_t i = 0; i < ARRAY_LENGTH(blind); i++)
-        if (info->command == blind[i])
-            return KV_SCOPE_WRITE;
-    return KV_SCOPE_KEYS;
-}
-
-static bool may_touch_keys(const struct kv_user *user, const struct kv_command_info *info,
-                           const struct kv_argument *arguments, u32 count)
-{
-    if ((info->flags & KV_ALL_KEYS) != 0)
-        return kv_user_may_match(user, scope_of(info, arguments, count, 0), &everything);
-    switch ((int)info->command) {
-    case KV_KEYS:
-        return count == 0 || kv_user_may_match(user, KV_SCOPE_READ, &arguments[0]);
-    case KV_SCAN:
-        return kv_user_may_match(user, KV_SCOPE_READ, scanned(arguments, count));
-    case KV_STATE:
-        return count < 2 || kv_user_may_touch_all(user, KV_SCOPE_READ, &arguments[1]);
-    default:
-        break;
-    }
-    for (u32 i = 0; i < count; i++)
-        if (kv_command_is_key(info, i) &&
-            !kv_user_may_touch(user, scope_of(info, arguments, count, i), &arguments[i]))
-            return false;
-    return true;
 }
 
 enum access_answer access_to_machine(const struct access *access, const struct kv_user *user,
@@ -215,7 +160,7 @@ enum access_answer access_to_machine(const struct access *access, const struct k
     if (!access->knows_owners && kv_command_uses_session(info, arguments, count) &&
         !kv_user_may_match(user, KV_SCOPE_KEYS, &everything))
         return ACCESS_NO_KEY; /* older servers would let him use any */
-    return may_touch_keys(user, info, arguments, count) ? ACCESS_GRANTED : ACCESS_NO_KEY;
+    return kv_access_to_keys(user, info, arguments, count) ? ACCESS_GRANTED : ACCESS_NO_KEY;
 }
 
 /* ---- commands of the port ---- */
@@ -226,50 +171,6 @@ u8 access_right_of(const struct port_access *rule, const struct kv_argument *arg
         if (kv_word_is(&arguments[0], *name))
             return 0;
     return rule->right;
-}
-
-/* Where clients hear of changes of keys: the channel names one, or the messages do. */
-static const struct kv_argument keyspace = {(const u8 *)"__keyspace@0__:", 15};
-static const struct kv_argument keyevent = {(const u8 *)"__keyevent@0__:", 15};
-
-static bool begins_alike(const struct kv_argument *one, const struct kv_argument *other)
-{
-    u64 size = u64_min(one->size, other->size);
-    return size == 0 || memcmp(one->data, other->data, size) == 0;
-}
-
-static bool may_use(const struct kv_user *user, enum kv_scope scope, const struct kv_argument *name,
-                    bool is_pattern)
-{
-    return is_pattern ? kv_user_may_match(user, scope, name) : kv_user_may_touch(user, scope, name);
-}
-
-static bool may_hear(const struct kv_user *user, const struct kv_argument *channel, bool is_pattern)
-{
-    struct kv_argument key = *channel;
-    if (begins_alike(channel, &keyspace) && channel->size >= keyspace.size) {
-        key.data += keyspace.size;
-        key.size -= keyspace.size;
-    } else if (begins_alike(channel, &keyevent) && channel->size >= keyevent.size) {
-        key = everything;
-    } else if (is_pattern) {
-        /* One that may match either of them hears of any key. */
-        struct kv_argument literal = {channel->data, 0};
-        while (literal.size < channel->size &&
-               memchr("*?[\\", channel->data[literal.size], 4) == NULL)
-            literal.size++;
-        if (literal.size < channel->size &&
-            (begins_alike(&literal, &keyspace) || begins_alike(&literal, &keyevent)))
-            key = everything;
-    }
-    bool by_channel = may_use(user, KV_SCOPE_CHANNELS, channel, is_pattern);
-    if (key.data == channel->data)
-        return by_channel;
-    /* Notifications name keys, so they need read access to those as well. */
-    bool only_notifications = channel->size >= keyspace.size && (begins_alike(channel, &keyspace) ||
-                                                                 begins_alike(channel, &keyevent));
-    return (by_channel || (only_notifications && !user->has_channel_rules)) &&
-           may_use(user, KV_SCOPE_READ, &key, is_pattern || key.data == everything.data);
 }
 
 /* What Sentinel clients subscribe to. Any user may query the same facts with SENTINEL. */
@@ -306,7 +207,7 @@ enum access_answer access_to_port(const struct kv_user *user, const struct port_
         (user->rights & KV_MAY_ADMIN) == 0)
         return ACCESS_NO_CHANNEL;
     for (u32 i = 0; i < (publishes && count > 1 ? 1 : count); i++)
-        if (!may_hear(user, &arguments[i], is_pattern) &&
+        if (!kv_access_to_channel(user, &arguments[i], is_pattern) &&
             (publishes || !is_sentinel_topic(&arguments[i])))
             return ACCESS_NO_CHANNEL;
     return ACCESS_GRANTED;

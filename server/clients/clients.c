@@ -163,6 +163,24 @@ static void users_wake(void *context)
     clients_wake(context);
 }
 
+/* ---- output of transactions and scripts, on the server thread ---- */
+
+static void publish_applied(void *context, const struct kv_argument *channel,
+                            const struct kv_argument *message, bool sharded)
+{
+    struct clients *clients = context;
+    publications_put(clients->options.publications, push_publication(channel, message, sharded));
+}
+
+static void log_script(void *context, u32 level, const struct kv_argument *message)
+{
+    static const enum report_level levels[] = {REPORT_DEBUG, REPORT_DEBUG, REPORT_INFO,
+                                               REPORT_WARN};
+    struct clients *clients = context;
+    REPORT_LIMITED(clients->report, &clients->script_lines, levels[level], "script", "%.*s",
+                   (int)u64_min(message->size, KIB), (const char *)message->data);
+}
+
 static void free_clients(struct clients *clients)
 {
     listeners_close(&clients->listeners);
@@ -211,6 +229,12 @@ enum error_code clients_create(const struct clients_options *options, struct mai
         kv_history_serve(options->history, watch_wake, clients);
     if (options->users != NULL)
         kv_users_board_serve(options->users, users_wake, clients);
+    if (options->store != NULL) { /* the server thread has not started yet */
+        options->store->publish = publish_applied;
+        options->store->log = log_script;
+        options->store->context = clients;
+        options->store->replayed_index = options->keyspace_from;
+    }
     REPORT(report, REPORT_INFO, "clients", "listening for clients at %s (%s)",
            options->listen_address, clients->listeners.names);
     *result = clients;

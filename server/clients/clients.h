@@ -41,6 +41,8 @@ struct clients_options {
     const char *listen_address;                /* "host:port" */
     char sentinel_name[CLUSTER_ID_SIZE];
     struct kv_limits limits;
+    u32 script_steps_max;
+    u32 script_memory_max;       /* bytes */
     const struct limits *agreed; /* with the other members; borrowed; NULL: the own ones hold */
     u32 connections_max;
     u32 host_connections_max; /* of one address; 0: no bound but that */
@@ -82,6 +84,7 @@ struct clients_options {
     u32 keyspace_classes;              /* of notifications (keyspace.h), of changes of */
     u64 keyspace_from;                 /* later revisions than this */
     struct kv_quota_view *quota;       /* borrowed; NULL: none */
+    struct kv_view *store;             /* borrowed; NULL: none */
     struct slow_log_bounds slow_log;
     struct tls *tls;           /* borrowed; NULL: there are no certificates, */
     enum tls_mode tls_mode;    /* and this is TLS_OFF */

@@ -23,29 +23,29 @@ void command_times_reset(struct command_times *times)
     mutex_unlock(&times->lock);
 }
 
-static u8 name_locked(struct command_times *times, const char *name)
+static u16 name_locked(struct command_times *times, const char *name)
 {
     if (times->count == COMMAND_NUMBERS)
         return 0;
     (void)snprintf(times->names[times->count], COMMAND_NAME_SIZE, "%s", name);
-    return (u8)times->count++;
+    return (u16)times->count++;
 }
 
-u8 command_times_name(struct command_times *times, const char *name)
+u16 command_times_name(struct command_times *times, const char *name)
 {
     mutex_lock(&times->lock);
-    u8 number = name_locked(times, name);
+    u16 number = name_locked(times, name);
     mutex_unlock(&times->lock);
     return number;
 }
 
-u8 command_times_find(struct command_times *times, const char *name)
+u16 command_times_find(struct command_times *times, const char *name)
 {
-    u8 found = 0;
+    u16 found = 0;
     mutex_lock(&times->lock);
     for (u32 i = times->count - 1; i > 0 && found == 0; i--)
         if (strcmp(times->names[i], name) == 0)
-            found = (u8)i;
+            found = (u16)i;
     if (found == 0)
         found = name_locked(times, name);
     mutex_unlock(&times->lock);
@@ -59,7 +59,7 @@ static u32 bucket_of(u64 ns)
     return bits < TIME_BUCKETS ? bits : TIME_BUCKETS - 1;
 }
 
-static void note_locked(struct command_times *times, u8 number, u64 took_ns, bool failed)
+static void note_locked(struct command_times *times, u16 number, u64 took_ns, bool failed)
 {
     struct command_time *time = &times->commands[number];
     time->calls++;
@@ -84,14 +84,14 @@ u64 command_times_note_all(struct command_times *times, const struct command_lis
     return longest_ns;
 }
 
-void command_times_note(struct command_times *times, u8 number, u64 took_ns, bool failed)
+void command_times_note(struct command_times *times, u16 number, u64 took_ns, bool failed)
 {
     mutex_lock(&times->lock);
     note_locked(times, number, took_ns, failed);
     mutex_unlock(&times->lock);
 }
 
-void command_times_note_rejected(struct command_times *times, u8 number)
+void command_times_note_rejected(struct command_times *times, u16 number)
 {
     mutex_lock(&times->lock);
     times->commands[number].rejected++;

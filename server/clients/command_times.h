@@ -20,7 +20,7 @@
 #include "server/mail/command.h"
 
 enum {
-    COMMAND_NUMBERS = 224, /* and 0, for what is no client's command */
+    COMMAND_NUMBERS = 320, /* and 0, for what is no client's command */
     COMMAND_NAME_SIZE = 40,
     /* Bucket b has what took less than 2^b us, and was too long for the one before it; the last one
      * has all the rest. */
@@ -49,15 +49,15 @@ void command_times_deinit(struct command_times *times);
 void command_times_reset(struct command_times *times);
 
 /* The next number, with that name. At most COMMAND_NUMBERS; 0 when there is none left. */
-u8 command_times_name(struct command_times *times, const char *name);
+u16 command_times_name(struct command_times *times, const char *name);
 /* The number of a subcommand, "config|get", which it gets when it is first called. */
-u8 command_times_find(struct command_times *times, const char *name);
+u16 command_times_find(struct command_times *times, const char *name);
 
 /* Commands of which the answers are given now, one behind the other as `answer_all` gets them.
  * Returns how long the longest took, in ns. */
 u64 command_times_note_all(struct command_times *times, const struct command_list *commands,
                            const u8 *answers, u64 now_ns);
-void command_times_note(struct command_times *times, u8 number, u64 took_ns, bool failed);
-void command_times_note_rejected(struct command_times *times, u8 number);
+void command_times_note(struct command_times *times, u16 number, u64 took_ns, bool failed);
+void command_times_note_rejected(struct command_times *times, u16 number);
 
 #endif

@@ -90,7 +90,7 @@ void command_run_command(struct call *call);
 /* All commands that there are, in the order of their numbers (command_times.h), */
 void command_table_name(struct command_times *times);
 /* and the number of one of the port's own. */
-u8 command_table_number(const struct local_command *command);
+u16 command_table_number(const struct local_command *command);
 /* How many words a command of the machine has, as `arity` above; whether so many are right. */
 int command_arity(const struct kv_command_info *info);
 bool command_arity_fits(int arity, u32 count);
@@ -111,9 +111,6 @@ bool argument_integer(const struct kv_argument *argument, i64 *number);
 /* The argument cut to fit, with a NUL behind it. Returns false when it was cut or holds a NUL. */
 bool argument_text(const struct kv_argument *argument, char *text, size_t size);
 void call_wrong_arity(struct call *call, const char *name);
-/* The machine's command as it is encoded, by this server's clock (kv_command_time). */
-void command_time(const struct kv_command_info *info, const struct kv_argument *arguments,
-                  u32 count, struct kv_timed *timed);
 /* Whether the command may have so many words. */
 bool command_takes(const struct local_command *command, u32 count);
 /* Answers that there is no such command, and shows how it began. */
@@ -165,6 +162,7 @@ void command_run_select(struct call *call);
 void command_run_quit(struct call *call);
 void command_run_reset(struct call *call);
 void command_run_time(struct call *call);
+void command_run_wait(struct call *call);
 void command_run_ok(struct call *call);
 void command_run_config(struct call *call);
 void command_run_redirect(struct call *call);
@@ -197,9 +195,12 @@ void command_run_unsubscribe(struct call *call);
 void command_run_psubscribe(struct call *call);
 void command_run_punsubscribe(struct call *call);
 void command_run_publish(struct call *call);
+void command_run_ssubscribe(struct call *call);
+void command_run_sunsubscribe(struct call *call);
+void command_run_spublish(struct call *call);
 void command_run_pubsub(struct call *call);
 void pubsub_send_to_peers(struct clients *clients, const struct kv_argument *channel,
-                          const struct kv_argument *message);
+                          const struct kv_argument *message, bool sharded);
 /* watch.c */
 void command_run_raft_watch(struct call *call);
 void command_run_raft_unwatch(struct call *call);

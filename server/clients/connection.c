@@ -326,7 +326,7 @@ u32 connection_answer_status(struct connection *connection, u64 number,
 static bool is_internal_read(const struct place *place)
 {
     return place->shape == SHAPE_STATE || place->shape == SHAPE_LOGIN ||
-           place->shape == SHAPE_SENTINEL_MASTER;
+           place->shape == SHAPE_KEYS || place->shape == SHAPE_SENTINEL_MASTER;
 }
 
 static u32 answer_place_locked(struct connection *connection, u64 number, enum command_class class,
@@ -347,6 +347,8 @@ static u32 answer_place_locked(struct connection *connection, u64 number, enum c
     }
     if (place->shape == SHAPE_WATCH)
         connection_watch_locked(connection, &value, &size);
+    if (place->shape == SHAPE_SELECT && size > 1 && value[0] == '*' && value[1] != '-')
+        connection->next_database = (u8)place->details;
     u8 usage[USAGE_TEXT_SIZE];
     if (place->shape == SHAPE_USAGE)
         connection_usage_locked(place->details, &value, &size, usage);
@@ -396,7 +398,8 @@ u32 connection_answer_places(struct connection *connection, const struct command
 
 static bool wants_status(const struct place *place)
 {
-    return place->shape != SHAPE_NONE && place->shape != SHAPE_WATCH && place->shape != SHAPE_USAGE;
+    return place->shape != SHAPE_NONE && place->shape != SHAPE_WATCH &&
+           place->shape != SHAPE_USAGE && place->shape != SHAPE_SELECT;
 }
 
 /* Whether the place waits for the server, and for too long. */
@@ -740,5 +743,6 @@ void connection_address(const struct connection *connection, bool peer, char *te
 
 bool connection_listens(const struct connection *connection)
 {
-    return connection->listens.count[TOPIC_CHANNEL] + connection->listens.count[TOPIC_PATTERN] > 0;
+    const u32 *counts = connection->listens.count;
+    return counts[TOPIC_CHANNEL] + counts[TOPIC_PATTERN] + counts[TOPIC_SHARD] > 0;
 }

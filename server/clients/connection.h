@@ -76,10 +76,12 @@ enum status_shape {
     SHAPE_SENTINEL_MASTER,  /* the same; no status: follows a read, whatever its result */
     SHAPE_STATE,            /* no status: an answer of the machine, for who watches */
     SHAPE_LOGIN,            /* the same, for login.h */
-    SHAPE_HELLO, /* an answer also when there is no status: the protocol has changed already */
-    SHAPE_WATCH, /* no status: a read's answer that is kept, and the client is told OK */
-    SHAPE_USAGE  /* no status: a value, and the client is told its size in memory; details: that of
-                    its key */
+    SHAPE_KEYS,             /* the same, for key_listing.h */
+    SHAPE_SELECT, /* no status: the reply of an EXEC that contains SELECT; details: the database */
+    SHAPE_HELLO,  /* an answer also when there is no status: the protocol has changed already */
+    SHAPE_WATCH,  /* no status: a read's answer that is kept, and the client is told OK */
+    SHAPE_USAGE   /* no status: a value, and the client is told its size in memory; details: that of
+                     its key */
 };
 
 struct place {
@@ -156,6 +158,14 @@ struct login {
     bool changes_users; /* the previous command does, and the next must see the result */
 };
 
+/* See key_listing.h. All zeros: none. */
+struct key_listing {
+    enum { LISTING_NONE, LISTING_WHOLE, LISTING_CHUNKS, LISTING_DONE, LISTING_FAILED } stage;
+    i64 cursor;
+    u64 count;
+    struct buffer reply; /* the keys so far, or an error */
+};
+
 struct watch;
 struct host;
 
@@ -198,6 +208,9 @@ struct connection {
     bool redirect;                   /* answer -MOVED instead of forwarding */
     const struct kv_user *user;      /* of clients->access.users; NULL: it has not said who it is */
     struct login login;
+    struct key_listing listing;
+    u8 database;  /* selected */
+    bool selects; /* the previous command may select another, and the next must wait for it */
     bool end_of_input;
     bool quiet;      /* CLIENT REPLY OFF */
     bool quiet_next; /* CLIENT REPLY SKIP: the next command */
@@ -216,6 +229,7 @@ struct connection {
     struct output output;
     struct buffer watched; /* what WATCH has answered (kv/kv_transaction.h) */
     bool watch_failed;     /* or has not: then no transaction may rely on it */
+    u8 next_database;      /* once the command that `selects` has completed */
     u64 sent;              /* bytes */
     u64 input_memory;      /* bytes of input, parser and transaction */
     u64 flying_bytes;      /* of commands under way */

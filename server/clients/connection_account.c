@@ -61,6 +61,7 @@ void connection_note_input(struct connection *connection)
     if (connection->parser != NULL)
         memory += sizeof(*connection->parser) + resp_parser_memory(connection->parser);
     memory += transaction_memory(connection->transaction);
+    memory += connection->listing.reply.capacity;
     if (connection->tls != NULL)
         memory += tls_memory(connection->tls);
     if (memory == connection->input_noted)
@@ -75,6 +76,7 @@ void connection_note_input(struct connection *connection)
 void connection_drop_input(struct connection *connection)
 {
     buffer_deinit(&connection->input);
+    buffer_deinit(&connection->listing.reply);
     connection->input_start = 0;
     transaction_destroy(connection->transaction);
     connection->transaction = NULL;

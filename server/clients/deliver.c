@@ -19,7 +19,7 @@ static void take_publications(struct clients *clients)
         if (message.size == 0 && argument_is(&channel, SENTINEL_HELLO))
             clients->sentinel.in_use = true;
         else
-            (void)push_publish(clients, &channel, &message);
+            (void)push_publish(clients, &channel, &message, publication->sharded);
         publication_destroy(publication);
     }
 }

@@ -58,10 +58,10 @@ static void publish(struct clients *clients, const char *prefix, const struct kv
 {
     struct buffer *channel = &clients->keyspace.channel;
     buffer_clear(channel);
-    buffer_append_string(channel, prefix);
+    buffer_append_format(channel, "__%s@%u__:", prefix, clients->keyspace.database);
     buffer_append(channel, name->data, name->size);
     const struct kv_argument to = {channel->data, (u32)channel->size};
-    (void)push_publish(clients, &to, message);
+    (void)push_publish(clients, &to, message, false);
 }
 
 static void tell_event(struct clients *clients, u32 wanted, u32 class, const char *event,
@@ -71,14 +71,15 @@ static void tell_event(struct clients *clients, u32 wanted, u32 class, const cha
     if ((wanted & class) == 0)
         return;
     if ((wanted & CLASS_KEYSPACE) != 0)
-        publish(clients, "__keyspace@0__:", key, &name);
+        publish(clients, "keyspace", key, &name);
     if ((wanted & CLASS_KEYEVENT) != 0)
-        publish(clients, "__keyevent@0__:", &name, key);
+        publish(clients, "keyevent", &name, key);
 }
 
 static bool renames(const struct kv_change *change)
 {
-    return change->command == KV_RENAME || change->command == KV_RENAMENX;
+    return change->command == KV_RENAME || change->command == KV_RENAMENX ||
+           change->command == KV_MOVE;
 }
 
 static void tell_set(struct clients *clients, u32 wanted, const struct kv_change *change)
@@ -91,6 +92,7 @@ static void tell_set(struct clients *clients, u32 wanted, const struct kv_change
     if (change->is_new || renames(change) || change->command == KV_COPY)
         tell_event(clients, wanted, CLASS_NEW, "new", &change->key);
     if (renames(change)) {
+        clients->keyspace.renamed_database = change->database;
         buffer_clear(&clients->keyspace.renamed);
         buffer_append(&clients->keyspace.renamed, change->key.data, change->key.size);
     } else if (change->command == KV_COPY) {
@@ -110,13 +112,16 @@ static void tell_removed(struct clients *clients, u32 wanted, const struct kv_ch
         return;
     }
     const struct kv_argument to = {renamed->data, (u32)renamed->size};
-    tell_event(clients, wanted, CLASS_GENERIC, "rename_from", &change->key);
-    tell_event(clients, wanted, CLASS_GENERIC, "rename_to", &to);
+    bool moves = change->command == KV_MOVE;
+    tell_event(clients, wanted, CLASS_GENERIC, moves ? "move_from" : "rename_from", &change->key);
+    clients->keyspace.database = clients->keyspace.renamed_database;
+    tell_event(clients, wanted, CLASS_GENERIC, moves ? "move_to" : "rename_to", &to);
 }
 
 static void tell_change(struct clients *clients, const struct kv_change *change)
 {
     u32 wanted = change->revision > clients->keyspace.from ? change->wanted : 0;
+    clients->keyspace.database = change->database;
     switch (change->kind) {
     case KV_CHANGE_SET:
         tell_set(clients, wanted, change);

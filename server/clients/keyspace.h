@@ -1,7 +1,7 @@
 /* keyspace.h - keyspace notifications, as Redis has them: messages about keys that have changed.
  *
  * A change is an event, or several, with Redis' names: SET is `set`, DECR is `incrby`. Who listens
- * at this server to __keyspace@0__:KEY hears the event, who listens to __keyevent@0__:EVENT the
+ * at this server to __keyspace@N__:KEY hears the event, who listens to __keyevent@N__:EVENT the
  * key. Which classes of events there are to be heard, notify-keyspace-events says, in Redis'
  * letters.
  *
@@ -42,6 +42,8 @@ struct keyspace {
     struct kv_mark mark;
     struct buffer channel; /* scratch */
     struct buffer renamed; /* the new name of the key whose old one is removed next */
+    u8 renamed_database;   /* and its new database */
+    u8 database;           /* of the event that is being sent */
 };
 
 #endif

@@ -21,6 +21,7 @@
 #include "server/clients/keyspace.h"
 #include "server/clients/raft_events.h"
 #include "server/clients/watch.h"
+#include "server/kv/kv_origin.h"
 
 enum {
     SCRATCH_SIZE = 64 * 1024, /* a read of a connection that holds no input */
@@ -95,11 +96,12 @@ struct clients {
     _Atomic bool figures_asked; /* somebody waits for `figures` */
     _Atomic bool is_protected;  /* clients_protect */
     _Atomic enum tls_mode tls_mode;
-    _Atomic bool published;     /* something may wait in options.publications */
-    _Atomic u64 keyspace_from;  /* notifications are wanted of later revisions than this, */
-    _Atomic u64 keyspace_until; /* through this one */
-    struct command_times times; /* has its own lock, */
-    struct slow_log slow_log;   /* and so has this */
+    _Atomic bool published;           /* something may wait in options.publications */
+    _Atomic u64 keyspace_from;        /* notifications are wanted of later revisions than this, */
+    _Atomic u64 keyspace_until;       /* through this one */
+    struct command_times times;       /* has its own lock, */
+    struct slow_log slow_log;         /* and so has this */
+    struct report_limit script_lines; /* of redis.log; used by the server thread alone */
 
     bool members_changed;   /* guarded by lock: `newest`, since the port last took it */
     struct mutex lock;      /* never taken with a connection's lock held, nor the other way round */
@@ -164,7 +166,7 @@ struct clients {
     struct command_block *block;  /* being filled with the commands of this round */
     struct command_list commands; /* of this round */
     struct row row;               /* the newest of them */
-    u8 number;                    /* of the command that is being carried out (command_times.h) */
+    u16 number;                   /* of the command that is being carried out (command_times.h) */
     struct clients_counters counters;
 };
 
@@ -222,7 +224,12 @@ void push_bytes(struct clients *clients, struct connection *connection, const st
 void push_schedule(struct clients *clients, struct connection *connection);
 /* Tells all who listen to the channel here; returns how many. */
 u32 push_publish(struct clients *clients, const struct kv_argument *channel,
-                 const struct kv_argument *message);
+                 const struct kv_argument *message, bool sharded);
+/* How many subscribers push_publish would reach. */
+u32 push_count(const struct clients *clients, const struct kv_argument *channel, bool sharded);
+/* A copy of a message, which the caller owns. Thread: any. */
+struct publication *push_publication(const struct kv_argument *channel,
+                                     const struct kv_argument *message, bool sharded);
 /* Each round: takes in what other servers have published, and sends to those who were told
  * something. */
 void push_work(struct clients *clients);
@@ -340,12 +347,21 @@ enum dispatched dispatch_command(struct clients *clients, struct connection *con
                                  const struct kv_argument *arguments, u32 count);
 
 /* Sends a read of the port's own for that connection; what comes has that shape. Thread: port. */
-void dispatch_read(struct clients *clients, struct connection *connection, enum kv_command kind,
-                   const struct kv_argument *arguments, u32 count, enum status_shape shape);
+void dispatch_read(struct clients *clients, struct connection *connection, u8 database,
+                   enum kv_command kind, const struct kv_argument *arguments, u32 count,
+                   enum status_shape shape);
 
-/* Encodes a store command. `user`: as for kv_command_encode_of. Thread: port. */
-struct span dispatch_encode(struct clients *clients, const struct kv_argument *user,
-                            const struct kv_timed *timed);
+/* A store command that is ready to be encoded. It borrows its arguments, and must not be copied. */
+struct prepared {
+    struct kv_origin origin;
+    struct kv_timed timed;
+};
+
+/* Adds the database, user, clock and limits that a valid command needs. Thread: port. */
+void dispatch_prepare(struct clients *clients, const struct connection *connection, u8 database,
+                      const struct kv_command_info *info, const struct kv_argument *arguments,
+                      u32 count, struct prepared *prepared);
+struct span dispatch_encode(struct clients *clients, const struct prepared *prepared);
 
 /* Whether the cluster has reached this feature level, as far as this server knows. If not, appends
  * an error to `reply`. Apply checks again, and has the last word. Thread: port. */

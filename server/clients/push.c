@@ -45,6 +45,7 @@ struct telling {
     struct clients *clients;
     const struct kv_argument *channel;
     const struct kv_argument *message;
+    const char *kind;   /* "message" or "smessage" */
     bool made;          /* clients->told has it for those who listen to */
     const u8 *made_for; /* this pattern, or NULL: to the channel */
 };
@@ -54,7 +55,7 @@ static void make(struct telling *telling, const struct kv_argument *pattern)
     struct reply reply = {&telling->clients->told, 3};
     buffer_clear(reply.to);
     reply_array(&reply, pattern != NULL ? 4 : 3);
-    reply_string(&reply, pattern != NULL ? "pmessage" : "message");
+    reply_string(&reply, pattern != NULL ? "pmessage" : telling->kind);
     if (pattern != NULL)
         reply_bulk(&reply, pattern->data, pattern->size);
     reply_bulk(&reply, telling->channel->data, telling->channel->size);
@@ -73,19 +74,50 @@ static void hear(void *context, struct subscriber *subscriber, const struct kv_a
 }
 
 u32 push_publish(struct clients *clients, const struct kv_argument *channel,
-                 const struct kv_argument *message)
+                 const struct kv_argument *message, bool sharded)
 {
     if (!login_has_caught_up(clients))
         return 0;
-    struct telling telling = {.clients = clients, .channel = channel, .message = message};
+    struct telling telling = {.clients = clients,
+                              .channel = channel,
+                              .message = message,
+                              .kind = sharded ? "smessage" : "message"};
     bool missed = false;
-    u32 heard = subscribers_publish(&clients->subscribers, channel, hear, &telling, &missed);
+    u32 heard = sharded
+                    ? subscribers_visit(&clients->subscribers, TOPIC_SHARD, channel, hear, &telling)
+                    : subscribers_publish(&clients->subscribers, channel, hear, &telling, &missed);
     clients->counters.published_lost += missed;
     if (clients->told.capacity > TOLD_KEPT) {
         buffer_deinit(&clients->told);
         buffer_init(&clients->told);
     }
     return heard;
+}
+
+static void ignore(void *context, struct subscriber *subscriber, const struct kv_argument *pattern)
+{
+    (void)context;
+    (void)subscriber;
+    (void)pattern;
+}
+
+u32 push_count(const struct clients *clients, const struct kv_argument *channel, bool sharded)
+{
+    bool missed = false;
+    return sharded ? subscribers_count(&clients->subscribers, TOPIC_SHARD, channel)
+                   : subscribers_publish(&clients->subscribers, channel, ignore, NULL, &missed);
+}
+
+struct publication *push_publication(const struct kv_argument *channel,
+                                     const struct kv_argument *message, bool sharded)
+{
+    struct block *block = block_create(channel->size + message->size);
+    memcpy(block->data, channel->data, channel->size);
+    memcpy(block->data + channel->size, message->data, message->size);
+    struct publication *publication =
+        publication_create((struct span){block, block->data, block->size}, channel->size);
+    publication->sharded = sharded;
+    return publication;
 }
 
 void push_wake(void *context)

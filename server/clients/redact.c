@@ -10,7 +10,8 @@
 static void redact_command(u8 *command, size_t size)
 {
     enum { WORD_SIZE = 1 + KV_PASSWORD_TEXT_SIZE };
-    if (command[0] != KV_RAFT_USER && command[0] != KV_RAFT_DO && command[0] != KV_TRANSACTION)
+    if (command[0] != KV_RAFT_USER && command[0] != KV_RAFT_DO && command[0] != KV_TRANSACTION &&
+        command[0] != KV_EXTENDED)
         return;
     for (size_t at = sizeof(u32); at + WORD_SIZE <= size; at++) {
         const struct kv_argument word = {command + at, WORD_SIZE};

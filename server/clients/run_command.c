@@ -3,6 +3,7 @@
 #include "common/memory.h"
 #include "server/clients/commands.h"
 #include "server/clients/commands/status_text.h"
+#include "server/clients/key_listing.h"
 #include "server/clients/login.h"
 #include "server/clients/transaction.h"
 #include "server/mail/health.h"
@@ -77,6 +78,24 @@ static void answer(struct clients *clients, struct connection *connection)
     }
 }
 
+static enum dispatched dispatch_listing(struct clients *clients, struct connection *connection,
+                                        const struct kv_argument *pattern)
+{
+    if (!may_take(clients, connection, TAKE_ALONE))
+        return DISPATCH_WAIT;
+    connection->last_command = "keys";
+    if (connection->listing.stage == LISTING_NONE)
+        connection->active_ns = clients->now_ns;
+    if (!key_listing_advance(clients, connection, pattern)) {
+        (void)may_take(clients, connection, TAKE_ALONE); /* waits for that read */
+        return DISPATCH_WAIT;
+    }
+    command_times_note(&clients->times, KV_KEYS, clients->now_ns - connection->active_ns,
+                       clients->reply.data[0] == '-');
+    answer(clients, connection);
+    return DISPATCH_DONE;
+}
+
 static enum dispatched dispatch_machine(struct clients *clients, struct connection *connection,
                                         const struct kv_command_info *info,
                                         const struct kv_argument *arguments, u32 count)
@@ -87,22 +106,22 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
            dispatch_check_level(clients, info->name, kv_command_level(info, arguments, count),
                                 &clients->reply) &&
            !refused(clients);
+    if (good && info->command == KV_KEYS && key_listing_is_needed(clients, connection))
+        return dispatch_listing(clients, connection, &arguments[0]);
     enum connection_take take = !good ? TAKE_LOCAL : info->writes ? TAKE_WRITE : TAKE_READ;
     if (!may_take(clients, connection, take))
         return DISPATCH_WAIT;
     connection->last_command = info->name;
-    clients->number = (u8)info->command;
+    clients->number = (u16)info->command;
     if (!good) {
         command_times_note_rejected(&clients->times, clients->number);
         answer(clients, connection);
         return DISPATCH_DONE;
     }
-    struct kv_timed timed;
-    command_time(info, arguments, count, &timed);
-    const struct kv_argument user =
-        access_name(&clients->access, connection->user, info, arguments, count);
+    struct prepared prepared;
+    dispatch_prepare(clients, connection, connection->database, info, arguments, count, &prepared);
     send_to_server(clients, connection, info->writes ? COMMAND_WRITE : COMMAND_READ,
-                   dispatch_encode(clients, &user, &timed),
+                   dispatch_encode(clients, &prepared),
                    info->command == KV_WATCH ? SHAPE_WATCH : SHAPE_NONE, 0);
     return DISPATCH_DONE;
 }
@@ -179,7 +198,8 @@ static enum dispatched finish_call(struct call *call, u64 began_ns)
                        call->details);
         return DISPATCH_DONE;
     case CALL_WRITE:
-        send_to_server(clients, connection, COMMAND_WRITE, call->body, SHAPE_NONE, 0);
+        send_to_server(clients, connection, COMMAND_WRITE, call->body, (u8)call->shape,
+                       call->details);
         return DISPATCH_DONE;
     case CALL_USERS:
         send_users(clients, connection, call->body);
@@ -354,6 +374,14 @@ static enum dispatched dispatch_one(struct clients *clients, struct connection *
         connection->login.changes_users = false;
         users_take(clients);
     }
+    if (connection->selects) {
+        if (!may_take(clients, connection, TAKE_ALONE))
+            return DISPATCH_WAIT;
+        connection->selects = false;
+        mutex_lock(&connection->lock);
+        connection->database = connection->next_database;
+        mutex_unlock(&connection->lock);
+    }
     if (connection->commands == 0 && is_http_request(arguments, count))
         port_close(clients, connection);
     if (connection->closed)
@@ -409,6 +437,8 @@ enum dispatched dispatch_command(struct clients *clients, struct connection *con
         return done;
     }
     connection->active_ns = clients->now_ns;
+    if (connection->listing.stage != LISTING_NONE)
+        key_listing_reset(&connection->listing);
     connection->commands++;
     clients->counters.commands++;
     return done;
@@ -441,6 +471,7 @@ static void write_shape(struct clients *clients, struct connection *connection,
     case SHAPE_NONE:
     case SHAPE_WATCH:
     case SHAPE_USAGE:
+    case SHAPE_SELECT:
         UNREACHABLE();
     case SHAPE_TEXT:
         status_write(status, &text);
@@ -455,6 +486,9 @@ static void write_shape(struct clients *clients, struct connection *connection,
         break;
     case SHAPE_LOGIN:
         login_take_reply(connection, place->bytes, place->size);
+        break;
+    case SHAPE_KEYS:
+        key_listing_take_reply(&connection->listing, place->bytes, place->size);
         break;
     case SHAPE_HELLO:
         hello_shape(connection, status, reply);

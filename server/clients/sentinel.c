@@ -50,7 +50,7 @@ static void publish(struct clients *clients, const char *name, struct buffer *te
     const struct kv_argument message = {text->data, (u32)text->size};
     if (clients->sentinel.in_use ||
         subscribers_count(&clients->subscribers, TOPIC_CHANNEL, &channel) > 0)
-        (void)push_publish(clients, &channel, &message);
+        (void)push_publish(clients, &channel, &message, false);
     buffer_deinit(text);
 }
 

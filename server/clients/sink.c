@@ -95,11 +95,14 @@ static void sink_answer_all(struct command_sink *sink, struct command_list *comm
 static u32 slot_of_command(const struct command *command)
 {
     enum kv_command kind = KV_NONE;
-    struct kv_argument key = {0};
-    int count = kv_command_decode(command->body.data, command->body.size, &kind, &key, 1);
-    if (count < 1 || kv_command_info(kind)->key_step == 0)
-        return 0;
-    return cluster_slot(key.data, key.size);
+    struct kv_argument words[3]; /* a script's first key is its third argument */
+    int count = kv_command_decode(command->body.data, command->body.size, &kind, words,
+                                  ARRAY_LENGTH(words));
+    for (int i = 0; i < count; i++)
+        if (kv_command_is_key(kv_command_info(kind), words, kv_command_count(command->body.data),
+                              (u32)i))
+            return cluster_slot(words[i].data, words[i].size);
+    return 0;
 }
 
 static void sink_redirect(struct command_sink *sink, struct command *command, server_id leader)

@@ -6,8 +6,6 @@
 #include "common/value.h"
 #include "server/clients/commands.h"
 
-static const struct kv_argument nobody = {0}; /* who gives a command need not be known */
-
 void dispatch_take_members(struct clients *clients)
 {
     mutex_lock(&clients->lock);
@@ -32,19 +30,53 @@ bool dispatch_check_level(struct clients *clients, const char *name, u32 level,
     return false;
 }
 
-void command_time(const struct kv_command_info *info, const struct kv_argument *arguments,
-                  u32 count, struct kv_timed *timed)
+/* Until the upgrade is complete, absolute expiry times are converted to TTLs. */
+static bool needs_extended_header(struct clients *clients, const struct kv_command_info *info,
+                                  const struct kv_argument *arguments, u32 count)
 {
-    u64 wall_ms = kv_command_needs_time(info, count) ? clock_wall_ns() / NS_PER_MS : 0;
-    kv_command_time(info, arguments, count, wall_ms, timed);
+    if (!kv_command_needs_origin(info, arguments, count))
+        return false;
+    if (clients->configuration.feature < KV_LEVEL_QUOTAS)
+        dispatch_take_members(clients);
+    return clients->configuration.feature >= KV_LEVEL_QUOTAS ||
+           kv_command_level(info, arguments, count) >= KV_LEVEL_QUOTAS;
+}
+
+void dispatch_prepare(struct clients *clients, const struct connection *connection, u8 database,
+                      const struct kv_command_info *info, const struct kv_argument *arguments,
+                      u32 count, struct prepared *prepared)
+{
+    const struct clients_options *options = &clients->options;
+    const struct kv_user *user = connection->user;
+    struct kv_origin *origin = &prepared->origin;
+    *origin =
+        (struct kv_origin){.user = access_name(&clients->access, user, info, arguments, count)};
+    if (database == 0 && !needs_extended_header(clients, info, arguments, count)) {
+        u64 wall_ms = kv_command_needs_time(info, count) ? clock_wall_ns() / NS_PER_MS : 0;
+        kv_command_time(info, arguments, count, wall_ms, &prepared->timed);
+        return;
+    }
+    prepared->timed = (struct kv_timed){.info = info, .arguments = arguments, .count = count};
+    origin->extended = true;
+    origin->database = database;
+    origin->wall_us = clock_wall_ns() / NS_PER_US;
+    if (!kv_command_is_script(info, arguments, count))
+        return;
+    origin->script =
+        (struct kv_script_limits){options->limits.key_bytes_max, options->limits.answer_bytes_max,
+                                  options->script_steps_max, options->script_memory_max};
+    if (user != NULL && !access_is_rescuer(&clients->access, user)) {
+        origin->user = user->name;
+        origin->any_session = (user->rights & KV_MAY_ADMIN) != 0;
+    }
 }
 
 /* A body for the machine. A write's comes with record room: should this server lead, its log takes
  * the record where it stands. */
-struct span dispatch_encode(struct clients *clients, const struct kv_argument *user,
-                            const struct kv_timed *timed)
+struct span dispatch_encode(struct clients *clients, const struct prepared *prepared)
 {
-    u32 size = (u32)(kv_command_size(timed->arguments, timed->count) + kv_user_name_size(user));
+    const struct kv_timed *timed = &prepared->timed;
+    u32 size = (u32)kv_origin_encoded_size(&prepared->origin, timed->arguments, timed->count);
     bool writes = timed->info->writes;
     u32 room = writes ? RECORD_HEADER_SIZE : 0;
     u8 *to;
@@ -52,8 +84,8 @@ struct span dispatch_encode(struct clients *clients, const struct kv_argument *u
                               : chunk_take(&clients->reads, size, READS_SIZE, &to);
     if (writes)
         record_room_clear(to);
-    kv_command_encode_of(&clients->options.limits, user, timed->info->command, timed->arguments,
-                         timed->count, to + room);
+    kv_origin_encode(&clients->options.limits, &prepared->origin, timed->info->command,
+                     timed->arguments, timed->count, to + room);
     return (struct span){body.block, to + room, size};
 }
 
@@ -65,12 +97,14 @@ void dispatch_row_ends(struct clients *clients)
     *row = (struct row){0};
 }
 
-void dispatch_read(struct clients *clients, struct connection *connection, enum kv_command kind,
-                   const struct kv_argument *arguments, u32 count, enum status_shape shape)
+void dispatch_read(struct clients *clients, struct connection *connection, u8 database,
+                   enum kv_command kind, const struct kv_argument *arguments, u32 count,
+                   enum status_shape shape)
 {
-    struct kv_timed timed;
-    command_time(kv_command_info(kind), arguments, count, &timed);
-    dispatch_read_body(clients, connection, dispatch_encode(clients, &nobody, &timed), shape);
+    struct prepared prepared;
+    dispatch_prepare(clients, connection, database, kv_command_info(kind), arguments, count,
+                     &prepared);
+    dispatch_read_body(clients, connection, dispatch_encode(clients, &prepared), shape);
 }
 
 void dispatch_read_body(struct clients *clients, struct connection *connection, struct span body,

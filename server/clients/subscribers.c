@@ -301,11 +301,11 @@ u32 subscribers_topics(const struct subscribers *subscribers, enum topic_kind ki
     return subscribers->topics[kind].count;
 }
 
-void subscribers_each_channel(const struct subscribers *subscribers,
+void subscribers_each_channel(const struct subscribers *subscribers, enum topic_kind kind,
                               void (*each)(void *context, const struct kv_argument *name),
                               void *context)
 {
-    const struct topic_table *table = &subscribers->topics[TOPIC_CHANNEL];
+    const struct topic_table *table = &subscribers->topics[kind];
     for (u32 i = 0; i < table->capacity; i++) {
         for (struct topic_link *link = table->buckets[i]; link != NULL; link = link->next) {
             const struct topic *topic = CONTAINER_OF(link, struct topic, link);
@@ -315,24 +315,35 @@ void subscribers_each_channel(const struct subscribers *subscribers,
     }
 }
 
+u32 subscribers_visit(const struct subscribers *subscribers, enum topic_kind kind,
+                      const struct kv_argument *channel,
+                      void (*hear)(void *context, struct subscriber *subscriber,
+                                   const struct kv_argument *pattern),
+                      void *context)
+{
+    u32 heard = 0;
+    const struct topic *topic = find_topic(subscribers, kind, channel);
+    const struct subscription *at = topic == NULL ? NULL : topic->first;
+    for (; at != NULL; at = at->next, heard++)
+        hear(context, at->subscriber, NULL);
+    return heard;
+}
+
 u32 subscribers_publish(const struct subscribers *subscribers, const struct kv_argument *channel,
                         void (*hear)(void *context, struct subscriber *subscriber,
                                      const struct kv_argument *pattern),
                         void *context, bool *missed)
 {
-    u32 heard = 0;
-    const struct topic *topic = find_topic(subscribers, TOPIC_CHANNEL, channel);
-    const struct subscription *at = topic == NULL ? NULL : topic->first;
-    for (; at != NULL; at = at->next, heard++)
-        hear(context, at->subscriber, NULL);
+    u32 heard = subscribers_visit(subscribers, TOPIC_CHANNEL, channel, hear, context);
     u64 steps = TOPIC_STEPS_MAX;
-    for (topic = subscribers->first_pattern; topic != NULL; topic = topic->next_pattern) {
+    for (const struct topic *topic = subscribers->first_pattern; topic != NULL;
+         topic = topic->next_pattern) {
         const struct kv_argument pattern = {topic->name, topic->size};
         bool matches = kv_glob_match(&pattern, channel, &steps);
         *missed = *missed || steps == 0;
         if (!matches || steps == 0)
             continue;
-        for (at = topic->first; at != NULL; at = at->next, heard++)
+        for (const struct subscription *at = topic->first; at != NULL; at = at->next, heard++)
             hear(context, at->subscriber, &pattern);
     }
     return heard;

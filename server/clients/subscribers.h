@@ -20,7 +20,7 @@ enum {
     TOPIC_STEPS_MAX = 4 * 1024 * 1024
 };
 
-enum topic_kind { TOPIC_CHANNEL, TOPIC_PATTERN, TOPIC_KINDS };
+enum topic_kind { TOPIC_CHANNEL, TOPIC_PATTERN, TOPIC_SHARD, TOPIC_KINDS };
 
 struct topic;
 struct subscription;
@@ -73,7 +73,7 @@ u32 subscribers_count(const struct subscribers *subscribers, enum topic_kind kin
 /* How many channels, or patterns, somebody listens to. */
 u32 subscribers_topics(const struct subscribers *subscribers, enum topic_kind kind);
 /* Calls `each` for all channels that somebody listens to, in no order. */
-void subscribers_each_channel(const struct subscribers *subscribers,
+void subscribers_each_channel(const struct subscribers *subscribers, enum topic_kind kind,
                               void (*each)(void *context, const struct kv_argument *name),
                               void *context);
 
@@ -85,5 +85,11 @@ u32 subscribers_publish(const struct subscribers *subscribers, const struct kv_a
                         void (*hear)(void *context, struct subscriber *subscriber,
                                      const struct kv_argument *pattern),
                         void *context, bool *missed);
+/* The same for one channel or shard channel, without patterns. */
+u32 subscribers_visit(const struct subscribers *subscribers, enum topic_kind kind,
+                      const struct kv_argument *channel,
+                      void (*hear)(void *context, struct subscriber *subscriber,
+                                   const struct kv_argument *pattern),
+                      void *context);
 
 #endif

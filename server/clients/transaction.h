@@ -14,6 +14,7 @@ struct transaction {
     u32 count;              /* how many */
     u64 words;              /* that they have together, with their names */
     bool spoilt;            /* one was refused: EXEC executes nothing */
+    u8 database;            /* selected for the next queued command */
 };
 
 struct transaction *transaction_create(void);

@@ -121,7 +121,8 @@ static void end_behind(struct clients *clients, struct connection *connection)
 /* When keys end is not told: a client that wants to know asks for it. */
 static bool is_wanted(const struct watch *watch, const struct kv_change *change)
 {
-    if (change->kind == KV_CHANGE_EXPIRES || change->kind == KV_CHANGE_PERSISTS)
+    if (change->database != watch->database || change->kind == KV_CHANGE_EXPIRES ||
+        change->kind == KV_CHANGE_PERSISTS)
         return false;
     return change->kind == KV_CHANGE_CLEARED ||
            (change->key.size >= watch->prefix_size &&
@@ -241,7 +242,7 @@ static void ask_for_state(struct clients *clients, struct watch *watch)
         {watch->prefix, watch->prefix_size}};
     watch->state_wanted = false;
     watch->state_asked = true;
-    dispatch_read(clients, watch->connection, KV_STATE, arguments, 2, SHAPE_STATE);
+    dispatch_read(clients, watch->connection, watch->database, KV_STATE, arguments, 2, SHAPE_STATE);
 }
 
 /* Reads a number; moves `*at` behind it. */
@@ -517,6 +518,7 @@ void command_run_raft_watch(struct call *call)
     watch->mark = mark;
     watch->revision = revision;
     watch->progress = progress;
+    watch->database = call->connection->database;
     if (progress && clients->watches.progress_ns == 0)
         clients->watches.progress_ns = clients->now_ns + PROGRESS_NS;
     watch->state_wanted = !from;

@@ -44,6 +44,7 @@ struct watch {
     u64 state_cursor;   /* where it goes on */
     u64 state_revision; /* through this one changes belong to the beginning; 0: it is over */
     bool progress;      /* the client asked for progress notifications */
+    u8 database;        /* selected when the watch began */
     u32 prefix_size;
     u8 prefix[];
 };

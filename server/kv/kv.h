@@ -12,9 +12,11 @@
  * configuration, a change of that would let their states part. And a read is answered by the
  * leader, but what the answer may be is for the server to say that has to hand it on.
  *
- * State: an array of KV_TABLES small hash tables (one large one would stall for as long as it
- * takes to rehash millions of keys). Small values stand beside their keys, large ones are immutable
- * counted blocks. */
+ * kv_origin.h defines a longer header, for databases, dates, scripts and 16-bit opcodes.
+ *
+ * State: for each database in use, an array of KV_TABLES small hash tables (one large one would
+ * stall for as long as it takes to rehash millions of keys). Small values stand beside their keys,
+ * large ones are immutable counted blocks. */
 #ifndef MAILRAFT_MACHINE_KV_H
 #define MAILRAFT_MACHINE_KV_H
 
@@ -37,6 +39,9 @@ enum {
     KV_LEVEL_OWNERS = 6,                /* the same of commands that name who gives them */
     KV_LEVEL_QUOTAS = 7,                /* quotas, SET with SESSION, WATCH of expiry changes */
     KV_ARGUMENTS_MAX = 1024 * 1024 - 1, /* of one command, behind its name: Redis' bound */
+    KV_DATABASES = 16,
+    /* KEYS looks at all keys in one go, some milliseconds for so many, or not at all. */
+    KV_KEYS_MAX = 64 * 1024,
     KV_ENCODING_HEADER_SIZE = 8,
     KV_NAMES_USER = 0x80, /* in the byte with the count's high bits */
     KV_TIMED_ARGUMENTS_MAX = 9
@@ -76,6 +81,8 @@ struct kv_command_info {
 /* The command with this name, in any case, or NULL. */
 const struct kv_command_info *kv_command_find(const u8 *name, size_t size);
 const struct kv_command_info *kv_command_info(enum kv_command command);
+/* As kv_command_find, but TIME, PUBLISH and SPUBLISH give their internal forms. */
+const struct kv_command_info *kv_command_find_nested(const struct kv_argument *name);
 
 /* Whether the command may enter the log: number of arguments, sizes of keys and values, syntax of
  * options, numbers. On refusal appends a RESP error to `answer` with Redis' text, and returns
@@ -97,14 +104,16 @@ bool kv_command_grows(const struct kv_command_info *info, const struct kv_argume
 bool kv_can_grow(const u8 *data, size_t size);
 
 /* Whether the argument at that position is a key. */
-bool kv_command_is_key(const struct kv_command_info *info, u32 position);
+bool kv_command_is_key(const struct kv_command_info *info, const struct kv_argument *arguments,
+                       u32 count, u32 position);
 
 /* Bytes of the command's encoding, and the encoding itself (`to` has that room). Thread: any. */
 size_t kv_command_size(const struct kv_argument *arguments, u32 count);
 void kv_command_encode(const struct kv_limits *limits, enum kv_command command,
                        const struct kv_argument *arguments, u32 count, u8 *to);
-/* A command as it is encoded. What it says of the wall clock is turned into times from now on,
- * once, by the server that takes it: the log knows another clock, and others may have another one.
+/* A command as it is encoded with the short header. What it says of the wall clock is turned into
+ * times from now on, once, by the server that takes it: the log knows another clock, and others may
+ * have another one.
  */
 struct kv_timed {
     const struct kv_command_info *info;
@@ -161,6 +170,8 @@ static inline bool kv_argument_equals(const struct kv_argument *one,
     return one->size == other->size &&
            (one->size == 0 || memcmp(one->data, other->data, one->size) == 0);
 }
+/* Returns an error message, or NULL after storing the number of a database. */
+const char *kv_database_parse(const struct kv_argument *argument, u8 *database);
 /* Whether the argument is this lower-case word, in any case. */
 bool kv_word_is(const struct kv_argument *argument, const char *word);
 /* Whether the whole of `text` matches Redis' glob pattern. That may take as many steps as both
@@ -194,6 +205,19 @@ struct kv_quota_view {
     _Atomic u64 maxmemory; /* as enforced; 0: no limit */
 };
 void kv_show_quota(struct machine *machine, struct kv_quota_view *view);
+
+/* What the store shows to the rest of the server. It is borrowed like a kv_quota_view. */
+struct kv_view {
+    _Atomic u64 keys[KV_DATABASES];
+    _Atomic u64 expires[KV_DATABASES]; /* keys with a TTL or an expiry date */
+    /* Called at apply, for entries after replayed_index. They must not block, and may be NULL. */
+    void (*publish)(void *context, const struct kv_argument *channel,
+                    const struct kv_argument *message, bool sharded);
+    void (*log)(void *context, u32 level, const struct kv_argument *message); /* redis.log */
+    void *context;
+    u64 replayed_index;
+};
+void kv_show(struct machine *machine, struct kv_view *view);
 
 /* Number of keys. Thread: the machine's. */
 u64 kv_key_count(const struct machine *machine);

@@ -1,5 +1,6 @@
 /* kv_arguments.c - parses the words, numbers and options of commands. The client port and the
  * handlers share these parsers, so that both report the same errors. Thread: any. */
+#include "common/value.h"
 #include "server/kv/kv_store.h"
 
 enum { TTL_MS_DEFAULT = 60 * 1000, TTL_MS_MAX = 24 * 60 * 60 * 1000 }; /* of a session */
@@ -142,33 +143,78 @@ const char *kv_revision_parse(const struct kv_argument *argument, u64 *revision)
 }
 
 /* Redis reads the number of a database as an int, and says so. */
-static const char *database_error(const struct kv_argument *argument)
+const char *kv_database_parse(const struct kv_argument *argument, u8 *database)
 {
     i64 number;
     if (!kv_number_parse(argument->data, argument->size, &number))
         return "ERR value is not an integer or out of range";
     if (number < INT32_MIN || number > INT32_MAX)
         return "ERR value is out of range, value must between -2147483648 and 2147483647";
-    return number == 0 ? NULL : "ERR DB index is out of range";
+    if (number < 0 || number >= KV_DATABASES)
+        return "ERR DB index is out of range";
+    *database = (u8)number;
+    return NULL;
 }
 
-const char *kv_copy_options_parse(const struct kv_argument *arguments, u32 count, bool *replaces)
+const char *kv_copy_options_parse(const struct kv_argument *arguments, u32 count,
+                                  struct kv_copy_options *options)
 {
-    *replaces = false;
+    *options = (struct kv_copy_options){0};
     for (u32 i = 2; i < count; i++) {
         if (kv_word_is(&arguments[i], "replace")) {
-            *replaces = true;
+            options->replaces = true;
         } else if (kv_word_is(&arguments[i], "db") && i + 1 < count) {
-            const char *error = database_error(&arguments[++i]);
+            const char *error = kv_database_parse(&arguments[++i], &options->database);
             if (error != NULL)
                 return error;
+            options->has_database = true;
+            options->needs_databases |= options->database != 0;
         } else {
             return "ERR syntax error";
         }
     }
-    return kv_argument_equals(&arguments[0], &arguments[1])
-               ? "ERR source and destination objects are the same"
-               : NULL;
+    bool is_same = !options->has_database && kv_argument_equals(&arguments[0], &arguments[1]);
+    return is_same ? KV_SAME_OBJECTS : NULL;
+}
+
+/* ---- scripts ---- */
+
+const char *kv_key_count_parse(const struct kv_argument *arguments, u32 count, u32 *keys)
+{
+    i64 number;
+    if (!kv_number_parse(arguments[1].data, arguments[1].size, &number))
+        return "ERR value is not an integer or out of range";
+    if (number > count - 2)
+        return "ERR Number of keys can't be greater than number of args";
+    if (number < 0)
+        return "ERR Number of keys can't be negative";
+    *keys = (u32)number;
+    return NULL;
+}
+
+bool kv_script_subcommand_check(const struct kv_argument *arguments, u32 count,
+                                struct buffer *answer)
+{
+    static const struct {
+        const char *name;
+        u32 min, max;
+    } subcommands[] = {{"load", 2, 2},
+                       {"exists", 2, UINT32_MAX},
+                       {"flush", 1, UINT32_MAX},
+                       {"kill", 1, 1},
+                       {"help", 1, 1}};
+    for (size_t i = 0; i < ARRAY_LENGTH(subcommands); i++) {
+        if (!kv_word_is(&arguments[0], subcommands[i].name))
+            continue;
+        if (count >= subcommands[i].min && count <= subcommands[i].max)
+            return true;
+        value_error(answer, "ERR wrong number of arguments for 'script|%s' command",
+                    subcommands[i].name);
+        return false;
+    }
+    value_error(answer, "ERR unknown subcommand '%.*s'. Try SCRIPT HELP.",
+                (int)u64_min(arguments[0].size, 128), (const char *)arguments[0].data);
+    return false;
 }
 
 /* ---- sessions ---- */

@@ -23,15 +23,19 @@ enum kv_key_step {
     KV_STEP_FIRST = 1,
     KV_STEP_PAIRS = 2, /* the first of each pair */
     KV_STEP_EACH = -1,
-    KV_STEP_TWO = -2 /* the first two */
+    KV_STEP_TWO = -2,    /* the first two */
+    KV_STEP_COUNTED = -3 /* the second argument is the number of keys that follow it */
 };
 
 enum kv_flag {
-    KV_GROWS = 1,    /* can enlarge the state: refused while a quota is exceeded */
-    KV_NO_MULTI = 2, /* not allowed in a transaction */
-    KV_SESSIONS = 4, /* uses a client session, so its encoding may name the user */
-    KV_ALL_KEYS = 8, /* needs access to every key */
-    KV_RENAMES = 16  /* as KV_GROWS, if the second key is longer than the first */
+    KV_GROWS = 1,      /* can enlarge the state: refused while a quota is exceeded */
+    KV_NO_MULTI = 2,   /* not allowed in a transaction */
+    KV_SESSIONS = 4,   /* uses a client session, so its encoding may name the user */
+    KV_ALL_KEYS = 8,   /* needs access to every key */
+    KV_RENAMES = 16,   /* as KV_GROWS, if the second key is longer than the first */
+    KV_CLOCK = 32,     /* needs the origin server's wall clock */
+    KV_SCRIPTING = 64, /* compiles or runs a script */
+    KV_PUBLISHES = 128 /* the first argument is a channel */
 };
 
 /* What a command returns or copies beyond its arguments. A transaction has a budget for the sum. */
@@ -83,12 +87,12 @@ enum kv_cost {
       "string", "key expected new", \
       "Sets a key if it holds the expected value; returns 1 if it did, otherwise 0.") \
     X(DBSIZE, "dbsize", 0, 0, NONE, READ, 0, SMALL, 0, kv_execute_dbsize, \
-      "server", "", "Returns the number of keys.") \
+      "server", "", "Returns the number of keys in the selected database.") \
     X(SCAN, "scan", 1, -1, NONE, READ, 0, SCAN, 0, kv_execute_scan, \
       "generic", "cursor [MATCH pattern] [COUNT count] [TYPE type]", \
       "Iterates over keys; returns the next cursor and a batch of keys.") \
     X(FLUSHALL, "flushall", 0, -1, NONE, WRITE, KV_ALL_KEYS, SMALL, 0, kv_execute_flushall, \
-      "server", "[ASYNC|SYNC]", "Deletes all keys.") \
+      "server", "[ASYNC|SYNC]", "Deletes all keys of all databases.") \
     X(GETSET, "getset", 2, 2, FIRST, WRITE, KV_GROWS, VALUE, 4, kv_execute_getset, \
       "string", "key value", "Sets a key and returns its previous value.") \
     X(GETRANGE, "getrange", 3, 3, FIRST, READ, 0, RANGE, 0, kv_execute_getrange, \
@@ -117,32 +121,32 @@ enum kv_cost {
       "generic", "key", "Returns the type of a key: string, or none.") \
     X(KEYS, "keys", 1, 1, NONE, READ, 0, KEYS, 0, kv_execute_keys, \
       "generic", "pattern", \
-      "Returns all keys that match a pattern; above 65,536 stored keys, use SCAN.") \
+      "Returns all keys that match a pattern.") \
     X(RANDOMKEY, "randomkey", 0, 0, NONE, READ, KV_ALL_KEYS, NAME, 0, kv_execute_randomkey, \
       "generic", "", "Returns a random key.") \
     X(EXPIRE, "expire", 2, -1, FIRST, WRITE, 0, SMALL, 4, kv_execute_expire, \
       "generic", "key seconds [NX|XX|GT|LT]", "Sets a key's time to live in seconds.") \
     X(PEXPIRE, "pexpire", 2, -1, FIRST, WRITE, 0, SMALL, 4, kv_execute_pexpire, \
       "generic", "key milliseconds [NX|XX|GT|LT]", "Sets a key's time to live in milliseconds.") \
-    X(EXPIREAT, "expireat", 2, -1, FIRST, WRITE, 0, SMALL, 4, kv_execute_expireat, \
+    X(EXPIREAT, "expireat", 2, -1, FIRST, WRITE, KV_CLOCK, SMALL, 4, kv_execute_expireat, \
       "generic", "key unix-time-seconds [NX|XX|GT|LT]", \
       "Sets a key's expiry time as a Unix time in seconds.") \
-    X(PEXPIREAT, "pexpireat", 2, -1, FIRST, WRITE, 0, SMALL, 4, kv_execute_pexpireat, \
+    X(PEXPIREAT, "pexpireat", 2, -1, FIRST, WRITE, KV_CLOCK, SMALL, 4, kv_execute_pexpireat, \
       "generic", "key unix-time-milliseconds [NX|XX|GT|LT]", \
       "Sets a key's expiry time as a Unix time in milliseconds.") \
     X(PERSIST, "persist", 1, 1, FIRST, WRITE, 0, SMALL, 4, kv_execute_persist, \
       "generic", "key", "Removes a key's expiry; returns 1 if it had one.") \
-    X(TTL, "ttl", 1, 1, FIRST, READ, 0, SMALL, 0, kv_execute_ttl, \
+    X(TTL, "ttl", 1, 1, FIRST, READ, KV_CLOCK, SMALL, 0, kv_execute_ttl, \
       "generic", "key", \
       "Returns the time to live in seconds; -1 if the key has no expiry, -2 if it does not " \
       "exist.") \
-    X(PTTL, "pttl", 1, 1, FIRST, READ, 0, SMALL, 0, kv_execute_pttl, \
+    X(PTTL, "pttl", 1, 1, FIRST, READ, KV_CLOCK, SMALL, 0, kv_execute_pttl, \
       "generic", "key", \
       "Returns the time to live in milliseconds; -1 if the key has no expiry, -2 if it does not" \
       " exist.") \
-    X(EXPIRETIME, "expiretime", 1, 1, FIRST, READ, 0, SMALL, 0, kv_execute_ttl, \
+    X(EXPIRETIME, "expiretime", 1, 1, FIRST, READ, KV_CLOCK, SMALL, 0, kv_execute_ttl, \
       "generic", "key", "Returns a key's expiry time as a Unix time in seconds.") \
-    X(PEXPIRETIME, "pexpiretime", 1, 1, FIRST, READ, 0, SMALL, 0, kv_execute_pttl, \
+    X(PEXPIRETIME, "pexpiretime", 1, 1, FIRST, READ, KV_CLOCK, SMALL, 0, kv_execute_pttl, \
       "generic", "key", "Returns a key's expiry time as a Unix time in milliseconds.") \
     X(SETEX, "setex", 3, 3, FIRST, WRITE, KV_GROWS, SMALL, 4, kv_execute_setex, \
       "string", "key seconds value", "Sets a key with a time to live in seconds.") \
@@ -185,7 +189,30 @@ enum kv_cost {
       "Internal form of ACL SETUSER and ACL DELUSER; use those instead.") \
     X(RAFT_MAXMEMORY, "raft.maxmemory", 1, 1, NONE, ADMIN, KV_NO_MULTI, SMALL, 7, \
       kv_execute_maxmemory, \
-      "server", "bytes|AUTO", "Internal form of CONFIG SET maxmemory; use that instead.")
+      "server", "bytes|AUTO", "Internal form of CONFIG SET maxmemory; use that instead.") \
+    X(FLUSHDB, "flushdb", 0, -1, NONE, WRITE, KV_ALL_KEYS, SMALL, 7, kv_execute_flushdb, \
+      "server", "[ASYNC|SYNC]", "Deletes all keys of the selected database.") \
+    X(MOVE, "move", 2, 2, FIRST, WRITE, 0, VALUE, 7, kv_execute_move, \
+      "generic", "key db", "Moves a key to another database, unless it exists there.") \
+    X(RAFT_TIME, "raft.time", 0, 0, NONE, READ, KV_CLOCK, SMALL, 7, kv_execute_time, \
+      "server", "", "Internal form of TIME in transactions and scripts; use that instead.") \
+    X(RAFT_PUBLISH, "raft.publish", 2, 3, NONE, WRITE, KV_PUBLISHES, SMALL, 7, \
+      kv_execute_publish, "pubsub", "channel message [receivers]", \
+      "Internal form of PUBLISH in transactions and scripts; use that instead.") \
+    X(RAFT_SPUBLISH, "raft.spublish", 2, 3, NONE, WRITE, KV_PUBLISHES, SMALL, 7, \
+      kv_execute_publish, "pubsub", "channel message [receivers]", \
+      "Internal form of SPUBLISH in transactions and scripts; use that instead.") \
+    X(EVAL, "eval", 2, -1, COUNTED, WRITE, KV_SCRIPTING, SMALL, 7, kv_execute_eval, \
+      "scripting", "script numkeys [key ...] [arg ...]", "Runs a Lua script atomically.") \
+    X(EVALSHA, "evalsha", 2, -1, COUNTED, WRITE, KV_SCRIPTING, SMALL, 7, kv_execute_evalsha, \
+      "scripting", "sha1 numkeys [key ...] [arg ...]", "Runs a cached Lua script atomically.") \
+    X(EVAL_RO, "eval_ro", 2, -1, COUNTED, READ, KV_SCRIPTING, SMALL, 7, kv_execute_eval, \
+      "scripting", "script numkeys [key ...] [arg ...]", \
+      "Runs a read-only Lua script, without logging or caching it.") \
+    X(EVALSHA_RO, "evalsha_ro", 2, -1, COUNTED, READ, KV_SCRIPTING, SMALL, 7, kv_execute_evalsha, \
+      "scripting", "sha1 numkeys [key ...] [arg ...]", "Runs a cached read-only Lua script.") \
+    X(SCRIPT, "script", 1, -1, NONE, WRITE, KV_SCRIPTING, SMALL, 7, kv_execute_script, \
+      "scripting", "LOAD|EXISTS|FLUSH [argument ...]", "Manages the replicated script cache.")
 /* clang-format on */
 
 #endif

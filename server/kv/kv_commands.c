@@ -37,6 +37,17 @@ const struct kv_command_info *kv_command_info(enum kv_command command)
     return &infos[command];
 }
 
+const struct kv_command_info *kv_command_find_nested(const struct kv_argument *name)
+{
+    if (kv_word_is(name, "time"))
+        return &infos[KV_RAFT_TIME];
+    if (kv_word_is(name, "publish"))
+        return &infos[KV_RAFT_PUBLISH];
+    if (kv_word_is(name, "spublish"))
+        return &infos[KV_RAFT_SPUBLISH];
+    return kv_command_find(name->data, name->size);
+}
+
 bool kv_command_takes(const struct kv_command_info *info, u32 count)
 {
     return count >= (u32)info->arguments_min &&
@@ -44,9 +55,9 @@ bool kv_command_takes(const struct kv_command_info *info, u32 count)
 }
 
 /* The time of the wall clock goes with those that answer one. */
-static bool count_is_encoded(const struct kv_command_info *info, u32 count)
+static bool count_is_encoded(const struct kv_command_info *info, u32 count, bool extended)
 {
-    if (info->command == KV_EXPIRETIME || info->command == KV_PEXPIRETIME)
+    if (!extended && (info->command == KV_EXPIRETIME || info->command == KV_PEXPIRETIME))
         return count == 2;
     return kv_command_takes(info, count);
 }
@@ -90,7 +101,36 @@ u32 kv_command_level(const struct kv_command_info *info, const struct kv_argumen
     struct kv_do call;
     if (info->command == KV_RAFT_DO && kv_do_parse(arguments, count, &call) == NULL)
         return (u32)u64_max(info->level, kv_command_level(call.info, call.arguments, call.count));
+    struct kv_copy_options copy;
+    if (info->command == KV_COPY && count > 2 &&
+        kv_copy_options_parse(arguments, count, &copy) == NULL && copy.needs_databases)
+        return KV_LEVEL_QUOTAS;
     return is_session_set(info, arguments, count) ? KV_LEVEL_QUOTAS : info->level;
+}
+
+bool kv_command_is_script(const struct kv_command_info *info, const struct kv_argument *arguments,
+                          u32 count)
+{
+    struct kv_do call;
+    if (info->command == KV_RAFT_DO && kv_do_parse(arguments, count, &call) == NULL)
+        info = call.info;
+    return (info->flags & KV_SCRIPTING) != 0;
+}
+
+bool kv_command_needs_origin(const struct kv_command_info *info,
+                             const struct kv_argument *arguments, u32 count)
+{
+    struct kv_do call;
+    if (info->command == KV_RAFT_DO && kv_do_parse(arguments, count, &call) == NULL)
+        return kv_command_needs_origin(call.info, call.arguments, call.count);
+    if (info->command == KV_EXPIRE || info->command == KV_PEXPIRE)
+        return count > 2; /* GT and LT may compare with a date */
+    if (info->command == KV_SET || info->command == KV_GETEX) {
+        for (u32 i = (u32)info->arguments_min; i < count; i++)
+            if (kv_word_is(&arguments[i], "exat") || kv_word_is(&arguments[i], "pxat"))
+                return true;
+    }
+    return (info->flags & (KV_CLOCK | KV_SCRIPTING)) != 0 || (u32)info->command >= KV_SHORT_OPCODES;
 }
 
 bool kv_command_grows(const struct kv_command_info *info, const struct kv_argument *arguments,
@@ -112,9 +152,14 @@ static bool refuse_size(struct buffer *answer, const char *what, u32 limit, cons
     return false;
 }
 
-bool kv_command_is_key(const struct kv_command_info *info, u32 position)
+bool kv_command_is_key(const struct kv_command_info *info, const struct kv_argument *arguments,
+                       u32 count, u32 position)
 {
+    u32 keys = 0;
     switch (info->key_step) {
+    case KV_STEP_COUNTED:
+        return position >= 2 && kv_key_count_parse(arguments, count, &keys) == NULL &&
+               position - 2 < keys;
     case KV_STEP_NONE:
         return false;
     case KV_STEP_FIRST:
@@ -132,7 +177,7 @@ static bool check_sizes(const struct kv_limits *limits, const struct kv_command_
                         const struct kv_argument *arguments, u32 count, struct buffer *answer)
 {
     for (u32 i = 0; i < count; i++) {
-        if (kv_command_is_key(info, i)) {
+        if (kv_command_is_key(info, arguments, count, i)) {
             if (arguments[i].size > limits->key_bytes_max)
                 return refuse_size(answer, "key", limits->key_bytes_max, "max-key-bytes");
         } else if (arguments[i].size > limits->value_bytes_max) {
@@ -174,7 +219,7 @@ static const char *options_error(enum kv_command command, const struct kv_argume
     struct kv_range range;
     u64 offset;
     u64 revision;
-    bool replaces;
+    struct kv_copy_options copy;
     switch ((int)command) {
     case KV_SET:
         return kv_set_options_parse(arguments + 2, count - 2, &set);
@@ -196,7 +241,7 @@ static const char *options_error(enum kv_command command, const struct kv_argume
     case KV_INCRBYFLOAT:
         return kv_float_is_number(&arguments[1]) ? NULL : KV_NO_FLOAT;
     case KV_COPY:
-        return kv_copy_options_parse(arguments, count, &replaces);
+        return kv_copy_options_parse(arguments, count, &copy);
     case KV_RAFT_USER:
         return kv_user_call_check(arguments, count);
     case KV_MSET:
@@ -218,6 +263,8 @@ bool kv_command_check_sizes(const struct kv_limits *limits, const struct kv_comm
         value_error(answer, "ERR number of arguments is larger than %d", KV_ARGUMENTS_MAX);
         return false;
     }
+    if (info->command == KV_SCRIPT && !kv_script_subcommand_check(arguments, count, answer))
+        return false;
     return check_sizes(limits, info, arguments, count, answer);
 }
 
@@ -308,11 +355,71 @@ void kv_command_encode_of(const struct kv_limits *limits, const struct kv_argume
     encode_arguments(arguments, count, to + KV_ENCODING_HEADER_SIZE + kv_user_name_size(user));
 }
 
+size_t kv_origin_encoded_size(const struct kv_origin *origin, const struct kv_argument *arguments,
+                              u32 count)
+{
+    size_t size = kv_command_size(arguments, count) + kv_user_name_size(&origin->user);
+    return origin->extended ? size + KV_EXTENDED_HEADER_SIZE - KV_ENCODING_HEADER_SIZE : size;
+}
+
+void kv_origin_encode(const struct kv_limits *limits, const struct kv_origin *origin,
+                      enum kv_command command, const struct kv_argument *arguments, u32 count,
+                      u8 *to)
+{
+    if (!origin->extended) {
+        kv_command_encode_of(limits, &origin->user, command, arguments, count, to);
+        return;
+    }
+    encode_head(limits, command, count, to);
+    to[0] = KV_EXTENDED;
+    store_u16(to + 8, (u16)command);
+    to[10] = origin->database;
+    to[11] = origin->any_session;
+    store_u64(to + KV_ORIGIN_WALL_OFFSET, origin->wall_us);
+    store_u32(to + 20, origin->script.key_bytes);
+    store_u32(to + 24, origin->script.reply_bytes);
+    store_u32(to + 28, origin->script.steps);
+    store_u32(to + 32, origin->script.memory_bytes);
+    if (origin->user.size > 0) {
+        to[1] |= KV_NAMES_USER;
+        encode_arguments(&origin->user, 1, to + KV_EXTENDED_HEADER_SIZE);
+    }
+    encode_arguments(arguments, count,
+                     to + KV_EXTENDED_HEADER_SIZE + kv_user_name_size(&origin->user));
+}
+
+struct kv_origin kv_origin_of(const u8 *data)
+{
+    if (data[0] != KV_EXTENDED)
+        return (struct kv_origin){.user = kv_command_user(data)};
+    return (struct kv_origin){.user = kv_command_user(data),
+                              .extended = true,
+                              .database = data[10],
+                              .any_session = data[11] != 0,
+                              .wall_us = load_u64(data + KV_ORIGIN_WALL_OFFSET),
+                              .script = {load_u32(data + 20), load_u32(data + 24),
+                                         load_u32(data + 28), load_u32(data + 32)}};
+}
+
+static size_t header_size(const u8 *data)
+{
+    return data[0] == KV_EXTENDED ? KV_EXTENDED_HEADER_SIZE : KV_ENCODING_HEADER_SIZE;
+}
+
+static bool header_is_valid(const u8 *data, size_t size)
+{
+    if (size == 0 || size < header_size(data) || kv_opcode_of(data) == KV_NONE ||
+        kv_opcode_of(data) >= KV_COMMAND_END)
+        return false;
+    return data[0] == KV_EXTENDED ? data[10] < KV_DATABASES && data[11] <= 1
+                                  : data[0] < KV_SHORT_OPCODES;
+}
+
 struct kv_argument kv_command_user(const u8 *data)
 {
     if (!kv_command_names_user(data))
         return (struct kv_argument){0};
-    const u8 *name = data + KV_ENCODING_HEADER_SIZE;
+    const u8 *name = data + header_size(data);
     return (struct kv_argument){name + sizeof(u32), load_u32(name)};
 }
 
@@ -324,10 +431,10 @@ u32 kv_command_count(const u8 *data)
 /* Where the arguments begin; 0: who gives it is not said as it should be. */
 static size_t first_argument(const u8 *data, size_t size)
 {
-    size_t at = KV_ENCODING_HEADER_SIZE;
+    size_t at = header_size(data);
     if (!kv_command_names_user(data))
         return at;
-    if (!may_name_user((enum kv_command)data[0]) || size - at < sizeof(u32) ||
+    if ((data[0] != KV_EXTENDED && !may_name_user(kv_opcode_of(data))) || size - at < sizeof(u32) ||
         load_u32(data + at) > size - at - sizeof(u32))
         return 0;
     const struct kv_argument user = kv_command_user(data);
@@ -337,12 +444,11 @@ static size_t first_argument(const u8 *data, size_t size)
 int kv_command_decode(const u8 *data, size_t size, enum kv_command *command,
                       struct kv_argument *arguments, u32 capacity)
 {
-    if (size < KV_ENCODING_HEADER_SIZE)
-        return -1;
-    if (data[0] == KV_NONE || data[0] >= KV_COMMAND_END)
+    if (!header_is_valid(data, size))
         return -1;
     u32 count = kv_command_count(data);
-    if (count > KV_ARGUMENTS_MAX || !count_is_encoded(&infos[data[0]], count))
+    if (count > KV_ARGUMENTS_MAX ||
+        !count_is_encoded(&infos[kv_opcode_of(data)], count, data[0] == KV_EXTENDED))
         return -1;
 
     size_t at = first_argument(data, size);
@@ -361,12 +467,14 @@ int kv_command_decode(const u8 *data, size_t size, enum kv_command *command,
     }
     if (at != size)
         return -1;
-    *command = (enum kv_command)data[0];
+    *command = kv_opcode_of(data);
     return (int)(count < capacity ? count : capacity);
 }
 
 u32 kv_encoding_level(const u8 *data)
 {
+    if (data[0] == KV_EXTENDED)
+        return (u32)u64_max(KV_LEVEL_QUOTAS, infos[kv_opcode_of(data)].level);
     return data[0] == KV_SET && kv_command_names_user(data) ? KV_LEVEL_QUOTAS
                                                             : infos[data[0]].level;
 }
@@ -382,10 +490,12 @@ bool kv_decode(struct kv *kv, const u8 *data, size_t size, enum kv_command *comm
     }
     int decoded = kv_command_decode(data, size, command, kv->arguments, kv->arguments_capacity);
     *count = decoded < 0 ? 0 : (u32)decoded;
-    kv->user = (struct kv_argument){0};
-    if (decoded >= 0)
-        kv->user = kv_command_user(data);
-    return decoded >= 0;
+    if (decoded < 0)
+        return false;
+    kv->origin = kv_origin_of(data);
+    kv->database = kv->origin.database;
+    kv->user = kv->origin.any_session ? (struct kv_argument){0} : kv->origin.user;
+    return true;
 }
 
 bool kv_knows(const struct kv *kv, u32 level, struct buffer *answer)

@@ -2,23 +2,60 @@
  * what type they are, any of them. */
 #include "server/kv/kv_execute.h"
 
+/* Selects another database, and looks up a key there. */
+static struct kv_place place_in(struct execution *execution, u8 database, u32 argument)
+{
+    execution->kv->database = database;
+    return kv_place_of(execution, argument);
+}
+
 /* Answers 1 when `to` has what `from` has now; it may have been there only if it is replaced. */
 void kv_execute_copy(struct execution *execution)
 {
-    bool replaces;
-    const char *error = kv_copy_options_parse(execution->arguments, execution->count, &replaces);
+    struct kv *kv = execution->kv;
+    struct kv_copy_options options;
+    const char *error = kv_copy_options_parse(execution->arguments, execution->count, &options);
+    u8 source = kv->database;
+    u8 target = options.has_database ? options.database : source;
+    if (options.needs_databases && kv->now.level < KV_LEVEL_QUOTAS)
+        error = "ERR DB index is out of range";
+    if (error == NULL && source == target &&
+        kv_argument_equals(&execution->arguments[0], &execution->arguments[1]))
+        error = KV_SAME_OBJECTS;
     if (error != NULL) {
         value_error(execution->answer, "%s", error);
         return;
     }
     const struct kv_place from = kv_place_of(execution, 0);
-    const struct kv_place to = kv_place_of(execution, 1);
-    bool copies = from.item != NULL && (to.item == NULL || replaces);
+    const struct kv_place to = place_in(execution, target, 1);
+    bool copies = from.item != NULL && (to.item == NULL || options.replaces);
     u64 due_ms = copies ? kv_item_due(from.item) : 0;
     if (copies) /* but it ends with no session: those have few keys, and it is another one */
-        kv_put_copy(execution->kv, to.key, to.hash, to.item, from.item,
-                    due_ms >= KV_DUE_BOUND ? 0 : due_ms);
+        kv_put_copy(kv, to.key, to.hash, to.item, from.item, kv_due_is_bound(due_ms) ? 0 : due_ms);
+    kv->database = source;
     value_integer(execution->answer, copies);
+}
+
+/* The key keeps its expiry or session, and gets a new revision. */
+void kv_execute_move(struct execution *execution)
+{
+    struct kv *kv = execution->kv;
+    u8 source = kv->database;
+    u8 target = source;
+    const char *error = kv_database_parse(&execution->arguments[1], &target);
+    if (target == source) {
+        value_error(execution->answer, "%s", error != NULL ? error : KV_SAME_OBJECTS);
+        return;
+    }
+    const struct kv_place from = kv_place_of(execution, 0);
+    const struct kv_place to = place_in(execution, target, 0);
+    bool moves = from.item != NULL && to.item == NULL;
+    if (moves) {
+        kv_put_copy(kv, to.key, to.hash, NULL, from.item, kv_item_due(from.item));
+        kv_remove(kv, from.item, from.hash);
+    }
+    kv->database = source;
+    value_integer(execution->answer, moves);
 }
 
 /* Gives the first key's value to the second one, and removes the first. */
@@ -60,15 +97,16 @@ void kv_execute_type(struct execution *execution)
 void kv_execute_randomkey(struct execution *execution)
 {
     struct kv *kv = execution->kv;
-    if (kv->count == 0) {
+    const struct kv_database *database = kv_selected(kv);
+    if (database->count == 0) {
         value_null(execution->answer);
         return;
     }
-    u64 skipped = kv_hash_pair(kv->now.time_ns, kv->draws++) % kv->count;
+    u64 skipped = kv_hash_pair(kv->now.time_ns, kv->draws++) % database->count;
     u32 number = 0;
-    while (skipped >= kv->tables->tables[number].items)
-        skipped -= kv->tables->tables[number++].items;
-    const struct kv_table *table = &kv->tables->tables[number];
+    while (skipped >= database->tables->tables[number].items)
+        skipped -= database->tables->tables[number++].items;
+    const struct kv_table *table = &database->tables->tables[number];
     u32 place = 0;
     while (kv_table_at(table, place) == NULL || skipped-- > 0)
         place++;
@@ -99,18 +137,28 @@ void kv_execute_del(struct execution *execution)
     value_integer(execution->answer, removed);
 }
 
-void kv_execute_flushall(struct execution *execution)
+static void flush(struct execution *execution, void (*clear)(struct kv *kv))
 {
     const char *error = kv_flushall_parse(execution->arguments, execution->count);
     if (error != NULL) {
         value_error(execution->answer, "%s", error);
         return;
     }
-    kv_clear(execution->kv);
+    clear(execution->kv);
     value_ok(execution->answer);
+}
+
+void kv_execute_flushall(struct execution *execution)
+{
+    flush(execution, kv_clear);
+}
+
+void kv_execute_flushdb(struct execution *execution)
+{
+    flush(execution, kv_clear_selected);
 }
 
 void kv_execute_dbsize(struct execution *execution)
 {
-    value_integer(execution->answer, (i64)execution->kv->count);
+    value_integer(execution->answer, (i64)kv_selected(execution->kv)->count);
 }

@@ -6,16 +6,40 @@
 #include "server/kv/kv_execute.h"
 #include "server/kv/kv_lives.h"
 
-void kv_lives_end(struct kv *kv, u32 count_max)
+struct kv_item *kv_first_due(const struct kv *kv, bool dated)
+{
+    struct kv_item *first = NULL;
+    for (u32 i = 0; i <= kv->database_last; i++) {
+        const struct kv_tables *tables = kv->databases[i].tables;
+        struct kv_item *item = kv_dues_first(dated ? &tables->dates : &tables->dues);
+        if (item != NULL && (first == NULL || kv_item_due(item) < kv_item_due(first)))
+            first = item;
+    }
+    return first;
+}
+
+static u64 due_at_date(u64 date_ms)
+{
+    return KV_DUE_DATED + u64_min(date_ms, KV_DATE_MAX);
+}
+
+static void expire_through(struct kv *kv, u64 due_ms, u32 count_max)
 {
     for (; count_max > 0; count_max--) {
-        struct kv_item *item = kv_dues_first(&kv->tables->dues);
-        if (item == NULL || kv_item_due(item) > kv->now.time_ns / NS_PER_MS)
+        struct kv_item *item = kv_first_due(kv, due_ms >= KV_DUE_DATED);
+        if (item == NULL || kv_item_due(item) > due_ms)
             return;
         const struct kv_argument key = {item->data, item->key_size};
         kv_note_work(kv, KV_KEY_WORK);
         kv_remove(kv, item, kv_hash(kv->machine.seed, &key));
     }
+}
+
+void kv_lives_end(struct kv *kv, u32 count_max)
+{
+    expire_through(kv, kv->now.time_ns / NS_PER_MS, count_max);
+    if (kv->now.date_ms != 0)
+        expire_through(kv, due_at_date(kv->now.date_ms), count_max);
 }
 
 /* The log's time in milliseconds, rounded up: so nothing that is counted from it ends early. */
@@ -31,12 +55,27 @@ static i64 due_in(const struct kv *kv, i64 ms)
     return __builtin_add_overflow(ms, now_ms(kv), &due_ms) ? INT64_MAX : due_ms;
 }
 
+/* The date by the origin server's clock. Log time approximates it for a short header. */
+static i64 date_ms(const struct kv *kv)
+{
+    return kv->origin.extended ? (i64)(kv->origin.wall_us / 1000) : now_ms(kv);
+}
+
+/* A date in log time; at least 1, because 0 means no expiry. */
+static i64 log_time_of(const struct kv *kv, i64 date)
+{
+    i64 due_ms = date < 0 ? 1 : due_in(kv, date - date_ms(kv));
+    return due_ms > 0 ? due_ms : 1;
+}
+
 /* When the item ends; with a session: when that does if nobody uses it until then. */
 static i64 due_time(const struct kv *kv, const struct kv_item *item)
 {
     u64 due_ms = kv_item_due(item);
     if (due_ms < KV_DUE_BOUND)
         return (i64)due_ms;
+    if (due_ms >= KV_DUE_DATED)
+        return log_time_of(kv, (i64)(due_ms - KV_DUE_DATED));
     const struct kv_session *session = kv_sessions_find(&kv->sessions, due_ms - KV_DUE_BOUND);
     return (i64)((session->due_ns + NS_PER_MS - 1) / NS_PER_MS);
 }
@@ -61,7 +100,11 @@ bool kv_due_of(const struct kv *kv, const struct kv_due_option *option, const st
         return true;
     case KV_DUE_EXAT:
     case KV_DUE_PXAT:
-        return false;
+        if (!kv->origin.extended ||
+            !kv_time_parse(option->time, option->kind == KV_DUE_EXAT, &ms) || ms <= date_ms(kv))
+            return false;
+        *due_ms = due_at_date((u64)ms);
+        return true;
     }
     UNREACHABLE();
 }
@@ -85,13 +128,14 @@ static void expire(struct execution *execution, enum kv_command command)
                          execution->answer))
         return;
     const struct kv_place place = kv_place_of(execution, 0);
-    i64 due_ms = due_in(kv, options.ms);
+    bool dated = command == KV_EXPIREAT || command == KV_PEXPIREAT;
+    i64 due_ms = dated ? log_time_of(kv, options.ms) : due_in(kv, options.ms);
     bool done = place.item != NULL && is_met(&options, due_time(kv, place.item), due_ms);
     value_integer(execution->answer, done);
-    if (done && options.ms <= 0)
+    if (done && options.ms <= (dated ? date_ms(kv) : 0))
         kv_remove(kv, place.item, place.hash);
     else if (done)
-        kv_set_due(kv, place.hash, place.item, (u64)due_ms);
+        kv_set_due(kv, place.hash, place.item, dated ? due_at_date((u64)options.ms) : (u64)due_ms);
 }
 
 void kv_execute_expire(struct execution *execution)
@@ -104,12 +148,14 @@ void kv_execute_pexpire(struct execution *execution)
     expire(execution, KV_PEXPIRE);
 }
 
-/* In the log it is PEXPIRE, unless something is wrong with it, or it comes from who knows where. */
+/* With the short header, the client port has turned every valid call into PEXPIRE. */
 static void expire_at(struct execution *execution, enum kv_command command)
 {
     struct kv_expire_options options;
-    if (kv_expire_parse(command, execution->arguments, execution->count, &options,
-                        execution->answer))
+    if (execution->kv->origin.extended)
+        expire(execution, command);
+    else if (kv_expire_parse(command, execution->arguments, execution->count, &options,
+                             execution->answer))
         value_error(execution->answer, "ERR the log has another clock: see kv_command_time");
 }
 
@@ -140,9 +186,13 @@ static i64 time_to_live(const struct execution *execution)
 {
     const struct kv_item *item = kv_place_of(execution, 0).item;
     i64 due_ms = item == NULL ? 0 : due_time(execution->kv, item);
-    i64 wall_ms = 0;
+    const struct kv *kv = execution->kv;
+    bool wants_date = kv->executing == KV_EXPIRETIME || kv->executing == KV_PEXPIRETIME;
+    i64 wall_ms = wants_date ? date_ms(kv) : 0;
     if (due_ms == 0)
         return item == NULL ? -2 : -1;
+    if (wants_date && kv_item_due(item) >= KV_DUE_DATED)
+        return (i64)(kv_item_due(item) - KV_DUE_DATED);
     i64 ms = due_ms > now_ms(execution->kv) ? due_ms - now_ms(execution->kv) : 0;
     if (execution->count == 2 && !kv_time_parse(&execution->arguments[1], false, &wall_ms))
         return ms;

@@ -128,10 +128,10 @@ void kv_execute_keys(struct execution *execution)
 {
     if (execution->answer == NULL)
         return;
-    if (execution->kv->count > KV_KEYS_MAX) {
+    if (kv_selected(execution->kv)->count > KV_KEYS_MAX) {
         value_error(execution->answer,
                     "ERR there are %llu keys, and KEYS looks through no more than %d: use SCAN",
-                    (unsigned long long)execution->kv->count, KV_KEYS_MAX);
+                    (unsigned long long)kv_selected(execution->kv)->count, KV_KEYS_MAX);
         return;
     }
     const struct kv_scan_options options = {.match = &execution->arguments[0]};

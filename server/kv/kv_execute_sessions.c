@@ -93,6 +93,8 @@ struct kv_session *kv_session_use(struct kv *kv, u64 number, u64 serial, struct 
     if (!knows_user(kv, answer))
         return NULL;
     struct kv_session *session = find_session(kv, number, serial, answer);
+    if (session != NULL && kv->journal.active)
+        kv_journal_renewed(kv, session);
     if (session != NULL)
         kv_sessions_renew(&kv->sessions, session, kv->now.time_ns);
     return session;

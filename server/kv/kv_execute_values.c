@@ -354,6 +354,7 @@ void kv_execute_incrbyfloat(struct execution *execution)
     enum kv_float_result result =
         kv_float_add(&value, &execution->arguments[1], text, &size, &work);
     kv_note_work(execution->kv, work);
+    execution->kv->journal.work += 1024 + work;
     switch (result) {
     case KV_FLOAT_NO_NUMBER:
         value_error(execution->answer, KV_NO_FLOAT);

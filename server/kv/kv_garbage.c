@@ -22,6 +22,8 @@ enum {
     BYTES_EACH_WORK = 16
 };
 
+struct kv_tables kv_no_tables;
+
 void kv_garbage_item(struct kv *kv, struct kv_item *item)
 {
     item->next = kv->garbage.first;
@@ -43,7 +45,7 @@ void kv_garbage_items(struct kv *kv, struct kv_items *items)
 
 void kv_garbage_tables(struct kv *kv, struct kv_tables *tables)
 {
-    if (tables == NULL)
+    if (tables == NULL || tables == &kv_no_tables)
         return;
     tables->next = kv->garbage_tables;
     kv->garbage_tables = tables;
@@ -72,7 +74,7 @@ static struct kv_item *next_in_tables(struct kv *kv)
     struct kv_tables *tables = kv->garbage_tables;
     for (u32 steps_left = EMPTY_EACH; steps_left > 0; steps_left--) {
         if (tables->freed == KV_TABLES) {
-            if (kv_dues_free(&tables->dues))
+            if (kv_dues_free(&tables->dues) || kv_dues_free(&tables->dates))
                 return NULL;
             kv->garbage_tables = tables->next;
             memory_free(tables);

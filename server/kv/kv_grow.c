@@ -73,6 +73,7 @@ void kv_append(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv
         kv_put_longer(kv, key, hash, item, tail);
         return;
     }
+    kv->journal.bytes += tail->size;
     bool fits = item != NULL && item->grows && size <= capacity_of(kv_item_block(item));
     struct block *block =
         fits ? block_hold(kv_item_block(item)) : block_with_room(kv, item, size, size_max);

@@ -20,10 +20,11 @@ struct change_head {
     u32 key_size;
     u32 value_size;
     u32 wanted;
-    u8 kind;
-    u8 command;
-    bool apart; /* the value is a block's; its address follows the key */
-    bool is_new;
+    u16 command;
+    u8 database;
+    u8 kind : 4;
+    bool apart : 1; /* the value is a block's; its address follows the key */
+    bool is_new : 1;
 };
 
 struct kv_chunk {
@@ -180,8 +181,9 @@ void kv_history_note(struct kv_history *history, const struct kv_change *change,
                                      .key_size = change->key.size,
                                      .value_size = change->value.size,
                                      .wanted = history->wanted,
-                                     .kind = (u8)change->kind,
-                                     .command = (u8)change->command,
+                                     .kind = change->kind & 15U,
+                                     .command = (u16)change->command,
+                                     .database = change->database,
                                      .apart = block != NULL,
                                      .is_new = change->is_new};
     u32 size = size_of(&head);
@@ -349,6 +351,7 @@ bool kv_reader_next(struct kv_reader *reader, struct kv_change *change)
                            .kind = (enum kv_change_kind)head.kind,
                            .command = (enum kv_command)head.command,
                            .is_new = head.is_new,
+                           .database = head.database,
                            .key = {key, head.key_size},
                            .value = {head.apart ? block_at(value)->data : value, head.value_size},
                            .wanted = head.wanted};

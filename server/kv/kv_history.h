@@ -21,7 +21,7 @@ enum kv_change_kind {
     KV_CHANGE_SET = 1, /* the key has this value */
     KV_CHANGE_REMOVED, /* it is gone */
     KV_CHANGE_ENDED,   /* the same; its time was over */
-    KV_CHANGE_CLEARED, /* all keys are gone */
+    KV_CHANGE_CLEARED, /* all keys of the database are gone */
     /* Of these there are none unless they are wanted: kv_history_mark_wanted. */
     KV_CHANGE_EXPIRES, /* the key was given a time at which it ends */
     KV_CHANGE_PERSISTS /* it does not end by itself any more */
@@ -35,6 +35,7 @@ struct kv_change {
     struct kv_argument key;
     struct kv_argument value;
     u32 wanted; /* of kv_history_mark_wanted, when it was noted */
+    u8 database;
 };
 
 struct kv_history;

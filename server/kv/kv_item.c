@@ -33,6 +33,7 @@ static struct kv_item *create(const struct kv_argument *key, u64 more, u32 size,
     item->next = NULL;
     item->revision = 0;
     item->epoch = 0;
+    item->database = 0;
     item->key_size = key->size & INT32_MAX;
     item->lives = lives;
     item->size = size & INT32_MAX;
@@ -70,7 +71,18 @@ struct kv_item *kv_item_copy(const struct kv_item *item, bool lives)
         memcpy(copy->data + key.size, kv_value_data(item), item->size);
     }
     copy->revision = item->revision;
+    copy->database = item->database;
     return copy;
+}
+
+struct kv_item *kv_item_clone(const struct kv_item *item)
+{
+    struct kv_item *clone = kv_item_copy(item, item->lives);
+    clone->digest = item->digest;
+    if (item->lives)
+        *kv_item_life(clone) =
+            (struct kv_life){.due_ms = kv_item_due(item), .retimed = kv_item_retimed(item)};
+    return clone;
 }
 
 bool kv_item_fits(const struct kv_item *item, u32 size)

@@ -24,8 +24,9 @@ struct kv_item {
         u64 digest;           /* while it is in a table: its part of digest_sum */
         struct kv_item *next; /* in a row (struct kv_items), or garbage; NULL: the last */
     };
-    u64 revision; /* index of the entry that wrote it; KV_REVISION_OLD: nobody kept that then */
-    u32 epoch;    /* kv->epoch when it was last written, or taken for a snapshot */
+    u64 revision;   /* index of the entry that wrote it; KV_REVISION_OLD: nobody kept that then */
+    u32 epoch : 28; /* kv->epoch when it was last written, or taken for a snapshot */
+    u32 database : 4;
     u32 key_size : 31; /* bytes */
     u32 lives : 1;     /* a struct kv_life stands in front of it */
     u32 size : 31;     /* of the value, bytes; of a block the first ones */
@@ -47,6 +48,21 @@ struct kv_life {
 /* In the place of a due time: this, and the number of the client's session that the key ends with.
  */
 #define KV_DUE_BOUND (KV_DUE_MAX + 1)
+/* Likewise: this plus an expiry date, in milliseconds since 1970. */
+#define KV_DUE_DATED (KV_DUE_BOUND + ((u64)1 << 56))
+#define KV_DATE_MAX  (UINT64_MAX - KV_DUE_DATED)
+
+#define KV_EPOCH_MASK 0xFFFFFFFU
+
+static inline bool kv_due_is_bound(u64 due_ms)
+{
+    return due_ms >= KV_DUE_BOUND && due_ms < KV_DUE_DATED;
+}
+
+static inline void kv_item_set_database(struct kv_item *item, u8 database)
+{
+    item->database = database & (KV_DATABASES - 1U);
+}
 
 /* Items in a row, first in first out. */
 struct kv_items {
@@ -60,10 +76,12 @@ static inline bool kv_item_has_key(const struct kv_item *item, const struct kv_a
            (key->size == 0 || memcmp(item->data, key->data, key->size) == 0);
 }
 
-/* The order of keys, byte by byte, and the shorter first: below, at or above 0. It decides what
- * ends when, so it is the same on every server. */
+/* The order of keys: by database, then byte by byte, and the shorter first: below, at or above 0.
+ * It decides what ends when, so it is the same on every server. */
 static inline int kv_item_compare(const struct kv_item *one, const struct kv_item *other)
 {
+    if (one->database != other->database)
+        return one->database < other->database ? -1 : 1;
     u32 shared = one->key_size < other->key_size ? one->key_size : other->key_size;
     int order = shared == 0 ? 0 : memcmp(one->data, other->data, shared);
     return order != 0 ? order
@@ -125,6 +143,8 @@ struct kv_item *kv_item_create_apart(const struct kv_argument *key, struct block
                                      bool lives);
 /* Another one with the same key, value and revision, which does not grow and has no due time. */
 struct kv_item *kv_item_copy(const struct kv_item *item, bool lives);
+/* The same with its expiry and digest. */
+struct kv_item *kv_item_clone(const struct kv_item *item);
 /* Whether a small value of so many bytes fits where the item's is, and would not waste memory. */
 bool kv_item_fits(const struct kv_item *item, u32 size);
 /* Frees an item that is in no table. */

@@ -1,7 +1,8 @@
 /* kv_lives.h - what clients say of when keys end: EXPIRE and its like, the options of SET and
  * GETEX.
  *
- * Redis' words, their order and their errors. The log holds no time of the wall clock: the port
+ * Redis' words, their order and their errors. With the extended header (kv_origin.h), an absolute
+ * time is stored as a date. With the short one, the log holds no time of the wall clock: the port
  * turns those into times from the entry on (kv_command_time). Only where such a time was past
  * already it leaves EXAT and PXAT as they are, so that is what they mean in the log.
  *

@@ -23,6 +23,7 @@ static void kv_read(struct machine *machine, const struct machine_context *conte
                     const u8 *command, size_t size, struct buffer *answer);
 static void kv_pass_time(struct machine *machine, const struct machine_context *context);
 static u64 kv_due_ns(const struct machine *machine);
+static u64 kv_due_date_ms(const struct machine *machine);
 static void kv_applied(struct machine *machine, u64 index);
 static u64 kv_digest(const struct machine *machine);
 static void kv_destroy(struct machine *machine);
@@ -43,6 +44,7 @@ static const struct machine_ops kv_ops = {.apply = kv_apply,
                                           .read = kv_read,
                                           .pass_time = kv_pass_time,
                                           .due_ns = kv_due_ns,
+                                          .due_date_ms = kv_due_date_ms,
                                           .applied = kv_applied,
                                           .digest = kv_digest,
                                           .digest_version = 1,
@@ -71,7 +73,8 @@ struct machine *kv_create(void)
 {
     struct kv *kv = memory_alloc_zero(1, sizeof(*kv));
     kv->machine.ops = &kv_ops;
-    kv->tables = memory_alloc_zero(1, sizeof(*kv->tables));
+    for (u32 i = 0; i < KV_DATABASES; i++)
+        kv->databases[i].tables = &kv_no_tables;
     buffer_init(&kv->gathered);
     buffer_init(&kv->restoring.pending);
     return &kv->machine;
@@ -93,11 +96,27 @@ void kv_show_users(struct machine *machine, struct kv_users_board *board)
     kv_of(machine)->board = board;
 }
 
+void kv_show(struct machine *machine, struct kv_view *view)
+{
+    kv_of(machine)->view = view;
+}
+
+static void update_view(const struct kv *kv)
+{
+    for (u32 i = 0; kv->view != NULL && i < KV_DATABASES; i++) {
+        const struct kv_database *database = &kv->databases[i];
+        u64 expires = (u64)database->tables->dues.count + database->tables->dates.count;
+        atomic_store_explicit(&kv->view->keys[i], database->count, memory_order_relaxed);
+        atomic_store_explicit(&kv->view->expires[i], expires, memory_order_relaxed);
+    }
+}
+
 static void kv_applied(struct machine *machine, u64 index)
 {
     struct kv *kv = kv_of(machine);
     kv_users_board_show(kv->board, kv->users);
     kv_quota_publish(&kv->quota);
+    update_view(kv);
     if (kv->history != NULL) {
         kv_history_publish(kv->history, index);
     } else if (kv->history_next != NULL) {
@@ -111,6 +130,7 @@ static struct machine *kv_create_empty(const struct machine *machine)
     struct machine *empty = kv_create();
     kv_keep_history(empty, kv_of_const(machine)->history_next);
     kv_show_users(empty, kv_of_const(machine)->board);
+    kv_show(empty, kv_of_const(machine)->view);
     kv_show_quota(empty, kv_of_const(machine)->quota.view);
     kv_set_seed(empty, kv_of_const(machine)->seed_next);
     return empty;
@@ -129,6 +149,9 @@ static void free_shell(struct kv *kv)
     buffer_deinit(&kv->restoring.pending);
     buffer_deinit(&kv->gathered);
     kv_sessions_deinit(&kv->sessions);
+    kv_scripts_clear(&kv->scripts);
+    buffer_deinit(&kv->journal.undo);
+    buffer_deinit(&kv->journal.events);
     kv_users_release(kv->users);
     memory_free(kv->arguments);
     memory_free(kv->found);
@@ -140,7 +163,8 @@ static void kv_destroy(struct machine *machine)
     struct kv *kv = kv_of(machine);
     if (kv->taking.active)
         kv_snapshot_end(machine);
-    kv_garbage_tables(kv, kv->tables);
+    for (u32 i = 0; i < KV_DATABASES; i++)
+        kv_garbage_tables(kv, kv->databases[i].tables);
     kv_garbage_free_all(kv);
     free_shell(kv);
 }
@@ -151,7 +175,8 @@ static void kv_replace(struct machine *machine, struct machine *old_machine)
     struct kv *old = kv_of(old_machine);
     if (old->taking.active)
         kv_snapshot_end(old_machine);
-    kv_garbage_tables(kv, old->tables);
+    for (u32 i = 0; i < KV_DATABASES; i++)
+        kv_garbage_tables(kv, old->databases[i].tables);
     while (old->garbage_tables != NULL) {
         struct kv_tables *tables = old->garbage_tables;
         old->garbage_tables = tables->next;
@@ -217,7 +242,7 @@ static void kv_pass_time(struct machine *machine, const struct machine_context *
 static u64 kv_due_ns(const struct machine *machine)
 {
     const struct kv *kv = kv_of_const(machine);
-    const struct kv_item *item = kv_dues_first(&kv->tables->dues);
+    const struct kv_item *item = kv_first_due(kv, false);
     const struct kv_session *session = kv_sessions_first_due(&kv->sessions);
     u64 key_ns =
         item == NULL ? UINT64_MAX : u64_min(kv_item_due(item), UINT64_MAX / NS_PER_MS) * NS_PER_MS;
@@ -225,12 +250,19 @@ static u64 kv_due_ns(const struct machine *machine)
     return item == NULL && session == NULL ? 0 : u64_min(key_ns, session_ns);
 }
 
+static u64 kv_due_date_ms(const struct machine *machine)
+{
+    const struct kv_item *item = kv_first_due(kv_of_const(machine), true);
+    return item != NULL ? kv_item_due(item) - KV_DUE_DATED : 0;
+}
+
 /* ---- several commands ---- */
 
 /* Where the key of such a command is in its bytes, if it is whole there; else 0. */
 static u32 key_in(const u8 *data, size_t size)
 {
-    if (size < KV_ENCODING_HEADER_SIZE || data[0] == KV_NONE || data[0] >= KV_COMMAND_END)
+    if (size < KV_ENCODING_HEADER_SIZE || data[0] == KV_NONE ||
+        data[0] >= u64_min(KV_COMMAND_END, KV_SHORT_OPCODES))
         return 0;
     /* In RAFT.DO the key, if there is one, is behind a session, a serial and a name. */
     u32 skipped = data[0] == KV_RAFT_DO ? 3 : 0;
@@ -269,16 +301,17 @@ static void kv_expect(const struct machine *machine, const struct machine_comman
 {
     const struct kv *kv = kv_of_const(machine);
     const struct kv_item *items[EXPECTED_MAX];
+    const struct kv_table *tables = kv->databases[0].tables->tables; /* only it has hints */
     count = count < EXPECTED_MAX ? count : EXPECTED_MAX;
     for (u32 i = 0; i < count; i++) {
         const struct machine_hint *hint = &commands[i].hint;
         if (is_of_use(kv, hint))
-            kv_table_prefetch(&kv->tables->tables[kv_table_of(hint->hash)], hint->hash);
+            kv_table_prefetch(&tables[kv_table_of(hint->hash)], hint->hash);
     }
     for (u32 i = 0; i < count; i++) {
         const struct machine_hint *hint = &commands[i].hint;
         items[i] = is_of_use(kv, hint)
-                       ? kv_table_guess(&kv->tables->tables[kv_table_of(hint->hash)], hint->hash)
+                       ? kv_table_guess(&tables[kv_table_of(hint->hash)], hint->hash)
                        : NULL;
         __builtin_prefetch(items[i], 1);
     }
@@ -368,7 +401,8 @@ static u64 kv_digest(const struct machine *machine)
 {
     const struct kv *kv = kv_of_const(machine);
     u64 users = kv->users != NULL ? kv->users->digest : 0;
-    return kv_hash_pair(kv->digest_sum + kv->sessions.digest + users + kv_quota_digest(&kv->quota),
+    return kv_hash_pair(kv->digest_sum + kv->sessions.digest + users + kv->scripts.digest +
+                            kv_quota_digest(&kv->quota),
                         kv->count);
 }
 

@@ -23,9 +23,16 @@ static bool is_retimed(const struct kv *kv, const u8 *data)
     return kv->restoring.with_lives && (load_u32(data) & KV_RECORD_RETIMED) != 0;
 }
 
+/* Bytes of the database and type before the key. */
+static u32 tag_size(const struct kv *kv, const u8 *data)
+{
+    return kv->restoring.with_quota && (load_u32(data) & KV_RECORD_TAGGED) != 0 ? 2 : 0;
+}
+
 static u32 key_size(const struct kv *kv, const u8 *data)
 {
-    return is_retimed(kv, data) ? load_u32(data) & ~KV_RECORD_RETIMED : load_u32(data);
+    u32 size = is_retimed(kv, data) ? load_u32(data) & ~KV_RECORD_RETIMED : load_u32(data);
+    return tag_size(kv, data) > 0 ? size & ~KV_RECORD_TAGGED : size;
 }
 
 /* What a record has before its key, when its sizes are there. */
@@ -34,7 +41,7 @@ static u32 record_head_size(const struct kv *kv, const u8 *data)
     if (!kv->restoring.with_lives)
         return KV_RECORD_SIZES_SIZE;
     return KV_RECORD_SIZES_SIZE + ((load_u32(data + 4) & KV_RECORD_ENDS) != 0 ? 16U : 8U) +
-           (is_retimed(kv, data) ? 8U : 0U);
+           (is_retimed(kv, data) ? 8U : 0U) + tag_size(kv, data);
 }
 
 static u32 value_size(const struct kv *kv, const u8 *data)
@@ -95,6 +102,8 @@ static bool read_life(struct kv *kv, const u8 *data, u64 *due_ms)
     *due_ms = load_u64(data + KV_RECORD_SIZES_SIZE + 8);
     if (*due_ms <= KV_DUE_MAX)
         return *due_ms > 0;
+    if (*due_ms > KV_DUE_DATED)
+        return kv->restoring.with_quota;
     const struct kv_session *session = kv_sessions_find(&kv->sessions, *due_ms - KV_DUE_BOUND);
     return session != NULL && session->bound.count < KV_BOUND_KEYS_MAX;
 }
@@ -108,13 +117,17 @@ static bool read_record(struct kv *kv, const u8 *data)
     u64 due_ms;
     if (value.size > KV_VALUE_SIZE_MAX || key.size > INT32_MAX || !read_life(kv, data, &due_ms))
         return false;
+    const u8 *tag = key.data - tag_size(kv, data);
+    if (tag != key.data && (tag[0] == 0 || tag[0] >= KV_DATABASES || tag[1] != 0))
+        return false;
+    kv->database = tag != key.data ? tag[0] : 0;
     u64 hash = kv_hash(kv->machine.seed, &key);
     if (kv_find(kv, &key, hash) != NULL)
         return false;
     kv_put_due(kv, &key, hash, NULL, &value, due_ms);
     if (!is_retimed(kv, data))
         return true;
-    u64 retimed = load_u64(key.data - 8);
+    u64 retimed = load_u64(tag - 8);
     kv_set_life(kv, hash, kv_find(kv, &key, hash), due_ms, retimed);
     return retimed != 0;
 }

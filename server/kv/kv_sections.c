@@ -10,6 +10,8 @@
  *   3 users: kv_users.h
  *   4 whose the sessions are: kv_sessions.h
  *   5 quotas, always present from KV_LEVEL_QUOTAS on: u64 maxmemory, struct quota (common/quota.h)
+ *   6 for each database, u64 index of its last FLUSHDB
+ *   7 the script cache: kv_scripts.h
  *
  * A kind that is not known makes the state one that cannot be read: it would be lost. */
 #include "server/kv/kv_snapshot.h"
@@ -27,8 +29,9 @@ enum {
                     KV_USER_PATTERNS_MAX * (2 + KV_USER_PATTERN_MAX),
     SESSIONS_SIZE_MAX =
         KV_SESSIONS_MAX * (FIXED_SIZE_MAX + KV_USER_NAME_MAX) + KV_SESSIONS_COST_MAX,
-    CONTENTS_SIZE_MAX =
-        KV_REMOVED_GROUPS * REMOVAL_SIZE + KV_USERS_MAX * USER_SIZE_MAX + SESSIONS_SIZE_MAX
+    SCRIPTS_SIZE_MAX = KV_SCRIPTS_MAX * FIXED_SIZE_MAX + KV_SCRIPTS_BYTES_MAX,
+    CONTENTS_SIZE_MAX = SCRIPTS_SIZE_MAX + KV_DATABASES * 8 + KV_REMOVED_GROUPS * REMOVAL_SIZE +
+                        KV_USERS_MAX * USER_SIZE_MAX + SESSIONS_SIZE_MAX
 };
 
 enum section_kind {
@@ -36,7 +39,9 @@ enum section_kind {
     SECTION_SESSIONS = 2,
     SECTION_USERS = 3,
     SECTION_OWNERS = 4,
-    SECTION_QUOTA = 5
+    SECTION_QUOTA = 5,
+    SECTION_FLUSHES = 6,
+    SECTION_SCRIPTS = 7
 };
 
 struct section {
@@ -139,13 +144,48 @@ static bool read_quota(struct kv *kv, const u8 *data, size_t size)
     return quota_decode(data + 8, size - 8, &kv->quota.logged);
 }
 
+/* ---- databases and scripts ---- */
+
+static void write_flushes(const struct kv *kv, struct buffer *to)
+{
+    u8 bytes[KV_DATABASES * 8];
+    bool any = false;
+    for (u32 i = 0; i < KV_DATABASES; i++) {
+        store_u64(bytes + 8 * i, kv->databases[i].flushed);
+        any |= kv->databases[i].flushed != 0;
+    }
+    if (any)
+        buffer_append(to, bytes, sizeof(bytes));
+}
+
+static bool read_flushes(struct kv *kv, const u8 *data, size_t size)
+{
+    if (size != KV_DATABASES * 8)
+        return false;
+    for (u32 i = 0; i < KV_DATABASES; i++)
+        kv->databases[i].flushed = load_u64(data + 8 * i);
+    return true;
+}
+
+static void write_scripts(const struct kv *kv, struct buffer *to)
+{
+    kv_scripts_encode(&kv->scripts, to);
+}
+
+static bool read_scripts(struct kv *kv, const u8 *data, size_t size)
+{
+    return kv_scripts_decode(&kv->scripts, data, size);
+}
+
 /* ---- all of them ---- */
 
 static const struct section sections[] = {{SECTION_REMOVALS, write_removals, read_removals},
                                           {SECTION_SESSIONS, write_sessions, read_sessions},
                                           {SECTION_USERS, write_users, read_users},
                                           {SECTION_OWNERS, write_owners, read_owners},
-                                          {SECTION_QUOTA, write_quota, read_quota}};
+                                          {SECTION_QUOTA, write_quota, read_quota},
+                                          {SECTION_FLUSHES, write_flushes, read_flushes},
+                                          {SECTION_SCRIPTS, write_scripts, read_scripts}};
 
 _Static_assert(CONTENTS_SIZE_MAX + ARRAY_LENGTH(sections) * FIXED_SIZE_MAX <= KV_SECTIONS_SIZE_MAX,
                "a state that reaches all its limits at once must fit in a snapshot");

@@ -216,12 +216,6 @@ struct kv_session *kv_sessions_first_due(const struct kv_sessions *sessions)
     return sessions->count == 0 ? NULL : sessions->heaps[KV_FIRST_DUE][0];
 }
 
-void kv_sessions_unbind_all(struct kv_sessions *sessions)
-{
-    for (u32 i = 0; i < sessions->count; i++)
-        sessions->slots[i].session->bound.count = 0;
-}
-
 /* ---- their answers ---- */
 
 /* Forgets the answers to all serials up to this one. */

@@ -98,9 +98,6 @@ void kv_sessions_end(struct kv_sessions *sessions, struct kv_session *session);
 /* The one that ends first, of several the one with the lowest number; NULL: there is none. */
 struct kv_session *kv_sessions_first_due(const struct kv_sessions *sessions);
 
-/* There are no keys any more. */
-void kv_sessions_unbind_all(struct kv_sessions *sessions);
-
 /* Keeps the answer to a serial above the floor that was not executed before. */
 void kv_sessions_keep(struct kv_sessions *sessions, struct kv_session *session, u64 serial,
                       const void *answer, size_t size);

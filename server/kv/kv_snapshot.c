@@ -15,7 +15,8 @@
  * as they should be, and nothing follows.
  *
  * From KV_LEVEL_QUOTAS on, KV_RECORD_RETIMED in the size of a key means that one more u64 precedes
- * the key: kv_life.retimed.
+ * the key: kv_life.retimed. KV_RECORD_TAGGED means that two bytes follow that: the database, and
+ * the type of the value, which is 0 for a string. Without them both are 0.
  *
  * Until the machine has met an entry of level KV_LEVEL_LIVES, it writes what older servers read:
  *    0  u8[8] "kvstate1"
@@ -89,13 +90,19 @@ static u32 store_record_head(const struct kv_taking *taking, const struct kv_ite
         store_u64(head + size, kv_item_retimed(item));
         size += 8;
     }
+    if (item->database != 0) {
+        store_u32(head, load_u32(head) | KV_RECORD_TAGGED);
+        head[size++] = item->database;
+        head[size++] = 0;
+    }
     return size;
 }
 
-void kv_snapshot_note_moved(struct kv *kv, u32 table)
+void kv_snapshot_note_moved(struct kv *kv, u8 database, u32 table)
 {
     struct kv_taking *taking = &kv->taking;
-    if (taking->active && taking->detached == NULL && taking->table == table)
+    if (taking->active && taking->detached[database] == NULL && taking->database == database &&
+        taking->table == table)
         taking->place = 0;
 }
 
@@ -178,13 +185,10 @@ static bool write_kept(struct kv *kv, struct piece *piece)
 /* Returns false when the piece is full. */
 static bool take_item(struct kv *kv, struct kv_item *item, struct piece *piece)
 {
-    item->epoch = kv->epoch;
+    item->epoch = kv->epoch & KV_EPOCH_MASK;
     if (write_record(&kv->taking, piece, item))
         return true;
-    struct kv_item *copy = kv_item_copy(item, item->lives);
-    if (item->lives)
-        *kv_item_life(copy) = *kv_item_life(item);
-    kv_items_append(&kv->taking.kept, copy);
+    kv_items_append(&kv->taking.kept, kv_item_clone(item));
     (void)write_kept(kv, piece);
     return false;
 }
@@ -224,12 +228,18 @@ static bool walk_table(struct kv *kv, const struct kv_table *table, struct piece
 static void walk(struct kv *kv, struct piece *piece)
 {
     struct kv_taking *taking = &kv->taking;
-    const struct kv_tables *tables = taking->detached != NULL ? taking->detached : kv->tables;
     while (taking->table < KV_TABLES) {
+        const struct kv_tables *tables = taking->detached[taking->database];
+        if (tables == NULL)
+            tables = kv->databases[taking->database].tables;
         if (!walk_table(kv, &tables->tables[taking->table], piece))
             return;
-        taking->table++;
+        taking->table = tables == &kv_no_tables ? KV_TABLES : taking->table + 1;
         taking->place = 0;
+        if (taking->table == KV_TABLES && taking->database < kv->database_last) {
+            taking->database++;
+            taking->table = 0;
+        }
     }
 }
 
@@ -257,7 +267,7 @@ void kv_snapshot_begin(struct machine *machine)
 {
     struct kv *kv = kv_of(machine);
     ASSERT(!kv->taking.active);
-    kv->epoch++;
+    kv->epoch = (kv->epoch + 1) & KV_EPOCH_MASK;
     kv->taking = (struct kv_taking){.active = true, .with_lives = kv->now.level >= KV_LEVEL_LIVES};
     write_state_head(kv, &kv->taking.head);
 }
@@ -280,7 +290,8 @@ void kv_snapshot_end(struct machine *machine)
     struct kv *kv = kv_of(machine);
     struct kv_taking *taking = &kv->taking;
     ASSERT(taking->active);
-    kv_garbage_tables(kv, taking->detached);
+    for (u32 i = 0; i < KV_DATABASES; i++)
+        kv_garbage_tables(kv, taking->detached[i]);
     kv_garbage_items(kv, &taking->kept);
     buffer_deinit(&taking->head);
     *taking = (struct kv_taking){.active = false};

@@ -12,13 +12,14 @@ enum {
     KV_STATE_MAGIC_SIZE = 8,
     KV_STATE_HEAD_SIZE = 40, /* without the sections */
     KV_STATE_OLD_HEAD_SIZE = 24,
-    KV_SECTIONS_SIZE_MAX = 20 * 1024 * 1024, /* they are copied in one go */
+    KV_SECTIONS_SIZE_MAX = 30 * 1024 * 1024, /* they are copied in one go */
     KV_RECORD_SIZES_SIZE = 8,                /* what older records had before the key */
-    KV_RECORD_HEAD_SIZE_MAX = KV_RECORD_SIZES_SIZE + 24
+    KV_RECORD_HEAD_SIZE_MAX = KV_RECORD_SIZES_SIZE + 26
 };
 
 #define KV_RECORD_ENDS    ((u32)1 << 31) /* in the size of the value */
 #define KV_RECORD_RETIMED ((u32)1 << 31) /* in the size of the key */
+#define KV_RECORD_TAGGED  ((u32)1 << 30) /* the same */
 
 /* Appends all sections. */
 void kv_sections_write(const struct kv *kv, struct buffer *to);

@@ -38,15 +38,21 @@ u64 kv_hash_pair(u64 first, u64 second)
     return XXH3_64bits(bytes, sizeof(bytes));
 }
 
-static struct kv_table *table_of(const struct kv *kv, u64 hash)
+static struct kv_table *table_of(const struct kv *kv, u8 database, u64 hash)
 {
-    return &kv->tables->tables[kv_table_of(hash)];
+    return &kv->databases[database].tables->tables[kv_table_of(hash)];
+}
+
+/* For digests and removal groups. In database 0 it equals the unseeded hash of earlier levels. */
+static u64 name_hash(const struct kv_item *item)
+{
+    return XXH3_64bits_withSeed(item->data, item->key_size, item->database);
 }
 
 struct kv_item *kv_find(struct kv *kv, const struct kv_argument *key, u64 hash)
 {
     kv_note_work(kv, KV_KEY_WORK);
-    return kv_table_find(table_of(kv, hash), hash, key);
+    return kv_table_find(table_of(kv, kv->database, hash), hash, key);
 }
 
 /* ---- items that come and go ---- */
@@ -56,10 +62,37 @@ static u64 logical_size(const struct kv_item *item)
     return item == NULL ? 0 : (u64)item->key_size + item->size + KV_KEY_OVERHEAD;
 }
 
+/* These two wrap around to subtract. */
+static void add_bytes(struct kv *kv, u8 database, u64 bytes)
+{
+    kv->quota.used_bytes += bytes;
+    kv->databases[database].used_bytes += bytes;
+}
+
+static void add_digest(struct kv *kv, u8 database, u64 digest)
+{
+    kv->digest_sum += digest;
+    kv->databases[database].digest_sum += digest;
+}
+
+static void save_for_undo(struct kv *kv, const struct kv_item *item)
+{
+    if (kv->journal.active)
+        kv_journal_save(kv, &(struct kv_argument){item->data, item->key_size}, item);
+}
+
+static void allocate_tables(struct kv *kv, u8 database)
+{
+    if (kv->databases[database].tables != &kv_no_tables)
+        return;
+    kv->databases[database].tables = memory_alloc_zero(1, sizeof(struct kv_tables));
+    kv->database_last = (u8)u64_max(kv->database_last, database);
+}
+
 /* The value has changed in place. */
 static void resize_item(struct kv *kv, struct kv_item *item, u32 size)
 {
-    kv->quota.used_bytes += (u64)size - item->size;
+    add_bytes(kv, item->database, (u64)size - item->size);
     item->size = size & INT32_MAX;
 }
 
@@ -67,12 +100,13 @@ static void add_item(struct kv *kv, u64 hash, struct kv_item *item)
 {
     if (kv_garbage_is_any(kv))
         (void)kv_garbage_free(kv, GARBAGE_EACH_ITEM);
-    struct kv_table *table = table_of(kv, hash);
-    if (table->buckets == 0 && kv->table_keys_expected > 0)
+    struct kv_table *table = table_of(kv, item->database, hash);
+    if (table->buckets == 0 && kv->table_keys_expected > 0 && item->database == 0)
         kv_table_reserve(table, (u32)u64_min(kv->table_keys_expected, EXPECTED_MAX));
     if (kv_table_add(table, hash, item))
-        kv_snapshot_note_moved(kv, kv_table_of(hash));
+        kv_snapshot_note_moved(kv, item->database, kv_table_of(hash));
     kv->count++;
+    kv->databases[item->database].count++;
 }
 
 /* The item has left its table. */
@@ -106,39 +140,45 @@ static struct kv_bound *bound_of(const struct kv *kv, u64 due_ms)
     return &session->bound;
 }
 
-/* The item's key does not end any more when this says, a due time that had this place. */
-static void forget_due(struct kv *kv, const struct kv_item *item, u64 due_ms, u32 place)
+/* The heap that holds the item while it has this due time; NULL: none does. */
+static struct kv_dues *heap_of(const struct kv *kv, const struct kv_item *item, u64 due_ms)
 {
-    if (due_ms >= KV_DUE_BOUND)
+    struct kv_tables *tables = kv->databases[item->database].tables;
+    if (due_ms == 0 || kv_due_is_bound(due_ms))
+        return NULL;
+    return due_ms >= KV_DUE_DATED ? &tables->dates : &tables->dues;
+}
+
+/* The item's key does not end any more when this says. */
+static void forget_due(struct kv *kv, const struct kv_item *item, u64 due_ms)
+{
+    if (kv_due_is_bound(due_ms))
         kv_bound_remove(bound_of(kv, due_ms), item);
     else if (due_ms != 0)
-        kv_dues_remove(&kv->tables->dues, place);
+        kv_dues_remove(heap_of(kv, item, due_ms), kv_item_place(item));
 }
 
 /* `item` takes the place of `old`, and ends when this says (0: never). They may be the same; NULL:
  * the key is new. */
 static void live(struct kv *kv, const struct kv_item *old, struct kv_item *item, u64 due_ms)
 {
-    struct kv_dues *dues = &kv->tables->dues;
     u64 due_before = old == NULL ? 0 : kv_item_due(old);
     if (due_before == due_ms && (due_ms == 0 || old == item))
         return;
     ASSERT(item->lives || due_ms == 0);
     if (item->lives)
         kv_item_life(item)->due_ms = due_ms;
-    if (due_before >= KV_DUE_BOUND || due_ms >= KV_DUE_BOUND) {
-        if (due_before != due_ms && due_before != 0)
-            forget_due(kv, old, due_before, kv_item_place(old));
-        if (due_ms >= KV_DUE_BOUND)
-            kv_bound_put(bound_of(kv, due_ms), item);
-        else if (due_ms != 0)
-            kv_dues_add(dues, item);
-    } else if (due_before == 0)
-        kv_dues_add(dues, item);
-    else if (due_ms == 0)
-        kv_dues_remove(dues, kv_item_place(old));
-    else
-        kv_dues_change(dues, kv_item_place(old), item);
+    struct kv_dues *heap = heap_of(kv, item, due_ms);
+    if (old != NULL && heap != NULL && heap == heap_of(kv, old, due_before)) {
+        kv_dues_change(heap, kv_item_place(old), item);
+        return;
+    }
+    if (old != NULL && due_before != due_ms)
+        forget_due(kv, old, due_before);
+    if (heap != NULL)
+        kv_dues_add(heap, item);
+    else if (due_ms != 0)
+        kv_bound_put(bound_of(kv, due_ms), item);
 }
 
 /* ---- who wants to know of changes ---- */
@@ -149,12 +189,11 @@ static void note_change(struct kv *kv, enum kv_change_kind kind, const struct kv
     bool set = kind == KV_CHANGE_SET;
     struct kv_change change = {
         .revision = kv->now.id.index, .kind = kind, .command = kv->executing, .is_new = is_new};
-    if (item != NULL)
-        change.key = (struct kv_argument){item->data, item->key_size};
+    change.database = item->database;
+    change.key = (struct kv_argument){item->data, item->key_size};
     if (set)
         change.value = (struct kv_argument){kv_value_data(item), item->size};
-    kv_history_note(kv->history, &change,
-                    set && kv_item_is_apart(item) ? kv_item_block(item) : NULL);
+    kv_emit(kv, &change, set && kv_item_is_apart(item) ? kv_item_block(item) : NULL);
 }
 
 void kv_note_due(struct kv *kv, const struct kv_argument *key, bool ends)
@@ -162,25 +201,31 @@ void kv_note_due(struct kv *kv, const struct kv_argument *key, bool ends)
     const struct kv_change change = {.revision = kv->now.id.index,
                                      .kind = ends ? KV_CHANGE_EXPIRES : KV_CHANGE_PERSISTS,
                                      .command = kv->executing,
-                                     .key = *key};
+                                     .key = *key,
+                                     .database = kv->database};
     if (kv->history != NULL)
-        kv_history_note(kv->history, &change, NULL);
+        kv_emit(kv, &change, NULL);
 }
 
 /* The item has a new value, with this hash, in place of `old`, which may be the same; NULL: the key
  * is new. */
 static void note_written(struct kv *kv, const struct kv_item *old, struct kv_item *item,
-                         u64 key_hash, u64 value_hash)
+                         u64 value_hash)
 {
+    u64 key_hash = name_hash(item);
     u64 digest_before = old == NULL ? 0 : old->digest;
-    item->epoch = kv->epoch;
+    item->epoch = kv->epoch & KV_EPOCH_MASK;
     if (item->lives)
         kv_item_life(item)->retimed = 0;
     item->revision = kv->now.level < KV_LEVEL_LIVES ? KV_REVISION_OLD : kv->now.id.index;
     u64 revision_part = (item->revision - KV_REVISION_OLD) * REVISION_FACTOR;
     item->digest = kv_hash_pair(key_hash, value_hash + revision_part) +
                    digest_of_due(key_hash, kv_item_due(item));
-    kv->digest_sum += item->digest - digest_before;
+    add_digest(kv, item->database, item->digest - digest_before);
+    if (kv->journal.active) /* APPEND does not copy a large value */
+        kv->journal.bytes += kv->executing == KV_APPEND && kv_item_is_apart(item)
+                                 ? (u64)item->key_size + KV_KEY_OVERHEAD
+                                 : logical_size(item);
     if (kv->history != NULL)
         note_change(kv, KV_CHANGE_SET, item, old == NULL);
 }
@@ -190,14 +235,18 @@ static void put_item(struct kv *kv, u64 hash, struct kv_item *old, struct kv_ite
                      u64 value_hash, u64 due_ms)
 {
     const struct kv_argument key = {item->data, item->key_size};
-    kv->quota.used_bytes += logical_size(item) - logical_size(old);
+    if (kv->journal.active)
+        kv_journal_save(kv, &key, old);
+    kv_item_set_database(item, kv->database);
+    allocate_tables(kv, kv->database);
+    add_bytes(kv, kv->database, logical_size(item) - logical_size(old));
     live(kv, old, item, due_ms);
-    note_written(kv, old, item, XXH3_64bits(key.data, key.size), value_hash);
+    note_written(kv, old, item, value_hash);
     if (old == NULL) {
         add_item(kv, hash, item);
         return;
     }
-    kv_table_replace(table_of(kv, hash), hash, old, item);
+    kv_table_replace(table_of(kv, item->database, hash), hash, old, item);
     let_go(kv, old);
 }
 
@@ -216,24 +265,25 @@ void kv_set_life(struct kv *kv, u64 hash, struct kv_item *item, u64 due_ms, u64 
     u64 retimed_before = kv_item_retimed(item);
     if (due_before == due_ms && retimed_before == retimed)
         return;
+    save_for_undo(kv, item);
     struct kv_item *target = item;
     if (!item->lives || kv_snapshot_wants(kv, item)) {
         target = kv_item_copy(item, true);
         target->grows = item->grows; /* it is the one in the table now */
-        target->epoch = kv->epoch;
+        target->epoch = kv->epoch & KV_EPOCH_MASK;
         target->digest = item->digest;
         kv_note_work(kv, kv_item_is_apart(item) ? 0 : 2 * (u64)item->size);
     }
     live(kv, item, target, due_ms);
-    u64 key_hash = XXH3_64bits(item->data, item->key_size);
+    u64 key_hash = name_hash(item);
     u64 change = digest_of_due(key_hash, due_ms) - digest_of_due(key_hash, due_before);
     change += digest_of_retimed(key_hash, retimed) - digest_of_retimed(key_hash, retimed_before);
     kv_item_life(target)->retimed = retimed;
     target->digest += change;
-    kv->digest_sum += change;
+    add_digest(kv, item->database, change);
     if (target == item)
         return;
-    kv_table_replace(table_of(kv, hash), hash, item, target);
+    kv_table_replace(table_of(kv, item->database, hash), hash, item, target);
     let_go(kv, item);
 }
 
@@ -247,6 +297,8 @@ static void put_small(struct kv *kv, const struct kv_argument *key, u64 hash, st
     u32 size = value->size + tail->size;
     bool over = item != NULL && !kv_snapshot_wants(kv, item) && kv_item_fits(item, size) &&
                 (due_ms == 0 || item->lives);
+    if (over)
+        save_for_undo(kv, item);
     struct kv_item *target = over ? item : kv_item_create(key, size, due_ms != 0);
     u8 *to = target->data + key->size;
     if (value->size > 0 && value->data != to)
@@ -261,7 +313,7 @@ static void put_small(struct kv *kv, const struct kv_argument *key, u64 hash, st
     }
     resize_item(kv, item, size);
     live(kv, item, item, due_ms);
-    note_written(kv, item, item, XXH3_64bits(key->data, key->size), value_hash);
+    note_written(kv, item, item, value_hash);
 }
 
 /* Gives the key the first bytes of a block, whose reference is taken over. */
@@ -331,76 +383,129 @@ void kv_put_block(struct kv *kv, const struct kv_argument *key, u64 hash, struct
         return;
     }
     block_release(value->block); /* the item has its own reference */
+    save_for_undo(kv, item);
     resize_item(kv, item, value->size);
-    note_written(kv, item, item, XXH3_64bits(key->data, key->size), value->hash);
+    note_written(kv, item, item, value->hash);
 }
 
 /* ---- removing ---- */
 
-static u32 removed_group(const struct kv_argument *key)
+u64 *kv_removal_of(struct kv *kv, const struct kv_item *item)
 {
-    return (u32)(XXH3_64bits(key->data, key->size) % KV_REMOVED_GROUPS);
+    return &kv->removed[name_hash(item) % KV_REMOVED_GROUPS];
 }
 
-static void note_removed(struct kv *kv, const struct kv_item *item)
+static void unlink_item(struct kv *kv, struct kv_item *item, u64 hash)
 {
-    const struct kv_argument key = {item->data, item->key_size};
-    if (kv->now.level >= KV_LEVEL_LIVES)
-        kv->removed[removed_group(&key)] = kv->now.id.index;
-}
-
-void kv_remove(struct kv *kv, struct kv_item *item, u64 hash)
-{
-    if (kv_item_due(item) != 0)
-        forget_due(kv, item, kv_item_due(item), kv_item_place(item));
-    if (kv_table_remove(table_of(kv, hash), hash, item))
-        kv_snapshot_note_moved(kv, kv_table_of(hash));
-    note_removed(kv, item);
+    forget_due(kv, item, kv_item_due(item));
+    if (kv_table_remove(table_of(kv, item->database, hash), hash, item))
+        kv_snapshot_note_moved(kv, item->database, kv_table_of(hash));
     kv->count--;
-    kv->quota.used_bytes -= logical_size(item);
-    kv->digest_sum -= item->digest;
-    if (kv->history != NULL)
-        note_change(kv, kv->executing == KV_NONE ? KV_CHANGE_ENDED : KV_CHANGE_REMOVED, item,
-                    false);
+    kv->databases[item->database].count--;
+    add_bytes(kv, item->database, 0 - logical_size(item));
+    add_digest(kv, item->database, 0 - item->digest);
     if (kv_snapshot_wants(kv, item))
         kv_items_append(&kv->taking.kept, item);
     else
         kv_garbage_item(kv, item);
 }
 
+void kv_remove(struct kv *kv, struct kv_item *item, u64 hash)
+{
+    save_for_undo(kv, item);
+    if (kv->now.level >= KV_LEVEL_LIVES)
+        *kv_removal_of(kv, item) = kv->now.id.index;
+    if (kv->history != NULL)
+        note_change(kv, kv->executing == KV_NONE ? KV_CHANGE_ENDED : KV_CHANGE_REMOVED, item,
+                    false);
+    unlink_item(kv, item, hash);
+}
+
+/* Unbinds the keys of one database, or of all, from their sessions. */
+static void unbind_keys(struct kv *kv, bool all)
+{
+    for (u32 i = 0; i < kv->sessions.count; i++) {
+        struct kv_bound *bound = &kv->sessions.slots[i].session->bound;
+        u32 kept = 0;
+        for (u32 j = 0; j < bound->count && (!all || kv->journal.active); j++) {
+            if (!all && bound->items[j]->database != kv->database)
+                bound->items[kept++] = bound->items[j];
+            else if (kv->journal.active)
+                kv_journal_unbound(kv, bound->items[j]);
+        }
+        kv_note_work(kv, (u64)bound->count * 64);
+        bound->count = kept;
+    }
+}
+
+/* A snapshot goes on in the tables of its time. Those that come after it does not enter. */
+void kv_retire_tables(struct kv *kv, u8 number, struct kv_tables *tables)
+{
+    if (kv->taking.active && kv->taking.detached[number] == NULL)
+        kv->taking.detached[number] = tables;
+    else
+        kv_garbage_tables(kv, tables);
+}
+
+static void replace_database(struct kv *kv, u8 number, const struct kv_database *with)
+{
+    struct kv_database *database = &kv->databases[number];
+    kv->count += with->count - database->count;
+    kv->quota.used_bytes += with->used_bytes - database->used_bytes;
+    kv->digest_sum += with->digest_sum - database->digest_sum;
+    *database = *with;
+}
+
+static void clear_database(struct kv *kv, u8 number, u64 flushed)
+{
+    const struct kv_change change = {.revision = kv->now.id.index,
+                                     .kind = KV_CHANGE_CLEARED,
+                                     .command = kv->executing,
+                                     .database = number};
+    if (kv->journal.active)
+        kv_journal_flushed(kv, number);
+    else
+        kv_retire_tables(kv, number, kv->databases[number].tables);
+    replace_database(kv, number,
+                     &(struct kv_database){.tables = &kv_no_tables, .flushed = flushed});
+    kv_note_work(kv, sizeof(struct kv_tables));
+    if (kv->history != NULL)
+        kv_emit(kv, &change, NULL);
+}
+
 void kv_clear(struct kv *kv)
 {
-    /* The price is an array of tables each time; not where there is nothing to remove. */
     if (kv->count > 0) {
-        /* A snapshot goes on in the tables of its time. Those that come after it does not enter. */
-        if (kv->taking.active && kv->taking.detached == NULL)
-            kv->taking.detached = kv->tables;
-        else
-            kv_garbage_tables(kv, kv->tables);
-        kv->tables = memory_alloc_zero(1, sizeof(*kv->tables));
-        kv_note_work(kv, sizeof(*kv->tables));
-        kv_sessions_unbind_all(&kv->sessions);
-        kv->count = 0;
-        kv->quota.used_bytes = 0;
-        kv->digest_sum = 0;
+        unbind_keys(kv, true);
+        for (u8 i = 0; i <= kv->database_last; i++)
+            if (kv->databases[i].count > 0)
+                clear_database(kv, i, 0);
         if (kv->now.level >= KV_LEVEL_LIVES)
             kv->cleared = kv->now.id.index;
-        if (kv->history != NULL)
-            note_change(kv, KV_CHANGE_CLEARED, NULL, false);
     }
-    kv->machine.seed = kv->seed_next;
+    if (!kv->journal.active) /* otherwise the old tables may come back */
+        kv->machine.seed = kv->seed_next;
+}
+
+void kv_clear_selected(struct kv *kv)
+{
+    if (kv_selected(kv)->count == 0)
+        return;
+    unbind_keys(kv, false);
+    clear_database(kv, kv->database, kv->now.id.index);
 }
 
 u64 kv_last_removal(const struct kv *kv, const struct kv_argument *key)
 {
-    return u64_max(kv->cleared, kv->removed[removed_group(key)]);
+    u64 removed = kv->removed[kv_hash(kv->database, key) % KV_REMOVED_GROUPS];
+    return u64_max(u64_max(kv->cleared, kv_selected(kv)->flushed), removed);
 }
 
 void kv_table_visit(const struct kv *kv, u32 number,
                     void (*each)(void *context, const struct kv_argument *key), void *context)
 {
     ASSERT(number < KV_TABLES);
-    const struct kv_table *table = &kv->tables->tables[number];
+    const struct kv_table *table = &kv_selected(kv)->tables->tables[number];
     u32 places = kv_table_places(table);
     for (u32 place = 0; place < places; place++) {
         if (place + VISIT_AHEAD < places)
@@ -411,4 +516,36 @@ void kv_table_visit(const struct kv *kv, u32 number,
         struct kv_argument key = {item->data, item->key_size};
         each(context, &key);
     }
+}
+
+/* ---- undoing ---- */
+
+void kv_revert_key(struct kv *kv, struct kv_item *saved, bool existed)
+{
+    const struct kv_argument key = {saved->data, saved->key_size};
+    u64 hash = kv_hash(kv->machine.seed, &key);
+    struct kv_item *item = kv_table_find(table_of(kv, saved->database, hash), hash, &key);
+    if (item != NULL)
+        unlink_item(kv, item, hash);
+    if (!existed) {
+        kv_item_free(saved);
+        return;
+    }
+    saved->epoch = kv->epoch & KV_EPOCH_MASK; /* a snapshot in progress has the original */
+    live(kv, NULL, saved, kv_item_due(saved));
+    add_bytes(kv, saved->database, logical_size(saved));
+    add_digest(kv, saved->database, saved->digest);
+    add_item(kv, hash, saved);
+}
+
+void kv_revert_binding(struct kv *kv, struct kv_item *item)
+{
+    kv_bound_put(bound_of(kv, kv_item_due(item)), item);
+}
+
+void kv_revert_database(struct kv *kv, u8 number, const struct kv_database *saved)
+{
+    ASSERT(kv->databases[number].count == 0);
+    kv_garbage_tables(kv, kv->databases[number].tables);
+    replace_database(kv, number, saved);
 }

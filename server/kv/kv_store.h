@@ -26,6 +26,8 @@
 #include "server/kv/kv_dues.h"
 #include "server/kv/kv_history.h"
 #include "server/kv/kv_item.h"
+#include "server/kv/kv_origin.h"
+#include "server/kv/kv_scripts.h"
 #include "server/kv/kv_sessions.h"
 #include "server/kv/kv_table.h"
 #include "server/kv/kv_users.h"
@@ -41,8 +43,6 @@ enum {
     /* So many steps may the comparing with a pattern take in one table; a call that has taken half
      * of them stops behind its table. */
     KV_SCAN_STEPS_MAX = 4 * 1024 * 1024,
-    /* KEYS looks at all keys in one go, some milliseconds for so many, or not at all. */
-    KV_KEYS_MAX = 64 * 1024,
     /* One piece of a snapshot takes so many keys, whatever their bytes, since a key is some cache
      * misses; and goes through so many places of tables. */
     KV_SNAPSHOT_KEYS_MAX = 256,
@@ -74,22 +74,58 @@ struct kv_value {
 struct kv_tables {
     struct kv_table tables[KV_TABLES];
     struct kv_dues dues;    /* of the items in them; stale once they are not in use */
+    struct kv_dues dates;   /* the same of items with an expiry date */
     struct kv_tables *next; /* while garbage */
     u32 freed;              /* the tables before this one are gone; 0 while in use */
     u32 freed_places;       /* the items at so many places of that one, too */
 };
 
+/* Shared by all databases that have no keys yet. Never written. */
+extern struct kv_tables kv_no_tables;
+
+struct kv_database {
+    struct kv_tables *tables; /* never NULL */
+    u64 count;                /* its parts of the totals in struct kv */
+    u64 digest_sum;
+    u64 used_bytes;
+    u64 flushed; /* index of the last FLUSHDB that removed a key; 0: none */
+};
+
+/* See kv_journal.c. */
+struct kv_journal {
+    bool active;
+    struct buffer undo;
+    struct buffer events;
+    u64 cleared; /* kv->cleared before the entry */
+    /* What the command that a script is calling has cost, the same on every server. */
+    u64 bytes; /* stored, or kept for undo */
+    u64 work;  /* bytes touched by arithmetic */
+};
+
+/* The scripts of the current entry. */
+struct kv_scripting {
+    struct kv_script_limits limits;
+    struct script_budget budget;
+    size_t answer_start;
+    u64 written_bytes;
+    u64 draws;               /* of random numbers */
+    const char *quota_error; /* for a first write that enlarges the state; NULL: none */
+    bool refused;            /* by a quota, or because the script is not cached */
+    bool wrote;              /* a write command was called */
+};
+
 /* A snapshot that is being taken. */
 struct kv_taking {
     bool active;
-    bool with_lives;            /* in the form of level KV_LEVEL_LIVES */
-    struct buffer head;         /* all that is not of a key, as of begin */
-    u64 head_taken;             /* bytes of it that went out */
-    struct kv_items kept;       /* as of begin, changed or removed since: these go out first */
-    u64 first_taken;            /* bytes that went out of the record of kept's first */
-    struct kv_tables *detached; /* what FLUSHALL took away; NULL: it walks the tables in use */
-    u32 table;                  /* where the cursor is; KV_TABLES: at the end */
-    u32 place;                  /* of that table; those before it hold nothing to be taken */
+    bool with_lives;      /* in the form of level KV_LEVEL_LIVES */
+    struct buffer head;   /* all that is not of a key, as of begin */
+    u64 head_taken;       /* bytes of it that went out */
+    struct kv_items kept; /* as of begin, changed or removed since: these go out first */
+    u64 first_taken;      /* bytes that went out of the record of kept's first */
+    struct kv_tables *detached[KV_DATABASES]; /* flushed; NULL: it walks the tables in use */
+    u8 database;                              /* where the cursor is */
+    u32 table;                                /* where the cursor is; KV_TABLES: at the end */
+    u32 place; /* of that table; those before it hold nothing to be taken */
 };
 
 /* A state that is being put into an empty machine. */
@@ -117,9 +153,11 @@ struct kv {
     struct machine machine;
     struct machine_context now; /* of the entry, or read, that is being executed */
     u64 seed_next;              /* machine.seed as soon as there are no keys */
-    struct kv_tables *tables;   /* never NULL */
-    u64 count;                  /* keys in all tables */
-    u64 digest_sum;             /* of all items' digests */
+    struct kv_database databases[KV_DATABASES];
+    u8 database;      /* selected for the current command */
+    u8 database_last; /* no later database has ever had a key */
+    u64 count;        /* keys in all tables */
+    u64 digest_sum;   /* of all items' digests */
     /* Indexes of the entries that removed all keys last, and a key of this group (by its hash
      * without a seed: that is the same everywhere). 0: none since level KV_LEVEL_LIVES */
     u64 cleared;
@@ -128,6 +166,11 @@ struct kv {
     struct kv_taking taking;
     struct kv_quota quota;
     struct kv_restoring restoring;
+    struct kv_scripts scripts;
+    struct kv_scripting scripting;
+    struct kv_journal journal;
+    struct kv_origin origin;          /* of the current command */
+    struct kv_view *view;             /* borrowed; may be NULL */
     struct kv_sessions sessions;      /* of clients */
     struct kv_users *users;           /* who may do what; NULL: nobody has said anything yet */
     struct kv_users_board *board;     /* where that is shown; borrowed; NULL: nowhere */
@@ -160,13 +203,18 @@ static inline struct kv *kv_of(struct machine *machine)
     return CONTAINER_OF(machine, struct kv, machine);
 }
 
+static inline const struct kv_database *kv_selected(const struct kv *kv)
+{
+    return &kv->databases[kv->database];
+}
+
 /* Where a key is, among those who have this seed. Thread: any. */
 u64 kv_hash(u64 seed, const struct kv_argument *key);
 /* The same in this machine, or what a hint says it is. */
 u64 kv_hash_here(const struct kv *kv, const struct kv_argument *key);
 /* A hash of both numbers, for digests. */
 u64 kv_hash_pair(u64 first, u64 second);
-/* The item with this key, or NULL. Borrowed until the next change. */
+/* The item with this key in the selected database, or NULL. Borrowed until the next change. */
 struct kv_item *kv_find(struct kv *kv, const struct kv_argument *key, u64 hash);
 
 /* Gives the key this value, and a due time (0: none, whatever it had). `item` is what kv_find found
@@ -214,6 +262,8 @@ void kv_note_due(struct kv *kv, const struct kv_argument *key, bool ends);
 void kv_remove(struct kv *kv, struct kv_item *item, u64 hash);
 /* Removes all keys, in a time that does not depend on how many there are. */
 void kv_clear(struct kv *kv);
+/* The same of the selected database. */
+void kv_clear_selected(struct kv *kv);
 /* Index of the last entry that may have removed this key; 0: none has, from level KV_LEVEL_LIVES
  * on. Whoever saw that it was not there, and finds the same again, knows that it never was in
  * between if this entry is not behind the first look. */
@@ -222,6 +272,34 @@ u64 kv_last_removal(const struct kv *kv, const struct kv_argument *key);
 /* Calls `each` for all keys of a table. The key is borrowed during the call. */
 void kv_table_visit(const struct kv *kv, u32 table,
                     void (*each)(void *context, const struct kv_argument *key), void *context);
+
+/* ---- undoing an entry ---- */
+
+void kv_journal_begin(struct kv *kv);
+void kv_journal_end(struct kv *kv, bool commits);
+/* While the journal is active, call these before a key changes (`item` is NULL for a new one), a
+ * flush unbinds it from its session, a database is flushed, and a session is renewed. */
+void kv_journal_save(struct kv *kv, const struct kv_argument *key, const struct kv_item *item);
+void kv_journal_unbound(struct kv *kv, struct kv_item *item);
+void kv_journal_flushed(struct kv *kv, u8 number);
+void kv_journal_renewed(struct kv *kv, struct kv_session *session);
+/* Passes a change to the history, or a message (kind 0) to subscribers, unless it is undone. */
+void kv_emit(struct kv *kv, const struct kv_change *change, struct block *block);
+
+/* The inverse operations, which emit nothing. kv_revert_key consumes `saved`. */
+void kv_revert_key(struct kv *kv, struct kv_item *saved, bool existed);
+void kv_revert_binding(struct kv *kv, struct kv_item *item);
+void kv_revert_database(struct kv *kv, u8 number, const struct kv_database *saved);
+/* Consumes the tables of a flushed database. */
+void kv_retire_tables(struct kv *kv, u8 number, struct kv_tables *tables);
+/* The item's element of kv->removed. */
+u64 *kv_removal_of(struct kv *kv, const struct kv_item *item);
+
+/* These enclose an entry that contains scripts. If it exceeds a limit, the end undoes it and
+ * replaces its reply with an error. */
+void kv_scripting_begin(struct kv *kv, const struct kv_script_limits *limits,
+                        const struct buffer *answer);
+void kv_scripting_end(struct kv *kv, struct buffer *answer);
 
 /* ---- quotas ---- */
 
@@ -261,7 +339,7 @@ static inline bool kv_snapshot_wants(const struct kv *kv, const struct kv_item *
     return kv->taking.active && item->epoch != kv->epoch;
 }
 /* Items of this table in use may have got other places. */
-void kv_snapshot_note_moved(struct kv *kv, u32 table);
+void kv_snapshot_note_moved(struct kv *kv, u8 database, u32 table);
 
 void kv_snapshot_begin(struct machine *machine);
 bool kv_snapshot_next(struct machine *machine, u64 bytes_max, struct buffer *to);
@@ -280,6 +358,15 @@ struct kv_scan_options {
     bool none;                       /* a TYPE was asked for that no key has */
 };
 
+struct kv_copy_options {
+    bool replaces;
+    bool has_database;
+    bool needs_databases; /* some DB option, even an overridden one, is not 0 */
+    u8 database;
+};
+
+#define KV_SAME_OBJECTS "ERR source and destination objects are the same"
+
 /* Of a value, both included; negative ones are counted from its end, where -1 is the last. */
 struct kv_range {
     i64 first;
@@ -291,7 +378,13 @@ struct kv_range {
 const char *kv_scan_options_parse(const struct kv_argument *arguments, u32 count,
                                   struct kv_scan_options *options);
 const char *kv_flushall_parse(const struct kv_argument *arguments, u32 count);
-const char *kv_copy_options_parse(const struct kv_argument *arguments, u32 count, bool *replaces);
+const char *kv_copy_options_parse(const struct kv_argument *arguments, u32 count,
+                                  struct kv_copy_options *options);
+/* Reads the numkeys of a KV_STEP_COUNTED command. */
+const char *kv_key_count_parse(const struct kv_argument *arguments, u32 count, u32 *keys);
+/* Checks the name and arity of a subcommand of SCRIPT. If they are wrong, replies with an error. */
+bool kv_script_subcommand_check(const struct kv_argument *arguments, u32 count,
+                                struct buffer *answer);
 /* Each key of MSET and MSETNX has a value. A client that queues another row is told when it is
  * executed, as by Redis. */
 const char *kv_pairs_check(enum kv_command command, u32 count);
@@ -360,6 +453,8 @@ static inline bool kv_knows_newer(const struct kv *kv, struct buffer *answer)
 
 /* Ends keys that are due by the time of kv->now, in their order, and so many at most. */
 void kv_lives_end(struct kv *kv, u32 count_max);
+/* The key whose TTL, or else whose date, expires first in any database; NULL: none. */
+struct kv_item *kv_first_due(const struct kv *kv, bool dated);
 struct kv_due_option;
 /* When a key ends whose option is this; `item` is what it has now, or NULL. Returns false when that
  * time has come already: then there is no such key. */

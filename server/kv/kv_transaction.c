@@ -25,8 +25,24 @@ void kv_transaction_add_of(struct buffer *commands, const struct kv_limits *limi
                            const struct kv_argument *user, enum kv_command command,
                            const struct kv_argument *arguments, u32 count)
 {
-    u8 *to = add_part(commands, kv_command_size(arguments, count) + kv_user_name_size(user));
-    kv_command_encode_of(limits, user, command, arguments, count, to);
+    kv_transaction_add_from(commands, limits, &(struct kv_origin){.user = *user}, command,
+                            arguments, count);
+}
+
+void kv_transaction_add_from(struct buffer *commands, const struct kv_limits *limits,
+                             const struct kv_origin *origin, enum kv_command command,
+                             const struct kv_argument *arguments, u32 count)
+{
+    u8 *to = add_part(commands, kv_origin_encoded_size(origin, arguments, count));
+    kv_origin_encode(limits, origin, command, arguments, count, to);
+}
+
+void kv_transaction_set_clock(struct buffer *commands, u64 wall_us)
+{
+    struct kv_argument part;
+    for (size_t at = 0; kv_transaction_next(commands->data, commands->size, &at, &part);)
+        if (part.data[0] == KV_EXTENDED)
+            store_u64(commands->data + at - part.size + KV_ORIGIN_WALL_OFFSET, wall_us);
 }
 
 void kv_transaction_add_answered(struct buffer *commands, const void *value, size_t size)
@@ -69,23 +85,33 @@ bool kv_transaction_next(const u8 *data, size_t size, size_t *at, struct kv_argu
     return true;
 }
 
-static bool encoding_grows(const u8 *data, size_t size)
+static bool encoding_grows(const u8 *data, size_t size, bool scripts_grow)
 {
     enum kv_command command;
     struct kv_argument arguments[5]; /* enough for a RENAME inside RAFT.DO */
     int count = kv_command_decode(data, size, &command, arguments, ARRAY_LENGTH(arguments));
-    return count >= 0 && kv_command_grows(kv_command_info(command), arguments, (u32)count);
+    if (count < 0)
+        return false;
+    const struct kv_command_info *info = kv_command_info(command);
+    return kv_command_grows(info, arguments, (u32)count) ||
+           (scripts_grow && info->writes && kv_command_is_script(info, arguments, (u32)count));
 }
 
-bool kv_can_grow(const u8 *data, size_t size)
+static bool entry_grows(const u8 *data, size_t size, bool scripts_grow)
 {
     struct kv_argument part;
     if (!kv_transaction_is(data, size))
-        return encoding_grows(data, size);
+        return encoding_grows(data, size, scripts_grow);
     for (size_t at = kv_transaction_first(data, size); kv_transaction_next(data, size, &at, &part);)
-        if (encoding_grows(part.data, part.size))
+        if (encoding_grows(part.data, part.size, scripts_grow))
             return true;
     return false;
+}
+
+/* What a script does is unknown before apply. */
+bool kv_can_grow(const u8 *data, size_t size)
+{
+    return entry_grows(data, size, true);
 }
 
 /* ---- watched keys ---- */
@@ -94,6 +120,7 @@ struct watched {
     u64 index; /* of the last entry that was applied then */
     bool existed;
     struct kv_argument key;
+    u8 database;
 };
 
 /* The one that begins at `*at`. Returns false at the end, and where the bytes are wrong. */
@@ -105,7 +132,10 @@ static bool next_watched(const u8 *data, size_t size, size_t *at, struct watched
     u32 key_size = load_u32(from + 9);
     if (size - *at - WATCHED_HEAD_SIZE < key_size)
         return false;
-    *watched = (struct watched){load_u64(from), from[8] != 0, {from + WATCHED_HEAD_SIZE, key_size}};
+    *watched = (struct watched){load_u64(from),
+                                from[8] % 2 != 0,
+                                {from + WATCHED_HEAD_SIZE, key_size},
+                                from[8] / 2 % KV_DATABASES};
     *at += WATCHED_HEAD_SIZE + key_size;
     return true;
 }
@@ -114,21 +144,21 @@ static void append_watched(struct buffer *to, const struct watched *watched)
 {
     u8 head[WATCHED_HEAD_SIZE];
     store_u64(head, watched->index);
-    head[8] = watched->existed;
+    head[8] = (u8)(watched->existed + 2 * watched->database);
     store_u32(head + 9, watched->key.size);
     buffer_append(to, head, sizeof(head));
     buffer_append(to, watched->key.data, watched->key.size);
 }
 
 /* Whether the key is among the first. What it was then counts, since that was earlier. */
-static bool is_watched(const struct buffer *watched, const struct kv_argument *key)
+static bool is_watched(const struct buffer *watched, const struct watched *other)
 {
     struct watched one;
     size_t at = 0;
     for (u32 i = 0; i < WATCHED_LOOKED_AT; i++) {
         if (!next_watched(watched->data, watched->size, &at, &one))
             return false;
-        if (one.key.size == key->size && memcmp(one.key.data, key->data, key->size) == 0)
+        if (one.database == other->database && kv_argument_equals(&one.key, &other->key))
             return true;
     }
     return false;
@@ -138,7 +168,7 @@ void kv_watched_add(struct buffer *watched, const u8 *more, size_t size)
 {
     struct watched one;
     for (size_t at = 0; next_watched(more, size, &at, &one);)
-        if (!is_watched(watched, &one.key))
+        if (!is_watched(watched, &one))
             append_watched(watched, &one);
 }
 
@@ -149,7 +179,8 @@ void kv_execute_watch(struct execution *execution)
     buffer_init(&all);
     for (u32 i = 0; i < execution->count; i++) {
         const struct kv_place place = kv_place_of(execution, i);
-        append_watched(&all, &(struct watched){kv->now.id.index, place.item != NULL, *place.key});
+        append_watched(&all, &(struct watched){kv->now.id.index, place.item != NULL, *place.key,
+                                               kv->database});
     }
     value_bytes(execution->answer, all.data, all.size);
     buffer_deinit(&all);
@@ -157,6 +188,7 @@ void kv_execute_watch(struct execution *execution)
 
 static bool has_changed(struct kv *kv, const struct watched *watched)
 {
+    kv->database = watched->database;
     const struct kv_item *item = kv_find(kv, &watched->key, kv_hash_here(kv, &watched->key));
     if (watched->existed != (item != NULL))
         return true;
@@ -170,12 +202,13 @@ static bool has_changed(struct kv *kv, const struct watched *watched)
 struct transaction {
     const u8 *data;
     size_t size;
-    size_t first;    /* where its first command begins */
-    u32 count;       /* of its commands */
-    u32 level;       /* the highest that one of them needs */
-    u64 values_left; /* bytes of values that may still be answered or copied */
-    bool any_value;  /* one was: the first always may be, for it was set in one piece */
-    u64 names;       /* bytes of keys' names that were answered */
+    size_t first;     /* where its first command begins */
+    u32 count;        /* of its commands */
+    u32 level;        /* the highest that one of them needs */
+    u64 values_left;  /* bytes of values that may still be answered or copied */
+    bool any_value;   /* one was: the first always may be, for it was set in one piece */
+    u64 names;        /* bytes of keys' names that were answered */
+    const u8 *script; /* its first script, whose limits cover them all; NULL: none */
 };
 
 static bool is_answered(const struct kv_argument *part)
@@ -212,6 +245,9 @@ static bool begin(struct transaction *transaction, const u8 *data, size_t size)
         answers += is_answered(&part) ? part.size : SMALL_ANSWER;
         if (!is_answered(&part))
             transaction->level = (u32)u64_max(transaction->level, kv_encoding_level(part.data));
+        if (!is_answered(&part) && transaction->script == NULL &&
+            (kv_command_info(kv_opcode_of(part.data))->flags & KV_SCRIPTING) != 0)
+            transaction->script = part.data;
         transaction->count++;
     }
     u64 max = load_u32(data + 4);
@@ -275,7 +311,8 @@ static u64 bytes_of_set(struct kv *kv, const struct kv_argument *arguments, u32 
 /* What it costs to look through so many keys, and a table more. */
 static u64 bytes_of_keys(const struct kv *kv, u64 count)
 {
-    return (u64_min(count, kv->count) + kv->count / KV_TABLES) * KV_KEY_WORK;
+    u64 stored = kv_selected(kv)->count;
+    return (u64_min(count, stored) + stored / KV_TABLES) * KV_KEY_WORK;
 }
 
 static u64 bytes_of_scan(struct kv *kv, const struct kv_argument *arguments, u32 count)
@@ -354,6 +391,8 @@ static void execute_part(struct kv *kv, struct transaction *transaction,
 {
     enum kv_command command;
     u32 count;
+    if (kv->journal.active && kv->scripting.budget.exceeded != SCRIPT_WITHIN_LIMITS)
+        return;
     if (is_answered(part)) {
         if (answer != NULL)
             buffer_append(answer, part->data + 1, part->size - 1);
@@ -384,7 +423,7 @@ void kv_execute_transaction(struct kv *kv, const u8 *data, size_t size, struct b
     if (!kv_knows(kv, transaction.level, answer))
         return;
     const char *error = kv_quota_error(&kv->quota);
-    if (error != NULL && kv_can_grow(data, size)) {
+    if (error != NULL && entry_grows(data, size, false)) {
         value_error(answer, "%s", error);
         return;
     }
@@ -392,7 +431,13 @@ void kv_execute_transaction(struct kv *kv, const u8 *data, size_t size, struct b
         value_null_array(answer);
         return;
     }
+    if (transaction.script != NULL) {
+        const struct kv_origin origin = kv_origin_of(transaction.script);
+        kv_scripting_begin(kv, &origin.script, answer);
+    }
     value_array(answer, transaction.count);
     for (size_t at = transaction.first; kv_transaction_next(data, size, &at, &part);)
         execute_part(kv, &transaction, &part, answer);
+    if (transaction.script != NULL)
+        kv_scripting_end(kv, answer);
 }

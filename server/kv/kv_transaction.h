@@ -13,7 +13,8 @@
  *
  * Encoding, in the place of a command's (kv.h), little-endian:
  *   u8 KV_TRANSACTION, u8[3] 0, u32 the largest answer in bytes, u32 size of what follows about
- *   watched keys; for each of them: u64 index, u8 whether it existed, u32 size, the key;
+ *   watched keys; for each of them: u64 index, u8 whether it existed (from KV_LEVEL_QUOTAS on,
+ *   plus twice its database), u32 size, the key;
  *   then for each command, in order: u32 size, and so many bytes:
  *     its encoding; or u8 KV_ANSWERED and a value: it has been answered already, without the
  * machine (PING). If any of that is not so, nothing is executed.
@@ -26,7 +27,7 @@
 #ifndef MAILRAFT_MACHINE_KV_TRANSACTION_H
 #define MAILRAFT_MACHINE_KV_TRANSACTION_H
 
-#include "server/kv/kv.h"
+#include "server/kv/kv_origin.h"
 
 enum {
     KV_TRANSACTION = 255, /* no command has this number */
@@ -53,8 +54,15 @@ static inline void kv_transaction_add(struct buffer *commands, const struct kv_l
     kv_transaction_add_of(commands, limits, &(const struct kv_argument){0}, command, arguments,
                           count);
 }
+/* The same with either header. */
+void kv_transaction_add_from(struct buffer *commands, const struct kv_limits *limits,
+                             const struct kv_origin *origin, enum kv_command command,
+                             const struct kv_argument *arguments, u32 count);
 /* The same for one that has its answer, a value. */
 void kv_transaction_add_answered(struct buffer *commands, const void *value, size_t size);
+
+/* Sets the wall clock of all commands that carry one. */
+void kv_transaction_set_clock(struct buffer *commands, u64 wall_us);
 
 /* Adds what KV_WATCH has answered to what was watched before. A key that is watched again is not
  * kept twice, as long as there are few. Thread: any. */

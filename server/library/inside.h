@@ -61,6 +61,7 @@ struct mailraft {
     struct kv_history *history;   /* NULL: none is kept */
     struct kv_users_board *users; /* NULL: the machine is the program's own */
     struct kv_quota_view quota;
+    struct kv_view store;
     struct server *server;
     struct relay relay;
     struct tls *tls; /* NULL: there are no certificates */

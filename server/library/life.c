@@ -134,6 +134,8 @@ static enum error_code open_server(struct mailraft *server, struct error *error)
         server->users = kv_users_board_create();
         kv_show_users(machine, server->users);
         kv_show_quota(machine, &server->quota);
+        server->store = (struct kv_view){0};
+        kv_show(machine, &server->store);
     }
     world.serves_when_diverged =
         server->options.machine != NULL && !server->options.stop_when_diverged;
@@ -191,6 +193,7 @@ static enum error_code open_clients(struct mailraft *server, struct error *error
     options.history = server->history;
     options.users = server->users;
     options.quota = &server->quota;
+    options.store = &server->store;
     options.rescue.is_set =
         server->data != NULL && rescue_take(server->data, &options.rescue.digest);
     if (options.rescue.is_set)

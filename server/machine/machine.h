@@ -31,6 +31,7 @@ struct machine_context {
                          would, and changes nothing: else their states would part */
     server_id taker;  /* that took the command from its client; SERVER_NONE: nobody has said */
     u64 commit_index; /* of this server, so not deterministic; 0 at replay and in batches */
+    u64 date_ms;      /* of a tick: a date that a majority's clocks have reached; otherwise 0 */
 };
 
 /* Where a command goes in the machine's memory, so that the processor can be asked for it while
@@ -89,6 +90,8 @@ struct machine_ops {
     /* The log's time from which on an entry makes the machine change something by itself; it may
      * have passed. 0: there is no such time. */
     u64 (*due_ns)(const struct machine *machine);
+    /* The same as a date, in milliseconds since 1970. May be NULL. */
+    u64 (*due_date_ms)(const struct machine *machine);
     /* A digest of the whole state, equal on all servers that applied the same entries. Cheap. */
     u64 (*digest)(const struct machine *machine);
     /* Servers compare digests only if this is equal. Raise it whenever the same log would give

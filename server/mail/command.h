@@ -42,12 +42,12 @@ struct command {
     bool may_redirect; /* the client asked for redirects instead of forwarding */
     bool record_room;  /* WRITE: the body comes with room for a record's header (entry.h) */
     bool by_own_log;   /* WRITE: it is answered when this server has applied it, not sooner */
-    u8 number;         /* the sink's: which of the commands that clients know; 0: none */
     struct span body;  /* the machine's encoding of the command; one reference is the command's */
     u64 arrived_ns;    /* monotonic time of arrival at this server */
     struct command_sink *sink;
     void *owner;     /* the sink's: which client */
     u64 slot;        /* the sink's: which of the client's answers */
+    u16 number;      /* the sink's: which of the commands that clients know; 0: none */
     bool forwarded;  /* came from another server, and so is not forwarded again */
     server_id taker; /* forwarded: by whom */
     u64 serial;      /* command_goes_once: its own in its taker's stream (streams.h), 1 and up;

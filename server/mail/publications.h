@@ -17,6 +17,7 @@ struct publication {
     struct publication *next;
     struct span bytes; /* the channel, then the message */
     u32 channel_size;  /* bytes */
+    bool sharded;      /* sent by SPUBLISH */
 };
 
 /* Takes the span over. */

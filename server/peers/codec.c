@@ -107,6 +107,7 @@ static mailraft_AppendReply append_reply_to_wire(const struct append_reply *repl
         .memory_bytes = reply->capacity.memory_bytes,
         .maxmemory = reply->capacity.maxmemory,
         .disk_bytes = reply->capacity.disk_bytes,
+        .date_ms = reply->date_ms,
         .readmitted = reply->readmitted,
     };
 }
@@ -312,6 +313,7 @@ static enum error_code append_reply_from_wire(const mailraft_AppendReply *wire,
         .digest = digest_from_wire(&wire->digest),
         .repairing = wire->repairing,
         .capacity = {wire->memory_bytes, wire->maxmemory, wire->disk_bytes},
+        .date_ms = wire->date_ms,
         .full = wire->full,
         .shortage = wire->shortage <= SHORTAGE_DESCRIPTORS ? (enum log_shortage)wire->shortage
                                                            : SHORTAGE_SPACE,

@@ -7,6 +7,7 @@
 #include "server/replica/batch.h"
 #include "server/replica/events.h"
 #include "server/replica/own_writes.h"
+#include "server/replica/round.h"
 #include "server/replica/snapshot.h"
 #include "server/requests/pending.h"
 #include "server/rules/lineage.h"
@@ -110,6 +111,8 @@ void apply_unheard(struct machine *machine, struct sessions *sessions,
     struct quota quota;
     switch (entry->type) {
     case ENTRY_NOOP:
+        if (entry->payload_size == sizeof(u64) && context.level >= FEATURE_QUOTAS)
+            context.date_ms = load_u64(entry->payload);
         if (machine->ops->pass_time != NULL)
             machine->ops->pass_time(machine, &context);
         break;
@@ -341,6 +344,8 @@ void server_apply_committed(struct server *server, struct leader_pending *lead)
     latency_end_apply(&server->latency, began_ns);
     const struct machine_ops *ops = server->machine->ops;
     raft->due_ns = ops->due_ns != NULL ? ops->due_ns(server->machine) : 0;
+    raft->due_date_ms = ops->due_date_ms != NULL ? ops->due_date_ms(server->machine) : 0;
+    server_read_date(server);
     if (raft->last_applied != before)
         server_note_applied(server);
     barrier_settle(server);

@@ -164,6 +164,7 @@ bool append_entries(struct raft *raft, const struct message *request, u64 room_b
         answer->room_bytes = room_bytes - u64_min(room_bytes, message_payload_size(request));
     answer->repairing = raft->acked_through.index != 0;
     answer->capacity = raft->capacity;
+    answer->date_ms = raft->date_ms;
     answer->non_voter = raft->trust.own.non_voter;
     answer->readmitted = raft->trust.own.readmitted;
     divergence_answer(raft, request, &answer->digest);

@@ -26,7 +26,7 @@
 #include "common/types.h"
 
 enum entry_type {
-    ENTRY_NOOP = 1,          /* a leader's first entry of its term (§8); no payload */
+    ENTRY_NOOP = 1,          /* a leader's first entry of its term (§8), or a tick (ticks.h) */
     ENTRY_CONFIGURATION = 2, /* payload: configuration.h */
     ENTRY_COMMAND = 3,       /* payload: the machine's */
     ENTRY_FEATURE = 4,       /* payload: configuration.h; changes the level in force */

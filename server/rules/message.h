@@ -91,6 +91,7 @@ struct append_reply {
     u64 readmitted; /* the newest readmission that it has fulfilled (trust.h) */
 
     struct capacity capacity; /* the sender's (quota.h) */
+    u64 date_ms;              /* the sender's raft->date_ms */
     struct digest_report digest;
 };
 

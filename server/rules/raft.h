@@ -128,6 +128,8 @@ struct raft {
 
     struct capacity capacity; /* this server's (quota.h) */
     struct quota_usage usage; /* the state machine's, as of last_applied */
+    u64 due_date_ms;          /* the state machine's next expiry date (ticks.h); 0: none */
+    u64 date_ms;              /* this server's wall clock while there is one; otherwise 0 */
 
     /* The disk, looked at between messages. */
     u64 room_bytes; /* of records that it can take before it is full; UINT64_MAX: not known */

@@ -55,6 +55,7 @@ void leadership_begin(struct raft *raft, struct leadership *leadership, u64 now_
     leadership->began_ns = now_ns;
     leadership->base_time_ns = log_time_at(&raft->log, raft->log.last_index);
     leadership->tick_index = 0;
+    leadership->tick_date_ms = 0;
     leadership->quota_index = 0;
     leadership->round = 0;
     leadership->round_due = false;
@@ -411,6 +412,8 @@ void replicate_reply(struct raft *raft, struct progress *progress, const struct 
     if (answer->result != APPEND_REFUSED_TERM) { /* that reply carries no report */
         progress->capacity = answer->capacity;
         progress->capacity_known = true;
+        progress->date_ms = answer->date_ms;
+        progress->date_at_ns = now_ns;
     }
     switch (answer->result) {
     case APPEND_ACCEPTED:

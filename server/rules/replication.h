@@ -92,6 +92,8 @@ struct progress {
     bool parted;      /* it has answered one of them: it knows, and is forgotten when it is gone */
     bool capacity_known; /* it has reported to this leader */
     struct capacity capacity;
+    u64 date_ms;    /* its wall clock as last reported (ticks.h); 0: unknown */
+    u64 date_at_ns; /* when that report arrived */
     struct catch_up catch_up;
     struct digest_progress digests;
     u64 repair_index; /* a repair needs a snapshot through at least here; 0: no repair */
@@ -115,6 +117,7 @@ struct leadership {
     u64 began_ns;
     u64 base_time_ns;      /* of the last entry that the log held then */
     u64 tick_index;        /* of the newest tick (ticks.h); 0: there was none */
+    u64 tick_date_ms;      /* the date in that tick; 0: none */
     u64 quota_index;       /* of the newest quota entry (quota.h); 0: none */
     u64 uncommitted_bytes; /* of the records behind commit_index */
     u64 first_index;       /* of this term's first entry; reads wait until it is committed */

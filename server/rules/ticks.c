@@ -2,6 +2,7 @@
 #include "server/rules/ticks.h"
 
 #include "server/rules/reserve.h"
+#include "server/rules/trust.h"
 
 /* While anything is due some time, there is an entry as often as this. */
 #define TICK_NS NS_PER_S
@@ -14,14 +15,37 @@
  * even if no leader lasts for TICK_NS. */
 #define FIRST_TICK_NS (125 * NS_PER_MS)
 
-/* The log's time at which a tick is due; UINT64_MAX: none is. */
-static u64 tick_due_ns(const struct raft *raft, const struct leadership *leadership)
+/* The latest date that a majority's clocks have reached; 0: unknown. */
+static u64 majority_date_ms(const struct raft *raft, const struct leadership *leadership)
+{
+    u64 now_ns = leadership->awake_ns;
+    u64 dates[SERVERS_MAX] = {0};
+    for (u32 p = 0; p < raft->configuration.count; p++) {
+        const struct progress *peer = &leadership->peers[p];
+        if (peer->id == raft->self)
+            dates[p] = raft->date_ms;
+        else if (peer->date_ms != 0 && !progress_is_silent(raft, peer, now_ns))
+            dates[p] = peer->date_ms + (now_ns - u64_min(now_ns, peer->date_at_ns)) / NS_PER_MS;
+    }
+    return trust_quorum_value(raft, dates);
+}
+
+/* When the next expiry date needs a tick. Clocks can jump, so it looks at most TICK_NS ahead. */
+static u64 date_tick_due_ns(const struct raft *raft, const struct leadership *leadership)
+{
+    if (raft->due_date_ms == 0)
+        return UINT64_MAX;
+    u64 due_ms = raft->due_date_ms;
+    if (due_ms > leadership->tick_date_ms) /* otherwise the last tick left some keys over */
+        due_ms = u64_max(due_ms, leadership->tick_date_ms + PAUSE_NS / NS_PER_MS);
+    u64 wait_ms = due_ms - u64_min(due_ms, majority_date_ms(raft, leadership));
+    return leadership_time_ns(leadership) + u64_min(wait_ms, TICK_NS / NS_PER_MS) * NS_PER_MS;
+}
+
+static u64 ttl_tick_due_ns(const struct raft *raft, const struct leadership *leadership)
 {
     const struct log *log = &raft->log;
-    if (raft->due_ns == 0 || leadership->tick_index > raft->last_applied ||
-        raft->room_bytes < ROOM_TO_LEAD)
-        return UINT64_MAX;
-    if (reserve_check(raft, leadership, RECORD_HEADER_SIZE, false) != SHORTAGE_NONE)
+    if (raft->due_ns == 0)
         return UINT64_MAX;
     u64 last_ns = log_time_at(log, log->last_index);
     /* The last entry's time was enough for it: if that is applied, there was more to do than one
@@ -32,18 +56,44 @@ static u64 tick_due_ns(const struct raft *raft, const struct leadership *leaders
     return u64_min(u64_max(raft->due_ns, last_ns + PAUSE_NS), last_ns + interval_ns);
 }
 
+static u32 payload_size(const struct raft *raft)
+{
+    return raft->due_date_ms != 0 ? sizeof(u64) : 0;
+}
+
+/* The log's time at which a tick is due; UINT64_MAX: none is. */
+static u64 tick_due_ns(const struct raft *raft, const struct leadership *leadership)
+{
+    if ((raft->due_ns == 0 && raft->due_date_ms == 0) ||
+        leadership->tick_index > raft->last_applied || raft->room_bytes < ROOM_TO_LEAD)
+        return UINT64_MAX;
+    if (reserve_check(raft, leadership, RECORD_HEADER_SIZE + payload_size(raft), false) !=
+        SHORTAGE_NONE)
+        return UINT64_MAX;
+    return u64_min(ttl_tick_due_ns(raft, leadership), date_tick_due_ns(raft, leadership));
+}
+
+static void append_tick(struct raft *raft, struct leadership *leadership)
+{
+    u8 payload[sizeof(u64)];
+    leadership->tick_date_ms = payload_size(raft) > 0 ? majority_date_ms(raft, leadership) : 0;
+    store_u64(payload, leadership->tick_date_ms);
+    leadership->tick_index =
+        leadership_append_own(raft, leadership, ENTRY_NOOP, payload, payload_size(raft));
+}
+
 u64 ticks_settle(struct raft *raft, struct leadership *leadership)
 {
     if (leadership_time_ns(leadership) < tick_due_ns(raft, leadership))
         return 0;
-    leadership->tick_index = leadership_append_own(raft, leadership, ENTRY_NOOP, NULL, 0);
+    append_tick(raft, leadership);
     return leadership->tick_index;
 }
 
 void ticks_before_transfer(struct raft *raft, struct leadership *leadership)
 {
     if (tick_due_ns(raft, leadership) != UINT64_MAX)
-        leadership->tick_index = leadership_append_own(raft, leadership, ENTRY_NOOP, NULL, 0);
+        append_tick(raft, leadership);
 }
 
 u64 ticks_next_ns(const struct raft *raft, const struct leadership *leadership)

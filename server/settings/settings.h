@@ -58,6 +58,8 @@ struct settings_values {
     u64 max_key_bytes;
     u64 max_value_bytes;
     u64 max_answer_bytes;
+    u64 script_max_steps;
+    u64 script_max_memory;
     u64 client_input_bytes;
     u64 client_output_bytes;
     u64 maxmemory; /* common/quota.h */

@@ -58,7 +58,7 @@ class BesideRedis(Case):
         os.mkdir(home)
         process = launcher.Process(
             ["redis-server", "--port", str(self.redis_port), "--bind", "127.0.0.1", "--save", "",
-             "--databases", "1", "--dir", home, *self.redis_options], home + ".log", self.redis_port)
+             "--dir", home, *self.redis_options], home + ".log", self.redis_port)
         process.spawn()
         self.addCleanup(process.kill)
 

@@ -4,6 +4,7 @@ the last byte. What differs on purpose stands in DIFFERENCES, with the reason.
 A story is a row of commands over one connection, on few keys, in an empty store; its seed says all of
 it. A difference is told as the shortest row that still shows it. COMMANDS=n plays so many commands (a
 million takes minutes), SEED=n begins with that story."""
+import hashlib
 import math
 import os
 import random
@@ -37,6 +38,7 @@ DIFFERENCES = [
     (rb"DBSIZE", lambda answer: answer if answer[0] == "-" else "some number",
      "Redis counts keys that have ended until somebody looks at them"),
     (rb"RANDOMKEY", lambda answer: (answer[0], answer[1] is None), "any key will do"),
+    (rb"TIME", lambda answer: len(answer[1]) if answer[0] == "*" else answer, "the clock moves"),
 ]
 
 
@@ -76,6 +78,13 @@ FLOATS = [b"1.5", b"-2.5e3", b"1e400", b"1e-400", b"1e5000", b"1e-5000", b"nan",
           b".5", b"5.", b".", b"1e", b"1e17", b"123456789012.345678", b"0.1", b"-0.0", b"3.0", b"1,5",
           b"99999999999999999999.99"]
 OFFSETS = [b"0", b"1", b"3", b"-1", b"-3", b"-5", b"7", b"20", b"4095", b"4096", b"5000", b"-4096"]
+
+
+# Calls the command in its arguments, or returns them.
+CALL = b"return redis.call(unpack(ARGV))"
+ECHO = b"return {KEYS, ARGV}"
+ECHO_SHA = hashlib.sha1(ECHO).hexdigest().encode()
+CALLED = b"GET SET MGET MSET DEL INCRBY APPEND SETRANGE INCRBYFLOAT RENAME COPY MOVE EXPIRE SETNX TYPE SELECT".split()
 
 
 class Draw:
@@ -143,6 +152,13 @@ class Draw:
         return [[b"EX", self.seconds()], [b"px", self.milliseconds()], [b"EXAT", self.when()],
                 [b"PXAT", self.when() + b"000"]]
 
+    def database(self):
+        return self.one([b"0", b"1", b"15"]) if self.chance(0.8) else self.number()
+
+    def call(self):
+        name = self.one(CALLED)
+        return [CALL, b"0", name, *COMMANDS[name](self)]
+
     def pairs(self):
         return [word for _ in range(self.random.randint(1, 3)) for word in (self.key(), self.value())]
 
@@ -181,7 +197,7 @@ COMMANDS = {
     b"SETRANGE": lambda d: [d.key(), d.offset(), d.value()],
     b"MSETNX": lambda d: d.pairs(),
     b"INCRBYFLOAT": lambda d: [d.key(), d.float()],
-    b"COPY": lambda d: [d.key(), d.key(), *d.some([[b"REPLACE"], [b"DB", b"0"], [b"DB", d.number()], [b"x"]])],
+    b"COPY": lambda d: [d.key(), d.key(), *d.some([[b"REPLACE"], [b"DB", d.database()], [b"DB", b"0"], [b"x"]])],
     b"RENAME": lambda d: [d.key(), d.key()],
     b"RENAMENX": lambda d: [d.key(), d.key()],
     b"UNLINK": lambda d: d.keys(),
@@ -202,11 +218,23 @@ COMMANDS = {
     b"PSETEX": lambda d: [d.key(), d.milliseconds(), d.value()],
     b"SETNX": lambda d: [d.key(), d.value()],
     b"GETEX": lambda d: [d.key(), *d.some([[b"PERSIST"], d.one(d.lives()), [b"x"]])],
+    b"SELECT": lambda d: [d.database()],
+    b"MOVE": lambda d: [d.key(), d.database()],
+    b"FLUSHDB": lambda d: d.some([[b"SYNC"], [b"x"]]),
+    b"EVAL": lambda d: d.call(),
+    b"EVAL_RO": lambda d: d.call(),
+    b"EVALSHA": lambda d: [ECHO_SHA, d.database(), *d.keys()],
+    b"EVALSHA_RO": lambda d: [d.one([ECHO_SHA.upper(), b"x"]), d.database(), *d.keys()],
+    b"SCRIPT": lambda d: d.one([[b"LOAD", ECHO], [b"load", ECHO], [b"EXISTS", ECHO_SHA, b"x"], [b"FLUSH"]]),
+    b"PUBLISH": lambda d: [d.key(), d.value()],
+    b"SPUBLISH": lambda d: [d.key(), d.value()],
+    b"WAIT": lambda d: [b"0", d.one([b"0", b"5", b"-1", b"x"])],
+    b"TIME": lambda d: [],
     b"MULTI": lambda d: [],
     b"EXEC": lambda d: [],
     b"DISCARD": lambda d: [],
 }
-RARE = {b"FLUSHALL": 0.1, b"DBSIZE": 0.3, b"RANDOMKEY": 0.3, b"DISCARD": 0.2}
+RARE = {b"FLUSHDB": 0.2, b"FLUSHALL": 0.1, b"DBSIZE": 0.3, b"RANDOMKEY": 0.3, b"DISCARD": 0.2}
 
 
 def draw_command(draw):
@@ -273,7 +301,7 @@ def all_as_meant(commands, answers):
 def first_difference(sides, hello, commands):
     """Plays the commands on both sides. The place of the first one that is answered differently, and
     both answers; or None."""
-    begin = [[b"RESET"], *hello, [b"FLUSHALL"]]
+    begin = [[b"RESET"], *hello, [b"FLUSHALL"], [b"SCRIPT", b"FLUSH"]]
     for side in sides:
         side.send(begin + commands)
     ours, theirs = [side.answers(len(begin) + len(commands))[len(begin):] for side in sides]

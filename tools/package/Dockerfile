@@ -2,6 +2,7 @@
 FROM debian:bookworm-slim AS build
 RUN apt-get update && apt-get install -y --no-install-recommends \
     build-essential pkg-config protobuf-compiler nanopb libnanopb-dev libxxhash-dev \
+    liblua5.1-0-dev lua-cjson-dev lua-bitop-dev libmsgpack-dev \
     libjansson-dev libssl-dev libmicrohttpd-dev
 WORKDIR /src
 COPY . .

@@ -28,6 +28,9 @@ ONCE_SECONDS = 20
 PAIRS = 4
 # A client asks another server after so many operations.
 STAY_OPERATIONS = 100
+# One operation in this many runs inside a Lua script, if the cluster has scripts.
+SCRIPT_ONE_IN = 5
+SCRIPT = "return redis.call(ARGV[1], KEYS[1], unpack(ARGV, 2))"
 
 
 class Load:
@@ -140,6 +143,15 @@ class Client:
         kind, key, *rest = operation
         return (kind, self.load.prefix + key, *rest)
 
+    def ask(self, kind, key, *rest):
+        if self.random.randrange(SCRIPT_ONE_IN) == 0:
+            try:
+                return self.connection.ask("eval_ro" if kind == "get" else "eval", SCRIPT, 1, key, kind, *rest)
+            except resp.Refusal as refusal:
+                if not refusal.args[0].startswith((b"ERR unknown command", b"ERR not all servers")):
+                    raise
+        return self.connection.ask(kind, key, *rest)
+
     def do(self, operation):
         if operation[1].startswith("ledger") and self.ledger % 2 == 0 and self.open_session():
             self.do_once(operation)
@@ -147,7 +159,7 @@ class Client:
         t0 = history.now_ns()
         answer = None
         try:
-            answer = self.connection.ask(*self.words(operation))
+            answer = self.ask(*self.words(operation))
             status = resp.DONE
         except resp.Refusal as refusal:
             status = refusal.outcome()

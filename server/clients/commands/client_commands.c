@@ -92,14 +92,15 @@ static void write_client(struct clients *clients, struct connection *connection,
                    connection->no_evict ? "e" : "");
     buffer_append_format(
         to,
-        "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=%s db=0 sub=%u psub=%u "
-        "ssub=0 multi=%d qbuf=%zu qbuf-free=%zu argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=%llu "
+        "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=%s db=%u sub=%u psub=%u "
+        "ssub=%u multi=%d qbuf=%zu qbuf-free=%zu argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=%llu "
         "omem=%llu tot-mem=%llu events=%s cmd=%s user=%.*s redir=-1 resp=%u lib-name=%s "
         "lib-ver=%s",
         (unsigned long long)connection->id, address, local, connection->fd,
         text_or_empty(connection->name), (unsigned long long)age_s, (unsigned long long)idle_s,
-        flags[0] != '\0' ? flags : "N", connection->listens.count[TOPIC_CHANNEL],
-        connection->listens.count[TOPIC_PATTERN], queued, input,
+        flags[0] != '\0' ? flags : "N", connection->database,
+        connection->listens.count[TOPIC_CHANNEL], connection->listens.count[TOPIC_PATTERN],
+        connection->listens.count[TOPIC_SHARD], queued, input,
         connection->input.capacity - connection->input.size, (unsigned long long)waiting,
         (unsigned long long)output, (unsigned long long)memory, output > 0 ? "rw" : "r",
         connection->last_command == NULL ? "NULL" : connection->last_command,

@@ -29,7 +29,10 @@ static const struct local_command local_commands[] = {
     {"acl", -2, TAKE_WRITE, ADMIN_EXCEPT(open_acl), 0, command_run_acl, "server",
      "subcommand [argument ...]", "Manages users and their permissions."},
     {"select", 2, TAKE_LOCAL, ANY_USER, LOCAL_INSTANT, command_run_select, "connection", "index",
-     "Selects a database; only database 0 exists."},
+     "Selects one of the databases 0 to 15."},
+    {"wait", 3, TAKE_ALONE, ANY_USER, LOCAL_INSTANT, command_run_wait, "generic",
+     "numreplicas timeout",
+     "Returns how many followers are certain to hold every acknowledged write."},
     {"quit", -1, TAKE_LOCAL, ANY_USER, LOCAL_NO_AUTH | LOCAL_SUBSCRIBED | LOCAL_UNQUEUED,
      command_run_quit, "connection", "", "Closes the connection."},
     {"reset", 1, TAKE_ALONE, ANY_USER, LOCAL_NO_AUTH | LOCAL_SUBSCRIBED | LOCAL_UNQUEUED,
@@ -81,6 +84,12 @@ static const struct local_command local_commands[] = {
      "[pattern ...]", "Unsubscribes from channel patterns."},
     {"publish", 3, TAKE_ALONE, NEEDS_KEYS(WRITE, CHANNEL), LOCAL_OWN_DATA, command_run_publish,
      "pubsub", "channel message", "Publishes a message to a channel."},
+    {"ssubscribe", -2, TAKE_ALONE, NEEDS_KEYS(READ, CHANNELS), LOCAL_SUBSCRIBED | LOCAL_OWN_DATA,
+     command_run_ssubscribe, "pubsub", "channel [channel ...]", "Subscribes to shard channels."},
+    {"sunsubscribe", -1, TAKE_ALONE, ANY_USER, LOCAL_SUBSCRIBED, command_run_sunsubscribe, "pubsub",
+     "[channel ...]", "Unsubscribes from shard channels."},
+    {"spublish", 3, TAKE_ALONE, NEEDS_KEYS(WRITE, CHANNEL), LOCAL_OWN_DATA, command_run_spublish,
+     "pubsub", "channel message", "Publishes a message to a shard channel."},
     {"pubsub", -2, TAKE_LOCAL, NEEDS(READ), LOCAL_OWN_DATA, command_run_pubsub, "pubsub",
      "subcommand [argument ...]", "Inspects this server's pub/sub subscriptions."},
     {"raft.status", 1, TAKE_STATUS, NEEDS(READ), LOCAL_NO_DATA, command_run_status, "server", "",
@@ -148,9 +157,9 @@ void command_table_name(struct command_times *times)
         (void)command_times_name(times, local_commands[i].name);
 }
 
-u8 command_table_number(const struct local_command *command)
+u16 command_table_number(const struct local_command *command)
 {
-    return (u8)(KV_COMMAND_END + (command - local_commands));
+    return (u16)(KV_COMMAND_END + (command - local_commands));
 }
 
 /* ---- COMMAND ---- */
@@ -165,6 +174,7 @@ static struct key_places key_places_of(const struct kv_command_info *info)
 {
     switch (info->key_step) {
     case 0:
+    case KV_STEP_COUNTED:
         return (struct key_places){0, 0, 0};
     case 1:
         return (struct key_places){1, 1, 1};
@@ -178,13 +188,15 @@ static struct key_places key_places_of(const struct kv_command_info *info)
 }
 
 static void put_entry(struct reply *reply, const char *name, int arity, const char *flag,
-                      struct key_places keys)
+                      bool movable_keys, struct key_places keys)
 {
     reply_array(reply, 10);
     reply_string(reply, name);
     reply_integer(reply, arity);
-    reply_set(reply, 1);
+    reply_set(reply, movable_keys ? 2 : 1);
     reply_simple(reply, flag);
+    if (movable_keys)
+        reply_simple(reply, "movablekeys");
     reply_integer(reply, keys.first);
     reply_integer(reply, keys.last);
     reply_integer(reply, keys.step);
@@ -197,12 +209,12 @@ static void put_entry(struct reply *reply, const char *name, int arity, const ch
 static void put_machine_entry(struct reply *reply, const struct kv_command_info *info)
 {
     put_entry(reply, info->name, command_arity(info), info->writes ? "write" : "readonly",
-              key_places_of(info));
+              info->key_step == KV_STEP_COUNTED, key_places_of(info));
 }
 
 static void put_local_entry(struct reply *reply, const struct local_command *command)
 {
-    put_entry(reply, command->name, command->arity, "fast", (struct key_places){0, 0, 0});
+    put_entry(reply, command->name, command->arity, "fast", false, (struct key_places){0, 0, 0});
 }
 
 static size_t count_commands(void)
@@ -361,11 +373,14 @@ static void put_keys(struct call *call)
         reply_error(&call->reply, "ERR Invalid number of arguments specified for command");
         return;
     }
-    u32 step = info->key_step == 2 ? 2 : 1;
-    u32 last = info->key_step == 1 ? 1 : info->key_step == -2 ? 2 : arguments;
-    reply_array(&call->reply, (last + step - 1) / step);
-    for (u32 i = 0; i < last; i += step)
-        reply_bulk(&call->reply, call->arguments[3 + i].data, call->arguments[3 + i].size);
+    const struct kv_argument *words = call->arguments + 3;
+    u32 keys = 0;
+    for (u32 i = 0; i < arguments; i++)
+        keys += kv_command_is_key(info, words, arguments, i);
+    reply_array(&call->reply, keys);
+    for (u32 i = 0; i < arguments; i++)
+        if (kv_command_is_key(info, words, arguments, i))
+            reply_bulk(&call->reply, words[i].data, words[i].size);
 }
 
 static void put_count(struct call *call)

@@ -285,10 +285,14 @@ static void write_cluster(struct clients *clients, const struct server_status *s
 static void write_keyspace(struct clients *clients, const struct server_status *status,
                            struct buffer *to)
 {
-    (void)clients;
-    if (status->machine_keys > 0)
-        buffer_append_format(to, "db0:keys=%llu,expires=0,avg_ttl=0\r\n",
-                             (unsigned long long)status->machine_keys);
+    const struct kv_view totals = {.keys = {status->machine_keys}};
+    const struct kv_view *store = clients->options.store != NULL ? clients->options.store : &totals;
+    for (u32 i = 0; i < KV_DATABASES; i++) {
+        u64 keys = store->keys[i];
+        if (keys > 0)
+            buffer_append_format(to, "db%u:keys=%llu,expires=%llu,avg_ttl=0\r\n", i,
+                                 (unsigned long long)keys, (unsigned long long)store->expires[i]);
+    }
 }
 
 static void write_raft(struct clients *clients, const struct server_status *status,

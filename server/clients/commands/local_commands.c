@@ -49,13 +49,41 @@ void command_run_time(struct call *call)
 
 void command_run_select(struct call *call)
 {
-    i64 number;
-    if (!argument_integer(&call->arguments[1], &number))
-        reply_error(&call->reply, "ERR value is not an integer or out of range");
-    else if (number != 0)
-        reply_error(&call->reply, "ERR DB index is out of range");
+    struct connection *connection = call->connection;
+    u8 database = 0;
+    const char *error = kv_database_parse(&call->arguments[1], &database);
+    if (error != NULL) {
+        reply_error(&call->reply, "%s", error);
+        return;
+    }
+    if (database != 0 &&
+        !dispatch_check_level(call->clients, "select", KV_LEVEL_QUOTAS, call->reply.to))
+        return;
+    if (connection->transaction != NULL)
+        connection->transaction->database = database;
     else
-        reply_simple(&call->reply, "OK");
+        connection->database = database;
+    reply_simple(&call->reply, "OK");
+}
+
+/* Runs after the connection's earlier commands, whose writes are then durable on a majority. */
+void command_run_wait(struct call *call)
+{
+    const struct configuration *members = &call->clients->configuration;
+    i64 number;
+    if (!argument_integer(&call->arguments[1], &number)) {
+        reply_error(&call->reply, "ERR value is not an integer or out of range");
+    } else if (!argument_integer(&call->arguments[2], &number)) {
+        reply_error(&call->reply, "ERR timeout is not an integer or out of range");
+    } else if (number < 0) {
+        reply_error(&call->reply, "ERR timeout is negative");
+    } else {
+        u32 voters = 0;
+        dispatch_take_members(call->clients);
+        for (u32 i = 0; i < members->count; i++)
+            voters += configuration_keeps_vote(members, members->members[i].id);
+        reply_integer(&call->reply, voters / 2);
+    }
 }
 
 void command_run_quit(struct call *call)
@@ -152,6 +180,7 @@ void command_run_reset(struct call *call)
     connection->quiet = false;
     connection->no_evict = false;
     connection->no_touch = false;
+    connection->database = 0;
     watch_forget(call->clients, connection);
     raft_events_forget(call->clients, connection);
     subscribers_remove_all(&call->clients->subscribers, &connection->listens);
@@ -261,7 +290,7 @@ static const char *const redis_parameters[][2] = {
     {"save", ""},
     {"appendonly", "yes"},
     {"appendfsync", "always"},
-    {"databases", "1"},
+    {"databases", "16"},
 };
 
 /* Redis' name of clients-memory-bytes. */

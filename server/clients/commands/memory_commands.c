@@ -27,9 +27,9 @@ static void usage(struct call *call)
     const struct kv_command_info *get = kv_command_info(KV_GET);
     if (!kv_command_check(&clients->options.limits, get, key, 1, &clients->reply))
         return;
-    u8 *to;
-    call->body = chunk_take(&clients->reads, (u32)kv_command_size(key, 1), READS_SIZE, &to);
-    kv_command_encode(&clients->options.limits, KV_GET, key, 1, to);
+    struct prepared prepared;
+    dispatch_prepare(clients, call->connection, call->connection->database, get, key, 1, &prepared);
+    call->body = dispatch_encode(clients, &prepared);
     call->outcome = CALL_READ;
     call->shape = SHAPE_USAGE;
     call->details = key->size;

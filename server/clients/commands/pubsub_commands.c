@@ -7,8 +7,10 @@
 #include "common/memory.h"
 #include "server/clients/commands.h"
 
-static u32 topics_of(const struct connection *connection)
+static u32 topics_of(const struct connection *connection, enum topic_kind kind)
 {
+    if (kind == TOPIC_SHARD)
+        return connection->listens.count[TOPIC_SHARD];
     return connection->listens.count[TOPIC_CHANNEL] + connection->listens.count[TOPIC_PATTERN];
 }
 
@@ -20,7 +22,8 @@ bool command_is_restricted(const struct connection *connection)
 
 /* What a client hears of each topic that it has named: it is told, not answered, since it wants to
  * hear that after CLIENT REPLY OFF, too. `name` NULL: it listened to none. */
-static void confirm(struct call *call, const char *what, const struct kv_argument *name)
+static void confirm(struct call *call, enum topic_kind kind, const char *what,
+                    const struct kv_argument *name)
 {
     struct reply reply = {&call->clients->told, call->reply.protocol};
     buffer_clear(reply.to);
@@ -30,7 +33,7 @@ static void confirm(struct call *call, const char *what, const struct kv_argumen
         reply_bulk(&reply, name->data, name->size);
     else
         reply_null(&reply);
-    reply_integer(&reply, topics_of(call->connection));
+    reply_integer(&reply, topics_of(call->connection, kind));
     push_tell(call->clients, call->connection, reply.to);
 }
 
@@ -40,7 +43,7 @@ static void subscribe(struct call *call, enum topic_kind kind, const char *what)
     for (u32 i = 1; i < call->count; i++) {
         (void)subscribers_add(&call->clients->subscribers, &call->connection->listens, kind,
                               &call->arguments[i]);
-        confirm(call, what, &call->arguments[i]);
+        confirm(call, kind, what, &call->arguments[i]);
     }
 }
 
@@ -59,13 +62,13 @@ static void unsubscribe_all(struct call *call, enum topic_kind kind, const char 
     struct subscriber *subscriber = &call->connection->listens;
     struct kv_argument name;
     if (subscriber->count[kind] == 0)
-        confirm(call, what, NULL);
+        confirm(call, kind, what, NULL);
     while (subscriber_oldest(subscriber, kind, &name)) {
         u8 *copy = memory_alloc(name.size + 1U); /* the name goes with the last who listens */
         memcpy(copy, name.data, name.size);
         (void)subscribers_remove(&call->clients->subscribers, subscriber, kind, &name);
         const struct kv_argument told = {copy, name.size};
-        confirm(call, what, &told);
+        confirm(call, kind, what, &told);
         memory_free(copy);
     }
 }
@@ -77,7 +80,7 @@ static void unsubscribe(struct call *call, enum topic_kind kind, const char *wha
     for (u32 i = 1; i < call->count; i++) {
         (void)subscribers_remove(&call->clients->subscribers, &call->connection->listens, kind,
                                  &call->arguments[i]);
-        confirm(call, what, &call->arguments[i]);
+        confirm(call, kind, what, &call->arguments[i]);
     }
 }
 
@@ -91,29 +94,47 @@ void command_run_punsubscribe(struct call *call)
     unsubscribe(call, TOPIC_PATTERN, "punsubscribe");
 }
 
+void command_run_ssubscribe(struct call *call)
+{
+    subscribe(call, TOPIC_SHARD, "ssubscribe");
+}
+
+void command_run_sunsubscribe(struct call *call)
+{
+    unsubscribe(call, TOPIC_SHARD, "sunsubscribe");
+}
+
 /* ---- PUBLISH ---- */
 
 void pubsub_send_to_peers(struct clients *clients, const struct kv_argument *channel,
-                          const struct kv_argument *message)
+                          const struct kv_argument *message, bool sharded)
 {
     const struct clients_options *options = &clients->options;
     if (options->publish == NULL)
         return;
-    struct block *block = block_create(channel->size + message->size);
-    memcpy(block->data, channel->data, channel->size);
-    memcpy(block->data + channel->size, message->data, message->size);
-    struct publication *publication =
-        publication_create((struct span){block, block->data, block->size}, channel->size);
+    struct publication *publication = push_publication(channel, message, sharded);
     clients->counters.published_lost += options->publish(options->publish_context, publication);
     publication_destroy(publication);
 }
 
-void command_run_publish(struct call *call)
+static void publish(struct call *call, bool sharded)
 {
     const struct kv_argument *channel = &call->arguments[1];
     const struct kv_argument *message = &call->arguments[2];
-    pubsub_send_to_peers(call->clients, channel, message);
-    reply_integer(&call->reply, push_publish(call->clients, channel, message));
+    pubsub_send_to_peers(call->clients, channel, message, sharded);
+    reply_integer(&call->reply, push_publish(call->clients, channel, message, sharded));
+}
+
+void command_run_publish(struct call *call)
+{
+    publish(call, false);
+}
+
+/* An older server would deliver the message to the plain channel of the same name. */
+void command_run_spublish(struct call *call)
+{
+    if (dispatch_check_level(call->clients, "spublish", KV_LEVEL_QUOTAS, call->reply.to))
+        publish(call, true);
 }
 
 /* ---- PUBSUB ---- */
@@ -149,7 +170,9 @@ static void list_channels(struct call *call)
     struct listing listing = {.names = {&names, call->reply.protocol},
                               .pattern = call->count == 3 ? &call->arguments[2] : NULL,
                               .steps_left = TOPIC_STEPS_MAX};
-    subscribers_each_channel(&call->clients->subscribers, list_channel, &listing);
+    enum topic_kind kind =
+        argument_is(&call->arguments[1], "channels") ? TOPIC_CHANNEL : TOPIC_SHARD;
+    subscribers_each_channel(&call->clients->subscribers, kind, list_channel, &listing);
     if (listing.steps_left == 0) {
         reply_error(&call->reply, "ERR the pattern is too complex to match");
     } else {
@@ -161,12 +184,12 @@ static void list_channels(struct call *call)
 
 static void count_subscribers(struct call *call)
 {
+    enum topic_kind kind = argument_is(&call->arguments[1], "numsub") ? TOPIC_CHANNEL : TOPIC_SHARD;
     reply_array(&call->reply, 2 * ((size_t)call->count - 2));
     for (u32 i = 2; i < call->count; i++) {
         const struct kv_argument *name = &call->arguments[i];
         reply_bulk(&call->reply, name->data, name->size);
-        reply_integer(&call->reply,
-                      subscribers_count(&call->clients->subscribers, TOPIC_CHANNEL, name));
+        reply_integer(&call->reply, subscribers_count(&call->clients->subscribers, kind, name));
     }
 }
 
@@ -184,6 +207,10 @@ void command_run_pubsub(struct call *call)
          "Returns the number of subscribed patterns on this server."},
         {"numsub", -2, count_subscribers, "NUMSUB [<channel> ...]",
          "Returns each channel's number of subscribers on this server."},
+        {"shardchannels", -2, list_channels, "SHARDCHANNELS [<pattern>]",
+         "Lists the shard channels with subscribers on this server."},
+        {"shardnumsub", -2, count_subscribers, "SHARDNUMSUB [<channel> ...]",
+         "Returns each shard channel's number of subscribers on this server."},
     };
     static const struct container container = {"PUBSUB", subcommands, ARRAY_LENGTH(subcommands)};
     call_subcommand(call, &container);

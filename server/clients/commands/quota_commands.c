@@ -47,8 +47,8 @@ static void submit(struct call *call, u64 maxmemory)
     buffer_init(&text);
     maxmemory_format(maxmemory, &text);
     const struct kv_argument argument = {text.data, (u32)text.size};
-    const struct kv_timed command = {.info = info, .arguments = &argument, .count = 1};
-    call->body = dispatch_encode(call->clients, &(const struct kv_argument){0}, &command);
+    const struct prepared command = {.timed = {.info = info, .arguments = &argument, .count = 1}};
+    call->body = dispatch_encode(call->clients, &command);
     call->outcome = CALL_USERS;
     buffer_deinit(&text);
 }

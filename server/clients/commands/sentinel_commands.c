@@ -94,7 +94,7 @@ void sentinel_shape_master(struct clients *clients, u32 query, struct reply *rep
         reply_format(reply, "%u", port);
     }
     if (!clients->stopping)
-        pubsub_send_to_peers(clients, &hello, &(const struct kv_argument){hello.data, 0});
+        pubsub_send_to_peers(clients, &hello, &(const struct kv_argument){hello.data, 0}, false);
 }
 
 void sentinel_shape_members(struct clients *clients, u32 query, const struct server_status *status,

@@ -5,9 +5,12 @@
  * or spoils a transaction, are Redis'.
  *
  * Of the port's own commands those may be queued that look at nothing but their words: they are
- * answered when they come, and the answer waits with the others. The rest is refused.
+ * answered when they come, and the answer waits with the others. TIME, PUBLISH and SPUBLISH become
+ * store commands. The rest is refused.
  *
  * All queued commands together may be as large, and have as many words, as a single one. */
+#include "common/clock.h"
+#include "common/value.h"
 #include "server/clients/commands.h"
 #include "server/clients/transaction.h"
 #include "server/kv/kv_transaction.h"
@@ -53,13 +56,26 @@ static bool queue_machine(struct clients *clients, const struct connection *conn
     if (!dispatch_check_level(clients, info->name, kv_command_level(info, arguments, count),
                               reply->to))
         return false;
-    struct kv_timed timed;
-    command_time(info, arguments, count, &timed);
-    const struct kv_argument user =
-        access_name(&clients->access, connection->user, info, arguments, count);
-    kv_transaction_add_of(&transaction->commands, limits, &user, timed.info->command,
-                          timed.arguments, timed.count);
+    struct prepared prepared;
+    dispatch_prepare(clients, connection, transaction->database, info, arguments, count, &prepared);
+    kv_transaction_add_from(&transaction->commands, limits, &prepared.origin,
+                            prepared.timed.info->command, prepared.timed.arguments,
+                            prepared.timed.count);
     return true;
+}
+
+/* Queues the internal form of a port command. */
+static bool queue_nested(struct call *call, const struct kv_command_info *info, struct reply *reply)
+{
+    if ((info->flags & KV_PUBLISHES) == 0)
+        return queue_machine(call->clients, call->connection, info, call->arguments + 1,
+                             call->count - 1, reply);
+    u8 digits[VALUE_NUMBER_SIZE];
+    u32 receivers =
+        push_count(call->clients, &call->arguments[1], info->command == KV_RAFT_SPUBLISH);
+    const struct kv_argument arguments[] = {
+        call->arguments[1], call->arguments[2], {digits, value_format_number(receivers, digits)}};
+    return queue_machine(call->clients, call->connection, info, arguments, 3, reply);
 }
 
 /* The same of the port's own. */
@@ -70,6 +86,9 @@ static bool queue_local(struct call *call, struct transaction *transaction,
         reply_error(reply, "ERR wrong number of arguments for '%s' command", command->name);
         return false;
     }
+    const struct kv_command_info *nested = kv_command_find_nested(&call->arguments[0]);
+    if (nested != NULL)
+        return queue_nested(call, nested, reply);
     if (!command_has(command, LOCAL_INSTANT)) {
         reply_error(reply, "ERR Command not allowed inside a transaction");
         return false;
@@ -145,6 +164,7 @@ void command_run_multi(struct call *call)
         return;
     }
     call->connection->transaction = transaction_create();
+    call->connection->transaction->database = call->connection->database;
     reply_simple(&call->reply, "OK");
 }
 
@@ -170,9 +190,21 @@ static struct span encode_body(struct clients *clients, const struct buffer *wat
     return (struct span){body.block, to + RECORD_HEADER_SIZE, size};
 }
 
+/* A queued SELECT takes effect only if the transaction is executed. */
+static void select_on_success(struct call *call, u8 database)
+{
+    struct connection *connection = call->connection;
+    mutex_lock(&connection->lock);
+    connection->next_database = connection->database;
+    mutex_unlock(&connection->lock);
+    connection->selects = true;
+    call->shape = SHAPE_SELECT;
+    call->details = database;
+}
+
 void command_run_exec(struct call *call)
 {
-    const struct transaction *transaction = call->connection->transaction;
+    struct transaction *transaction = call->connection->transaction;
     struct buffer watched;
     if (transaction == NULL) {
         reply_error(&call->reply, "ERR EXEC without MULTI");
@@ -188,6 +220,9 @@ void command_run_exec(struct call *call)
             "ERR the transaction and its watched keys exceed %llu bytes (client-input-bytes)",
             (unsigned long long)call->clients->limits.bytes_max);
     } else {
+        if (transaction->database != call->connection->database)
+            select_on_success(call, transaction->database);
+        kv_transaction_set_clock(&transaction->commands, clock_wall_ns() / NS_PER_US);
         call->body = encode_body(call->clients, &watched, &transaction->commands);
         call->outcome = CALL_WRITE;
     }

@@ -16,7 +16,7 @@ START_TEST(local__connection_commands)
     ask(fd, "ECHO \"a b\"\r\n", "$3\r\na b\r\n");
     ask(fd, "ECHO\r\n", "-ERR wrong number of arguments for 'echo' command\r\n");
     ask(fd, "SELECT 0\r\n", "+OK\r\n");
-    ask(fd, "SELECT 1\r\n", "-ERR DB index is out of range\r\n");
+    ask(fd, "SELECT 16\r\n", "-ERR DB index is out of range\r\n");
     ask(fd, "SELECT x\r\n", "-ERR value is not an integer or out of range\r\n");
     ask(fd, "AUTH secret\r\n",
         "-ERR AUTH <password> called without any password configured for the default user. Are "

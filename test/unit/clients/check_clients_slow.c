@@ -104,7 +104,7 @@ START_TEST(times__histogram_sums_up)
 {
     struct command_times times;
     command_times_init(&times);
-    u8 number = command_times_name(&times, "x");
+    u16 number = command_times_name(&times, "x");
     ck_assert_int_eq(number, 1);
     ck_assert_int_eq(command_times_find(&times, "x|y"), 2);
     ck_assert_int_eq(command_times_find(&times, "x|y"), 2);

@@ -116,7 +116,7 @@ START_TEST(queue__errors_of_single_commands_come_with_the_answer)
 {
     struct rig *rig = rig_create_usual();
     int fd = dial(rig);
-    ask(fd, "MULTI\r\nSET k 1 FROB\r\nSELECT 7\r\nPING a b\r\nSET k 1\r\n",
+    ask(fd, "MULTI\r\nSET k 1 FROB\r\nSELECT 77\r\nPING a b\r\nSET k 1\r\n",
         "+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n");
     ask(fd, "EXEC\r\n",
         "*4\r\n-ERR syntax error\r\n-ERR DB index is out of range\r\n"

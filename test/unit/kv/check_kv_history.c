@@ -110,7 +110,8 @@ START_TEST(kv_history__shares_large_values_and_lets_them_go)
     for (u64 i = 0; i < 8; i++) {
         blocks[i] = block_create(SIZE);
         const struct kv_change change = {
-            i + 1, KV_CHANGE_SET, KV_SET, false, {(const u8 *)"k", 1}, {blocks[i]->data, SIZE}, 0};
+            i + 1, KV_CHANGE_SET, KV_SET, false, {(const u8 *)"k", 1}, {blocks[i]->data, SIZE}, 0,
+            0};
         kv_history_note(history, &change, blocks[i]);
         kv_history_publish(history, i + 1);
     }
@@ -179,8 +180,13 @@ START_TEST(kv_history__readers_beside_the_writer)
     for (u64 revision = 1; revision <= REVISIONS; revision++) {
         u8 value[64] = {0};
         store_u64(value, revision);
-        const struct kv_change change = {revision, KV_CHANGE_SET,          KV_SET,
-                                         false,    {(const u8 *)"key", 3}, {value, sizeof(value)},
+        const struct kv_change change = {revision,
+                                         KV_CHANGE_SET,
+                                         KV_SET,
+                                         false,
+                                         {(const u8 *)"key", 3},
+                                         {value, sizeof(value)},
+                                         0,
                                          0};
         kv_history_note(history, &change, NULL);
         kv_history_note(history, &change, NULL);

@@ -16,7 +16,8 @@ static const char *const commands_by_level[FEATURE_NEWEST + 1] = {
           "32:expire 33:pexpire 34:expireat 35:pexpireat 36:persist 41:setex 42:psetex 43:setnx "
           "44:getex 46:raft.cas 47:watch 48:raft.session 49:raft.do 51:raft.bind ",
     [5] = "52:raft.user ",
-    [7] = "53:raft.maxmemory ",
+    [7] = "53:raft.maxmemory 54:flushdb 55:move 56:raft.time 57:raft.publish 58:raft.spublish "
+          "59:eval 60:evalsha 61:eval_ro 62:evalsha_ro 63:script ",
 };
 
 START_TEST(table__each_level_has_exactly_its_commands)

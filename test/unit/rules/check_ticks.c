@@ -199,9 +199,31 @@ START_TEST(ticks__none_without_room)
 }
 END_TEST
 
-UNIT_MAIN("ticks", leadership_time__goes_on_from_the_last_entry,
-          leadership_time__falls_with_a_truncation, ticks__none_while_nothing_is_due,
-          ticks__when_something_is_due, ticks__each_second_while_something_is_to_come,
+START_TEST(ticks__a_date_needs_the_clocks_of_a_majority)
+{
+    lead_from(5000 * T_MS);
+    apply_all();
+    raft.due_date_ms = 1020;
+    raft.date_ms = 999999; /* far ahead */
+    after(0);
+    ck_assert_uint_eq(ticks_settle(&raft, &leadership), 0);
+    struct progress *peer = &leadership.peers[1];
+    peer->date_ms = 1000;
+    peer->date_at_ns = peer->contact_ns = T_BEGIN;
+    ck_assert_uint_eq(ticks_settle(&raft, &leadership), 0);
+    ck_assert_uint_eq(ticks_next_ns(&raft, &leadership), T_BEGIN + 20 * T_MS);
+    after(20 * T_MS);
+    u64 index = ticks_settle(&raft, &leadership);
+    ck_assert_uint_ne(index, 0);
+    ck_assert_uint_eq(load_u64(log_entry(&raft.log, index).payload), 1020);
+    release();
+}
+END_TEST
+
+UNIT_MAIN("ticks", ticks__a_date_needs_the_clocks_of_a_majority,
+          leadership_time__goes_on_from_the_last_entry, leadership_time__falls_with_a_truncation,
+          ticks__none_while_nothing_is_due, ticks__when_something_is_due,
+          ticks__each_second_while_something_is_to_come,
           ticks_before_transfer__logs_the_time_if_something_expires, ticks__one_at_a_time,
           ticks__again_while_more_is_due, ticks__with_a_pause_between_small_lives,
           ticks__none_without_room)

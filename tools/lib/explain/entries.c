@@ -106,6 +106,9 @@ static void describe_one(const u8 *data, size_t size, char *to, size_t to_size)
     if (decoded > SHOWN_ARGUMENTS)
         used +=
             (size_t)snprintf(to + used, to_size - used, " and %d more", decoded - SHOWN_ARGUMENTS);
+    if (decoded >= 0 && kv_origin_of(data).database != 0)
+        used +=
+            (size_t)snprintf(to + used, to_size - used, " in db %u", kv_origin_of(data).database);
     if (decoded >= 0 && kv_command_names_user(data)) {
         char name[KV_USER_NAME_MAX * TEXT_ESCAPE_FACTOR + 1];
         const struct kv_argument user = kv_command_user(data);
@@ -185,6 +188,8 @@ static void describe_entry(const struct entry *entry, char what[COMMAND_TEXT_SIZ
     what[0] = '\0';
     switch (entry->type) {
     case ENTRY_NOOP:
+        if (entry->payload_size == sizeof(u64))
+            snprintf(what, COMMAND_TEXT_SIZE, "date %" PRIu64 " ms", load_u64(entry->payload));
         break;
     case ENTRY_CONFIGURATION:
         describe_configuration(entry, what, COMMAND_TEXT_SIZE);

@@ -4,6 +4,7 @@
 
 #include "server/kv/kv_transaction.h"
 #include "tools/raftsim/sim/inside.h"
+#include "tools/raftsim/sim/model_scripts.h"
 
 enum { WORDS_MAX = 12 };
 
@@ -44,7 +45,7 @@ static struct span body_of_transaction(const struct kv_limits *limits,
 
 struct command_line {
     enum kv_command code;
-    struct kv_argument user;
+    struct kv_origin origin;
     struct kv_argument arguments[WORDS_MAX];
     u32 count;
 };
@@ -56,13 +57,17 @@ static const char *parse_line(const char *at, const char *user, struct command_l
     const struct kv_command_info *info = kv_command_find((const u8 *)at, size);
     ASSERT(info != NULL);
     *line = (struct command_line){.code = info->command};
+    line->origin.script = (struct kv_script_limits){KIB, MIB, MODEL_SCRIPT_STEPS, MIB};
     for (at += size; *at == ' '; at += size) {
         size = strcspn(++at, " ,");
         ASSERT(line->count < WORDS_MAX);
-        line->arguments[line->count++] = (struct kv_argument){(const u8 *)at, (u32)size};
+        struct kv_argument word = {(const u8 *)at, (u32)size};
+        line->origin.extended |= *at == '@' || kv_word_is(&word, "pxat");
+        line->arguments[line->count++] =
+            *at == '@' ? model_script_source((enum model_script)(at[1] - '0')) : word;
     }
     if (kv_command_uses_session(info, line->arguments, line->count))
-        line->user = (struct kv_argument){(const u8 *)user, (u32)strlen(user)};
+        line->origin.user = (struct kv_argument){(const u8 *)user, (u32)strlen(user)};
     return at;
 }
 
@@ -75,16 +80,16 @@ static struct span line_body(const struct kv_limits *limits, const struct asked 
         buffer_init(&commands);
         for (const char *at = request->key + strlen("exec"); *at != '\0';) {
             at = parse_line(at + 1, request->value, &line);
-            kv_transaction_add_of(&commands, limits, &line.user, line.code, line.arguments,
-                                  line.count);
+            kv_transaction_add_from(&commands, limits, &line.origin, line.code, line.arguments,
+                                    line.count);
         }
         return exec_body(limits, watched, &commands);
     }
     u8 *to;
     (void)parse_line(request->key, request->value, &line);
-    size_t size = kv_command_size(line.arguments, line.count) + kv_user_name_size(&line.user);
+    size_t size = kv_origin_encoded_size(&line.origin, line.arguments, line.count);
     struct span body = body_create(size, &to);
-    kv_command_encode_of(limits, &line.user, line.code, line.arguments, line.count, to);
+    kv_origin_encode(limits, &line.origin, line.code, line.arguments, line.count, to);
     return body;
 }
 

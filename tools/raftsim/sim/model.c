@@ -3,6 +3,7 @@
 
 #include "common/value.h"
 #include "server/kv/kv_transaction.h"
+#include "tools/raftsim/sim/model_scripts.h"
 #include "tools/raftsim/sim/model_state.h"
 #include "tools/raftsim/sim/world.h"
 
@@ -151,6 +152,24 @@ static bool watched_key_changed(struct model *model, const u8 *at, const u8 *end
     return false;
 }
 
+static bool is_script(const struct model_call *call, enum model_script script)
+{
+    const struct kv_argument source = model_script_source(script);
+    return kv_argument_equals(&call->arguments[0], &source);
+}
+
+static struct model_answer eval(struct model *model, const struct model_call *call)
+{
+    if (is_script(call, MODEL_SCRIPT_RUNAWAY))
+        return model_error("ERR"); /* and its writes are undone */
+    struct model_call inner = *call;
+    inner.code = is_script(call, MODEL_SCRIPT_SWAP) ? KV_GETSET : KV_GETDEL;
+    inner.arguments += 2;
+    inner.count -= 2;
+    struct model_answer admitted = admit(model, inner.code);
+    return admitted.refused ? admitted : model_key_command(model, &inner);
+}
+
 static struct model_answer execute(struct model *model, const u8 *command, size_t size)
 {
     struct kv_argument arguments[MODEL_ARGUMENTS_MAX];
@@ -164,6 +183,8 @@ static struct model_answer execute(struct model *model, const u8 *command, size_
     if (model->now.level < KV_LEVEL_LIVES && call.code > KV_FLUSHALL &&
         (call.code == KV_WATCH || kv_command_info(call.code)->writes))
         return model_error("ERR");
+    if (call.code == KV_EVAL)
+        return eval(model, &call);
     if (call.code == KV_WATCH)
         return watch(model, &call);
     if (call.code == KV_RAFT_SESSION)
@@ -179,8 +200,10 @@ static struct model_answer execute(struct model *model, const u8 *command, size_
 
 struct model_answer model_apply(struct model *model, const u8 *command, size_t size)
 {
+    if (command[0] == KV_EXTENDED && model->now.level < KV_LEVEL_QUOTAS)
+        return model_error("ERR");
     if (!kv_transaction_is(command, size)) {
-        struct model_answer admitted = admit(model, (enum kv_command)command[0]);
+        struct model_answer admitted = admit(model, kv_opcode_of(command));
         return admitted.refused ? admitted : execute(model, command, size);
     }
     if (model->now.level < KV_LEVEL_LIVES)
@@ -188,7 +211,7 @@ struct model_answer model_apply(struct model *model, const u8 *command, size_t s
     size_t at = kv_transaction_first(command, size);
     struct kv_argument part;
     for (size_t next = at; kv_transaction_next(command, size, &next, &part);) {
-        struct model_answer admitted = admit(model, (enum kv_command)part.data[0]);
+        struct model_answer admitted = admit(model, kv_opcode_of(part.data));
         if (admitted.refused)
             return admitted;
     }

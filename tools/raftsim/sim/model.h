@@ -25,6 +25,7 @@ struct model_item {
     u64 revision; /* index of the entry that wrote the value */
     u64 modified; /* the same for the value or the expiry */
     u64 end_ns;   /* expiry in log time; 0: none */
+    u64 date_ms;  /* expiry date; 0: none */
     u64 session;  /* that the key is bound to; 0: none */
 };
 

@@ -70,11 +70,14 @@ static struct model_answer set(struct model *model, const struct model_call *cal
     struct model_item *item = model_item(model, &call->arguments[0]);
     bool wanted = true;
     u64 end_ns = 0;
+    u64 date_ms = 0;
     u64 session = 0;
     for (u32 i = 2; i < call->count; i++) {
         const struct kv_argument *option = &call->arguments[i];
         if (kv_word_is(option, "px")) {
             end_ns = expiry_after(model, model_argument(call, ++i));
+        } else if (kv_word_is(option, "pxat")) {
+            date_ms = model_argument(call, ++i);
         } else if (kv_word_is(option, "session")) {
             session = model_argument(call, ++i);
         } else {
@@ -94,6 +97,7 @@ static struct model_answer set(struct model *model, const struct model_call *cal
         return model_number(MODEL_NULL);
     model_write(model, item, 0, &call->arguments[1]);
     model_set_expiry(model, item, end_ns, session);
+    item->date_ms = date_ms;
     return model_number(MODEL_OK);
 }
 
@@ -176,6 +180,7 @@ static struct model_answer rename_key(struct model *model, const struct model_ca
     if (target != item) {
         model_write(model, target, 0, &(const struct kv_argument){item->value, item->value_size});
         model_set_expiry(model, target, item->end_ns, item->session);
+        target->date_ms = item->date_ms;
         (void)model_remove(model, item);
     }
     return model_number(MODEL_OK);
@@ -194,7 +199,7 @@ static struct model_answer expire(struct model *model, const struct model_call *
 static struct model_answer persist(struct model *model, const struct model_call *call)
 {
     struct model_item *item = model_item(model, &call->arguments[0]);
-    bool expires = item->end_ns != 0 || item->session != 0;
+    bool expires = item->date_ms != 0 || item->end_ns != 0 || item->session != 0;
     if (expires)
         change_expiry(model, item, 0, 0);
     return model_number(expires);
@@ -204,9 +209,10 @@ static struct model_answer pttl(struct model *model, const struct model_call *ca
 {
     const struct model_item *item = model_item(model, &call->arguments[0]);
     const struct model_session *session = model_session(model, item->session);
-    if (session == NULL && item->end_ns == 0)
+    if (session == NULL && item->end_ns == 0 && item->date_ms == 0)
         return model_number(item->value == NULL ? -2 : -1);
-    u64 end_ms = ceiling_ms(session != NULL ? session->end_ns : item->end_ns);
+    u64 end_ms = item->date_ms != 0 ? item->date_ms
+                                    : ceiling_ms(session != NULL ? session->end_ns : item->end_ns);
     return model_number((i64)(end_ms - u64_min(end_ms, ceiling_ms(model->now.time_ns))));
 }
 

@@ -116,6 +116,7 @@ void model_write(struct model *model, struct model_item *item, u32 offset,
 void model_set_expiry(struct model *model, struct model_item *item, u64 end_ns, u64 session)
 {
     item->end_ns = end_ns;
+    item->date_ms = 0;
     item->session = session;
     if (end_ns != 0)
         model->next_end_ns = u64_min(model->next_end_ns, end_ns);
@@ -226,6 +227,9 @@ void model_pass_time(struct model *model, const struct machine_context *context)
     model->now = *context;
     if (model->next_end_ns <= context->time_ns)
         expire_keys(model);
+    for (u32 i = 0; context->date_ms != 0 && i < model->capacity; i++)
+        if (model->items[i].date_ms != 0 && model->items[i].date_ms <= context->date_ms)
+            (void)model_remove(model, &model->items[i]);
     for (u32 ended = 0; ended < SESSIONS_EXPIRED_PER_ENTRY && model->session_count > 0; ended++) {
         struct model_session *first = &model->sessions[0];
         for (u32 i = 1; i < model->session_count; i++)

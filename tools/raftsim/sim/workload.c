@@ -13,7 +13,8 @@ enum { CLIENTS = 3, KEYS = 4, PIPELINE = 8, PADDING_MAX = 1500, SEQUENCE_MAX = 5
 /* Commands are separated by ';'. Capital letters are placeholders:
  *   K, L  two keys     V  a unique value      T  a TTL or size    R  the last revision read
  *   S     the session  O  another's session   U  a user
- *   N     the next sequence number            P  a recent one, to retry or acknowledge */
+ *   N     the next sequence number            P  a recent one, to retry or acknowledge
+ *   D     a date in the near future           @n  the Lua script n of model_scripts.h */
 static const char *const scripts[] = {
     "set K V;get K",
     "set K V;get K;get L;mget K L;exists K L",
@@ -32,6 +33,9 @@ static const char *const scripts[] = {
     "raft.do S N set K V nx session S;raft.do S P set K V nx session S;pttl K",
     "set K V nx;raft.bind K S;pttl K",
     "exec set K V nx,raft.bind K S;get K",
+    "eval @0 1 K V;eval @1 1 L;mget K L",
+    "watch K L;eval @2 2 K L;pttl L;exec raft.get K,raft.get L",
+    "set K V pxat D;pttl K;get K",
 };
 
 /* These end sessions or block writes, and so run less often. */
@@ -87,6 +91,10 @@ static char *expand(struct actor *actor, char letter, char *to)
     }
     case 'T':
         return put_number(to, rng_range(rng, 1, 2000));
+    case 'D': {
+        u64 date_ns = SIM_WALL_BEGIN_NS + NS_PER_S + actor->client->cluster->world.now_ns;
+        return put_number(to, date_ns / NS_PER_MS + rng_range(rng, 1, 500));
+    }
     case 'R':
         return put_number(to, actor->revision);
     case 'S':

@@ -1,0 +1,112 @@
+/* kv_access.c - see kv_access.h. */
+#include "server/kv/kv_access.h"
+
+#include "common/value.h"
+
+static const struct kv_argument everything = {(const u8 *)"*", 1};
+
+/* SCAN cursor [MATCH pattern] ...: the last pattern counts. */
+static const struct kv_argument *scanned(const struct kv_argument *arguments, u32 count)
+{
+    const struct kv_argument *pattern = &everything;
+    for (u32 i = 1; i + 1 < count; i += 2)
+        if (kv_word_is(&arguments[i], "match"))
+            pattern = &arguments[i + 1];
+    return pattern;
+}
+
+/* What a command needs of the key at `position`. As in Redis, a write needs read access too if it
+ * returns, compares or moves the value; so does every write that is not listed here. */
+static enum kv_scope scope_of(const struct kv_command_info *info,
+                              const struct kv_argument *arguments, u32 count, u32 position)
+{
+    static const enum kv_command blind[] = {
+        KV_SET,      KV_SETEX,     KV_PSETEX,  KV_SETNX,    KV_MSET,    KV_MSETNX,
+        KV_APPEND,   KV_SETRANGE,  KV_DEL,     KV_UNLINK,   KV_EXPIRE,  KV_PEXPIRE,
+        KV_EXPIREAT, KV_PEXPIREAT, KV_PERSIST, KV_FLUSHALL, KV_FLUSHDB, KV_RAFT_BIND};
+    if (!info->writes || (info->command == KV_COPY && position == 0))
+        return KV_SCOPE_READ;
+    if (position == 1 &&
+        (info->command == KV_COPY || info->command == KV_RENAME || info->command == KV_RENAMENX))
+        return KV_SCOPE_WRITE;
+    for (u32 i = 2; info->command == KV_SET && i < count; i++)
+        if (kv_word_is(&arguments[i], "get"))
+            return KV_SCOPE_KEYS;
+    for (size_t i = 0; i < ARRAY_LENGTH(blind); i++)
+        if (info->command == blind[i])
+            return KV_SCOPE_WRITE;
+    return KV_SCOPE_KEYS;
+}
+
+bool kv_access_to_keys(const struct kv_user *user, const struct kv_command_info *info,
+                       const struct kv_argument *arguments, u32 count)
+{
+    if ((info->flags & KV_PUBLISHES) != 0)
+        return count == 0 || kv_access_to_channel(user, &arguments[0], false);
+    if ((info->flags & KV_ALL_KEYS) != 0)
+        return kv_user_may_match(user, scope_of(info, arguments, count, 0), &everything);
+    switch ((int)info->command) {
+    case KV_KEYS:
+        return count == 0 || kv_user_may_match(user, KV_SCOPE_READ, &arguments[0]);
+    case KV_SCAN:
+        return kv_user_may_match(user, KV_SCOPE_READ, scanned(arguments, count));
+    case KV_STATE:
+        return count < 2 || kv_user_may_touch_all(user, KV_SCOPE_READ, &arguments[1]);
+    default:
+        break;
+    }
+    for (u32 i = 0; i < count; i++)
+        if (kv_command_is_key(info, arguments, count, i) &&
+            !kv_user_may_touch(user, scope_of(info, arguments, count, i), &arguments[i]))
+            return false;
+    return true;
+}
+
+static bool may_use(const struct kv_user *user, enum kv_scope scope, const struct kv_argument *name,
+                    bool is_pattern)
+{
+    return is_pattern ? kv_user_may_match(user, scope, name) : kv_user_may_touch(user, scope, name);
+}
+
+/* The size of a prefix of notification channels, "STEM<database>__:", that agrees with `text` as
+ * far as both go; 0 if there is none. */
+static u32 notification_prefix(const struct kv_argument *text, const char *stem)
+{
+    u8 prefix[16 + VALUE_NUMBER_SIZE];
+    u32 stem_size = (u32)(stpcpy((char *)prefix, stem) - (char *)prefix);
+    if (text->size > 0 && text->data[0] != prefix[0])
+        return 0;
+    for (u32 database = 0; database < KV_DATABASES; database++) {
+        char *end = (char *)prefix + stem_size + value_format_number(database, prefix + stem_size);
+        u32 size = (u32)(stpcpy(end, "__:") - (char *)prefix);
+        if (text->size == 0 || memcmp(text->data, prefix, u64_min(text->size, size)) == 0)
+            return size;
+    }
+    return 0;
+}
+
+static bool is_special(u8 c)
+{
+    return c == '*' || c == '?' || c == '[' || c == '\\';
+}
+
+/* Notifications name keys, in the channel or in the message, so they need read access to those. */
+bool kv_access_to_channel(const struct kv_user *user, const struct kv_argument *channel,
+                          bool is_pattern)
+{
+    struct kv_argument literal = {channel->data, is_pattern ? 0 : channel->size};
+    while (literal.size < channel->size && !is_special(channel->data[literal.size]))
+        literal.size++;
+    u32 keyspace = notification_prefix(&literal, "__keyspace@");
+    u32 prefix = keyspace != 0 ? keyspace : notification_prefix(&literal, "__keyevent@");
+    bool only_notifications = prefix != 0 && literal.size >= prefix;
+    bool by_channel = may_use(user, KV_SCOPE_CHANNELS, channel, is_pattern);
+    if (prefix == 0 || (!only_notifications && literal.size == channel->size))
+        return by_channel;
+    if (!by_channel && (!only_notifications || user->has_channel_rules))
+        return false;
+    if (!only_notifications || keyspace == 0)
+        return kv_user_may_match(user, KV_SCOPE_READ, &everything);
+    const struct kv_argument key = {channel->data + prefix, channel->size - prefix};
+    return may_use(user, KV_SCOPE_READ, &key, is_pattern);
+}

@@ -1,0 +1,18 @@
+/* kv_access.h - matches a command's keys and channels against a user's patterns.
+ *
+ * The client port checks the commands that it receives, and apply checks those that scripts call.
+ * A change to these rules therefore needs a feature level.
+ *
+ * Thread: any. */
+#ifndef MAILRAFT_KV_ACCESS_H
+#define MAILRAFT_KV_ACCESS_H
+
+#include "server/kv/kv_users.h"
+
+/* `arguments` exclude the command's name; any number will do. */
+bool kv_access_to_keys(const struct kv_user *user, const struct kv_command_info *info,
+                       const struct kv_argument *arguments, u32 count);
+bool kv_access_to_channel(const struct kv_user *user, const struct kv_argument *channel,
+                          bool is_pattern);
+
+#endif

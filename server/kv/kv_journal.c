@@ -1,0 +1,170 @@
+/* kv_journal.c - undoes an entry whose scripts exceed a limit.
+ *
+ * While the journal is active, the key space records each key's state before its first change, and
+ * the tables of each flushed database. Change events and published messages are held back, so that
+ * nobody observes an entry that is then undone.
+ *
+ * Thread: the state machine's. */
+#include "server/kv/kv_store.h"
+
+enum { RECORD_BYTES = 128, CAPACITY_KEPT = 64 * 1024 };
+
+struct undo {
+    enum { UNDO_CHANGED, UNDO_CREATED, UNDO_UNBOUND, UNDO_FLUSHED, UNDO_RENEWED } kind;
+    struct kv_item *item;        /* CHANGED: a copy; CREATED: its key alone; UNBOUND: borrowed */
+    u64 removed;                 /* the previous removal index of the key's group */
+    u8 number;                   /* FLUSHED */
+    struct kv_database database; /* FLUSHED */
+    struct kv_session *session;  /* RENEWED */
+    u64 renewed_ns;              /* its previous renewal */
+};
+
+/* Followed by the key, and by the value unless it is in `block`. */
+struct event {
+    struct kv_change change; /* for a message: the channel as key, and kind 0 */
+    struct block *block;
+};
+
+void kv_journal_begin(struct kv *kv)
+{
+    kv->journal.active = true;
+    kv->journal.cleared = kv->cleared;
+}
+
+static void record(struct kv *kv, const struct undo *undo)
+{
+    kv->journal.bytes += RECORD_BYTES;
+    buffer_append(&kv->journal.undo, undo, sizeof(*undo));
+}
+
+void kv_journal_save(struct kv *kv, const struct kv_argument *key, const struct kv_item *item)
+{
+    if (item != NULL && kv_item_modified(item) == kv->now.id.index)
+        return; /* this entry has saved it already */
+    struct undo undo = {.kind = item != NULL ? UNDO_CHANGED : UNDO_CREATED};
+    if (item != NULL) {
+        undo.item = kv_item_clone(item);
+        kv->journal.bytes += u64_min(item->size, KV_APART_MIN);
+    } else {
+        undo.item = kv_item_create(key, 0, false);
+        kv_item_set_database(undo.item, kv->database);
+    }
+    undo.removed = *kv_removal_of(kv, undo.item);
+    kv->journal.bytes += key->size;
+    record(kv, &undo);
+}
+
+void kv_journal_unbound(struct kv *kv, struct kv_item *item)
+{
+    record(kv, &(struct undo){.kind = UNDO_UNBOUND, .item = item});
+}
+
+void kv_journal_flushed(struct kv *kv, u8 number)
+{
+    kv->journal.bytes += KV_TABLES * 32;
+    record(kv, &(struct undo){
+                   .kind = UNDO_FLUSHED, .number = number, .database = kv->databases[number]});
+}
+
+void kv_journal_renewed(struct kv *kv, struct kv_session *session)
+{
+    record(kv, &(struct undo){.kind = UNDO_RENEWED,
+                              .session = session,
+                              .renewed_ns = session->due_ns - session->ttl_ns});
+}
+
+static void deliver(struct kv *kv, const struct kv_change *change, struct block *block)
+{
+    const struct kv_view *view = kv->view;
+    if (change->kind != 0)
+        kv_history_note(kv->history, change, block);
+    else if (view != NULL && view->publish != NULL && change->revision > view->replayed_index)
+        view->publish(view->context, &change->key, &change->value,
+                      change->command == KV_RAFT_SPUBLISH);
+}
+
+void kv_emit(struct kv *kv, const struct kv_change *change, struct block *block)
+{
+    if (!kv->journal.active) {
+        deliver(kv, change, block);
+        return;
+    }
+    const struct event event = {*change, block != NULL ? block_hold(block) : NULL};
+    buffer_append(&kv->journal.events, &event, sizeof(event));
+    buffer_append(&kv->journal.events, change->key.data, change->key.size);
+    if (block == NULL)
+        buffer_append(&kv->journal.events, change->value.data, change->value.size);
+}
+
+static void end_events(struct kv *kv, bool commits)
+{
+    const struct buffer *events = &kv->journal.events;
+    for (size_t at = 0; at < events->size;) {
+        struct event event;
+        memcpy(&event, events->data + at, sizeof(event));
+        event.change.key.data = events->data + at + sizeof(event);
+        at += sizeof(event) + event.change.key.size;
+        if (event.block == NULL) {
+            event.change.value.data = events->data + at;
+            at += event.change.value.size;
+        }
+        if (commits)
+            deliver(kv, &event.change, event.block);
+        block_release(event.block);
+    }
+}
+
+static void commit(struct kv *kv, const struct undo *undo)
+{
+    if (undo->kind == UNDO_FLUSHED)
+        kv_retire_tables(kv, undo->number, undo->database.tables);
+    else if (undo->kind == UNDO_CHANGED || undo->kind == UNDO_CREATED)
+        kv_garbage_item(kv, undo->item);
+}
+
+static void roll_back(struct kv *kv, const struct undo *undo)
+{
+    switch (undo->kind) {
+    case UNDO_CHANGED:
+    case UNDO_CREATED:
+        *kv_removal_of(kv, undo->item) = undo->removed;
+        kv_revert_key(kv, undo->item, undo->kind == UNDO_CHANGED);
+        break;
+    case UNDO_UNBOUND:
+        kv_revert_binding(kv, undo->item);
+        break;
+    case UNDO_RENEWED:
+        kv_sessions_renew(&kv->sessions, undo->session, undo->renewed_ns);
+        break;
+    case UNDO_FLUSHED:
+        kv_revert_database(kv, undo->number, &undo->database);
+        break;
+    }
+}
+
+static void reset(struct buffer *buffer)
+{
+    buffer_clear(buffer);
+    if (buffer->capacity > CAPACITY_KEPT)
+        buffer_deinit(buffer);
+}
+
+void kv_journal_end(struct kv *kv, bool commits)
+{
+    struct kv_journal *journal = &kv->journal;
+    const struct undo *records = (const void *)journal->undo.data;
+    size_t count = journal->undo.size / sizeof(*records);
+    journal->active = false;
+    for (size_t i = 0; i < count; i++) {
+        if (commits)
+            commit(kv, &records[i]);
+        else
+            roll_back(kv, &records[count - 1 - i]);
+    }
+    if (!commits)
+        kv->cleared = journal->cleared;
+    end_events(kv, commits);
+    (void)kv_garbage_free(kv, (u32)u64_min(2 * count, UINT32_MAX));
+    reset(&journal->undo);
+    reset(&journal->events);
+}

@@ -1,0 +1,176 @@
+/* kv_script_calls.c - see kv_script_calls.h. */
+#include "server/kv/kv_script_calls.h"
+
+#include "server/kv/kv_access.h"
+
+#define WRONG_ARITY "ERR Wrong number of args calling Redis command from script"
+#define NOT_ALLOWED "ERR This Redis command is not allowed from script"
+#define USER_CANNOT "ERR The user executing the script can't "
+
+enum { CALL_STEPS = 30, ARGUMENT_STEPS = 8, BYTES_PER_STEP = 16 };
+
+/* Commands that the client port handles, as of KV_LEVEL_QUOTAS. */
+static bool is_port_command(const struct kv_argument *name)
+{
+    static const char *const names[] = {
+        "acl",     "auth",    "client",       "cluster",      "command",
+        "config",  "discard", "exec",         "hello",        "info",
+        "latency", "memory",  "multi",        "psubscribe",   "pubsub",
+        "quit",    "reset",   "punsubscribe", "sunsubscribe", "wait",
+        "slowlog", "unwatch", "ssubscribe",   "subscribe",    "unsubscribe"};
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
+        if (kv_word_is(name, names[i]))
+            return true;
+    return false;
+}
+
+/* Returns an error, or NULL after replying. */
+static const char *run_port_command(struct kv_script_caller *caller,
+                                    const struct kv_argument *words, u32 count)
+{
+    bool pings = kv_word_is(&words[0], "ping");
+    bool selects = kv_word_is(&words[0], "select");
+    if (!pings && !selects && !kv_word_is(&words[0], "echo"))
+        return is_port_command(&words[0]) ? NOT_ALLOWED
+                                          : "ERR Unknown Redis command called from script";
+    if (pings && count == 1) {
+        value_word(&caller->reply, "PONG");
+        return NULL;
+    }
+    if (count != 2)
+        return pings ? "ERR wrong number of arguments for 'ping' command" : WRONG_ARITY;
+    if (!selects) {
+        value_bytes(&caller->reply, words[1].data, words[1].size);
+        return NULL;
+    }
+    const char *error = kv_database_parse(&words[1], &caller->kv->database);
+    if (error == NULL)
+        value_ok(&caller->reply);
+    return error;
+}
+
+static const char *check_user(struct kv *kv, const struct kv_command_info *info,
+                              const struct kv_argument *arguments, u32 count)
+{
+    if (kv->origin.user.size == 0 || kv->users == NULL)
+        return NULL;
+    const struct kv_user *user = kv_users_find(kv->users, &kv->origin.user);
+    if (user == NULL || !user->is_on ||
+        ((user->rights & info->right) == 0 && info->command != KV_RAFT_TIME))
+        return USER_CANNOT "run this command or subcommand";
+    u64 name_bytes = 0;
+    for (u32 i = 0; i < count; i++)
+        if (i == 0 || kv_command_is_key(info, arguments, count, i))
+            name_bytes += 8 + arguments[i].size;
+    if (script_spend(&kv->scripting.budget, name_bytes * user->pattern_count / 2) &&
+        kv_access_to_keys(user, info, arguments, count))
+        return NULL;
+    return (info->flags & KV_PUBLISHES) != 0
+               ? USER_CANNOT "publish to the channel mentioned in the command"
+               : USER_CANNOT "access at least one of the keys mentioned in the command arguments";
+}
+
+/* The quotas are checked once, at the entry's first write. */
+static const char *check_write(const struct kv_script_caller *caller,
+                               const struct kv_command_info *info,
+                               const struct kv_argument *arguments, u32 count)
+{
+    struct kv_scripting *scripting = &caller->kv->scripting;
+    if (caller->read_only)
+        return "ERR Write commands are not allowed from read-only scripts.";
+    if (scripting->quota_error != NULL && kv_command_grows(info, arguments, count)) {
+        scripting->refused = true;
+        return scripting->quota_error;
+    }
+    scripting->wrote = true;
+    if ((info->flags & KV_PUBLISHES) == 0)
+        scripting->quota_error = NULL;
+    return NULL;
+}
+
+/* The steps that a command may take beyond what its arguments, reply and writes account for. */
+static u64 hidden_steps(struct execution *execution, enum kv_command command)
+{
+    const struct kv *kv = execution->kv;
+    u64 steps = 0;
+    if (command == KV_FLUSHALL || command == KV_FLUSHDB) {
+        for (u32 i = 0; i < kv->sessions.count; i++)
+            steps += 2 + kv->sessions.slots[i].session->bound.count;
+    } else if (command == KV_APPEND) { /* the first one may copy the value */
+        const struct kv_item *item = kv_place_of(execution, 0).item;
+        if (item != NULL && item->revision != kv->now.id.index)
+            steps = (u64)item->size / BYTES_PER_STEP;
+    }
+    return steps;
+}
+
+static const char *run_store_command(struct kv_script_caller *caller,
+                                     const struct kv_command_info *info,
+                                     const struct kv_argument *arguments, u32 count)
+{
+    struct kv *kv = caller->kv;
+    const struct kv_limits limits = {kv->origin.script.key_bytes, caller->value_bytes_max,
+                                     kv->origin.script.reply_bytes};
+    if (!kv_command_takes(info, count) || ((info->flags & KV_PUBLISHES) != 0 && count != 2))
+        return WRONG_ARITY;
+    if ((info->flags & (KV_NO_MULTI | KV_SCRIPTING)) != 0 || info->command == KV_STATE)
+        return NOT_ALLOWED;
+    if (!kv_command_check_sizes(&limits, info, arguments, count, &caller->reply))
+        return NULL;
+    const char *error = check_user(kv, info, arguments, count);
+    if (error == NULL && info->writes)
+        error = check_write(caller, info, arguments, count);
+    u32 limit = info->writes ? limits.value_bytes_max : limits.answer_bytes_max;
+    struct execution execution = {kv, limit, arguments, count, &caller->reply};
+    if (error != NULL ||
+        !script_spend(&kv->scripting.budget, hidden_steps(&execution, info->command)))
+        return error;
+    if (info->command == KV_KEYS || info->command == KV_SCAN || info->command == KV_RANDOMKEY)
+        kv_script_list_keys(&execution, info->command);
+    else
+        kv_execute(kv, info->command, limit, arguments, count, &caller->reply);
+    return NULL;
+}
+
+const struct buffer *kv_script_execute(void *context, const struct kv_argument *words, u32 count)
+{
+    struct kv_script_caller *caller = context;
+    struct kv *kv = caller->kv;
+    struct kv_scripting *scripting = &kv->scripting;
+    u64 bytes = 0;
+    buffer_clear(&caller->reply);
+    for (u32 i = 0; i < count; i++)
+        bytes += words[i].size;
+    if (scripting->written_bytes + bytes > scripting->budget.heap_bytes) {
+        scripting->budget.exceeded = SCRIPT_MEMORY;
+        return NULL;
+    }
+    if (!script_spend(&scripting->budget,
+                      CALL_STEPS + (u64)count * ARGUMENT_STEPS + bytes / BYTES_PER_STEP))
+        return NULL;
+
+    const struct kv_command_info *info = kv_command_find_nested(&words[0]);
+    kv->journal.bytes = 0;
+    kv->journal.work = 0;
+    const char *error = info != NULL && info->level <= kv->now.level
+                            ? run_store_command(caller, info, words + 1, count - 1)
+                            : run_port_command(caller, words, count);
+    if (error != NULL)
+        value_error(&caller->reply, "%s", error);
+    if (scripting->budget.exceeded != SCRIPT_WITHIN_LIMITS)
+        return NULL;
+    scripting->written_bytes += kv->journal.bytes;
+    bytes = kv->journal.bytes + kv->journal.work + caller->reply.size;
+    if (script_spend(&scripting->budget, bytes / BYTES_PER_STEP) &&
+        scripting->written_bytes > scripting->budget.heap_bytes)
+        scripting->budget.exceeded = SCRIPT_MEMORY;
+    return &caller->reply;
+}
+
+void kv_script_log(void *context, u32 level, const struct kv_argument *message)
+{
+    const struct kv *kv = ((const struct kv_script_caller *)context)->kv;
+    const struct kv_view *view = kv->view;
+    if (view != NULL && view->log != NULL && kv->now.id.index > view->replayed_index)
+        view->log(view->context, level, message);
+}

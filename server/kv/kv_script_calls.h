@@ -1,0 +1,32 @@
+/* kv_script_calls.h - executes the commands that a script calls. Private to this folder.
+ *
+ * Replies, including the texts of errors, are input to the script. They must be the same on every
+ * server and in every later release at the same feature level.
+ *
+ * Thread: the state machine's. */
+#ifndef MAILRAFT_KV_SCRIPT_CALLS_H
+#define MAILRAFT_KV_SCRIPT_CALLS_H
+
+#include "server/kv/kv_execute.h"
+
+struct kv_script_caller {
+    struct kv *kv;
+    u32 value_bytes_max;
+    bool read_only;
+    struct buffer reply; /* of the last command; the owner frees it */
+};
+
+/* The callbacks of struct script_call; `context` is a struct kv_script_caller. */
+const struct buffer *kv_script_execute(void *context, const struct kv_argument *words, u32 count);
+void kv_script_log(void *context, u32 level, const struct kv_argument *message);
+
+/* KEYS, SCAN and RANDOMKEY, with results that do not depend on the layout of the tables. */
+void kv_script_list_keys(struct execution *execution, enum kv_command command);
+
+/* The next random number of this entry. */
+static inline u64 kv_script_draw(struct kv *kv)
+{
+    return kv_hash_pair(kv->now.id.index ^ kv->origin.wall_us, kv->scripting.draws++);
+}
+
+#endif

@@ -1,0 +1,351 @@
+/* meter.c - see meter.h. */
+#include "server/kv/lua/meter.h"
+
+#include "server/kv/lua/real.h"
+
+/* ---- Lua 5.1's internal layouts and functions, for which Debian ships no headers ---- */
+
+_Static_assert(LUA_VERSION_NUM == 501, "these layouts are those of Lua 5.1");
+
+struct vm_string {
+    struct vm_string *next;
+    u8 type, marked, reserved;
+    u32 hash;
+    size_t size;
+};
+
+union vm_payload {
+    struct vm_string *string;
+    double number;
+    u64 bits;
+    int boolean;
+};
+
+struct vm_value {
+    union vm_payload as;
+    int type;
+};
+
+struct vm_node {
+    struct vm_value value;
+    struct vm_value key;
+    struct vm_node *next;
+};
+
+struct vm_table {
+    void *next;
+    u8 type, marked, flags, node_bits;
+    struct vm_table *metatable;
+    struct vm_value *array;
+    struct vm_node *nodes;
+    void *last_free, *gray_list;
+    int array_size;
+};
+
+struct vm_strings {
+    struct vm_string **buckets;
+    u32 count;
+    int size;
+};
+
+struct vm_thread {
+    void *next;
+    u8 type, marked, status;
+    struct vm_value *top, *base;
+    struct vm_strings *strings;
+    void *frames_and_stack[6];
+    int stack_size, frame_count;
+    u16 nesting; /* of C calls and of syntax */
+};
+
+const struct vm_value *luaH_get(struct vm_table *table, const struct vm_value *key);
+const struct vm_value *luaH_getnum(struct vm_table *table, int key);
+struct vm_value *luaH_set(lua_State *lua, struct vm_table *table, const struct vm_value *key);
+int luaH_next(lua_State *lua, struct vm_table *table, struct vm_value *key);
+int luaH_getn(struct vm_table *table);
+void *luaM_realloc_(lua_State *lua, void *block, size_t old_size, size_t size);
+struct vm_string *luaS_newlstr(lua_State *lua, const char *data, size_t size);
+int luaO_str2d(const char *text, double *number);
+void luaO_chunkid(char *to, const char *source, size_t size);
+int luaD_precall(lua_State *lua, struct vm_value *function, int results);
+int luaD_poscall(lua_State *lua, struct vm_value *first);
+void luaG_runerror(lua_State *lua, const char *format, ...);
+void luaX_next(void *lexer);
+int fpconv_g_fmt(char *to, double number, int precision);
+double fpconv_strtod(const char *text, char **end);
+
+static const struct vm_thread *thread_of(const lua_State *lua)
+{
+    return (const void *)lua;
+}
+
+/* ---- tables ---- */
+
+static u32 node_count(const struct vm_table *table)
+{
+    return 1U << table->node_bits;
+}
+
+static u32 bucket_of(const struct vm_value *key, u32 buckets)
+{
+    u32 odd = (buckets - 1) | 1U;
+    switch (key->type) {
+    case LUA_TNIL:
+        return 0;
+    case LUA_TSTRING:
+        return key->as.string->hash & (buckets - 1);
+    case LUA_TBOOLEAN:
+        return (u32)key->as.boolean & (buckets - 1);
+    case LUA_TNUMBER:
+        return key->as.number == 0 ? 0 : (u32)(key->as.bits + (key->as.bits >> 32U)) % odd;
+    default:
+        return (u32)key->as.bits % odd;
+    }
+}
+
+static bool is_in_array(const struct vm_table *table, const struct vm_value *key)
+{
+    return key->type == LUA_TNUMBER && key->as.number >= 1 && key->as.number <= table->array_size &&
+           key->as.number == (int)key->as.number;
+}
+
+static void charge_lookup(const struct vm_table *table, const struct vm_value *key)
+{
+    u64 steps = 1;
+    if (!is_in_array(table, key)) {
+        const struct vm_node *node = &table->nodes[bucket_of(key, node_count(table))];
+        for (; node != NULL; node = node->next)
+            steps++;
+    }
+    sandbox_charge(steps);
+}
+
+const struct vm_value *meter_luaH_get(struct vm_table *table, const struct vm_value *key)
+{
+    charge_lookup(table, key);
+    return luaH_get(table, key);
+}
+
+const struct vm_value *meter_luaH_getnum(struct vm_table *table, int key)
+{
+    sandbox_charge(1); /* for the library loop that calls this */
+    charge_lookup(table, &(struct vm_value){{.number = key}, LUA_TNUMBER});
+    return luaH_getnum(table, key);
+}
+
+const struct vm_value *meter_luaH_getstr(struct vm_table *table, struct vm_string *key)
+{
+    return meter_luaH_get(table, &(struct vm_value){{.string = key}, LUA_TSTRING});
+}
+
+struct vm_value *meter_luaH_set(lua_State *lua, struct vm_table *table, const struct vm_value *key)
+{
+    if (sandbox_is_read_only(table))
+        luaG_runerror(lua, "Attempt to modify a readonly table");
+    charge_lookup(table, key);
+    sandbox.inserting = table;
+    struct vm_value *value = luaH_set(lua, table, key);
+    sandbox.inserting = NULL;
+    return value;
+}
+
+struct vm_value *meter_luaH_setnum(lua_State *lua, struct vm_table *table, int key)
+{
+    return meter_luaH_set(lua, table, &(struct vm_value){{.number = key}, LUA_TNUMBER});
+}
+
+struct vm_value *meter_luaH_setstr(lua_State *lua, struct vm_table *table, struct vm_string *key)
+{
+    return meter_luaH_set(lua, table, &(struct vm_value){{.string = key}, LUA_TSTRING});
+}
+
+/* A new node vector during an insertion means a rehash. Keys may collide only at the new size, so
+ * the collisions are counted in advance, with the still empty vector as the histogram. */
+void *meter_table_vector(lua_State *lua, void *block, size_t old_size, size_t size)
+{
+    u32 *counts = luaM_realloc_(lua, block, old_size, size);
+    const struct vm_table *table = sandbox.inserting;
+    if (table == NULL || block != NULL || size == 0 || size % sizeof(struct vm_node) != 0)
+        return counts;
+    u32 buckets = (u32)(size / sizeof(struct vm_node));
+    u64 steps = (u64)table->array_size / 4 + node_count(table);
+    for (u32 i = 0; i < node_count(table); i++) {
+        const struct vm_node *node = &table->nodes[i];
+        if (node->value.type != LUA_TNIL && !is_in_array(table, &node->key))
+            steps += ++counts[bucket_of(&node->key, buckets)];
+    }
+    sandbox_charge(steps);
+    return counts;
+}
+
+/* The key's position in the order of traversal. The table must contain it, unless it is nil. */
+static u64 position_of(struct vm_table *table, const struct vm_value *key)
+{
+    if (key->type == LUA_TNIL)
+        return 0;
+    if (is_in_array(table, key))
+        return (u64)key->as.number;
+    const struct vm_node *node = (const void *)luaH_get(table, key);
+    return (u64)table->array_size + (u64)(node - table->nodes);
+}
+
+int meter_luaH_next(lua_State *lua, struct vm_table *table, struct vm_value *key)
+{
+    const struct vm_value previous = *key;
+    charge_lookup(table, key);
+    int found = luaH_next(lua, table, key);
+    if (found)
+        charge_lookup(table, key);
+    u64 end = found ? position_of(table, key) : (u64)table->array_size + node_count(table);
+    sandbox_charge(1 + (end - position_of(table, &previous)) / 4);
+    return found;
+}
+
+/* Lua's own search for a border, repeated here for the hash part so that each probe is charged. */
+int meter_luaH_getn(struct vm_table *table)
+{
+    i64 present = table->array_size;
+    i64 absent = present + 1;
+    sandbox_charge(3);
+    if (present > 0 && table->array[present - 1].type == LUA_TNIL)
+        return luaH_getn(table);
+    while (meter_luaH_getnum(table, (int)absent)->type != LUA_TNIL) {
+        present = absent;
+        absent *= 2;
+        if (absent > INT32_MAX - 2) {
+            int length = 0;
+            while (meter_luaH_getnum(table, length + 1)->type != LUA_TNIL)
+                length++;
+            return length;
+        }
+    }
+    while (absent - present > 1) {
+        i64 middle = (present + absent) / 2;
+        if (meter_luaH_getnum(table, (int)middle)->type == LUA_TNIL)
+            absent = middle;
+        else
+            present = middle;
+    }
+    return (int)present;
+}
+
+/* ---- strings and numbers ---- */
+
+/* Interning compares the string with each one of the same size in its bucket. */
+struct vm_string *meter_luaS_newlstr(lua_State *lua, const char *data, size_t size)
+{
+    struct vm_string *string = luaS_newlstr(lua, data, size);
+    const struct vm_strings *strings = thread_of(lua)->strings;
+    u64 steps = 16 + size / 32;
+    const struct vm_string *other = strings->buckets[string->hash & (u32)(strings->size - 1)];
+    for (; other != NULL; other = other->next)
+        steps += 1 + (other->size == size ? size / 64 : 0);
+    sandbox_charge(steps);
+    return string;
+}
+
+int meter_luaO_str2d(const char *text, double *number)
+{
+    sandbox_charge(12 + strlen(text));
+    return luaO_str2d(text, number);
+}
+
+int meter_strcoll(const char *one, const char *other)
+{
+    size_t same = 0;
+    while (one[same] != '\0' && one[same] == other[same])
+        same++;
+    sandbox_charge(2 + same / 8);
+    return (u8)one[same] - (u8)other[same];
+}
+
+double meter_pow(double base, double exponent)
+{
+    sandbox_charge(real_is_small_integer(exponent) ? 40 : REAL_SERIES_STEPS);
+    return real_pow(base, exponent);
+}
+
+/* Free of charge, because a compiler may inline it. */
+double meter_floor(double number)
+{
+    return real_floor(number);
+}
+
+/* ---- calls, errors and the parser ---- */
+
+int meter_luaD_precall(lua_State *lua, struct vm_value *function, int results)
+{
+    sandbox_charge(3 + (u64)lua_gettop(lua) / 4);
+    return luaD_precall(lua, function, results);
+}
+
+int meter_luaD_poscall(lua_State *lua, struct vm_value *first)
+{
+    sandbox_charge((u64)lua_gettop(lua) / 4);
+    return luaD_poscall(lua, first);
+}
+
+int meter_lua_getstack(lua_State *lua, int level, lua_Debug *frame)
+{
+    sandbox_charge(u64_min((u32)level, LUAI_MAXCALLS) / 2);
+    return lua_getstack(lua, level, frame);
+}
+
+/* Called for each error message, which scans the function's bytecode to name a variable. */
+void meter_luaO_chunkid(char *to, const char *source, size_t size)
+{
+    sandbox_charge(20 + sandbox.call->source.size / 4);
+    luaO_chunkid(to, source, size);
+}
+
+/* A name is looked up in every enclosing function. */
+void meter_luaX_next(void *lexer)
+{
+    u64 nesting = thread_of(sandbox.lua)->nesting;
+    sandbox_charge(8 + nesting * nesting / 8);
+    luaX_next(lexer);
+}
+
+/* ---- cjson ---- */
+
+void *meter_malloc(size_t size)
+{
+    return meter_realloc(NULL, size);
+}
+
+void *meter_realloc(void *block, size_t size)
+{
+    size_t *header = block != NULL ? (size_t *)block - 1 : NULL;
+    size_t total = sizeof(*header) + u64_min(size, SCRIPT_HEAP_MAX);
+    header = sandbox_resize(header, header != NULL ? *header : 0, total);
+    *header = total;
+    return header + 1;
+}
+
+void meter_free(void *block)
+{
+    (void)block;
+}
+
+const char *meter_json_string(lua_State *lua, int index, size_t *size)
+{
+    const char *data = lua_tolstring(lua, index, size);
+    sandbox_charge(size != NULL ? *size / 2 : 0);
+    return data;
+}
+
+int meter_fpconv_g_fmt(char *to, double number, int precision)
+{
+    sandbox_charge(40);
+    return fpconv_g_fmt(to, number, precision);
+}
+
+double meter_fpconv_strtod(const char *text, char **end)
+{
+    sandbox_charge(16);
+    return fpconv_strtod(text, end);
+}
+
+void *const meter_stdin = NULL;
+void *const meter_stdout = NULL;
+void *const meter_stderr = NULL;

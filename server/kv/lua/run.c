@@ -1,0 +1,195 @@
+/* run.c - compiles and runs a script. See script.h. */
+#include "server/kv/lua/script.h"
+
+#include <ctype.h>
+
+#include "common/value.h"
+#include "server/kv/lua/libraries.h"
+
+enum { INSTRUCTIONS_PER_HOOK = 100, HANDLER_INDEX = 1 };
+
+static void *allocate(void *context, void *block, size_t old_size, size_t size)
+{
+    (void)context;
+    return size == 0 ? NULL : sandbox_resize(block, old_size, size);
+}
+
+static void count_instructions(lua_State *lua, lua_Debug *frame)
+{
+    (void)lua;
+    (void)frame;
+    sandbox_charge(INSTRUCTIONS_PER_HOOK);
+}
+
+/* Outside lua_pcall, only an allocation that Lua finds too large can raise an error. */
+static int panic(lua_State *lua)
+{
+    (void)lua;
+    sandbox_abort(SCRIPT_MEMORY);
+}
+
+/* Turns an uncaught error into an error reply that names the script and the line. */
+static int describe_error(lua_State *lua)
+{
+    const char *code = lua_istable(lua, 1) ? "" : "ERR ";
+    if (lua_istable(lua, 1))
+        (void)library_push_field(lua, 1, "err");
+    else
+        library_push_string(lua, 1);
+    const char *message = lua_isstring(lua, -1) ? lua_tostring(lua, -1) : "ERR unknown error";
+    lua_Debug frame = {.source = "=?", .currentline = -1};
+    for (int level = 1; level <= 2 && lua_getstack(lua, level, &frame); level++) {
+        (void)lua_getinfo(lua, "Sl", &frame);
+        if (strcmp(frame.what, "C") != 0)
+            break;
+    }
+    char sha[SCRIPT_SHA_SIZE + 1] = "";
+    memcpy(sha, sandbox.call->sha, SCRIPT_SHA_SIZE);
+    lua_createtable(lua, 0, 1);
+    (void)lua_pushfstring(lua, "%s%s script: %s, on %s:%d.", code, message, sha, frame.source,
+                          frame.currentline);
+    lua_setfield(lua, -2, "err");
+    return 1;
+}
+
+static void create_state(void)
+{
+    struct script_budget unlimited = {.steps = UINT64_MAX, .heap_bytes = SCRIPT_HEAP_MAX};
+    sandbox.budget = &unlimited;
+    lua_State *lua = lua_newstate(allocate, NULL);
+    (void)lua_gc(lua, LUA_GCSTOP, 0);
+    (void)lua_atpanic(lua, panic);
+    library_open_standard(lua);
+    library_open_patterns(lua);
+    library_open_math(lua);
+    library_open_msgpack(lua);
+    library_open_redis(lua);
+    lua_settop(lua, 0);
+    lua_pushcfunction(lua, describe_error);
+    (void)lua_sethook(lua, count_instructions, LUA_MASKCOUNT, INSTRUCTIONS_PER_HOOK);
+    ASSERT(sandbox.used < SANDBOX_LIBRARY_BYTES);
+    memcpy(sandbox.memory->libraries, sandbox.memory->heap, SANDBOX_LIBRARY_BYTES);
+    sandbox.lua = lua;
+    sandbox.budget = NULL;
+}
+
+/* ---- compiling ---- */
+
+/* The compiler walks a list for each jump that it adds, so its time is quadratic in these words. */
+static u64 count_jumps(const struct kv_argument *source)
+{
+    static const char *const words[] = {"and", "or", "if", "elseif", "while", "until", "break"};
+    u64 count = 0;
+    for (u32 at = 0; at < source->size; at++) {
+        struct kv_argument word = {source->data + at, 0};
+        for (; at < source->size && islower(source->data[at]); at++)
+            word.size++;
+        for (size_t i = 0; word.size > 1 && i < ARRAY_LENGTH(words); i++)
+            count += kv_word_is(&word, words[i]);
+    }
+    return count;
+}
+
+static bool compile(const struct kv_argument *source, struct buffer *reply)
+{
+    sandbox_charge(500 + (u64)source->size);
+    u64 jumps = count_jumps(source);
+    sandbox_charge(jumps * jumps / 4);
+    memcpy(sandbox.memory->heap, sandbox.memory->libraries, SANDBOX_LIBRARY_BYTES);
+    sandbox.used = SANDBOX_LIBRARY_BYTES;
+    const char *error = "user_script:1: unexpected symbol near 'char(27)'"; /* bytecode */
+    if (source->size == 0 || source->data[0] != LUA_SIGNATURE[0]) {
+        const char *text = (const char *)source->data;
+        if (luaL_loadbuffer(sandbox.lua, text, source->size, "@user_script") == 0)
+            return true;
+        error = lua_tostring(sandbox.lua, -1);
+    }
+    value_error(reply, "ERR Error compiling script (new function): %s", error);
+    return false;
+}
+
+/* Leaves the compiled script on the stack. Which images exist differs between servers, so using one
+ * costs exactly what compiling did, unless this entry has used it before. */
+static bool load(const struct script_call *call, struct buffer *reply)
+{
+    struct script_budget *budget = call->budget;
+    u32 slot = (u32)(isdigit((u8)call->sha[0]) ? call->sha[0] - '0' : call->sha[0] - 'a' + 10);
+    ASSERT(slot < SANDBOX_SCRIPT_IMAGES);
+    struct sandbox_image *image = &sandbox.memory->images[slot];
+    const struct kv_argument cached = {image->data + image->heap_size, image->source_size};
+    u64 steps = (budget->compiled >> slot & 1U) != 0 ? image->heap_size / 256 : image->steps;
+    if (image->heap_size != 0 && image->heap_size <= budget->heap_bytes && steps <= budget->steps &&
+        kv_argument_equals(&cached, &call->source)) {
+        sandbox_charge(steps);
+        memcpy(sandbox.memory->heap, image->data, image->heap_size);
+        sandbox.used = image->heap_size;
+    } else {
+        u64 steps_before = budget->steps;
+        if (!compile(&call->source, reply))
+            return false;
+        if (sandbox.used + call->source.size > sizeof(image->data))
+            return true;
+        image->steps = steps_before - budget->steps;
+        image->heap_size = sandbox.used;
+        image->source_size = call->source.size;
+        memcpy(image->data, sandbox.memory->heap, sandbox.used);
+        memcpy(image->data + sandbox.used, call->source.data, call->source.size);
+    }
+    budget->compiled |= 1U << slot;
+    return true;
+}
+
+/* ---- running ---- */
+
+static void define_array(lua_State *lua, const char *name, const struct kv_argument *elements,
+                         u32 count)
+{
+    lua_createtable(lua, (int)count, 0);
+    for (u32 i = 0; i < count; i++) {
+        lua_pushlstring(lua, (const char *)elements[i].data, elements[i].size);
+        lua_rawseti(lua, -2, (int)i + 1);
+    }
+    lua_setglobal(lua, name);
+}
+
+static void run(const struct script_call *call, struct buffer *reply)
+{
+    lua_State *lua = sandbox.lua;
+    sandbox.compiled = load(call, reply);
+    if (!sandbox.compiled || call->compile_only)
+        return;
+    define_array(lua, "KEYS", call->arguments, call->key_count);
+    define_array(lua, "ARGV", call->arguments + call->key_count, call->count - call->key_count);
+    library_seed_random(call->seed);
+    sandbox.protocol = 2;
+    sandbox.sealed = true;
+    if (lua_pcall(lua, 0, 1, HANDLER_INDEX) == 0 || lua_istable(lua, -1))
+        convert_to_reply(lua, reply);
+    else
+        value_error(reply, "ERR Error running script %.*s, error in error handling",
+                    SCRIPT_SHA_SIZE, call->sha);
+}
+
+static __attribute__((noinline)) void run_within_limits(struct buffer *reply)
+{
+    if (setjmp(sandbox.escape) == 0)
+        run(sandbox.call, reply);
+}
+
+bool script_run(const struct script_call *call, struct buffer *reply)
+{
+    if (sandbox.memory == NULL)
+        sandbox_map();
+    locale_t locale = uselocale(sandbox.memory->locale); /* an embedding program may have its own */
+    if (sandbox.lua == NULL)
+        create_state();
+    sandbox.call = call;
+    sandbox.budget = call->budget;
+    sandbox.inserting = NULL;
+    sandbox.sealed = false;
+    sandbox.compiled = false;
+    run_within_limits(reply);
+    sandbox_trim();
+    (void)uselocale(locale);
+    return sandbox.compiled;
+}

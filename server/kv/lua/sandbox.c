@@ -1,0 +1,114 @@
+/* sandbox.c - see sandbox.h. */
+#include "server/kv/lua/sandbox.h"
+
+#include <pthread.h>
+#include <sys/mman.h>
+#include <sysexits.h>
+#include <unistd.h>
+
+_Static_assert(sizeof(void *) == 8, "scripts count memory in the sizes of a 64-bit Lua");
+
+#define HEAP_ALIGNMENT ((uintptr_t)1 << 32U)
+
+enum { BLOCK_ALIGNMENT = 8, HEAP_KEPT = 1024 * 1024 };
+
+_Thread_local struct sandbox sandbox;
+
+static pthread_key_t memory_key;
+
+static void unmap(void *mapping)
+{
+    struct sandbox_memory *memory = mapping;
+    freelocale(memory->locale);
+    (void)munmap(memory, sizeof(*memory));
+}
+
+static void create_key(void)
+{
+    int failure = pthread_key_create(&memory_key, unmap);
+    ASSERT(failure == 0);
+}
+
+/* Probes aligned addresses. Reserving 4 GiB to align within them would fail under RLIMIT_AS. */
+static struct sandbox_memory *map_aligned(void)
+{
+    u8 *hint = NULL;
+    do {
+        u8 *mapping = mmap(hint, sizeof(struct sandbox_memory), PROT_READ | PROT_WRITE,
+                           MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+        if (mapping == MAP_FAILED)
+            break;
+        uintptr_t excess = (uintptr_t)mapping % HEAP_ALIGNMENT;
+        if (excess == 0)
+            return (void *)mapping;
+        (void)munmap(mapping, sizeof(struct sandbox_memory));
+        hint = hint == NULL ? mapping - excess : hint - HEAP_ALIGNMENT;
+    } while ((uintptr_t)hint > HEAP_ALIGNMENT);
+    char message[] = "out of memory: cannot map the heap for Lua scripts\n";
+    check_end_words(message);
+    _exit(EX_OSERR);
+}
+
+void sandbox_map(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    (void)pthread_once(&once, create_key);
+    sandbox.memory = map_aligned();
+    sandbox.memory->locale = newlocale(LC_ALL_MASK, "C", NULL);
+    ASSERT(sandbox.memory->locale != NULL);
+    (void)pthread_setspecific(memory_key, sandbox.memory);
+}
+
+void sandbox_trim(void)
+{
+    if (sandbox.used > HEAP_KEPT)
+        (void)madvise(sandbox.memory->heap + HEAP_KEPT, sandbox.used - HEAP_KEPT, MADV_DONTNEED);
+}
+
+void sandbox_abort(enum script_limit limit)
+{
+    sandbox.budget->exceeded = limit;
+    longjmp(sandbox.escape, 1);
+}
+
+static size_t aligned(size_t size)
+{
+    return (size + BLOCK_ALIGNMENT - 1) / BLOCK_ALIGNMENT * BLOCK_ALIGNMENT;
+}
+
+void *sandbox_resize(void *block, size_t old_size, size_t size)
+{
+    if (block != NULL && size <= old_size)
+        return block;
+    u8 *heap = sandbox.memory->heap;
+    bool is_last = block != NULL && (u8 *)block + aligned(old_size) == heap + sandbox.used;
+    size_t offset = is_last ? sandbox.used - aligned(old_size) : sandbox.used;
+    u64 limit = u64_min(sandbox.budget->heap_bytes, SCRIPT_HEAP_MAX);
+    if (size > limit || offset + aligned(size) > limit)
+        sandbox_abort(SCRIPT_MEMORY);
+    sandbox_charge(2 + (offset + aligned(size) - sandbox.used) / 16);
+    sandbox.used = offset + aligned(size);
+    if (block != NULL && !is_last)
+        memcpy(heap + offset, block, old_size);
+    memset(heap + offset + old_size, 0, aligned(size) - old_size);
+    return heap + offset;
+}
+
+void sandbox_append(struct sandbox_text *text, const void *data, size_t size)
+{
+    sandbox_charge(1);
+    if (size == 0)
+        return;
+    if (size > text->capacity - text->size) {
+        size_t capacity = u64_max(text->size + size, 2 * text->capacity + 32);
+        text->data = sandbox_resize(text->data, text->capacity, capacity);
+        text->capacity = capacity;
+    }
+    memcpy(text->data + text->size, data, size);
+    text->size += size;
+}
+
+void sandbox_push_text(lua_State *lua, const struct sandbox_text *text)
+{
+    lua_pushlstring(lua, text->size > 0 ? text->data : "", text->size);
+}

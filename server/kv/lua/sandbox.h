@@ -1,0 +1,97 @@
+/* sandbox.h - the heap and the limits of the running script. Private to this folder.
+ *
+ * The whole Lua state lives in one bump-allocated heap, and the collector never runs. Each script
+ * starts from a saved image of that heap. Therefore:
+ *
+ * - A script cannot leave anything behind, and there are no finalizers or weak references.
+ * - A limit abandons the state with one longjmp, which pcall cannot catch.
+ * - Every object has the same offset on every server. Lua hashes the low 32 bits of an address, so
+ *   the heap is aligned to 4 GiB, and tables keyed by objects iterate in the same order everywhere.
+ *
+ * The heap is mapped on a thread's first script, and unmapped when the thread exits. */
+#ifndef MAILRAFT_KV_LUA_SANDBOX_H
+#define MAILRAFT_KV_LUA_SANDBOX_H
+
+#include <locale.h>
+#include <lua5.1/lauxlib.h>
+#include <lua5.1/lua.h>
+#include <setjmp.h>
+
+#include "server/kv/lua/script.h"
+
+enum {
+    SANDBOX_LIBRARY_BYTES = 64 * 1024, /* the start of the heap, which holds the libraries */
+    SANDBOX_IMAGE_BYTES = 768 * 1024,
+    SANDBOX_SCRIPT_IMAGES = 16
+};
+
+/* The heap after a script was compiled. */
+struct sandbox_image {
+    u64 steps;        /* that compiling took */
+    size_t heap_size; /* 0: unused */
+    u32 source_size;
+    u8 data[SANDBOX_IMAGE_BYTES]; /* the heap, then the source */
+};
+
+struct sandbox_memory {
+    u8 heap[SCRIPT_HEAP_MAX];
+    u8 libraries[SANDBOX_LIBRARY_BYTES]; /* the heap before any script */
+    struct sandbox_image images[SANDBOX_SCRIPT_IMAGES];
+    locale_t locale; /* "C" */
+};
+
+struct sandbox {
+    struct sandbox_memory *memory;
+    lua_State *lua;
+    size_t used; /* bytes of the heap */
+    struct script_budget *budget;
+    const struct script_call *call;
+    jmp_buf escape;
+    bool sealed;           /* the libraries' tables are read-only */
+    const void *inserting; /* the table that is getting a key; NULL: none */
+    u8 protocol;           /* redis.setresp */
+    bool compiled;
+    u64 random;
+};
+
+extern _Thread_local struct sandbox sandbox;
+
+/* Maps this thread's memory. Exits like memory_alloc if there is none. */
+void sandbox_map(void);
+/* Returns the pages of a large heap to the system. */
+void sandbox_trim(void);
+
+_Noreturn void sandbox_abort(enum script_limit limit);
+
+/* A step is about the time of one Lua instruction. */
+static inline void sandbox_charge(u64 steps)
+{
+    if (!script_spend(sandbox.budget, steps))
+        sandbox_abort(SCRIPT_STEPS);
+}
+
+/* As realloc; new bytes are zero. Aborts the script instead of failing. */
+void *sandbox_resize(void *block, size_t old_size, size_t size);
+
+static inline bool sandbox_is_read_only(const void *table)
+{
+    return sandbox.sealed && (const u8 *)table < sandbox.memory->heap + SANDBOX_LIBRARY_BYTES;
+}
+
+/* A string under construction. Unlike luaL_Buffer, it takes no C stack and makes little garbage. */
+struct sandbox_text {
+    char *data;
+    size_t size;
+    size_t capacity;
+};
+
+void sandbox_append(struct sandbox_text *text, const void *data, size_t size);
+void sandbox_push_text(lua_State *lua, const struct sandbox_text *text);
+
+/* Truncates; gives INT64_MIN for NaN and out of range, as x86-64 does. */
+static inline i64 sandbox_integer(double number)
+{
+    return number >= -0x1p63 && number < 0x1p63 ? (i64)number : INT64_MIN;
+}
+
+#endif

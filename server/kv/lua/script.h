@@ -1,0 +1,59 @@
+/* script.h - runs a Lua script with Redis' API and conversions.
+ *
+ * The reply, the commands called and the budget consumed are a function of the call and of the
+ * commands' replies. Nothing survives from one script to the next.
+ *
+ * Thread: any. */
+#ifndef MAILRAFT_KV_LUA_SCRIPT_H
+#define MAILRAFT_KV_LUA_SCRIPT_H
+
+#include "server/kv/kv.h"
+
+enum { SCRIPT_SHA_SIZE = 40, SCRIPT_HEAP_MAX = 128 * 1024 * 1024 };
+
+enum script_limit { SCRIPT_WITHIN_LIMITS, SCRIPT_STEPS, SCRIPT_MEMORY, SCRIPT_REPLY };
+
+/* Shared by all scripts of one log entry. */
+struct script_budget {
+    u64 steps;       /* left */
+    u64 reply_bytes; /* left */
+    u64 heap_bytes;  /* that each script may allocate */
+    u32 compiled;    /* bit set of the sandbox's image slots that this entry has paid for */
+    enum script_limit exceeded;
+};
+
+/* Returns false, and marks the budget as exceeded, if fewer steps are left. */
+static inline bool script_spend(struct script_budget *budget, u64 steps)
+{
+    if (steps > budget->steps) {
+        budget->steps = 0;
+        budget->exceeded = SCRIPT_STEPS;
+        return false;
+    }
+    budget->steps -= steps;
+    return true;
+}
+
+struct script_call {
+    struct kv_argument source;
+    const char *sha;                     /* of the source: SCRIPT_SHA_SIZE hexadecimal digits */
+    const struct kv_argument *arguments; /* KEYS, then ARGV */
+    u32 key_count;
+    u32 count;
+    u32 seed; /* of math.random */
+    bool compile_only;
+    struct script_budget *budget;
+    /* Executes a command, given with its name. The reply is borrowed until the next call. It is
+     * ignored if the budget is exceeded. */
+    const struct buffer *(*execute)(void *context, const struct kv_argument *words, u32 count);
+    void (*log)(void *context, u32 level, const struct kv_argument *message);
+    void *context;
+};
+
+/* Returns whether the script compiled. Appends its result or error to `reply`; with compile_only,
+ * only an error. If the budget is exceeded, the caller must discard what was appended. */
+bool script_run(const struct script_call *call, struct buffer *reply);
+
+void script_sha(const struct kv_argument *source, char sha[SCRIPT_SHA_SIZE]);
+
+#endif

@@ -1,0 +1,33 @@
+/* fuzz_script.c - the input is a Lua script, and its ARGV[1]. Two replicas must agree, although the
+ * first compiles the script and replies, and the second does neither. */
+#include "common/memory.h"
+#include "common/value.h"
+#include "server/kv/kv_origin.h"
+#include "test/fuzz/fuzz.h"
+
+static void run(const u8 *data, size_t size)
+{
+    static const struct kv_limits limits = {KIB, 64 * KIB, 64 * KIB};
+    static const struct kv_origin origin = {.extended = true,
+                                            .script = {KIB, 64 * KIB, 100000, MIB}};
+    static const struct machine_context context = {.id.index = 2, .level = KV_LEVEL_QUOTAS};
+    const struct kv_argument words[] = {{data, (u32)size}, {(const u8 *)"0", 1}, {data, (u32)size}};
+    size_t entry_size = kv_origin_encoded_size(&origin, words, 3);
+    u8 *entry = memory_alloc(entry_size);
+    struct buffer reply = {0};
+    u64 digests[2];
+    kv_origin_encode(&limits, &origin, KV_EVAL, words, 3, entry);
+    for (u32 i = 0; i < 2; i++) {
+        struct machine *store = kv_create();
+        store->ops->set_seed(store, i);
+        store->ops->apply(store, &context, entry, entry_size, i == 0 ? &reply : NULL);
+        digests[i] = store->ops->digest(store);
+        store->ops->destroy(store);
+    }
+    ASSERT(digests[0] == digests[1] && value_is_whole(reply.data, reply.size));
+    buffer_deinit(&reply);
+    memory_free(entry);
+}
+
+const struct fuzz_target fuzz_script = {
+    .name = "script", .input_max = 1024, .run = run, .memory_base = 16 * MIB, .memory_each = 16};

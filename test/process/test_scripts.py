@@ -1,0 +1,134 @@
+"""Lua scripts: the same replies as Redis, and what only a cluster can show."""
+import random
+import shlex
+
+import redis
+
+from beside_redis import BesideRedis, pack, talk
+from cluster import CALM, Case, wait_until
+
+SCRIPTS = r"""
+return {1, 2.9, -2.9, 'a', true, false, {KEYS[1], ARGV[1]}, 1e30, nil, 5}
+return {{ok='a\nb'}, {err='X y'}, {double=1.5}, {big_number='12'}, {map={a=1}}, {set={b=1}}}
+return {verbatim_string={format='txt', string='hi'}}
+redis.setresp(3) return {true, false, redis.call('get', 'none') == nil}
+redis.setresp(4)
+return {redis.error_reply('one'), redis.error_reply('-MY error'), redis.status_reply('fine'), redis.error_reply(1)}
+return {redis.sha1hex(''), redis.sha1hex(ARGV[1]), redis.replicate_commands(), #redis.call('time')}
+redis.log(redis.LOG_DEBUG, 'a', 1) redis.log(9, 'a')
+redis.call('set', 'a', 'x') redis.call('incr', 'a')
+redis.call('set', 'a', 0.1) return {redis.pcall('incr', 'a'), redis.call('get', 'a'), pcall(redis.call, 'incr', 'a')}
+return {redis.pcall(), redis.pcall({}), redis.pcall('frob'), redis.pcall('get'), redis.pcall('multi')}
+return {redis.call('ping'), redis.call('echo', 1), redis.call('select', 3), redis.call('set', 'a', 1)}
+return redis.call('eval', 'return 1', 0)
+error('plain')
+error({err='MY table'})
+error()
+return 1 +
+return missing
+x = 1
+redis.call = nil
+rawset(_G, 'x', 1)
+setmetatable(_G, nil)
+local t return t.x
+return {('ab'):rep(3), ('a'):rep(-1), ('%5.2f %s %q'):format(1, 2, 'a'), ('Ab'):upper(), unpack({1, 2, 3}, 2)}
+local t = {'b', 'a', 'c'} table.sort(t) return {table.concat(t, ',', 2), pcall(table.concat, {{}})}
+return {('a b'):gsub('%w', {a=1}), ('a b'):gsub('%w', string.upper, 1), ('a.b'):find('.', 1, true)}
+return {cjson.encode({1, 'a/', {b=cjson.null}}), cjson.decode('{"a":[1,"\\u00e9"]}').a, pcall(cjson.decode, '{')}
+return cmsgpack.pack(1, -1, -33, 200, 7e4, -7e4, 2^40, 1.5, 0.1, 1/0, ('a'):rep(40), true, {1, {a=2}}, {}, {[2]=1})
+return cjson.encode{cmsgpack.unpack(cmsgpack.pack(-1, -33, -7e4, 2^40, 1.5, 0.1, ('a'):rep(300), {1, {a=false}}))}
+return {{cmsgpack.unpack_one('\1\2')}, {cmsgpack.unpack_limit('\1\2\3', 2, 1)}, pcall(cmsgpack.unpack, '\146\1')}
+return {bit.band(12, 10), bit.lshift(1, 31), bit.tohex(255, -4), 7 % -3, 2^53, 10^15, math.floor(-0.5), math.max(1, 3)}
+math.randomseed(7) return {math.random(100), math.random(5, 9), tostring(math.random())}
+""".strip().split("\n") + [
+    "#!lua flags=no-writes\nreturn redis.call('set', 'a', 1)", "#!lua\nerror('x')", "#!js\n", "#!lua flags=x\n", ""]
+
+PATTERNS = """
+local function all(s, p)
+    local found = {}
+    for a, b in s:gmatch(p) do found[#found + 1] = {a, b} end
+    return found
+end
+local s, p = ARGV[1], ARGV[2]
+return {{pcall(string.find, s, p, ARGV[3])}, {pcall(string.match, s, p)}, {pcall(string.gsub, s, p, '<%1%0%%>')},
+        {pcall(all, s, p)}}"""
+SPIN = "redis.call('del', 'a') redis.call('publish', 'news', 'undone') while true do end"
+
+
+class Differential(BesideRedis):
+    def compare(self, commands, protocol=2):
+        data = pack("HELLO %d" % protocol) + b"".join(pack(shlex.join(map(str, words))) for words in commands)
+        ours, theirs = talk(self.one.port, data)[1:], talk(self.redis_port, data)[1:]
+        self.assertEqual(len(ours), len(commands))
+        differences = [repr(row) for row in zip(commands, ours, theirs) if row[1] != row[2]]
+        self.assertFalse(differences, "\n".join(differences[:12]))
+
+    def test_api(self):
+        for protocol in (2, 3):
+            self.compare([words for script in SCRIPTS for command in ("EVAL", "EVAL_RO")
+                          for words in (["FLUSHALL"], [command, script, 1, "k", "v"], ["GET", "a"])], protocol)
+
+    def test_random_patterns(self):
+        dice = random.Random(1)
+        items = "a b . %a %D %s [ab] [^a] []] [a-c%d] * + - ? ( ) () (.) (a*) %1 %b() %f[a] ^ $ % [".split()
+        self.compare([["EVAL_RO", PATTERNS, 0, "".join(dice.choices("aab1 ()]", k=dice.randrange(9))),
+                       "".join(dice.choices(items, k=dice.randrange(6))), dice.randint(-4, 9)] for _ in range(1000)])
+
+    def test_mathematics(self):
+        script = "local r = math[ARGV[1]](ARGV[2], ARGV[3]) return r ~= r and 'nan' or ('%.13g'):format(r)"
+        self.compare([["EVAL_RO", script, 0, name, x, y] for name in (
+            "abs acos asin atan atan2 ceil cos cosh deg exp floor fmod log log10 pow rad sin sinh "
+            "sqrt tan tanh").split()
+            for x in (0, 1, -1, 0.3, -2.5, 1000, 1e-12, 1e12, "inf") for y in (3, -0.7)])
+
+
+class Replicated(Case):
+    def test_scripts_survive_snapshot_restart_and_failover(self):
+        cluster = self.cluster().start()
+        sha = cluster[2].client().script_load("redis.call('set', 'r', math.random()) return redis.call('incr', 'a')")
+        for count, server in enumerate(cluster.servers, 1):
+            self.assertEqual(server.client(db=5).evalsha(sha, 0), count)
+            with self.assertRaisesRegex(redis.ResponseError, "script-max-steps"):
+                server.client(db=5).eval(SPIN, 0)
+        cluster[1].client().execute_command("RAFT.SNAPSHOT")
+        for server in cluster.servers:
+            server.kill()
+            server.start()
+        cluster.wait_until_equal()
+        self.assertEqual(cluster.wait_for_leader().client(db=5).evalsha(sha, 0), 4)
+        self.assertEqual(len(set(cluster.wait_until_equal())), 1)
+
+    def test_messages_reach_every_server_unless_undone(self):
+        cluster = self.cluster(settings=CALM + "script-max-steps 50000\n").start()
+        listeners = [server.client().pubsub() for server in cluster.servers]
+        for listener in listeners:
+            listener.subscribe("news")
+            next(listener.listen())
+        client = cluster[1].client()
+        with self.assertRaisesRegex(redis.ResponseError, "script-max-steps"):
+            client.pipeline().set("b", 1).publish("news", "undone").eval(SPIN, 0).set("c", 1).execute()
+        self.assertEqual(client.pipeline().dbsize().publish("news", "first").execute(), [0, 1])
+        client.eval("redis.call('publish', 'news', 'second') redis.log(redis.LOG_WARNING, 'sent', 2)", 0)
+        for listener in listeners:
+            self.assertEqual([next(listener.listen())["data"] for _ in range(2)], ["first", "second"])
+        wait_until("the script's line is logged", lambda: "sent 2" in cluster[2].log())
+
+    def test_sessions_quota_and_acl(self):
+        server = self.cluster(1).start()[1]
+        client = server.client()
+        once = ("RAFT.DO", client.execute_command("RAFT.SESSION", "OPEN"), 1, "EVAL", "return redis.call('incr', 1)", 0)
+        client.set("a", 1)
+        client.config_set("maxmemory", 1)
+        with self.assertRaisesRegex(redis.ResponseError, "^OOM"):
+            client.execute_command(*once)
+        self.assertEqual(client.eval("redis.call('del', 'a') return redis.call('incr', 'b')", 0), 1)
+        client.config_set("maxmemory", 0)
+        self.assertEqual([client.execute_command(*once) for _ in range(2)], [1, 1])
+
+        client.execute_command("ACL", "SETUSER", "app", "on", ">secret", "~app:*", "+@all")
+        app = server.client(username="app", password="secret")
+        call = "return redis.call(unpack(ARGV))"
+        self.assertEqual(app.eval(call, 0, "incr", "app:1"), 1)
+        for words in ("get b", "keys *", "flushdb", "publish b 1", "copy b app:2", "raft.user delete app"):
+            with self.assertRaisesRegex(redis.ResponseError, "can't|not allowed"):
+                app.eval(call, 0, *words.split())

@@ -1,0 +1,244 @@
+/* check_kv_scripts.c - scripts: limits, undo, the cache, and equal results on all replicas. */
+#include <pthread.h>
+#include <stdio.h>
+
+#include "common/rng.h"
+#include "test/unit/support/kv_unit.h"
+
+#define EXCEEDED "-ERR script exceeded the limit "
+
+static struct kv_origin origin = {
+    .extended = true, .wall_us = 5000000, .script = {KIB, MIB, 1000000, 4 * MIB}};
+
+static void next_entry(void)
+{
+    context.level = KV_LEVEL_QUOTAS;
+    context.id.index++;
+    context.time_ns += NS_PER_MS;
+}
+
+static const char *apply(struct machine *store, enum kv_command command, const char *first,
+                         const char *second)
+{
+    static const struct kv_limits sizes = {KIB, MIB, MIB};
+    static char text[512];
+    const struct kv_argument words[] = {{(const u8 *)first, (u32)strlen(first)},
+                                        {(const u8 *)second, (u32)strlen(second)}};
+    struct buffer reply = {0};
+    size_t size = kv_origin_encoded_size(&origin, words, 2);
+    u8 *encoded = memory_alloc(size);
+    kv_origin_encode(&sizes, &origin, command, words, 2, encoded);
+    store->ops->apply(store, &context, encoded, size, &reply);
+    (void)snprintf(text, sizeof(text), "%.*s", (int)reply.size - 2, (const char *)reply.data);
+    buffer_deinit(&reply);
+    memory_free(encoded);
+    return text;
+}
+
+static const char *eval(struct machine *store, const char *source)
+{
+    next_entry();
+    return apply(store, KV_EVAL, source, "0");
+}
+
+static struct machine *finish_snapshot(struct machine *store, struct buffer *state)
+{
+    struct machine *copy = kv_create();
+    while (store->ops->snapshot_next(store, MIB, state))
+        continue;
+    store->ops->snapshot_end(store);
+    copy->ops->set_seed(copy, context.id.index);
+    ck_assert(copy->ops->restore(copy, state->data, state->size) && copy->ops->restore_end(copy));
+    buffer_deinit(state);
+    return copy;
+}
+
+START_TEST(eval__runaway_scripts_are_stopped_and_undone)
+{
+    static const char *const bodies[] = {
+        "while true do pcall(function() while true do end end) end",
+        "xpcall(error, function() while true do end end)",
+        "pcall(string.rep, 'x', 2^40)",
+        "local s = 'x' while true do s = s .. s end",
+        "string.find(('a'):rep(200), ('a*'):rep(9) .. 'b')",
+        "local s = ('1'):rep(1e5) for i = 1, 1e4 do local _ = s < s end",
+        "local s = ('1'):rep(1e5) for i = 1, 1e4 do local _ = s + 1 end",
+        "local s = ('1'):rep(1e5) for i = 1, 1e4 do local _ = s .. 'x' end",
+        "local t = {} for i = 1, 1e4 do t[i] = 1 end for i = 1, 1e4 do t[next(t)] = nil end",
+        "table.insert({}, -2^31 + 1, 1)",
+        "local t = {} for i = 1, 60 do t = {t, t} end cjson.encode(t)",
+        "local t = {} for i = 1, 9 do t[i] = t end cmsgpack.pack(t)",
+        "local t = {} t[1] = t t[2] = t return t",
+        "for i = 1, 99 do redis.call('setrange', i, 1e6, 'x') end",
+        "local s = ('x'):rep(1e6) return {s, s}",
+    };
+    struct machine *store = kv_create();
+    ck_assert_str_eq(eval(store, "return redis.call('set', 'job', 1)"), "+OK");
+    u64 digest = store->ops->digest(store);
+    for (size_t i = 0; i < ARRAY_LENGTH(bodies); i++) {
+        char source[256];
+        (void)snprintf(source, sizeof(source), "redis.call('del', 'job') %s", bodies[i]);
+        const char *reply = eval(store, source);
+        ck_assert_msg(strstr(reply, EXCEEDED) == reply, "%s: %s", bodies[i], reply);
+        ck_assert_uint_eq(store->ops->digest(store), digest);
+    }
+    store->ops->destroy(store);
+}
+END_TEST
+
+START_TEST(eval__misuse_is_an_ordinary_error)
+{
+    static const char *const cases[][2] = {
+        {"local function f() return 1 + f() end return f()", "stack overflow"},
+        {"local function f() return (('x'):gsub('x', f)) end return f()", "stack overflow"},
+        {"return (('a'):rep(5000)):find(('a?'):rep(5000))", "too complex"},
+        {"return cmsgpack.unpack(('\\145'):rep(5000))", "too deeply"},
+        {"return cjson.decode(('['):rep(5000))", "too many nested"},
+        {"return unpack({}, -2^31, 2^31 - 1)", "too many results"},
+        {"error(bit.tohex(255, -2^31))", "000000FF"},
+        {"\033Lua", "Error compiling"},
+        {"getmetatable('').__index = nil", "readonly"},
+        {"return os", "nonexistent"},
+        {"return loadstring", "nonexistent"},
+    };
+    struct machine *store = kv_create();
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
+        const char *reply = eval(store, cases[i][0]);
+        ck_assert_msg(reply[0] == '-' && strstr(reply, cases[i][1]), "%s: %s", cases[i][0], reply);
+    }
+    store->ops->destroy(store);
+}
+END_TEST
+
+static void generate(struct rng *rng, struct buffer *source)
+{
+    static const char *const statements[] = {
+        "c('set', k(), r(99))",
+        "c('set', k(), 1, 'px', r(90))",
+        "c('pexpireat', k(), 5000 + r(900))",
+        "c('append', k(), ('x'):rep(r(5000)))",
+        "c('setrange', k(), r(6000), 'y')",
+        "c('del', k())",
+        "c('incrbyfloat', k(), math.exp(r()) ^ r())",
+        "c('rename', k(), k())",
+        "c('persist', k())",
+        "c('select', r(0, 2))",
+        "c('move', k(), r(0, 2))",
+        "c('copy', k(), k(), 'db', r(0, 2))",
+        "c('raft.bind', k(), 2)",
+        "c(({'flushall', 'flushdb'})[r(9)] or 'time')",
+        "c('set', k(), cjson.encode{c('keys', '*'), c('scan', 0), c('randomkey'), c('pttl', k())})",
+        "c('set', k(), cmsgpack.pack{[{}] = 1, [{}] = 2, [k] = 3, [c] = tostring({})})",
+        "c('set', k(), ((c('get', k()) or ''):sub(1, 40):gsub('%d+', '<%0>')))",
+        "c('set', k(), ('%.17g'):format(math.sin(r()) + math.log(r(99)) + bit.bxor(r(9), 5)))",
+        "for i = 1, r(60000) do end"};
+    buffer_clear(source);
+    buffer_append_string(
+        source, "local c, r = redis.pcall, math.random local function k() return 'k' .. r(9) end");
+    for (u32 i = 0; i < 12; i++)
+        buffer_append_format(source, " %s",
+                             statements[rng_range(rng, 0, ARRAY_LENGTH(statements) - 1)]);
+    buffer_append(source, "", 1);
+}
+
+struct replica {
+    struct machine *store;
+    const char *source;
+};
+
+/* A new thread has a new sandbox, at another address and without compiled scripts. */
+static void *apply_on_thread(void *argument)
+{
+    const struct replica *replica = argument;
+    (void)apply(replica->store, KV_EVAL, replica->source, "0");
+    return NULL;
+}
+
+START_TEST(eval__replicas_with_different_histories_agree)
+{
+    struct machine *store = kv_create();
+    struct buffer source = {0};
+    struct rng rng;
+    u64 trace = 0;
+    u32 undone = 0;
+    rng_init(&rng, 1);
+    next_entry();
+    ck_assert_str_eq(run(store, "raft.session open"), ":2");
+    origin.script.steps = 50000;
+    for (u32 round = 0; round < 100; round++) {
+        struct buffer state = {0};
+        context.date_ms = 5000 + 5 * round;
+        store->ops->snapshot_begin(store);
+        struct replica replica = {finish_snapshot(store, &state), NULL};
+        u64 at_begin = store->ops->digest(store);
+        store->ops->snapshot_begin(store);
+        for (u32 i = 0; i < 6; i++) {
+            if (i % 2 == 0)
+                generate(&rng, &source);
+            replica.source = (const char *)source.data;
+            next_entry();
+            store->ops->pass_time(store, &context);
+            u64 before = store->ops->digest(store);
+            const char *reply = apply(store, KV_EVAL, replica.source, "0");
+            bool exceeded = strstr(reply, EXCEEDED) != NULL;
+            ck_assert_msg(exceeded ? store->ops->digest(store) == before : reply[0] == '_', "%s",
+                          reply);
+            undone += exceeded;
+            pthread_t thread;
+            ck_assert_int_eq(pthread_create(&thread, NULL, apply_on_thread, &replica), 0);
+            ck_assert_int_eq(pthread_join(thread, NULL), 0);
+            const struct kv *one = kv_of(store);
+            const struct kv *other = kv_of(replica.store);
+            ck_assert_uint_eq(store->ops->digest(store), store->ops->digest(replica.store));
+            ck_assert_uint_eq(one->scripting.budget.steps, other->scripting.budget.steps);
+            ck_assert_uint_eq(one->quota.used_bytes, other->quota.used_bytes);
+            ck_assert_uint_eq(one->sessions.slots[0].session->bound.count,
+                              other->sessions.slots[0].session->bound.count);
+            trace = kv_hash_pair(trace + one->scripting.budget.steps, store->ops->digest(store));
+            (void)store->ops->snapshot_next(store, i == 0 ? kv_of(store)->taking.head.size : 200,
+                                            &state);
+        }
+        struct machine *old = finish_snapshot(store, &state);
+        ck_assert_uint_eq(old->ops->digest(old), at_begin);
+        old->ops->destroy(old);
+        store->ops->destroy(replica.store);
+    }
+    ck_assert(undone > 50 && undone < 400);
+    /* Pins feature level 7. A build that gets another value would diverge from released ones. */
+    ck_assert_uint_eq(trace, 14333273721508094879U);
+    buffer_deinit(&source);
+    store->ops->destroy(store);
+}
+END_TEST
+
+START_TEST(cache__eval_does_not_evict_loaded_scripts)
+{
+    struct machine *store = kv_create();
+    next_entry();
+    char *sha = memory_copy_string(apply(store, KV_SCRIPT, "load", "return 'kept'") + 5);
+    for (u32 i = 0; i < KV_SCRIPTS_MAX + 10; i++) {
+        char source[32];
+        (void)snprintf(source, sizeof(source), "return %u", i);
+        (void)eval(store, source);
+    }
+    ck_assert_uint_eq(kv_of(store)->scripts.count, KV_SCRIPTS_MAX);
+    ck_assert_str_eq(apply(store, KV_EVALSHA, sha, "0"), "$4\r\nkept");
+    memory_free(sha);
+    store->ops->destroy(store);
+}
+END_TEST
+
+START_TEST(apply__older_levels_know_no_databases)
+{
+    struct machine *store = kv_create();
+    context.level = KV_LEVEL_OWNERS;
+    ck_assert_str_eq(apply(store, KV_SET, "a", "1"), "-" KV_LEVEL_ERROR);
+    ck_assert_str_eq(run(store, "set a 1"), "+OK");
+    ck_assert_str_eq(run(store, "copy a b db 1 db 0"), "-ERR DB index is out of range");
+    store->ops->destroy(store);
+}
+END_TEST
+
+UNIT_MAIN("kv_scripts", eval__runaway_scripts_are_stopped_and_undone,
+          eval__misuse_is_an_ordinary_error, eval__replicas_with_different_histories_agree,
+          cache__eval_does_not_evict_loaded_scripts, apply__older_levels_know_no_databases)

@@ -1,0 +1,23 @@
+/* model_scripts.h - the Lua scripts of simulated clients. The model implements each one in C. */
+#ifndef MAILRAFT_SIM_MODEL_SCRIPTS_H
+#define MAILRAFT_SIM_MODEL_SCRIPTS_H
+
+#include "server/kv/kv.h"
+
+enum model_script { MODEL_SCRIPT_SWAP, MODEL_SCRIPT_TAKE, MODEL_SCRIPT_RUNAWAY };
+
+enum { MODEL_SCRIPT_STEPS = 10000 };
+
+static inline struct kv_argument model_script_source(enum model_script script)
+{
+    static const char *const sources[] = {
+        [MODEL_SCRIPT_SWAP] = "local old = redis.call('get', KEYS[1]) "
+                              "redis.call('set', KEYS[1], ARGV[1]) return old",
+        [MODEL_SCRIPT_TAKE] = "local old = redis.call('get', KEYS[1]) "
+                              "if old then redis.call('del', KEYS[1]) end return old",
+        [MODEL_SCRIPT_RUNAWAY] = "redis.call('del', KEYS[1]) redis.call('append', KEYS[2], 'x') "
+                                 "redis.call('move', KEYS[2], 1) while true do end"};
+    return (struct kv_argument){(const u8 *)sources[script], (u32)strlen(sources[script])};
+}
+
+#endif
