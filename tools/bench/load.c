@@ -10,6 +10,7 @@
  *   --rate N      open loop: so many commands a second are due, whatever has been answered
  *   --fill        writes each key once, in order, however long that takes
  *   --etcd        speaks etcd's protocol; else Redis'
+ *   --lock SHA    each client acquires a lock of its own and releases it with this script, in turn
  *   --tls FILE    speaks TLS, and trusts the authorities in this file
  *   --user NAME   logs in as this user, with the password in LOAD_PASSWORD
  *
@@ -278,6 +279,7 @@ static void usage(void)
 {
     fprintf(stderr,
             "usage: load [--keys N] [--first N] [--value N] [--gets N] [--rate N] [--fill] [--etcd]"
+            " [--lock SHA]"
             " [--tls FILE] [--user NAME] PORT CLIENTS PIPELINE SECONDS\n");
     exit(EX_USAGE);
 }
@@ -288,7 +290,7 @@ static void read_options(int argc, char **argv)
         {"keys", 1, NULL, 'k'}, {"first", 1, NULL, 'n'}, {"value", 1, NULL, 'v'},
         {"gets", 1, NULL, 'g'}, {"rate", 1, NULL, 'r'},  {"fill", 0, NULL, 'f'},
         {"etcd", 0, NULL, 'e'}, {"tls", 1, NULL, 't'},   {"user", 1, NULL, 'u'},
-        {NULL, 0, NULL, 0},
+        {"lock", 1, NULL, 'l'}, {NULL, 0, NULL, 0},
     };
     for (int option; (option = getopt_long(argc, argv, "", options, NULL)) != -1;) {
         if (option == 'k')
@@ -305,6 +307,8 @@ static void read_options(int argc, char **argv)
             fill = true;
         else if (option == 'e')
             protocol = &load_etcd;
+        else if (option == 'l')
+            load_release_sha = optarg;
         else if (option == 't')
             authorities = optarg;
         else if (option == 'u')

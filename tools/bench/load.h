@@ -37,6 +37,7 @@ struct protocol {
 
 extern const struct protocol load_resp, load_etcd;
 extern u32 load_value_size;
+extern const char *load_release_sha; /* --lock; NULL: none */
 
 /* An answer has come; `wrong` is what it said (`size` bytes), or NULL if it is right. */
 void load_answered(struct client *client, const struct asked *asked, const char *wrong, size_t size,

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "load.h"
 
@@ -18,9 +19,12 @@ struct reader {
     u32 line_size;
     u64 body_left; /* bytes of a value and its line end; 0: a line is read */
     u64 body_at;
-    bool wrong; /* this value is not the key's */
+    bool wrong;     /* this value is not the key's */
+    u64 locks_sent; /* lock commands; the odd ones release */
+    u64 locks_answered;
 };
 
+const char *load_release_sha;
 static char *value; /* "v" in all places */
 
 static void join(struct client *client)
@@ -51,6 +55,25 @@ static void remember(struct client *client, const struct asked *asked)
     reader->asked[(reader->first + client->owed) & (reader->size - 1)] = *asked;
 }
 
+static void ask_lock(struct client *client)
+{
+    struct reader *reader = client->protocol;
+    static int run;
+    char text[160];
+    if (run == 0)
+        run = getpid(); /* an earlier run may have left its locks held */
+    int size = reader->locks_sent++ % 2 == 0
+                   ? snprintf(text, sizeof(text),
+                              "*6\r\n$3\r\nSET\r\n$16\r\n%08d%08d\r\n$2\r\nme\r\n"
+                              "$2\r\nNX\r\n$2\r\nPX\r\n$5\r\n30000\r\n",
+                              run, client->fd)
+                   : snprintf(text, sizeof(text),
+                              "*5\r\n$7\r\nEVALSHA\r\n$40\r\n%40.40s\r\n"
+                              "$1\r\n1\r\n$16\r\n%08d%08d\r\n$2\r\nme\r\n",
+                              load_release_sha, run, client->fd);
+    memcpy(load_room(client, (size_t)size), text, (size_t)size);
+}
+
 static void ask(struct client *client, const struct asked *asked)
 {
     static const char GET[] = "*2\r\n$3\r\nGET\r\n$16\r\nkey:",
@@ -58,6 +81,10 @@ static void ask(struct client *client, const struct asked *asked)
     static char head[32]; /* of a value */
     static size_t head_size;
     remember(client, asked);
+    if (load_release_sha != NULL) {
+        ask_lock(client);
+        return;
+    }
     if (asked->get) {
         char *at = load_room(client, sizeof(GET) - 1 + DIGITS + 2);
         memcpy(at, GET, sizeof(GET) - 1);
@@ -114,6 +141,8 @@ static void take_line(struct client *client, u64 now)
         return;
     }
     bool right = !get && size == sizeof(OK) - 1 && memcmp(reader->line, OK, size) == 0;
+    if (load_release_sha != NULL && reader->locks_answered++ % 2 != 0)
+        right = strcmp(reader->line, ":1\r\n") == 0;
     answered(client, right ? NULL : reader->line, size, now);
 }
 
