@@ -68,7 +68,8 @@ class Faults(Case):
     def test_clocks_go_wrong_and_right_again(self):
         cluster = self.start()
         leader = cluster.wait_for_leader()
-        self.assertEqual(self.fault(cluster, "clock leader rate 4"), "%d clock-rate=4\n" % leader.number)
+        self.assertEqual(self.fault(cluster, "clock %d rate 4" % leader.number),
+                         "%d clock-rate=4\n" % leader.number)
         with leader.client() as client:
             begun, shown = time.monotonic(), client.time()[0]
             client.set("short", "1", px=4000)  # by the leader's clock
@@ -77,7 +78,7 @@ class Faults(Case):
             self.assertGreaterEqual(client.time()[0] - shown, 3)
             self.fault(cluster, "-- clock all jump -3600s")
             self.assertIn("%d clock-rate=4 clock-jump=-2h" % leader.number,
-                          self.fault(cluster, "-- clock leader jump -3600s"))
+                          self.fault(cluster, "-- clock %d jump -3600s" % leader.number))
             self.assertLess(client.time()[0], time.time() - 3600)
             self.assertEqual(self.fault(cluster, "heal"), "no faults\n")
             self.assertAlmostEqual(client.time()[0], time.time(), delta=60)
