@@ -92,15 +92,19 @@ static enum resp_result fail(struct resp_parser *parser, const char *why)
     return RESP_ERROR;
 }
 
-/* A too large command's refusal, which names the bound and where it is set. */
+/* Uses Redis' own text, except for the lower limit before authentication. */
 static enum resp_result fail_count(struct resp_parser *parser, const struct resp_limits *limits)
 {
-    (void)snprintf(parser->error, sizeof(parser->error),
-                   "ERR Protocol error: invalid multibulk length (at most %u arguments%s)",
-                   limits->arguments_max, limits->before_auth ? " before AUTH" : "");
+    if (!limits->before_auth)
+        return fail(parser, "invalid multibulk length");
+    (void)snprintf(
+        parser->error, sizeof(parser->error),
+        "ERR Protocol error: invalid multibulk length (at most %u arguments before AUTH)",
+        limits->arguments_max);
     return RESP_ERROR;
 }
 
+/* A too large command's refusal, which names the bound and where it is set. */
 static enum resp_result fail_size(struct resp_parser *parser, const struct resp_limits *limits)
 {
     (void)snprintf(parser->error, sizeof(parser->error),

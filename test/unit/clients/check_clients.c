@@ -217,7 +217,7 @@ START_TEST(input__protocol_errors_end_the_connection)
                                 "(client-input-bytes in cluster.conf)\r\n"},
         {"*1\r\n$-5\r\n", "-ERR Protocol error: invalid bulk length\r\n"},
         {"*1\r\n:5\r\n", "-ERR Protocol error: expected '$', got ':'\r\n"},
-        {"*9999\r\n", "-ERR Protocol error: invalid multibulk length (at most 1024 arguments)\r\n"},
+        {"*9999\r\n", "-ERR Protocol error: invalid multibulk length\r\n"},
         {"SET k \"x\r\n", "-ERR Protocol error: unbalanced quotes in request\r\n"},
         {"PING\r\n*z\r\nPING\r\n", "+PONG\r\n-ERR Protocol error: invalid multibulk length\r\n"},
         {"GET k\r\n*z\r\n", "$-1\r\n-ERR Protocol error: invalid multibulk length\r\n"},

@@ -138,8 +138,7 @@ START_TEST(parse__malformed_lengths)
     for (size_t i = 0; i < ARRAY_LENGTH(multibulk); i++)
         assert_story(multibulk[i], strlen(multibulk[i]),
                      "!ERR Protocol error: invalid multibulk length");
-    assert_story("*1001\r\n", 7,
-                 "!ERR Protocol error: invalid multibulk length (at most 1000 arguments)");
+    assert_story("*1001\r\n", 7, "!ERR Protocol error: invalid multibulk length");
     for (size_t i = 0; i < ARRAY_LENGTH(bulk); i++)
         assert_story(bulk[i], strlen(bulk[i]), "!ERR Protocol error: invalid bulk length");
     ASSERT_STORY("*1\r\nPING\r\n", "!ERR Protocol error: expected '$', got 'P'");
