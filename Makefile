@@ -189,9 +189,13 @@ LIBS_raftsim := $(WEB_LIBS) -ljansson
 LIBS_raftcheck := -ljansson
 LIBS_raftdump := -ljansson
 LIBS_raftpipe := -ljansson
-# A tool is the files of its folder. Objects come before archives: raftpipe has a storage module of its own.
+# A tool is the files of its folder.
 $(foreach tool,$(TOOLS_C),$(eval $(B)/$(tool): $(call object,$(wildcard tools/$(tool)/*.c))))
-$(addprefix $(B)/,$(TOOLS_C)): $(B)/%: $(B)/librooms.a $(B)/libhistory.a $(B)/libexplain.a
+$(addprefix $(B)/,$(filter-out raftpipe,$(TOOLS_C))): $(B)/librooms.a
+# raftpipe defines its own struct storage, so a call into code that uses the real one must fail to link.
+$(B)/libpipe.a: $(filter-out $(call object,$(shell grep -l storage/inside.h server/storage/*.c)),$(ROOMS))
+$(B)/raftpipe: $(B)/libpipe.a
+$(addprefix $(B)/,$(TOOLS_C)): $(B)/%: $(B)/libhistory.a $(B)/libexplain.a
 	@echo "  LINK  $@"
 	$(Q)$(CC) $(LINK) $(filter %.o,$^) $(call GROUP,$(filter %.a,$^)) $(LIBS) $(LIBS_$*) -o $@
 # The simulator links its own world instead of the real one.
