@@ -56,7 +56,10 @@ void server_snapshot_remove_old(struct server *server, const struct leadership *
     }
     if (count < SERVERS_MAX && clock_monotonic_ns() < self->pinned_until_ns)
         used[count++] = self->pinned;
-    u64 fallback_from = server->disk_space.tight ? UINT64_MAX : server->raft.log.base.index;
+    /* A fallback must fit into the current snapshot's share, or the next one may find no space. */
+    const struct disk_budget *budget = &server->disk_space.budget;
+    bool crowded = server->disk_space.tight || budget->snapshot_bytes > budget->share_bytes;
+    u64 fallback_from = crowded ? UINT64_MAX : server->raft.log.base.index;
     snapshot_thread_remove_old(&self->thread, fallback_from, used, count);
 }
 

@@ -23,7 +23,8 @@ static void measure(struct server *server, u64 now_ns)
     space->measure_ns = now_ns + MEASURE_NS;
     /* Older snapshots are kept as a fallback, for a peer or for a backup, and will be removed. */
     u64 older_bytes = budget->snapshot_bytes - u64_min(budget->snapshot_bytes, raft->snapshot.size);
-    if (older_bytes > 0 && budget->free_bytes < budget->share_bytes)
+    if (older_bytes > 0 &&
+        (budget->free_bytes < budget->share_bytes || budget->snapshot_bytes > budget->share_bytes))
         server->snapshot.remove_due = true;
     u64 state_bytes = u64_min(budget->share_bytes, budget->free_bytes + older_bytes);
     raft->capacity.disk_bytes = budget->log_bytes != 0 ? u64_max(state_bytes, 1) : 0;

@@ -203,6 +203,7 @@ void server_snapshot_taken(struct server *server, u64 order, bool success)
         self->took_ns = clock_monotonic_ns() - self->begun_ns;
         self->taken_ns = self->begun_ns + self->took_ns;
         self->remove_due = true;
+        server->disk_space.measure_ns = u64_min(server->disk_space.measure_ns, self->begun_ns);
         server_snapshot_answer_waiting(server);
         return;
     }

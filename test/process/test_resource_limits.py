@@ -110,6 +110,16 @@ class ResourceLimits(SmallDisks):
         self.assertAlmostEqual(len(keys) * VALUE_BYTES, 8 * MIB, delta=2 * VALUE_BYTES)
         self.assertEqual(client.mget(keys), [value_of(key) for key in keys])
 
+    def test_a_fallback_snapshot_leaves_space_for_the_next(self):
+        leader = self.start(48 * MIB).wait_for_leader()
+        client = leader.client()
+        for key in range(180):  # 60% of the quota, with hardly any log
+            client.setrange(key, VALUE_BYTES, ".")
+        for number in range(2):
+            client.set("changed", number)
+            client.execute_command("RAFT.SNAPSHOT")
+        wait_until("one snapshot is left", lambda: len(os.listdir(os.path.join(leader.data, "snapshots"))) == 1)
+
     def test_pipelined_overwrites_wait_for_compaction(self):
         cluster = self.start(12 * MIB)
         pipeline = cluster.wait_for_leader().client().pipeline(transaction=False)
