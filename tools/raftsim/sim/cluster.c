@@ -45,13 +45,6 @@ static void judge_timer(void *object, u64 argument)
     world_at(&cluster->world, cluster->world.now_ns + JUDGE_NS, judge_timer, cluster, 0);
 }
 
-void cluster_keep(struct cluster *cluster, void *memory)
-{
-    struct kept *kept = sim_alloc(sizeof(*kept));
-    *kept = (struct kept){cluster->kept, memory};
-    cluster->kept = kept;
-}
-
 /* The servers write them in their first step, when the caller's are gone. */
 static void keep_initial_logs(struct cluster *cluster)
 {
@@ -113,12 +106,7 @@ void cluster_destroy(struct cluster *cluster)
         if (cluster->world.heap[i].run == action_due)
             sim_free(cluster->world.heap[i].object);
     }
-    while (cluster->kept != NULL) {
-        struct kept *kept = cluster->kept;
-        cluster->kept = kept->next;
-        sim_free(kept->memory);
-        sim_free(kept);
-    }
+    cluster_free_kept(cluster);
     checks_deinit(cluster);
     world_deinit(&cluster->world);
     sim_free(cluster);

@@ -387,10 +387,11 @@ static inline struct link *cluster_link(const struct cluster *cluster, server_id
     return &cluster->links[from * (cluster->count + 1) + to];
 }
 
-/* ---- cluster.c ---- */
+/* ---- kept.c ---- */
 
 /* Keeps sim_alloc'ed memory until the cluster is destroyed. */
 void cluster_keep(struct cluster *cluster, void *memory);
+void cluster_free_kept(struct cluster *cluster);
 
 /* ---- options.c ---- */
 
