@@ -494,7 +494,9 @@ bool kv_decode(struct kv *kv, const u8 *data, size_t size, enum kv_command *comm
         return false;
     kv->origin = kv_origin_of(data);
     kv->database = kv->origin.database;
-    kv->user = kv->origin.any_session ? (struct kv_argument){0} : kv->origin.user;
+    kv->user = kv->origin.user;
+    if (kv->origin.any_session)
+        kv->user = (struct kv_argument){0};
     return true;
 }
 

@@ -26,7 +26,7 @@ struct matcher {
     struct capture captures[LUA_MAXCAPTURES];
 };
 
-static _Noreturn void fail(const struct matcher *matcher, const char *message)
+__attribute__((noreturn)) static void fail(const struct matcher *matcher, const char *message)
 {
     (void)luaL_error(matcher->lua, "%s", message);
     UNREACHABLE();

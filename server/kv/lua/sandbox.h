@@ -91,7 +91,7 @@ void sandbox_push_text(lua_State *lua, const struct sandbox_text *text);
 /* Truncates; gives INT64_MIN for NaN and out of range, as x86-64 does. */
 static inline i64 sandbox_integer(double number)
 {
-    return number >= -0x1p63 && number < 0x1p63 ? (i64)number : INT64_MIN;
+    return number >= (double)INT64_MIN && number < -(double)INT64_MIN ? (i64)number : INT64_MIN;
 }
 
 #endif

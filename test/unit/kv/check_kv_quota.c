@@ -99,7 +99,7 @@ START_TEST(quota__refuses_growth_only)
     for (u32 disk = 0; disk < 2; disk++) {
         const char *error = disk ? "-NOSPACE" : "-OOM";
         open_store(KV_LEVEL_QUOTAS);
-        log_quota(disk ? (struct quota){.disk_bytes = 100} : (struct quota){.derived_bytes = 100});
+        log_quota((struct quota){.disk_bytes = disk ? 100 : 0, .derived_bytes = disk ? 0 : 100});
         expect("raft.session open", ":2");
         expect("raft.do 2 1 incr a", ":1");
         ck_assert_uint_eq(used(), 82);
