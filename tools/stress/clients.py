@@ -37,7 +37,7 @@ class Load:
     """Counts of all clients in this process; each has its own list, so that no lock is needed."""
 
     def __init__(self, directory, addresses, clients, first, keys, rate, key_seconds, timeout, patience,
-                 seed, began_ns, prefix):
+                 seed, began_ns, prefix, scripts=False):
         self.directory, self.addresses = directory, addresses
         self.clients = range(first, first + clients)  # their numbers
         self.clients_all = 1 << 16  # a client whose last outcome is unknown goes on under number + this
@@ -47,6 +47,7 @@ class Load:
         self.timeout, self.seed, self.began_ns = timeout, seed, began_ns
         self.prefix = prefix  # of all keys, at the servers
         self.patience = patience  # of those that only read: seconds
+        self.scripts = scripts  # whether some operations run inside a Lua script
         self.over = threading.Event()
         self.counts = []
 
@@ -144,7 +145,7 @@ class Client:
         return (kind, self.load.prefix + key, *rest)
 
     def ask(self, kind, key, *rest):
-        if self.random.randrange(SCRIPT_ONE_IN) == 0:
+        if self.load.scripts and self.random.randrange(SCRIPT_ONE_IN) == 0:
             try:
                 return self.connection.ask("eval_ro" if kind == "get" else "eval", SCRIPT, 1, key, kind, *rest)
             except resp.Refusal as refusal:

@@ -65,7 +65,7 @@ class Clients:
                     "addresses": [s.address for s in cluster.servers], "keys": options.keys,
                     "rate": options.rate / options.clients, "key_seconds": max(key_seconds, 1),
                     "timeout": CLIENT_TIMEOUT * cluster.slow, "patience": READER_PATIENCE,
-                    "seed": options.seed, "began_ns": began_ns, "prefix": cluster.prefix}
+                    "seed": options.seed, "began_ns": began_ns, "prefix": cluster.prefix, "scripts": True}
             process = start_module("stress.clients", directory)
             process.stdin.write(json.dumps(load) + "\n")
             process.stdin.flush()
