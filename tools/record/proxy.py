@@ -49,7 +49,10 @@ class Servers:
         try:
             while to_ask or asked:
                 if to_ask:
-                    asked.add(asyncio.ensure_future(ask(*to_ask.pop(0), self.tls, commands)))
+                    attempt = asyncio.ensure_future(ask(*to_ask.pop(0), self.tls, commands))
+                    # An attempt can fail after another has won; asyncio logs errors that are never retrieved.
+                    attempt.add_done_callback(lambda one: one.cancelled() or one.exception())
+                    asked.add(attempt)
                 done, asked = await asyncio.wait(asked, timeout=NEXT_SECONDS if to_ask else None,
                                                  return_when=asyncio.FIRST_COMPLETED)
                 for one in done:
