@@ -173,19 +173,6 @@ u8 access_right_of(const struct port_access *rule, const struct kv_argument *arg
     return rule->right;
 }
 
-/* What Sentinel clients subscribe to. Any user may query the same facts with SENTINEL. */
-static bool is_sentinel_topic(const struct kv_argument *topic)
-{
-    static const char *const topics[] = {
-        "+switch-master",     "switch-master",       "+sdown", "-sdown",
-        "[-+]sdown",          "[-+]odown",           "+slave", "+sentinel",
-        "+slave-reconf-done", "+replica-reconf-done"};
-    for (size_t i = 0; i < ARRAY_LENGTH(topics); i++)
-        if (topic->size == strlen(topics[i]) && memcmp(topic->data, topics[i], topic->size) == 0)
-            return true;
-    return false;
-}
-
 enum access_answer access_to_port(const struct kv_user *user, const struct port_access *rule,
                                   const struct kv_argument *arguments, u32 count)
 {
@@ -202,13 +189,12 @@ enum access_answer access_to_port(const struct kv_user *user, const struct port_
     bool publishes = rule->keys == PORT_KEYS_CHANNEL;
     if (!is_pattern && !publishes && rule->keys != PORT_KEYS_CHANNELS)
         return ACCESS_GRANTED;
-    /* Sentinel clients send their password to the address that such a message names. */
-    if (publishes && count > 0 && is_sentinel_topic(&arguments[0]) &&
-        (user->rights & KV_MAY_ADMIN) == 0)
-        return ACCESS_NO_CHANNEL;
-    for (u32 i = 0; i < (publishes && count > 1 ? 1 : count); i++)
+    if (publishes && count > 0)
+        return kv_access_to_publish(user, &arguments[0]) ? ACCESS_GRANTED : ACCESS_NO_CHANNEL;
+    /* Any user may query the facts in Sentinel's topics with SENTINEL. */
+    for (u32 i = 0; i < count; i++)
         if (!kv_access_to_channel(user, &arguments[i], is_pattern) &&
-            (publishes || !is_sentinel_topic(&arguments[i])))
+            !kv_is_sentinel_topic(&arguments[i]))
             return ACCESS_NO_CHANNEL;
     return ACCESS_GRANTED;
 }

@@ -42,7 +42,7 @@ bool kv_access_to_keys(const struct kv_user *user, const struct kv_command_info 
                        const struct kv_argument *arguments, u32 count)
 {
     if ((info->flags & KV_PUBLISHES) != 0)
-        return count == 0 || kv_access_to_channel(user, &arguments[0], false);
+        return count == 0 || kv_access_to_publish(user, &arguments[0]);
     if ((info->flags & KV_ALL_KEYS) != 0)
         return kv_user_may_match(user, scope_of(info, arguments, count, 0), &everything);
     switch ((int)info->command) {
@@ -109,4 +109,23 @@ bool kv_access_to_channel(const struct kv_user *user, const struct kv_argument *
         return kv_user_may_match(user, KV_SCOPE_READ, &everything);
     const struct kv_argument key = {channel->data + prefix, channel->size - prefix};
     return may_use(user, KV_SCOPE_READ, &key, is_pattern);
+}
+
+bool kv_is_sentinel_topic(const struct kv_argument *topic)
+{
+    static const char *const topics[] = {
+        "+switch-master",     "switch-master",       "+sdown", "-sdown",
+        "[-+]sdown",          "[-+]odown",           "+slave", "+sentinel",
+        "+slave-reconf-done", "+replica-reconf-done"};
+    for (size_t i = 0; i < ARRAY_LENGTH(topics); i++)
+        if (topic->size == strlen(topics[i]) && memcmp(topic->data, topics[i], topic->size) == 0)
+            return true;
+    return false;
+}
+
+/* Sentinel clients send their password to the address that a message in such a topic names. */
+bool kv_access_to_publish(const struct kv_user *user, const struct kv_argument *channel)
+{
+    return (!kv_is_sentinel_topic(channel) || (user->rights & KV_MAY_ADMIN) != 0) &&
+           kv_access_to_channel(user, channel, false);
 }

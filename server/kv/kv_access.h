@@ -14,5 +14,9 @@ bool kv_access_to_keys(const struct kv_user *user, const struct kv_command_info 
                        const struct kv_argument *arguments, u32 count);
 bool kv_access_to_channel(const struct kv_user *user, const struct kv_argument *channel,
                           bool is_pattern);
+bool kv_access_to_publish(const struct kv_user *user, const struct kv_argument *channel);
+
+/* Whether Sentinel clients subscribe to this channel or pattern. */
+bool kv_is_sentinel_topic(const struct kv_argument *topic);
 
 #endif

@@ -132,3 +132,14 @@ class Replicated(Case):
         for words in ("get b", "keys *", "flushdb", "publish b 1", "copy b app:2", "raft.user delete app"):
             with self.assertRaisesRegex(redis.ResponseError, "can't|not allowed"):
                 app.eval(call, 0, *words.split())
+
+    def test_only_administrators_publish_to_sentinel_channels(self):
+        server = self.cluster(1).start()[1]
+        client = server.client()
+        client.execute_command("ACL", "SETUSER", "app", "on", ">secret", "~*", "&*", "+@read", "+@write")
+        app = server.client(username="app", password="secret")
+        for words in (["PUBLISH"], ["RAFT.PUBLISH"], ["EVAL", "return redis.call('publish', unpack(ARGV))", 0]):
+            self.assertEqual(app.execute_command(*words, "news", "x"), 0)
+            self.assertEqual(client.execute_command(*words, "+switch-master", "x"), 0)
+            with self.assertRaisesRegex(redis.ResponseError, "channel"):
+                app.execute_command(*words, "+switch-master", "x")
