@@ -67,6 +67,12 @@ static void write_line(struct buffer *to, char type, const char *text)
     buffer_append(to, "\r\n", 2);
 }
 
+static void write_double(struct buffer *to, double number)
+{
+    sandbox_charge_printing(number);
+    buffer_append_format(to, ",%.17g\r\n", number);
+}
+
 static bool write_verbatim(struct writer *writer)
 {
     lua_State *lua = writer->lua;
@@ -125,7 +131,7 @@ static void write_table(struct writer *writer, int table, u32 depth)
     else if (library_push_field(lua, table, "ok") == LUA_TSTRING)
         write_line(writer->to, '+', lua_tostring(lua, -1));
     else if (library_push_field(lua, table, "double") == LUA_TNUMBER)
-        buffer_append_format(writer->to, ",%.17g\r\n", lua_tonumber(lua, -1));
+        write_double(writer->to, lua_tonumber(lua, -1));
     else if (library_push_field(lua, table, "big_number") == LUA_TSTRING)
         write_line(writer->to, '(', lua_tostring(lua, -1));
     else if (library_push_field(lua, table, "verbatim_string") == LUA_TTABLE &&

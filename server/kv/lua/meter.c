@@ -1,7 +1,15 @@
 /* meter.c - see meter.h. */
 #include "server/kv/lua/meter.h"
 
+#include <stdarg.h>
+
 #include "server/kv/lua/real.h"
+
+enum {
+    INSTRUCTIONS_PER_HOOK = 100,
+    REGISTERS_PER_STEP = 40,
+    FORMAT_ITEM_MAX = 512 /* the buffer of string.format */
+};
 
 /* ---- Lua 5.1's internal layouts and functions, for which Debian ships no headers ---- */
 
@@ -58,6 +66,24 @@ struct vm_thread {
     u16 nesting; /* of C calls and of syntax */
 };
 
+struct vm_prototype {
+    void *next;
+    u8 type, marked;
+    void *constants, *code;
+    struct vm_prototype **children;
+    void *debug[4];
+    int upvalue_names, constant_count, code_size, line_count, child_count, local_count, lines[2];
+    void *gray_list;
+    u8 upvalues, parameters, is_vararg, registers;
+};
+
+struct vm_closure {
+    void *next;
+    u8 type, marked, is_c, upvalues;
+    void *gray_list, *environment;
+    struct vm_prototype *prototype;
+};
+
 const struct vm_value *luaH_get(struct vm_table *table, const struct vm_value *key);
 const struct vm_value *luaH_getnum(struct vm_table *table, int key);
 struct vm_value *luaH_set(lua_State *lua, struct vm_table *table, const struct vm_value *key);
@@ -69,6 +95,7 @@ int luaO_str2d(const char *text, double *number);
 void luaO_chunkid(char *to, const char *source, size_t size);
 int luaD_precall(lua_State *lua, struct vm_value *function, int results);
 int luaD_poscall(lua_State *lua, struct vm_value *first);
+void *luaF_findupval(lua_State *lua, struct vm_value *local);
 void luaG_runerror(lua_State *lua, const char *format, ...);
 void luaX_next(void *lexer);
 int fpconv_g_fmt(char *to, double number, int precision);
@@ -77,6 +104,32 @@ double fpconv_strtod(const char *text, char **end);
 static const struct vm_thread *thread_of(const lua_State *lua)
 {
     return (const void *)lua;
+}
+
+/* ---- instructions ---- */
+
+static void charge_instructions(lua_State *lua, lua_Debug *frame)
+{
+    (void)lua;
+    (void)frame;
+    sandbox_charge(INSTRUCTIONS_PER_HOOK);
+}
+
+static u64 most_registers(const struct vm_prototype *function)
+{
+    u64 most = function->registers;
+    for (int i = 0; i < function->child_count; i++)
+        most = u64_max(most, most_registers(function->children[i]));
+    return most;
+}
+
+/* One instruction can fill all registers of its function, without a call that could be metered. So
+ * the instructions of a script with a very large function cost more. */
+void count_instructions_of_chunk(lua_State *lua)
+{
+    const struct vm_closure *chunk = lua_topointer(lua, -1);
+    int steps_each = 1 + (int)most_registers(chunk->prototype) / REGISTERS_PER_STEP;
+    (void)lua_sethook(lua, charge_instructions, LUA_MASKCOUNT, INSTRUCTIONS_PER_HOOK / steps_each);
 }
 
 /* ---- tables ---- */
@@ -271,6 +324,41 @@ double meter_floor(double number)
     return real_floor(number);
 }
 
+/* Lua's formats have one conversion, at their end. */
+static int print(char *to, size_t capacity, const char *format, va_list arguments)
+{
+    va_list copy;
+    va_copy(copy, arguments);
+    if (strchr("eEfgG", format[strlen(format) - 1]) != NULL)
+        sandbox_charge_printing(va_arg(copy, double));
+    va_end(copy);
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wformat-nonliteral"
+    int size = vsnprintf(to, u64_min(capacity, FORMAT_ITEM_MAX), format, arguments);
+#pragma GCC diagnostic pop
+    sandbox_charge(size > 0 ? 3 * (u64)size : 0);
+    return size;
+}
+
+int meter_sprintf(char *to, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    int size = print(to, FORMAT_ITEM_MAX, format, arguments);
+    va_end(arguments);
+    return size;
+}
+
+int meter___sprintf_chk(char *to, int flag, size_t capacity, const char *format, ...)
+{
+    va_list arguments;
+    (void)flag;
+    va_start(arguments, format);
+    int size = print(to, capacity, format, arguments);
+    va_end(arguments);
+    return size;
+}
+
 /* ---- calls, errors and the parser ---- */
 
 int meter_luaD_precall(lua_State *lua, struct vm_value *function, int results)
@@ -283,6 +371,13 @@ int meter_luaD_poscall(lua_State *lua, struct vm_value *first)
 {
     sandbox_charge((u64)lua_gettop(lua) / 4);
     return luaD_poscall(lua, first);
+}
+
+/* A closure's capture of a local variable walks past every captured one above it. */
+void *meter_luaF_findupval(lua_State *lua, struct vm_value *local)
+{
+    sandbox_charge(1 + (u64)(thread_of(lua)->top - local) / 4);
+    return luaF_findupval(lua, local);
 }
 
 int meter_lua_getstack(lua_State *lua, int level, lua_Debug *frame)
@@ -334,9 +429,16 @@ const char *meter_json_string(lua_State *lua, int index, size_t *size)
     return data;
 }
 
+const char *meter_json_input(lua_State *lua, int index, size_t *size)
+{
+    const char *data = luaL_checklstring(lua, index, size);
+    sandbox_charge(size != NULL ? *size / 2 : 0);
+    return data;
+}
+
 int meter_fpconv_g_fmt(char *to, double number, int precision)
 {
-    sandbox_charge(40);
+    sandbox_charge_printing(number);
     return fpconv_g_fmt(to, number, precision);
 }
 

@@ -13,6 +13,9 @@ struct vm_string;
 struct vm_table;
 struct vm_value;
 
+/* Starts to charge for the instructions of the chunk on top of the stack. */
+void count_instructions_of_chunk(lua_State *lua);
+
 /* Tables. The setters also enforce that the libraries are read-only. */
 const struct vm_value *meter_luaH_get(struct vm_table *table, const struct vm_value *key);
 const struct vm_value *meter_luaH_getnum(struct vm_table *table, int key);
@@ -30,10 +33,14 @@ int meter_luaO_str2d(const char *text, double *number);
 int meter_strcoll(const char *one, const char *other);
 double meter_pow(double base, double exponent);
 double meter_floor(double number);
+/* Lua calls one of these two, depending on _FORTIFY_SOURCE. */
+int meter_sprintf(char *to, const char *format, ...);
+int meter___sprintf_chk(char *to, int flag, size_t capacity, const char *format, ...);
 
 /* Calls, errors and the parser. */
 int meter_luaD_precall(lua_State *lua, struct vm_value *function, int results);
 int meter_luaD_poscall(lua_State *lua, struct vm_value *first);
+void *meter_luaF_findupval(lua_State *lua, struct vm_value *local);
 int meter_lua_getstack(lua_State *lua, int level, lua_Debug *frame);
 void meter_luaO_chunkid(char *to, const char *source, size_t size);
 void meter_luaX_next(void *lexer);
@@ -44,6 +51,7 @@ void *meter_malloc(size_t size);
 void *meter_realloc(void *block, size_t size);
 void meter_free(void *block);
 const char *meter_json_string(lua_State *lua, int index, size_t *size);
+const char *meter_json_input(lua_State *lua, int index, size_t *size);
 int meter_fpconv_g_fmt(char *to, double number, int precision);
 double meter_fpconv_strtod(const char *text, char **end);
 

@@ -64,6 +64,7 @@ static bool execute(lua_State *lua)
     for (int i = 1; i <= count; i++) {
         if (lua_type(lua, i) == LUA_TNUMBER) { /* Lua's own conversion keeps only 14 digits */
             char text[32];
+            sandbox_charge_printing(lua_tonumber(lua, i));
             (void)snprintf(text, sizeof(text), "%.17g", lua_tonumber(lua, i));
             lua_pushstring(lua, text);
             lua_replace(lua, i);

@@ -5,20 +5,14 @@
 
 #include "common/value.h"
 #include "server/kv/lua/libraries.h"
+#include "server/kv/lua/meter.h"
 
-enum { INSTRUCTIONS_PER_HOOK = 100, HANDLER_INDEX = 1 };
+enum { HANDLER_INDEX = 1 };
 
 static void *allocate(void *context, void *block, size_t old_size, size_t size)
 {
     (void)context;
     return size == 0 ? NULL : sandbox_resize(block, old_size, size);
-}
-
-static void count_instructions(lua_State *lua, lua_Debug *frame)
-{
-    (void)lua;
-    (void)frame;
-    sandbox_charge(INSTRUCTIONS_PER_HOOK);
 }
 
 /* Outside lua_pcall, only an allocation that Lua finds too large can raise an error. */
@@ -66,7 +60,6 @@ static void create_state(void)
     library_open_redis(lua);
     lua_settop(lua, 0);
     lua_pushcfunction(lua, describe_error);
-    (void)lua_sethook(lua, count_instructions, LUA_MASKCOUNT, INSTRUCTIONS_PER_HOOK);
     ASSERT(sandbox.used < SANDBOX_LIBRARY_BYTES);
     memcpy(sandbox.memory->libraries, sandbox.memory->heap, SANDBOX_LIBRARY_BYTES);
     sandbox.lua = lua;
@@ -100,8 +93,10 @@ static bool compile(const struct kv_argument *source, struct buffer *reply)
     const char *error = "user_script:1: unexpected symbol near 'char(27)'"; /* bytecode */
     if (source->size == 0 || source->data[0] != LUA_SIGNATURE[0]) {
         const char *text = (const char *)source->data;
-        if (luaL_loadbuffer(sandbox.lua, text, source->size, "@user_script") == 0)
+        if (luaL_loadbuffer(sandbox.lua, text, source->size, "@user_script") == 0) {
+            count_instructions_of_chunk(sandbox.lua);
             return true;
+        }
         error = lua_tostring(sandbox.lua, -1);
     }
     value_error(reply, "ERR Error compiling script (new function): %s", error);

@@ -1,7 +1,9 @@
 /* sandbox.c - see sandbox.h. */
 #include "server/kv/lua/sandbox.h"
 
+#include <math.h>
 #include <pthread.h>
+#include <stdlib.h>
 #include <sys/mman.h>
 #include <sysexits.h>
 #include <unistd.h>
@@ -69,6 +71,14 @@ void sandbox_abort(enum script_limit limit)
 {
     sandbox.budget->exceeded = limit;
     longjmp(sandbox.escape, 1);
+}
+
+void sandbox_charge_printing(double number)
+{
+    int exponent = 0;
+    if (isfinite(number))
+        (void)frexp(number, &exponent);
+    sandbox_charge(24 + (u64)abs(exponent) / 5);
 }
 
 static size_t aligned(size_t size)

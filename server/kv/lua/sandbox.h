@@ -70,6 +70,9 @@ static inline void sandbox_charge(u64 steps)
         sandbox_abort(SCRIPT_STEPS);
 }
 
+/* Charges for converting a number to text, which takes longer the larger its exponent is. */
+void sandbox_charge_printing(double number);
+
 /* As realloc; new bytes are zero. Aborts the script instead of failing. */
 void *sandbox_resize(void *block, size_t old_size, size_t size);
 

@@ -26,16 +26,6 @@ static int charge_results(lua_State *lua)
     return count;
 }
 
-/* A number can take 400 digits to print. */
-static int format(lua_State *lua)
-{
-    for (int i = lua_gettop(lua); i > 1; i--) {
-        double number = lua_tonumber(lua, i);
-        sandbox_charge(number > 1e20 || number < -1e20 ? 1000 : 50);
-    }
-    return charge_arguments(lua);
-}
-
 static int set_metatable(lua_State *lua)
 {
     if (lua_istable(lua, 1) && sandbox_is_read_only(lua_topointer(lua, 1))) {
@@ -188,7 +178,7 @@ static const struct {
     {"string", "dump", NULL},
     {"string", "byte", charge_results},
     {"string", "char", charge_arguments},
-    {"string", "format", format},
+    {"string", "format", charge_arguments},
     {"string", "lower", charge_arguments},
     {"string", "rep", repeat},
     {"string", "reverse", charge_arguments},
