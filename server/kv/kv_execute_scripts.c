@@ -15,8 +15,22 @@ void kv_scripting_begin(struct kv *kv, const struct kv_script_limits *limits,
                                                      .reply_bytes = limits->reply_bytes,
                                                      .heap_bytes = limits->memory_bytes},
                                           .answer_start = answer != NULL ? answer->size : 0,
+                                          .used_before = kv->quota.used_bytes,
                                           .quota_error = kv_quota_error(&kv->quota)};
     kv_journal_begin(kv);
+}
+
+/* A script that begins by deleting may add data above a quota, so that a queue can drain. That ends
+ * an eighth above the quota. Returns the error for an entry that adds data there; otherwise NULL.
+ */
+static const char *growth_error(const struct kv *kv)
+{
+    u64 before = kv->scripting.used_before;
+    if (kv->quota.used_bytes <= before)
+        return NULL;
+    struct kv_quota discounted = kv->quota;
+    discounted.used_bytes = before - before / 9;
+    return kv_quota_error(&discounted);
 }
 
 void kv_scripting_end(struct kv *kv, struct buffer *answer)
@@ -24,18 +38,27 @@ void kv_scripting_end(struct kv *kv, struct buffer *answer)
     static const char *const settings[] = {[SCRIPT_STEPS] = "script-max-steps",
                                            [SCRIPT_MEMORY] = "script-max-memory",
                                            [SCRIPT_REPLY] = "max-answer-bytes"};
-    const struct kv_scripting *scripting = &kv->scripting;
+    struct kv_scripting *scripting = &kv->scripting;
     const u32 values[] = {[SCRIPT_STEPS] = scripting->limits.steps,
                           [SCRIPT_MEMORY] = scripting->limits.memory_bytes,
                           [SCRIPT_REPLY] = scripting->limits.reply_bytes};
     enum script_limit exceeded = scripting->budget.exceeded;
     kv_note_work(kv, (scripting->limits.steps - scripting->budget.steps) * WORK_PER_STEP);
-    kv_journal_end(kv, exceeded == SCRIPT_WITHIN_LIMITS);
-    if (exceeded == SCRIPT_WITHIN_LIMITS || answer == NULL)
+    const char *quota_error = exceeded == SCRIPT_WITHIN_LIMITS ? growth_error(kv) : NULL;
+    bool commits = exceeded == SCRIPT_WITHIN_LIMITS && quota_error == NULL;
+    kv_journal_end(kv, commits);
+    if (commits)
         return;
-    answer->size = scripting->answer_start;
-    value_error(answer, "ERR script exceeded the limit %s (%u); no key was changed",
-                settings[exceeded], values[exceeded]);
+    if (answer != NULL)
+        answer->size = scripting->answer_start;
+    if (quota_error == NULL) {
+        value_error(answer, "ERR script exceeded the limit %s (%u); no key was changed",
+                    settings[exceeded], values[exceeded]);
+        return;
+    }
+    scripting->refused = true;
+    scripting->wrote = false;
+    value_error(answer, "%s", quota_error);
 }
 
 /* ---- "#!lua flags=..." ---- */

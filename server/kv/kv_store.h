@@ -108,6 +108,7 @@ struct kv_scripting {
     struct script_budget budget;
     size_t answer_start;
     u64 written_bytes;
+    u64 used_before;         /* quota.used_bytes before the entry */
     u64 draws;               /* of random numbers */
     const char *quota_error; /* for a first write that enlarges the state; NULL: none */
     bool refused;            /* by a quota, or because the script is not cached */

@@ -143,3 +143,18 @@ class Replicated(Case):
             self.assertEqual(client.execute_command(*words, "+switch-master", "x"), 0)
             with self.assertRaisesRegex(redis.ResponseError, "channel"):
                 app.execute_command(*words, "+switch-master", "x")
+
+    def test_deleting_first_does_not_lift_the_quota(self):
+        client = self.cluster(1).start()[1].client()
+        client.mset({"job": 1, "ballast": "x" * 100000})
+        client.config_set("maxmemory", 100000)
+        grow = ("EVAL", "redis.call('del', KEYS[1]) return redis.call('append', 'log', ('x'):rep(7000))", 1)
+        self.assertEqual([client.execute_command(*grow, "none") for _ in range(2)], [7000, 14000])
+        once = ("RAFT.DO", client.execute_command("RAFT.SESSION", "OPEN"), 1, *grow, "job")
+        for refused in (lambda: client.execute_command(*once),
+                        lambda: client.pipeline().execute_command(*grow, "job").execute()):
+            with self.assertRaisesRegex(redis.ResponseError, "^OOM"):
+                refused()
+            self.assertEqual((client.get("job"), client.strlen("log")), ("1", 14000))
+        self.assertEqual(client.execute_command(*grow, "ballast"), 21000)
+        self.assertEqual([client.execute_command(*once) for _ in range(2)], [28000, 28000])
