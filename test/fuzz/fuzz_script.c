@@ -1,9 +1,11 @@
-/* fuzz_script.c - the input is a Lua script, and its ARGV[1]. Two replicas must agree, although the
- * first compiles the script and replies, and the second does neither. */
+/* fuzz_script.c - the input is a Lua script and its ARGV[1] or, after a zero byte, the input of
+ * script_driver.h. Two replicas must agree, although the first compiles the script and replies, and
+ * the second does neither. */
 #include "common/memory.h"
 #include "common/value.h"
 #include "server/kv/kv_origin.h"
 #include "test/fuzz/fuzz.h"
+#include "test/fuzz/script_driver.h"
 
 static void run(const u8 *data, size_t size)
 {
@@ -11,7 +13,10 @@ static void run(const u8 *data, size_t size)
     static const struct kv_origin origin = {.extended = true,
                                             .script = {KIB, 64 * KIB, 100000, MIB}};
     static const struct machine_context context = {.id.index = 2, .level = KV_LEVEL_QUOTAS};
-    const struct kv_argument words[] = {{data, (u32)size}, {(const u8 *)"0", 1}, {data, (u32)size}};
+    static const char driver[] = "local bytes = ARGV[1]:sub(2) " SCRIPT_DRIVER;
+    struct kv_argument words[] = {{data, (u32)size}, {(const u8 *)"0", 1}, {data, (u32)size}};
+    if (size > 0 && data[0] == 0)
+        words[0] = (struct kv_argument){(const u8 *)driver, sizeof(driver) - 1};
     size_t entry_size = kv_origin_encoded_size(&origin, words, 3);
     u8 *entry = memory_alloc(entry_size);
     struct buffer reply = {0};

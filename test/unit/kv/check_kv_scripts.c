@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "common/rng.h"
+#include "test/fuzz/script_driver.h"
 #include "test/unit/support/kv_unit.h"
 
 #define EXCEEDED "-ERR script exceeded the limit "
@@ -254,6 +255,33 @@ START_TEST(eval__replicas_with_different_histories_agree)
 }
 END_TEST
 
+START_TEST(libraries__results_and_costs_are_pinned)
+{
+    struct machine *store = kv_create();
+    struct buffer source = {0};
+    struct rng rng;
+    u64 trace = 0;
+    u32 finished = 0;
+    rng_init(&rng, 1);
+    for (u32 round = 0; round < 1000; round++) {
+        buffer_clear(&source);
+        buffer_append_string(&source, "local bytes = '");
+        for (u32 i = 0; i < 200; i++)
+            buffer_append_format(&source, "\\%u", (u32)rng_range(&rng, 0, 255));
+        buffer_append_string(&source, "' " SCRIPT_DRIVER);
+        buffer_append(&source, "", 1);
+        finished += eval(store, (const char *)source.data)[0] != '-';
+        trace =
+            kv_hash_pair(trace + kv_of(store)->scripting.budget.steps, kv_of(store)->digest_sum);
+    }
+    ck_assert_uint_gt(finished, 700);
+    /* Pins feature level 7, as above. */
+    ck_assert_uint_eq(trace, 13388213059149142801U);
+    buffer_deinit(&source);
+    store->ops->destroy(store);
+}
+END_TEST
+
 START_TEST(cache__eval_does_not_evict_loaded_scripts)
 {
     struct machine *store = kv_create();
@@ -284,5 +312,5 @@ END_TEST
 
 UNIT_MAIN("kv_scripts", eval__runaway_scripts_are_stopped_and_undone,
           eval__slow_instructions_cost_more, eval__misuse_is_an_ordinary_error,
-          eval__replicas_with_different_histories_agree, cache__eval_does_not_evict_loaded_scripts,
-          apply__older_levels_know_no_databases)
+          eval__replicas_with_different_histories_agree, libraries__results_and_costs_are_pinned,
+          cache__eval_does_not_evict_loaded_scripts, apply__older_levels_know_no_databases)
