@@ -111,6 +111,9 @@ class DiskFull(SmallDisks):
                 self.assertEqual(client.get(key), value)
             with self.assertRaisesRegex(redis.ResponseError, "NOSPACE"):
                 client.set("another", "x" * 60000)
+            with self.assertRaisesRegex(redis.ResponseError, "NOSPACE"):
+                client.eval("return redis.call('set', KEYS[1], ARGV[1])", 1, "another", "x" * 60000)
+            self.assertEqual(client.eval_ro("return redis.call('exists', KEYS[1])", 1, "another"), 0)
             self.assertEqual(client.get("another"), None)
         code, text = wait_until("raftctl tells", lambda: (lambda done: done if "writes are refused"
                                 in done[1] else None)(run(RAFTCTL, "status", "-c", cluster.config)))

@@ -181,6 +181,13 @@ class Library(Case):
             server.send_signal(signal.SIGTERM)
             self.assertEqual(server.wait(), 0)
 
+    def test_needs_no_lua(self):
+        """A program builds and runs without Lua's headers and libraries."""
+        self.assertNotIn("lua", self.check("pkg-config", "--static", "--libs", "mailraft").replace(self.prefix, ""))
+        self.assertNotRegex(self.check("readelf", "-d", self.prefix + "/lib/libmailraft.so.0"), "lua|msgpack")
+        undefined = self.check("nm", "-uj", self.prefix + "/lib/libmailraft.a").replace(self.prefix, "")
+        self.assertNotRegex(undefined, "lua|msgpack")
+
     def test_shows_no_name_but_its_own(self):
         """And so a program may have any others: this one has those that the library uses inside."""
         headers = {"mailraft": "", "mailraft-http": ""}
@@ -199,7 +206,8 @@ class Library(Case):
             self.assertEqual(names - {"MAILRAFT_0"}, declared, file)
         clashing = os.path.join(self.directory, "clashing.c")
         taken = ["server_create", "server_run", "raft_init", "log_append", "mutex_lock", "buffer_init",
-                 "memory_alloc", "storage_open", "command_create", "pb_encode", "crc32c", "error_set"]
+                 "memory_alloc", "storage_open", "command_create", "pb_encode", "crc32c", "error_set",
+                 "lua_newstate", "luaH_get", "luaopen_cjson"]
         with open(clashing, "w") as file:
             file.write("#include <stdlib.h>\n" + "".join(
                 "void %s(void); void %s(void) { abort(); }\n" % (name, name) for name in taken))

@@ -86,6 +86,20 @@ class Restore(Case):
         with third[1].client() as client:
             self.assertEqual(client.get("counter"), "46")
 
+    def test_scripts_databases_and_dates(self):
+        """Server 1 is restored from the file, and the others install its snapshot."""
+        old = self.cluster(count=1, name="old", cluster_id="old").start()[1]
+        sha = old.client().script_load("redis.call('append', 'r', redis.call('randomkey') .. math.random()) "
+                                       "return redis.call('incr', 'a')")
+        old.client(db=9).mset({number: 1 for number in range(100)})
+        old.client(db=9).set("a", 41, pxat=2 ** 42)
+        new = self.restored_cluster(self.take_snapshot(old))
+        for count, server in enumerate(new.servers, 42):
+            client = server.client(db=9)
+            self.assertEqual((client.evalsha(sha, 0), client.execute_command("PEXPIRETIME", "a")), (count, 2 ** 42))
+        self.assertEqual(new[1].client().dbsize(), 0)
+        self.assertEqual(len(set(new.wait_until_equal())), 1)
+
     def test_a_log_that_is_empty_is_called_so(self):
         """Behind the snapshot there is nothing as yet: no range that ends before it begins."""
         _, backup = self.old_cluster(1)

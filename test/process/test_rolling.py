@@ -62,6 +62,10 @@ class Rolling(SmallDisks):
                 session = client.execute_command("raft.session", "open")
                 with self.assertRaises(redis.ResponseError):
                     client.execute_command("set", "app:lock", "held", "nx", "session", session)
+                for words in (["eval", "return redis.call('incr', 'app:n')", 0], ["select", 1], ["move", "app:n", 1]):
+                    with self.assertRaises(redis.ResponseError):
+                        client.execute_command(*words)
+                self.assertTrue(client.set("app:dated", 1, pxat=2 ** 42))
         code, text = run(RAFTCTL, "status", "-c", cluster.config)
         self.assertEqual(code, 0, text)
         self.assertIn("3 of 3 voters follow it", text)
@@ -105,6 +109,8 @@ class Rolling(SmallDisks):
             own = client.execute_command("raft.session", "open")
             self.assertEqual(client.execute_command("raft.do", own, 1, "incr", "app:n"), 1)
             self.assertTrue(client.execute_command("set", "app:lock", "held", "nx", "session", own))
+            self.assertEqual(client.eval("return {redis.call('move', KEYS[1], 1), redis.call('select', 1), "
+                                         "redis.call('pttl', KEYS[1]) > 0}", 1, "app:dated"), [1, "OK", 1])
             with self.assertRaises(redis.ResponseError):  # it is as old as the cluster
                 client.execute_command("raft.do", session, 1, "incr", "app:n")
         new = cluster.add_server()

@@ -141,7 +141,7 @@ class Replicated(Case):
         for words in (["PUBLISH"], ["RAFT.PUBLISH"], ["EVAL", "return redis.call('publish', unpack(ARGV))", 0]):
             self.assertEqual(app.execute_command(*words, "news", "x"), 0)
             self.assertEqual(client.execute_command(*words, "+switch-master", "x"), 0)
-            with self.assertRaisesRegex(redis.ResponseError, "channel"):
+            with self.assertRaisesRegex(redis.ResponseError, "no permissions|can't publish"):
                 app.execute_command(*words, "+switch-master", "x")
 
     def test_deleting_first_does_not_lift_the_quota(self):
