@@ -107,8 +107,8 @@ static void expand_names(const char *text, struct buffer *to)
 START_TEST(eval__slow_instructions_cost_more)
 {
     static const char *const bodies[] = {
-        "local @a, @b, @c local function f() return @b end local function g() return @c end "
-        "for i = 1, 3000 do f = function() return @a end end",
+        ("local @a, @b, @c local function f() return @b end local function g() return @c end "
+         "for i = 1, 3000 do f = function() return @a end end"),
         "local function f(...) for i = 1, 2e5 do local @a, @b, @c = ... end end f()",
         "for i = 1, 2e5 do local @a, @b, @c end",
         "local x = 1e308 for i = 1, 2e4 do local _ = x .. '' end",
