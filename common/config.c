@@ -1,6 +1,7 @@
 /* config.c - values typed by a table, from lines and back. */
 #include "common/config.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -233,11 +234,14 @@ const struct config_key *config_nearest(const struct config_table *table, const 
 static enum error_code refuse_key(const struct config_table *table, const char *name,
                                   struct error *error)
 {
-    size_t size = strcspn(name, "=: \"'");
+    size_t size = 0;
+    while (isalnum((u8)name[size]) || name[size] == '-' || name[size] == '_')
+        size++;
     if (name[size] != '\0') /* the rest may be a password */
         return error_set(error, ERROR_CONFIG,
-                         "unknown key \"%.*s...\"; expected a key, a space and a value",
-                         (int)u64_min(size + 1, 64), name);
+                         "unknown key \"%.*s...\"; expected a key, %s and a value",
+                         (int)u64_min(size + ((u8)name[size] < 0x80), 64), name,
+                         (u8)name[size] < 0x80 ? "a space" : "an ASCII space");
     for (const struct config_hint *hint = table->hints; hint != NULL && hint->name != NULL;
          hint++) {
         if (strcasecmp(hint->name, name) == 0)

@@ -235,7 +235,8 @@ class Secrets(Case):
     def test_malformed_secrets_are_refused_and_not_repeated(self):
         for line in ('cluster-secret ""', 'cluster-secret "" ""', "cluster-secret =", "cluster-secret = QQQ",
                      "cluster-secret : QQQ", "cluster-secret=QQQ", "cluster-secret QQQ QQQ QQQ", 'requirepass "a"QQQ',
-                     'requirepass "a\\QQQ"', 'requirepass"QQQ"', "requirepass QQQ QQQ", "user app on QQQ"):
+                     'requirepass "a\\QQQ"', 'requirepass"QQQ"', "requirepass QQQ QQQ", "user app on QQQ",
+                     "requirepass\u00a0QQQ", "cluster-secret\u3000QQQ", "requirepass,QQQ"):
             cluster = self.cluster(1, line + "\n")
             code, text = run(RAFTD, "--id", "1", "--data", "1", "--bootstrap", cwd=cluster.directory)
             self.assertEqual(code, 78, line)
