@@ -216,6 +216,8 @@ void command_run_client(struct call *call);
 /* For the log: "client ADDRESS", and "as USER" unless that is the default one. Returns `who`. */
 enum { WHO_SIZE = SOCKET_NAME_SIZE + KV_USER_NAME_MAX + 16 };
 const char *call_who(const struct call *call, char who[WHO_SIZE]);
+/* Logs who has asked for which change of users, without passwords. `name`: of the command. */
+void users_log_change(const struct call *call, const char *name);
 bool connection_set_name(struct call *call, const struct kv_argument *name);
 
 /* ---- MULTI: transaction_commands.c ---- */

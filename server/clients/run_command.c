@@ -118,6 +118,13 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
         answer(clients, connection);
         return DISPATCH_DONE;
     }
+    if (info->command == KV_RAFT_USER) {
+        const struct call call = {.clients = clients,
+                                  .connection = connection,
+                                  .arguments = arguments - 1, /* with the name */
+                                  .count = count + 1};
+        users_log_change(&call, "RAFT.USER");
+    }
     struct prepared prepared;
     dispatch_prepare(clients, connection, connection->database, info, arguments, count, &prepared);
     send_to_server(clients, connection, info->writes ? COMMAND_WRITE : COMMAND_READ,

@@ -164,6 +164,8 @@ class Rules(Logins):
         self.admin("ACL DELUSER app")
         wait_for_log(server, "ACL DELUSER app")
         self.assertRegex(server.log(), r"client 127\S+ ACL SETUSER app on >\.\.\. ~a")
+        self.ok("RAFT.USER SET ghost on #" + "a" * 96)
+        self.assertRegex(server.log(), r"client 127\S+ RAFT.USER SET ghost on #\.\.\. submitted")
         self.assertNotIn("hush", server.log())
         records = self.admin("RAFT.LOG 1 99999")
         self.assertIn("!" + "*" * 96, records)

@@ -307,8 +307,7 @@ static bool translate(struct call *call, struct translation *to, const struct kv
     return false;
 }
 
-/* Sends the words to the log, and logs who has asked for what, without passwords. */
-static void submit(struct call *call, const struct kv_argument *words, u32 count)
+void users_log_change(const struct call *call, const char *name)
 {
     char who[WHO_SIZE];
     struct buffer text;
@@ -318,9 +317,14 @@ static void submit(struct call *call, const struct kv_argument *words, u32 count
         buffer_append(&text, word->data, is_password_rule(word) ? 1 : word->size);
         buffer_append_string(&text, is_password_rule(word) ? "... " : " ");
     }
-    REPORT(call->clients->report, REPORT_INFO, "clients", "%s: ACL %.*ssubmitted",
-           call_who(call, who), (int)text.size, (const char *)text.data);
+    REPORT(call->clients->report, REPORT_INFO, "clients", "%s: %s %.*ssubmitted",
+           call_who(call, who), name, (int)text.size, (const char *)text.data);
     buffer_deinit(&text);
+}
+
+static void submit(struct call *call, const struct kv_argument *words, u32 count)
+{
+    users_log_change(call, "ACL");
     call->body = encode(call->clients, words, count);
     call->outcome = CALL_USERS;
 }
