@@ -94,6 +94,14 @@ class ResourceLimits(SmallDisks):
     def test_memory_fills_ten_times(self):
         self.run_cycles(10, 80 * MIB, "maxmemory")
 
+    def test_scripts_need_only_the_memory_that_they_use(self):
+        cluster = self.cluster(1, SETTINGS % "1GiB")
+        cluster.init()
+        start_capped(cluster[1])
+        client = cluster.wait_for_leader().client()
+        for size in 1, 8 * MIB, 1, 4 * MIB:
+            self.assertEqual(client.eval("return #string.rep('x', ARGV[1])", 0, size), size)
+
     def test_a_restored_cluster_derives_its_own_quotas(self):
         small = self.start(16 * MIB)
         keys = self.fill(small[1].client(), "old", "NOSPACE")

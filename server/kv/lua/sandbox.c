@@ -14,6 +14,9 @@ _Static_assert(sizeof(void *) == 8, "scripts count memory in the sizes of a 64-b
 
 enum { BLOCK_ALIGNMENT = 8, HEAP_KEPT = 1024 * 1024 };
 
+_Static_assert(SANDBOX_IMAGE_BYTES <= (int)HEAP_KEPT,
+               "restoring an image does not extend the heap");
+
 _Thread_local struct sandbox sandbox;
 
 static pthread_key_t memory_key;
@@ -31,12 +34,32 @@ static void create_key(void)
     ASSERT(failure == 0);
 }
 
+static _Noreturn void exit_without_memory(void)
+{
+    char message[] = "out of memory: cannot map the heap for Lua scripts\n";
+    check_end_words(message);
+    _exit(EX_OSERR);
+}
+
+static void make_writable(void *start, size_t size)
+{
+    if (mprotect(start, size, PROT_READ | PROT_WRITE) != 0)
+        exit_without_memory();
+}
+
+/* Only writable pages count against RLIMIT_DATA, so the heap gets them as it grows. */
+static void extend_heap(size_t size)
+{
+    sandbox.writable = (size + HEAP_KEPT - 1) / HEAP_KEPT * HEAP_KEPT;
+    make_writable(sandbox.memory->heap, sandbox.writable);
+}
+
 /* Probes aligned addresses. Reserving 4 GiB to align within them would fail under RLIMIT_AS. */
 static struct sandbox_memory *map_aligned(void)
 {
     u8 *hint = NULL;
     do {
-        u8 *mapping = mmap(hint, sizeof(struct sandbox_memory), PROT_READ | PROT_WRITE,
+        u8 *mapping = mmap(hint, sizeof(struct sandbox_memory), PROT_NONE,
                            MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
         if (mapping == MAP_FAILED)
             break;
@@ -46,9 +69,7 @@ static struct sandbox_memory *map_aligned(void)
         (void)munmap(mapping, sizeof(struct sandbox_memory));
         hint = hint == NULL ? mapping - excess : hint - HEAP_ALIGNMENT;
     } while ((uintptr_t)hint > HEAP_ALIGNMENT);
-    char message[] = "out of memory: cannot map the heap for Lua scripts\n";
-    check_end_words(message);
-    _exit(EX_OSERR);
+    exit_without_memory();
 }
 
 void sandbox_map(void)
@@ -56,6 +77,8 @@ void sandbox_map(void)
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     (void)pthread_once(&once, create_key);
     sandbox.memory = map_aligned();
+    make_writable(sandbox.memory->libraries, sizeof(*sandbox.memory) - SCRIPT_HEAP_MAX);
+    extend_heap(HEAP_KEPT);
     sandbox.memory->locale = newlocale(LC_ALL_MASK, "C", NULL);
     ASSERT(sandbox.memory->locale != NULL);
     (void)pthread_setspecific(memory_key, sandbox.memory);
@@ -63,8 +86,11 @@ void sandbox_map(void)
 
 void sandbox_trim(void)
 {
-    if (sandbox.used > HEAP_KEPT)
-        (void)madvise(sandbox.memory->heap + HEAP_KEPT, sandbox.used - HEAP_KEPT, MADV_DONTNEED);
+    if (sandbox.writable == HEAP_KEPT)
+        return;
+    (void)madvise(sandbox.memory->heap + HEAP_KEPT, sandbox.writable - HEAP_KEPT, MADV_DONTNEED);
+    (void)mprotect(sandbox.memory->heap + HEAP_KEPT, sandbox.writable - HEAP_KEPT, PROT_NONE);
+    sandbox.writable = HEAP_KEPT;
 }
 
 void sandbox_abort(enum script_limit limit)
@@ -98,6 +124,8 @@ void *sandbox_resize(void *block, size_t old_size, size_t size)
         sandbox_abort(SCRIPT_MEMORY);
     sandbox_charge(2 + (offset + aligned(size) - sandbox.used) / 16);
     sandbox.used = offset + aligned(size);
+    if (sandbox.used > sandbox.writable)
+        extend_heap(sandbox.used);
     if (block != NULL && !is_last)
         memcpy(heap + offset, block, old_size);
     memset(heap + offset + old_size, 0, aligned(size) - old_size);
