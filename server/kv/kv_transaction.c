@@ -92,6 +92,8 @@ static bool encoding_grows(const u8 *data, size_t size, bool scripts_grow)
     int count = kv_command_decode(data, size, &command, arguments, ARRAY_LENGTH(arguments));
     if (count < 0)
         return false;
+    if (command == KV_SCRIPT) /* SCRIPT FLUSH may be the only way to free the disk */
+        return scripts_grow && count > 0 && kv_word_is(&arguments[0], "load");
     const struct kv_command_info *info = kv_command_info(command);
     return kv_command_grows(info, arguments, (u32)count) ||
            (scripts_grow && info->writes && kv_command_is_script(info, arguments, (u32)count));

@@ -102,6 +102,14 @@ class ResourceLimits(SmallDisks):
         for size in 1, 8 * MIB, 1, 4 * MIB:
             self.assertEqual(client.eval("return #string.rep('x', ARGV[1])", 0, size), size)
 
+    def test_a_disk_filled_by_the_script_cache_recovers(self):
+        client = self.cluster_on_small_disks(12 * MIB).start().wait_for_leader().client()
+        with self.assertRaisesRegex(redis.ResponseError, "NOSPACE"):
+            for number in range(1000):
+                client.script_load(value_of("return %d --" % number))
+        self.assertTrue(client.script_flush())
+        wait_until("writes resume", lambda: client.pipeline(False).set("a", 1).execute(False) == [True])
+
     def test_a_restored_cluster_derives_its_own_quotas(self):
         small = self.start(16 * MIB)
         keys = self.fill(small[1].client(), "old", "NOSPACE")
