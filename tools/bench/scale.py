@@ -102,7 +102,7 @@ def footprint(bench):
             filled = run.run(cluster, cluster.find()[0], "--fill", "--value", SMALL_VALUE, "--keys", count, *FILL, 0)
             if filled["errors"]:
                 raise clusters.Failed("cannot fill the server: " + filled["said"])
-            resident = server.memory_kib()
+            resident, cpu_seconds = server.memory_kib(), server.cpu_seconds()
             if not cluster.ask(1, "raft.snapshot").isdigit():
                 raise clusters.Failed("cannot take a snapshot")
             status = cluster.status(1)
@@ -110,7 +110,9 @@ def footprint(bench):
                          "peak MiB": server.memory_kib("VmHWM") // 1024,
                          "snapshot MiB": status["raft_snapshot_bytes"] >> 20,
                          "snapshot ms": status["raft_snapshot_us"] // 1000,
-                         "restart ms": round(snapshots.restart(cluster, 1)[0] * 1000)})
+                         "snapshot CPU ms": round((server.cpu_seconds() - cpu_seconds) * 1000),
+                         "restart ms": round(snapshots.restart(cluster, 1)[0] * 1000),
+                         "restart CPU ms": round(server.cpu_seconds() * 1000)})
     return rows
 
 

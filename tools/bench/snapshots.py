@@ -62,7 +62,7 @@ def restart(cluster, number):
     server = cluster.servers[number]
     server.kill()
     began = time.monotonic()
-    server.start()
+    server.spawn()  # start() allows only a minute for loading the snapshot
     wait_for(cluster, number, "raft_last_applied", applied)
     return time.monotonic() - began, applied
 
