@@ -7,6 +7,7 @@ import time
 
 import cluster
 from cluster import CALM, NOT_EXECUTED, PATIENCE, UNKNOWN, Case, Load, roaming, wait_until
+from lib.harness import resp
 from test_tls import Tls
 
 CLIENTS = 32
@@ -14,8 +15,7 @@ LONG_GRACE = "stop-timeout 2m\nstop-grace 15s\n"
 
 
 def command(*words):
-    parts = [word.encode() for word in words]
-    return b"*%d\r\n" % len(parts) + b"".join(b"$%d\r\n%s\r\n" % (len(p), p) for p in parts)
+    return resp.command(words)
 
 
 class Talker:

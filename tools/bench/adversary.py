@@ -12,6 +12,8 @@ import struct
 import threading
 import time
 
+from lib.harness import resp
+
 MIB = 1 << 20
 BIG, UNREAD = b"adversary:big", b"adversary:unread"
 HONEST_CLIENTS = 16
@@ -19,8 +21,7 @@ HONEST_TIMEOUT = 60  # seconds; an answer that takes longer counts as none
 
 
 def command(*words):
-    words = [word if isinstance(word, bytes) else str(word).encode() for word in words]
-    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in words)
+    return resp.command(words)
 
 
 class Line:
