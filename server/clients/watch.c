@@ -94,8 +94,8 @@ static void end_with(struct clients *clients, struct connection *connection, con
 static void write_compacted(u64 oldest, char *text, size_t size)
 {
     (void)snprintf(text, size,
-                   "COMPACTED the changes up to revision %" PRIu64
-                   " are forgotten: the oldest that can still be had is %" PRIu64,
+                   "COMPACTED changes up to revision %" PRIu64
+                   " were discarded; the oldest available revision is %" PRIu64,
                    oldest, oldest + 1);
 }
 

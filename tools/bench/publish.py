@@ -89,7 +89,7 @@ def plot_open(found):
             series.setdefault(row["server"], []).append((row["open"], row["p99"]))
     gnuplot("latency.svg", 900, 360, """set logscale xy
 set xlabel "writes that are due each second (open loop)"
-set ylabel "99 of 100 are answered within ms"
+set ylabel "p99 latency (ms)"
 """ + lines(series))
 
 

@@ -28,7 +28,7 @@ FAIL_OVER, PATH = "fail-over", "the path of a write"
 VALUE_SIZE = 256
 COUNTED_WRITES = 2000
 # As in bench/count.c, without the allocations.
-COUNTS = ("locks taken", "of these, held by somebody else", "waits for a condition",
+COUNTS = ("locks taken", "of these, contended", "waits for a condition",
           "wake-ups given", "fdatasync", "messages sent (sendmsg, send)")
 
 
