@@ -1,6 +1,6 @@
 /* main.c - says whether a recorded history is linearizable.
  *
- * Reads JSON lines (tools/lib/history/history_json.h), judges them
+ * Reads JSON lines (tools/lib/history/history_json.h) or EDN (history_edn.h), judges them
  * (tools/lib/history/linearizability.h) and prints the verdict: exit 0 linearizable, 1 not, with
  * the smallest contradicting part found, 2 gave up at a limit. Other exits as in sysexits.h. One
  * thread.
@@ -17,6 +17,7 @@
 #include "common/clock.h"
 #include "common/process.h"
 #include "server/include/mailraft.h"
+#include "tools/lib/history/history_edn.h"
 #include "tools/lib/history/history_json.h"
 #include "tools/lib/history/linearizability.h"
 
@@ -28,7 +29,9 @@ enum {
     KEY_SECONDS = 's',
     KEY_MEMORY = 'm',
     KEY_VERBOSE = 'v',
-    KEY_PROGRESS = 'p'
+    KEY_PROGRESS = 'p',
+    KEY_FORMAT = 'f',
+    KEY_INITIAL = 'i'
 };
 
 struct options {
@@ -37,6 +40,8 @@ struct options {
     u64 memory_mib_max;
     bool verbose;
     bool progress;
+    const char *format; /* NULL: detect it */
+    struct history_edn_options edn;
 };
 
 /* What was done so far, told twice a second on a terminal, else every five seconds. */
@@ -58,6 +63,10 @@ static const struct argp_option option_table[] = {
      "give up above this memory use in MiB (default: 1024; 0: no limit)", 0},
     {"progress", KEY_PROGRESS, NULL, 0, "report progress even if standard error is not a terminal",
      0},
+    {"format", KEY_FORMAT, "NAME", 0,
+     "jsonl, edn, or edn-register for one register whose values are pairs (default: detected)", 0},
+    {"initial", KEY_INITIAL, "VALUE", 0, "EDN: the value of every key at the start (default: nil)",
+     0},
     {"verbose", KEY_VERBOSE, NULL, 0, "print search statistics", 0},
     {0}};
 
@@ -69,12 +78,19 @@ static const char documentation[] =
     "   \"st\":\"ok|unknown|fail\"}\n"
     "A put of null deletes the key. Lines with the same \"tx\" number form one transaction, in "
     "file order.\n\n"
+    "FILE may also be a Jepsen history in EDN:\n"
+    "  {:process 0, :type :invoke, :f :cas, :value [1 2]}\n"
+    "  {:process 0, :type :ok, :f :cas, :value [1 2]}\n"
+    ":f is :read, :get, :write, :put, :set, :cas, :append, :delete or :txn. A key is given as "
+    ":key, "
+    "or by a :value of the form [key value].\n\n"
     "On a violation, the report names the first reply that nothing explains, the values that the "
     "key could have held, and a small set of contradictory operations. Earlier operations may be "
     "summarised by the value they leave. \"any time, or never\" marks an operation whose outcome "
     "does not matter.\n\n"
     "Examples:\n"
-    "  $ raftcheck --max-seconds 600 history.jsonl\n\n"
+    "  $ raftcheck --max-seconds 600 history.jsonl\n"
+    "  $ raftcheck store/latest/history.edn\n\n"
     "Exit status: 0 linearizable; 1 not linearizable; 2 gave up; 64 usage error; 65 invalid line; "
     "66 no such file.";
 
@@ -103,6 +119,16 @@ static error_t option_parse(int key, char *argument, struct argp_state *state)
         return 0;
     case KEY_PROGRESS:
         options->progress = true;
+        return 0;
+    case KEY_FORMAT:
+        options->format = argument;
+        options->edn.one_register = strcmp(argument, "edn-register") == 0;
+        if (!options->edn.one_register && strcmp(argument, "edn") != 0 &&
+            strcmp(argument, "jsonl") != 0)
+            argp_error(state, "--format must be jsonl, edn or edn-register: %s", argument);
+        return 0;
+    case KEY_INITIAL:
+        options->edn.initial = strcmp(argument, "nil") == 0 ? NULL : argument;
         return 0;
     case ARGP_KEY_ARG:
         if (options->file != NULL)
@@ -167,6 +193,14 @@ static bool reader_goes_on(void *context, const struct history *history)
     return history_memory(history) < memory_max(run);
 }
 
+static bool is_edn(const struct options *options, FILE *file)
+{
+    const char *suffix = strrchr(options->file, '.');
+    if (options->format != NULL)
+        return strcmp(options->format, "jsonl") != 0;
+    return (suffix != NULL && strcmp(suffix, ".edn") == 0) || history_edn_detect(file);
+}
+
 static enum error_code file_read(struct run *run, struct error *error)
 {
     const char *name = run->options->file;
@@ -177,8 +211,15 @@ static enum error_code file_read(struct run *run, struct error *error)
     if (file == NULL)
         return error_set_errno(error, errno == ENOENT ? ERROR_MISSING : ERROR_IO, errno, "%s",
                                name);
-    enum error_code code =
-        history_json_read(&run->history, file, standard ? "standard input" : name, &reader, error);
+    if (standard)
+        name = "standard input";
+    enum error_code code;
+    if (is_edn(run->options, file))
+        code = history_edn_read(&run->history, file, name, &run->options->edn, &reader, error);
+    else if (run->options->edn.initial != NULL)
+        code = error_set(error, ERROR_USAGE, "--initial applies only to EDN histories");
+    else
+        code = history_json_read(&run->history, file, name, &reader, error);
     if (!standard)
         fclose(file);
     return code;

@@ -1,0 +1,267 @@
+/* edn.c - see edn.h. */
+#include "tools/lib/history/edn.h"
+
+#include <ctype.h>
+#include <string.h>
+
+enum { DEPTH_MAX = 100 };
+
+static bool parse(struct edn_parser *parser, u32 depth, bool *produced, struct error *error);
+
+static bool fail(struct error *error, const char *text)
+{
+    error_set(error, ERROR_FORMAT, "%s", text);
+    return false;
+}
+
+static int take(struct edn_parser *parser)
+{
+    int taken = parser->next;
+    parser->next = getc_unlocked(parser->file);
+    parser->line += taken == '\n' || (taken == '\r' && parser->next != '\n');
+    return taken;
+}
+
+static bool is_one_of(int character, const char *set)
+{
+    return character > 0 && strchr(set, character) != NULL;
+}
+
+static void skip_space(struct edn_parser *parser)
+{
+    while (is_one_of(parser->next, " \t\r\n\f,;"))
+        if (take(parser) == ';')
+            while (parser->next != EOF && !is_one_of(parser->next, "\r\n"))
+                take(parser);
+}
+
+void edn_init(struct edn_parser *parser, FILE *file, size_t size_max)
+{
+    *parser = (struct edn_parser){.file = file, .line = 1, .size_max = size_max};
+    buffer_init(&parser->nodes);
+    buffer_init(&parser->text);
+    buffer_reserve(&parser->text, 1); /* so that empty strings have an address */
+    take(parser);
+    for (const char *mark = "\xef\xbb\xbf"; *mark != '\0' && parser->next == (u8)*mark; mark++)
+        take(parser);
+}
+
+void edn_deinit(struct edn_parser *parser)
+{
+    buffer_deinit(&parser->nodes);
+    buffer_deinit(&parser->text);
+}
+
+/* ---- building a value ---- */
+
+static bool fits(const struct edn_parser *parser, struct error *error)
+{
+    if (parser->nodes.size + parser->text.size <= parser->size_max)
+        return true;
+    error_set(error, ERROR_BUSY, "a value needs more than %zu bytes", parser->size_max);
+    return false;
+}
+
+static bool keep(struct edn_parser *parser, int character, struct error *error)
+{
+    u8 byte = (u8)character;
+    buffer_append(&parser->text, &byte, 1);
+    return fits(parser, error);
+}
+
+static struct edn_node *node_at(const struct edn_parser *parser, size_t offset)
+{
+    return (struct edn_node *)(void *)(parser->nodes.data + offset);
+}
+
+/* Adds a node whose text runs from `start` to the end of the parser's text. */
+static bool add(struct edn_parser *parser, enum edn_kind kind, size_t start, struct error *error)
+{
+    struct edn_node node = {
+        .kind = kind, .extent = 1, .offset = (u32)start, .size = (u32)(parser->text.size - start)};
+    buffer_append(&parser->nodes, &node, sizeof(node));
+    return fits(parser, error);
+}
+
+/* ---- scalars ---- */
+
+static bool parse_atom(struct edn_parser *parser, struct error *error)
+{
+    size_t start = parser->text.size;
+    bool quoted = false; /* a character literal may be a delimiter */
+    while (parser->next != EOF && (quoted || !is_one_of(parser->next, " \t\r\n\f,;\"()[]{}"))) {
+        if (parser->next < ' ' && !quoted)
+            return fail(error, "unexpected control character; the file must be UTF-8 text");
+        quoted = parser->next == '\\' && parser->text.size == start;
+        if (!keep(parser, take(parser), error))
+            return false;
+    }
+    return add(parser, EDN_ATOM, start, error);
+}
+
+/* Each half of a surrogate pair is encoded separately. */
+static bool parse_unicode(struct edn_parser *parser, struct error *error)
+{
+    int code = 0;
+    for (int i = 0; i < 4; i++) {
+        int digit = tolower(take(parser));
+        if (!isxdigit(digit))
+            return fail(error, "\\u needs four hexadecimal digits");
+        code = code * 16 + (isdigit(digit) ? digit - '0' : digit - 'a' + 10);
+    }
+    if (code < 0x80)
+        return keep(parser, code, error);
+    if (code >= 0x800 && !keep(parser, 0xe0 | code >> 12, error))
+        return false;
+    return keep(parser, code < 0x800 ? 0xc0 | code >> 6 : 0x80 | (code >> 6 & 0x3f), error) &&
+           keep(parser, 0x80 | (code & 0x3f), error);
+}
+
+static bool parse_escape(struct edn_parser *parser, struct error *error)
+{
+    static const char letters[] = "tnrbf", meanings[] = "\t\n\r\b\f";
+    int letter = take(parser);
+    if (letter == 'u')
+        return parse_unicode(parser, error);
+    return keep(parser,
+                is_one_of(letter, letters) ? meanings[strchr(letters, letter) - letters] : letter,
+                error);
+}
+
+static bool parse_string(struct edn_parser *parser, struct error *error)
+{
+    size_t start = parser->text.size;
+    take(parser);
+    for (int character; (character = take(parser)) != '"';) {
+        if (character == EOF)
+            return fail(error, "the file ends inside a string");
+        if (!(character == '\\' ? parse_escape(parser, error) : keep(parser, character, error)))
+            return false;
+    }
+    return add(parser, EDN_STRING, start, error);
+}
+
+/* ---- collections and prefixes ---- */
+
+static int closer_of(int opener)
+{
+    return opener == '(' ? ')' : opener == '[' ? ']' : '}';
+}
+
+static bool parse_collection(struct edn_parser *parser, enum edn_kind kind, u32 depth,
+                             struct error *error)
+{
+    size_t offset = parser->nodes.size;
+    int closer = closer_of(take(parser));
+    u32 count = 0;
+    if (!add(parser, kind, parser->text.size, error))
+        return false;
+    for (skip_space(parser); parser->next != closer; skip_space(parser)) {
+        bool produced;
+        if (!parse(parser, depth + 1, &produced, error))
+            return false;
+        count += produced;
+    }
+    take(parser);
+    node_at(parser, offset)->count = count;
+    node_at(parser, offset)->extent =
+        (u32)((parser->nodes.size - offset) / sizeof(struct edn_node));
+    return kind != EDN_MAP || count % 2 == 0 || fail(error, "a map has a key without a value");
+}
+
+/* Parses one value and forgets it. */
+static bool drop(struct edn_parser *parser, u32 depth, struct error *error)
+{
+    size_t nodes_size = parser->nodes.size, text_size = parser->text.size;
+    for (bool produced = false; !produced;)
+        if (!parse(parser, depth + 1, &produced, error))
+            return false;
+    parser->nodes.size = nodes_size;
+    parser->text.size = text_size;
+    return true;
+}
+
+/* What follows a '#'. A tag is dropped, and its value is parsed as the next one. */
+static bool parse_dispatch(struct edn_parser *parser, u32 depth, bool *produced,
+                           struct error *error)
+{
+    if (parser->next == '{')
+        return parse_collection(parser, EDN_SET, depth, error);
+    if (parser->next == '#') /* ##Inf */
+        return parse_atom(parser, error);
+    if (is_one_of(parser->next, "\"'")) /* a regular expression or a variable */
+        return parse(parser, depth + 1, produced, error);
+    if (parser->next == '_')
+        take(parser);
+    else if (!isalpha(parser->next) && parser->next != ':')
+        return fail(error, "'#' must begin a tag or a set; comments begin with ';'");
+    *produced = false;
+    return drop(parser, depth, error);
+}
+
+/* Clears `produced` if the input was a prefix or a discarded value. */
+static bool parse(struct edn_parser *parser, u32 depth, bool *produced, struct error *error)
+{
+    *produced = true;
+    skip_space(parser);
+    if (depth > DEPTH_MAX)
+        return fail(error, "values are nested too deeply");
+    if (parser->next == EOF)
+        return fail(error, "the file ends inside a value");
+    if (is_one_of(parser->next, ")]}")) {
+        error_set(error, ERROR_FORMAT, "unexpected '%c'", parser->next);
+        return false;
+    }
+    if (is_one_of(parser->next, "([{"))
+        return parse_collection(parser, parser->next == '{' ? EDN_MAP : EDN_SEQUENCE, depth, error);
+    if (parser->next == '"')
+        return parse_string(parser, error);
+    if (!is_one_of(parser->next, "#^"))
+        return parse_atom(parser, error);
+    if (take(parser) == '#')
+        return parse_dispatch(parser, depth, produced, error);
+    *produced = false;
+    return drop(parser, depth, error);
+}
+
+enum error_code edn_read(struct edn_parser *parser, const struct edn_node **value,
+                         struct error *error)
+{
+    *value = NULL;
+    buffer_clear(&parser->nodes);
+    buffer_clear(&parser->text);
+    for (bool produced = false; !produced;) {
+        skip_space(parser);
+        parser->value_line = parser->line;
+        if (parser->next == EOF)
+            return parser->closer == 0 ? ERROR_NONE
+                                       : error_set(error, ERROR_FORMAT, "the final '%c' is missing",
+                                                   parser->closer);
+        if (parser->closer == 0 && is_one_of(parser->next, "([")) {
+            parser->closer = closer_of(take(parser));
+        } else if (parser->closer != 0 && parser->next == parser->closer) {
+            take(parser);
+            parser->closer = 0;
+        } else if (!parse(parser, 0, &produced, error)) {
+            return error->code;
+        }
+    }
+    *value = node_at(parser, 0);
+    return ERROR_NONE;
+}
+
+bool edn_is(const struct edn_parser *parser, const struct edn_node *node, const char *atom)
+{
+    return node != NULL && node->kind == EDN_ATOM && node->size == strlen(atom) &&
+           memcmp(parser->text.data + node->offset, atom, node->size) == 0;
+}
+
+const struct edn_node *edn_get(const struct edn_parser *parser, const struct edn_node *map,
+                               const char *keyword)
+{
+    const struct edn_node *key = edn_first(map);
+    for (u32 i = 0; i < map->count; i += 2, key = edn_next(edn_next(key)))
+        if (edn_is(parser, key, keyword))
+            return edn_next(key);
+    return NULL;
+}
