@@ -31,7 +31,7 @@ class Attach(Case):
 
     def words(self, *more):
         return [sys.executable, RAFTSTRESS, "run", "--build", BUILD, "--least", "5", "--interval", "1.5s",
-                "--cluster", self.servers.config, *more]
+                "--progress", "%ds" % PATIENCE, "--cluster", self.servers.config, *more]
 
     def stress(self, *more):
         return run(*self.words(*more), cwd=self.directory, timeout=3 * PATIENCE,

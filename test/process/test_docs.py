@@ -19,6 +19,7 @@ README = Path(TOP, "README.md")
 PORTS = "7777 8080 6001 6002 6003 6004 7001 7002 7003 7004".split()
 REWRITES = ((r"(--seeds 1\.\.)\d+", r"\g<1>2"), (r"(-n )\d{4,}", r"\g<1>200"), (r"(--seconds )\d+", r"\g<1>3"),
             (r"\b10\.0\.0\.", "127.0.0."), (r"--wait=20s", f"--wait={PATIENCE:.0f}s"),
+            (r"raftstress run", f"raftstress run --least 1 --progress {PATIENCE:.0f}s"),
             (r"raftcluster start", f"raftcluster --wait {PATIENCE:.0f}s start"))
 PRELUDE = f"""
 set -e

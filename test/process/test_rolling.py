@@ -210,7 +210,8 @@ class Rolling(SmallDisks):
     def test_upgrades_and_ways_back_while_leaders_are_killed(self):
         code, text = run(os.path.join(TOP, "tools", "raftstress"), "run", "--build", BUILD, "--other-build",
                          os.path.dirname(PREVIOUS), "--servers", "3", "--nemesis", "rolling,kill:leader",
-                         "--rounds", "2", "--interval", "1.5s", "--least", "5", cwd=self.directory)
+                         "--rounds", "2", "--interval", "1.5s", "--least", "5", "--progress", "60s",
+                         cwd=self.directory)
         self.assertEqual(code, 0, text)
         self.assertRegex(text, r"rolling upgrade of .* restarts, one at a time, with .* and back")
 

@@ -16,7 +16,7 @@ import subprocess
 from lib.harness import history, resp
 from lib.harness.patience import ANSWER_SECONDS, Patience, Stuck
 from stress import checks, nemeses, network
-from stress.checks import KEPT, Verdict
+from stress.checks import Verdict
 from stress.guard import ATTACHED
 from stress.nemesis import OnNetwork
 from stress.run import Run
@@ -341,15 +341,13 @@ class AttachedRun(Run):
     def judge(self):
         """What can be seen while it runs."""
         self.say("checking")
-        self.verdicts += [checks.linearizable(self.options.build, self.history),
-                          checks.ledgers(self.operations), *self.digests(),
-                          checks.progress(list(self.healings()), self.operations, self.shortage),
+        self.verdicts += [*self.judge_history(), self.digests(), self.progress(),
                           checks.terms(self.first_term, self.cluster.term(),
                                        (history.now_ns() - self.began_ns) / 1e9, len(self.faults))]
 
     def digests(self):
         """Others may go on writing, so each server is compared where it was at the same entry as another
-        one. Nothing if that never was so."""
+        one."""
         promise = "all servers hold the same"
         seen, met, wrong = {}, set(), []
         patience = Patience(30 * self.cluster.slow)
@@ -362,12 +360,13 @@ class AttachedRun(Run):
                     wrong += ["at entry %s the digests of servers %d and %d differ" % (
                         applied, other, number)] if digest != expected else []
         if len(met) == len(self.cluster.servers) or wrong:
-            yield checks.verdict(promise, wrong, "compared while they run")
+            return checks.verdict(promise, wrong, "compared while they run")
+        return Verdict(promise, checks.UNCLEAR, "not all servers were seen at the same applied index")
 
     def effects(self):
         if self.options.nemesis:
             return super().effects()
-        return Verdict("every fault had an effect", KEPT, "none could be injected: " +
+        return Verdict("every fault had an effect", checks.SKIPPED, "none could be injected: " +
                        missing(self.options, False))
 
     def go(self):

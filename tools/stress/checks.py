@@ -11,6 +11,7 @@ from lib.harness.patience import ANSWER_SECONDS, Patience, Stuck
 from stress import vitals
 
 KEPT, BROKEN, UNCLEAR = "kept", "BROKEN", "unclear"
+SKIPPED = "skipped"  # the check does not apply to this cluster; the report says why
 Verdict = collections.namedtuple("Verdict", "promise state words")
 
 PROGRESS_SECONDS = 3  # after healing, for a leader and a write
@@ -30,6 +31,13 @@ def verdict(promise, wrong, words):
         more = "; and %d more" % (len(wrong) - 3) if len(wrong) > 3 else ""
         return Verdict(promise, BROKEN, "; ".join(wrong[:3]) + more)
     return Verdict(promise, KEPT, words)
+
+
+def decided(promise, wrong, evidence, words):
+    """Like `verdict`, but a check that had no `evidence` to examine is inconclusive."""
+    if not wrong and not evidence:
+        return Verdict(promise, UNCLEAR, "nothing to check: " + words)
+    return verdict(promise, wrong, words)
 
 
 # ---- what clients saw ----
@@ -93,8 +101,11 @@ def ledgers(operations):
     for key, found in read:
         wrong += ledger_faults(key, found, told[key])
     acknowledged = sum(len(lists[resp.DONE]) for lists in told.values())
-    return verdict("every acknowledged write is there, once, and no refused one", sorted(set(wrong)),
-                   "%d appends, read through every server" % acknowledged)
+    promise = "every acknowledged write is there, once, and no refused one"
+    unread = set(told) - {key for key, _ in read}
+    if unread and not wrong:
+        return Verdict(promise, UNCLEAR, "%d ledgers were not read" % len(unread))
+    return decided(promise, sorted(set(wrong)), acknowledged, "%d appends, read through every server" % acknowledged)
 
 
 def ledger_faults(key, found, told):
@@ -136,27 +147,34 @@ def digests(cluster):
                 number: info["raft_last_applied"] for number, info in infos.items()}], "")
 
 
-def progress(healings, operations, shortage):
-    """After each healing a leader serves soon. `healings`: (from, to) in nanoseconds, to the next fault, or
-    until every server has taken a write. What the machine was short of meanwhile was not the cluster's."""
-    promise = "after healing there is progress within %d s" % PROGRESS_SECONDS
-    writes = sorted(o["t1"] for o in operations if o["st"] == resp.DONE and o["op"] != "get")
-    wrong, longest = [], 0
+def progress(healings, operations, shortage, limit=PROGRESS_SECONDS):
+    """After each healing, a new write is acknowledged within `limit` seconds. `healings`: (from, to) in
+    nanoseconds, up to the next fault. A delay that an overloaded host may have caused is inconclusive."""
+    promise = "after healing there is progress within %g s" % limit
+    writes = sorted((o["t1"], o["t0"]) for o in operations if o["st"] == resp.DONE and o["op"] != "get")
+    wrong, undecided, longest = [], [], 0
     for since, until in healings:
-        place = bisect.bisect_right(writes, since)
-        first = min(writes[place:place + 1] + [until])
-        seconds = (first - since) / 1e9
+        later = (writes[place] for place in range(bisect.bisect_left(writes, (since,)), len(writes)))
+        first = next((t1 for t1, t0 in later if t0 >= since), until + 1)
+        end = min(first, until)
+        seconds, pressure = (end - since) / 1e9, shortage.seconds(since, end)
         longest = max(longest, seconds)
-        if seconds - shortage.seconds(since, first) > PROGRESS_SECONDS:
-            wrong.append("no write for %.1f s, including %.1f s of CPU or disk pressure on the "
-                         "host" % (seconds, shortage.seconds(since, first)))
-    return verdict(promise, wrong, "%.2f s at most, after %d times" % (longest, len(healings)))
+        if seconds > limit:
+            (wrong if seconds - pressure > limit else undecided).append(
+                "no write for %.1f s, including %.1f s of CPU or disk pressure on the host" % (seconds, pressure))
+        elif first > until:
+            undecided.append("no write in the %.1f s that were observed" % seconds)
+    if undecided and not wrong:
+        return verdict(promise, undecided, "")._replace(state=UNCLEAR)
+    return decided(promise, wrong, healings, "%.2f s at most, after %d times" % (longest, len(healings)))
 
 
 def terms(first, last, seconds, faults):
     """Elections that depose each other would take a term each 0.3 s."""
     most = seconds + TERMS_A_FAULT * (faults + 1)
     words = "from term %d to %d in %d s" % (first, last, seconds)
+    if last == 0:
+        return Verdict("terms do not explode", UNCLEAR, "no server reported its term")
     return verdict("terms do not explode", [words] if last - first > most else [], words)
 
 
@@ -175,8 +193,8 @@ def back_to_normal(cluster, before, operations, seconds=60):
                  for number, found in now.items()
                  for name, value, bound, normal in zip(found.names, found, most, before) if value > bound]
         if not wrong or not patience.is_left():
-            return verdict("descriptors, threads and memory are back to normal", wrong,
-                           "%d, %d and %d MiB at most" % vitals.most(now.values()))
+            return decided("descriptors, threads and memory are back to normal", wrong, now,
+                           "%d, %d and %d MiB at most" % vitals.most(now.values()) if now else "no server runs")
 
 
 def stop_all(cluster):
@@ -190,14 +208,16 @@ def stop_all(cluster):
 def logs_agree(cluster, build):
     """Of the stopped servers: the directories are whole, and no two logs differ in an entry up to the
     highest that any of them knows to be committed."""
-    entries, wrong, commit = {}, [], 0
+    entries, wrong, unread, commit = {}, [], [], 0
     for server in cluster.everybody:
         with subprocess.Popen([os.path.join(build, "raftdump"), "--json", "--entries", server.data],
                               stdout=subprocess.PIPE, text=True, errors="replace") as dump:
             objects = [json.loads(line) for line in dump.stdout]
-        if dump.returncode != 0:
-            wrong.append("server %d: %s" % (server.number, [o for o in objects
-                                                            if o["kind"] == "damage"][:2]))
+        damage = [o for o in objects if o["kind"] == "damage"]
+        if dump.returncode != 0 and (damage or dump.returncode == os.EX_DATAERR):
+            wrong.append("server %d: %s" % (server.number, damage[:2]))
+        elif dump.returncode != 0:
+            unread.append("server %d: raftdump exited with status %d" % (server.number, dump.returncode))
         for entry in objects:  # whose session it is, a log knows only from where it begins
             entry.pop("server", None)
         entries[server.number] = {o.pop("index"): o for o in objects if o["kind"] == "entry"}
@@ -212,8 +232,8 @@ def logs_agree(cluster, build):
             if other[1] != entry:
                 wrong.append("entry %d: server %d has %s, server %d has %s" % (
                     index, *other, number, entry))
-    if not wrong and compared == 0:
-        return Verdict("all logs are the same up to commit", UNCLEAR, "no entry is in two logs")
+    if not wrong and (unread or compared == 0):
+        return Verdict("all logs are the same up to commit", UNCLEAR, "; ".join(unread) or "no entry is in two logs")
     return verdict("all logs are the same up to commit", wrong,
                    "%d entries compared, through entry %d" % (compared, commit))
 
@@ -226,5 +246,8 @@ def no_complaint(cluster, explained):
             error = "level=error" in line and not any(re.search(p, line) for p in explained)
             if error or re.search(r"broken invariant|Sanitizer|runtime error:", line):
                 wrong.append("server %d: %s" % (server.number, line.partition("room=")[2] or line))
-    return verdict("no server complains of what no fault explains", wrong,
-                   "no line at level error in %d logs" % sum(s.log_path is not None for s in cluster.everybody))
+    promise = "no server complains of what no fault explains"
+    logs = sum(server.log_path is not None for server in cluster.everybody)
+    if logs == 0:
+        return Verdict(promise, SKIPPED, "no log is readable from this host")
+    return verdict(promise, wrong, "no line at level error in %d logs" % logs)

@@ -269,8 +269,11 @@ def main():
             load.addresses = json.loads(line)  # the members have changed
         load.over.set()
 
+    failures = []
+    threading.excepthook = lambda failure: (failures.append(failure), threading.__excepthook__(failure))
     threading.Thread(target=wait_for_the_end, daemon=True).start()
     load.run()
+    sys.exit(1 if failures else 0)  # the history of a crashed client is incomplete
 
 
 if __name__ == "__main__":

@@ -3,7 +3,7 @@ import time
 
 from lib.harness import resp
 from lib.harness.patience import ANSWER_SECONDS
-from stress.nemesis import Nemesis, choose, numbers
+from stress.nemesis import Nemesis, numbers
 
 
 class Clock(Nemesis):
@@ -14,7 +14,7 @@ class Clock(Nemesis):
     JUMPS = ("10s", "-10s", "1h", "-1h")
 
     def begin(self, target):
-        self.victims = choose(target, self.cluster, self.dice)
+        self.victims = self.choose(target)
         self.kind = self.dice.choice(("rate", "jump", "strobe"))
         self.jump, self.is_right = self.dice.choice(self.JUMPS), False
         rate = self.dice.choice(self.RATES)

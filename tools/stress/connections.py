@@ -1,7 +1,7 @@
 """Connections that one side alone believes in, and hosts that are gone without a word, as nemeses."""
 import signal
 
-from stress.nemesis import OnNetwork, choose, numbers
+from stress.nemesis import OnNetwork, numbers
 
 
 class Reset(OnNetwork):
@@ -15,7 +15,9 @@ class Reset(OnNetwork):
         return "connections reset" if self.both else "connections half-open"
 
     def go_on(self):
-        self.cluster.network.reset(self.dice.choice(self.cluster.network.pairs), self.both)
+        pair = self.dice.choice(self.cluster.network.pairs)
+        self.hit.update(pair)
+        self.cluster.network.reset(pair, self.both)
 
 
 class Vanish(OnNetwork):
@@ -24,7 +26,7 @@ class Vanish(OnNetwork):
     networks = ("netns",)
 
     def disturb(self, target):
-        victims = choose(target, self.cluster, self.dice)
+        victims = self.choose(target)
         for victim in victims:
             self.cluster.network.unplug(victim)
         if self.dice.randrange(2):

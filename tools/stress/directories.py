@@ -6,11 +6,12 @@ import os
 import re
 import shutil
 import signal
+import struct
 import subprocess
 
-from lib.harness import log_events, resp
-from lib.harness.patience import ANSWER_SECONDS, Patience, Stuck
-from stress.nemesis import Nemesis, choose
+from lib.harness import launcher, log_events, resp
+from lib.harness.patience import ANSWER_SECONDS, NotSetUp, Patience, Stuck
+from stress.nemesis import Nemesis
 
 
 class OneDirectory(Nemesis):
@@ -23,11 +24,11 @@ class OneDirectory(Nemesis):
         """For a scenario of this run."""
         self.cluster.steps.add(line % self.victim.number)
 
-    def wait(self, what, condition):
+    def wait(self, what, condition, failure=Stuck):
         patience = Patience(120 * self.cluster.slow)
         while not condition():
             if not patience.is_left():
-                raise Stuck("server %d: %s" % (self.victim.number, what))
+                raise failure("server %d: %s" % (self.victim.number, what))
 
     def own_info(self):
         """INFO raft of the victim; {} if it does not answer."""
@@ -53,7 +54,7 @@ class Flip(OneDirectory):
     FOUND = re.compile(log_events.CORRUPTION)
 
     def begin(self, target):
-        self.victim = choose(target, self.cluster, self.dice)[0]
+        self.victim = self.choose_one(target)
         self.found = 0
         if self.dice.randrange(2):
             self.flip()
@@ -111,7 +112,7 @@ class Forgetful(OneDirectory):
         raise NotImplementedError
 
     def begin(self, target):
-        self.victim = choose(target, self.cluster, self.dice)[0]
+        self.victim = self.choose_one(target)
         self.victim.end(signal.SIGKILL)
         self.forget()
         self.start()
@@ -149,6 +150,19 @@ class Wipe(Forgetful):
         self.victim.make("--init")
 
 
+def knows_start(server, peer, start):
+    """Whether both slots of the server's file `peers` record that start of the peer (known_peers.c)."""
+    with open(os.path.join(server.data, "peers"), "rb") as file:
+        slots = file.read(4096), file.read(4096)
+    return all(any(number == peer and seen >= start for number, seen in peer_starts(slot)) for slot in slots)
+
+
+def peer_starts(slot):
+    version, count = struct.unpack_from("<II", slot, 8)
+    return [struct.unpack_from("<I12xQ", slot, 32 + (32 if version == 1 else 40) * row)
+            for row in range(min(count, 64))]
+
+
 class SetBack(Forgetful):
     """A data directory is rolled back; the server must be detected, and is readmitted."""
     name = "set-back"
@@ -159,12 +173,11 @@ class SetBack(Forgetful):
         victim, copy = self.victim, self.victim.data + ".copy"
         self.note("disk %d copy")
         shutil.copytree(victim.data, copy)
-        said = re.compile(log_events.peer_accepted(victim.number))
-        others = [server for server in self.cluster.running() if server is not victim]
-        before = {other: len(said.findall(other.log_text())) for other in others}
         self.start()
-        self.wait("not all peers accepted its connection", lambda: all(
-            other.process is None or len(said.findall(other.log_text())) > before[other] for other in others))
+        start = int(launcher.wait_for("INFO of server %d" % victim.number, self.own_info)["raft_start_count"])
+        others = [server for server in self.cluster.running() if server is not victim]
+        self.wait("not all peers recorded its restart", lambda: all(
+            knows_start(other, victim.number, start) for other in others), NotSetUp)
         self.wait("it accepts no writes", self.writes)
         victim.end(signal.SIGKILL)
         self.note("disk %d set-back")

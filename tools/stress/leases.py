@@ -24,6 +24,7 @@ class Lease:
 
 class Leases:
     """The holders of one run."""
+    unsupported = ""  # the reply of a build without key expiry
 
     def __init__(self, cluster, seed):
         self.cluster, self.clocks, self.over = cluster, cluster.clocks, threading.Event()
@@ -39,6 +40,8 @@ class Leases:
             with resp.Connection(dice.choice(self.cluster.servers).address, ANSWER_SECONDS) as connection:
                 return resp.DONE, connection.ask(*words)
         except resp.Refusal as refusal:
+            if refusal.args[0].startswith(b"ERR"):
+                self.unsupported = refusal.args[0].decode(errors="replace")
             return refusal.outcome(), None
         except OSError:
             return resp.UNKNOWN, None
@@ -80,5 +83,7 @@ class Leases:
             if passed_ms < PROMISED * lease.life_ms:
                 wrong.append("%s had a TTL of %d ms, but expired after %.1f" % (
                     lease.key, lease.life_ms, passed_ms))
-        return checks.verdict("keys that end by themselves do, and none too early", wrong,
-                              "%d keys" % len(self.ended))
+        promise = "keys that end by themselves do, and none too early"
+        if not wrong and not self.ended and self.unsupported:
+            return checks.Verdict(promise, checks.SKIPPED, "the servers lack key expiry: " + self.unsupported)
+        return checks.decided(promise, wrong, self.ended, "%d keys" % len(self.ended))

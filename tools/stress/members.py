@@ -2,7 +2,7 @@
 import subprocess
 
 from lib.harness.patience import Patience, Stuck
-from stress.nemesis import Nemesis, choose
+from stress.nemesis import Nemesis
 
 
 class Members(Nemesis):
@@ -16,7 +16,7 @@ class Members(Nemesis):
 
     def begin(self, target):
         self.target = target
-        self.old = choose(self.dice.choice(("leader", "one")), self.cluster, self.dice)[0]
+        self.old = self.choose_one(self.dice.choice(("leader", "one")))
         if target == "demote":
             self.ask("demote", self.old.number)
             return "server %d has no vote" % self.old.number

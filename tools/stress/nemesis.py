@@ -4,12 +4,13 @@ A nemesis begins a fault, says in words what it does, and ends it. What it has p
 nothing proved is a fault without effect, and makes the run inconclusive.
 
 Thread: the one of the run."""
+import collections
 import errno
 import signal
 import time
 
 from lib.harness import disk, log_events
-from lib.harness.patience import Patience
+from lib.harness.patience import NotSetUp, Patience
 from stress.network import CUT, HELD, Rule
 
 
@@ -45,6 +46,19 @@ class Nemesis:
 
     def __init__(self, cluster, dice):
         self.cluster, self.dice = cluster, dice
+        self.hit = set()  # IDs of the servers that the fault has affected
+
+    def choose(self, target):
+        """Selects the victims and records them for the report."""
+        victims = choose(target, self.cluster, self.dice)
+        self.hit.update(victim.number for victim in victims)
+        return victims
+
+    def choose_one(self, target):
+        victims = self.choose(target)
+        if not victims:
+            raise NotSetUp("no server is running")
+        return victims[0]
 
     @staticmethod
     def why_not(_build):
@@ -72,7 +86,7 @@ class Kill(Nemesis):
         return "kill -9 of %s (%s)" % (target, numbers(victims))
 
     def kill(self, target):
-        victims = choose(target, self.cluster, self.dice)
+        victims = self.choose(target)
         disks = [victim.disk for victim in victims if victim.disk]
         for one in disks:
             one.order(slow_ms=BUSY_DISK_MS)  # or there would rarely be anything to lose
@@ -114,10 +128,10 @@ class Crashes(Kill):
 class Pause(Nemesis):
     """SIGSTOP; SIGCONT when the fault ends."""
     name = "pause"
-    layer = 5
+    layer = 7
 
     def begin(self, target):
-        self.victims = choose(target, self.cluster, self.dice)
+        self.victims = self.choose(target)
         for victim in self.victims:
             victim.signal(signal.SIGSTOP)
         return "pause of %s (%s)" % (target, numbers(self.victims))
@@ -145,7 +159,7 @@ class Stutter(Nemesis):
         if self.victims:
             self.resume()
             return
-        self.victims = choose(self.target, self.cluster, self.dice)
+        self.victims = self.choose(self.target)
         for victim in self.victims:
             victim.signal(signal.SIGSTOP)
         self.until = time.monotonic() + self.dice.uniform(0.2, 1.2)
@@ -169,7 +183,7 @@ class Restart(Nemesis):
     targets = ("leader", "all")
 
     def begin(self, target):
-        victims = choose(target, self.cluster, self.dice)
+        victims = self.choose(target)
         self.ended = {}
         for victim in victims:
             process = victim.process
@@ -198,7 +212,7 @@ class Disk(Nemesis):
 
     def begin(self, target):
         whom = self.dice.choice(("leader", "one", "minority"))
-        self.victims = [v for v in choose(whom, self.cluster, self.dice) if v.disk]
+        self.victims = [v for v in self.choose(whom) if v.disk]
         self.before = {victim: victim.disk.disturbed() for victim in self.victims}
         for victim in self.victims:
             victim.may_end_with.add(disk.FAILED)  # where it stands still: when told to end
@@ -271,6 +285,12 @@ def cuts(target, cluster, dice):
     return some, "cut at random: " + " ".join("%d>%d" % pair for pair in sorted(some))
 
 
+def most_affected(pairs):
+    """The servers with the most links among these (from, to) pairs, such as the minority of a partition."""
+    links = collections.Counter(number for pair in pairs if pair[0] != pair[1] for number in pair)
+    return {number for number, count in links.items() if count == max(links.values())}
+
+
 class OnNetwork(Nemesis):
     """A fault between servers, proved by what became of their messages."""
     takes = "rules"
@@ -301,6 +321,7 @@ class Partition(OnNetwork):
     def disturb(self, target):
         rule = self.dice.choice((CUT, HELD))
         pairs, words = cuts(target, self.cluster, self.dice)
+        self.hit = most_affected(pairs)
         self.cluster.network.set(dict.fromkeys(pairs, rule))
         return "partition, %s (%s%s)" % (target, words, "; messages are delivered late" if rule.hold else "")
 
@@ -316,6 +337,7 @@ class Flap(OnNetwork):
 
     def go_on(self):
         pairs = cuts(self.target, self.cluster, self.dice)[0] if self.dice.randrange(2) else ()
+        self.hit |= most_affected(pairs)
         self.cluster.network.set(dict.fromkeys(pairs, self.dice.choice((CUT, HELD))))
 
 
@@ -329,7 +351,7 @@ class Everywhere(OnNetwork):
 
     def disturb(self, target):
         rule, words = self.rule()
-        senders = choose(target, self.cluster, self.dice)
+        senders = self.choose(target)
         self.cluster.network.set({(s.number, other.number): rule for s in senders
                                   for other in self.cluster.servers if other is not s})
         return "%s, for what %s sends (%s)" % (words, target, numbers(senders))

@@ -100,7 +100,7 @@ class Play(Run):
 
     def note(self, words):
         """What is done to the cluster stands in the report, until the next such thing."""
-        now = Fault(words[0], "", True, False)
+        now = Fault(words[0], "", True)
         now.words, now.proof = " ".join(words), "done"
         if self.faults:
             self.faults[-1].ended_ns = now.began_ns

@@ -4,7 +4,7 @@ import signal
 import subprocess
 
 from lib.harness.patience import Patience, Stuck
-from stress.nemesis import Nemesis, Wrong, choose, numbers
+from stress.nemesis import Nemesis, Wrong, numbers
 
 
 class Rolling(Nemesis):
@@ -15,7 +15,7 @@ class Rolling(Nemesis):
 
     def begin(self, target):
         self.count = 0
-        self.left = choose(target, self.cluster, self.dice)
+        self.left = self.choose(target)
         self.back = []
         words = "rolling restart of %s (%s)" % (target, numbers(self.left))
         if self.cluster.raftd == self.cluster.first_raftd:
@@ -23,6 +23,7 @@ class Rolling(Nemesis):
         # When all of them have changed, there may be no way back: the log then has what is new.
         self.left = self.left[:len(self.cluster.servers) - 1]
         self.back = list(self.left)
+        self.hit = {server.number for server in self.left}
         return "rolling upgrade of %s" % numbers(self.left)
 
     def go_on(self):

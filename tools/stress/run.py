@@ -8,13 +8,14 @@ import sys
 import tempfile
 import threading
 import time
+import traceback
 
-from lib.harness import history, resp, start_module
-from lib.harness.patience import ANSWER_SECONDS, Patience, Stuck
-from stress import checks, nemeses, nemesis, rolling, vitals
+from lib.harness import history, inputs, resp, scenario, start_module
+from lib.harness.patience import NotSetUp, Patience, Stuck
+from stress import checks, nemeses, nemesis, recovery, rolling, vitals
 from stress.checks import BROKEN, KEPT, UNCLEAR, Verdict
 from stress.leases import Leases
-from stress.servers import Cluster
+from stress.servers import BadSetting, Cluster
 from stress.steps import Steps
 
 CLIENTS_A_PROCESS = 16
@@ -97,10 +98,11 @@ class Clients:
 class Fault:
     """What happened, in nanoseconds of history.now_ns()."""
 
-    def __init__(self, name, target, first, alone):
-        """`first`: of those that begin together; `alone`: there is no other."""
-        self.name, self.target, self.first, self.alone = name, target, first, alone
+    def __init__(self, name, target, first):
+        """`first`: of those that begin together."""
+        self.name, self.target, self.first = name, target, first
         self.words, self.proof = "", None
+        self.hit = set()  # IDs of the affected servers
         self.began_ns, self.ended_ns = history.now_ns(), None
 
 
@@ -109,6 +111,9 @@ class Run:
         self.options, self.directory = options, directory
         self.dice = random.Random(options.seed)
         self.faults, self.verdicts, self.wrong = [], [], []
+        self.undecided = []  # failures of the test itself
+        self.probes = []  # the first write after each healing
+        self.is_complete = False  # whether the history has every client's operations
         self.answers = []  # with --why: (a fault in words, the causes that were named)
         self.operations = []  # of the clients, when all is over
         self.cluster = self.make_cluster()
@@ -194,11 +199,28 @@ class Run:
     def chaos(self, names, seconds, rounds=None):
         """One fault after the other, for so long, or until each has come so many times."""
         until = time.monotonic() + seconds
-        plan = nemeses.Plan(names, self.dice)
+        plan = nemeses.Plan(names, random.Random(self.dice.random()))
         faults = (rounds or 0) * len(names)
         while len(self.faults) < faults or (not faults and time.monotonic() < until):
             self.play(plan.several(self.options.together))
+            self.await_progress()
             self.pass_time(self.options.interval / 2)
+
+    def progress_limit(self):
+        return self.options.progress or checks.PROGRESS_SECONDS * self.cluster.slow
+
+    def await_progress(self):
+        """The next fault must wait for a write, or it would hide the length of an outage."""
+        seconds = max(60 * self.cluster.slow, self.progress_limit())
+        write = recovery.first_write(self.cluster.servers, self.cluster.write, seconds)
+        self.shortage.look()
+        if write is None:
+            raise Stuck("no server acknowledged a write within %d s after healing" % seconds)
+        self.probes.append(write)
+
+    def progress(self):
+        return checks.progress(list(self.healings()), self.operations + self.probes, self.shortage,
+                               self.progress_limit())
 
     def play(self, chosen):
         """Faults that begin together, and end together."""
@@ -206,8 +228,9 @@ class Run:
         names = sorted(chosen, key=lambda name: nemeses.ALL[name].layer)
         try:
             for name in names:
-                fault = Fault(name, chosen[name], not going_on, len(chosen) == 1)
-                one = nemeses.ALL[name](self.cluster, self.dice)
+                fault = Fault(name, chosen[name], not going_on)
+                # A generator for each fault: how often one draws depends on timing.
+                one = nemeses.ALL[name](self.cluster, random.Random(self.dice.random()))
                 fault.words = one.begin(fault.target)
                 going_on.append((fault, one))
                 self.faults.append(fault)
@@ -221,8 +244,11 @@ class Run:
             for fault, one in reversed(going_on):
                 try:
                     fault.proof = one.end()
+                except NotSetUp as problem:
+                    self.undecided.append(str(problem))
                 except (Stuck, nemesis.Wrong) as problem:
                     self.wrong.append(str(problem))  # the others must end all the same
+                fault.hit = one.hit
                 fault.ended_ns = history.now_ns()
             self.well()
             self.clients.tell(self.cluster.servers)
@@ -244,6 +270,7 @@ class Run:
         self.say("healing")
         self.cluster.heal()
         self.well()
+        self.await_progress()
         self.cluster.wait_for_leader(60)
         if self.options.other_build:
             rolling.upgrade(self.cluster, self.dice)
@@ -257,8 +284,7 @@ class Run:
         patience = Patience(60 * self.cluster.slow)
         while True:
             try:
-                with resp.Connection(server.address, ANSWER_SECONDS) as connection:
-                    return connection.ask("set", self.cluster.prefix + "healed", server.number)
+                return self.cluster.write(server)
             except (OSError, resp.Refusal) as error:
                 if not patience.is_left():
                     raise Stuck("after healing, server %d accepts no writes: %s" % (
@@ -266,7 +292,8 @@ class Run:
 
     def collect(self):
         """One file of all that clients were told, with a last look at every key."""
-        if not self.clients.stop():
+        all_report = self.clients.stop()
+        if not all_report:
             self.verdicts.append(Verdict("all clients report", UNCLEAR, "one of them has failed"))
         self.verdicts.append(self.leases.judge())
         names = [os.path.join(self.clients.directory, name)
@@ -281,13 +308,18 @@ class Run:
                     with open(name, "rb") as part:
                         shutil.copyfileobj(part, whole)
             self.operations = list(history.read(self.history))
+            self.is_complete = all_report
+
+    def judge_history(self):
+        """Missing operations could look like violations, so an incomplete history is not checked."""
+        if not self.is_complete:
+            return [Verdict("what clients saw is linearizable", UNCLEAR, "the history is incomplete")]
+        return [checks.linearizable(self.options.build, self.history), checks.ledgers(self.operations)]
 
     def judge(self):
         options, cluster = self.options, self.cluster
         self.say("checking")
-        self.verdicts += [checks.linearizable(options.build, self.history),
-                          checks.ledgers(self.operations), checks.digests(cluster),
-                          checks.progress(list(self.healings()), self.operations, self.shortage),
+        self.verdicts += [*self.judge_history(), checks.digests(cluster), self.progress(),
                           checks.terms(self.first_term, cluster.term(),
                                        (history.now_ns() - self.began_ns) / 1e9, len(self.faults)),
                           checks.back_to_normal(cluster, self.normal, self.operations)]
@@ -334,18 +366,34 @@ class Run:
                 if part != self.drive:
                     raise
                 self.say("interrupted: checking the history so far; interrupt again to exit immediately")
+            except NotSetUp as problem:
+                self.undecided.append(str(problem))
             except (Stuck, nemesis.Wrong) as problem:
                 self.wrong.append(str(problem) + self.why())
+            except (BadSetting, inputs.BadInput, scenario.Unplayable):
+                raise
+            except Exception as error:  # a failure of the tool must not exit with the status of a violation
+                traceback.print_exc()
+                self.undecided.append("raftstress failed: %r" % error)
             if self.clients is None:
                 break  # there was never a cluster to work on
-        self.verdicts.append(checks.verdict(
-            "servers run on, end when told, and lead and serve after healing",
-            self.cluster.ended + self.wrong,
-            "%.2f s after the last fault" % self.healed_after))
-        self.verdicts.append(checks.no_complaint(self.cluster, self.explained()))
-        self.verdicts.append(self.effects())
-        self.verdicts.append(self.baseline())
+        self.conclude()
         self.healed_ns = self.healed_ns or history.now_ns()
+
+    def conclude(self):
+        wrong = self.cluster.ended + self.wrong
+        if self.clients is None:
+            self.verdicts.append(Verdict("the cluster started", UNCLEAR, "; ".join(wrong + self.undecided)))
+            return
+        self.verdicts.append(checks.decided(
+            "servers run on, end when told, and lead and serve after healing", wrong, self.healed_ns,
+            "%.2f s after the last fault" % self.healed_after if self.healed_ns else "healing did not finish"))
+        self.verdicts += [*self.complaints(), self.effects(), self.baseline()]
+        if self.undecided:
+            self.verdicts.append(Verdict("every fault and check could be set up", UNCLEAR, "; ".join(self.undecided)))
+
+    def complaints(self):
+        return [checks.no_complaint(self.cluster, self.explained())]
 
     def what_was_done(self):
         """As a scenario."""
@@ -361,7 +409,12 @@ class Run:
     def effects(self):
         over = [fault for fault in self.faults if fault.ended_ns is not None]
         # Of several at a time, one may leave another nothing to do.
-        idle = [fault.words for fault in over if fault.proof is None and fault.alone]
+        rounds = []
+        for fault in over:
+            rounds += [[]] if fault.first else []
+            rounds[-1].append(fault)
+        idle = [" + ".join(fault.words for fault in faults) for faults in rounds
+                if all(fault.proof is None for fault in faults)]
         promise = "every fault had an effect"
         if idle or not over:
             return Verdict(promise, UNCLEAR, "; ".join(idle) or "there was none")

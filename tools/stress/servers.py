@@ -10,7 +10,7 @@ import subprocess
 import time
 
 from lib.harness import disk, launcher, resp
-from lib.harness.patience import ANSWER_SECONDS, Patience, Stuck
+from lib.harness.patience import ANSWER_SECONDS, NotSetUp, Patience, Stuck
 from stress import network, skew
 
 # Small files, and snapshots all the time, so that a short run sees much of them.
@@ -24,6 +24,10 @@ segment-bytes 2MiB
 snapshot-log-bytes 512KiB
 trailing-entries 500
 """
+
+
+class BadSetting(Exception):
+    """A server rejects a setting from the command line or a scenario."""
 
 
 @functools.lru_cache(None)
@@ -97,7 +101,7 @@ class Server(launcher.Server):
                 return
             except (OSError, resp.Refusal) as error:
                 if not patience.is_left():
-                    raise Stuck("server %d rejected \"%s\": %s" % (
+                    raise NotSetUp("server %d rejected \"%s\": %s" % (
                         self.number, words, error)) from None
 
     def spoilt_by_others(self):
@@ -154,6 +158,7 @@ class Cluster(launcher.Cluster):
         self.clocks = skew.Clocks()
         self.ended = []  # a sentence for each server that has ended by itself
         self.asking = concurrent.futures.ThreadPoolExecutor(count + 1)
+        self.given = settings
         self.settings = "cluster-id stress\n" + self.all_settings(settings)
         for server in self.servers:
             self.configure(server)
@@ -198,13 +203,23 @@ class Cluster(launcher.Cluster):
         return self.everybody[number - 1]
 
     def found(self):
-        self.init()
+        try:
+            self.init()
+        except Stuck as problem:
+            if self.given:  # the only input of --init that the user controls
+                raise BadSetting(re.sub(r"\S+\.conf:\d+: |^raftd: ", "", str(problem))) from None
+            raise
         self.start_all()
 
     def start_all(self):
         for server in self.servers:
             if server.process is None:
                 server.start()
+
+    def write(self, server):
+        """One write through this server. Raises OSError or Refusal."""
+        with resp.Connection(server.address, ANSWER_SECONDS) as connection:
+            connection.ask("set", self.prefix + "healed", server.number)
 
     def ask(self, seconds=1):
         """INFO raft of all servers at once, as {number: {name: text}}; without those that do not answer."""

@@ -12,8 +12,8 @@ import subprocess
 import sys
 
 from lib.harness import resp
-from lib.harness.patience import ANSWER_SECONDS, Patience, Stuck
-from stress.nemesis import Nemesis, choose, numbers
+from lib.harness.patience import ANSWER_SECONDS, NotSetUp, Patience, Stuck
+from stress.nemesis import Nemesis, numbers
 
 MIB = 1 << 20
 
@@ -40,19 +40,30 @@ class Shortage(Nemesis):
 
     def begin(self, target):
         """Only where they serve already: without descriptors or memory none starts."""
-        self.victims = choose(target, self.cluster, self.dice)
-        patience = Patience(60 * self.cluster.slow)
-        while not all(answers(victim) for victim in self.victims) and patience.is_left():
-            pass
+        self.victims = [victim for victim in self.choose(target) if self.wait_until_started(victim)]
+        self.hit = {victim.number for victim in self.victims}
         for victim in self.victims:
             self.take_away(victim)
         return "%s, of %s (%s)" % (self.words, target, numbers(self.victims))
+
+    def wait_until_started(self, victim):
+        """False if a concurrent fault has stopped the server or keeps it from starting."""
+        patience = Patience(60 * self.cluster.slow)
+        while victim.process.poll() is None:
+            if victim.is_deaf or answers(victim):
+                return True
+            if victim.disk and victim.disk.stands_still():
+                break
+            if not patience.is_left():
+                raise Stuck("server %d runs, but does not reply to PING" % victim.number)
+        return False
 
 
 class Descriptors(Shortage):
     """File descriptor exhaustion."""
     name = "descriptors"
     words = "out of file descriptors"
+    layer = 6  # other faults need to connect to their victims
     explains = (r"Too many open files",)
 
     def take_away(self, victim):
@@ -81,8 +92,11 @@ class Memory(Shortage):
         return "sanitizers need additional memory" if os.path.basename(build) in (
             "asan", "tsan") else None
 
-    def take_away(self, victim):
+    def begin(self, target):
         self.connections = []
+        return super().begin(target)
+
+    def take_away(self, victim):
         victim.may_end_with.add(self.OUT_OF_MEMORY)
         with open("/proc/%d/status" % victim.process.pid, encoding="ascii", errors="replace") as status:
             has_kib = int(re.search(r"VmData:\s*(\d+) kB", status.read()).group(1))
@@ -172,10 +186,13 @@ class Sink(Shortage):
     words = "blocked log output"
     layer = 3
 
+    def begin(self, target):
+        self.readers = {}
+        return super().begin(target)
+
     def take_away(self, victim):
         reader, writer = os.pipe()
         fcntl.fcntl(writer, fcntl.F_SETPIPE_SZ, 4096)
-        self.readers = getattr(self, "readers", {})
         self.readers[victim] = reader
         os.write(writer, b"\n" * 4096)
         victim.end(signal.SIGTERM)
@@ -228,7 +245,7 @@ class Full(Nemesis):
         however they end."""
         libc = ctypes.CDLL(None, use_errno=True)
         if not cls.is_alone and libc.unshare(cls.CLONE_NEWNS) != 0:
-            raise Stuck("no private mount namespace: " + os.strerror(ctypes.get_errno()))
+            raise NotSetUp("no private mount namespace: " + os.strerror(ctypes.get_errno()))
         if not cls.is_alone:
             cls.call("mount", "--make-rprivate", "/")
         cls.is_alone = True
@@ -237,11 +254,11 @@ class Full(Nemesis):
     def call(*words):
         done = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         if done.returncode != 0:
-            raise Stuck("%s: %s" % (" ".join(words), done.stdout.strip()))
+            raise NotSetUp("%s: %s" % (" ".join(words), done.stdout.strip()))
 
     def begin(self, target):
         self.see_mounts_alone()
-        self.victims = choose(target, self.cluster, self.dice)
+        self.victims = self.choose(target)
         self.said, self.disks = {}, {}
         for victim in self.victims:
             victim.end(signal.SIGTERM)

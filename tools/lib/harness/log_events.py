@@ -16,7 +16,3 @@ LOG_RECOVERED = r" event=log_recovered ms=(\d+)|log recovered: \d+ entries, .* i
 SNAPSHOT_TAKEN = r" event=snapshot_taken bytes=(\d+) ms=(\d+)|taken: (\d+) bytes in (\d+) ms"
 SNAPSHOT_RECEIVED = (r" event=snapshot_received bytes=(\d+) ms=(\d+) load_ms=(\d+)"
                      r"|received and loaded: (\d+) bytes in (\d+) ms, of these (\d+) ms")
-
-
-def peer_accepted(peer: int) -> str:
-    return rf' event=peer_accepted peer={peer}\b|msg="connection from server {peer} at .*'

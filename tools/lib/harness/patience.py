@@ -8,6 +8,10 @@ class Stuck(Exception):
     """Something did not happen that had to happen."""
 
 
+class NotSetUp(Stuck):
+    """A test could not establish its own precondition, which says nothing about the system under test."""
+
+
 # A question to a server that does not answer takes no longer than this.
 ANSWER_SECONDS = 3
 

@@ -1,0 +1,214 @@
+"""Each check of raftstress fails when it must, and reports what it cannot decide. test_stress.py has the checks of
+ledgers, terms, resources and expiry."""
+import argparse
+import os
+import random
+import re
+import signal
+import sys
+import time
+from pathlib import Path
+from types import SimpleNamespace
+from unittest import mock
+
+import pytest
+
+from cluster import BUILD, PATIENCE, TOP, Case, run, wait_until
+
+from lib.harness import history, resp
+from lib.harness.patience import NotSetUp, Stuck
+from stress import attach, checks, directories, leases, nemesis, recovery, servers, shortages, vitals
+from stress.run import Fault, Run
+from stress.steps import Steps
+
+RAFTSTRESS = [sys.executable, os.path.join(TOP, "tools", "raftstress"), "run", "--build", BUILD, "--servers", "3"]
+SECOND = 10**9
+
+
+class WithServers(Case):
+    def start(self, name, count=1):
+        cluster = servers.Cluster(os.path.join(self.directory, name), BUILD, count, "per-state", [], "inside")
+        self.addCleanup(cluster.end_all)
+        cluster.found()
+        cluster.wait_for_leader(PATIENCE)
+        return cluster
+
+    def assert_verdict(self, verdict, state, words):
+        self.assertEqual(verdict.state, state, verdict)
+        self.assertRegex(verdict.words, words)
+
+
+class ServerChecks(WithServers):
+    def diverged(self):
+        """Two unrelated servers that pose as one cluster, with different values at the same index."""
+        cluster, other = self.start("a"), self.start("b")
+        other[1].number = 2
+        cluster.servers.append(other[1])
+        cluster.everybody.append(other[1])
+
+        def write_to_the_shorter_log():
+            infos = cluster.ask(PATIENCE)
+            behind = min(infos, key=lambda number: int(infos[number]["raft_last_index"]))
+            if infos[1]["raft_last_index"] == infos[2]["raft_last_index"]:
+                return True
+            cluster.write(cluster[behind])
+
+        for server in cluster.servers:
+            cluster.write(server)
+        wait_until("the logs have the same length", write_to_the_shorter_log)
+        return cluster
+
+    def test_diverged_servers(self):
+        cluster = self.diverged()
+        self.assert_verdict(checks.digests(cluster), "BROKEN", "digests differ")
+        self.assert_verdict(attach.AttachedRun.digests(SimpleNamespace(cluster=cluster)), "BROKEN", "differ")
+        self.assertEqual(checks.stop_all(cluster), [])
+        self.assert_verdict(checks.logs_agree(cluster, BUILD), "BROKEN", r"entry \d+: server 1 has")
+
+    def test_a_server_that_dies_or_complains(self):
+        cluster = self.start("a")
+        self.assert_verdict(checks.no_complaint(cluster, []), "kept", "1 logs")
+        cluster[1].process.kill()
+        cluster[1].process.wait()
+        self.assertRegex(checks.stop_all(cluster)[0], "status -9 after SIGTERM")
+        self.assertRegex(cluster.ended[0], "server 1 exited unexpectedly")
+        self.assert_verdict(checks.logs_agree(cluster, BUILD), "unclear", "no entry is in two logs")
+        with open(cluster[1].log_path, "a") as log:
+            log.write("level=error room=storage msg=surprise\n")
+        self.assert_verdict(checks.no_complaint(cluster, []), "BROKEN", "surprise")
+        self.assert_verdict(checks.no_complaint(cluster, ["surprise"]), "kept", "1 logs")
+
+    def test_set_back_does_not_depend_on_the_log(self):
+        """Servers rate-limit the lines about connections."""
+        cluster = self.start("a", 3)
+        Steps(cluster)
+        fault = directories.SetBack(cluster, random.Random(1))
+        with mock.patch.object(servers.Server, "log_text", return_value=""):
+            fault.begin("one")
+            self.assertRegex(fault.end(), "detected")
+        other = next(server for server in cluster.servers if server is not fault.victim)
+        self.assertFalse(directories.knows_start(other, fault.victim.number, 1000))
+
+    def test_a_shortage_does_not_wait_for_the_victim_of_another(self):
+        cluster = self.start("a")
+        shortages.Descriptors(cluster, random.Random(1)).begin("all")
+        second = shortages.Descriptors(cluster, random.Random(1))
+        with mock.patch("stress.shortages.answers", side_effect=AssertionError("it cannot reply")):
+            second.begin("all")
+            cluster[1].process.kill()
+            cluster[1].process.wait()
+            self.assertFalse(second.wait_until_started(cluster[1]))
+        self.assertEqual(second.hit, {1})
+
+    def test_a_paused_server_makes_no_progress(self):
+        cluster = self.start("a")
+        cluster[1].signal(signal.SIGSTOP)
+        self.assertIsNone(recovery.first_write(cluster.servers, cluster.write, 0.2))
+        resumed_ns = history.now_ns()
+        cluster[1].signal(signal.SIGCONT)
+        self.assertGreater(recovery.first_write(cluster.servers, cluster.write, PATIENCE)["t0"], resumed_ns)
+
+
+class HistoryChecks(WithServers):
+    def test_linearizability(self):
+        path = os.path.join(self.directory, "history")
+        recorder = history.Recorder(path)
+        recorder.add(1, ("set", "k", "1"), 1, resp.DONE, t1=2)
+        recorder.add(2, ("get", "k"), 3, resp.DONE, None, t1=4)
+        recorder.close()
+        self.assert_verdict(checks.linearizable(BUILD, path), "BROKEN", "get")
+        Path(path).write_text("{")
+        self.assert_verdict(checks.linearizable(BUILD, path), "unclear", "history:1")
+
+    def test_progress(self):
+        """Writes are (sent, acknowledged), in seconds. `pressure` is the share of time that the host is overloaded."""
+        for healings, writes, pressure, state in (
+                ([(10, 20)], [(10, 12)], 0, "kept"),
+                ([(10, 20)], [(10, 12)], 1, "kept"),
+                ([(10, 20)], [(10, 14)], 0, "BROKEN"),
+                ([(10, 20)], [(10, 14)], 0.4, "unclear"),
+                ([(10, 20)], [(10, 19)], 0.4, "BROKEN"),
+                ([(10, 20)], [(9, 11), (11, 14)], 0, "BROKEN"),  # a late reply to an earlier write
+                ([(10, 12)], [(10, 14)], 0, "unclear"),  # the next fault came too early
+                ([(0, 9), (10, 20)], [(0, 1), (10, 14)], 0, "BROKEN"),
+                ([(15, 20)], [(10, 14)], 0, "BROKEN"),
+                ([], [(10, 14)], 0, "unclear")):
+            shortage = vitals.Shortage()
+            shortage.seen = [(at * SECOND, at * pressure) for at in range(30)]
+            operations = [{"op": "set", "st": "ok", "t0": t0 * SECOND, "t1": t1 * SECOND} for t0, t1 in writes]
+            operations += [{"op": kind, "st": status, "t0": 10 * SECOND, "t1": 11 * SECOND}
+                           for kind, status in (("get", "ok"), ("set", "unknown"))]
+            verdict = checks.progress([(a * SECOND, b * SECOND) for a, b in healings], operations, shortage)
+            self.assertEqual(verdict.state, state, (healings, writes, pressure, verdict))
+
+    def test_checks_without_evidence(self):
+        self.assert_verdict(checks.ledgers([]), "unclear", "nothing to check")
+        self.assert_verdict(checks.ledgers([{"op": "append", "k": "ledger1", "st": "ok", "v": "1,"}]),
+                            "unclear", "not read")
+        self.assert_verdict(checks.terms(2, 0, 30, 6), "unclear", "no server")
+        with mock.patch("stress.leases.HOLDERS", 0):
+            held = leases.Leases(SimpleNamespace(clocks=None), 1)
+        self.assert_verdict(held.judge(), "unclear", "0 keys")
+        held.left.append(leases.Lease("lease", 100, 0))
+        self.assert_verdict(held.judge(), "BROKEN", "did not expire")
+
+
+class Verdicts(WithServers):
+    def played(self, failure=None, proofs=("done",), least=0):
+        """A run without servers, whose faults have these effects and are followed by the failure."""
+        options = argparse.Namespace(seed=1, build=BUILD, servers=1, design="step", set=[], network="inside",
+                                     other_build=None, least=least)
+        one = Run(options, os.path.join(self.directory, str(time.monotonic_ns())))
+
+        def drive():
+            one.clients = True
+            for proof in proofs:
+                one.faults.append(Fault("kill", "one", not one.faults))
+                one.faults[-1].proof, one.faults[-1].ended_ns = proof, history.now_ns()
+            if failure:
+                raise failure
+
+        one.drive, one.heal = drive, lambda: setattr(one, "healed_ns", history.now_ns())
+        one.collect = one.judge = lambda: None
+        one.why = lambda: ""
+        one.go()
+        return one
+
+    def test_only_a_failure_of_the_cluster_is_a_violation(self):
+        for arguments, state in (({}, "kept"), ({"proofs": (None, "done")}, "kept"),
+                                 ({"proofs": (None,)}, "unclear"), ({"proofs": (None, None)}, "unclear"),
+                                 ({"proofs": ()}, "unclear"), ({"least": 1}, "unclear"),
+                                 ({"failure": NotSetUp("mount: denied")}, "unclear"),
+                                 ({"failure": KeyError("a bug")}, "unclear"),
+                                 ({"failure": Stuck("no leader")}, "BROKEN"),
+                                 ({"failure": nemesis.Wrong("status 3")}, "BROKEN")):
+            self.assertEqual(self.played(**arguments).state(), state, arguments)
+
+    def test_an_incomplete_history_is_not_checked(self):
+        self.assert_verdict(*self.played().judge_history(), "unclear", "incomplete")
+
+    def test_bad_settings(self):
+        for setting, words in (("hartbeat 20ms", 'did you mean "heartbeat"'), ("", "KEY VALUE")):
+            code, text = run(*RAFTSTRESS, "--set", setting, cwd=self.directory)
+            self.assertEqual(code, 64, text)
+            self.assertIn(words, text)
+            self.assertNotIn("Traceback", text)
+
+    def test_a_cluster_that_never_starts(self):
+        build = Path(self.directory, "other")
+        build.mkdir()
+        (build / "raftd").symlink_to("/bin/false")
+        code, text = run(*RAFTSTRESS, "--other-build", str(build), cwd=self.directory)
+        self.assertEqual(code, 2, text)
+        self.assertIn("| the cluster started | unclear |", text)
+        self.assertNotIn("Traceback", text)
+
+    @pytest.mark.extended
+    def test_the_next_fault_does_not_hide_an_outage(self):
+        code, text = run(*RAFTSTRESS, "--nemesis", "kill:all", "--rounds", "2", "--seed", "1", "--least",
+                         "1", "--set", "election-timeout 2s..2500ms", "--progress", "1s", cwd=self.directory,
+                         timeout=3 * PATIENCE)
+        self.assertIn(code, (1, 2), text)  # 2 if the host is overloaded
+        self.assertRegex(text, r"progress within 1 s \| (BROKEN|unclear) \| no write for")
+        outages = re.findall(r"kill -9 of all [^|]*\|[^|]*\| ([\d.]+) s", text)
+        self.assertEqual([float(seconds) > 2.5 for seconds in outages], [True, True], text)
