@@ -7,10 +7,11 @@ from stress.nemesis import (Corrupt, Crashes, Delay, Disk, Duplicate, Flap, Kill
                      Restart, Stutter)
 from stress.rolling import Rolling
 from stress.shortages import Descriptors, Full, Memory, Processor, Sink
+from stress.stalls import Stall
 
 ALL = {nemesis.name: nemesis for nemesis in (
     Kill, Crashes, Pause, Stutter, Restart, Rolling, Clock, Descriptors, Memory, Processor, Sink, Disk, Full,
-    Flip, SetBack, Wipe, Members, Partition, Flap, Delay, Loss, Duplicate, Reorder, Corrupt, Reset, Vanish)}
+    Flip, SetBack, Wipe, Members, Partition, Flap, Stall, Delay, Loss, Duplicate, Reorder, Corrupt, Reset, Vanish)}
 
 
 def usual(network, build):

@@ -4,7 +4,7 @@ import html
 import json
 
 from lib.harness import history
-from stress import picture, summary
+from stress import checks, picture, summary
 from stress.summary import TITLES
 
 WRITES = {"set", "append", "cas", "incr", "del"}
@@ -52,8 +52,10 @@ class Report:
 
     def summary(self):
         counts = [sum(o["st"] == state for o in self.operations) for state in ("ok", "unknown", "fail")]
-        return "%d servers (%s), %d clients: %d operations done, %d of unknown outcome, %d refused." % (
-            len(self.run.cluster.servers), self.run.options.design, self.run.options.clients, *counts)
+        skipped = sum(verdict.state == checks.SKIPPED for verdict in self.run.verdicts)
+        return "%d servers (%s), %d clients: %d operations done, %d of unknown outcome, %d refused.%s" % (
+            len(self.run.cluster.servers), self.run.options.design, self.run.options.clients, *counts,
+            " Checks skipped: %d." % skipped if skipped else "")
 
     def tables(self):
         """(columns, rows): the promises; then the faults."""

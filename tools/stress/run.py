@@ -12,7 +12,7 @@ import traceback
 
 from lib.harness import history, inputs, resp, scenario, start_module
 from lib.harness.patience import NotSetUp, Patience, Stuck
-from stress import checks, nemeses, nemesis, recovery, rolling, vitals
+from stress import checks, nemeses, nemesis, recovery, rolling, vitals, workloads
 from stress.checks import BROKEN, KEPT, UNCLEAR, Verdict
 from stress.leases import Leases
 from stress.servers import BadSetting, Cluster
@@ -23,8 +23,8 @@ CLIENT_TIMEOUT = 2  # seconds
 # What raftctl why says without pointing at anything.
 SYMPTOMS = ("fine", "leads", "no-leader", "no-quorum", "not-followed", "election", "refused-vote", "unknown")
 # A busy machine causes remarks on slowness too, so each counts only for the nemeses that it describes.
-REMARKS = {"slow-disk": ("disk",), "slow-cpu": ("processor",), "slow-trip": ("delay", "reorder"),
-           "quiet": ("partition", "flap", "loss", "vanish"),
+REMARKS = {"slow-disk": ("disk",), "slow-cpu": ("processor",), "slow-trip": ("delay", "reorder", "stall"),
+           "quiet": ("partition", "flap", "stall", "loss", "vanish"),
            "disconnected": ("reset", "corrupt", "restart", "rolling", "crashes")}
 READER_PATIENCE = 60  # seconds
 OPERATIONS_A_KEY = 500  # about so many: longer histories of one key take long to judge
@@ -119,6 +119,7 @@ class Run:
         self.cluster = self.make_cluster()
         self.steps = Steps(self.cluster)
         self.clients = self.leases = None
+        self.workloads = []
         self.history = os.path.join(directory, "history.jsonl")
         self.began_ns = history.now_ns()
         self.wall_ns = time.time_ns() - time.monotonic_ns()  # between the servers' clock and ours
@@ -185,12 +186,21 @@ class Run:
         self.clients = Clients(options, cluster, os.path.join(self.directory, "clients"),
                                self.began_ns)
         self.leases = Leases(cluster, options.seed)
+        self.start_workloads()
         patience = Patience(60 * cluster.slow)
         while self.clients.total()[0] == 0 and patience.is_left():
             pass  # they are only starting
         self.began_ns = history.now_ns()
         self.steps.begin()
         self.disturb()
+
+    def start_workloads(self):
+        for name in self.options.workload:
+            workload = workloads.ALL[name](self.cluster, self.options.seed)
+            workload.start()
+            self.workloads.append(workload)
+            if workload.unsupported:
+                self.say("skipping the workload %s: %s" % (name, workload.unsupported))
 
     def disturb(self):
         self.pass_time(min(max(self.options.interval, 2), 5))
@@ -295,7 +305,8 @@ class Run:
         all_report = self.clients.stop()
         if not all_report:
             self.verdicts.append(Verdict("all clients report", UNCLEAR, "one of them has failed"))
-        self.verdicts.append(self.leases.judge())
+        self.verdicts += [workload.finish() for workload in self.workloads]
+        self.verdicts += [self.leases.judge()] if self.leases else []
         names = [os.path.join(self.clients.directory, name)
                  for name in sorted(os.listdir(self.clients.directory))]
         keys = {operation["k"] for name in names for operation in history.read(name)}

@@ -1,0 +1,9 @@
+"""All workloads by name."""
+from stress.locks import Locks
+from stress.optimistic import Optimistic
+from stress.scripts import Scripts
+from stress.watches import Watches
+from stress.workload import Workload
+
+KINDS: tuple[type[Workload], ...] = (Optimistic, Locks, Watches, Scripts)
+ALL = {kind.name: kind for kind in KINDS}
