@@ -9,21 +9,26 @@ PAGE = """<!DOCTYPE html>
   --line: #353b44; --work: #58b98c; } }
 body { margin: 0 auto; max-width: 1180px; padding: 12px 20px; background: var(--paper);
   color: var(--ink); font: 15px/1.5 system-ui, "DejaVu Sans", sans-serif; }
-h1 { font-size: 26px; } svg { width: 100%%; height: auto; } pre { overflow-x: auto; }
+h1 { font-size: 26px; } svg { width: 100%%; height: auto; } pre { overflow-x: auto; font-size: 13px; }
 table { border-collapse: collapse; margin: 18px 0; font-size: 14px; }
 th, td { text-align: left; vertical-align: top; padding: 5px 14px 5px 0;
   border-bottom: 1px solid var(--line); }
 .BROKEN td { color: var(--fault); font-weight: 600; } .unclear td { font-style: italic; }
 text { fill: var(--ink); font: 11px system-ui, "DejaVu Sans", sans-serif; } .dim { fill: var(--dim); }
-.fault { fill: var(--fault); opacity: .13; } .work { fill: var(--work); } .lost { fill: var(--lost); }
+.skipped td { color: var(--dim); }
+rect.fault { fill: var(--dim); opacity: .16; } .work { fill: var(--work); } .lost { fill: var(--lost); }
+.hit { fill: var(--fault); fill-opacity: .22; stroke: var(--fault); } a { color: inherit; }
 .grid { stroke: var(--line); }
 </style></head><body>
 %s
 </body></html>
 """
 
-WIDTH, LEFT, LANE, WORK = 1140, 70, 20, 120
-TERMS = ("#4f6bd0", "#c98a2b", "#8f55b5", "#2a9aa8", "#b5547c")
+WIDTH, LEFT, LANE, WORK = 1140, 70, 24, 120
+TERMS = ("#4f6bd0", "#c98a2b", "#8f55b5", "#2a9aa8", "#7d8a2e")
+LEGEND = (("", "leader (a colour for each term)"), ("fault", "fault, numbered as in the table"),
+          ("hit", "server hit by the fault"), ("work", "operations done per second"),
+          ("lost", "refused, or outcome unknown"))
 
 
 def reigns(run):
@@ -78,6 +83,14 @@ def draw_work(canvas, operations, top):
     canvas.text(0, top + WORK, "operations", "dim")
 
 
+def draw_legend(canvas, y):
+    for place, (kind, words) in enumerate(LEGEND):
+        x = LEFT + 212 * place
+        canvas.parts.append('<rect class="%s" x="%d" y="%d" width="16" height="11"%s/>' % (
+            kind, x, y - 10, "" if kind else ' fill="%s"' % TERMS[0]))
+        canvas.text(x + 22, y, words, "legend")
+
+
 def svg(run, operations):
     """`run` has been healed."""
     canvas = Canvas(run)
@@ -88,18 +101,22 @@ def svg(run, operations):
         canvas.box("fault", fault.began_ns, fault.ended_ns or run.healed_ns, top - 4, bottom - top + 4,
                    fault.words)
         canvas.text(canvas.x(fault.began_ns) + 2, 11, str(number))
+        for hit in sorted(fault.hit):
+            canvas.box("hit", fault.began_ns, fault.ended_ns or run.healed_ns, top + LANE * (hit - 1) + 1, LANE - 2,
+                       "server %d: %s" % (hit, fault.words))
     for server in servers:
-        canvas.text(0, top + LANE * server.number - 7, "server %d" % server.number, "dim")
+        canvas.text(0, top + LANE * server.number - 8, "server %d" % server.number, "dim")
     for number, term, since, until in reigns(run):
-        words = "server %d led in term %d, %.2f s" % (number, term, (until - since) / 1e9)
-        canvas.box("", since, until, top + LANE * (number - 1) + 3, LANE - 6, words,
+        words = "server %d led%s, %.2f s" % (number, " in term %d" % term if term else "", (until - since) / 1e9)
+        canvas.box("", since, until, top + LANE * (number - 1) + 7, LANE - 14, words,
                    TERMS[term % len(TERMS)])
     draw_work(canvas, operations, top + LANE * len(servers) + 14)
     step = next(s for s in (1, 5, 10, 30, 60, 300, 600, 3600) if canvas.seconds / s <= 20 or s == 3600)
     for second in range(0, int(canvas.seconds) + 1, step):
         canvas.text(canvas.x(canvas.began_ns + second * 10**9), bottom + 14, "%d s" % second, "dim")
+    draw_legend(canvas, bottom + 38)
     return '<svg viewBox="0 0 %d %d" role="img" aria-label="leaders, faults and work over time">%s</svg>' % (
-        WIDTH, bottom + 20, "\n".join(canvas.parts))
+        WIDTH, bottom + 46, "\n".join(canvas.parts))
 
 
 def silences(found, designs):
@@ -124,6 +141,8 @@ def silences(found, designs):
                       '</title></circle>' % (x(second), y, colour, html.escape(kind), design, second)
                       for second in seconds]
     bottom = 30 + LANE * len(found)
+    parts.append('<text class="dim" x="%d" y="12" text-anchor="end">Each dot is one fault, placed at its longest time '
+                 'without a write.</text>' % WIDTH)
     parts += ['<text class="dim" x="%.1f" y="%d">%.2g s</text>' % (x(second), bottom + 6, second)
               for second in (longest * part / 5 for part in range(6))]
     return ('<svg viewBox="0 0 %d %d" role="img" aria-label="longest time without a write, by fault">%s</svg>'

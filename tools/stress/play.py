@@ -38,6 +38,7 @@ class Play(Run):
         self.scenario = options.scenario
         self.last, self.speakers = None, {}  # answer to a command; clients by name
         self.log_in_first = True
+        self.injecting = None  # the fault of the current statement
         self.number = 0  # of the line that is being played
         self.due = []  # (when, number of the line, words)
         self.seen_term, self.seen_ns = 0, 0  # by the last "expect term"
@@ -84,6 +85,7 @@ class Play(Run):
                 speakers.log_in(server.address)
         self.log_in_first = verb in ("client", "run", "until", "elect", "expect")  # faults in a row stay close
         getattr(self, "do_" + verb)(words)
+        self.injecting = None
 
     def do(self, number, words):
         self.number = number
@@ -105,6 +107,7 @@ class Play(Run):
         if self.faults:
             self.faults[-1].ended_ns = now.began_ns
         self.faults.append(now)
+        self.injecting = now
         self.say(now.words)
 
     # ---- servers ----
@@ -114,6 +117,8 @@ class Play(Run):
         found = []
         for one in text.split(","):
             found += [server for server in self.chosen_by(one) if server not in found]
+        if self.injecting:
+            self.injecting.hit.update(server.number for server in found)
         return found
 
     def chosen_by(self, word):
@@ -238,7 +243,11 @@ class Play(Run):
         if words[0] == "heal":  # clocks as well
             for server in self.cluster.servers:
                 server.spoil("clocks", "")
-        self.cluster.network.set(self.rules.take(words))
+        before = dict(self.rules.rules)
+        rules = self.rules.take(words)
+        self.faults[-1].hit = nemesis.most_affected(
+            pair for pair, rule in rules.items() if rule != before.get(pair) and words[0] != "heal")
+        self.cluster.network.set(rules)
 
     def do_reset(self, words):
         """reset 1 - 3: the connections between them"""

@@ -59,15 +59,15 @@ class Report:
 
     def tables(self):
         """(columns, rows): the promises; then the faults."""
-        yield ("promise", "", ""), [(promise, state, words.partition("\n")[0])
+        yield ("promise", "verdict", "evidence"), [(promise, state, words.partition("\n")[0])
                                     for promise, state, words in self.run.verdicts]
-        rows = [("", "before the first fault", "", *self.felt(self.phases[0]))]
+        rows = [("baseline", "no fault", "-", *self.felt(self.phases[0]))]
         phases = iter(self.phases[1:])
         for number, fault in enumerate(self.run.faults, 1):
             felt = self.felt(next(phases)) if fault.first else ("", "", "")  # they are felt together
             rows.append(("%d, at %.1f s" % (number, (fault.began_ns - self.run.began_ns) / 1e9),
                          fault.words, fault.proof or "none", *felt))
-        yield ("", "fault", "effect", "longest time without a write", "operations/s",
+        yield ("phase", "fault", "effect", "longest time without a write", "operations/s",
                "latency: p50, p99"), rows
         if self.run.faults:
             yield summary.silence_table([self.facts()])
