@@ -13,6 +13,7 @@ from stress import vitals
 KEPT, BROKEN, UNCLEAR = "kept", "BROKEN", "unclear"
 SKIPPED = "skipped"  # the check does not apply to this cluster; the report says why
 Verdict = collections.namedtuple("Verdict", "promise state words")
+LINEARIZABLE = "what clients saw is linearizable"
 
 PROGRESS_SECONDS = 3  # after healing, for a leader and a write
 # More than this is no fluctuation any more. A server's memory may grow by what its data needs, besides.
@@ -75,7 +76,7 @@ def read_all(cluster, keys, path):
 
 
 def linearizable(build, path):
-    promise = "what clients saw is linearizable"
+    promise = LINEARIZABLE
     done = subprocess.run([os.path.join(build, "raftcheck"), "--verbose", "--max-seconds",
                            str(RAFTCHECK_SECONDS), "--max-memory", str(RAFTCHECK_MIB), path],
                           stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)

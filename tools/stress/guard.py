@@ -3,6 +3,8 @@
 Waits until its standard input is closed, which happens when the run is over, and when its process was
 killed. Then it ends every process that was started with a path below DIRECTORY, leaves the cluster as it was
 that the run was attached to, if any, and removes DIRECTORY."""
+import contextlib
+import glob
 import os
 import shutil
 import signal
@@ -10,6 +12,7 @@ import sys
 import time
 
 ATTACHED = "attached.json"  # in DIRECTORY: what must be undone (attach.py)
+GROUPS = "groups"  # in DIRECTORY: a file for each process group of a target, whose command lines may be anything
 
 
 def processes_of(directory):
@@ -33,6 +36,9 @@ def main():
         signal.signal(number, lambda *_: None)  # ignored, but not by what is started here
     print("ready", flush=True)
     sys.stdin.buffer.read()
+    for path in glob.glob(os.path.join(glob.escape(directory), GROUPS, "*")):
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(int(os.path.basename(path)), signal.SIGKILL)
     left = list(processes_of(directory))
     while left:
         for pid in left:

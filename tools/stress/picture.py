@@ -15,7 +15,7 @@ th, td { text-align: left; vertical-align: top; padding: 5px 14px 5px 0;
   border-bottom: 1px solid var(--line); }
 .BROKEN td { color: var(--fault); font-weight: 600; } .unclear td { font-style: italic; }
 text { fill: var(--ink); font: 11px system-ui, "DejaVu Sans", sans-serif; } .dim { fill: var(--dim); }
-.skipped td { color: var(--dim); }
+.skipped td { color: var(--dim); } .short { white-space: nowrap; } pre:last-child { white-space: pre-wrap; }
 rect.fault { fill: var(--dim); opacity: .16; } .work { fill: var(--work); } .lost { fill: var(--lost); }
 .hit { fill: var(--fault); fill-opacity: .22; stroke: var(--fault); } a { color: inherit; }
 .grid { stroke: var(--line); }

@@ -28,7 +28,7 @@ class Report:
         self.run, self.operations, self.command = run, run.operations, command
         done = sorted((o for o in run.operations if o["st"] == "ok" and o["c"] < history.CLIENTS_END),
                       key=lambda o: o["t1"])
-        self.done = done
+        self.done, self.system = done, run.system()
         begins = [run.began_ns] + [fault.began_ns for fault in run.faults if fault.first]
         self.phases = [Phase(a, max(a, b), done) for a, b in zip(begins, begins[1:] + [run.healed_ns])]
 
@@ -37,18 +37,23 @@ class Report:
 
     def facts(self):
         """What summary.py reads of a run. Faults that came together are one."""
-        names = []
+        rounds = []
         for fault in self.run.faults:
             if fault.first:
-                names.append([])
-            names[-1].append(fault.name)
+                rounds.append([])
+            rounds[-1].append(fault)
         counts = collections.Counter(o["st"] for o in self.operations)
-        return {"state": self.run.state(), "design": self.run.options.design,
-                "network": self.run.options.network, "servers": len(self.run.cluster.servers),
-                "seconds": (self.run.healed_ns - self.run.began_ns) / 1e9, "operations": counts,
-                "verdicts": self.run.verdicts, "command": self.command,
-                "faults": [{"name": "+".join(sorted(several)), "silence_s": phase.silence}
-                           for several, phase in zip(names, self.phases[1:])]}
+        facts = {"state": self.run.state(), "design": self.run.options.design,
+                 "network": self.run.options.network, "servers": len(self.run.cluster.servers),
+                 "seconds": (self.run.healed_ns - self.run.began_ns) / 1e9, "operations": counts,
+                 "verdicts": self.run.verdicts, "command": self.command,
+                 "baseline_silence_s": self.phases[0].silence,
+                 "faults": [{"name": "+".join(sorted(fault.name for fault in faults)), "silence_s": phase.silence,
+                             "schedule": " + ".join("%s:%s" % (fault.name, fault.target) for fault in faults)}
+                            for faults, phase in zip(rounds, self.phases[1:])]}
+        if self.system:
+            facts.update(system=self.system, timeline=picture.svg(self.run, self.operations))
+        return facts
 
     def summary(self):
         counts = [sum(o["st"] == state for o in self.operations) for state in ("ok", "unknown", "fail")]
@@ -78,7 +83,10 @@ class Report:
 
     def evidence(self):
         """(title, lines): verdicts of more than a sentence, such as a contradiction that is drawn."""
-        return [("%s: %s" % (promise, state), words) for promise, state, words in self.run.verdicts if "\n" in words]
+        found = [("%s: %s" % (promise, state), words) for promise, state, words in self.run.verdicts if "\n" in words]
+        if self.system:
+            found.append(("Settings of {title} {version}".format(**self.system), self.system["settings"].strip()))
+        return found
 
     @staticmethod
     def felt(phase):

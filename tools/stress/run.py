@@ -112,6 +112,7 @@ class Run:
         self.dice = random.Random(options.seed)
         self.faults, self.verdicts, self.wrong = [], [], []
         self.undecided = []  # failures of the test itself
+        self.measures = {}  # of a --target: lost writes and stale reads
         self.probes = []  # the first write after each healing
         self.is_complete = False  # whether the history has every client's operations
         self.answers = []  # with --why: (a fault in words, the causes that were named)
@@ -177,16 +178,10 @@ class Run:
     def drive(self):
         """Work and faults, until the time is up or somebody interrupts it."""
         options, cluster = self.options, self.cluster
-        cluster.found()
-        cluster.wait_for_leader(60)
-        self.normal = vitals.most(map(vitals.of, cluster.running()))
-        self.first_term = cluster.term()
+        self.start_cluster()
         self.say("%d servers run (%s), seed %d" % (len(cluster.servers), options.design, options.seed))
         self.began_ns = history.now_ns()
-        self.clients = Clients(options, cluster, os.path.join(self.directory, "clients"),
-                               self.began_ns)
-        self.leases = Leases(cluster, options.seed)
-        self.start_workloads()
+        self.start_clients()
         patience = Patience(60 * cluster.slow)
         while self.clients.total()[0] == 0 and patience.is_left():
             pass  # they are only starting
@@ -194,7 +189,15 @@ class Run:
         self.steps.begin()
         self.disturb()
 
-    def start_workloads(self):
+    def start_cluster(self):
+        self.cluster.found()
+        self.cluster.wait_for_leader(60)
+        self.normal = vitals.most(map(vitals.of, self.cluster.running()))
+        self.first_term = self.cluster.term()
+
+    def start_clients(self):
+        self.clients = Clients(self.options, self.cluster, os.path.join(self.directory, "clients"), self.began_ns)
+        self.leases = Leases(self.cluster, self.options.seed)
         for name in self.options.workload:
             workload = workloads.ALL[name](self.cluster, self.options.seed)
             workload.start()
@@ -214,7 +217,10 @@ class Run:
         while len(self.faults) < faults or (not faults and time.monotonic() < until):
             self.play(plan.several(self.options.together))
             self.await_progress()
-            self.pass_time(self.options.interval / 2)
+            self.rest()
+
+    def rest(self):
+        self.pass_time(self.options.interval / 2)
 
     def progress_limit(self):
         return self.options.progress or checks.PROGRESS_SECONDS * self.cluster.slow
@@ -281,14 +287,17 @@ class Run:
         self.cluster.heal()
         self.well()
         self.await_progress()
+        self.wait_until_healthy()
+        self.healed_after = time.monotonic() - began
+        self.healed_ns = history.now_ns()
+        self.shortage.look()
+
+    def wait_until_healthy(self):
         self.cluster.wait_for_leader(60)
         if self.options.other_build:
             rolling.upgrade(self.cluster, self.dice)
         for server in self.cluster.servers:
             self.write_through(server)
-        self.healed_after = time.monotonic() - began
-        self.healed_ns = history.now_ns()
-        self.shortage.look()
 
     def write_through(self, server):
         patience = Patience(60 * self.cluster.slow)
@@ -312,7 +321,7 @@ class Run:
         keys = {operation["k"] for name in names for operation in history.read(name)}
         last = os.path.join(self.clients.directory, "last.history")
         try:
-            checks.read_all(self.cluster, keys, last)
+            self.read_all(keys, last)
         finally:
             with open(self.history, "wb") as whole:
                 for name in [*names, last]:
@@ -321,10 +330,16 @@ class Run:
             self.operations = list(history.read(self.history))
             self.is_complete = all_report
 
+    def read_all(self, keys, path):
+        checks.read_all(self.cluster, keys, path)
+
     def judge_history(self):
         """Missing operations could look like violations, so an incomplete history is not checked."""
         if not self.is_complete:
-            return [Verdict("what clients saw is linearizable", UNCLEAR, "the history is incomplete")]
+            return [Verdict(checks.LINEARIZABLE, UNCLEAR, "the history is incomplete")]
+        return self.check_history()
+
+    def check_history(self):
         return [checks.linearizable(self.options.build, self.history), checks.ledgers(self.operations)]
 
     def judge(self):
@@ -410,6 +425,10 @@ class Run:
         """As a scenario."""
         done = sum(o["st"] == resp.DONE and o["c"] < history.CLIENTS_END for o in self.operations)
         return self.steps.scenario(self, done / max((self.healed_ns - self.began_ns) / 1e9, 1))
+
+    def system(self):
+        """What the report says about a --target, or None."""
+        return None
 
     def explained(self):
         """Patterns of what servers may complain of."""

@@ -9,6 +9,7 @@ from lib.harness import inputs
 from stress import picture
 
 FILE = "run.json"
+SHORT_CELL = 24  # characters that are not wrapped
 STATES = ("kept", "BROKEN", "unclear", "skipped")
 TITLES = {"kept": "all promises were kept", "BROKEN": "a promise was BROKEN", "unclear": "inconclusive"}
 
@@ -91,7 +92,8 @@ def html_table(columns, rows):
     """A row that says of a promise whether it was kept looks so."""
     return "".join(["<table><tr>", *("<th>%s</th>" % html.escape(c) for c in columns), "</tr>",
                     *('<tr class="%s">%s</tr>' % (row[1] if row[1] in STATES else "", "".join(
-                        "<td>%s</td>" % html.escape(text).replace("\n", "<br>") for text in row))
+                        "<td%s>%s</td>" % (' class="short"' if len(text) <= SHORT_CELL else "",
+                                           html.escape(text).replace("\n", "<br>")) for text in row))
                       for row in rows), "</table>"])
 
 
