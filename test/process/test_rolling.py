@@ -214,6 +214,8 @@ class Rolling(SmallDisks):
                          cwd=self.directory)
         self.assertEqual(code, 0, text)
         self.assertRegex(text, r"rolling upgrade of .* restarts, one at a time, with .* and back")
+        self.assertIn("WATCH and EXEC lose no update | kept", text)
+        self.assertRegex(text, r'a script is atomic.* \| skipped \| server 1 lacks "eval ')
 
     def test_data_above_the_disk_quota_stays_writable(self):
         small = self.cluster_on_small_disks(24 * MIB, "1MiB", SETTINGS + "trailing-entries 0\nsnapshot-ratio 0\n")

@@ -116,7 +116,7 @@ class OnServers(Case):
         with mock.patch.object(resp.Connection, "say", return_value=resp.Error(b"ERR unknown command")):
             for verdict in self.verdicts(cluster, workloads.ALL).values():
                 self.assertEqual(verdict.state, "skipped")
-                self.assertRegex(verdict.words, r"server 1 lacks [A-Z.]+ \(ERR unknown command")
+                self.assertRegex(verdict.words, r'server 1 lacks "[a-z].*" \(ERR unknown command')
 
     def test_a_crashed_client_is_inconclusive(self):
         with mock.patch.object(scripts.Scripts, "turn", side_effect=KeyError):

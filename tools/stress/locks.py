@@ -54,7 +54,7 @@ class Locks(Workload):
         self.holds: list[Hold] = []
 
     def requirements(self) -> list[tuple[object, ...]]:
-        return [("raft.get", self.lock), ("set", self.lock, "", "xx", "session", 1)]
+        return [("raft.get", self.lock), ("set", self.lock, "owner", "xx", "session", 1)]
 
     def turn(self, client: Client, number: int) -> None:
         session = client.ask("raft.session", "open", "ttl", TTL_MS)

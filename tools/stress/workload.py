@@ -104,7 +104,8 @@ class Workload:
         for server in self.cluster.servers:
             for words in commands:
                 if error := self.rejection(server.address, words):
-                    return f"server {server.number} lacks {str(words[0]).upper()} ({error[:70]})"
+                    command = " ".join(map(str, words))
+                    return f'server {server.number} lacks "{command}" ({error.partition(", with args")[0]})'
         return ""
 
     def rejection(self, address: str, words: tuple[object, ...]) -> str:
