@@ -1,9 +1,10 @@
 """All workloads by name."""
 from stress.locks import Locks
 from stress.optimistic import Optimistic
+from stress.queues import ListAppend, Queues
 from stress.scripts import Scripts
 from stress.watches import Watches
 from stress.workload import Workload
 
-KINDS: tuple[type[Workload], ...] = (Optimistic, Locks, Watches, Scripts)
+KINDS: tuple[type[Workload], ...] = (Optimistic, Locks, Watches, Scripts, Queues, ListAppend)
 ALL = {kind.name: kind for kind in KINDS}
