@@ -17,7 +17,8 @@ LIST = Path(TOP, "test", "compat", "interface.txt")
 TREE = Path(BUILD).parent.parent
 PROGRAMS = {
     "raftd": "", "raftdump": "", "raftcheck": "", "raftpipe": "", "raftsim": "", "raftcluster": "", "raftbench": "",
-    "raftcompare": "", "raftrecord": "", "raftlab": "new grade play hint check", "raftstress": "run play summary",
+    "raftcompare": "", "raftrecord": "", "raftlab": "new grade play hint check",
+    "raftstress": "run play summary compare",
     "raftctl": "status health why transfer member top web slowlog watch log snapshot backup fault trace servers"}
 ERROR_CODES = """BUSY CLUSTERDOWN COMPACTED DENIED ERR EXECABORT EXECUTED FORGOTTEN LOADING MOVED NOAUTH NOPERM NOPROTO
     NOSESSION NOSPACE OOM TIMEOUT TRYAGAIN WRONGPASS""".split()

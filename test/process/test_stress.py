@@ -15,7 +15,7 @@ import pytest
 from cluster import BUILD, PATIENCE, TOP, Case, limited, run, wait_until
 from conftest import is_privileged
 
-from stress import checks, leases, nemeses, skew, vitals
+from stress import checks, leases, nemeses, skew, vitals, workloads
 from stress.nemesis import OnNetwork
 
 RAFTSTRESS = os.path.join(TOP, "tools", "raftstress")
@@ -193,6 +193,8 @@ expect value k "two words"
         self.assertIn("# raftstress: all promises were kept", text)
         self.assertRegex(text, r"linearizable \| kept \| \d{4,} operations")
         self.assertIn("every fault had an effect | kept | %d faults" % len(names), text)
+        for kind in (workloads.Optimistic, workloads.Locks, workloads.Watches, workloads.Scripts):
+            self.assertIn(kind.promise + " | kept", text)
         self.assertRegex(text, r"Repeat it: .*--seed 1 ")
         out = os.path.join(self.directory, "out")
         self.assertEqual(sorted(os.listdir(out)), ["history.jsonl", "report.html", "report.md", "run.json",
