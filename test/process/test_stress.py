@@ -193,8 +193,9 @@ expect value k "two words"
         self.assertIn("# raftstress: all promises were kept", text)
         self.assertRegex(text, r"linearizable \| kept \| \d{4,} operations")
         self.assertIn("every fault had an effect | kept | %d faults" % len(names), text)
-        for kind in (workloads.Optimistic, workloads.Locks, workloads.Watches, workloads.Scripts):
+        for kind in workloads.KINDS:
             self.assertIn(kind.promise + " | kept", text)
+        self.assertNotIn("skipp", text)
         self.assertRegex(text, r"Repeat it: .*--seed 1 ")
         out = os.path.join(self.directory, "out")
         self.assertEqual(sorted(os.listdir(out)), ["history.jsonl", "report.html", "report.md", "run.json",
