@@ -143,6 +143,28 @@ static enum presence could_go_on(const struct raft *raft, struct leadership *lea
     return (voters - there[ABSENT]) * 2 > voters ? DISK_FULL : ABSENT;
 }
 
+/* A diverged voter commits but never campaigns, and only a leader can repair it. Returns such a
+ * voter if the change leaves no other reachable one, else SERVER_NONE. */
+static server_id leaves_only_diverged(const struct raft *raft, struct leadership *leadership,
+                                      const struct configuration *configuration, u64 change,
+                                      u64 now_ns)
+{
+    server_id diverged = SERVER_NONE;
+    member_set after = voters_after(configuration, change);
+    for (u32 p = 0; p < configuration->count; p++) {
+        server_id id = configuration->members[p].id;
+        const struct progress *progress = leadership_peer(leadership, id);
+        if ((after >> p & 1) == 0)
+            continue;
+        if (progress != NULL && progress->digests.verdict == DIGEST_DIVERGED)
+            diverged = id;
+        else if (joins(configuration, p, change) ||
+                 presence_of(raft, leadership, id, now_ns) >= NOT_KNOWN_YET)
+            return SERVER_NONE;
+    }
+    return diverged;
+}
+
 /* The first server that the change still waits for; SERVER_NONE: none. */
 static server_id waits_for(const struct raft *raft, struct leadership *leadership,
                            const struct configuration *configuration, u64 change, u64 now_ns)
@@ -393,6 +415,12 @@ enum transfer_result membership_begin(struct raft *raft, struct leadership *lead
         return MEMBER_NO_SPACE;
     if (!order->force && quorum != PRESENT)
         return quorum == ABSENT ? MEMBER_NO_QUORUM : MEMBER_WAIT;
+    server_id diverged =
+        leaves_only_diverged(raft, leadership, &making.changed, making.number, now_ns);
+    if (!order->force && diverged != SERVER_NONE) {
+        *who = diverged;
+        return TRANSFER_DIVERGED;
+    }
     if (order->kind != MEMBERSHIP_MOVE &&
         waits_for(raft, leadership, &making.changed, making.number, now_ns) == SERVER_NONE)
         carry_on(&making.changed, making.number);
@@ -443,7 +471,8 @@ static bool advance(const struct raft *raft, struct leadership *leadership, u64 
     const struct configuration *configuration = &raft->configuration;
     server_id who = waits_for(raft, leadership, configuration, change, now_ns);
     if (who == SERVER_NONE) {
-        if (could_go_on(raft, leadership, configuration, change, now_ns) != PRESENT)
+        if (could_go_on(raft, leadership, configuration, change, now_ns) != PRESENT ||
+            leaves_only_diverged(raft, leadership, configuration, change, now_ns) != SERVER_NONE)
             return false;
         *changed = *configuration;
         carry_on(changed, change);
