@@ -49,12 +49,12 @@ u64 rng_range(struct rng *rng, u64 low, u64 high)
     u64 count = high - low + 1;
     if (count == 0) /* all 2^64 values */
         return rng_next(rng);
-    /* The lowest 2^64 mod count values would be drawn once too often: draw again. */
-    u64 surplus = (0 - count) % count;
+    /* The lowest 2^64 mod count values would be drawn once too often: draw again. There are fewer
+     * than `count` of them, which usually saves the division. */
     u64 drawn;
     do
         drawn = rng_next(rng);
-    while (drawn < surplus);
+    while (drawn < count && drawn < (0 - count) % count);
     return low + drawn % count;
 }
 

@@ -555,10 +555,12 @@ u64 leadership_quorum_until_ns(const struct raft *raft, const struct leadership 
     u64 ends_ns = quorum_ends_ns(raft, leadership);
     if (ends_ns == UINT64_MAX)
         return UINT64_MAX;
+    bool first = ends_ns == leadership->began_ns + raft->election_timeout_ns_min;
+    if (!first && leadership->woke_ns == 0)
+        return ends_ns;
     u64 trip_ns = leadership_trip_ns(raft, leadership);
     u64 asked_ns =
         leadership->woke_ns != 0 ? leadership->woke_ns + raft->heartbeat_ns + trip_ns : 0;
-    bool first = ends_ns == leadership->began_ns + raft->election_timeout_ns_min;
     return u64_max(u64_max(ends_ns, asked_ns), first ? leadership->began_ns + trip_ns : 0);
 }
 

@@ -1,6 +1,7 @@
 /* world.c - see world.h. */
 #include "tools/raftsim/sim/world.h"
 
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -36,10 +37,40 @@ static void check_limit(size_t size)
         out_of_memory();
 }
 
+/* Freed memory is reused by size class: glibc's own cache holds too few and too small blocks for a
+ * sweep. The address sanitizer must see every free. */
+enum { CLASS_BYTES = 16, CLASSES = 1024 };
+#if defined(__SANITIZE_ADDRESS__)
+enum { CACHED_BYTES_MAX = 0 };
+#else
+enum { CACHED_BYTES_MAX = 8 * 1024 * 1024 };
+#endif
+
+static _Thread_local struct {
+    void *first[CLASSES]; /* each block begins with the address of the next */
+    size_t bytes;
+} cache;
+
+static bool is_cached(size_t size)
+{
+    return CACHED_BYTES_MAX > 0 && size <= (CLASSES - 1) * CLASS_BYTES;
+}
+
 void *sim_alloc(size_t size)
 {
+    size += size == 0;
+    if (is_cached(size)) {
+        size_t rank = (size + CLASS_BYTES - 1) / CLASS_BYTES;
+        void **block = cache.first[rank];
+        size = rank * CLASS_BYTES;
+        if (block != NULL) {
+            cache.first[rank] = *block;
+            cache.bytes -= size;
+            return block;
+        }
+    }
     check_limit(size);
-    void *pointer = malloc(size == 0 ? 1 : size);
+    void *pointer = malloc(size);
     if (pointer == NULL)
         out_of_memory();
     return pointer;
@@ -47,6 +78,8 @@ void *sim_alloc(size_t size)
 
 void *sim_alloc_zero(size_t count, size_t size)
 {
+    if (is_cached(count) && is_cached(size) && is_cached(count * size))
+        return memset(sim_alloc(count * size), 0, count * size);
     check_limit(count * size);
     void *pointer = calloc(count == 0 ? 1 : count, size == 0 ? 1 : size);
     if (pointer == NULL)
@@ -78,7 +111,26 @@ void *sim_grow(void *table, u64 *capacity, u64 index, size_t size)
 
 void sim_free(void *pointer)
 {
-    free(pointer);
+    size_t size = malloc_usable_size(pointer) / CLASS_BYTES * CLASS_BYTES;
+    if (size == 0 || !is_cached(size) || cache.bytes + size > CACHED_BYTES_MAX) {
+        free(pointer);
+        return;
+    }
+    *(void **)pointer = cache.first[size / CLASS_BYTES];
+    cache.first[size / CLASS_BYTES] = pointer;
+    cache.bytes += size;
+}
+
+static void empty_cache(void)
+{
+    for (size_t rank = 0; rank < CLASSES; rank++) {
+        while (cache.first[rank] != NULL) {
+            void **block = cache.first[rank];
+            cache.first[rank] = *block;
+            free(block);
+        }
+    }
+    cache.bytes = 0;
 }
 
 /* ---- the world ---- */
@@ -105,6 +157,7 @@ void world_deinit(struct world *world)
     fiber_pool_deinit(&world->stacks);
     fiber_deinit_thread(&world->scheduler);
     sim_free(world->heap);
+    empty_cache();
     if (current_world == world)
         current_world = NULL;
 }
