@@ -282,10 +282,17 @@ static bool may_retry_deferred(const struct forwarding *forwarding)
     return oldest != NULL && !is_blocked(forwarding, NULL, oldest);
 }
 
-void forwarding_retry_deferred(struct forwarding *forwarding, struct command_list *again)
+void forwarding_retry_deferred(struct forwarding *forwarding, const struct raft *raft, u64 now_ns,
+                               struct command_list *again)
 {
-    if (may_retry_deferred(forwarding))
+    u64 *until_ns = &forwarding->deferred_until_ns;
+    if (may_retry_deferred(forwarding) ||
+        (forwarding->deferred.count > 1 && *until_ns != 0 && now_ns >= *until_ns))
         take_back_reads(forwarding, 0, again);
+    if (forwarding->deferred.count <= 1)
+        *until_ns = 0;
+    else if (*until_ns == 0)
+        *until_ns = now_ns + raft->heartbeat_ns;
 }
 
 /* Ends a batch whose commands may or may not have been executed. */
@@ -470,6 +477,8 @@ u64 forwarding_deadline_ns(const struct forwarding *forwarding)
     u64 until_ns = forwarding->closed_until_ns != 0 ? forwarding->closed_until_ns : UINT64_MAX;
     if (forwarding->session_until_ns != 0)
         until_ns = u64_min(until_ns, forwarding->session_until_ns);
+    if (forwarding->deferred.count > 1 && forwarding->deferred_until_ns != 0)
+        until_ns = u64_min(until_ns, forwarding->deferred_until_ns);
     if (forwarding->open.first != NULL)
         until_ns = u64_min(until_ns, forwarding->open.first->wait_round);
     return forwarding->first != NULL ? u64_min(forwarding->first->deadline_ns, until_ns) : until_ns;

@@ -66,6 +66,7 @@ struct forwarding {
     struct command_list writes; /* of this pile, not yet in a message */
     struct command_list reads;
     struct command_list deferred; /* reads whose reply overtook a command of their connection */
+    u64 deferred_until_ns;        /* they are sent again by then at the latest; 0: not set */
     server_id reconnected; /* the leader, between its new connection and the first message on it */
     u64 closed_until_ns; /* nothing more is sent, and what is under way is waited for until then; 0:
                             not so */
@@ -120,8 +121,10 @@ struct command *forwarding_take_executed(struct forwarding *forwarding, u64 seri
 void forwarding_unsent(struct forwarding *forwarding, u64 call,
                        const struct forwarding_outcome *outcome);
 
-/* Moves the deferred reads into `again` once the oldest has nothing left to wait for. */
-void forwarding_retry_deferred(struct forwarding *forwarding, struct command_list *again);
+/* Moves the deferred reads into `again` once the oldest has nothing left to wait for, or
+ * after a heartbeat, so that the oldest cannot hold up the reads of other connections. */
+void forwarding_retry_deferred(struct forwarding *forwarding, const struct raft *raft, u64 now_ns,
+                               struct command_list *again);
 
 /* Fails what has waited beyond its deadline. */
 void forwarding_expire(struct forwarding *forwarding, u64 now_ns,

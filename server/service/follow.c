@@ -75,7 +75,7 @@ void follow_forward(struct server *server, struct forwarding *forwarding, u64 no
     if (forwarding_has_outlived(forwarding, now_ns))
         follow_forwarding_lost(server, forwarding);
     end_passed(server, forwarding);
-    forwarding_retry_deferred(forwarding, &server->parked);
+    forwarding_retry_deferred(forwarding, &server->raft, now_ns, &server->parked);
     bool holds = forwarding_awaits_session(forwarding, &server->raft, now_ns) ||
                  server->raft.leader == SERVER_NONE || forwarding_is_closed(forwarding);
     if (!holds && server->parked.first != NULL) {

@@ -199,8 +199,26 @@ START_TEST(forwarding_replied__a_read_waits_for_the_writes_of_its_connection)
     ck_assert_uint_eq(forwarding_deadline_ns(&forwarding), DEADLINE_NS);
     execute(2);
     ck_assert_uint_eq(forwarding_deadline_ns(&forwarding), 1);
-    forwarding_retry_deferred(&forwarding, &again);
+    forwarding_retry_deferred(&forwarding, &raft, 1, &again);
     expect_retried(3);
+    end();
+}
+END_TEST
+
+START_TEST(forwarding_retry_deferred__a_lost_read_does_not_hold_up_another_connection)
+{
+    begin();
+    raft.heartbeat_ns = 10;
+    (void)send_read(&taker, 3, false); /* its reply is lost */
+    reply_to(send_read(&taker, 4, false), 1, one_reply, sizeof(one_reply));
+    reply_to(send_read(&client, 5, true), 1, one_reply, sizeof(one_reply));
+    execute(1);
+    execute(2);
+    forwarding_retry_deferred(&forwarding, &raft, 1, &again);
+    ck_assert_uint_eq(forwarding_deadline_ns(&forwarding), 11);
+    forwarding_retry_deferred(&forwarding, &raft, 11, &again);
+    for (u64 slot = 3; slot <= 5; slot++)
+        expect_retried(slot);
     end();
 }
 END_TEST
@@ -278,6 +296,7 @@ UNIT_MAIN("forward_again", forward_unpack__an_oversized_reply_is_left_to_the_own
           forwarding_replied__what_the_leader_cannot_answer_waits_for_the_own_log,
           forwarding_replied__the_own_log_was_first,
           forwarding_replied__a_read_waits_for_the_writes_of_its_connection,
+          forwarding_retry_deferred__a_lost_read_does_not_hold_up_another_connection,
           forwarding_unsent__later_reads_are_retried_with_an_earlier_one,
           forwarding_unsent__a_write_after_an_unsent_retry_may_be_executed,
           ordering_submit__marks_the_reads_that_follow_a_marked_read)
