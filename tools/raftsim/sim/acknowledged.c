@@ -310,6 +310,9 @@ struct machine *acknowledged_watch(struct sim_server *server, struct machine *ma
         witness->ops.name = NULL;
         witness->ops.tidy = NULL;
         witness->ops.work = NULL;
+        witness->ops.can_grow = NULL;
+        witness->ops.set_quota = NULL;
+        witness->ops.usage = NULL;
     }
     machine->ops = &witness->ops;
     return machine;

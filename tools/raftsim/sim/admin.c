@@ -3,6 +3,7 @@
 
 #include "server/include/mailraft.h"
 #include "server/mail/status.h"
+#include "server/rules/bootstrap.h"
 #include "tools/raftsim/sim/inside.h"
 
 /* A barrier's `slot` is the newest index acknowledged to any client before it was sent. */
@@ -98,6 +99,11 @@ void admin_send_random(struct sim_server *server, struct rng *rng)
         post(server, classes[rng_range(rng, 0, ARRAY_LENGTH(classes) - 1)], rng);
 }
 
+void admin_send_repair(struct sim_server *server)
+{
+    post(server, COMMAND_REPAIR, &server->cluster->fault_rng);
+}
+
 enum error_code cluster_configure(struct cluster *cluster, server_id server, const char *key,
                                   const char *value, struct error *error)
 {
@@ -130,6 +136,14 @@ static void check_event(void *context, const struct mailraft_event *event)
                      server->id, event->before, event->now);
 }
 
+static void check_members(void *context, const struct configuration *configuration)
+{
+    const struct sim_server *server = context;
+    if (configuration->voters == 0)
+        cluster_fail(server->cluster, "events", cluster_set_of(server->id),
+                     "server %u reports a configuration without voters", server->id);
+}
+
 void admin_attach(struct sim_server *server, struct server_world *world)
 {
     server->admin_sink.ops = &sink_ops;
@@ -137,4 +151,9 @@ void admin_attach(struct sim_server *server, struct server_world *world)
     world->set_context = server;
     world->tell = server->cluster->config.observe_events ? check_event : NULL;
     world->tell_context = server;
+    world->follow_members = check_members;
+    world->follow_context = server;
+    struct configuration line;
+    members_configuration(cluster_set_of(server->id), &line);
+    world->address_crc = bootstrap_address_crc(&line.members[0]);
 }

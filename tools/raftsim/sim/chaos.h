@@ -28,6 +28,7 @@
     X(DUPLICATE, "duplicate", 3, network)                   \
     X(REORDER, "reorder", 3, network)                       \
     X(CORRUPT, "corrupt", 2, network)                       \
+    X(MALFORMED, "malformed messages", 3, network)          \
     X(STALL, "stalled links", 6, network)                   \
     X(RESET, "reset", 3, reset)                             \
     X(RESET_ONE_WAY, "reset one way", 4, reset)             \
@@ -97,6 +98,7 @@ struct chaos_links {
     u32 duplicate_ppm;
     u32 reorder_ppm;
     u32 corrupt_ppm;
+    u32 malformed_ppm;
 };
 
 struct chaos_fault {

@@ -137,11 +137,29 @@ static struct cluster_change draw_change(struct cluster *cluster, struct rng *rn
     return change;
 }
 
+static enum cluster_naming draw_naming(struct cluster *cluster, const struct cluster_change *change,
+                                       struct rng *rng)
+{
+    server_id leader = cluster_leader(cluster);
+    bool joins = change->kind == MEMBERSHIP_ADD || change->kind == MEMBERSHIP_REPLACE;
+    if (change->kind == MEMBERSHIP_MOVE)
+        return (enum cluster_naming)rng_range(rng, NAMING_NO_DISK, NAMING_END - 1);
+    if (!joins || leader == SERVER_NONE || rng_chance(rng, 3, 4))
+        return NAMING_USUAL;
+    enum cluster_naming naming = (enum cluster_naming)rng_range(rng, 0, NAMING_END - 1);
+    /* The spare already runs under its ID, so the leader has to assign just that one. */
+    bool is_next =
+        chaos_is_answered(cluster, "members") &&
+        change->server == cluster->servers[leader].server->raft.configuration.highest_id + 1;
+    return naming != NAMING_NO_ID || is_next ? naming : NAMING_USUAL;
+}
+
 static void members_begin(struct chaos_fault *fault)
 {
     struct cluster *cluster = fault->cluster;
     struct client_request order = {.op = CLIENT_TRANSFER,
                                    .change = draw_change(cluster, &fault->rng)};
+    order.change.naming = draw_naming(cluster, &order.change, &fault->rng);
     if (rng_chance(&fault->rng, 1, 4))
         order.via = chaos_one(fault);
     if (order.change.kind == MEMBERSHIP_ADD || order.change.kind == MEMBERSHIP_REPLACE)
@@ -191,6 +209,8 @@ static void operate(void *context)
     struct sim_server *server = &fault->cluster->servers[chaos_one(fault)];
     for (u64 count = rng_range(&fault->rng, 1, 6); count > 0; count--)
         admin_send_random(server, &fault->rng);
+    if (rng_chance(&fault->rng, 1, 8)) /* by mistake */
+        admin_send_repair(server);
     chaos_later(fault, rng_range(&fault->rng, 1, fault->for_ns / 4 + 1), operate);
 }
 

@@ -1,8 +1,14 @@
 /* chaos_diverge.c - corrupts one voter's state in whatever cluster the faults have left behind. */
+#include "server/rules/membership.h"
 #include "tools/raftsim/sim/chaos_fault.h"
 #include "tools/raftsim/sim/diverge.h"
 
-enum { POLL_MS = 50 };
+static const char property[] = "divergence is repaired";
+
+static bool is_disputed(struct cluster *cluster, server_id id)
+{
+    return cluster_verdict(cluster, id) == DIGEST_DISPUTED;
+}
 
 static bool is_quarantined(struct cluster *cluster, server_id id)
 {
@@ -13,20 +19,78 @@ static bool is_quarantined(struct cluster *cluster, server_id id)
 static bool is_repaired(struct cluster *cluster, server_id id)
 {
     server_id leader = cluster_leader(cluster);
-    return cluster_verdict(cluster, id) < DIGEST_DISPUTED && leader != SERVER_NONE &&
-           cluster_digest(cluster, id) == cluster_digest(cluster, leader);
+    return cluster_is_live(cluster, id) && cluster_verdict(cluster, id) < DIGEST_DISPUTED &&
+           leader != SERVER_NONE && cluster_digest(cluster, id) == cluster_digest(cluster, leader);
 }
 
-static void await(struct cluster *cluster, server_id id,
-                  bool (*holds)(struct cluster *cluster, server_id id), const char *what)
+/* Repeats the order, as an operator would after a failed repair. */
+static bool is_repaired_on_request(struct cluster *cluster, server_id id)
 {
-    u64 deadline_ns = cluster_now_ns(cluster) + checks_time_to_settle_ns(cluster);
-    while (!cluster->failed && !holds(cluster, id)) {
-        if (cluster_now_ns(cluster) > deadline_ns)
-            cluster_fail(cluster, "divergence is repaired", cluster_set_of(id),
-                         "server %u has diverged and is not %s", id, what);
-        cluster_run(cluster, POLL_MS * NS_PER_MS);
+    admin_send_repair(&cluster->servers[id]);
+    return is_repaired(cluster, id);
+}
+
+/* Kills so many voters that the rest is a bare majority, which `id` then splits. */
+static cluster_set kill_minority(struct cluster *cluster, server_id id)
+{
+    cluster_set voters = cluster_voters(cluster);
+    cluster_set spared = cluster_set_of(id) | cluster_leaders(cluster);
+    cluster_set killed = 0;
+    while ((cluster_set_count(killed) + 1) * 2 < cluster_set_count(voters))
+        killed |= cluster_set_of(cluster_pick(&cluster->fault_rng, voters & ~spared & ~killed));
+    chaos_each(cluster, killed, cluster_kill);
+    /* Their last digests count until the log moves on. */
+    client_send(cluster_client(cluster, "operator"),
+                &(struct client_request){.op = CLIENT_DEL, .key = "k1"});
+    cluster_run(cluster, 2 * NS_PER_S);
+    return killed;
+}
+
+static void demand_refusal(struct cluster *cluster, const struct client_request *request,
+                           const char *what)
+{
+    struct client *client = cluster_client(cluster, "operator");
+    client_send(client, request);
+    cluster_client_wait(cluster, client);
+    if (client_answer(client)->kind == ANSWER_OK || client_answer(client)->kind == ANSWER_NIL)
+        cluster_fail(cluster, property, 0, "%s was accepted", what);
+}
+
+static void try_to_use(struct cluster *cluster, server_id id)
+{
+    const struct cluster_change alone = {.kind = MEMBERSHIP_SET, .voters = cluster_set_of(id)};
+    demand_refusal(cluster, &(struct client_request){.op = CLIENT_GET, .via = id, .key = "k1"},
+                   "a read on a quarantined server");
+    demand_refusal(cluster, &(struct client_request){.op = CLIENT_DEL, .via = id, .key = "k1"},
+                   "a write on a quarantined server");
+    cluster_run(cluster, NS_PER_S); /* a new leader learns the verdict */
+    demand_refusal(cluster, &(struct client_request){.op = CLIENT_TRANSFER, .target = id},
+                   "a transfer to a quarantined server");
+    demand_refusal(cluster, &(struct client_request){.op = CLIENT_TRANSFER, .change = alone},
+                   "a membership change that leaves only a quarantined voter");
+}
+
+/* One of the repair's steps lacks disk space or file descriptors, or the server restarts. */
+static void disturb_repair(struct cluster *cluster, server_id id)
+{
+    struct rng *rng = &cluster->fault_rng;
+    u64 dice = rng_range(rng, 0, 3);
+    if (rng_chance(rng, 1, 2)) {
+        cluster_repair(cluster, id);
+        cluster_run(cluster, rng_range(rng, 0, 40 * NS_PER_MS));
     }
+    if (dice == 0)
+        cluster_restart(cluster, id);
+    else if (dice == 1)
+        cluster_exhaust(cluster, id, CLUSTER_DESCRIPTORS, rng_range(rng, 1, 8), false);
+    else
+        cluster_disk(cluster, id, CLUSTER_DISK_WRITE_ENOSPC, 0);
+    admin_send_repair(&cluster->servers[id]);
+    cluster_run(cluster, NS_PER_S);
+    shortages_end(&cluster->servers[id]);
+    cluster_disk(cluster, id, CLUSTER_DISK_HEAL, 0);
+    if (cluster_process(cluster, id) != PROCESS_RUNNING)
+        cluster_restart(cluster, id);
 }
 
 void chaos_diverge(struct cluster *cluster)
@@ -36,18 +100,31 @@ void chaos_diverge(struct cluster *cluster)
         cluster_fewest_voters(cluster) < 3 || !rng_chance(rng, 1, 5))
         return;
     server_id id = cluster_pick(rng, cluster_voters(cluster));
-    u64 digest = cluster_digest(cluster, id);
     if (cluster->config.feature != 0 && !cluster->servers[id].upgraded)
         return;
+    cluster_set killed = rng_chance(rng, 1, 3) ? kill_minority(cluster, id) : 0;
+    u64 digest = cluster_digest(cluster, id);
     /* The checks of a new leader would report the extra key. */
     cluster_timers(cluster, id == cluster_leader(cluster));
     cluster_diverge(cluster, id);
     if (cluster_digest(cluster, id) == digest) /* a quota refused the write */
         return;
-    await(cluster, id, is_quarantined, "quarantined");
+    if (killed != 0) {
+        chaos_await(cluster, id, is_disputed, property, "in dispute without a majority");
+        admin_send_repair(&cluster->servers[id]);
+        chaos_each(cluster, killed, cluster_restart);
+    }
+    chaos_await(cluster, id, is_quarantined, property, "quarantined after it diverged");
     for (u32 i = 0; i < 4; i++)
         admin_send_random(&cluster->servers[id], rng);
-    cluster_run(cluster, NS_PER_S);
+    try_to_use(cluster, id);
+    if (cluster->failed)
+        return;
+    if (rng_chance(rng, 1, 2)) {
+        disturb_repair(cluster, id);
+        chaos_await(cluster, id, is_repaired_on_request, property, "repaired");
+        return;
+    }
     cluster_repair(cluster, id);
-    await(cluster, id, is_repaired, "repaired");
+    chaos_await(cluster, id, is_repaired, property, "repaired");
 }

@@ -68,6 +68,19 @@ void chaos_later(struct chaos_fault *fault, u64 after_ns, void (*action)(void *f
         cluster_at(fault->cluster, time_ns, action, fault);
 }
 
+void chaos_await(struct cluster *cluster, server_id id,
+                 bool (*holds)(struct cluster *cluster, server_id id), const char *property,
+                 const char *what)
+{
+    enum { POLL_MS = 50 };
+    u64 deadline_ns = cluster_now_ns(cluster) + checks_time_to_settle_ns(cluster);
+    while (!cluster->failed && !holds(cluster, id)) {
+        if (cluster_now_ns(cluster) > deadline_ns)
+            cluster_fail(cluster, property, cluster_set_of(id), "server %u is not %s", id, what);
+        cluster_run(cluster, POLL_MS * NS_PER_MS);
+    }
+}
+
 void chaos_constrain(const struct chaos_fault *fault)
 {
     fault->cluster->constrained = chaos_struck(fault->plan, CHAOS_LIMITS, CHAOS_BULK);

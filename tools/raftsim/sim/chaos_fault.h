@@ -52,6 +52,10 @@ void chaos_each(struct cluster *cluster, cluster_set set,
                 void (*act)(struct cluster *cluster, server_id server));
 /* Calls action(fault) after that time, unless the fault has ended by then. */
 void chaos_later(struct chaos_fault *fault, u64 after_ns, void (*action)(void *fault));
+/* Lets time pass until `holds` does. At the deadline, fails with "server ID is not WHAT". */
+void chaos_await(struct cluster *cluster, server_id id,
+                 bool (*holds)(struct cluster *cluster, server_id id), const char *property,
+                 const char *what);
 /* Recomputes cluster.constrained from the active faults. */
 void chaos_constrain(const struct chaos_fault *fault);
 /* Whether no request of this client can still take effect. */
@@ -72,6 +76,12 @@ void chaos_links_update(const struct chaos_fault *fault);
 /* In some seeds, demands that a corrupted state is detected and repaired. Call after
  * cluster_finish, with all clients idle. Lets time pass. */
 void chaos_diverge(struct cluster *cluster);
+
+/* ---- chaos_rollback.c ---- */
+
+/* In some seeds, demands that a rolled-back voter is excluded and readmitted; returns whether
+ * in this one. Call like chaos_diverge. */
+bool chaos_rollback(struct cluster *cluster);
 
 /* ---- chaos_settings.c ---- */
 

@@ -40,6 +40,7 @@ static void update_link(const struct chaos_plan *plan, struct link *link)
         link->duplicate_ppm = (u32)u64_max(link->duplicate_ppm, links->duplicate_ppm);
         link->reorder_ppm = (u32)u64_max(link->reorder_ppm, links->reorder_ppm);
         link->corrupt_ppm = (u32)u64_max(link->corrupt_ppm, links->corrupt_ppm);
+        link->malformed_ppm = (u32)u64_max(link->malformed_ppm, links->malformed_ppm);
     }
     network_link_stall(link, stalled);
 }
@@ -120,6 +121,7 @@ static void degrade(struct chaos_fault *fault)
     links->duplicate_ppm = fault->kind == CHAOS_DUPLICATE ? ppm : 0;
     links->reorder_ppm = fault->kind == CHAOS_REORDER ? ppm : 0;
     links->corrupt_ppm = fault->kind == CHAOS_CORRUPT ? ppm / 4 : 0;
+    links->malformed_ppm = fault->kind == CHAOS_MALFORMED ? ppm : 0;
     if (fault->kind == CHAOS_DELAY) {
         links->latency.min_ns = rng_range(rng, 1, 80) * NS_PER_MS;
         links->latency.max_ns = links->latency.min_ns + rng_range(rng, 0, 120) * NS_PER_MS;

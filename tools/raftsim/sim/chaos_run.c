@@ -272,7 +272,9 @@ void chaos_run(const struct chaos_options *options, struct chaos_result *result)
     cluster_finish(cluster);
     if (options->look.see != NULL && options->look.time_ns == 0)
         see(&looking);
-    chaos_diverge(cluster);
+    cluster->checks.healthy.enabled = false; /* these two expect errors */
+    if (!chaos_rollback(cluster))
+        chaos_diverge(cluster);
     u64 told = cluster->checks.acknowledged.count + cluster->guest.read_count;
     *result = (struct chaos_result){
         .held = !cluster->failed,

@@ -389,6 +389,19 @@ enum client_op {
 
 enum { CLIENT_TEXT_SIZE = 256, CLIENT_TIMEOUT_MS = 2000 };
 
+/* How a membership request names its server. */
+enum cluster_naming {
+    NAMING_USUAL,       /* by ID, with unused addresses */
+    NAMING_NO_ID,       /* the leader assigns the next ID */
+    NAMING_NO_DISK,     /* its directory is not known yet */
+    NAMING_PEER_ONLY,   /* no client address */
+    NAMING_CLIENT_ONLY, /* no peer address */
+    NAMING_ORIGINAL,    /* the addresses of its `server` line */
+    NAMING_PEER_TAKEN,  /* one address is another server's */
+    NAMING_CLIENT_TAKEN,
+    NAMING_END
+};
+
 /* How the members are to change: rules/membership.h. */
 struct cluster_change {
     u32 kind; /* enum membership_kind; 0: it is another order */
@@ -398,6 +411,7 @@ struct cluster_change {
     bool learner;
     bool force;
     u64 patience_ns;
+    enum cluster_naming naming;
 };
 
 struct client_request {

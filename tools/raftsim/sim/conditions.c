@@ -39,7 +39,8 @@ bool network_is_faulty(const struct cluster *cluster)
     {
         if (link->cut || link->stalled || link->loss_ppm != 0 || link->duplicate_ppm != 0 ||
             link->reorder_ppm != 0 || link->corrupt_ppm != 0 || link->full_ppm != 0 ||
-            link->held_kinds != 0 || link->latency.max_ns > usual->max_ns)
+            link->malformed_ppm != 0 || link->held_kinds != 0 ||
+            link->latency.max_ns > usual->max_ns)
             return true;
     }
     return false;

@@ -77,6 +77,7 @@ struct link {
     u32 duplicate_ppm;
     u32 reorder_ppm;
     u32 corrupt_ppm;
+    u32 malformed_ppm; /* see malformed.h */
     cluster_kinds held_kinds;
     struct frame_list held;
 
@@ -194,7 +195,8 @@ struct sim_server {
     u64 last_commit;
     u64 last_applied;
     u64 last_digest;
-    bool corrupted; /* by cluster_diverge, at any time in this run */
+    bool was_sent_malformed; /* an entry, at any time in this run */
+    bool corrupted;          /* by cluster_diverge, at any time in this run */
     cluster_set last_members;
     u64 last_configuration; /* index of its newest configuration */
     u32 last_staying;       /* members_staying of that configuration */
@@ -524,6 +526,8 @@ enum error_code recovery_perform(struct sim_server *server, struct error *error)
 void admin_attach(struct sim_server *server, struct server_world *world);
 /* Sends a status, snapshot, backup, statistics or barrier command, and checks its reply. */
 void admin_send_random(struct sim_server *server, struct rng *rng);
+/* As raftctl repair, which the server may refuse. */
+void admin_send_repair(struct sim_server *server);
 
 /* ---- readers.c ---- */
 

@@ -112,6 +112,26 @@ u64 sim_directory_id(struct cluster *cluster, server_id id, u64 disks)
     return world_stream(&cluster->world, "directory", id * 1000 + disks);
 }
 
+static void vary_naming(struct membership_order *order, enum cluster_naming naming)
+{
+    struct configuration lines;
+    server_id other = order->server == 1 ? 2 : 1;
+    members_configuration(cluster_set_of(naming == NAMING_ORIGINAL ? order->server : other),
+                          &lines);
+    if (naming == NAMING_NO_ID)
+        order->server = SERVER_NONE;
+    if (naming == NAMING_NO_DISK)
+        order->directory_id = 0;
+    if (naming == NAMING_PEER_ONLY)
+        order->client_address[0] = '\0';
+    if (naming == NAMING_CLIENT_ONLY)
+        order->peer_address[0] = '\0';
+    if (naming == NAMING_ORIGINAL || naming == NAMING_PEER_TAKEN)
+        memcpy(order->peer_address, lines.members[0].peer_address, ADDRESS_SIZE);
+    if (naming == NAMING_ORIGINAL || naming == NAMING_CLIENT_TAKEN)
+        memcpy(order->client_address, lines.members[0].client_address, ADDRESS_SIZE);
+}
+
 struct span members_order(struct cluster *cluster, const struct cluster_change *change)
 {
     struct membership_order order = {.kind = (enum membership_kind)change->kind,
@@ -133,5 +153,7 @@ struct span members_order(struct cluster *cluster, const struct cluster_change *
                    7000 + (unsigned long long)moves);
     (void)snprintf(order.client_address, sizeof(order.client_address), "sim-%u:%llu",
                    change->server, 16379 + (unsigned long long)moves);
+    if (change->naming != NAMING_USUAL)
+        vary_naming(&order, change->naming);
     return command_member_body(&order);
 }

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "tools/raftsim/sim/inside.h"
+#include "tools/raftsim/sim/malformed.h"
 
 enum {
     BACKLOG_BYTES_MAX = 4 * 1024 * 1024, /* what the kernel and a writer's queue would take */
@@ -344,6 +345,10 @@ bool network_send(struct transport *transport, struct message *message)
     }
     if (message->kind == MESSAGE_FORWARD_REPLY)
         room_take(link, message_payload_size(message));
+    bool is_malformed = by_chance(&cluster->net_rng, link->malformed_ppm);
+    struct frame *malformed = is_malformed ? malformed_copy(link, message) : NULL;
+    if (malformed != NULL)
+        launch(link, malformed);
     struct frame *frame = frame_encode(link, message);
     link->sent_bytes[message->kind] += frame->size - message_payload_size(message);
     message_release(message);
@@ -424,7 +429,7 @@ void network_link_clear(struct link *link)
     link->cut = false;
     link->latency = link->cluster->config.latency;
     link->loss_ppm = link->duplicate_ppm = link->reorder_ppm = link->corrupt_ppm = 0;
-    link->full_ppm = 0;
+    link->full_ppm = link->malformed_ppm = 0;
 }
 
 void network_link_stall(struct link *link, bool stalled)

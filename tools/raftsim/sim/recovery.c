@@ -98,8 +98,11 @@ static enum error_code replace_directory(struct sim_server *server, struct salva
     checks_rebase(cluster, server->id, first);
     cluster->members.index = first.index;
     disk_wipe(&server->disk);
-    if (server->recovery == CLUSTER_RESTORE)
+    if (server->recovery == CLUSTER_RESTORE) {
+        salvage->metadata.origin.restore_id = (u32)configuration.incarnation;
+        salvage->metadata.origin.provisional_index = first.index;
         return restore(&server->disk, &options, salvage, &configuration, error);
+    }
     head->last = first;
     head->configuration = configuration;
     head->sessions = (struct sessions){0};

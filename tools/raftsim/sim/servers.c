@@ -6,6 +6,7 @@
 #include "common/crc32c.h"
 #include "server/rules/entry.h"
 #include "tools/raftsim/sim/inside.h"
+#include "tools/raftsim/sim/malformed.h"
 
 enum {
     FAREWELL_TIMEOUTS = 3 /* how long a server that is to stop may take to hand leadership over */
@@ -173,6 +174,10 @@ static void process_is_over(void *object, u64 incarnation)
         cluster_fail(server->cluster, "memory", cluster_set_of(server->id),
                      "server %u stopped cleanly but leaked %llu allocations", server->id,
                      (unsigned long long)left);
+    if (malformed_has_stopped(server)) { /* its supervisor restarts it */
+        healthy_disturb(server->cluster);
+        cluster_restart(server->cluster, server->id);
+    }
 }
 
 static enum server_design design_of_server(const struct sim_server *server)
