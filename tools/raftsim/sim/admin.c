@@ -155,5 +155,6 @@ void admin_attach(struct sim_server *server, struct server_world *world)
     world->follow_context = server;
     struct configuration line;
     members_configuration(cluster_set_of(server->id), &line);
-    world->address_crc = bootstrap_address_crc(&line.members[0]);
+    if (server->cluster->config.saves_address)
+        world->address_crc = bootstrap_address_crc(&line.members[0]);
 }

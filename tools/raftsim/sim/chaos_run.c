@@ -145,6 +145,7 @@ static void prepare(const struct chaos_options *options, struct cluster_config *
     config->guest = options->guest;
     rng_init(&rng, options->seed ^ 0x6368616f73ULL);
     vary(config, &rng);
+    config->saves_address = true;
     config->skip_protobuf = options->seed % 16 != 0;
     config->founding = options->seed % 3 == 0   ? CLUSTER_FOUNDED_NOW
                        : options->seed % 3 == 1 ? CLUSTER_FOUNDED_BEFORE
