@@ -114,10 +114,8 @@ u64 sim_directory_id(struct cluster *cluster, server_id id, u64 disks)
 
 static void vary_naming(struct membership_order *order, enum cluster_naming naming)
 {
-    struct configuration lines;
     server_id other = order->server == 1 ? 2 : 1;
-    members_configuration(cluster_set_of(naming == NAMING_ORIGINAL ? order->server : other),
-                          &lines);
+    server_id owner = naming == NAMING_ORIGINAL ? order->server : other;
     if (naming == NAMING_NO_ID)
         order->server = SERVER_NONE;
     if (naming == NAMING_NO_DISK)
@@ -127,9 +125,9 @@ static void vary_naming(struct membership_order *order, enum cluster_naming nami
     if (naming == NAMING_CLIENT_ONLY)
         order->peer_address[0] = '\0';
     if (naming == NAMING_ORIGINAL || naming == NAMING_PEER_TAKEN)
-        memcpy(order->peer_address, lines.members[0].peer_address, ADDRESS_SIZE);
+        (void)snprintf(order->peer_address, ADDRESS_SIZE, "sim-%u:7000", owner);
     if (naming == NAMING_ORIGINAL || naming == NAMING_CLIENT_TAKEN)
-        memcpy(order->client_address, lines.members[0].client_address, ADDRESS_SIZE);
+        (void)snprintf(order->client_address, ADDRESS_SIZE, "sim-%u:6379", owner);
 }
 
 struct span members_order(struct cluster *cluster, const struct cluster_change *change)
