@@ -49,6 +49,12 @@ void liveness_end_wait(struct liveness *liveness)
         put(&liveness->disk_ns, 0);
 }
 
+void liveness_note_batch(struct liveness *liveness, u64 began_ns)
+{
+    if (liveness != NULL)
+        put(&liveness->batch_ns, began_ns);
+}
+
 bool liveness_wants_status(const struct liveness *liveness, u64 now_ns)
 {
     /* Only this thread writes status_ns. */

@@ -20,6 +20,7 @@
 struct liveness {
     _Atomic u64 round_ns;    /* when the round that goes on began */
     _Atomic u64 disk_ns;     /* since when it waits for the disk */
+    _Atomic u64 batch_ns;    /* since when the log writer waits for the disk */
     _Atomic u64 load_ns;     /* disk_ns of the latest wait that loaded a snapshot */
     _Atomic u64 slow_ns;     /* setting: waiting longer for the disk is worth a line; 0: never */
     _Atomic u64 patience_ns; /* setting: how long a client waits for an answer from elsewhere */
@@ -45,6 +46,9 @@ void liveness_begin_wait(struct liveness *liveness, u64 now_ns);
 /* A wait that is expected to be long, because it loads a snapshot. */
 void liveness_begin_load(struct liveness *liveness, u64 now_ns);
 void liveness_end_wait(struct liveness *liveness);
+/* The log writer began a batch at that time; 0: it has finished. `liveness` may be NULL. Thread:
+ * the writer's. */
+void liveness_note_batch(struct liveness *liveness, u64 began_ns);
 
 /* Whether a copy of the status is wanted, and the last one is older than LIVENESS_STATUS_NS.
  * Thread: the one whose liveness it is. */

@@ -14,6 +14,7 @@
 #include "server/replica/identity.h"
 #include "server/replica/load.h"
 #include "server/replica/news.h"
+#include "server/replica/persist.h"
 #include "server/replica/replica.h"
 #include "server/replica/snapshot.h"
 #include "server/service/status.h"
@@ -60,6 +61,7 @@ enum error_code server_create(const struct server_options *options,
     made->design = designs[options->design];
     if (made->design->create != NULL)
         made->design->create(made);
+    made->slot = server_slot(made);
     enum error_code code = server_load(made, error);
     fetcher_init(&made->fetcher, made->storage, server_slot(made), world->report);
     server_snapshot_init(made, server_slot(made));
@@ -142,6 +144,7 @@ enum error_code server_run(struct server *server, struct transport *transport, s
     end_parked(server);
     server_flush_answers(server);
     server_close(server);
+    server_await_writer(server); /* here the watchdog still runs, and can give up */
     enum error_code code = server->failure.code;
     if (code == ERROR_NONE)
         code = identity_check_removed(server, &server->failure);

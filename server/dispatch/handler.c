@@ -229,6 +229,7 @@ void dispatch_handle(struct dispatch *dispatch, struct mail *mail)
         dispatch_become(dispatch, RAFT_STOPPED, "it was told to");
         return;
     case MAIL_SNAPSHOT: /* housekeeping */
+    case MAIL_SYNCED:   /* housekeeping */
     case MAIL_MET:      /* housekeeping */
     case MAIL_JOIN:     /* housekeeping */
         return;

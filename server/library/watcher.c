@@ -106,6 +106,9 @@ static void look(struct watcher *watcher)
                                 .round_ns = atomic_load(&liveness->round_ns),
                                 .disk_ns = atomic_load(&liveness->disk_ns),
                                 .slow_ns = atomic_load(&liveness->slow_ns)};
+    u64 batch_ns = atomic_load(&liveness->batch_ns);
+    if (batch_ns != 0 && (sight.disk_ns == 0 || batch_ns < sight.disk_ns))
+        sight.disk_ns = batch_ns;
     bool loading = sight.disk_ns != 0 && sight.disk_ns == atomic_load(&liveness->load_ns);
     if (loading)
         sight.slow_ns = 0; /* the server thread has logged the pause */

@@ -108,6 +108,7 @@ static mailraft_AppendReply append_reply_to_wire(const struct append_reply *repl
         .maxmemory = reply->capacity.maxmemory,
         .disk_bytes = reply->capacity.disk_bytes,
         .date_ms = reply->date_ms,
+        .sync_ns = reply->sync_ns,
         .readmitted = reply->readmitted,
     };
 }
@@ -314,6 +315,7 @@ static enum error_code append_reply_from_wire(const mailraft_AppendReply *wire,
         .repairing = wire->repairing,
         .capacity = {wire->memory_bytes, wire->maxmemory, wire->disk_bytes},
         .date_ms = wire->date_ms,
+        .sync_ns = wire->sync_ns,
         .full = wire->full,
         .shortage = wire->shortage <= SHORTAGE_DESCRIPTORS ? (enum log_shortage)wire->shortage
                                                            : SHORTAGE_SPACE,

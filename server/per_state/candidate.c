@@ -141,6 +141,7 @@ enum raft_state candidate_run(struct server *server)
             case MAIL_PIECE_READ:
             case MAIL_ROOM:
             case MAIL_SNAPSHOT: /* housekeeping */
+            case MAIL_SYNCED:
             case MAIL_MET:
             case MAIL_JOIN:
                 continue;

@@ -133,6 +133,7 @@ enum raft_state leader_run(struct server *server)
             case MAIL_ELECTION_TIMEOUT:
             case MAIL_ROOM:     /* the end of this pile answers the reads that wait for it */
             case MAIL_SNAPSHOT: /* housekeeping */
+            case MAIL_SYNCED:
             case MAIL_MET:
             case MAIL_JOIN:
                 continue;

@@ -2,7 +2,8 @@
  *
  * The order in server_flush is the whole guarantee. What it sends before the sync promises nothing
  * that the disk does not hold already: entries of a term that is on disk, and answers to what a
- * quorum of disks holds. Everything else waits for the sync. */
+ * quorum of disks holds. Everything else waits for an inline sync, or promises only what is durable
+ * while the log writer syncs (persist.h). */
 #include "server/replica/flush.h"
 
 #include "server/replica/answers.h"
@@ -15,6 +16,7 @@
 #include "server/replica/persist.h"
 #include "server/replica/repair.h"
 #include "server/replica/snapshot.h"
+#include "server/rules/acknowledge.h"
 
 static void commit_and_apply(struct server *server, struct leader_pending *lead)
 {
@@ -29,25 +31,40 @@ static void commit_and_apply(struct server *server, struct leader_pending *lead)
         server_answer_reads(server, lead);
 }
 
+static void limit_to_durable(struct server *server)
+{
+    struct message more;
+    for (struct outbox_item *item = server->outbox.first; item != NULL; item = item->next)
+        acknowledge_limit(&server->raft, &item->message);
+    if (acknowledge_more(&server->raft, &more))
+        outbox_put(&server->outbox, &more);
+}
+
 bool server_flush(struct server *server, struct leader_pending *lead)
 {
     struct raft *raft = &server->raft;
     /* What a committed configuration says of this server is saved before it speaks. */
     identity_settle(server, lead);
     /* That, or what had to be saved before the rest of the pile was read, could not be. */
-    if (server->failure.code != ERROR_NONE)
+    if (server->failure.code != ERROR_NONE || !server_take_synced(server, false))
         return false;
     /* (1) and (2): what the disk holds already. */
     if (!raft->metadata_unsaved)
         outbox_send_early(&server->outbox, server->transport);
+    bool in_background = server_save_in_background(server);
+    if (in_background) {
+        limit_to_durable(server);
+        outbox_send_all(&server->outbox, server->transport);
+    }
     commit_and_apply(server, lead);
     if (!raft->metadata_unsaved)
         outbox_send_early(&server->outbox, server->transport);
     server_flush_answers(server);
     /* (3) */
-    if (!server_save(server))
+    if (in_background ? !server_check_disk(server) : !server_save(server))
         return false;
     /* (4) and (5): what it holds now. */
+    limit_to_durable(server);
     outbox_send_all(&server->outbox, server->transport);
     commit_and_apply(server, lead);
     outbox_send_all(&server->outbox, server->transport);

@@ -1,6 +1,7 @@
 /* persist.c - see persist.h. */
 #include "server/replica/persist.h"
 
+#include "common/clock.h"
 #include "common/memory.h"
 #include "server/replica/events.h"
 
@@ -33,18 +34,94 @@ static void collect_records(struct server *server, u64 first, u32 *span_count, u
     }
 }
 
+static void release_records(struct server *server, u32 span_count)
+{
+    for (u32 i = 0; i < span_count; i++)
+        span_release(&server->save_spans[i]);
+}
+
+/* A leader that is blocked in a sync cannot transfer leadership, so it must fall silent sooner. */
+static void limit_pulse(struct server *server, u64 timeouts)
+{
+    const struct server_options *options = &server->options;
+    if (server->state == RAFT_LEADER && options->background_sync_ns != 0 &&
+        server->transport->ops->pulse != NULL)
+        server->transport->ops->pulse(server->transport, options->heartbeat_ns,
+                                      timeouts * options->election_timeout_ns_max);
+}
+
+static void note_sync_time(struct server *server)
+{
+    if (server->options.background_sync_ns != 0)
+        server->raft.sync_ns = storage_timing(server->storage)->batches.min_ns;
+    else
+        server->raft.sync_ns = 0;
+}
+
 bool server_store_log(struct server *server, u64 first)
 {
     struct raft *raft = &server->raft;
     u32 span_count;
     u32 count;
     collect_records(server, first, &span_count, &count);
+    limit_pulse(server, INLINE_PULSE_TIMEOUTS);
     enum error_code code =
         storage_append(server->storage, server->save_spans, span_count, first, count,
                        log_last(&raft->log), raft->commit_index, &server->failure);
-    for (u32 i = 0; i < span_count; i++)
-        span_release(&server->save_spans[i]);
+    limit_pulse(server, PULSE_TIMEOUTS);
+    note_sync_time(server);
+    release_records(server, span_count);
     return code == ERROR_NONE ? true : server_disk_failed(server, "save log entries");
+}
+
+bool server_begin_batch(struct server *server, u64 first)
+{
+    struct raft *raft = &server->raft;
+    u64 threshold_ns = server->options.background_sync_ns;
+    if (raft->writing_ns != 0 || raft->metadata_unsaved || threshold_ns == 0 ||
+        storage_timing(server->storage)->batches.mean_ns < threshold_ns)
+        return false;
+    u32 span_count;
+    u32 count;
+    collect_records(server, first, &span_count, &count);
+    bool begun = storage_begin_append(server->storage, server->save_spans, span_count, first,
+                                      raft->commit_index, server->slot);
+    release_records(server, span_count);
+    if (begun)
+        raft->writing_ns = u64_max(clock_monotonic_ns(), 1);
+    return begun;
+}
+
+bool server_is_writing(const struct server *server)
+{
+    const struct raft *raft = &server->raft;
+    /* The round's time, so that the answer does not change between server_must_save and a flush. */
+    return raft->writing_ns != 0 && !raft->metadata_unsaved &&
+           server->loop_time.began_ns <
+               raft->writing_ns + STALLED_TIMEOUTS * raft->election_timeout_ns_max;
+}
+
+bool server_finish_batch(struct server *server, bool wait)
+{
+    bool synced;
+    if (server->raft.writing_ns == 0 || server->failure.code != ERROR_NONE)
+        return false;
+    if (storage_finish_append(server->storage, wait, &synced, &server->failure) != ERROR_NONE)
+        return server_disk_failed(server, "save log entries");
+    if (synced) {
+        server->raft.writing_ns = 0;
+        note_sync_time(server);
+    }
+    return synced;
+}
+
+void server_await_writer(struct server *server)
+{
+    bool synced;
+    struct error ignored = {0}; /* nothing of that batch was acknowledged */
+    if (server->raft.writing_ns != 0 &&
+        storage_finish_append(server->storage, true, &synced, &ignored) == ERROR_NONE)
+        server->raft.writing_ns = 0;
 }
 
 bool server_store_state(struct server *server, u64 current_term, server_id voted_for)
@@ -94,7 +171,27 @@ bool server_must_save(const struct server *server)
 {
     const struct raft *raft = &server->raft;
     return raft->metadata_unsaved || raft->log.unsaved_index <= raft->log.last_index ||
-           raft_is_repaired(raft);
+           raft_is_repaired(raft) || (raft->writing_ns != 0 && !server_is_writing(server));
+}
+
+bool server_take_synced(struct server *server, bool wait)
+{
+    struct log *log = &server->raft.log;
+    if (server_finish_batch(server, wait)) {
+        log_synced(log, log->unsaved_index - 1); /* invariant 3 */
+        events_persisted(&server->events, log->durable_index);
+    }
+    return server->failure.code == ERROR_NONE;
+}
+
+bool server_save_in_background(struct server *server)
+{
+    struct log *log = &server->raft.log;
+    if (raft_is_repaired(&server->raft))
+        return false;
+    if (log->unsaved_index <= log->last_index && server_begin_batch(server, log->unsaved_index))
+        log_handed_over(log);
+    return server_is_writing(server);
 }
 
 static bool save_unsaved(struct server *server)
@@ -116,7 +213,7 @@ static bool save_unsaved(struct server *server)
 bool server_save(struct server *server)
 {
     struct raft *raft = &server->raft;
-    if (!server_check_disk(server))
+    if (!server_take_synced(server, true) || !server_check_disk(server))
         return false;
     if (!raft->metadata_unsaved && raft->log.unsaved_index > raft->log.last_index)
         return forget_promise(server);
@@ -125,8 +222,7 @@ bool server_save(struct server *server)
 
 u64 server_room(struct server *server)
 {
-    const struct log *log = &server->raft.log;
-    u64 unsaved = log_bytes(log, log->unsaved_index, log->last_index);
+    u64 unsaved = server->raft.log.unsaved_bytes + server->queued_bytes;
     u64 room = storage_room(server->storage);
     return room > unsaved ? room - unsaved : 0;
 }

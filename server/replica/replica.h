@@ -76,6 +76,7 @@ struct server_options {
     u64 snapshot_ratio_percent; /* but not before they are so large a part of that one */
     u64 trailing_entries;       /* kept behind a snapshot */
     u64 slow_sync_ns;           /* a sync that takes longer is said; 0: none is */
+    u64 background_sync_ns;     /* use the log writer if batches average this long; 0: never */
     u32 feature_max; /* it shows no higher feature level, as an older build does; 0: its newest */
     u64 seed;        /* for election timeouts and the id of this start: another one at each start */
 };
@@ -124,6 +125,7 @@ struct server_snapshot {
     bool going_on;               /* slices are still to be handed over */
     bool ending;                 /* all are; it is being made durable */
     u64 order;                   /* of either (raft_order); 0: neither */
+    u64 index;                   /* of the last entry in it */
     bool wanted;                 /* somebody asked for one */
     bool state_freed;            /* the machine is an empty placeholder (reload.h) */
     bool remove_due;             /* there is a new one, so that older ones may go */
@@ -256,6 +258,8 @@ struct server {
     struct buffer answer;              /* scratch */
     struct span *save_spans;           /* scratch: the pieces of a batch */
     u32 save_spans_capacity;
+    u64 queued_bytes;             /* step: of records that left log.unsaved_bytes and wait */
+    struct mail_slot *slot;       /* where jobs post their results */
     struct taker taker;           /* of what it forwards */
     struct forwarding forwarding; /* follower: commands under way to the leader */
     u64 write_serial;      /* of the newest write that it has taken from a client (streams.h) */

@@ -104,6 +104,7 @@ static void begin(struct server *server)
         .sessions = raft->sessions,
     };
     memcpy(head.cluster_id, server->metadata.cluster_id, sizeof(head.cluster_id));
+    self->index = head.last.index;
     self->awaited = self->wanted;
     self->wanted = false;
     self->retry_ns = 0;
@@ -163,7 +164,8 @@ void server_snapshot_work(struct server *server)
 {
     if (is_due(server))
         begin(server);
-    if (server->snapshot.going_on)
+    /* Entries may be applied before they are durable here. A snapshot must not overtake the log. */
+    if (server->snapshot.going_on && server->snapshot.index <= server->raft.log.durable_index)
         hand_over_what_is_due(server);
     const struct machine_ops *ops = server->machine->ops;
     if (ops->tidy != NULL)

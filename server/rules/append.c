@@ -4,6 +4,7 @@
 #include "server/rules/lineage.h"
 #include "server/rules/read_lease.h"
 #include "server/rules/replication.h"
+#include "server/rules/slow_disk.h"
 
 /* What the request's records mean for this log, found before anything is changed. */
 struct append_plan {
@@ -165,6 +166,7 @@ bool append_entries(struct raft *raft, const struct message *request, u64 room_b
     answer->repairing = raft->acked_through.index != 0;
     answer->capacity = raft->capacity;
     answer->date_ms = raft->date_ms;
+    answer->sync_ns = slow_disk_report(raft, now_ns);
     answer->non_voter = raft->trust.own.non_voter;
     answer->readmitted = raft->trust.own.readmitted;
     divergence_answer(raft, request, &answer->digest);

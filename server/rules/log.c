@@ -141,6 +141,7 @@ static void put_record(struct log *log, struct entry_id id, struct block *block,
     note_term(log, id);
     *slot_at(log, id.index) = (struct log_slot){block, record, size};
     log->memory_bytes += size;
+    log->unsaved_bytes += size;
 }
 
 /* The index is the log's to say. */
@@ -220,6 +221,7 @@ void log_truncate(struct log *log, u64 index)
     if (index > log->last_index)
         return;
     ASSERT(index >= log->memory_first);
+    log->unsaved_bytes -= log_bytes(log, u64_max(index, log->unsaved_index), log->last_index);
     release_records(log, index, log->last_index);
     log->last_index = index - 1;
     while (log->run_count > 0 && log->runs[log->run_count - 1].first_index >= index)
@@ -266,6 +268,7 @@ void log_reset(struct log *log, struct entry_id base, u64 time_ns)
     log->last_index = base.index;
     log->durable_index = base.index;
     log->unsaved_index = base.index + 1;
+    log->unsaved_bytes = 0;
     log->memory_first = base.index + 1;
     log->time_before_ns = time_ns;
 }
@@ -275,11 +278,13 @@ void log_saved(struct log *log, u64 index)
     ASSERT(index <= log->last_index && index >= log->durable_index);
     log->durable_index = index;
     log->unsaved_index = index + 1;
+    log->unsaved_bytes = log_bytes(log, index + 1, log->last_index);
 }
 
 void log_handed_over(struct log *log)
 {
     log->unsaved_index = log->last_index + 1;
+    log->unsaved_bytes = 0;
 }
 
 void log_synced(struct log *log, u64 index)

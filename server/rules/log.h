@@ -33,6 +33,7 @@ struct log {
     u64 last_index;       /* base.index when the log is empty */
     u64 durable_index;    /* everything through here is synced on this server's disk */
     u64 unsaved_index;    /* the first entry not yet handed to storage; last_index + 1: none */
+    u64 unsaved_bytes;    /* of the records from there on */
 
     struct term_run *runs; /* rising in both fields; empty exactly when the log is empty */
     u32 run_count;

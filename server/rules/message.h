@@ -77,7 +77,8 @@ enum log_shortage { SHORTAGE_NONE = 0, SHORTAGE_SPACE = 1, SHORTAGE_DESCRIPTORS 
 /* APPEND_ENTRIES_REPLY. */
 struct append_reply {
     enum append_result result;
-    u64 match_index; /* accepted: prev.index + count of the request, no more; else 0 */
+    u64 match_index; /* accepted: prev.index + count of the request, or as much of that as is
+                        durable (acknowledge.h); else 0 */
     /* Refused for a conflict: where to look next (§5.3, last paragraphs). {0, last + 1} when the
      * log is shorter than prev; else the term at prev and the first index of that term. */
     struct entry_id conflict;
@@ -92,6 +93,7 @@ struct append_reply {
 
     struct capacity capacity; /* the sender's (quota.h) */
     u64 date_ms;              /* the sender's raft->date_ms */
+    u64 sync_ns;              /* the sender's slow_disk_report; 0: an older release */
     struct digest_report digest;
 };
 

@@ -78,6 +78,15 @@ struct lineage {
     u64 left_count;                  /* of all so far */
 };
 
+/* An acceptance that left before all its entries were durable (acknowledge.h). */
+struct owed_reply {
+    u64 term; /* 0: nothing is owed */
+    server_id leader;
+    u64 call;
+    struct append_reply reply; /* with the full match_index */
+    u64 sent_index;            /* how much of that has been acknowledged */
+};
+
 struct raft {
     server_id self;
 
@@ -107,6 +116,8 @@ struct raft {
      * goes by this. {0, 0}: nothing is missing. Persistent (storage.h). */
     struct entry_id acked_through;
 
+    struct owed_reply owed;
+
     struct divergence divergence;
 
     struct ballot ballot;
@@ -135,6 +146,8 @@ struct raft {
     u64 room_bytes; /* of records that it can take before it is full; UINT64_MAX: not known */
     enum log_shortage shortage;
     u64 refused_bytes; /* of the next entry, when there was no room for it; 0: there was */
+    u64 sync_ns;       /* each of the recent batches took at least this long; 0: too few so far */
+    u64 writing_ns;    /* when the log writer was given its batch; 0: none is in flight */
 
     /* Settings, changed only between messages. */
     u64 election_timeout_ns_min; /* §5.2; also how long stickiness lasts */

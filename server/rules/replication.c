@@ -414,6 +414,7 @@ void replicate_reply(struct raft *raft, struct progress *progress, const struct 
         progress->capacity_known = true;
         progress->date_ms = answer->date_ms;
         progress->date_at_ns = now_ns;
+        progress->sync_ns = answer->sync_ns;
     }
     switch (answer->result) {
     case APPEND_ACCEPTED:

@@ -94,6 +94,7 @@ struct progress {
     struct capacity capacity;
     u64 date_ms;    /* its wall clock as last reported (ticks.h); 0: unknown */
     u64 date_at_ns; /* when that report arrived */
+    u64 sync_ns;    /* how long its syncs take, as last reported (slow_disk.h); 0: unknown */
     struct catch_up catch_up;
     struct digest_progress digests;
     u64 repair_index; /* a repair needs a snapshot through at least here; 0: no repair */

@@ -1,6 +1,7 @@
 /* transfer.c - see transfer.h. */
 #include "server/rules/transfer.h"
 
+#include "server/rules/slow_disk.h"
 #include "server/rules/trust.h"
 
 enum {
@@ -15,6 +16,8 @@ enum {
 };
 
 const char transfer_words_no_room[] = "transferring leadership to it: the local disk is full";
+const char transfer_words_slow_disk[] =
+    "transferring leadership to it: the local disk is stalled, or much slower than a majority's";
 
 const char *transfer_words_parting(const struct raft *raft)
 {
@@ -137,18 +140,25 @@ static enum transfer_result judge(const struct raft *raft, const struct leadersh
     return can_catch_up(raft, progress) ? TRANSFER_BEGUN : TRANSFER_LAGS;
 }
 
-server_id transfer_choose(const struct raft *raft, const struct leadership *leadership, u64 now_ns)
+/* Considers only peers whose syncs take at most `sync_ns_max`. */
+static server_id choose(const struct raft *raft, const struct leadership *leadership,
+                        u64 sync_ns_max, u64 now_ns)
 {
     const struct progress *best = NULL;
     for (u32 position = 0; position < leadership->count; position++) {
         const struct progress *progress = &leadership->peers[position];
-        if (progress->id == raft->self ||
+        if (progress->id == raft->self || progress->sync_ns > sync_ns_max ||
             judge(raft, leadership, progress->id, now_ns) != TRANSFER_BEGUN)
             continue;
         if (best == NULL || progress->match_index > best->match_index)
             best = progress;
     }
     return best != NULL ? best->id : SERVER_NONE;
+}
+
+server_id transfer_choose(const struct raft *raft, const struct leadership *leadership, u64 now_ns)
+{
+    return choose(raft, leadership, UINT64_MAX, now_ns);
 }
 
 /* ---- its life ---- */
@@ -196,6 +206,22 @@ bool transfer_without_room(const struct raft *raft, const struct leadership *lea
         return false;
     transfer->rests_ns = now_ns + REST_TIMEOUTS * raft->election_timeout_ns_min;
     return transfer_begin(raft, leadership, transfer, SERVER_NONE, now_ns, &who) == TRANSFER_BEGUN;
+}
+
+bool transfer_from_slow_disk(const struct raft *raft, const struct leadership *leadership,
+                             struct transfer *transfer, u64 now_ns)
+{
+    u64 rest_ns = REST_TIMEOUTS * raft->election_timeout_ns_min;
+    bool is_young = now_ns < leadership->began_ns + rest_ns;
+    if (transfer_goes_on(transfer) || now_ns < transfer->rests_ns ||
+        (is_young && !slow_disk_is_stalled(raft, now_ns)))
+        return false;
+    u64 sync_ns_max = slow_disk_successor_ns(raft, leadership, now_ns);
+    server_id who = sync_ns_max != 0 ? choose(raft, leadership, sync_ns_max, now_ns) : SERVER_NONE;
+    if (who == SERVER_NONE)
+        return false;
+    transfer->rests_ns = now_ns + rest_ns;
+    return transfer_begin(raft, leadership, transfer, who, now_ns, &who) == TRANSFER_BEGUN;
 }
 
 bool transfer_must_part(const struct raft *raft, const struct transfer *transfer)

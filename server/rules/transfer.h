@@ -73,6 +73,7 @@ enum transfer_result {
  * given up with this result, or that it begins for want of room. */
 const char *transfer_words_given_up(enum transfer_result result);
 extern const char transfer_words_no_room[];
+extern const char transfer_words_slow_disk[];
 const char *transfer_words_parting(const struct raft *raft);
 /* Whether it means that this server still leads, and that the same order may do better soon. */
 bool transfer_may_succeed_later(enum transfer_result result);
@@ -81,7 +82,7 @@ struct transfer {
     server_id target; /* who is to lead; SERVER_NONE: nothing goes on */
     u64 deadline_ns;  /* it is given up then */
     u64 told_ns;      /* when TIMEOUT_NOW last left; 0: the target lacks entries as yet */
-    u64 rests_ns;     /* transfer_without_room makes no attempt before this time */
+    u64 rests_ns;     /* no attempt because of the disk is made before this time */
     u32 parting;      /* attempts of transfer_without_vote */
     bool over;        /* the leader has no vote, and nobody has taken over: it is to step down */
 };
@@ -111,6 +112,12 @@ enum transfer_result transfer_begin(const struct raft *raft, const struct leader
  * was begun. */
 bool transfer_without_room(const struct raft *raft, const struct leadership *leadership,
                            struct transfer *transfer, bool refused, u64 now_ns);
+
+/* A leader whose disk is stalled or slow (slow_disk.h) transfers leadership to a faster server. A
+ * slow one does so only after it has led for a while, and neither retries at once. Returns whether
+ * a transfer was begun. */
+bool transfer_from_slow_disk(const struct raft *raft, const struct leadership *leadership,
+                             struct transfer *transfer, u64 now_ns);
 
 /* [Changes 5, §6] A leader that a committed configuration gives no vote hands over to somebody who
  * has one; when that comes to nothing, `transfer->over` is set. Returns whether a transfer was

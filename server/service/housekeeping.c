@@ -4,6 +4,7 @@
 #include "server/replica/founding.h"
 #include "server/replica/identity.h"
 #include "server/replica/install.h"
+#include "server/replica/persist.h"
 #include "server/roles/identity.h"
 #include "server/roles/term.h"
 #include "server/service/follow.h"
@@ -16,6 +17,8 @@ static bool is_alike(struct server *server, struct leader_pending *lead, const s
     case MAIL_SNAPSHOT:
         server_take_snapshot_news(server, &mail->as.snapshot);
         return true;
+    case MAIL_SYNCED:
+        return server_take_synced(server, false); /* after a failure, the flush stops the server */
     case MAIL_MET:
         identity_handle_hello(server, lead, &mail->as.met, now_ns);
         return true;

@@ -281,6 +281,9 @@ void lead_hand_over(struct server *server, struct leader_pending *lead, u64 now_
         REPORT(server->world.report, REPORT_WARN, "server", "server %u: %s", lead->transfer.target,
                transfer_words_no_room);
     lead->short_of_room = false;
+    if (transfer_from_slow_disk(raft, &lead->leadership, &lead->transfer, now_ns))
+        REPORT(server->world.report, REPORT_WARN, "server", "server %u: %s", lead->transfer.target,
+               transfer_words_slow_disk);
     if (transfer_without_vote(raft, &lead->leadership, &lead->transfer, now_ns))
         REPORT(server->world.report, REPORT_INFO, "server", "server %u: %s", lead->transfer.target,
                transfer_words_parting(raft));

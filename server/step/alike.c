@@ -78,6 +78,9 @@ bool step_alike(struct step *step, const struct step_event *event)
     case ON_BATCH_END: /* the same */
         forget_applied(step);
         return false;
+    case ON_WRITING:
+        step_stop_waiting(step);
+        return true;
     case ON_SNAPSHOT_TAKEN:
         snapshot_taken(step->raft, event->as.point);
         return true;

@@ -73,6 +73,7 @@ void candidate_step(struct step *step, const struct step_event *event)
     case ON_CONNECTION_LOST: /* it has no leader to lose */
     case ON_UNRECOGNISED:    /* alike in all states: alike.c */
     case ON_MET:
+    case ON_WRITING:
     case ON_SNAPSHOT_TAKEN:
     case ON_SNAPSHOT_RECEIVED:
     case ON_SNAPSHOT_LOST:

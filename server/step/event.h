@@ -37,6 +37,7 @@
     X(ON_CONNECTED, "Connected", "the connection to a peer is new")                          \
     X(ON_CONNECTION_LOST, "ConnectionLost", "the connection from a peer closed")             \
     X(ON_PERSISTED, "Persisted", "stores have reached the disk")                             \
+    X(ON_WRITING, "Writing", "log stores will take a while: send what is durable now")       \
     X(ON_ENTRIES_READ, "EntriesRead", "old entries for a peer were read from disk")          \
     X(ON_PIECE_READ, "PieceRead", "a snapshot chunk for a peer was read from disk")          \
     X(ON_SNAPSHOT_TAKEN, "SnapshotTaken", "a local snapshot is durable")                     \

@@ -128,6 +128,7 @@ void follower_step(struct step *step, const struct step_event *event)
     case ON_MET:
     case ON_CONNECTED:
     case ON_PERSISTED:
+    case ON_WRITING:
     case ON_SNAPSHOT_TAKEN:
     case ON_SNAPSHOT_RECEIVED:
     case ON_SNAPSHOT_LOST:

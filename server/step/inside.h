@@ -54,6 +54,8 @@ void step_commit(struct step *step);
 void step_store(struct step *step);
 /* Takes note of what is on the disk. */
 void step_persisted(struct step *step, const struct step_persisted *persisted);
+/* Messages wait no longer for log stores. They promise less instead (rules/acknowledge.h). */
+void step_stop_waiting(struct step *step);
 /* A leader's snapshot takes the place of machine and log, unless more is known here by now. */
 void step_install(struct step *step, const struct snapshot_point *point);
 

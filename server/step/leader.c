@@ -18,6 +18,8 @@ static bool hand_over(struct step *step, bool short_of_room)
     struct step_hand_over news = {0};
     if (transfer_without_room(step->raft, step->leadership, transfer, short_of_room, step->now_ns))
         step_tell(step, transfer->target, transfer_words_no_room, true);
+    if (transfer_from_slow_disk(step->raft, step->leadership, transfer, step->now_ns))
+        step_tell(step, transfer->target, transfer_words_slow_disk, true);
     if (transfer_without_vote(step->raft, step->leadership, transfer, step->now_ns))
         step_tell(step, transfer->target, transfer_words_parting(step->raft), false);
     news.verdict = transfer_go_on(step->raft, step->leadership, transfer, step->now_ns, &message,
@@ -123,6 +125,7 @@ void leader_step(struct step *step, const struct step_event *event)
     case ON_UNRECOGNISED: /* alike in all states: alike.c */
     case ON_MET:
     case ON_PERSISTED:
+    case ON_WRITING:
     case ON_SNAPSHOT_TAKEN:
     case ON_SNAPSHOT_RECEIVED:
     case ON_SNAPSHOT_LOST:

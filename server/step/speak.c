@@ -2,8 +2,10 @@
  *
  * Each store that is asked for has a number. A message carries the number of the newest store at
  * the end of the call that wrote it, and may leave when that store is synced: whatever it promises
- * was in one of the stores up to there. */
+ * was in one of the stores up to there. After ON_WRITING it leaves at once, and promises only what
+ * is durable. */
 #include "server/roles/votes.h"
+#include "server/rules/acknowledge.h"
 #include "server/step/inside.h"
 
 struct step_action *step_do(struct step *step, enum step_action_kind kind)
@@ -35,8 +37,22 @@ void step_speak(struct step *step)
     while ((item = step->held) != NULL && item->store <= step->stores.synced) {
         step->held = item->next;
         item->next = NULL;
+        acknowledge_limit(step->raft, &item->message);
         step_do(step, DO_SEND)->as.send.staged = item;
     }
+    struct message more;
+    if (step->held == NULL && acknowledge_more(step->raft, &more)) {
+        outbox_put(&step->outbox, &more);
+        step_do(step, DO_SEND)->as.send.staged = outbox_take(&step->outbox);
+    }
+}
+
+void step_stop_waiting(struct step *step)
+{
+    if (step->raft->metadata_unsaved)
+        return;
+    for (struct outbox_item *item = step->held; item != NULL; item = item->next)
+        item->store = step->stores.synced;
 }
 
 bool step_answer_vote(struct step *step, const struct message *request)

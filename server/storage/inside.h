@@ -5,10 +5,20 @@
 #include "common/sync.h"
 #include "server/storage/known_peers.h"
 #include "server/storage/log_index.h"
+#include "server/storage/log_writer.h"
 #include "server/storage/metadata.h"
 #include "server/storage/preparer.h"
 #include "server/storage/recovery.h"
 #include "server/storage/segment.h"
+
+/* The batch that the writer has been given. */
+struct batch_in_flight {
+    u32 count; /* of its records; 0: there is no such batch */
+    u64 first;
+    struct span *spans; /* one reference each */
+    u32 span_count;
+    struct log_write write;
+};
 
 /* Fields without a word are the server thread's. */
 struct storage {
@@ -27,8 +37,10 @@ struct storage {
     u64 told_offset; /* what the job was last told of it; 0: nothing in this segment */
     u64 sequence;    /* of the last batch */
     u64 newest_segment;   /* where it is; `segment` may be one that is only to be left */
-    struct iovec *pieces; /* scratch of storage_append */
+    struct iovec *pieces; /* of the batch that is being written, */
     u32 piece_capacity;
+    u8 header[BATCH_HEADER_SIZE]; /* and its header */
+    struct batch_in_flight flight;
     struct storage_timing timing;
     struct liveness *liveness; /* borrowed; NULL: nobody cares for when the thread waits */
 
@@ -38,6 +50,7 @@ struct storage {
     _Atomic bool has_failed; /* set behind `failure`: who finds it false need not lock */
 
     struct preparer preparer; /* has a lock of its own */
+    struct log_writer writer; /* the same */
 };
 
 /* Says so if the storage has failed for good. Thread: any. */

@@ -501,6 +501,7 @@ enum error_code storage_open(struct vfs *vfs, const struct storage_options *opti
     if (code == ERROR_NONE)
         code = open_contents(opened, options, loader, recovery, error);
     if (code == ERROR_NONE) {
+        log_writer_init(&opened->writer);
         *storage = opened;
         return ERROR_NONE;
     }

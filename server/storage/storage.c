@@ -1,14 +1,16 @@
 /* storage.c - the door: appending, removing. Opening is in open.c, reading in read.c.
  *
- * The server thread alone writes batches, so where the log ends is its own affair. What readers
- * need, the index and whether the storage has failed, is under the lock. A batch enters the index
- * after its sync, so a reader never sees what is not durable. The lock is never held while the disk
- * is used, so storage_room and storage_read never wait for a sync. */
+ * The server thread alone places batches, even those that the writer thread writes, so where the
+ * log ends is its own affair. What readers need, the index and whether the storage has failed, is
+ * under the lock. A batch enters the index after its sync, so a reader never sees what is not
+ * durable. The lock is never held while the disk is used, so storage_room and storage_read never
+ * wait for a sync. */
 #include <inttypes.h>
 
 #include "common/clock.h"
 #include "common/crc32c.h"
 #include "common/memory.h"
+#include "server/storage/budget.h"
 #include "server/storage/inside.h"
 
 /* How often the job that makes segments is told of progress: each so many bytes, or each such part
@@ -45,10 +47,20 @@ static enum error_code fail_for_good(struct storage *storage, struct error *erro
     return error->code;
 }
 
+static void release_flight(struct batch_in_flight *flight)
+{
+    for (u32 i = 0; i < flight->span_count; i++)
+        span_release(&flight->spans[i]);
+    memory_free(flight->spans);
+    *flight = (struct batch_in_flight){0};
+}
+
 void storage_close(struct storage *storage)
 {
     if (storage == NULL)
         return;
+    log_writer_deinit(&storage->writer);
+    release_flight(&storage->flight);
     preparer_deinit(&storage->preparer);
     vfs_close(storage->file);
     known_peers_close(&storage->known_peers);
@@ -74,23 +86,41 @@ static u64 end_wait(struct storage *storage)
     return clock_monotonic_ns();
 }
 
-/* The wait for the disk that began then is over; `what` it was for. */
-static void note_wait(struct storage *storage, struct histogram *histogram, const char *what,
-                      u64 began_ns)
+static void note_duration(struct storage *storage, struct histogram *histogram, const char *what,
+                          u64 began_ns, u64 now_ns)
 {
-    u64 now_ns = end_wait(storage);
     u64 took_ns = now_ns - began_ns;
     histogram_add(histogram, took_ns);
-    storage->timing.waited_ns += took_ns;
     recent_max_add(&storage->timing.recent, now_ns, took_ns);
     slow_sync_note(&storage->timing.slow, storage->report, what, now_ns, took_ns);
 }
 
-/* A write of the log is over. It copies, mostly, and is the thread's own work; but a system that
- * has much to bring to the disk makes it wait. */
-static void note_write(struct storage *storage, u64 began_ns)
+/* The wait for the disk that began then is over; `what` it was for. Returns the time. */
+static u64 note_wait(struct storage *storage, struct histogram *histogram, const char *what,
+                     u64 began_ns)
 {
     u64 now_ns = end_wait(storage);
+    storage->timing.waited_ns += now_ns - began_ns;
+    note_duration(storage, histogram, what, began_ns, now_ns);
+    return now_ns;
+}
+
+static void note_batch_time(struct batch_times *times, u64 took_ns)
+{
+    times->each_ns[times->count++ % RECENT_BATCHES] = took_ns;
+    u64 sum_ns = 0;
+    times->min_ns = UINT64_MAX;
+    for (u32 i = 0; i < RECENT_BATCHES; i++) {
+        sum_ns += times->each_ns[i];
+        times->min_ns = u64_min(times->min_ns, times->each_ns[i]);
+    }
+    times->mean_ns = sum_ns / RECENT_BATCHES;
+}
+
+/* A write of the log is over. It copies, mostly, and is the thread's own work; but a system that
+ * has much to bring to the disk makes it wait. */
+static void note_write(struct storage *storage, u64 began_ns, u64 now_ns)
+{
     histogram_add(&storage->timing.writes, now_ns - began_ns);
     slow_sync_note(&storage->timing.slow, storage->report, "a write of the log", now_ns,
                    now_ns - began_ns);
@@ -104,6 +134,7 @@ const struct storage_timing *storage_timing(const struct storage *storage)
 void storage_reset_timing(struct storage *storage)
 {
     storage->timing = (struct storage_timing){.waited_ns = storage->timing.waited_ns,
+                                              .batches = storage->timing.batches,
                                               .slow = storage->timing.slow};
 }
 
@@ -117,6 +148,56 @@ void storage_set_slow_sync(struct storage *storage, u64 limit_ns)
     storage->timing.slow.limit_ns = limit_ns;
 }
 
+/* ---- the batch in flight ---- */
+
+/* A batch is on disk: readers may see it, and compaction must keep its segment. */
+static void publish_batch(struct storage *storage, u64 first, u32 count, u64 offset)
+{
+    storage->newest_segment = storage->segment.id;
+    if (count == 0)
+        return;
+    mutex_lock(&storage->lock);
+    log_index_add(&storage->index, first, count, storage->segment.id, offset);
+    mutex_unlock(&storage->lock);
+}
+
+static void land_flight(struct storage *storage)
+{
+    struct batch_in_flight *flight = &storage->flight;
+    struct log_write *write = &flight->write;
+    note_write(storage, write->began_ns, write->written_ns);
+    note_duration(storage, &storage->timing.syncs, "a sync of the log", write->written_ns,
+                  write->synced_ns);
+    note_batch_time(&storage->timing.batches, write->synced_ns - write->began_ns);
+    if (write->error.code == ERROR_NONE)
+        publish_batch(storage, flight->first, flight->count, write->offset);
+    else
+        (void)fail_for_good(storage, &write->error);
+    release_flight(flight);
+}
+
+/* Every function that writes begins here. Also reports an earlier failure. */
+static enum error_code await_flight(struct storage *storage, struct error *error)
+{
+    if (storage->flight.count != 0) {
+        u64 began_ns = begin_wait(storage);
+        (void)log_writer_finish(&storage->writer, true);
+        storage->timing.waited_ns += end_wait(storage) - began_ns;
+        land_flight(storage);
+    }
+    return storage_failed(storage, error);
+}
+
+enum error_code storage_finish_append(struct storage *storage, bool wait, bool *synced,
+                                      struct error *error)
+{
+    if (storage->flight.count != 0 && log_writer_finish(&storage->writer, false))
+        land_flight(storage);
+    enum error_code code = wait ? await_flight(storage, error) : storage_failed(storage, error);
+    *synced = code == ERROR_NONE && storage->flight.count == 0;
+    return code;
+}
+
 /* ---- metadata ---- */
 
 static enum error_code save_metadata(struct storage *storage, const struct metadata *changed,
@@ -124,14 +205,14 @@ static enum error_code save_metadata(struct storage *storage, const struct metad
 {
     u64 began_ns = begin_wait(storage);
     enum error_code code = metadata_save(&storage->metadata, changed, error);
-    note_wait(storage, &storage->timing.metadata, "a sync of the metadata", began_ns);
+    (void)note_wait(storage, &storage->timing.metadata, "a sync of the metadata", began_ns);
     return code == ERROR_NONE ? code : fail_for_good(storage, error);
 }
 
 enum error_code storage_save_metadata(struct storage *storage, u64 current_term,
                                       server_id voted_for, struct error *error)
 {
-    enum error_code code = storage_failed(storage, error);
+    enum error_code code = await_flight(storage, error);
     if (code != ERROR_NONE)
         return code;
     ASSERT(current_term >= storage->metadata.current.current_term);
@@ -144,7 +225,7 @@ enum error_code storage_save_metadata(struct storage *storage, u64 current_term,
 enum error_code storage_save_acked_through(struct storage *storage, struct entry_id promised,
                                            struct error *error)
 {
-    enum error_code code = storage_failed(storage, error);
+    enum error_code code = await_flight(storage, error);
     if (code != ERROR_NONE)
         return code;
     struct metadata changed = storage->metadata.current;
@@ -155,7 +236,7 @@ enum error_code storage_save_acked_through(struct storage *storage, struct entry
 enum error_code storage_save_own(struct storage *storage, const struct identity *own,
                                  u64 current_term, server_id voted_for, struct error *error)
 {
-    enum error_code code = storage_failed(storage, error);
+    enum error_code code = await_flight(storage, error);
     if (code != ERROR_NONE)
         return code;
     struct metadata changed = storage->metadata.current;
@@ -180,12 +261,12 @@ enum error_code storage_save_own(struct storage *storage, const struct identity 
 enum error_code storage_save_known_peers(struct storage *storage, const struct known_peer *met,
                                          u32 count, struct error *error)
 {
-    enum error_code code = storage_failed(storage, error);
+    enum error_code code = await_flight(storage, error);
     if (code != ERROR_NONE)
         return code;
     u64 began_ns = begin_wait(storage);
     code = known_peers_save(&storage->known_peers, storage->directory_id, met, count, error);
-    note_wait(storage, &storage->timing.metadata, "a sync of the metadata", began_ns);
+    (void)note_wait(storage, &storage->timing.metadata, "a sync of the metadata", began_ns);
     return code == ERROR_NONE ? code : fail_for_good(storage, error);
 }
 
@@ -318,18 +399,9 @@ static void gather(struct storage *storage, const struct portion *portion, struc
     batch->blank_sectors = blank.blank;
 }
 
-static enum error_code sync_timed(struct storage *storage, struct error *error)
-{
-    u64 began_ns = begin_wait(storage);
-    enum error_code code = vfs_sync(storage->file, error);
-    note_wait(storage, &storage->timing.syncs, "a sync of the log", began_ns);
-    return code;
-}
-
-/* Writes and syncs one batch into space that is there. Any failure is final. */
-static enum error_code write_batch(struct storage *storage, const struct portion *portion,
-                                   enum batch_mark mark, u64 first, u64 commit_hint,
-                                   struct error *error)
+/* Lists the bytes of the next batch in storage->pieces. Returns how many pieces they are. */
+static int lay_out_batch(struct storage *storage, const struct portion *portion,
+                         enum batch_mark mark, u64 first, u64 commit_hint)
 {
     struct batch batch = {.sequence = storage->sequence + 1,
                           .first = first,
@@ -337,13 +409,12 @@ static enum error_code write_batch(struct storage *storage, const struct portion
                           .commit_hint = commit_hint,
                           .size = (u32)portion->size,
                           .count = portion->count};
-    u8 header[BATCH_HEADER_SIZE];
     gather(storage, portion, &batch);
     if (portion->count == 0)
         batch.records_crc = mark;
-    batch_encode(&storage->segment, &batch, header);
+    batch_encode(&storage->segment, &batch, storage->header);
     int pieces = (int)portion->pieces + 3;
-    storage->pieces[0] = (struct iovec){.iov_base = header, .iov_len = sizeof(header)};
+    storage->pieces[0] = (struct iovec){.iov_base = storage->header, .iov_len = BATCH_HEADER_SIZE};
     storage->pieces[pieces - 1] = storage->pieces[0];
     u64 offset = storage->offset;
     u64 total = batch_total_size(portion->size);
@@ -352,22 +423,41 @@ static enum error_code write_batch(struct storage *storage, const struct portion
     size_t behind =
         segment_stretch(&storage->segment, total, offset + total, &storage->written_end);
     storage->pieces[pieces++] = (struct iovec){.iov_base = zeros, .iov_len = behind};
-    u64 began_ns = begin_wait(storage);
-    enum error_code code = vfs_write_at(storage->file, storage->pieces, pieces, offset, error);
-    note_write(storage, began_ns);
-    if (code == ERROR_NONE)
-        code = sync_timed(storage, error);
-    if (code != ERROR_NONE)
-        return fail_for_good(storage, error);
-    storage->offset += total;
-    storage->newest_segment = storage->segment.id;
+    return pieces;
+}
+
+static void advance_past(struct storage *storage, const struct portion *portion)
+{
+    storage->offset += batch_total_size(portion->size);
     storage->sequence++;
     tell_progress(storage);
-    if (portion->count == 0)
-        return ERROR_NONE;
-    mutex_lock(&storage->lock);
-    log_index_add(&storage->index, first, portion->count, storage->segment.id, offset);
-    mutex_unlock(&storage->lock);
+}
+
+static enum error_code sync_timed(struct storage *storage, u64 write_began_ns, struct error *error)
+{
+    u64 began_ns = begin_wait(storage);
+    enum error_code code = vfs_sync(storage->file, error);
+    u64 now_ns = note_wait(storage, &storage->timing.syncs, "a sync of the log", began_ns);
+    note_batch_time(&storage->timing.batches, now_ns - write_began_ns);
+    return code;
+}
+
+/* Writes and syncs one batch into space that is there. Any failure is final. */
+static enum error_code write_batch(struct storage *storage, const struct portion *portion,
+                                   enum batch_mark mark, u64 first, u64 commit_hint,
+                                   struct error *error)
+{
+    int pieces = lay_out_batch(storage, portion, mark, first, commit_hint);
+    u64 offset = storage->offset;
+    u64 began_ns = begin_wait(storage);
+    enum error_code code = vfs_write_at(storage->file, storage->pieces, pieces, offset, error);
+    note_write(storage, began_ns, end_wait(storage));
+    if (code == ERROR_NONE)
+        code = sync_timed(storage, began_ns, error);
+    if (code != ERROR_NONE)
+        return fail_for_good(storage, error);
+    advance_past(storage, portion);
+    publish_batch(storage, first, portion->count, offset);
     return ERROR_NONE;
 }
 
@@ -379,7 +469,7 @@ static enum error_code ensure_segments(struct storage *storage, size_t needed, s
     bool waited;
     enum error_code code = preparer_ensure(&storage->preparer, needed, &waited, error);
     if (waited)
-        note_wait(storage, &storage->timing.segments, "creating a log segment", began_ns);
+        (void)note_wait(storage, &storage->timing.segments, "creating a log segment", began_ns);
     else
         (void)end_wait(storage);
     if (code == ERROR_SYSTEM)
@@ -393,7 +483,7 @@ enum error_code storage_append(struct storage *storage, const struct span *spans
                                u64 first, u32 count, struct entry_id last, u64 commit_hint,
                                struct error *error)
 {
-    enum error_code code = storage_failed(storage, error);
+    enum error_code code = await_flight(storage, error);
     if (code != ERROR_NONE || count == 0)
         return code;
     ASSERT(first > 0 && first <= storage->index.last + 1); /* only this thread changes it */
@@ -423,12 +513,56 @@ enum error_code storage_append(struct storage *storage, const struct span *spans
     return ERROR_NONE;
 }
 
+/* Whether all the records fit into one batch, in this many bytes of a segment. */
+static bool take_whole(struct supply supply, u64 free_bytes, struct portion *portion)
+{
+    supply_take(&supply, batch_capacity(free_bytes), portion);
+    return supply_empty(&supply);
+}
+
+/* The records are not split between segments, since that would take two syncs. What storage_room
+ * has admitted fits into one. */
+bool storage_begin_append(struct storage *storage, const struct span *spans, u32 span_count,
+                          u64 first, u64 commit_hint, struct mail_slot *slot)
+{
+    struct batch_in_flight *flight = &storage->flight;
+    ASSERT(flight->count == 0 && first > 0 && first <= storage->index.last + 1);
+    if (atomic_load_explicit(&storage->has_failed, memory_order_acquire) ||
+        !log_writer_start(&storage->writer, slot))
+        return false;
+    struct supply supply = {.spans = spans, .span_count = span_count};
+    struct portion portion;
+    if (!take_whole(supply, storage->segment.size - storage->offset, &portion)) {
+        if (!storage_has_spare(storage) ||
+            !take_whole(supply, preparer_spare_size(&storage->preparer, 0) - SEGMENT_HEADER_SIZE,
+                        &portion))
+            return false;
+        use_next_segment(storage);
+    }
+    ASSERT(portion.count > 0);
+    int pieces = lay_out_batch(storage, &portion, BATCH_END, first, commit_hint);
+    *flight = (struct batch_in_flight){.count = portion.count,
+                                       .first = first,
+                                       .spans = memory_alloc(span_count * sizeof(spans[0])),
+                                       .span_count = span_count,
+                                       .write = {.file = storage->file,
+                                                 .pieces = storage->pieces,
+                                                 .piece_count = pieces,
+                                                 .offset = storage->offset,
+                                                 .liveness = storage->liveness}};
+    for (u32 i = 0; i < span_count; i++)
+        flight->spans[i] = span_of(spans[i].block, spans[i].data, spans[i].size);
+    advance_past(storage, &portion);
+    log_writer_submit(&storage->writer, &flight->write);
+    return true;
+}
+
 /* Writes and syncs a batch without records: the entry before the next one is `last`. */
 static enum error_code write_mark(struct storage *storage, enum batch_mark mark,
                                   struct entry_id last, u64 commit_hint, struct error *error)
 {
     struct portion nothing = {.last = last};
-    enum error_code code = storage_failed(storage, error);
+    enum error_code code = await_flight(storage, error);
     bool fits = storage->segment.size - storage->offset >= batch_total_size(0);
     if (code == ERROR_NONE && !fits) {
         preparer_retry(&storage->preparer); /* a failure here stops the server */

@@ -11,8 +11,11 @@
  * failed write or sync is final: the storage is unusable from then on, says so in every later
  * call, and is never retried; the server must stop.
  *
- * Thread: the server thread, but storage_read is for any. A job thread of its own prepares
- * segments. */
+ * At most one batch is unsynced at any time. While one that storage_begin_append started is in
+ * flight, every other call that writes first waits for it, so writes reach the disk in call order.
+ *
+ * Thread: the server thread, but storage_read is for any. Two job threads prepare segments and
+ * write batches. */
 #ifndef MAILRAFT_STORAGE_STORAGE_H
 #define MAILRAFT_STORAGE_STORAGE_H
 
@@ -26,6 +29,7 @@
 #include "server/rules/trust.h"
 #include "server/storage/slow_sync.h"
 
+struct mail_slot;
 struct storage;
 
 enum { METADATA_STARTS = IDENTITY_STARTS };
@@ -145,7 +149,7 @@ WARN_UNUSED enum error_code storage_open(struct vfs *vfs, const struct storage_o
                                          struct storage_recovery *recovery,
                                          struct storage **storage, struct error *error);
 
-/* Stops the job thread and closes the files. Syncs nothing: nothing is ever unsynced. */
+/* Stops the job threads and closes the files. A batch in flight may or may not be written. */
 void storage_close(struct storage *storage);
 
 /* Writes term and vote to both slots, a sync each. Blocks. */
@@ -159,6 +163,18 @@ WARN_UNUSED enum error_code storage_append(struct storage *storage, const struct
                                            u32 span_count, u64 first, u32 count,
                                            struct entry_id last, u64 commit_hint,
                                            struct error *error);
+
+/* As storage_append, but the writer thread does the writing, and then posts MAIL_SYNCED to `slot`.
+ * No batch may be in flight. Takes its own references to the spans. Returns false, having done
+ * nothing, if that needs a segment or a thread that is not available, or if the storage has failed:
+ * then use storage_append. Never blocks. */
+WARN_UNUSED bool storage_begin_append(struct storage *storage, const struct span *spans,
+                                      u32 span_count, u64 first, u64 commit_hint,
+                                      struct mail_slot *slot);
+
+/* Sets `*synced` if every batch that was begun is on disk. With `wait`, blocks until then. */
+WARN_UNUSED enum error_code storage_finish_append(struct storage *storage, bool wait, bool *synced,
+                                                  struct error *error);
 
 /* The log begins anew: nothing is live, and the entry behind `base` comes next. What `base` stands
  * for must be in a snapshot that is on disk. Survives a power cut when it returns. Blocks. */
@@ -220,7 +236,17 @@ struct storage_status {
 };
 void storage_status(struct storage *storage, struct storage_status *status);
 
-/* How long the server's thread has waited for the disk. */
+enum { RECENT_BATCHES = 16 };
+
+/* How long the last RECENT_BATCHES batches took to write and sync. Missing ones count as 0. */
+struct batch_times {
+    u64 mean_ns;
+    u64 min_ns;
+    u64 each_ns[RECENT_BATCHES];
+    u64 count; /* of all batches so far */
+};
+
+/* How long the disk has taken. */
 struct storage_timing {
     struct histogram syncs;    /* of the log: each fdatasync */
     struct histogram metadata; /* changes of metadata and known_peers: two slots, each written and
@@ -229,8 +255,9 @@ struct storage_timing {
                                 * for it */
     struct histogram writes;   /* of the log, before they are synced; not in what follows */
     struct recent_max recent;  /* the longest of the first three */
-    u64 waited_ns;             /* for these, since the storage was opened */
-    struct slow_sync slow;     /* those that took too long, writes too; since the same */
+    u64 waited_ns;             /* by the server thread, since the storage was opened */
+    struct batch_times batches;
+    struct slow_sync slow; /* those that took too long, writes too; since the same */
 };
 /* Borrowed, as long as the storage is open. Thread: the server's. */
 const struct storage_timing *storage_timing(const struct storage *storage);

@@ -308,6 +308,29 @@ enum error_code storage_append(struct storage *storage, const struct span *spans
     return ERROR_NONE;
 }
 
+/* The program at the other end acknowledges each write in turn, so there is no writer thread. */
+bool storage_begin_append(struct storage *storage, const struct span *spans, u32 span_count,
+                          u64 first, u64 commit_hint, struct mail_slot *slot)
+{
+    (void)storage;
+    (void)spans;
+    (void)span_count;
+    (void)first;
+    (void)commit_hint;
+    (void)slot;
+    return false;
+}
+
+enum error_code storage_finish_append(struct storage *storage, bool wait, bool *synced,
+                                      struct error *error)
+{
+    (void)storage;
+    (void)wait;
+    (void)error;
+    *synced = true;
+    return ERROR_NONE;
+}
+
 enum error_code storage_reset(struct storage *storage, struct entry_id base, struct error *error)
 {
     (void)error;

@@ -27,6 +27,8 @@ static void note_log_store(struct step_node *node, const struct step_log_store *
     stores->first = stores->log ? u64_min(stores->first, store->first) : store->first;
     stores->last = store->last;
     stores->log = true;
+    node->server->queued_bytes +=
+        log_bytes(&node->server->raft.log, store->first, store->last.index);
     if (node->step.state != RAFT_LEADER)
         return;
     for (u64 index = store->first; index <= store->last.index; index++)
@@ -52,8 +54,11 @@ static void order_read(struct step_node *node, const struct fetch_order *order)
 static void install(struct step_node *node, const struct step_install *order)
 {
     /* The entries of stores not yet carried out are gone with the log. */
-    if (order->installed == INSTALLED_RESETS_LOG)
+    if (order->installed == INSTALLED_RESETS_LOG) {
         node->stores.log = false;
+        node->server->queued_bytes = 0;
+        node->in_flight.last = (struct entry_id){0, 0};
+    }
     if (!server_swap_state(node->server, order->installed, order->point, node->received))
         node->disk_failed = true;
     else if (order->installed != INSTALLED_OLD)
@@ -181,6 +186,18 @@ static bool carry_out_stores(struct server *server, const struct node_stores *st
     return !stores->log || server_store_log(server, stores->first);
 }
 
+bool step_node_store_in_background(struct step_node *node)
+{
+    struct server *server = node->server;
+    struct node_stores *stores = &node->stores;
+    if (stores->log && server_begin_batch(server, stores->first)) {
+        node->in_flight = (struct step_persisted){stores->newest, stores->last};
+        *stores = (struct node_stores){0};
+        server->queued_bytes = 0;
+    }
+    return server_is_writing(server);
+}
+
 bool step_node_store(struct step_node *node, struct step_persisted *persisted)
 {
     struct server *server = node->server;
@@ -188,6 +205,7 @@ bool step_node_store(struct step_node *node, struct step_persisted *persisted)
     if (!server_check_disk(server))
         return false;
     node->stores = (struct node_stores){0};
+    server->queued_bytes = 0;
     if (!carry_out_stores(server, &stores))
         return false;
     *persisted = (struct step_persisted){.store = stores.newest};

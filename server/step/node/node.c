@@ -13,6 +13,7 @@
 #include "server/replica/identity.h"
 #include "server/replica/install.h"
 #include "server/replica/news.h"
+#include "server/replica/persist.h"
 #include "server/replica/repair.h"
 #include "server/replica/round.h"
 #include "server/replica/snapshot.h"
@@ -190,6 +191,26 @@ static void tell_news(struct step_node *node, const struct snapshot_result *resu
         server_snapshot_taken(server, result->order, true);
 }
 
+static void tell_persisted(struct step_node *node, const struct step_persisted *persisted)
+{
+    struct server *server = node->server;
+    node->now_ns = clock_monotonic_ns();
+    events_persisted(&server->events,
+                     u64_max(persisted->last.index, server->raft.log.durable_index));
+    struct step_event event = event_of(node, ON_PERSISTED);
+    event.as.persisted = *persisted;
+    tell(node, &event);
+}
+
+/* Tells of the log writer's batch if it is durable; with `wait`, blocks until it is. */
+static void tell_synced(struct step_node *node, bool wait)
+{
+    if (server_finish_batch(node->server, wait))
+        tell_persisted(node, &node->in_flight);
+    else if (node->server->raft.writing_ns != 0 && node->server->failure.code != ERROR_NONE)
+        node->disk_failed = true;
+}
+
 static void tell_mail(struct step_node *node, struct mail *mail)
 {
     struct step_event event = event_of(node, ON_STOP);
@@ -249,6 +270,9 @@ static void tell_mail(struct step_node *node, struct mail *mail)
     case MAIL_SNAPSHOT:
         tell_news(node, &mail->as.snapshot);
         return;
+    case MAIL_SYNCED:
+        tell_synced(node, false);
+        return;
     case MAIL_CAMPAIGN:
         event.kind = ON_CAMPAIGN;
         event.as.campaign = (struct step_campaign){true, "an election was ordered"};
@@ -270,7 +294,7 @@ static void tell_room(struct step_node *node)
     struct server *server = node->server;
     struct snapshot_thread *snapshots = &server->snapshot.thread;
     event.as.room = (struct step_room){
-        .bytes = storage_room(server->storage),
+        .bytes = server_room(server),
         .soon_bytes = storage_room_soon(server->storage),
         .piece_bytes = snapshot_thread_receive_room(snapshots),
         .no_space = snapshot_thread_no_space(snapshots),
@@ -290,13 +314,6 @@ static void tell_stop(struct step_node *node, const char *why)
 {
     struct step_event event = event_of(node, ON_STOP);
     event.as.why = why;
-    tell(node, &event);
-}
-
-static void tell_persisted(struct step_node *node, const struct step_persisted *persisted)
-{
-    struct step_event event = event_of(node, ON_PERSISTED);
-    event.as.persisted = *persisted;
     tell(node, &event);
 }
 
@@ -351,36 +368,49 @@ static bool must_hand_over(const struct step_node *node)
            lead_must_hand_over(node->server, &node->lead, node->now_ns);
 }
 
-/* The end of a pile: what was asked of the disk is done at once, and has consequences. */
+/* Returns false when the disk has failed. */
+static bool store_inline(struct step_node *node)
+{
+    struct step_persisted persisted;
+    bool waits = node->server->raft.writing_ns != 0;
+    tell_synced(node, true);
+    if (node->disk_failed || !step_node_store(node, &persisted))
+        return false;
+    if (persisted.store != 0)
+        tell_persisted(node, &persisted);
+    if (persisted.store != 0 || waits)
+        apply_and_answer(node);
+    return true;
+}
+
+/* The end of a pile: what was asked of the disk is done or begun at once, and has consequences. */
 static void end_pile(struct step_node *node, u64 heard_ns)
 {
     struct server *server = node->server;
     do {
-        struct step_persisted persisted;
+        tell_synced(node, false);
         do
             tell_batch_end(node);
         while (node->appended); /* and this is sent before it is stored */
+        bool in_background = !node->disk_failed && step_node_store_in_background(node);
+        if (in_background)
+            tell_kind(node, ON_WRITING);
         apply_and_answer(node);
-        if (node->disk_failed || !step_node_store(node, &persisted)) {
+        if (node->disk_failed ||
+            !(in_background ? server_check_disk(server) : store_inline(node))) {
             tell_stop(node, "the disk failed, or it was removed");
             return;
         }
-        if (persisted.store != 0) {
-            node->now_ns = clock_monotonic_ns();
-            events_persisted(&server->events,
-                             u64_max(persisted.last.index, server->raft.log.durable_index));
-            tell_persisted(node, &persisted);
-            apply_and_answer(node);
-        }
-        if (node->stores.newest == 0) /* all that clients' messages tell of is on the disk */
+        /* All that clients' messages tell of is on the disk. */
+        if (in_background ? !server->raft.metadata_unsaved : node->stores.newest == 0)
             outbox_send_all(&server->outbox, server->transport);
         if (node->step.state == RAFT_FOLLOWER && forwarding_settle(&server->forwarding, heard_ns) &&
             raft_may_campaign(&server->raft)) {
             node->takes_over = true;
             take_consequences(node);
         }
-    } while (!has_stopped(node) &&
-             (node->stores.newest != 0 || node->changed || must_hand_over(node)));
+    } while (!has_stopped(node) && ((node->stores.newest != 0 && !server_is_writing(server)) ||
+                                    node->changed || must_hand_over(node)));
 }
 
 static void work_on_snapshots(struct step_node *node)

@@ -3,7 +3,9 @@
  * One thread takes the mail of a pile, tells it to the machine as events, one by one, and carries
  * out what each call asks for, in its order. Only stores are gathered: at the end of the pile the
  * machine hears ON_BATCH_END, all stores asked for become one write of the metadata and one batch
- * of the log with one sync, and then it hears ON_PERSISTED. That is the group commit.
+ * of the log with one sync, and then it hears ON_PERSISTED. That is the group commit. If the
+ * log writer takes the batch, the machine hears ON_WRITING instead, and ON_PERSISTED in a later
+ * pile.
  *
  * Clients wait here, in the lists that the other designs use (server/requests/, server/service/):
  * what a leader's Raft is asked for them, the machine is told as an event.
@@ -30,6 +32,7 @@ struct step_node {
     struct step step;
     struct step_actions actions; /* of the newest event */
     struct node_stores stores;
+    struct step_persisted in_flight; /* what the log writer's batch will have persisted */
     u64 now_ns;
     u64 alarm_ns;
 
@@ -61,6 +64,10 @@ struct step_node *step_node_of(const struct server *server);
 
 /* Carries out, in order, what the newest event led to. */
 void step_node_carry_out(struct step_node *node);
+
+/* Gives the stores asked for to the log writer, if possible. Returns whether the pile may end
+ * without step_node_store. */
+WARN_UNUSED bool step_node_store_in_background(struct step_node *node);
 
 /* Carries out the stores asked for. Returns false when the disk failed. Blocks. */
 WARN_UNUSED bool step_node_store(struct step_node *node, struct step_persisted *persisted);

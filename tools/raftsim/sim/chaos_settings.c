@@ -24,6 +24,7 @@ static const struct {
     {"election-timeout", {"150ms..300ms", "150ms..300ms", "150ms..240ms", "210ms..300ms"}},
     {"read-lease", {"0ms", "20ms", "100ms", "250ms"}},
     {"message-entries", {"0", "0", "4", "16"}},
+    {"background-sync", {"0ms", "1us", "1us", "1ms"}},
 };
 
 /* These make commands wait or fail, so they count as a fault while they last. */

@@ -402,12 +402,16 @@ void checks_ran(struct cluster *cluster, struct sim_server *server)
         judged->voted_for = raft->voted_for;
         judged->forgiven = false;
     }
-    if (judged->round_began_ns != server->server->loop_time.began_ns)
-        judged->round_ns = skewed_clock_local_ns(&cluster->checks.fastest, timed_round_ns(server));
-    judged->round_began_ns = server->server->loop_time.began_ns;
+    /* New entries may be from the round that was in progress at the last look, if there was one. */
+    u64 round_ns = skewed_clock_local_ns(&cluster->checks.fastest, timed_round_ns(server));
+    if (judged->round_began_ns == 0)
+        judged->round_ns = round_ns;
     term_and_vote(cluster, server, judged);
     note_reset(cluster, server, judged);
     look_at_log(cluster, server, judged);
+    if (judged->round_began_ns != server->server->loop_time.began_ns)
+        judged->round_ns = round_ns;
+    judged->round_began_ns = server->server->loop_time.began_ns;
     judged->durable_index = raft->log.durable_index;
     judged->owed = raft->acked_through;
     checks_readmission(cluster, server, judged);

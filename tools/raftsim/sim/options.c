@@ -41,6 +41,7 @@ bool cluster_design_supported(enum cluster_design design)
     X("snapshot-ratio", snapshot_ratio_percent, AMOUNT_NUMBER) \
     X("trailing-entries", trailing_entries, AMOUNT_NUMBER)     \
     X("memory-bytes", memory_bytes, AMOUNT_SIZE)               \
+    X("background-sync", background_sync_ns, AMOUNT_TIME)      \
     X("slow-sync", slow_sync_ns, AMOUNT_TIME)
 
 enum amount { AMOUNT_TIME, AMOUNT_SIZE, AMOUNT_NUMBER };
