@@ -276,7 +276,7 @@ static const char *connection_lost(void)
     return tell(&f, (struct step_event){.kind = ON_CONNECTION_LOST, .as.peer = 2});
 }
 
-static const char *persisted_entries(void)
+static void ask_for_stores(void)
 {
     watching = false;
     if (f.step.state == RAFT_LEADER) {
@@ -289,7 +289,18 @@ static const char *persisted_entries(void)
         tell_message(&f, reply_of(&f, MESSAGE_PRE_VOTE_REPLY, 3, true));
     }
     watching = true;
+}
+
+static const char *persisted_entries(void)
+{
+    ask_for_stores();
     return tell_persisted(&f);
+}
+
+static const char *writing_entries(void)
+{
+    ask_for_stores();
+    return tell_kind(&f, ON_WRITING);
 }
 
 static const char *entries_read(void)
@@ -394,6 +405,7 @@ static const struct situation {
     {ON_CONNECTED, "", connected},
     {ON_CONNECTION_LOST, "the leader's, if there is one", connection_lost},
     {ON_PERSISTED, "what this state was waiting for", persisted_entries},
+    {ON_WRITING, "what this state is waiting for", writing_entries},
     {ON_ENTRIES_READ, "", entries_read},
     {ON_PIECE_READ, "", piece_read},
     {ON_SNAPSHOT_TAKEN, "of entry 2", own_snapshot},
