@@ -186,7 +186,11 @@ def missing(build, parts):
         needs.append("redis-server")
     if "secure" in parts:
         needs.append("openssl")
-    if "loads" in parts:
+    if "loads" in parts or "disks" in parts:
         needs.append("etcd")
+    if "disks" in parts:
+        needs.append("strace")
+    if "disks" in parts or "disk-targets" in parts:
+        own.append("slow.so")
     return [name for name in needs if shutil.which(name) is None] + [
         path for path in (os.path.join(build, name) for name in own) if not os.path.exists(path)]

@@ -16,12 +16,12 @@ HERE = os.path.dirname(os.path.realpath(__file__))
 TOP = os.path.dirname(os.path.dirname(HERE))
 sys.path[0] = os.path.dirname(HERE)
 sys.dont_write_bytecode = True
-from bench import clusters, fail_over, idle, loads, scale, snapshots, tails, targets, turns  # noqa: E402
+from bench import clusters, disks, fail_over, idle, loads, scale, snapshots, tails, targets, turns  # noqa: E402
 
 FIGURES = os.path.join(TOP, "docs", "figures")
 BEGIN, END = "<!-- make figures: from here -->\n", "<!-- to here -->\n"
 PARTS = {"loads": ("Loads", loads.show), "leases": ("Reads with a lease", loads.show),
-         "tails": ("Tail latency", tails.show),
+         "disks": ("Slow disks", disks.show), "tails": ("Tail latency", tails.show),
          "kills": ("Failover", fail_over.show), "idle": ("Idle servers", idle.show),
          "snapshots": ("Restart, catch-up, snapshots", snapshots.show), "scale": ("Scale", scale.show)}
 PLOTS = {"loads": "![Throughput](figures/loads.svg)\n\n![Latency at a fixed rate](figures/latency.svg)\n\n",

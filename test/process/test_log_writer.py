@@ -1,0 +1,55 @@
+"""The log writer in real processes: nothing waits for a sync that does not need it, and nothing is lost."""
+import unittest
+
+import cluster
+from cluster import CALM, SLOW, Case, wait_until
+from test_stop import command
+
+BACKGROUND = "background-sync 1us\n"
+
+
+class Writer(Case):
+    def test_acknowledged_writes_survive_kills_in_each_design(self):
+        self.addCleanup(setattr, cluster, "DESIGN", cluster.DESIGN)
+        cluster.DESIGN = "mixed"
+        servers = self.cluster(settings=BACKGROUND).start()
+        with servers.wait_for_leader().client() as client:
+            for number in range(100):
+                client.set(f"key{number}", number)
+        for server in servers.servers:
+            self.assertIn("log-writer", dict(server.thread_states()))
+            server.kill()
+        for server in servers.servers:
+            server.start()
+        with servers.wait_for_leader().client() as client:
+            self.assertEqual(client.dbsize(), 100)
+
+
+@unittest.skipIf(SLOW > 1, "a sanitizer wants to be loaded first")
+class StalledDisk(Case):
+    def start(self, settings):
+        servers = self.cluster(settings=settings + BACKGROUND)
+        servers.init()
+        for server in servers.servers:
+            server.start_on_faulty_disk()
+            self.addCleanup(server.disk.order)
+        with servers.wait_for_leader().client() as client:
+            client.set("key", "old")
+        servers.wait_until_equal()
+        return servers, servers.wait_for_leader()
+
+    def test_the_leader_commits_without_its_disk_and_gives_way(self):
+        servers, leader = self.start(CALM)
+        follower = next(server for server in servers.servers if server is not leader)
+        leader.disk.order(stalled=1)
+        with follower.raw() as link:
+            link.sendall(command("SET", "key", "new"))
+            self.assertEqual(link.recv(100), b"+OK\r\n")
+        wait_until("the leader gives way", lambda: "the local disk is stalled" in leader.log_text())
+        wait_until("another server leads", lambda: follower.info()["raft_leader_id"] not in (0, leader.number))
+        leader.kill()  # its unsynced entries are lost
+        leader.disk.order()
+        leader.start_on_faulty_disk()
+        servers.wait_until_equal()
+        with leader.client() as client:
+            self.assertEqual(client.get("key"), b"new")
