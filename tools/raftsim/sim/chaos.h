@@ -44,6 +44,7 @@
     X(RESTART, "restart", 4, restart)                       \
     X(KILL_THEN_CRASH, "kill, start, crash", 3, restart)    \
     X(PAUSE_ANY, "pause", 3, pause)                         \
+    X(PAUSE_WRITING, "pause with a batch", 3, writing)      \
     X(PAUSE_LEADER, "pause leader", 4, pause)               \
     X(DISK_SLOW, "slow syncs", 2, disk)                     \
     X(DISK_SLOW_READS, "slow reads", 2, disk)               \

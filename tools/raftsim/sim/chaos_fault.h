@@ -21,6 +21,7 @@ extern const struct chaos_family chaos_outage;
 extern const struct chaos_family chaos_at_write;
 extern const struct chaos_family chaos_restart;
 extern const struct chaos_family chaos_pause;
+extern const struct chaos_family chaos_writing;
 extern const struct chaos_family chaos_disk;
 extern const struct chaos_family chaos_shortage;
 extern const struct chaos_family chaos_damage;

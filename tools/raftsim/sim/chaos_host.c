@@ -76,6 +76,39 @@ static void pause_end(struct chaos_fault *fault)
 
 const struct chaos_family chaos_pause = {pause_begin, pause_end};
 
+/* A leader takes entries that no other server gets, and is paused with their batch in flight. When
+ * it resumes, one pile brings the next leader's term and entries, before the batch is durable. */
+static void writing_resume(void *context)
+{
+    struct chaos_fault *fault = context;
+    chaos_each(fault->cluster, fault->struck, cluster_resume);
+}
+
+static void writing_pause(void *context)
+{
+    struct chaos_fault *fault = context;
+    chaos_each(fault->cluster, fault->struck, cluster_pause);
+    fault->links.cut = false;
+    chaos_links_update(fault);
+    chaos_later(fault, fault->for_ns / 4 * 3, writing_resume);
+}
+
+static void writing_begin(struct chaos_fault *fault)
+{
+    cluster_disk(fault->cluster, strike_one(fault, true), CLUSTER_DISK_STALL, 0);
+    chaos_links_isolate(fault, fault->struck);
+    chaos_later(fault, rng_range(&fault->rng, 10, 80) * NS_PER_MS, writing_pause);
+}
+
+static void writing_end(struct chaos_fault *fault)
+{
+    pause_end(fault);
+    if ((released(fault) & ~chaos_struck(fault->plan, CHAOS_DISK_STALL, CHAOS_DISK_STALL)) != 0)
+        cluster_disk_end(fault->cluster, cluster_set_first(fault->struck), CLUSTER_DISK_STALL);
+}
+
+const struct chaos_family chaos_writing = {writing_begin, writing_end};
+
 /* ---- disks ---- */
 
 static const enum cluster_disk_fault disk_faults[] = {

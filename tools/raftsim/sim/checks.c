@@ -226,6 +226,24 @@ static void note_reset(struct cluster *cluster, const struct sim_server *server,
     }
 }
 
+/* An entry that was appended or replaced after the newest batch began cannot be durable yet. */
+static void durable_was_written(struct cluster *cluster, const struct sim_server *server,
+                                struct judged *judged, bool restarted)
+{
+    const struct log *log = &server->server->raft.log;
+    u64 sequence = server->server->storage->sequence;
+    if (restarted || sequence != judged->sequence)
+        judged->written_index = log->last_index;
+    else
+        judged->written_index =
+            u64_min(judged->written_index, checks_common_index(&cluster->checks, judged, log));
+    judged->sequence = sequence;
+    if (log->durable_index > u64_max(judged->written_index, log->base.index))
+        cluster_fail(cluster, "speak after saving", cluster_set_of(server->id),
+                     "server %u counts entry " U64 " as durable, but has written only through " U64,
+                     server->id, log->durable_index, judged->written_index);
+}
+
 /* Nothing is promised before its sync. */
 static void speaks_only_what_is_saved(struct cluster *cluster, const struct sim_server *server,
                                       const struct judged *judged, const struct message *message)
@@ -392,6 +410,7 @@ void checks_ran(struct cluster *cluster, struct sim_server *server)
     struct judged *judged = &cluster->checks.servers[server->id];
     const struct raft *raft = &server->server->raft;
     causes_ran(server);
+    durable_was_written(cluster, server, judged, judged->recovering);
     if (judged->recovering) {
         if (!judged->forgiven)
             remembers_its_promises(cluster, server, judged);

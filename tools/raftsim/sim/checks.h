@@ -72,6 +72,8 @@ struct judged {
                               the log begins anew: without the file it would be the one before */
     u64 reset_sequence;    /* of the storage's last batch before that */
     u64 reset_from;        /* what it had durable then, and has not been replaced */
+    u64 sequence;          /* of the storage's newest batch at the last look; */
+    u64 written_index;     /* its entries after this one were replaced in memory since */
     struct entry_id
         owed;        /* what it knows that it had promised to hold, and lacks; {0, 0}: nothing */
     bool lost;       /* its disk was wiped or set back: nothing may count on it any more */
