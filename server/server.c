@@ -103,6 +103,9 @@ void server_destroy(struct server *server)
     server_close(server);
     fetcher_deinit(&server->fetcher);
     server_snapshot_deinit(server);
+    /* The log writer may still be posting its last mail, so it must end before the slot does. */
+    storage_close(server->storage);
+    server->storage = NULL;
     struct command *command;
     end_parked(server);
     while ((command = ways_back_take(&server->ways_back)) != NULL)
@@ -115,8 +118,6 @@ void server_destroy(struct server *server)
     outbox_deinit(&server->outbox);
     server->machine->ops->destroy(server->machine);
     raft_deinit(&server->raft);
-    if (server->storage != NULL)
-        storage_close(server->storage);
     events_deinit(&server->events);
     liveness_deinit(&server->liveness);
     buffer_deinit(&server->answer);
