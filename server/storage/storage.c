@@ -10,7 +10,6 @@
 #include "common/clock.h"
 #include "common/crc32c.h"
 #include "common/memory.h"
-#include "server/storage/budget.h"
 #include "server/storage/inside.h"
 
 /* How often the job that makes segments is told of progress: each so many bytes, or each such part
@@ -533,7 +532,7 @@ bool storage_begin_append(struct storage *storage, const struct span *spans, u32
     struct supply supply = {.spans = spans, .span_count = span_count};
     struct portion portion;
     if (!take_whole(supply, storage->segment.size - storage->offset, &portion)) {
-        if (!storage_has_spare(storage) ||
+        if (preparer_largest(&storage->preparer) == 0 ||
             !take_whole(supply, preparer_spare_size(&storage->preparer, 0) - SEGMENT_HEADER_SIZE,
                         &portion))
             return false;

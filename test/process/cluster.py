@@ -41,6 +41,8 @@ PATIENCE = 60 * SLOW  # seconds; what takes longer is broken
 # Timers for what is no matter of elections: on a busy machine a leader with the usual ones may be
 # silent for too long, and another take over.
 CALM = "election-timeout %dms..%dms\n" % (max(1500, 300 * SLOW), max(3000, 600 * SLOW))
+# For tests of a server thread that syncs by itself: a busy host can make any disk look slow.
+INLINE = "background-sync 0ms\n"
 
 # What any client must be ready to hear while leadership moves.
 NOT_EXECUTED = re.compile(r"^(CLUSTERDOWN|BUSY)\b")

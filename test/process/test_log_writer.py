@@ -3,6 +3,7 @@ import unittest
 
 import cluster
 from cluster import CALM, SLOW, Case, wait_until
+from test_stall import STALLED, hear
 from test_stop import command
 
 BACKGROUND = "background-sync 1us\n"
@@ -52,4 +53,16 @@ class StalledDisk(Case):
         leader.start_on_faulty_disk()
         servers.wait_until_equal()
         with leader.client() as client:
-            self.assertEqual(client.get("key"), b"new")
+            self.assertEqual(client.get("key"), "new")
+
+    def test_clients_get_errors_when_every_disk_has_stalled(self):
+        servers, leader = self.start(CALM + "forward-timeout 1s\n")
+        for server in servers.servers:
+            server.disk.order(stalled=1)
+        with leader.raw() as link:
+            link.sendall(command("SET", "key", "new"))
+            self.assertRegex(hear(link, until=b"\r\n"), rb"^-TIMEOUT")
+            link.sendall(command("SET", "key", "newer"))
+            self.assertEqual(hear(link, until=b"\r\n"), STALLED)
+        for server in servers.servers:
+            server.disk.order()

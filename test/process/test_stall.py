@@ -4,7 +4,7 @@ import time
 import unittest
 
 import cluster
-from cluster import CALM, RAFTCTL, SLOW, Case, run, wait_until
+from cluster import CALM, INLINE, RAFTCTL, SLOW, Case, run, wait_until
 from test_stop import command
 from test_supervision import Ear, environment
 
@@ -119,7 +119,7 @@ class Stall(Case):
 
     def check_design(self, design):
         self.use(design)
-        servers = self.start(self.cluster(settings=CALM + "forward-timeout 1s\n"))
+        servers = self.start(self.cluster(settings=CALM + INLINE + "forward-timeout 1s\n"))
         leader = servers.wait_for_leader()
         self.check_one(servers, leader, "leader")
         servers.wait_for_leader()

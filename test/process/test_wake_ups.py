@@ -4,7 +4,7 @@ import re
 import time
 import unittest
 
-from cluster import CALM, DESIGN, Case, wait_until
+from cluster import CALM, DESIGN, INLINE, Case, wait_until
 
 WRITES = 400
 
@@ -25,7 +25,7 @@ class WakeUps(Case):
         """One client, so that nothing can be woken once for several writes. Beside what is counted,
         threads wake now and then to look at a clock: hence the bounds between once and twice, and
         between never and once."""
-        cluster = self.cluster(3, CALM).start()
+        cluster = self.cluster(3, CALM + INLINE).start()
         leader = cluster.wait_for_leader()
         cluster.wait_until_equal()
         with leader.raw() as connection:

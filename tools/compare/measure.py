@@ -157,7 +157,8 @@ class Measured:
 
 
 def measure_one(found, what, design, where):
-    cluster = Mailraft(where, os.path.dirname(found.raftd), design, design, counted=what == PATH)
+    cluster = Mailraft(where, os.path.dirname(found.raftd), design, design, counted=what == PATH,
+                       settings=["background-sync 0ms"] if what == PATH else [])
     for server in cluster.servers.values():
         server.environment["COUNT_FILE"] = server.data + ".counts"
     try:

@@ -211,6 +211,12 @@ static void tell_synced(struct step_node *node, bool wait)
         node->disk_failed = true;
 }
 
+static void meet_joining(struct step_node *node, const struct introduction *joining)
+{
+    founding_meet(node->server, joining, node->now_ns);
+    node->disk_failed = node->disk_failed || node->server->failure.code != ERROR_NONE;
+}
+
 static void tell_mail(struct step_node *node, struct mail *mail)
 {
     struct step_event event = event_of(node, ON_STOP);
@@ -240,8 +246,7 @@ static void tell_mail(struct step_node *node, struct mail *mail)
         event.as.met = &mail->as.met;
         break;
     case MAIL_JOIN: /* a blank server has said nothing yet: its machine need not know */
-        founding_meet(node->server, &mail->as.joining, node->now_ns);
-        node->disk_failed = node->disk_failed || node->server->failure.code != ERROR_NONE;
+        meet_joining(node, &mail->as.joining);
         return;
     case MAIL_CONNECTED: /* what was on its way on the old connection may be lost */
         if (node->step.state == RAFT_FOLLOWER && mail->as.peer == node->server->raft.leader)
