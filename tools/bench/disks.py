@@ -9,6 +9,7 @@ from typing import Any, Callable
 from bench import clusters, loads, turns
 from bench.turns import Load
 from lib.harness.launcher import Process, wait_for
+from lib.harness.patience import Stuck
 from lib.harness.probe import Probe
 
 KEYS = 2000  # few, so that a slow disk fills them quickly
@@ -55,7 +56,7 @@ def fill(run: turns.Turns, contenders: list[Any]) -> None:
     for contender in contenders:
         said = run.run(contender, contender.find()[0], "--fill", "--keys", KEYS, 64, 4, 1)
         if said["errors"]:
-            raise clusters.Failed(f"{contender.name} cannot be filled: {said['said']}")
+            raise Stuck(f"{contender.name} cannot be filled: {said['said']}")
 
 
 # ---- every system ----
@@ -86,7 +87,7 @@ def show(found: dict[str, Any]) -> None:
 def timed(run: turns.Turns, contender: Any, load: Load, seconds: float = 0, port: int = 0) -> Figures:
     row: dict[str, Any] = run.load(contender, port or contender.find()[0], load, seconds or run.seconds)
     if row["errors"]:
-        raise clusters.Failed(f"{contender.name}, {load.name}: {row['errors']} errors; {row['said']}")
+        raise Stuck(f"{contender.name}, {load.name}: {row['errors']} errors; {row['said']}")
     return row
 
 
