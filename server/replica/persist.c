@@ -52,10 +52,9 @@ static void limit_pulse(struct server *server, u64 timeouts)
 
 static void note_sync_time(struct server *server)
 {
-    if (server->options.background_sync_ns != 0)
-        server->raft.sync_ns = storage_timing(server->storage)->batches.min_ns;
-    else
-        server->raft.sync_ns = 0;
+    const struct batch_times *times = &storage_timing(server->storage)->batches;
+    u64 sync_ns = server->state == RAFT_LEADER ? times->min_ns : times->mean_ns;
+    server->raft.sync_ns = server->options.background_sync_ns != 0 ? sync_ns : 0;
 }
 
 bool server_store_log(struct server *server, u64 first)
