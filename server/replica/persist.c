@@ -50,11 +50,15 @@ static void limit_pulse(struct server *server, u64 timeouts)
                                       timeouts * options->election_timeout_ns_max);
 }
 
+/* Each side of the comparison in rules/slow_disk.h errs towards keeping the present leader. */
 static void note_sync_time(struct server *server)
 {
     const struct batch_times *times = &storage_timing(server->storage)->batches;
-    u64 sync_ns = server->state == RAFT_LEADER ? times->min_ns : times->mean_ns;
-    server->raft.sync_ns = server->options.background_sync_ns != 0 ? sync_ns : 0;
+    u64 newest_ns = times->each_ns[(times->count - 1) % RECENT_BATCHES];
+    if (server->state != RAFT_LEADER)
+        server->raft.sync_ns = u64_max(times->mean_ns, newest_ns);
+    else
+        server->raft.sync_ns = server->options.background_sync_ns != 0 ? times->min_ns : 0;
 }
 
 bool server_store_log(struct server *server, u64 first)

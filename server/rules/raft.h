@@ -146,7 +146,7 @@ struct raft {
     u64 room_bytes; /* of records that it can take before it is full; UINT64_MAX: not known */
     enum log_shortage shortage;
     u64 refused_bytes; /* of the next entry, when there was no room for it; 0: there was */
-    u64 sync_ns;       /* of the recent batches: the shortest on a leader, otherwise the mean */
+    u64 sync_ns;       /* how long its batches take (slow_disk.h); 0: unknown */
     u64 writing_ns;    /* when the log writer was given its batch; 0: none is in flight */
 
     /* Settings, changed only between messages. */

@@ -6,7 +6,8 @@
  * The disk is *stalled* when one batch has been in flight for the longest election timeout. It is
  * *slow* when each of its recent batches took at least SLOW_DISK_NS. In both cases the leader
  * transfers leadership only if the servers whose disks are SLOW_DISK_FACTOR times faster form a
- * quorum. It compares its best time with their means, so similar disks never cause a transfer.
+ * quorum. The leader goes by its fastest recent batch. A follower reports the longest of its recent
+ * average, its newest batch and the one in flight, so a lucky batch does not attract leadership.
  *
  * None of this is needed for safety. */
 #ifndef MAILRAFT_RULES_SLOW_DISK_H
