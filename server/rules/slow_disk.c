@@ -13,15 +13,17 @@ u64 slow_disk_report(const struct raft *raft, u64 now_ns)
     return u64_max(u64_max(raft->sync_ns, in_flight_ns(raft, now_ns)), 1);
 }
 
-bool slow_disk_is_stalled(const struct raft *raft, u64 now_ns)
+bool slow_disk_is_stalled(const struct raft *raft, const struct leadership *leadership, u64 now_ns)
 {
-    return in_flight_ns(raft, now_ns) >= raft->election_timeout_ns_max;
+    /* A leader that was busy or paused may not have started the batch, or not have seen it end. */
+    return in_flight_ns(raft, now_ns) >= raft->election_timeout_ns_max &&
+           now_ns >= leadership->woke_ns + raft->election_timeout_ns_max;
 }
 
 u64 slow_disk_successor_ns(const struct raft *raft, const struct leadership *leadership, u64 now_ns)
 {
-    u64 own_ns =
-        slow_disk_is_stalled(raft, now_ns) ? slow_disk_report(raft, now_ns) : raft->sync_ns;
+    u64 own_ns = slow_disk_is_stalled(raft, leadership, now_ns) ? slow_disk_report(raft, now_ns)
+                                                                : raft->sync_ns;
     if (own_ns < SLOW_DISK_NS)
         return 0;
     u64 limit_ns = own_ns / SLOW_DISK_FACTOR;

@@ -21,7 +21,7 @@ enum { SLOW_DISK_FACTOR = 4 };
 /* How long this server's syncs take, counting the one in flight. Never 0. */
 u64 slow_disk_report(const struct raft *raft, u64 now_ns);
 
-bool slow_disk_is_stalled(const struct raft *raft, u64 now_ns);
+bool slow_disk_is_stalled(const struct raft *raft, const struct leadership *leadership, u64 now_ns);
 
 /* The longest sync time that a successor may report; 0: the leader has no reason to give way. */
 u64 slow_disk_successor_ns(const struct raft *raft, const struct leadership *leadership,

@@ -214,7 +214,7 @@ bool transfer_from_slow_disk(const struct raft *raft, const struct leadership *l
     u64 rest_ns = REST_TIMEOUTS * raft->election_timeout_ns_min;
     bool is_young = now_ns < leadership->began_ns + rest_ns;
     if (transfer_goes_on(transfer) || now_ns < transfer->rests_ns ||
-        (is_young && !slow_disk_is_stalled(raft, now_ns)))
+        (is_young && !slow_disk_is_stalled(raft, leadership, now_ns)))
         return false;
     u64 sync_ns_max = slow_disk_successor_ns(raft, leadership, now_ns);
     server_id who = sync_ns_max != 0 ? choose(raft, leadership, sync_ns_max, now_ns) : SERVER_NONE;
