@@ -226,18 +226,24 @@ static void note_reset(struct cluster *cluster, const struct sim_server *server,
     }
 }
 
-/* An entry that was appended or replaced after the newest batch began cannot be durable yet. */
-static void durable_was_written(struct cluster *cluster, const struct sim_server *server,
-                                struct judged *judged, bool restarted)
+static void note_written(struct cluster *cluster, const struct sim_server *server,
+                         struct judged *judged)
 {
     const struct log *log = &server->server->raft.log;
     u64 sequence = server->server->storage->sequence;
-    if (restarted || sequence != judged->sequence)
+    if (judged->recovering || sequence != judged->sequence)
         judged->written_index = log->last_index;
     else
         judged->written_index =
             u64_min(judged->written_index, checks_common_index(&cluster->checks, judged, log));
     judged->sequence = sequence;
+}
+
+/* An entry that was appended or replaced after the newest batch began cannot be durable yet. */
+static void durable_was_written(struct cluster *cluster, const struct sim_server *server,
+                                const struct judged *judged)
+{
+    const struct log *log = &server->server->raft.log;
     if (log->durable_index > u64_max(judged->written_index, log->base.index))
         cluster_fail(cluster, "speak after saving", cluster_set_of(server->id),
                      "server %u counts entry " U64 " as durable, but has written only through " U64,
@@ -410,7 +416,7 @@ void checks_ran(struct cluster *cluster, struct sim_server *server)
     struct judged *judged = &cluster->checks.servers[server->id];
     const struct raft *raft = &server->server->raft;
     causes_ran(server);
-    durable_was_written(cluster, server, judged, judged->recovering);
+    note_written(cluster, server, judged);
     if (judged->recovering) {
         if (!judged->forgiven)
             remembers_its_promises(cluster, server, judged);
@@ -458,6 +464,8 @@ void checks_ran(struct cluster *cluster, struct sim_server *server)
     judged->configuration_index = raft->configuration.index;
     if (!cluster->failed)
         leader_holds_what_is_acknowledged(cluster, server, judged);
+    if (!cluster->failed)
+        durable_was_written(cluster, server, judged);
     if (!cluster->failed)
         checks_counters(cluster, server);
 }
