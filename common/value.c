@@ -88,6 +88,39 @@ void value_array(struct buffer *to, size_t count)
         append_head(to, '*', (i64)count);
 }
 
+void value_set(struct buffer *to, size_t count)
+{
+    if (to != NULL)
+        append_head(to, '~', (i64)count);
+}
+
+void value_map(struct buffer *to, size_t count)
+{
+    if (to != NULL)
+        append_head(to, '%', (i64)count);
+}
+
+void value_pairs(struct buffer *to, size_t count)
+{
+    if (to != NULL)
+        append_head(to, VALUE_TYPE_PAIRS, (i64)count);
+}
+
+void value_keyed(struct buffer *to, size_t count)
+{
+    if (to != NULL)
+        append_head(to, VALUE_TYPE_KEYED, (i64)count);
+}
+
+void value_double(struct buffer *to, const void *text, size_t size)
+{
+    if (to == NULL)
+        return;
+    buffer_append(to, ",", 1);
+    buffer_append(to, text, size);
+    buffer_append(to, "\r\n", 2);
+}
+
 void value_null_array(struct buffer *to)
 {
     if (to != NULL)
@@ -188,11 +221,13 @@ static size_t token_size(const u8 *from, size_t size, size_t line, u64 *elements
     case '~':
     case '>':
     case '%':
+    case VALUE_TYPE_PAIRS:
+    case VALUE_TYPE_KEYED:
         /* Each element has three bytes at least. */
         if (!read_header_number(from + 1, line - 3, &number) ||
             number < (from[0] == '*' ? -1 : 0) || number > (i64)size)
             return 0;
-        *elements = number < 0 ? 0 : (u64)number * (from[0] == '%' ? 2 : 1);
+        *elements = number < 0 ? 0 : (u64)number * (strchr("*~>", from[0]) != NULL ? 1 : 2);
         return line;
     default:
         return 0;

@@ -35,6 +35,20 @@ void value_bytes(struct buffer *to, const void *data, size_t size);
 void value_string(struct buffer *to, const char *text);
 /* The head of a list: its `count` values follow. */
 void value_array(struct buffer *to, size_t count);
+/* Likewise the head of a set. */
+void value_set(struct buffer *to, size_t count);
+/* Heads of `count` pairs: twice as many values follow. Clients receive:
+ *                RESP3            RESP2
+ *   value_map    a map            a flat array
+ *   value_pairs  array of pairs   a flat array
+ *   value_keyed  a map            array of pairs
+ * RESP3 has no types for the last two, so they have their own, which clients/reply.c converts. */
+void value_map(struct buffer *to, size_t count);
+void value_pairs(struct buffer *to, size_t count);
+void value_keyed(struct buffer *to, size_t count);
+enum { VALUE_TYPE_PAIRS = '&', VALUE_TYPE_KEYED = '@' };
+/* A floating-point number, already formatted. RESP2 clients receive a string. */
+void value_double(struct buffer *to, const void *text, size_t size);
 /* There is no list, where there might have been one: a transaction was not executed. */
 void value_null_array(struct buffer *to);
 /* An error: a word in capitals that programs know it by, and a sentence. Line ends in it
@@ -51,7 +65,7 @@ enum value_kind {
     VALUE_NULL,
     VALUE_BYTES,
     VALUE_ARRAY, /* the head of one */
-    VALUE_OTHER  /* what we never make, and RESP3 has */
+    VALUE_OTHER  /* any other type; see its first byte */
 };
 
 struct value {

@@ -20,7 +20,7 @@
 #include "server/mail/command.h"
 
 enum {
-    COMMAND_NUMBERS = 320, /* and 0, for what is no client's command */
+    COMMAND_NUMBERS = 512, /* and 0, for what is no client's command */
     COMMAND_NAME_SIZE = 40,
     /* Bucket b has what took less than 2^b us, and was too long for the one before it; the last one
      * has all the rest. */

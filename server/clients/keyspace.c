@@ -19,7 +19,12 @@ static const char class_letters[] = "g$lshzxetdnKEm";
 enum {
     CLASS_GENERIC = 1 << 0,
     CLASS_STRING = 1 << 1,
+    CLASS_LIST = 1 << 2,
+    CLASS_SET = 1 << 3,
+    CLASS_HASH = 1 << 4,
+    CLASS_ZSET = 1 << 5,
     CLASS_EXPIRED = 1 << 6,
+    CLASS_STREAM = 1 << 8,
     CLASS_ALL = (1 << 10) - 1, /* A */
     CLASS_NEW = 1 << 10,
     CLASS_KEYSPACE = 1 << 11, /* where they are told */
@@ -64,16 +69,22 @@ static void publish(struct clients *clients, const char *prefix, const struct kv
     (void)push_publish(clients, &to, message, false);
 }
 
+static void tell_named(struct clients *clients, u32 wanted, u32 class,
+                       const struct kv_argument *name, const struct kv_argument *key)
+{
+    if ((wanted & class) == 0)
+        return;
+    if ((wanted & CLASS_KEYSPACE) != 0)
+        publish(clients, "keyspace", key, name);
+    if ((wanted & CLASS_KEYEVENT) != 0)
+        publish(clients, "keyevent", name, key);
+}
+
 static void tell_event(struct clients *clients, u32 wanted, u32 class, const char *event,
                        const struct kv_argument *key)
 {
     const struct kv_argument name = {(const u8 *)event, (u32)strlen(event)};
-    if ((wanted & class) == 0)
-        return;
-    if ((wanted & CLASS_KEYSPACE) != 0)
-        publish(clients, "keyspace", key, &name);
-    if ((wanted & CLASS_KEYEVENT) != 0)
-        publish(clients, "keyevent", &name, key);
+    tell_named(clients, wanted, class, &name, key);
 }
 
 static bool renames(const struct kv_change *change)
@@ -97,6 +108,13 @@ static void tell_set(struct clients *clients, u32 wanted, const struct kv_change
         buffer_append(&clients->keyspace.renamed, change->key.data, change->key.size);
     } else if (change->command == KV_COPY) {
         tell_event(clients, wanted, CLASS_GENERIC, "copy_to", &change->key);
+    } else if (change->kind == KV_CHANGE_MODIFIED) {
+        static const u32 classes[KV_TYPES] = {[KV_TYPE_LIST] = CLASS_LIST,
+                                              [KV_TYPE_HASH] = CLASS_HASH,
+                                              [KV_TYPE_SET] = CLASS_SET,
+                                              [KV_TYPE_ZSET] = CLASS_ZSET,
+                                              [KV_TYPE_STREAM] = CLASS_STREAM};
+        tell_named(clients, wanted, classes[change->type], &change->value, &change->key);
     } else {
         const char *event = events[change->command];
         tell_event(clients, wanted, CLASS_STRING, event != NULL ? event : "set", &change->key);
@@ -124,6 +142,7 @@ static void tell_change(struct clients *clients, const struct kv_change *change)
     clients->keyspace.database = change->database;
     switch (change->kind) {
     case KV_CHANGE_SET:
+    case KV_CHANGE_MODIFIED:
         tell_set(clients, wanted, change);
         return;
     case KV_CHANGE_REMOVED:

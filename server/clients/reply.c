@@ -124,82 +124,95 @@ void reply_set(struct reply *reply, size_t count)
 
 /* ---- values made elsewhere ---- */
 
-/* RESP3 has one null; this one is for RESP2 (value_null_array), and comes alone. */
-static bool is_null_array(const u8 *value, size_t size)
+/* Whether the value, or head of one, that begins here is valid in that protocol. */
+static bool is_native(u8 protocol, const u8 *from)
 {
-    return size == 5 && memcmp(value, "*-1\r\n", 5) == 0;
+    if (protocol < 3)
+        return strchr("+-:$*", from[0]) != NULL;
+    return from[0] != VALUE_TYPE_PAIRS && from[0] != VALUE_TYPE_KEYED &&
+           (from[0] != '*' || from[1] != '-');
 }
 
 bool reply_is_alike(u8 protocol, const u8 *value, size_t size)
 {
-    if (protocol >= 3)
-        return !is_null_array(value, size);
     if (size == 0 || strchr("+-:$", value[0]) != NULL)
         return true;
     for (size_t offset = 0; offset < size;) {
         struct value part;
-        if (strchr("+-:$*", value[offset]) == NULL)
-            return false;
         size_t part_size = value_read(value + offset, size - offset, &part);
-        if (part_size == 0)
+        if (part_size == 0 || !is_native(protocol, value + offset))
             return false;
         offset += part_size;
     }
     return true;
 }
 
-/* ---- RESP3 into RESP2 ---- */
+/* ---- conversion ---- */
 
-/* One value, or the head of one: what is in lists follows as values of their own, so nothing here
- * recurses. Returns its size. */
-static size_t convert_part(struct buffer *to, const u8 *from, size_t size)
+/* Converts one value, or the head of one, that is not native. Pairs come out flat. */
+static void convert_part(struct reply *reply, u8 type, const struct value *part)
 {
-    struct value part;
-    struct reply reply = {to, 2};
-    size_t whole = value_read(from, size, &part);
-    ASSERT(whole > 0);
-    switch (from[0]) {
+    switch (type) {
     case '_':
-        reply_null(&reply);
+    case '*':
+        reply_null(reply);
         break;
-    case '%':
-    case '~':
-    case '>':
-        reply_array(&reply, part.count);
+    case VALUE_TYPE_KEYED:
+        reply_map(reply, part->count / 2);
         break;
     case '#':
-        reply_integer(&reply, part.data[0] == 't');
+        reply_integer(reply, part->data[0] == 't');
         break;
     case ',':
     case '(':
-        reply_bulk(&reply, part.data, part.size);
+        reply_bulk(reply, part->data, part->size);
         break;
     case '=': /* "txt:" is no part of the string */
-        reply_bulk(&reply, part.data + 4, part.size - 4);
+        reply_bulk(reply, part->data + 4, part->size - 4);
         break;
     case '!':
-        buffer_append(to, "-", 1);
-        buffer_append(to, part.data, part.size);
-        buffer_append(to, "\r\n", 2);
+        buffer_append(reply->to, "-", 1);
+        buffer_append(reply->to, part->data, part->size);
+        buffer_append(reply->to, "\r\n", 2);
         break;
     default:
-        buffer_append(to, from, whole);
+        reply_array(reply, part->count);
         break;
     }
-    return whole;
 }
 
+/* Does not recurse, because a value from another server may nest arbitrarily. Only the outermost
+ * list of pairs is nested; the store never puts one inside another. */
 void reply_convert(struct buffer *to, u8 protocol, const u8 *value, size_t size)
 {
     struct reply reply = {to, protocol};
-    if (protocol >= 3 && is_null_array(value, size)) {
-        reply_null(&reply);
-        return;
-    }
-    if (protocol >= 3 || size == 0 || value[0] == '+' || value[0] == '-' || value[0] == ':') {
+    u64 pairs_left = 0;
+    u64 values_left = 0; /* of the current pair, at any depth */
+    if (size == 0 || value[0] == '+' || value[0] == '-' || value[0] == ':') {
         buffer_append(to, value, size);
         return;
     }
-    for (size_t offset = 0; offset < size;)
-        offset += convert_part(to, value + offset, size - offset);
+    for (size_t offset = 0; offset < size;) {
+        struct value part;
+        const u8 *from = value + offset;
+        size_t whole = value_read(from, size - offset, &part);
+        ASSERT(whole > 0);
+        offset += whole;
+        if (values_left == 0 && pairs_left > 0) {
+            reply_array(&reply, 2);
+            pairs_left--;
+            values_left = 2;
+        }
+        if (values_left > 0) {
+            values_left += part.count - 1;
+        } else if (from[0] == (protocol >= 3 ? VALUE_TYPE_PAIRS : VALUE_TYPE_KEYED)) {
+            pairs_left = part.count / 2;
+            reply_array(&reply, pairs_left);
+            continue;
+        }
+        if (is_native(protocol, from))
+            buffer_append(to, from, whole);
+        else
+            convert_part(&reply, from[0], &part);
+    }
 }

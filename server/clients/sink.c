@@ -95,7 +95,7 @@ static void sink_answer_all(struct command_sink *sink, struct command_list *comm
 static u32 slot_of_command(const struct command *command)
 {
     enum kv_command kind = KV_NONE;
-    struct kv_argument words[3]; /* a script's first key is its third argument */
+    struct kv_argument words[KV_STREAMS_POSITION_MAX + 1]; /* includes the first key */
     int count = kv_command_decode(command->body.data, command->body.size, &kind, words,
                                   ARRAY_LENGTH(words));
     for (int i = 0; i < count; i++)

@@ -135,15 +135,18 @@ static void write_change(const struct kv_change *change, struct reply *reply)
     static const char *const words[] = {[KV_CHANGE_SET] = "set",
                                         [KV_CHANGE_REMOVED] = "del",
                                         [KV_CHANGE_ENDED] = "expired",
-                                        [KV_CHANGE_CLEARED] = "flushall"};
-    reply_array(reply, change->kind == KV_CHANGE_SET       ? 3
-                       : change->kind == KV_CHANGE_CLEARED ? 1
-                                                           : 2);
+                                        [KV_CHANGE_CLEARED] = "flushall",
+                                        [KV_CHANGE_MODIFIED] = "modified"};
+    reply_array(reply, change->kind == KV_CHANGE_SET || change->kind == KV_CHANGE_MODIFIED ? 3
+                       : change->kind == KV_CHANGE_CLEARED                                 ? 1
+                                                                                           : 2);
     reply_string(reply, words[change->kind]);
     if (change->kind != KV_CHANGE_CLEARED)
         reply_bulk(reply, change->key.data, change->key.size);
     if (change->kind == KV_CHANGE_SET)
         reply_bulk(reply, change->value.data, change->value.size);
+    else if (change->kind == KV_CHANGE_MODIFIED)
+        reply_string(reply, kv_type_name(change->type));
 }
 
 /* The head of what a client is told: so many things follow the word. */

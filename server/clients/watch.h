@@ -6,10 +6,11 @@
  * oldest revision that can still be had, and watches no more.
  *
  * What a client is told is a push, an array for RESP2, that begins with "raft.watch" and a word:
- *   state    then key, value and revision of each key: a piece of what is there at the beginning
+ *   state    then key, value and revision of each key: a piece of what is there at the beginning.
+ *            The value of a collection is [type].
  *   now      then a revision: from here on the client knows the state as it was then
  *   changes  then a revision, and all that it has changed: [set, key, value], [del, key],
- *            [expired, key], [flushall]
+ *            [expired, key], [flushall], and [modified, key, type] for a collection
  *   progress then a revision: all changes through it were sent (only with PROGRESS)
  * Between the first piece and `now` a key may come more than once, also in changes: the last
  * counts. The end is an error, COMPACTED or another, as such for RESP2, and in a push for RESP3.

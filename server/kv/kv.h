@@ -1,4 +1,4 @@
-/* kv.h - the key-value machine: Redis' string commands over binary-safe keys and values.
+/* kv.h - the key-value machine: Redis' data types over binary-safe keys and values.
  *
  * Command encoding (the body of struct command, and the payload of log entries), little-endian:
  *   u8 command (enum kv_command), then the argument count in 24 bits: u8 its high ones (0 in what
@@ -44,10 +44,24 @@ enum {
     KV_KEYS_MAX = 64 * 1024,
     KV_ENCODING_HEADER_SIZE = 8,
     KV_NAMES_USER = 0x80, /* in the byte with the count's high bits */
-    KV_TIMED_ARGUMENTS_MAX = 9
+    KV_TIMED_ARGUMENTS_MAX = 9,
+    KV_STREAMS_POSITION_MAX = 16 /* XREAD's options are shorter */
 };
 
 #define KV_LEVEL_ERROR "ERR not all servers of this cluster know this command yet"
+
+/* The type of a key's value. The numbers are stored in snapshots. */
+enum kv_type {
+    KV_TYPE_STRING,
+    KV_TYPE_LIST,
+    KV_TYPE_HASH,
+    KV_TYPE_SET,
+    KV_TYPE_ZSET,
+    KV_TYPE_STREAM
+};
+enum { KV_TYPES = KV_TYPE_STREAM + 1 };
+/* As TYPE reports it. */
+const char *kv_type_name(enum kv_type type);
 
 struct kv_limits {
     u32 key_bytes_max;    /* 64 KiB */
@@ -172,6 +186,10 @@ static inline bool kv_argument_equals(const struct kv_argument *one,
 }
 /* Returns an error message, or NULL after storing the number of a database. */
 const char *kv_database_parse(const struct kv_argument *argument, u8 *database);
+/* The same of a blocking command's timeout in seconds; stores milliseconds. */
+const char *kv_timeout_parse(const struct kv_argument *argument, u64 *ms);
+/* The position of STREAMS among XREAD's arguments, or `count` if it is missing or too late. */
+u32 kv_streams_position(const struct kv_argument *arguments, u32 count);
 /* Whether the argument is this lower-case word, in any case. */
 bool kv_word_is(const struct kv_argument *argument, const char *word);
 /* Whether the whole of `text` matches Redis' glob pattern. That may take as many steps as both
@@ -214,6 +232,10 @@ struct kv_view {
     void (*publish)(void *context, const struct kv_argument *channel,
                     const struct kv_argument *message, bool sharded);
     void (*log)(void *context, u32 level, const struct kv_argument *message); /* redis.log */
+    /* Called for every entry that leaves a list, sorted set or stream at a key, even if the entry
+     * is later undone, and with a NULL key after the whole state was replaced. Otherwise as above.
+     */
+    void (*ready)(void *context, u8 database, const struct kv_argument *key, enum kv_type type);
     void *context;
     u64 replayed_index;
 };

@@ -26,6 +26,10 @@ static enum kv_scope scope_of(const struct kv_command_info *info,
         KV_EXPIREAT, KV_PEXPIREAT, KV_PERSIST, KV_FLUSHALL, KV_FLUSHDB, KV_RAFT_BIND};
     if (!info->writes || (info->command == KV_COPY && position == 0))
         return KV_SCOPE_READ;
+    if ((info->flags & KV_STORES) != 0)
+        return position == 0 ? KV_SCOPE_WRITE : KV_SCOPE_READ;
+    if ((info->flags & KV_BLIND) != 0 || (position == 1 && (info->flags & KV_MOVES) != 0))
+        return KV_SCOPE_WRITE;
     if (position == 1 &&
         (info->command == KV_COPY || info->command == KV_RENAME || info->command == KV_RENAMENX))
         return KV_SCOPE_WRITE;

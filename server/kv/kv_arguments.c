@@ -1,6 +1,7 @@
 /* kv_arguments.c - parses the words, numbers and options of commands. The client port and the
  * handlers share these parsers, so that both report the same errors. Thread: any. */
 #include "common/value.h"
+#include "server/kv/kv_float.h"
 #include "server/kv/kv_store.h"
 
 enum { TTL_MS_DEFAULT = 60 * 1000, TTL_MS_MAX = 24 * 60 * 60 * 1000 }; /* of a session */
@@ -89,7 +90,11 @@ const char *kv_scan_options_parse(const struct kv_argument *arguments, u32 count
         } else if (kv_word_is(&arguments[i], "match")) {
             options->match = value;
         } else if (kv_word_is(&arguments[i], "type")) {
-            options->none = !kv_word_is(value, "string");
+            options->has_type = true;
+            options->type = 0;
+            while (options->type < KV_TYPES &&
+                   !kv_word_is(value, kv_type_name((enum kv_type)options->type)))
+                options->type++;
         } else {
             return "ERR syntax error";
         }
@@ -175,6 +180,93 @@ const char *kv_copy_options_parse(const struct kv_argument *arguments, u32 count
     }
     bool is_same = !options->has_database && kv_argument_equals(&arguments[0], &arguments[1]);
     return is_same ? KV_SAME_OBJECTS : NULL;
+}
+
+/* ---- collections ---- */
+
+/* Goes through a decimal text, so that every CPU gets the same result. */
+const char *kv_timeout_parse(const struct kv_argument *argument, u64 *ms)
+{
+    static const struct kv_argument zero = {(const u8 *)"0", 1};
+    static const char negative[] = "ERR timeout is negative";
+    static const char too_long[] = "ERR timeout is out of range";
+    u8 text[KV_FLOAT_SUM_SIZE];
+    u32 size = 0;
+    u64 work;
+    enum kv_float_result result = kv_float_add(argument, &zero, text, &size, &work);
+    if (result == KV_FLOAT_NO_NUMBER)
+        return "ERR timeout is not a float or out of range";
+    bool is_negative = argument->data[0] == '-';
+    const u8 *point = memchr(text, '.', size);
+    u32 whole = point != NULL ? (u32)(point - text) : size;
+    if (result == KV_FLOAT_INFINITE || whole > 16)
+        return is_negative ? negative : too_long;
+    *ms = 0;
+    for (u32 i = text[0] == '-'; i < whole + 4; i++)
+        if (i != whole)
+            *ms = *ms * 10 + (i < size ? (u64)(text[i] - '0') : 0);
+    if (is_negative)
+        return *ms > 0 ? negative : NULL;
+    *ms += size > whole + 4; /* rounds up: 0 means forever */
+    return *ms > INT64_MAX - ((u64)1 << 41) ? too_long : NULL;
+}
+
+u32 kv_streams_position(const struct kv_argument *arguments, u32 count)
+{
+    for (u32 i = 0; i < count && i < KV_STREAMS_POSITION_MAX; i++)
+        if (kv_word_is(&arguments[i], "streams"))
+            return i;
+    return count;
+}
+
+const char *kv_multi_pop_parse(const struct kv_argument *arguments, u32 count, u32 numkeys,
+                               const char *front, const char *back, struct kv_multi_pop *pop)
+{
+    u64 keys;
+    if (!kv_positive_parse(&arguments[numkeys], &keys))
+        return "ERR numkeys should be greater than 0";
+    if (keys >= count - numkeys - 1)
+        return "ERR syntax error";
+    u32 end = numkeys + 1 + (u32)keys;
+    *pop = (struct kv_multi_pop){numkeys + 1, (u32)keys, kv_word_is(&arguments[end], back), 1};
+    if (!pop->from_back && !kv_word_is(&arguments[end], front))
+        return "ERR syntax error";
+    if (end + 1 == count)
+        return NULL;
+    if (end + 2 == count || !kv_word_is(&arguments[end + 1], "count"))
+        return "ERR syntax error";
+    if (!kv_positive_parse(&arguments[end + 2], &pop->count))
+        return "ERR count should be greater than 0";
+    return end + 3 == count ? NULL : "ERR syntax error";
+}
+
+const char *kv_directions_parse(const struct kv_argument arguments[2], bool right[2])
+{
+    for (u32 i = 0; i < 2; i++) {
+        right[i] = kv_word_is(&arguments[i], "right");
+        if (!right[i] && !kv_word_is(&arguments[i], "left"))
+            return "ERR syntax error";
+    }
+    return NULL;
+}
+
+const char *kv_blocking_check(const struct kv_command_info *info,
+                              const struct kv_argument *arguments, u32 count)
+{
+    u64 ms;
+    bool right[2];
+    struct kv_multi_pop pop;
+    const char *error = NULL;
+    if (info->key_step == KV_STEP_STREAMS)
+        return NULL;
+    if (info->command == KV_BLMOVE)
+        error = kv_directions_parse(arguments + 2, right);
+    else if (info->command == KV_BLMPOP)
+        error = kv_multi_pop_parse(arguments, count, 1, "left", "right", &pop);
+    else if (info->key_step == KV_STEP_COUNTED)
+        error = kv_multi_pop_parse(arguments, count, 1, "min", "max", &pop);
+    u32 timeout = info->key_step == KV_STEP_COUNTED ? 0 : count - 1;
+    return error != NULL ? error : kv_timeout_parse(&arguments[timeout], &ms);
 }
 
 /* ---- scripts ---- */

@@ -23,22 +23,32 @@ enum kv_key_step {
     KV_STEP_FIRST = 1,
     KV_STEP_PAIRS = 2, /* the first of each pair */
     KV_STEP_EACH = -1,
-    KV_STEP_TWO = -2,    /* the first two */
-    KV_STEP_COUNTED = -3 /* the second argument is the number of keys that follow it */
+    KV_STEP_TWO = -2,     /* the first two */
+    KV_STEP_COUNTED = -3, /* the second argument is the number of keys that follow it */
+    KV_STEP_NUMKEYS = -4, /* the first one is */
+    KV_STEP_STORE = -5,   /* the first argument, and the keys that the second one counts */
+    KV_STEP_BUT_LAST = -6,
+    KV_STEP_STREAMS = -7 /* the first half of the arguments after STREAMS */
 };
 
 enum kv_flag {
-    KV_GROWS = 1,      /* can enlarge the state: refused while a quota is exceeded */
-    KV_NO_MULTI = 2,   /* not allowed in a transaction */
-    KV_SESSIONS = 4,   /* uses a client session, so its encoding may name the user */
-    KV_ALL_KEYS = 8,   /* needs access to every key */
-    KV_RENAMES = 16,   /* as KV_GROWS, if the second key is longer than the first */
-    KV_CLOCK = 32,     /* needs the origin server's wall clock */
-    KV_SCRIPTING = 64, /* compiles or runs a script */
-    KV_PUBLISHES = 128 /* the first argument is a channel */
+    KV_GROWS = 1,       /* can enlarge the state: refused while a quota is exceeded */
+    KV_NO_MULTI = 2,    /* not allowed in a transaction */
+    KV_SESSIONS = 4,    /* uses a client session, so its encoding may name the user */
+    KV_ALL_KEYS = 8,    /* needs access to every key */
+    KV_RENAMES = 16,    /* as KV_GROWS, if the second key is longer than the first */
+    KV_CLOCK = 32,      /* needs the origin server's wall clock */
+    KV_SCRIPTING = 64,  /* compiles or runs a script */
+    KV_PUBLISHES = 128, /* the first argument is a channel */
+    KV_BLOCKS = 256,    /* the client port may make the client wait; the handler never does */
+    /* For ACLs. Without one of these, a write needs read and write access to all its keys. */
+    KV_BLIND = 512,   /* write access suffices */
+    KV_STORES = 1024, /* writes the first key and reads the others */
+    KV_MOVES = 2048   /* write access suffices for the second key */
 };
 
-/* What a command returns or copies beyond its arguments. A transaction has a budget for the sum. */
+/* What a command returns or copies beyond its arguments. A transaction has a budget for the sum.
+ * Collection commands are SMALL here, and account for themselves (kv_execute_collections.h). */
 enum kv_cost {
     KV_COST_SMALL,
     KV_COST_VALUE,  /* the first key's value */
@@ -118,7 +128,7 @@ enum kv_cost {
     X(TOUCH, "touch", 1, -1, EACH, READ, 0, SMALL, 0, kv_execute_exists, \
       "generic", "key [key ...]", "Returns how many of the keys exist; an alias of EXISTS.") \
     X(TYPE, "type", 1, 1, FIRST, READ, 0, SMALL, 0, kv_execute_type, \
-      "generic", "key", "Returns the type of a key: string, or none.") \
+      "generic", "key", "Returns the type of a key, or none.") \
     X(KEYS, "keys", 1, 1, NONE, READ, 0, KEYS, 0, kv_execute_keys, \
       "generic", "pattern", \
       "Returns all keys that match a pattern.") \
@@ -212,7 +222,134 @@ enum kv_cost {
     X(EVALSHA_RO, "evalsha_ro", 2, -1, COUNTED, READ, KV_SCRIPTING, SMALL, 7, kv_execute_evalsha, \
       "scripting", "sha1 numkeys [key ...] [arg ...]", "Runs a cached read-only Lua script.") \
     X(SCRIPT, "script", 1, -1, NONE, WRITE, KV_SCRIPTING, SMALL, 7, kv_execute_script, \
-      "scripting", "LOAD|EXISTS|FLUSH [argument ...]", "Manages the replicated script cache.")
+      "scripting", "LOAD|EXISTS|FLUSH [argument ...]", "Manages the replicated script cache.") \
+    X(RAFT_USAGE, "raft.usage", 1, 1, FIRST, READ, 0, SMALL, 7, kv_execute_usage, \
+      "server", "key", "Internal form of MEMORY USAGE; use that instead.") \
+    X(LPUSH, "lpush", 2, -1, FIRST, WRITE, KV_GROWS | KV_BLIND, SMALL, 7, kv_execute_push, \
+      "list", "key element [element ...]", "Prepends elements to a list and returns its length.") \
+    X(RPUSH, "rpush", 2, -1, FIRST, WRITE, KV_GROWS | KV_BLIND, SMALL, 7, kv_execute_push, \
+      "list", "key element [element ...]", "Appends elements to a list and returns its length.") \
+    X(LPUSHX, "lpushx", 2, -1, FIRST, WRITE, KV_GROWS | KV_BLIND, SMALL, 7, kv_execute_push, \
+      "list", "key element [element ...]", "Prepends elements to a list if it exists.") \
+    X(RPUSHX, "rpushx", 2, -1, FIRST, WRITE, KV_GROWS | KV_BLIND, SMALL, 7, kv_execute_push, \
+      "list", "key element [element ...]", "Appends elements to a list if it exists.") \
+    X(LPOP, "lpop", 1, -1, FIRST, WRITE, 0, SMALL, 7, kv_execute_pop, \
+      "list", "key [count]", "Removes and returns the first elements of a list.") \
+    X(RPOP, "rpop", 1, -1, FIRST, WRITE, 0, SMALL, 7, kv_execute_pop, \
+      "list", "key [count]", "Removes and returns the last elements of a list.") \
+    X(LLEN, "llen", 1, 1, FIRST, READ, 0, SMALL, 7, kv_execute_llen, \
+      "list", "key", "Returns the length of a list.") \
+    X(LINDEX, "lindex", 2, 2, FIRST, READ, 0, SMALL, 7, kv_execute_lindex, \
+      "list", "key index", "Returns the element at an index.") \
+    X(LRANGE, "lrange", 3, 3, FIRST, READ, 0, SMALL, 7, kv_execute_lrange, \
+      "list", "key start stop", "Returns a range of elements.") \
+    X(LPOS, "lpos", 2, -1, FIRST, READ, 0, SMALL, 7, kv_execute_lpos, \
+      "list", "key element [RANK rank] [COUNT num-matches] [MAXLEN len]", \
+      "Returns the indexes of matching elements.") \
+    X(LSET, "lset", 3, 3, FIRST, WRITE, KV_GROWS | KV_BLIND, SMALL, 7, kv_execute_lset, \
+      "list", "key index element", "Replaces the element at an index.") \
+    X(LINSERT, "linsert", 4, 4, FIRST, WRITE, KV_GROWS | KV_BLIND, SMALL, 7, kv_execute_linsert, \
+      "list", "key BEFORE|AFTER pivot element", "Inserts an element next to another.") \
+    X(LREM, "lrem", 3, 3, FIRST, WRITE, KV_BLIND, SMALL, 7, kv_execute_lrem, \
+      "list", "key count element", "Removes matching elements and returns their number.") \
+    X(LTRIM, "ltrim", 3, 3, FIRST, WRITE, KV_BLIND, SMALL, 7, kv_execute_ltrim, \
+      "list", "key start stop", "Removes all elements outside a range.") \
+    X(LMOVE, "lmove", 4, 4, TWO, WRITE, KV_GROWS | KV_MOVES, SMALL, 7, kv_execute_lmove, \
+      "list", "source destination LEFT|RIGHT LEFT|RIGHT", \
+      "Moves an element from one list to another and returns it.") \
+    X(RPOPLPUSH, "rpoplpush", 2, 2, TWO, WRITE, KV_GROWS | KV_MOVES, SMALL, 7, kv_execute_lmove, \
+      "list", "source destination", \
+      "Moves the last element of a list to the front of another and returns it.") \
+    X(LMPOP, "lmpop", 3, -1, NUMKEYS, WRITE, 0, SMALL, 7, kv_execute_lmpop, \
+      "list", "numkeys key [key ...] LEFT|RIGHT [COUNT count]", \
+      "Pops elements from the first list that exists.") \
+    X(BLPOP, "blpop", 2, -1, BUT_LAST, WRITE, KV_BLOCKS, SMALL, 7, kv_execute_blocking_pop, \
+      "list", "key [key ...] timeout", \
+      "Pops the first element of the first list that exists, or waits for one.") \
+    X(BRPOP, "brpop", 2, -1, BUT_LAST, WRITE, KV_BLOCKS, SMALL, 7, kv_execute_blocking_pop, \
+      "list", "key [key ...] timeout", \
+      "Pops the last element of the first list that exists, or waits for one.") \
+    X(BLMOVE, "blmove", 5, 5, TWO, WRITE, KV_GROWS | KV_MOVES | KV_BLOCKS, SMALL, 7, \
+      kv_execute_lmove, "list", "source destination LEFT|RIGHT LEFT|RIGHT timeout", \
+      "As LMOVE, but waits for an element.") \
+    X(BRPOPLPUSH, "brpoplpush", 3, 3, TWO, WRITE, KV_GROWS | KV_MOVES | KV_BLOCKS, SMALL, 7, \
+      kv_execute_lmove, "list", "source destination timeout", \
+      "As RPOPLPUSH, but waits for an element.") \
+    X(BLMPOP, "blmpop", 4, -1, COUNTED, WRITE, KV_BLOCKS, SMALL, 7, kv_execute_lmpop, \
+      "list", "timeout numkeys key [key ...] LEFT|RIGHT [COUNT count]", \
+      "As LMPOP, but waits for an element.") \
+    X(HSET, "hset", 3, -1, FIRST, WRITE, KV_GROWS | KV_BLIND, SMALL, 7, kv_execute_hset, \
+      "hash", "key field value [field value ...]", \
+      "Sets fields of a hash and returns how many are new.") \
+    X(HMSET, "hmset", 3, -1, FIRST, WRITE, KV_GROWS | KV_BLIND, SMALL, 7, kv_execute_hset, \
+      "hash", "key field value [field value ...]", "Sets fields of a hash.") \
+    X(HSETNX, "hsetnx", 3, 3, FIRST, WRITE, KV_GROWS | KV_BLIND, SMALL, 7, kv_execute_hsetnx, \
+      "hash", "key field value", "Sets a field if it does not exist.") \
+    X(HGET, "hget", 2, 2, FIRST, READ, 0, SMALL, 7, kv_execute_hget, \
+      "hash", "key field", "Returns the value of a field.") \
+    X(HMGET, "hmget", 2, -1, FIRST, READ, 0, SMALL, 7, kv_execute_hget, \
+      "hash", "key field [field ...]", "Returns the values of several fields.") \
+    X(HDEL, "hdel", 2, -1, FIRST, WRITE, KV_BLIND, SMALL, 7, kv_execute_hdel, \
+      "hash", "key field [field ...]", "Deletes fields and returns how many existed.") \
+    X(HLEN, "hlen", 1, 1, FIRST, READ, 0, SMALL, 7, kv_execute_hlen, \
+      "hash", "key", "Returns the number of fields.") \
+    X(HSTRLEN, "hstrlen", 2, 2, FIRST, READ, 0, SMALL, 7, kv_execute_hstrlen, \
+      "hash", "key field", "Returns the length of a field's value.") \
+    X(HEXISTS, "hexists", 2, 2, FIRST, READ, 0, SMALL, 7, kv_execute_hexists, \
+      "hash", "key field", "Returns whether a field exists.") \
+    X(HKEYS, "hkeys", 1, 1, FIRST, READ, 0, SMALL, 7, kv_execute_hkeys, \
+      "hash", "key", "Returns all fields of a hash.") \
+    X(HVALS, "hvals", 1, 1, FIRST, READ, 0, SMALL, 7, kv_execute_hvals, \
+      "hash", "key", "Returns all values of a hash.") \
+    X(HGETALL, "hgetall", 1, 1, FIRST, READ, 0, SMALL, 7, kv_execute_hgetall, \
+      "hash", "key", "Returns all fields and values of a hash.") \
+    X(HINCRBY, "hincrby", 3, 3, FIRST, WRITE, KV_GROWS, SMALL, 7, kv_execute_hincrby, \
+      "hash", "key field increment", "Increments the integer in a field.") \
+    X(HINCRBYFLOAT, "hincrbyfloat", 3, 3, FIRST, WRITE, KV_GROWS, SMALL, 7, \
+      kv_execute_hincrbyfloat, "hash", "key field increment", \
+      "Increments the floating-point number in a field.") \
+    X(HRANDFIELD, "hrandfield", 1, -1, FIRST, READ, 0, SMALL, 7, kv_execute_hrandfield, \
+      "hash", "key [count [WITHVALUES]]", "Returns random fields.") \
+    X(HSCAN, "hscan", 2, -1, FIRST, READ, 0, SMALL, 7, kv_execute_hscan, \
+      "hash", "key cursor [MATCH pattern] [COUNT count]", "Iterates over fields and values.") \
+    X(SADD, "sadd", 2, -1, FIRST, WRITE, KV_GROWS | KV_BLIND, SMALL, 7, kv_execute_sadd, \
+      "set", "key member [member ...]", "Adds members to a set and returns how many are new.") \
+    X(SREM, "srem", 2, -1, FIRST, WRITE, KV_BLIND, SMALL, 7, kv_execute_srem, \
+      "set", "key member [member ...]", "Removes members and returns how many existed.") \
+    X(SCARD, "scard", 1, 1, FIRST, READ, 0, SMALL, 7, kv_execute_scard, \
+      "set", "key", "Returns the number of members.") \
+    X(SISMEMBER, "sismember", 2, 2, FIRST, READ, 0, SMALL, 7, kv_execute_sismember, \
+      "set", "key member", "Returns whether a set has a member.") \
+    X(SMISMEMBER, "smismember", 2, -1, FIRST, READ, 0, SMALL, 7, kv_execute_sismember, \
+      "set", "key member [member ...]", "Returns whether a set has each of several members.") \
+    X(SMEMBERS, "smembers", 1, 1, FIRST, READ, 0, SMALL, 7, kv_execute_smembers, \
+      "set", "key", "Returns all members of a set.") \
+    X(SMOVE, "smove", 3, 3, TWO, WRITE, KV_GROWS | KV_MOVES, SMALL, 7, kv_execute_smove, \
+      "set", "source destination member", "Moves a member from one set to another.") \
+    X(SPOP, "spop", 1, -1, FIRST, WRITE, 0, SMALL, 7, kv_execute_spop, \
+      "set", "key [count]", "Removes and returns random members.") \
+    X(SRANDMEMBER, "srandmember", 1, -1, FIRST, READ, 0, SMALL, 7, kv_execute_srandmember, \
+      "set", "key [count]", "Returns random members.") \
+    X(SSCAN, "sscan", 2, -1, FIRST, READ, 0, SMALL, 7, kv_execute_sscan, \
+      "set", "key cursor [MATCH pattern] [COUNT count]", "Iterates over members.") \
+    X(SINTER, "sinter", 1, -1, EACH, READ, 0, SMALL, 7, kv_execute_sinter, \
+      "set", "key [key ...]", "Returns the intersection of sets.") \
+    X(SINTERSTORE, "sinterstore", 2, -1, EACH, WRITE, KV_GROWS | KV_STORES, SMALL, 7, \
+      kv_execute_sinter, "set", "destination key [key ...]", \
+      "Stores the intersection of sets and returns its size.") \
+    X(SUNION, "sunion", 1, -1, EACH, READ, 0, SMALL, 7, kv_execute_sunion, \
+      "set", "key [key ...]", "Returns the union of sets.") \
+    X(SUNIONSTORE, "sunionstore", 2, -1, EACH, WRITE, KV_GROWS | KV_STORES, SMALL, 7, \
+      kv_execute_sunion, "set", "destination key [key ...]", \
+      "Stores the union of sets and returns its size.") \
+    X(SDIFF, "sdiff", 1, -1, EACH, READ, 0, SMALL, 7, kv_execute_sdiff, \
+      "set", "key [key ...]", "Returns the difference of sets.") \
+    X(SDIFFSTORE, "sdiffstore", 2, -1, EACH, WRITE, KV_GROWS | KV_STORES, SMALL, 7, \
+      kv_execute_sdiff, "set", "destination key [key ...]", \
+      "Stores the difference of sets and returns its size.") \
+    X(SINTERCARD, "sintercard", 2, -1, NUMKEYS, READ, 0, SMALL, 7, kv_execute_sintercard, \
+      "set", "numkeys key [key ...] [LIMIT limit]", \
+      "Returns the size of the intersection of sets.")
 /* clang-format on */
 
 #endif

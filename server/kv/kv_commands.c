@@ -48,6 +48,12 @@ const struct kv_command_info *kv_command_find_nested(const struct kv_argument *n
     return kv_command_find(name->data, name->size);
 }
 
+const char *kv_type_name(enum kv_type type)
+{
+    static const char *const names[KV_TYPES] = {"string", "list", "hash", "set", "zset", "stream"};
+    return names[type];
+}
+
 bool kv_command_takes(const struct kv_command_info *info, u32 count)
 {
     return count >= (u32)info->arguments_min &&
@@ -152,14 +158,30 @@ static bool refuse_size(struct buffer *answer, const char *what, u32 limit, cons
     return false;
 }
 
+/* Whether `position` is among the keys that the argument at `numkeys` counts. */
+static bool is_counted(const struct kv_argument *arguments, u32 count, u32 numkeys, u32 position)
+{
+    u64 keys;
+    return position > numkeys && kv_positive_parse(&arguments[numkeys], &keys) &&
+           keys < count - numkeys && position - numkeys <= keys;
+}
+
 bool kv_command_is_key(const struct kv_command_info *info, const struct kv_argument *arguments,
                        u32 count, u32 position)
 {
-    u32 keys = 0;
     switch (info->key_step) {
     case KV_STEP_COUNTED:
-        return position >= 2 && kv_key_count_parse(arguments, count, &keys) == NULL &&
-               position - 2 < keys;
+        return is_counted(arguments, count, 1, position);
+    case KV_STEP_NUMKEYS:
+        return is_counted(arguments, count, 0, position);
+    case KV_STEP_STORE:
+        return position == 0 || is_counted(arguments, count, 1, position);
+    case KV_STEP_BUT_LAST:
+        return position + 1 < count;
+    case KV_STEP_STREAMS: {
+        u32 streams = kv_streams_position(arguments, count);
+        return position > streams && position - streams <= (count - streams - 1) / 2;
+    }
     case KV_STEP_NONE:
         return false;
     case KV_STEP_FIRST:
@@ -293,7 +315,9 @@ bool kv_command_check(const struct kv_limits *limits, const struct kv_command_in
         return false;
     if (kv_command_is_of_sessions(info->command))
         return check_in_session(limits, info->command, arguments, count, answer);
-    const char *error = options_error(info->command, arguments, count);
+    const char *error = (info->flags & KV_BLOCKS) != 0
+                            ? kv_blocking_check(info, arguments, count)
+                            : options_error(info->command, arguments, count);
     if (error != NULL)
         value_error(answer, "%s", error);
     return error == NULL;

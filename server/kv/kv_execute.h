@@ -12,6 +12,11 @@
 #include "common/value.h"
 #include "server/kv/kv_store.h"
 
+#define KV_WRONG_TYPE "WRONGTYPE Operation against a key holding the wrong kind of value"
+#define KV_PATTERN_TAKES_TOO_LONG                                                  \
+    "ERR this pattern takes too long to be compared with the keys that are here; " \
+    "make it shorter, or give it fewer '*'"
+
 /* One command being executed. */
 struct execution {
     struct kv *kv;
@@ -41,7 +46,17 @@ static inline void kv_place_put(const struct execution *execution, const struct 
     kv_put(execution->kv, place->key, place->hash, place->item, value);
 }
 
-/* Answers the item's value, or null for none. */
+/* Whether the key is absent (NULL) or has this type. If not, replies with an error. */
+static inline bool kv_has_type(const struct execution *execution, const struct kv_item *item,
+                               enum kv_type type)
+{
+    if (item == NULL || item->type == type)
+        return true;
+    value_error(execution->answer, KV_WRONG_TYPE);
+    return false;
+}
+
+/* Answers the item's string, or null for none or another type. */
 void kv_answer_value(struct buffer *answer, const struct kv_item *item);
 
 /* Finds a session that the current user may use, and renews it. Otherwise replies with an error and

@@ -30,6 +30,8 @@ void kv_execute_copy(struct execution *execution)
     const struct kv_place to = place_in(execution, target, 1);
     bool copies = from.item != NULL && (to.item == NULL || options.replaces);
     u64 due_ms = copies ? kv_item_due(from.item) : 0;
+    if (copies && from.item->type != KV_TYPE_STRING) /* shared, but the quotas count it twice */
+        kv->journal.bytes += kv_item_value_size(from.item);
     if (copies) /* but it ends with no session: those have few keys, and it is another one */
         kv_put_copy(kv, to.key, to.hash, to.item, from.item, kv_due_is_bound(due_ms) ? 0 : due_ms);
     kv->database = source;
@@ -90,7 +92,22 @@ void kv_execute_renamenx(struct execution *execution)
 
 void kv_execute_type(struct execution *execution)
 {
-    value_word(execution->answer, kv_place_of(execution, 0).item == NULL ? "none" : "string");
+    const struct kv_item *item = kv_place_of(execution, 0).item;
+    value_word(execution->answer, item == NULL ? "none" : kv_type_name((enum kv_type)item->type));
+}
+
+/* For a collection it is an estimate from the logical size, so that all servers agree. */
+void kv_execute_usage(struct execution *execution)
+{
+    const struct kv_item *item = kv_place_of(execution, 0).item;
+    if (item == NULL) {
+        value_null(execution->answer);
+        return;
+    }
+    u64 bytes = kv_memory_usage(item->key_size, item->size);
+    if (item->type != KV_TYPE_STRING)
+        bytes += kv_item_value_size(item);
+    value_integer(execution->answer, (i64)bytes);
 }
 
 /* All keys are equally likely. It is a read, and servers may answer it as they like. */

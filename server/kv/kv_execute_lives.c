@@ -254,6 +254,8 @@ void kv_execute_getex(struct execution *execution)
     struct kv_due_option option;
     const char *error =
         kv_getex_options_parse(execution->arguments + 1, execution->count - 1, &option);
+    if (error == NULL && !kv_has_type(execution, place.item, KV_TYPE_STRING))
+        return;
     if (error == NULL && place.item != NULL)
         error = kv_due_option_error(KV_GETEX, &option);
     if (error != NULL) {

@@ -15,10 +15,6 @@
  * COUNT is a hint in Redis, too: here it is bounded, so that no client stops the server thread. */
 #include "server/kv/kv_execute.h"
 
-#define PATTERN_TAKES_TOO_LONG                                                     \
-    "ERR this pattern takes too long to be compared with the keys that are here; " \
-    "make it shorter, or give it fewer '*'"
-
 struct scan {
     const struct kv_scan_options *options;
     struct buffer *gathered; /* the keys that match, as RESP values */
@@ -28,11 +24,13 @@ struct scan {
     u32 matches;
 };
 
-static void scan_key(void *context, const struct kv_argument *key)
+static void scan_key(void *context, const struct kv_item *item)
 {
     struct scan *scan = context;
+    const struct kv_argument *key = &(struct kv_argument){item->data, item->key_size};
     scan->seen++;
-    if (scan->options->none || scan->steps_left == 0 || scan->gathered->size > scan->bytes_max)
+    if (!kv_scan_wants_type(scan->options, item) || scan->steps_left == 0 ||
+        scan->gathered->size > scan->bytes_max)
         return;
     if (scan->options->match != NULL &&
         !kv_glob_match(scan->options->match, key, &scan->steps_left))
@@ -91,7 +89,7 @@ void kv_execute_scan(struct execution *execution)
     }
     note_scan(kv, &scan);
     if (scan.steps_left == 0) {
-        value_error(answer, PATTERN_TAKES_TOO_LONG);
+        value_error(answer, KV_PATTERN_TAKES_TOO_LONG);
         return;
     }
     u8 cursor[VALUE_NUMBER_SIZE];
@@ -111,7 +109,7 @@ static void answer_keys(struct execution *execution, struct scan *scan)
         kv_table_visit(execution->kv, table, scan_key, scan);
     note_scan(execution->kv, scan);
     if (scan->steps_left == 0) {
-        value_error(execution->answer, PATTERN_TAKES_TOO_LONG);
+        value_error(execution->answer, KV_PATTERN_TAKES_TOO_LONG);
         return;
     }
     if (scan->gathered->size > scan->bytes_max) {
@@ -162,18 +160,24 @@ struct state_piece {
     u32 matches;
 };
 
-static void take_key(void *context, const struct kv_argument *key)
+/* In place of a collection stands an array with the name of its type. */
+static void take_key(void *context, const struct kv_item *item)
 {
     struct state_piece *piece = context;
+    const struct kv_argument *key = &(struct kv_argument){item->data, item->key_size};
     piece->seen++;
     if (key->size < piece->prefix->size ||
         (piece->prefix->size > 0 &&
          memcmp(key->data, piece->prefix->data, piece->prefix->size) != 0))
         return;
-    const struct kv_item *item = kv_find(piece->kv, key, kv_hash(piece->kv->machine.seed, key));
     piece->matches++;
     value_bytes(piece->gathered, key->data, key->size);
-    value_bytes(piece->gathered, kv_value_data(item), item->size);
+    if (item->type == KV_TYPE_STRING) {
+        kv_answer_value(piece->gathered, item);
+    } else {
+        value_array(piece->gathered, 1);
+        value_string(piece->gathered, kv_type_name((enum kv_type)item->type));
+    }
     value_integer(piece->gathered, (i64)item->revision);
 }
 

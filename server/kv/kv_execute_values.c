@@ -10,7 +10,7 @@ static struct kv_item *find(struct kv *kv, const struct kv_argument *key)
 
 void kv_answer_value(struct buffer *answer, const struct kv_item *item)
 {
-    if (item == NULL) {
+    if (item == NULL || item->type != KV_TYPE_STRING) {
         value_null(answer);
         return;
     }
@@ -19,8 +19,11 @@ void kv_answer_value(struct buffer *answer, const struct kv_item *item)
 
 void kv_execute_get(struct execution *execution)
 {
-    if (execution->answer != NULL)
-        kv_answer_value(execution->answer, find(execution->kv, &execution->arguments[0]));
+    if (execution->answer == NULL)
+        return;
+    const struct kv_item *item = find(execution->kv, &execution->arguments[0]);
+    if (kv_has_type(execution, item, KV_TYPE_STRING))
+        kv_answer_value(execution->answer, item);
 }
 
 /* Looks up what the keys have, into kv->found. Returns how many bytes the answer will have. */
@@ -61,6 +64,8 @@ void kv_execute_mget(struct execution *execution)
 void kv_execute_strlen(struct execution *execution)
 {
     struct kv_item *item = find(execution->kv, &execution->arguments[0]);
+    if (!kv_has_type(execution, item, KV_TYPE_STRING))
+        return;
     value_integer(execution->answer, item == NULL ? 0 : (i64)item->size);
 }
 
@@ -92,6 +97,8 @@ void kv_execute_set(struct execution *execution)
     bool sets = item == NULL ? !options.if_present : !options.if_absent;
     u64 due_ms;
 
+    if (options.get && !kv_has_type(execution, item, KV_TYPE_STRING))
+        return;
     if (options.session != 0 && !check_session(execution, options.session, item, sets))
         return;
     if (options.get)
@@ -135,6 +142,8 @@ void kv_execute_getdel(struct execution *execution)
 {
     u64 hash = kv_hash_here(execution->kv, &execution->arguments[0]);
     struct kv_item *item = kv_find(execution->kv, &execution->arguments[0], hash);
+    if (!kv_has_type(execution, item, KV_TYPE_STRING))
+        return;
     kv_answer_value(execution->answer, item);
     if (item != NULL)
         kv_remove(execution->kv, item, hash);
@@ -146,6 +155,8 @@ static void add(struct execution *execution, i64 by)
     const struct kv_argument *key = &execution->arguments[0];
     u64 hash = kv_hash_here(execution->kv, key);
     struct kv_item *item = kv_find(execution->kv, key, hash);
+    if (!kv_has_type(execution, item, KV_TYPE_STRING))
+        return;
     i64 number = 0;
     if (item != NULL) {
         if (!kv_number_parse(kv_value_data(item), item->size, &number)) {
@@ -184,6 +195,8 @@ void kv_execute_append(struct execution *execution)
     const struct kv_argument *tail = &execution->arguments[1];
     u64 hash = kv_hash_here(execution->kv, key);
     struct kv_item *item = kv_find(execution->kv, key, hash);
+    if (!kv_has_type(execution, item, KV_TYPE_STRING))
+        return;
     u64 size = (item == NULL ? 0 : (u64)item->size) + tail->size;
     if (size > u64_min(execution->limit, KV_VALUE_SIZE_MAX)) {
         value_error(execution->answer, "ERR string exceeds maximum allowed size (max-value-bytes)");
@@ -201,6 +214,8 @@ void kv_execute_cas(struct execution *execution)
     const struct kv_argument *expected = &execution->arguments[1];
     u64 hash = kv_hash_here(execution->kv, key);
     struct kv_item *item = kv_find(execution->kv, key, hash);
+    if (!kv_has_type(execution, item, KV_TYPE_STRING))
+        return;
     bool matches = item != NULL && item->size == expected->size &&
                    memcmp(kv_value_data(item), expected->data, expected->size) == 0;
     if (matches)
@@ -239,6 +254,8 @@ static bool is_too_large(const struct execution *execution, u64 size)
 void kv_execute_getset(struct execution *execution)
 {
     const struct kv_place place = kv_place_of(execution, 0);
+    if (!kv_has_type(execution, place.item, KV_TYPE_STRING))
+        return;
     kv_answer_value(execution->answer, place.item);
     kv_place_put(execution, &place, &execution->arguments[1]);
 }
@@ -274,6 +291,8 @@ void kv_execute_getrange(struct execution *execution)
         return;
     }
     const struct kv_item *item = kv_place_of(execution, 0).item;
+    if (!kv_has_type(execution, item, KV_TYPE_STRING))
+        return;
     i64 size = item == NULL ? 0 : (i64)item->size;
     bool nothing = range.first < 0 && range.last < 0 && range.first > range.last;
     i64 first = range.first < 0 ? range.first + size : range.first;
@@ -325,6 +344,8 @@ void kv_execute_setrange(struct execution *execution)
     }
     const struct kv_argument *part = &execution->arguments[2];
     const struct kv_place place = kv_place_of(execution, 0);
+    if (!kv_has_type(execution, place.item, KV_TYPE_STRING))
+        return;
     u32 old_size = place.item == NULL ? 0 : place.item->size;
     if (part->size == 0) {
         value_integer(execution->answer, old_size);
@@ -345,6 +366,8 @@ void kv_execute_incrbyfloat(struct execution *execution)
 {
     static const struct kv_argument zero = {(const u8 *)"0", 1};
     const struct kv_place place = kv_place_of(execution, 0);
+    if (!kv_has_type(execution, place.item, KV_TYPE_STRING))
+        return;
     struct kv_argument value = zero;
     if (place.item != NULL)
         value = (struct kv_argument){kv_value_data(place.item), place.item->size};
@@ -378,6 +401,8 @@ void kv_execute_incrbyfloat(struct execution *execution)
 void kv_execute_raft_get(struct execution *execution)
 {
     const struct kv_item *item = kv_place_of(execution, 0).item;
+    if (!kv_has_type(execution, item, KV_TYPE_STRING))
+        return;
     if (item == NULL) {
         value_null(execution->answer);
         return;
@@ -399,6 +424,8 @@ void kv_execute_raft_cas(struct execution *execution)
         return;
     }
     const struct kv_place place = kv_place_of(execution, 0);
+    if (!kv_has_type(execution, place.item, KV_TYPE_STRING))
+        return;
     if (revision != (place.item == NULL ? 0 : place.item->revision)) {
         value_null(execution->answer);
         return;

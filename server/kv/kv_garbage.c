@@ -24,6 +24,23 @@ enum {
 
 struct kv_tables kv_no_tables;
 
+static void free_item(struct kv *kv, struct kv_item *item)
+{
+    if (item->type != KV_TYPE_STRING) {
+        struct kv_collection collection = kv_item_collection(item, &kv->forest);
+        kv_collection_release(&collection);
+    }
+    kv_item_free(item);
+}
+
+void kv_discard(struct kv *kv, struct kv_item *item)
+{
+    if (item->size >= KV_VALUE_LARGE)
+        kv_garbage_item(kv, item);
+    else
+        free_item(kv, item);
+}
+
 void kv_garbage_item(struct kv *kv, struct kv_item *item)
 {
     item->next = kv->garbage.first;
@@ -100,13 +117,17 @@ bool kv_garbage_free(struct kv *kv, u32 items_max)
     u64 cost = 0;
     while (cost < items_max && kv_garbage_is_any(kv)) {
         cost++;
+        if (kv_forest_free(&kv->forest, 1) > 0) {
+            kv_note_work(kv, ITEM_WORK);
+            continue;
+        }
         struct kv_item *item =
             kv->garbage.first != NULL ? kv_items_take(&kv->garbage) : next_in_tables(kv);
         if (item == NULL)
             continue;
         cost += (u64)item->size / ITEM_BYTES;
         kv_note_work(kv, ITEM_WORK + (u32)item->size / BYTES_EACH_WORK);
-        kv_item_free(item);
+        free_item(kv, item);
     }
     return kv_garbage_is_any(kv);
 }

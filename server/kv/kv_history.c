@@ -21,7 +21,8 @@ struct change_head {
     u32 value_size;
     u32 wanted;
     u16 command;
-    u8 database;
+    u8 database : 4;
+    u8 type : 4;
     u8 kind : 4;
     bool apart : 1; /* the value is a block's; its address follows the key */
     bool is_new : 1;
@@ -183,7 +184,8 @@ void kv_history_note(struct kv_history *history, const struct kv_change *change,
                                      .wanted = history->wanted,
                                      .kind = change->kind & 15U,
                                      .command = (u16)change->command,
-                                     .database = change->database,
+                                     .database = change->database & 15U,
+                                     .type = change->type & 15U,
                                      .apart = block != NULL,
                                      .is_new = change->is_new};
     u32 size = size_of(&head);
@@ -352,6 +354,7 @@ bool kv_reader_next(struct kv_reader *reader, struct kv_change *change)
                            .command = (enum kv_command)head.command,
                            .is_new = head.is_new,
                            .database = head.database,
+                           .type = (enum kv_type)head.type,
                            .key = {key, head.key_size},
                            .value = {head.apart ? block_at(value)->data : value, head.value_size},
                            .wanted = head.wanted};

@@ -18,10 +18,11 @@
 #include "server/kv/kv.h"
 
 enum kv_change_kind {
-    KV_CHANGE_SET = 1, /* the key has this value */
-    KV_CHANGE_REMOVED, /* it is gone */
-    KV_CHANGE_ENDED,   /* the same; its time was over */
-    KV_CHANGE_CLEARED, /* all keys of the database are gone */
+    KV_CHANGE_SET = 1,  /* the key has this value */
+    KV_CHANGE_REMOVED,  /* it is gone */
+    KV_CHANGE_ENDED,    /* the same; its time was over */
+    KV_CHANGE_CLEARED,  /* all keys of the database are gone */
+    KV_CHANGE_MODIFIED, /* it holds a collection that changed; `value` names the event */
     /* Of these there are none unless they are wanted: kv_history_mark_wanted. */
     KV_CHANGE_EXPIRES, /* the key was given a time at which it ends */
     KV_CHANGE_PERSISTS /* it does not end by itself any more */
@@ -36,6 +37,7 @@ struct kv_change {
     struct kv_argument value;
     u32 wanted; /* of kv_history_mark_wanted, when it was noted */
     u8 database;
+    enum kv_type type; /* of KV_CHANGE_MODIFIED */
 };
 
 struct kv_history;

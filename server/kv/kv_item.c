@@ -33,6 +33,7 @@ static struct kv_item *create(const struct kv_argument *key, u64 more, u32 size,
     item->next = NULL;
     item->revision = 0;
     item->epoch = 0;
+    item->type = KV_TYPE_STRING;
     item->database = 0;
     item->key_size = key->size & INT32_MAX;
     item->lives = lives;
@@ -60,11 +61,48 @@ struct kv_item *kv_item_create_apart(const struct kv_argument *key, struct block
     return item;
 }
 
+static bool has_index(enum kv_type type)
+{
+    return type == KV_TYPE_ZSET || type == KV_TYPE_STREAM;
+}
+
+struct kv_item *kv_item_create_collection(const struct kv_argument *key,
+                                          const struct kv_collection *collection, bool lives)
+{
+    u32 size = (u32)sizeof(struct kv_node *) * (has_index(collection->type) ? 2 : 1);
+    struct kv_item *item = create(key, size, size, lives);
+    item->type = collection->type & 7U;
+    kv_item_set_roots(item, collection);
+    return item;
+}
+
+struct kv_collection kv_item_collection(const struct kv_item *item, struct kv_forest *forest)
+{
+    struct kv_collection collection = kv_collection_of((enum kv_type)item->type, forest);
+    const u8 *roots = item->data + item->key_size;
+    memcpy(&collection.entries.root, roots, sizeof(struct kv_node *));
+    if (has_index(collection.type))
+        memcpy(&collection.index.root, roots + sizeof(struct kv_node *), sizeof(struct kv_node *));
+    return collection;
+}
+
+void kv_item_set_roots(struct kv_item *item, const struct kv_collection *collection)
+{
+    u8 *roots = item->data + item->key_size;
+    memcpy(roots, &collection->entries.root, sizeof(struct kv_node *));
+    if (has_index(collection->type))
+        memcpy(roots + sizeof(struct kv_node *), &collection->index.root, sizeof(struct kv_node *));
+}
+
 struct kv_item *kv_item_copy(const struct kv_item *item, bool lives)
 {
     const struct kv_argument key = {item->data, item->key_size};
     struct kv_item *copy;
-    if (kv_item_is_apart(item)) {
+    if (item->type != KV_TYPE_STRING) {
+        const struct kv_collection collection = kv_item_collection(item, NULL);
+        kv_collection_hold(&collection);
+        copy = kv_item_create_collection(&key, &collection, lives);
+    } else if (kv_item_is_apart(item)) {
         copy = kv_item_create_apart(&key, block_hold(kv_item_block(item)), item->size, lives);
     } else {
         copy = kv_item_create(&key, item->size, lives);
@@ -87,7 +125,7 @@ struct kv_item *kv_item_clone(const struct kv_item *item)
 
 bool kv_item_fits(const struct kv_item *item, u32 size)
 {
-    return !kv_item_is_apart(item) && size < KV_APART_MIN &&
+    return item->type == KV_TYPE_STRING && !kv_item_is_apart(item) && size < KV_APART_MIN &&
            memory_of(item->key_size, size) == memory_of(item->key_size, item->size);
 }
 

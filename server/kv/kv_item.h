@@ -2,7 +2,8 @@
  *
  * A small value stands behind its key, all in one piece of memory, and may be written over where it
  * is. A large one is a block apart, whose bytes never change, so that a snapshot can share it
- * (kv_grow.c writes behind them).
+ * (kv_grow.c writes behind them). For a collection, the roots of its trees take the place of a
+ * small value.
  *
  * Thread: the machine's. */
 #ifndef MAILRAFT_MACHINE_KV_ITEM_H
@@ -11,7 +12,7 @@
 #include <string.h>
 
 #include "common/bytes.h"
-#include "server/kv/kv.h"
+#include "server/kv/kv_collection.h"
 
 enum {
     KV_REVISION_OLD = 1,       /* what the first entry of a log writes is no key */
@@ -25,7 +26,8 @@ struct kv_item {
         struct kv_item *next; /* in a row (struct kv_items), or garbage; NULL: the last */
     };
     u64 revision;   /* index of the entry that wrote it; KV_REVISION_OLD: nobody kept that then */
-    u32 epoch : 28; /* kv->epoch when it was last written, or taken for a snapshot */
+    u32 epoch : 25; /* kv->epoch when it was last written, or taken for a snapshot */
+    u32 type : 3;   /* enum kv_type */
     u32 database : 4;
     u32 key_size : 31; /* bytes */
     u32 lives : 1;     /* a struct kv_life stands in front of it */
@@ -52,7 +54,7 @@ struct kv_life {
 #define KV_DUE_DATED (KV_DUE_BOUND + ((u64)1 << 56))
 #define KV_DATE_MAX  (UINT64_MAX - KV_DUE_DATED)
 
-#define KV_EPOCH_MASK 0xFFFFFFFU
+#define KV_EPOCH_MASK 0x1FFFFFFU
 
 static inline bool kv_due_is_bound(u64 due_ms)
 {
@@ -141,13 +143,28 @@ struct kv_item *kv_item_create(const struct kv_argument *key, u32 size, bool liv
 /* A new item with a large value: the first bytes of a block, whose reference is taken over. */
 struct kv_item *kv_item_create_apart(const struct kv_argument *key, struct block *block, u32 size,
                                      bool lives);
+/* A new item that takes over the references of a collection. */
+struct kv_item *kv_item_create_collection(const struct kv_argument *key,
+                                          const struct kv_collection *collection, bool lives);
+/* The item's collection, without references of its own. `forest` may be NULL for measuring it. */
+struct kv_collection kv_item_collection(const struct kv_item *item, struct kv_forest *forest);
+/* Stores new roots, after the collection was changed through the item's references. */
+void kv_item_set_roots(struct kv_item *item, const struct kv_collection *collection);
+/* Logical bytes of a value of any type. */
+static inline u64 kv_item_value_size(const struct kv_item *item)
+{
+    if (item->type == KV_TYPE_STRING)
+        return item->size;
+    const struct kv_collection collection = kv_item_collection(item, NULL);
+    return kv_collection_size(&collection);
+}
 /* Another one with the same key, value and revision, which does not grow and has no due time. */
 struct kv_item *kv_item_copy(const struct kv_item *item, bool lives);
 /* The same with its expiry and digest. */
 struct kv_item *kv_item_clone(const struct kv_item *item);
 /* Whether a small value of so many bytes fits where the item's is, and would not waste memory. */
 bool kv_item_fits(const struct kv_item *item, u32 size);
-/* Frees an item that is in no table. */
+/* Frees an item that is in no table. A collection must have been released: see kv_discard. */
 void kv_item_free(struct kv_item *item);
 
 /* Puts an item, which is in no table, behind a row; takes the first of a row that has one. */

@@ -117,6 +117,10 @@ static void kv_applied(struct machine *machine, u64 index)
     kv_users_board_show(kv->board, kv->users);
     kv_quota_publish(&kv->quota);
     update_view(kv);
+    if (!kv->announced && kv->view != NULL && kv->view->ready != NULL) {
+        kv->announced = true;
+        kv->view->ready(kv->view->context, 0, NULL, KV_TYPE_STRING);
+    }
     if (kv->history != NULL) {
         kv_history_publish(kv->history, index);
     } else if (kv->history_next != NULL) {
@@ -147,6 +151,7 @@ static void kv_set_seed(struct machine *machine, u64 seed)
 static void free_shell(struct kv *kv)
 {
     buffer_deinit(&kv->restoring.pending);
+    buffer_deinit(&kv->restoring.record);
     buffer_deinit(&kv->gathered);
     kv_sessions_deinit(&kv->sessions);
     kv_scripts_clear(&kv->scripts);
@@ -165,6 +170,7 @@ static void kv_destroy(struct machine *machine)
         kv_snapshot_end(machine);
     for (u32 i = 0; i < KV_DATABASES; i++)
         kv_garbage_tables(kv, kv->databases[i].tables);
+    kv_collection_release(&kv->restoring.collection);
     kv_garbage_free_all(kv);
     free_shell(kv);
 }
@@ -183,12 +189,16 @@ static void kv_replace(struct machine *machine, struct machine *old_machine)
         kv_garbage_tables(kv, tables);
     }
     kv_garbage_items(kv, &old->garbage);
+    kv_collection_release(&old->restoring.collection);
+    kv_forest_adopt(&kv->forest, &old->forest);
     free_shell(old);
 }
 
 static void begin_entry(struct kv *kv, const struct machine_context *context)
 {
     kv->now = *context;
+    kv->budget = KV_BUDGET_UNUSED;
+    kv->picks = 0;
     if (context->level < KV_LEVEL_QUOTAS)
         kv->quota.logged.advisory = true;
 }
@@ -325,11 +335,16 @@ static void kv_expect(const struct machine *machine, const struct machine_comman
     }
 }
 
+static u64 total_work(const struct kv *kv)
+{
+    return kv->work + kv->forest.work;
+}
+
 static u32 kv_apply_batch(struct machine *machine, struct machine_command *commands, u32 count,
                           u64 work_max, struct buffer *answers)
 {
     struct kv *kv = kv_of(machine);
-    u64 work_before = kv->work;
+    u64 work_before = total_work(kv);
     size_t answers_before = answers->size;
     u64 bytes = 0;
     u32 done = 0;
@@ -349,7 +364,7 @@ static u32 kv_apply_batch(struct machine *machine, struct machine_command *comma
         bytes += command->size;
         done++;
     } while (done < count &&
-             bytes + (kv->work - work_before) + (answers->size - answers_before) < work_max);
+             bytes + (total_work(kv) - work_before) + (answers->size - answers_before) < work_max);
     return done;
 }
 
@@ -358,8 +373,8 @@ static u32 kv_apply_batch(struct machine *machine, struct machine_command *comma
 static u64 kv_work(struct machine *machine)
 {
     struct kv *kv = kv_of(machine);
-    u64 work = kv->work;
-    kv->work = 0;
+    u64 work = total_work(kv);
+    kv->work = kv->forest.work = 0;
     return work;
 }
 
@@ -373,6 +388,8 @@ static void kv_read(struct machine *machine, const struct machine_context *conte
 {
     struct kv *kv = kv_of(machine);
     kv->now = *context;
+    kv->budget = KV_BUDGET_UNUSED;
+    kv->picks = ++kv->draws << 32;
     if (size == 1 && data[0] == KV_USERS_PROBE) {
         value_integer(answer, kv_users_version(kv->users));
         return;

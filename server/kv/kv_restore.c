@@ -58,6 +58,8 @@ static u64 wanted(const struct kv *kv, const u8 *data, size_t size)
         return wanted_of_head(data, size);
     if (size < KV_RECORD_SIZES_SIZE)
         return KV_RECORD_SIZES_SIZE;
+    if (kv->restoring.entries_left > 0)
+        return KV_ENTRY_SIZES_SIZE + (u64)load_u32(data) + load_u32(data + 4);
     return (u64)record_head_size(kv, data) + key_size(kv, data) + value_size(kv, data);
 }
 
@@ -108,7 +110,8 @@ static bool read_life(struct kv *kv, const u8 *data, u64 *due_ms)
     return session != NULL && session->bound.count < KV_BOUND_KEYS_MAX;
 }
 
-static bool read_record(struct kv *kv, const u8 *data)
+/* Adds the key of a record. For a collection, its entries have been read. */
+static bool add_key(struct kv *kv, const u8 *data)
 {
     if (kv->count == kv->restoring.count)
         return false;
@@ -118,13 +121,17 @@ static bool read_record(struct kv *kv, const u8 *data)
     if (value.size > KV_VALUE_SIZE_MAX || key.size > INT32_MAX || !read_life(kv, data, &due_ms))
         return false;
     const u8 *tag = key.data - tag_size(kv, data);
-    if (tag != key.data && (tag[0] == 0 || tag[0] >= KV_DATABASES || tag[1] != 0))
+    if (tag != key.data && ((tag[0] == 0 && tag[1] == 0) || tag[0] >= KV_DATABASES))
         return false;
     kv->database = tag != key.data ? tag[0] : 0;
     u64 hash = kv_hash(kv->machine.seed, &key);
     if (kv_find(kv, &key, hash) != NULL)
         return false;
-    kv_put_due(kv, &key, hash, NULL, &value, due_ms);
+    if (kv->restoring.collection.type == KV_TYPE_STRING)
+        kv_put_due(kv, &key, hash, NULL, &value, due_ms);
+    else
+        kv_put_collection(kv, &key, hash, NULL, &kv->restoring.collection, due_ms, "");
+    kv->restoring.collection = (struct kv_collection){.type = KV_TYPE_STRING};
     if (!is_retimed(kv, data))
         return true;
     u64 retimed = load_u64(tag - 8);
@@ -132,9 +139,44 @@ static bool read_record(struct kv *kv, const u8 *data)
     return retimed != 0;
 }
 
-/* Reads the whole head or record that is here. */
+static bool read_record(struct kv *kv, const u8 *data)
+{
+    struct kv_restoring *restoring = &kv->restoring;
+    const u8 *key = data + record_head_size(kv, data);
+    u8 type = tag_size(kv, data) > 0 ? key[-1] : (u8)KV_TYPE_STRING;
+    if (type == KV_TYPE_STRING)
+        return add_key(kv, data);
+    const u8 *value = key + key_size(kv, data);
+    u32 size = value_size(kv, data);
+    if (type >= KV_TYPES || size < KV_ENTRY_COUNT_SIZE ||
+        (type != KV_TYPE_STREAM && (size > KV_ENTRY_COUNT_SIZE || load_u64(value) == 0)))
+        return false;
+    restoring->collection = kv_collection_of((enum kv_type)type, &kv->forest);
+    restoring->entries_left = load_u64(value);
+    const struct kv_argument metadata = {value + KV_ENTRY_COUNT_SIZE, size - KV_ENTRY_COUNT_SIZE};
+    if (type == KV_TYPE_STREAM)
+        kv_collection_set_metadata(&restoring->collection, &metadata);
+    buffer_clear(&restoring->record);
+    buffer_append(&restoring->record, data, (size_t)(value + size - data));
+    return restoring->entries_left > 0 || add_key(kv, data);
+}
+
+static bool read_entry(struct kv *kv, const u8 *data)
+{
+    struct kv_restoring *restoring = &kv->restoring;
+    const struct kv_argument key = {data + KV_ENTRY_SIZES_SIZE, load_u32(data)};
+    const struct kv_entry entry = {key, {key.data + key.size, load_u32(data + 4)}};
+    if (key.size > KV_VALUE_SIZE_MAX || entry.value.size > KV_VALUE_SIZE_MAX ||
+        !kv_collection_restore(&restoring->collection, &entry))
+        return false;
+    return --restoring->entries_left > 0 || add_key(kv, restoring->record.data);
+}
+
+/* Reads the whole head, record or entry that is here. */
 static bool read_whole(struct kv *kv, const u8 *data)
 {
+    if (kv->restoring.entries_left > 0)
+        return read_entry(kv, data);
     return kv->restoring.head_read ? read_record(kv, data) : read_head(kv, data);
 }
 
@@ -188,16 +230,19 @@ bool kv_restore_end(struct machine *machine)
     struct kv *kv = kv_of(machine);
     struct kv_restoring *restoring = &kv->restoring;
     bool right = !restoring->failed && restoring->head_read && restoring->pending.size == 0 &&
-                 kv->count == restoring->count && kv->digest_sum == restoring->digest_sum;
+                 restoring->entries_left == 0 && kv->count == restoring->count &&
+                 kv->digest_sum == restoring->digest_sum;
     u32 level = restoring->with_lives ? KV_LEVEL_LIVES : 0;
     if (restoring->with_quota)
         level = KV_LEVEL_QUOTAS;
     else
         kv->quota.logged.advisory = true;
     buffer_deinit(&restoring->pending);
+    buffer_deinit(&restoring->record);
+    kv_collection_release(&restoring->collection);
     *restoring = (struct kv_restoring){.failed = !right};
     kv->table_keys_expected = 0;
-    kv->work = 0; /* nobody waited for that */
+    kv->work = kv->forest.work = 0; /* nobody waited for that */
     kv->now = (struct machine_context){.level = level};
     return right;
 }

@@ -152,9 +152,15 @@ const struct buffer *kv_script_execute(void *context, const struct kv_argument *
     const struct kv_command_info *info = kv_command_find_nested(&words[0]);
     kv->journal.bytes = 0;
     kv->journal.work = 0;
+    const struct kv_forest before = kv->forest;
+    const struct kv_budget outer = kv->budget;
+    kv->budget = KV_BUDGET_UNUSED; /* the script's steps limit the sum */
     const char *error = info != NULL && info->level <= kv->now.level
                             ? run_store_command(caller, info, words + 1, count - 1)
                             : run_port_command(caller, words, count);
+    kv->budget = outer;
+    kv->journal.work += kv->forest.work - before.work;
+    kv->journal.bytes += kv->forest.written_bytes - before.written_bytes;
     if (error != NULL)
         value_error(&caller->reply, "%s", error);
     if (scripting->budget.exceeded != SCRIPT_WITHIN_LIMITS)

@@ -9,17 +9,19 @@
 enum { VISIT_STEPS = 4, SORT_STEPS = 40, GLOB_STEPS_PER_STEP = 2 };
 
 struct listing {
-    const struct kv_argument *pattern; /* NULL: all keys */
-    u64 glob_steps;                    /* left */
-    struct buffer keys;                /* of struct kv_argument */
-    u64 bytes;                         /* of their names */
+    const struct kv_scan_options *options;
+    u64 glob_steps;     /* left */
+    struct buffer keys; /* of struct kv_argument */
+    u64 bytes;          /* of their names */
 };
 
-static void collect(void *context, const struct kv_argument *key)
+static void collect(void *context, const struct kv_item *item)
 {
     struct listing *listing = context;
-    if (listing->glob_steps == 0 ||
-        (listing->pattern != NULL && !kv_glob_match(listing->pattern, key, &listing->glob_steps)))
+    const struct kv_argument *key = &(struct kv_argument){item->data, item->key_size};
+    const struct kv_argument *pattern = listing->options->match;
+    if (listing->glob_steps == 0 || !kv_scan_wants_type(listing->options, item) ||
+        (pattern != NULL && !kv_glob_match(pattern, key, &listing->glob_steps)))
         return;
     buffer_append(&listing->keys, key, sizeof(*key));
     listing->bytes += key->size;
@@ -65,8 +67,8 @@ void kv_script_list_keys(struct execution *execution, enum kv_command command)
         value_array(reply, 2);
         value_string(reply, "0");
     }
-    struct listing listing = {.pattern = options.match};
-    size_t count = options.none ? 0 : list_sorted(execution->kv, &listing);
+    struct listing listing = {.options = &options};
+    size_t count = list_sorted(execution->kv, &listing);
     const struct kv_argument *keys = (const void *)listing.keys.data;
     if (command != KV_RANDOMKEY) {
         value_array(reply, count);

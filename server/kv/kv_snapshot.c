@@ -18,6 +18,10 @@
  * the key: kv_life.retimed. KV_RECORD_TAGGED means that two bytes follow that: the database, and
  * the type of the value, which is 0 for a string. Without them both are 0.
  *
+ * The value in a collection's record is the number of its entries, a u64, and then a stream's
+ * metadata. The entries follow the record in their order (kv_collection.h), each as u32 size of the
+ * key, u32 size of the value, key, value. A sorted set's index is rebuilt from them.
+ *
  * Until the machine has met an entry of level KV_LEVEL_LIVES, it writes what older servers read:
  *    0  u8[8] "kvstate1"
  *    8  number of keys, sum of digests, as above
@@ -40,6 +44,7 @@
  * is no moment when all of the state is copied, or even looked at.
  *
  * A record that is too large for a piece is put at the front of the row, and goes out in parts.
+ * So does every collection. The row shares its trees with the live key, so a write copies one path.
  *
  * Rejected: fork (another process with twice the memory at worst, a pause for its page tables, and
  * nothing that a simulator could follow); pinning whole tables when they are written to (a table of
@@ -71,17 +76,17 @@ static u64 room(const struct piece *piece)
 
 /* Writes what a record has before its key. Returns the size. */
 static u32 store_record_head(const struct kv_taking *taking, const struct kv_item *item,
-                             u8 head[KV_RECORD_HEAD_SIZE_MAX])
+                             u32 value_size, u8 head[KV_RECORD_HEAD_SIZE_MAX])
 {
     u64 due_ms = kv_item_due(item);
     store_u32(head, item->key_size);
-    store_u32(head + 4, item->size);
+    store_u32(head + 4, value_size);
     if (!taking->with_lives)
         return KV_RECORD_SIZES_SIZE;
     store_u64(head + KV_RECORD_SIZES_SIZE, item->revision);
     u32 size = KV_RECORD_SIZES_SIZE + 8;
     if (due_ms != 0) {
-        store_u32(head + 4, item->size | KV_RECORD_ENDS);
+        store_u32(head + 4, value_size | KV_RECORD_ENDS);
         store_u64(head + size, due_ms);
         size += 8;
     }
@@ -90,10 +95,10 @@ static u32 store_record_head(const struct kv_taking *taking, const struct kv_ite
         store_u64(head + size, kv_item_retimed(item));
         size += 8;
     }
-    if (item->database != 0) {
+    if (item->database != 0 || item->type != KV_TYPE_STRING) {
         store_u32(head, load_u32(head) | KV_RECORD_TAGGED);
         head[size++] = item->database;
-        head[size++] = 0;
+        head[size++] = item->type;
     }
     return size;
 }
@@ -113,7 +118,7 @@ static bool write_record(const struct kv_taking *taking, struct piece *piece,
                          const struct kv_item *item)
 {
     u8 head[KV_RECORD_HEAD_SIZE_MAX];
-    u32 head_size = store_record_head(taking, item, head);
+    u32 head_size = store_record_head(taking, item, item->size, head);
     u64 key_size = item->key_size;
     u64 size = head_size + key_size + item->size;
     if (size > room(piece))
@@ -145,20 +150,62 @@ static bool write_head(struct kv_taking *taking, struct piece *piece)
     return taking->head_taken == taking->head.size;
 }
 
-/* Writes what is missing of the record of kept's first. Returns whether that was all. */
+/* Continues writing the concatenation of `parts`. Returns whether all of it has gone out. */
+static bool write_parts(struct piece *piece, const struct kv_argument *parts, u32 count, u64 *taken)
+{
+    u64 start = 0;
+    for (u32 i = 0; i < count; start += parts[i++].size)
+        write_part(piece, parts[i].data, parts[i].size, start, taken);
+    return *taken == start;
+}
+
+/* Continues the record of kept's first, whose value is the concatenation of two parts. */
+static bool write_first_record(struct kv_taking *taking, struct piece *piece,
+                               struct kv_argument value, struct kv_argument more)
+{
+    const struct kv_item *item = taking->kept.first;
+    u8 head[KV_RECORD_HEAD_SIZE_MAX];
+    const struct kv_argument parts[] = {
+        {head, store_record_head(taking, item, value.size + more.size, head)},
+        {item->data, item->key_size},
+        value,
+        more};
+    return write_parts(piece, parts, ARRAY_LENGTH(parts), &taking->first_taken);
+}
+
+static bool write_entries(struct kv_taking *taking, struct piece *piece, const struct kv_tree *tree)
+{
+    struct kv_cursor cursor;
+    struct kv_entry entry;
+    kv_cursor_open(&cursor, tree, taking->first_entries, false);
+    while (kv_cursor_next(&cursor, &entry)) {
+        u8 sizes[KV_ENTRY_SIZES_SIZE];
+        store_u32(sizes, entry.key.size);
+        store_u32(sizes + 4, entry.value.size);
+        const struct kv_argument parts[] = {{sizes, sizeof(sizes)}, entry.key, entry.value};
+        if (!write_parts(piece, parts, ARRAY_LENGTH(parts), &taking->entry_taken))
+            return false;
+        taking->entry_taken = 0;
+        taking->first_entries++;
+    }
+    return true;
+}
+
+/* Writes what is missing of kept's first. Returns whether that was all. */
 static bool write_first(struct kv_taking *taking, struct piece *piece)
 {
     const struct kv_item *item = taking->kept.first;
-    u64 key_size = item->key_size;
-    u8 head[KV_RECORD_HEAD_SIZE_MAX];
-    u32 head_size = store_record_head(taking, item, head);
-    write_part(piece, head, head_size, 0, &taking->first_taken);
-    write_part(piece, item->data, key_size, head_size, &taking->first_taken);
-    write_part(piece, kv_value_data(item), item->size, head_size + key_size, &taking->first_taken);
-    if (taking->first_taken < head_size + key_size + item->size)
-        return false;
-    taking->first_taken = 0;
-    return true;
+    if (item->type == KV_TYPE_STRING)
+        return write_first_record(taking, piece,
+                                  (struct kv_argument){kv_value_data(item), item->size},
+                                  (struct kv_argument){NULL, 0});
+    struct kv_forest uncounted = {0}; /* the caller bounds this work by bytes */
+    const struct kv_collection collection = kv_item_collection(item, &uncounted);
+    u8 count[KV_ENTRY_COUNT_SIZE];
+    store_u64(count, kv_collection_count(&collection));
+    return write_first_record(taking, piece, (struct kv_argument){count, sizeof(count)},
+                              kv_collection_metadata(&collection)) &&
+           write_entries(taking, piece, &collection.entries);
 }
 
 /* Writes the row of what is kept. Returns whether all of it has gone out. */
@@ -171,11 +218,8 @@ static bool write_kept(struct kv *kv, struct piece *piece)
         piece->keys_left--;
         if (!write_first(taking, piece))
             return false;
-        struct kv_item *item = kv_items_take(&taking->kept);
-        if (item->size >= KV_VALUE_LARGE)
-            kv_garbage_item(kv, item);
-        else
-            kv_item_free(item);
+        taking->first_taken = taking->first_entries = 0;
+        kv_discard(kv, kv_items_take(&taking->kept));
     }
     return true;
 }
@@ -186,11 +230,11 @@ static bool write_kept(struct kv *kv, struct piece *piece)
 static bool take_item(struct kv *kv, struct kv_item *item, struct piece *piece)
 {
     item->epoch = kv->epoch & KV_EPOCH_MASK;
-    if (write_record(&kv->taking, piece, item))
+    if (item->type == KV_TYPE_STRING && write_record(&kv->taking, piece, item))
         return true;
     kv_items_append(&kv->taking.kept, kv_item_clone(item));
-    (void)write_kept(kv, piece);
-    return false;
+    piece->keys_left++; /* write_kept counts it again */
+    return write_kept(kv, piece);
 }
 
 /* Asks for what the cursor will come to in a while. */

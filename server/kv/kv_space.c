@@ -59,7 +59,7 @@ struct kv_item *kv_find(struct kv *kv, const struct kv_argument *key, u64 hash)
 
 static u64 logical_size(const struct kv_item *item)
 {
-    return item == NULL ? 0 : (u64)item->key_size + item->size + KV_KEY_OVERHEAD;
+    return item == NULL ? 0 : (u64)item->key_size + kv_item_value_size(item) + KV_KEY_OVERHEAD;
 }
 
 /* These two wrap around to subtract. */
@@ -114,10 +114,8 @@ static void let_go(struct kv *kv, struct kv_item *item)
 {
     if (kv_snapshot_wants(kv, item))
         kv_items_append(&kv->taking.kept, item);
-    else if (item->size >= KV_VALUE_LARGE)
-        kv_garbage_item(kv, item);
     else
-        kv_item_free(item);
+        kv_discard(kv, item);
 }
 
 /* ---- what a key has beside its value ---- */
@@ -222,6 +220,8 @@ static void note_written(struct kv *kv, const struct kv_item *old, struct kv_ite
     item->digest = kv_hash_pair(key_hash, value_hash + revision_part) +
                    digest_of_due(key_hash, kv_item_due(item));
     add_digest(kv, item->database, item->digest - digest_before);
+    if (item->type != KV_TYPE_STRING)
+        return;             /* see note_collection */
     if (kv->journal.active) /* APPEND does not copy a large value */
         kv->journal.bytes += kv->executing == KV_APPEND && kv_item_is_apart(item)
                                  ? (u64)item->key_size + KV_KEY_OVERHEAD
@@ -354,10 +354,15 @@ void kv_put_copy(struct kv *kv, const struct kv_argument *key, u64 hash, struct 
                  const struct kv_item *from, u64 due_ms)
 {
     const struct kv_argument value = {kv_value_data(from), from->size};
-    if (kv_item_is_apart(from))
+    if (from->type != KV_TYPE_STRING) {
+        const struct kv_collection collection = kv_item_collection(from, &kv->forest);
+        kv_collection_hold(&collection);
+        kv_put_collection(kv, key, hash, item, &collection, due_ms, "");
+    } else if (kv_item_is_apart(from)) {
         put_taken(kv, key, hash, item, block_hold(kv_item_block(from)), from->size, due_ms);
-    else
+    } else {
         kv_put_due(kv, key, hash, item, &value, due_ms);
+    }
 }
 
 void kv_put_longer(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
@@ -386,6 +391,62 @@ void kv_put_block(struct kv *kv, const struct kv_argument *key, u64 hash, struct
     save_for_undo(kv, item);
     resize_item(kv, item, value->size);
     note_written(kv, item, item, value->hash);
+}
+
+/* ---- collections ---- */
+
+void kv_note_event(struct kv *kv, const struct kv_argument *key, enum kv_type type, bool is_new,
+                   const char *event)
+{
+    if (kv->history == NULL)
+        return;
+    const struct kv_change change = {.revision = kv->now.id.index,
+                                     .kind = KV_CHANGE_MODIFIED,
+                                     .command = kv->executing,
+                                     .is_new = is_new,
+                                     .key = *key,
+                                     .value = {(const u8 *)event, (u32)strlen(event)},
+                                     .database = kv->database,
+                                     .type = type};
+    kv_emit(kv, &change, NULL);
+}
+
+static void note_collection(struct kv *kv, const struct kv_item *item,
+                            const struct kv_collection *collection, bool is_new, const char *event)
+{
+    const struct kv_argument key = {item->data, item->key_size};
+    const struct kv_view *view = kv->view;
+    enum kv_type type = collection->type;
+    kv->journal.bytes += (u64)key.size + KV_KEY_OVERHEAD;
+    kv_note_event(kv, &key, type, is_new, event);
+    if (view != NULL && view->ready != NULL && !kv->restoring.head_read && type != KV_TYPE_HASH &&
+        type != KV_TYPE_SET && kv_collection_count(collection) > 0)
+        view->ready(view->context, item->database, &key, type);
+}
+
+void kv_put_collection(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
+                       const struct kv_collection *collection, u64 due_ms, const char *event)
+{
+    bool is_new = item == NULL;
+    struct kv_item *made = kv_item_create_collection(key, collection, due_ms != 0);
+    put_item(kv, hash, item, made, kv_collection_digest(collection), due_ms);
+    note_collection(kv, made, collection, is_new, event);
+}
+
+bool kv_may_edit_in_place(const struct kv *kv, const struct kv_item *item)
+{
+    return !kv_snapshot_wants(kv, item) &&
+           (!kv->journal.active || kv_item_modified(item) == kv->now.id.index);
+}
+
+void kv_update_collection(struct kv *kv, struct kv_item *item,
+                          const struct kv_collection *collection, u64 size_before,
+                          const char *event)
+{
+    kv_item_set_roots(item, collection);
+    add_bytes(kv, item->database, kv_collection_size(collection) - size_before);
+    note_written(kv, item, item, kv_collection_digest(collection));
+    note_collection(kv, item, collection, false, event);
 }
 
 /* ---- removing ---- */
@@ -502,7 +563,7 @@ u64 kv_last_removal(const struct kv *kv, const struct kv_argument *key)
 }
 
 void kv_table_visit(const struct kv *kv, u32 number,
-                    void (*each)(void *context, const struct kv_argument *key), void *context)
+                    void (*each)(void *context, const struct kv_item *item), void *context)
 {
     ASSERT(number < KV_TABLES);
     const struct kv_table *table = &kv_selected(kv)->tables->tables[number];
@@ -511,10 +572,8 @@ void kv_table_visit(const struct kv *kv, u32 number,
         if (place + VISIT_AHEAD < places)
             __builtin_prefetch(kv_table_at(table, place + VISIT_AHEAD));
         const struct kv_item *item = kv_table_at(table, place);
-        if (item == NULL)
-            continue;
-        struct kv_argument key = {item->data, item->key_size};
-        each(context, &key);
+        if (item != NULL)
+            each(context, item);
     }
 }
 

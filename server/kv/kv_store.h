@@ -60,7 +60,10 @@ enum {
     KV_END_EACH_COMMAND = 32,
     KV_END_EACH_TICK = 1000,
     /* Removals are remembered for so many groups of keys. */
-    KV_REMOVED_GROUPS = 4096
+    KV_REMOVED_GROUPS = 4096,
+    /* The limit of kv_budget.work, and the cost of a lookup, insertion or removal there. */
+    KV_BUDGET_WORK_MAX = 128 * 1024 * 1024,
+    KV_UPDATE_WORK = 2 * KV_DESCENT_WORK
 };
 
 /* A large value that is to be an item's. */
@@ -115,6 +118,14 @@ struct kv_scripting {
     bool wrote;              /* a write command was called */
 };
 
+/* What collection commands may still do; see kv_afford. */
+struct kv_budget {
+    u64 work;        /* reserved by this entry, read, or call from a script */
+    u64 reply_bytes; /* reserved by the current command */
+    u64 reply_room;  /* what its transaction has left; UINT64_MAX outside one */
+};
+#define KV_BUDGET_UNUSED ((struct kv_budget){.reply_room = UINT64_MAX})
+
 /* A snapshot that is being taken. */
 struct kv_taking {
     bool active;
@@ -123,6 +134,8 @@ struct kv_taking {
     u64 head_taken;       /* bytes of it that went out */
     struct kv_items kept; /* as of begin, changed or removed since: these go out first */
     u64 first_taken;      /* bytes that went out of the record of kept's first */
+    u64 first_entries;    /* entries that went out after it, if it is a collection */
+    u64 entry_taken;      /* bytes that went out of the next entry */
     struct kv_tables *detached[KV_DATABASES]; /* flushed; NULL: it walks the tables in use */
     u8 database;                              /* where the cursor is */
     u32 table;                                /* where the cursor is; KV_TABLES: at the end */
@@ -137,7 +150,10 @@ struct kv_restoring {
     bool failed;
     u64 count; /* what its head says */
     u64 digest_sum;
-    struct buffer pending; /* of a record (or the head) that came in part */
+    struct buffer pending; /* of a record, an entry or the head that came in part */
+    u64 entries_left;      /* of the collection that is being read; 0: none is */
+    struct kv_collection collection;
+    struct buffer record; /* that it belongs to */
 };
 
 /* Logical bytes per key, on top of its name and value. A change needs a feature level. */
@@ -190,7 +206,11 @@ struct kv {
     struct kv_history *history; /* where changes are noted; NULL: nowhere, or not yet */
     struct kv_history *history_next; /* the same as soon as it is known which state this is */
     u64 work;                        /* bytes touched since that was last asked */
-    u64 draws;                       /* RANDOMKEYs answered: no part of the state */
+    u64 draws;                       /* random reads answered: no part of the state */
+    u64 picks;                       /* input of the next kv_pick_seed; reset for each entry */
+    struct kv_forest forest;
+    struct kv_budget budget;
+    bool announced; /* view->ready was told that this is a new state */
 };
 
 /* Something has cost about as much as to touch so many bytes. */
@@ -251,6 +271,20 @@ void kv_put_taken(struct kv *kv, const struct kv_argument *key, u64 hash, struct
 /* Gives the key the value that `from`, the item of another key, has, and a due time. */
 void kv_put_copy(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
                  const struct kv_item *from, u64 due_ms);
+/* Gives the key a collection, whose references are taken over, and a due time. `event` is for
+ * keyspace notifications. */
+void kv_put_collection(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
+                       const struct kv_collection *collection, u64 due_ms, const char *event);
+/* Whether the item's collection may be changed through the item's own references: neither a
+ * snapshot nor the journal needs it as it is. */
+bool kv_may_edit_in_place(const struct kv *kv, const struct kv_item *item);
+/* Completes such a change. `size_before` is the earlier kv_collection_size. */
+void kv_update_collection(struct kv *kv, struct kv_item *item,
+                          const struct kv_collection *collection, u64 size_before,
+                          const char *event);
+/* Emits a keyspace event for a collection in the selected database. */
+void kv_note_event(struct kv *kv, const struct kv_argument *key, enum kv_type type, bool is_new,
+                   const char *event);
 /* Gives the item's key a due time (0: none) and leaves all else of it, its revision as well: who
  * holds a lock and renews it still holds the same. */
 void kv_set_due(struct kv *kv, u64 hash, struct kv_item *item, u64 due_ms);
@@ -270,9 +304,9 @@ void kv_clear_selected(struct kv *kv);
  * between if this entry is not behind the first look. */
 u64 kv_last_removal(const struct kv *kv, const struct kv_argument *key);
 
-/* Calls `each` for all keys of a table. The key is borrowed during the call. */
+/* Calls `each` for all items of a table. */
 void kv_table_visit(const struct kv *kv, u32 table,
-                    void (*each)(void *context, const struct kv_argument *key), void *context);
+                    void (*each)(void *context, const struct kv_item *item), void *context);
 
 /* ---- undoing an entry ---- */
 
@@ -317,6 +351,8 @@ u64 kv_quota_digest(const struct kv_quota *quota);
 
 /* ---- garbage ---- */
 
+/* Frees an item that is in no table, or what is cheap to free of it; the rest becomes garbage. */
+void kv_discard(struct kv *kv, struct kv_item *item);
 /* Puts off freeing the item, which is in no table; the tables with all that is in them (NULL is a
  * no-op). */
 void kv_garbage_item(struct kv *kv, struct kv_item *item);
@@ -325,7 +361,7 @@ void kv_garbage_tables(struct kv *kv, struct kv_tables *tables);
 void kv_garbage_items(struct kv *kv, struct kv_items *items);
 static inline bool kv_garbage_is_any(const struct kv *kv)
 {
-    return kv->garbage.first != NULL || kv->garbage_tables != NULL;
+    return kv->garbage.first != NULL || kv->garbage_tables != NULL || kv->forest.garbage != NULL;
 }
 /* Frees about so many items, or fewer large ones, but one at least. false: nothing is left. */
 bool kv_garbage_free(struct kv *kv, u32 items_max);
@@ -356,8 +392,31 @@ struct kv_scan_options {
     u64 cursor;
     u64 count;                       /* 1 and up */
     const struct kv_argument *match; /* NULL: all keys */
-    bool none;                       /* a TYPE was asked for that no key has */
+    bool has_type;
+    u32 type; /* enum kv_type, or KV_TYPES for an unknown name */
 };
+
+static inline bool kv_scan_wants_type(const struct kv_scan_options *options,
+                                      const struct kv_item *item)
+{
+    return !options->has_type || item->type == options->type;
+}
+
+/* "numkeys key [key ...] end [COUNT count]" of LMPOP and ZMPOP. */
+struct kv_multi_pop {
+    u32 first_key; /* position among the arguments */
+    u32 keys;
+    bool from_back; /* the second of the two words was given */
+    u64 count;
+};
+
+/* These return an error, or NULL. `numkeys` is a position; `front` and `back` are lower case. */
+const char *kv_multi_pop_parse(const struct kv_argument *arguments, u32 count, u32 numkeys,
+                               const char *front, const char *back, struct kv_multi_pop *pop);
+const char *kv_directions_parse(const struct kv_argument arguments[2], bool right[2]);
+/* Checks all arguments of a blocking pop or move. */
+const char *kv_blocking_check(const struct kv_command_info *info,
+                              const struct kv_argument *arguments, u32 count);
 
 struct kv_copy_options {
     bool replaces;

@@ -274,9 +274,17 @@ static u64 bytes_of_values(struct kv *kv, const struct kv_argument *keys, u32 co
     u64 size = 0;
     for (u32 i = 0; i < count; i++) {
         const struct kv_item *item = kv_find(kv, &keys[i], kv_hash_here(kv, &keys[i]));
-        size += item == NULL ? 0 : VALUE_AROUND_SIZE + (u64)item->size;
+        if (item != NULL && item->type == KV_TYPE_STRING)
+            size += VALUE_AROUND_SIZE + (u64)item->size;
     }
     return size;
+}
+
+/* A collection is shared, not copied, but the quotas count it twice. */
+static u64 bytes_of_copy(struct kv *kv, const struct kv_argument *key)
+{
+    const struct kv_item *item = kv_find(kv, key, kv_hash_here(kv, key));
+    return item == NULL ? 0 : VALUE_AROUND_SIZE + kv_item_value_size(item);
 }
 
 /* The same of a part of one value. */
@@ -335,7 +343,8 @@ static u64 bytes_wanted(struct kv *kv, enum kv_command command, u32 limit,
     case KV_COST_NAME:
         return 0;
     case KV_COST_VALUE:
-        return bytes_of_values(kv, arguments, 1);
+        return command == KV_COPY ? bytes_of_copy(kv, arguments)
+                                  : bytes_of_values(kv, arguments, 1);
     case KV_COST_PADDED:
         return bytes_of_padded(kv, limit, arguments);
     case KV_COST_VALUES:
@@ -405,7 +414,10 @@ static void execute_part(struct kv *kv, struct transaction *transaction,
     u32 limit = load_u32(part->data + 4);
     size_t start = answer == NULL ? 0 : answer->size;
     if (may_execute(transaction, bytes_wanted(kv, command, limit, kv->arguments, count))) {
+        kv->budget.reply_bytes = 0;
+        kv->budget.reply_room = transaction->any_value ? transaction->values_left : UINT64_MAX;
         kv_execute(kv, command, limit, kv->arguments, count, answer);
+        (void)may_execute(transaction, kv->budget.reply_bytes);
         bound_names(transaction, command, start, answer);
     } else {
         refuse(transaction, answer);

@@ -175,7 +175,12 @@ static struct key_places key_places_of(const struct kv_command_info *info)
     switch (info->key_step) {
     case 0:
     case KV_STEP_COUNTED:
+    case KV_STEP_NUMKEYS:
+    case KV_STEP_STREAMS:
         return (struct key_places){0, 0, 0};
+    case KV_STEP_BUT_LAST:
+        return (struct key_places){1, -2, 1};
+    case KV_STEP_STORE:
     case 1:
         return (struct key_places){1, 1, 1};
     case -1:
@@ -208,8 +213,9 @@ static void put_entry(struct reply *reply, const char *name, int arity, const ch
 
 static void put_machine_entry(struct reply *reply, const struct kv_command_info *info)
 {
+    bool movable_keys = info->key_step <= KV_STEP_COUNTED && info->key_step != KV_STEP_BUT_LAST;
     put_entry(reply, info->name, command_arity(info), info->writes ? "write" : "readonly",
-              info->key_step == KV_STEP_COUNTED, key_places_of(info));
+              movable_keys, key_places_of(info));
 }
 
 static void put_local_entry(struct reply *reply, const struct local_command *command)

@@ -1,7 +1,7 @@
 /* memory_commands.c - MEMORY USAGE: what a key costs.
  *
- * The machine is asked for the value, as by GET, and the port says what both hold: so the servers
- * need not agree on another command, and the answer is as fresh as any read's. */
+ * It is a read, RAFT.USAGE. Until every server knows that command there are only strings: then the
+ * port reads the value with GET and computes the reply. */
 #include "server/clients/commands.h"
 
 /* MEMORY USAGE key [SAMPLES count]: there is nothing to take samples of. */
@@ -24,7 +24,10 @@ static void usage(struct call *call)
         }
     }
     struct clients *clients = call->clients;
-    const struct kv_command_info *get = kv_command_info(KV_GET);
+    dispatch_take_members(clients);
+    const struct kv_command_info *get = kv_command_info(KV_RAFT_USAGE);
+    if (clients->configuration.feature < get->level)
+        get = kv_command_info(KV_GET);
     if (!kv_command_check(&clients->options.limits, get, key, 1, &clients->reply))
         return;
     struct prepared prepared;

@@ -4,6 +4,51 @@
 
 enum { DEPTH_MAX = 1000 };
 
+/* Pushes a table of `count` values. Replies nest far less deeply than LUA_MINSTACK. */
+static size_t push_array(lua_State *lua, const u8 *reply, size_t size, u64 count, bool in_pairs)
+{
+    size_t used = 0;
+    count /= in_pairs ? 2 : 1;
+    lua_createtable(lua, (int)count, 0);
+    for (u64 i = 1; i <= count; i++) {
+        used += in_pairs ? push_array(lua, reply + used, size - used, 2, false)
+                         : convert_to_lua(lua, reply + used, size - used);
+        lua_rawseti(lua, -2, (int)i);
+    }
+    return used;
+}
+
+/* Pushes a double, map, set or list of pairs, whose head has been read. */
+static size_t push_typed(lua_State *lua, u8 type, const struct value *head, const u8 *reply,
+                         size_t size)
+{
+    bool resp3 = sandbox.protocol == 3;
+    size_t used = 0;
+    if (type != ',' && (!resp3 || type == VALUE_TYPE_PAIRS))
+        return push_array(lua, reply, size, head->count, resp3 || type == VALUE_TYPE_KEYED);
+    if (resp3)
+        lua_createtable(lua, 0, 1);
+    if (type == ',') {
+        lua_pushlstring(lua, (const char *)head->data, head->size);
+        if (!resp3)
+            return 0;
+        lua_pushnumber(lua, lua_tonumber(lua, -1));
+        lua_remove(lua, -2);
+    } else {
+        lua_newtable(lua);
+    }
+    for (u64 i = 0; i < head->count; i += type == '~' ? 1 : 2) {
+        used += convert_to_lua(lua, reply + used, size - used);
+        if (type == '~')
+            lua_pushboolean(lua, true);
+        else
+            used += convert_to_lua(lua, reply + used, size - used);
+        lua_rawset(lua, -3);
+    }
+    lua_setfield(lua, -2, type == ',' ? "double" : type == '~' ? "set" : "map");
+    return used;
+}
+
 size_t convert_to_lua(lua_State *lua, const u8 *reply, size_t size)
 {
     struct value value;
@@ -30,15 +75,13 @@ size_t convert_to_lua(lua_State *lua, const u8 *reply, size_t size)
     case VALUE_BYTES:
         lua_pushlstring(lua, (const char *)value.data, value.size);
         break;
-    case VALUE_ARRAY: /* replies nest far less deeply than LUA_MINSTACK */
-        lua_createtable(lua, (int)value.count, 0);
-        for (u64 i = 1; i <= value.count; i++) {
-            used += convert_to_lua(lua, reply + used, size - used);
-            lua_rawseti(lua, -2, (int)i);
-        }
+    case VALUE_ARRAY:
+        used += push_array(lua, reply + used, size - used, value.count, false);
+        break;
+    case VALUE_OTHER:
+        used += push_typed(lua, reply[0], &value, reply + used, size - used);
         break;
     case VALUE_NONE:
-    case VALUE_OTHER:
         UNREACHABLE();
     }
     return used;

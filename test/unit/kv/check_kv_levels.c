@@ -17,7 +17,14 @@ static const char *const commands_by_level[FEATURE_NEWEST + 1] = {
           "44:getex 46:raft.cas 47:watch 48:raft.session 49:raft.do 51:raft.bind ",
     [5] = "52:raft.user ",
     [7] = "53:raft.maxmemory 54:flushdb 55:move 56:raft.time 57:raft.publish 58:raft.spublish "
-          "59:eval 60:evalsha 61:eval_ro 62:evalsha_ro 63:script ",
+          "59:eval 60:evalsha 61:eval_ro 62:evalsha_ro 63:script "
+          "64:raft.usage 65:lpush 66:rpush 67:lpushx 68:rpushx 69:lpop 70:rpop 71:llen 72:lindex "
+          "73:lrange 74:lpos 75:lset 76:linsert 77:lrem 78:ltrim 79:lmove 80:rpoplpush 81:lmpop "
+          "82:blpop 83:brpop 84:blmove 85:brpoplpush 86:blmpop 87:hset 88:hmset 89:hsetnx 90:hget "
+          "91:hmget 92:hdel 93:hlen 94:hstrlen 95:hexists 96:hkeys 97:hvals 98:hgetall 99:hincrby "
+          "100:hincrbyfloat 101:hrandfield 102:hscan 103:sadd 104:srem 105:scard 106:sismember "
+          "107:smismember 108:smembers 109:smove 110:spop 111:srandmember 112:sscan 113:sinter "
+          "114:sinterstore 115:sunion 116:sunionstore 117:sdiff 118:sdiffstore 119:sintercard ",
 };
 
 START_TEST(table__each_level_has_exactly_its_commands)

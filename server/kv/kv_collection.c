@@ -1,0 +1,170 @@
+/* kv_collection.c - see kv_collection.h. */
+#include "server/kv/kv_collection.h"
+
+#include "common/memory.h"
+
+enum { SHORT_KEY_MAX = 128 };
+
+struct kv_collection kv_collection_of(enum kv_type type, struct kv_forest *forest)
+{
+    ASSERT(type != KV_TYPE_STRING);
+    enum kv_order order = type == KV_TYPE_LIST     ? KV_BY_POSITION
+                          : type == KV_TYPE_STREAM ? KV_BY_KEY
+                                                   : KV_BY_HASH;
+    return (struct kv_collection){type, {NULL, order, forest}, {NULL, KV_BY_KEY, forest}};
+}
+
+void kv_collection_hold(const struct kv_collection *collection)
+{
+    kv_tree_hold(&collection->entries);
+    kv_tree_hold(&collection->index);
+}
+
+void kv_collection_release(struct kv_collection *collection)
+{
+    kv_tree_release(&collection->entries);
+    kv_tree_release(&collection->index);
+}
+
+u64 kv_collection_size(const struct kv_collection *collection)
+{
+    return kv_tree_bytes(&collection->entries) + kv_tree_bytes(&collection->index) +
+           (kv_collection_count(collection) + kv_tree_count(&collection->index)) *
+               KV_ENTRY_OVERHEAD;
+}
+
+u64 kv_collection_digest(const struct kv_collection *collection)
+{
+    return kv_tree_digest(&collection->entries) + 3 * kv_tree_digest(&collection->index) +
+           8 * kv_collection_count(collection) + (u64)collection->type;
+}
+
+/* Adds a sorted set's entry to its index, or removes it from there. */
+static void update_index(struct kv_tree *index, const struct kv_entry *entry, bool adds)
+{
+    u8 short_key[SHORT_KEY_MAX];
+    u32 size = KV_SCORE_SIZE + entry->key.size;
+    u8 *key = size <= sizeof(short_key) ? short_key : memory_alloc(size);
+    ASSERT(entry->value.size >= KV_SCORE_SIZE);
+    memcpy(key, entry->value.data, KV_SCORE_SIZE);
+    if (entry->key.size > 0)
+        memcpy(key + KV_SCORE_SIZE, entry->key.data, entry->key.size);
+    const struct kv_entry indexed = {
+        {key, size}, {entry->value.data + KV_SCORE_SIZE, entry->value.size - KV_SCORE_SIZE}};
+    u64 rank;
+    bool found = kv_tree_find(index, &indexed.key, &rank, NULL);
+    ASSERT(found != adds);
+    if (adds)
+        kv_tree_insert(index, rank, &indexed);
+    else
+        kv_tree_remove(index, rank, 1);
+    if (key != short_key)
+        memory_free(key);
+}
+
+bool kv_collection_put(struct kv_collection *collection, const struct kv_entry *entry)
+{
+    u64 rank;
+    struct kv_entry old;
+    struct kv_tree *entries = &collection->entries;
+    bool found = kv_tree_find(entries, &entry->key, &rank, &old);
+    if (collection->type != KV_TYPE_ZSET) {
+        (found ? kv_tree_replace : kv_tree_insert)(entries, rank, entry);
+        return !found;
+    }
+    if (found) {
+        update_index(&collection->index, &old, false);
+        const struct kv_entry changed = {old.key, entry->value};
+        kv_tree_replace(entries, rank, &changed);
+    } else {
+        kv_tree_insert(entries, rank, entry);
+    }
+    const struct kv_entry stored = kv_tree_at(entries, rank); /* `entry` may be stale now */
+    update_index(&collection->index, &stored, true);
+    return !found;
+}
+
+bool kv_collection_delete(struct kv_collection *collection, const struct kv_argument *key)
+{
+    u64 rank;
+    struct kv_entry old;
+    if (!kv_tree_find(&collection->entries, key, &rank, &old))
+        return false;
+    if (collection->type == KV_TYPE_ZSET)
+        update_index(&collection->index, &old, false);
+    kv_tree_remove(&collection->entries, rank, 1);
+    return true;
+}
+
+void kv_collection_remove_ranked(struct kv_collection *collection, u64 first, u64 count)
+{
+    ASSERT(collection->type == KV_TYPE_ZSET);
+    if (count == kv_collection_count(collection)) {
+        kv_collection_release(collection);
+        return;
+    }
+    struct kv_cursor cursor;
+    struct kv_entry entry;
+    kv_cursor_open(&cursor, &collection->index, first, false);
+    for (u64 i = 0; i < count && kv_cursor_next(&cursor, &entry); i++) {
+        const struct kv_argument member = {entry.key.data + KV_SCORE_SIZE,
+                                           entry.key.size - KV_SCORE_SIZE};
+        u64 rank;
+        bool found = kv_tree_find(&collection->entries, &member, &rank, NULL);
+        ASSERT(found);
+        kv_tree_remove(&collection->entries, rank, 1);
+    }
+    kv_tree_remove(&collection->index, first, count);
+}
+
+struct kv_argument kv_collection_metadata(const struct kv_collection *collection)
+{
+    if (collection->type != KV_TYPE_STREAM || collection->index.root == NULL)
+        return (struct kv_argument){NULL, 0};
+    return kv_tree_at(&collection->index, 0).value;
+}
+
+void kv_collection_set_metadata(struct kv_collection *collection, const struct kv_argument *bytes)
+{
+    const struct kv_entry entry = {.value = *bytes};
+    ASSERT(collection->type == KV_TYPE_STREAM);
+    if (bytes->size == 0)
+        kv_tree_release(&collection->index);
+    else if (collection->index.root == NULL)
+        kv_tree_insert(&collection->index, 0, &entry);
+    else
+        kv_tree_replace(&collection->index, 0, &entry);
+}
+
+static bool is_well_formed(enum kv_type type, const struct kv_entry *entry)
+{
+    switch (type) {
+    case KV_TYPE_LIST:
+        return entry->key.size == 0;
+    case KV_TYPE_SET:
+        return entry->value.size == 0;
+    case KV_TYPE_ZSET:
+        return entry->value.size >= KV_SCORE_SIZE;
+    case KV_TYPE_HASH:
+    case KV_TYPE_STREAM:
+        return true;
+    case KV_TYPE_STRING:
+        break;
+    }
+    return false;
+}
+
+bool kv_collection_restore(struct kv_collection *collection, const struct kv_entry *entry)
+{
+    u64 count = kv_collection_count(collection);
+    u64 rank = count;
+    if (!is_well_formed(collection->type, entry))
+        return false;
+    if (collection->type != KV_TYPE_LIST &&
+        (kv_tree_find(&collection->entries, &entry->key, &rank, NULL) || rank != count))
+        return false;
+    kv_tree_insert(&collection->entries, count, entry);
+    if (collection->type == KV_TYPE_ZSET)
+        update_index(&collection->index, entry, true);
+    return true;
+}

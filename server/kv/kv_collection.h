@@ -1,0 +1,60 @@
+/* kv_collection.h - the value of a list, hash, set, sorted set or stream: one or two trees.
+ *
+ *   type        entries                                 index
+ *   list        by position: nothing -> element         empty
+ *   hash        by hash: field -> value                 empty
+ *   set         by hash: member -> nothing              empty
+ *   sorted set  by hash: member -> score                by key: score, member -> rest of the score
+ *   stream      by key: ID -> fields                    at most one entry: the metadata
+ *
+ * A score is at least KV_SCORE_SIZE bytes, and those bytes sort bytewise. Read both trees directly.
+ * Change a sorted set only through the functions below, which maintain its index; the entries of
+ * other types may also be changed with kv_tree.h.
+ *
+ * Thread: the state machine's. */
+#ifndef MAILRAFT_KV_COLLECTION_H
+#define MAILRAFT_KV_COLLECTION_H
+
+#include "server/kv/kv_tree.h"
+
+enum {
+    KV_SCORE_SIZE = 8,
+    /* Logical bytes per entry, for the quotas. A change needs a feature level. */
+    KV_ENTRY_OVERHEAD = 8
+};
+
+struct kv_collection {
+    enum kv_type type;
+    struct kv_tree entries;
+    struct kv_tree index;
+};
+
+/* An empty collection. */
+struct kv_collection kv_collection_of(enum kv_type type, struct kv_forest *forest);
+/* As kv_tree_hold and kv_tree_release. */
+void kv_collection_hold(const struct kv_collection *collection);
+void kv_collection_release(struct kv_collection *collection);
+
+static inline u64 kv_collection_count(const struct kv_collection *collection)
+{
+    return kv_tree_count(&collection->entries);
+}
+/* Logical bytes, for the quotas. */
+u64 kv_collection_size(const struct kv_collection *collection);
+u64 kv_collection_digest(const struct kv_collection *collection);
+
+/* Adds an entry or replaces the one with its key; returns whether it is new. Not for lists. */
+bool kv_collection_put(struct kv_collection *collection, const struct kv_entry *entry);
+/* Returns whether the key existed. Not for lists. */
+bool kv_collection_delete(struct kv_collection *collection, const struct kv_argument *key);
+/* Removes a range of ranks of a sorted set's index. Costs two updates per member. */
+void kv_collection_remove_ranked(struct kv_collection *collection, u64 first, u64 count);
+
+/* A stream's metadata; empty if it has none, and for other types. */
+struct kv_argument kv_collection_metadata(const struct kv_collection *collection);
+void kv_collection_set_metadata(struct kv_collection *collection, const struct kv_argument *bytes);
+
+/* Appends an entry read from a snapshot. Returns false if it is out of order or malformed. */
+bool kv_collection_restore(struct kv_collection *collection, const struct kv_entry *entry);
+
+#endif

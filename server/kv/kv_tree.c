@@ -1,0 +1,738 @@
+/* kv_tree.c - see kv_tree.h.
+ *
+ * A node is a header and an array of bytes, allocated to fit. A leaf holds packed entries: the
+ * sizes of key and value as varints, then their bytes, or for a large entry the address of a block.
+ * An inner node holds one struct slot per child.
+ *
+ * The digest of a sequence is the sum of hash(entry) * base^rank, modulo 2^64. It can be combined
+ * from the digests of its parts, so every node stores its own, and removing a subtree needs no
+ * visit. The base is 1 where the keys determine the order.
+ *
+ * Nodes split when full, and merge with a neighbour when both are small. They never borrow. */
+#include "server/kv/kv_tree.h"
+
+#include "common/memory.h"
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#define BASE         0x9E3779B97F4A7C15u
+#define BASE_INVERSE 0xF1DE83E19937733Du
+_Static_assert(BASE *BASE_INVERSE == 1, "removal divides by the base");
+
+enum {
+    INLINE_MAX = 512, /* bytes of key and value that a leaf stores itself */
+    PACKED_MAX = INLINE_MAX + 10,
+    LEAF_BYTES_MAX = 2048,
+    KEYED_ENTRIES_MAX = 64, /* a search parses the whole leaf */
+    FANOUT = 32,
+    BLOCK_HEAD = 16,       /* the entry's hash and its prefix */
+    FREED_PER_WRITE = 2,   /* nodes; keeps garbage from outgrowing the data */
+    ALLOCATOR_OVERHEAD = 8 /* per allocation */
+};
+
+struct kv_node {
+    union {
+        u64 digest;
+        struct kv_node *next; /* in the garbage */
+    };
+    u64 bytes; /* of the keys and values below */
+    u64 count; /* of the entries below */
+    u32 references;
+    u16 size;  /* of data */
+    u8 height; /* 0: a leaf */
+    bool may_have_blocks;
+    _Alignas(8) u8 data[];
+};
+
+/* A child, with copies of what a parent needs, to avoid cache misses. */
+struct slot {
+    struct kv_node *child;
+    u64 prefix; /* of its first key */
+    u64 count;
+    u64 bytes;
+    u64 digest;
+    u64 power; /* base^count */
+};
+
+/* An entry in a leaf. */
+struct parsed {
+    struct kv_entry entry;
+    struct block *block; /* NULL: inline */
+    u32 size;            /* in the leaf */
+};
+
+/* An entry to be written. */
+struct packed {
+    u8 data[PACKED_MAX];
+    u32 size;
+    u64 bytes;
+    u64 hash;
+    bool replaces;
+    bool is_first; /* in the whole tree */
+    bool is_last;
+};
+
+/* ---- entries ---- */
+
+static inline u32 read_varint(const u8 **at)
+{
+    u32 number = *(*at)++;
+    if (number < 128)
+        return number;
+    number &= 127;
+    for (u32 shift = 7;; shift += 7) {
+        u32 byte = *(*at)++;
+        number |= (byte & 127) << shift;
+        if (byte < 128)
+            return number;
+    }
+}
+
+static u8 *write_varint(u8 *at, u32 number)
+{
+    for (; number >= 128; number >>= 7)
+        *at++ = (u8)(number | 128);
+    *at++ = (u8)number;
+    return at;
+}
+
+static inline struct parsed parse(const struct kv_node *leaf, u32 offset)
+{
+    const u8 *at = leaf->data + offset;
+    u32 key_size = read_varint(&at);
+    u32 value_size = read_varint(&at);
+    struct parsed parsed = {.size = (u32)(at - leaf->data) - offset};
+    if (key_size + value_size <= INLINE_MAX) {
+        parsed.size += key_size + value_size;
+    } else {
+        memcpy(&parsed.block, at, sizeof(parsed.block));
+        parsed.size += (u32)sizeof(parsed.block);
+        at = parsed.block->data + BLOCK_HEAD;
+    }
+    parsed.entry = (struct kv_entry){{at, key_size}, {at + key_size, value_size}};
+    return parsed;
+}
+
+static u32 skip(const struct kv_node *leaf, u32 offset, u64 entries)
+{
+    for (; entries > 0; entries--)
+        offset += parse(leaf, offset).size;
+    return offset;
+}
+
+static void list_offsets(const struct kv_node *leaf, u16 offsets[KV_LEAF_ENTRIES_MAX])
+{
+    for (u32 i = 0, offset = 0; offset < leaf->size; offset += parse(leaf, offset).size)
+        offsets[i++] = (u16)offset;
+}
+
+u64 kv_tree_hash(const struct kv_argument *key)
+{
+    return XXH3_64bits(key->data, key->size) >> 12;
+}
+
+/* Keys are ordered by this number first. */
+static u64 prefix_of(enum kv_order order, const struct kv_argument *key)
+{
+    if (order == KV_BY_HASH)
+        return kv_tree_hash(key);
+    u8 bytes[8] = {0};
+    if (key->size > 0)
+        memcpy(bytes, key->data, u64_min(key->size, sizeof(bytes)));
+    return __builtin_bswap64(load_u64(bytes));
+}
+
+static u64 stored_prefix(enum kv_order order, const struct parsed *parsed)
+{
+    return parsed->block != NULL ? load_u64(parsed->block->data + 8)
+                                 : prefix_of(order, &parsed->entry.key);
+}
+
+/* The value follows the key in memory. */
+static u64 hash_bytes(const u8 *data, u32 key_size, u64 bytes)
+{
+    return XXH3_64bits(data, bytes) * (2 * (u64)key_size + 1);
+}
+
+static void pack(const struct kv_tree *tree, const struct kv_entry *entry, struct packed *packed)
+{
+    packed->bytes = (u64)entry->key.size + entry->value.size;
+    ASSERT(packed->bytes <= UINT32_MAX - BLOCK_HEAD);
+    u8 *at = write_varint(write_varint(packed->data, entry->key.size), entry->value.size);
+    struct block *block =
+        packed->bytes > INLINE_MAX ? block_create((u32)packed->bytes + BLOCK_HEAD) : NULL;
+    u8 *to = block != NULL ? block->data + BLOCK_HEAD : at;
+    if (entry->key.size > 0)
+        memcpy(to, entry->key.data, entry->key.size);
+    if (entry->value.size > 0)
+        memcpy(to + entry->key.size, entry->value.data, entry->value.size);
+    packed->hash = hash_bytes(to, entry->key.size, packed->bytes);
+    packed->size = (u32)(at - packed->data) + (u32)(block != NULL ? sizeof(block) : packed->bytes);
+    if (block == NULL)
+        return;
+    store_u64(block->data, packed->hash);
+    store_u64(block->data + 8, prefix_of(tree->order, &entry->key));
+    memcpy(at, &block, sizeof(block));
+}
+
+/* ---- summaries ---- */
+
+static u64 power(enum kv_order order, u64 base, u64 exponent)
+{
+    u64 result = 1;
+    for (; order == KV_BY_POSITION && exponent > 0; exponent >>= 1, base *= base)
+        result *= (exponent & 1) != 0 ? base : 1;
+    return result;
+}
+
+/* The count, bytes and digest of the entries between two offsets. */
+static struct slot sum_entries(enum kv_order order, const struct kv_node *leaf, u32 from, u32 to)
+{
+    struct slot sum = {.power = 1};
+    while (from < to) {
+        const struct parsed parsed = parse(leaf, from);
+        const struct kv_argument *key = &parsed.entry.key;
+        u64 bytes = (u64)key->size + parsed.entry.value.size;
+        sum.digest += sum.power * (parsed.block != NULL ? load_u64(parsed.block->data)
+                                                        : hash_bytes(key->data, key->size, bytes));
+        sum.power *= order == KV_BY_POSITION ? BASE : 1;
+        sum.bytes += bytes;
+        sum.count++;
+        from += parsed.size;
+    }
+    return sum;
+}
+
+static struct slot *slots_of(struct kv_node *node)
+{
+    return (struct slot *)(void *)node->data;
+}
+
+static const struct slot *read_slots(const struct kv_node *node)
+{
+    return (const struct slot *)(const void *)node->data;
+}
+
+static u32 width_of(const struct kv_node *node)
+{
+    return node->size / (u32)sizeof(struct slot);
+}
+
+static void summarise(enum kv_order order, struct kv_node *node)
+{
+    struct slot sum = {.power = 1};
+    if (node->height == 0)
+        sum = sum_entries(order, node, 0, node->size);
+    for (u32 i = 0; node->height > 0 && i < width_of(node); i++) {
+        const struct slot *slot = &read_slots(node)[i];
+        sum.count += slot->count;
+        sum.bytes += slot->bytes;
+        sum.digest += sum.power * slot->digest;
+        sum.power *= slot->power;
+    }
+    node->count = sum.count;
+    node->bytes = sum.bytes;
+    node->digest = sum.digest;
+}
+
+static struct slot slot_for(enum kv_order order, struct kv_node *child)
+{
+    struct slot slot = {
+        child, 0, child->count, child->bytes, child->digest, power(order, BASE, child->count)};
+    if (child->height > 0) {
+        slot.prefix = read_slots(child)[0].prefix;
+    } else if (order != KV_BY_POSITION) {
+        const struct parsed first = parse(child, 0);
+        slot.prefix = stored_prefix(order, &first);
+    }
+    return slot;
+}
+
+/* ---- memory ---- */
+
+/* Rounded up, so that most changes need no reallocation. */
+static size_t allocation_for(u32 size)
+{
+    size_t wanted = sizeof(struct kv_node) + size + ALLOCATOR_OVERHEAD;
+    size_t step = wanted <= 512 ? 16 : 128;
+    return (wanted + step - 1) / step * step - ALLOCATOR_OVERHEAD;
+}
+
+/* The caller computes its summary. */
+static struct kv_node *create(u8 height, const void *data, u32 size)
+{
+    struct kv_node *node = memory_alloc(allocation_for(size));
+    *node = (struct kv_node){.references = 1, .size = (u16)size, .height = height};
+    if (size > 0)
+        memcpy(node->data, data, size);
+    return node;
+}
+
+/* Replaces the bytes between two offsets. The node may move. */
+static struct kv_node *splice(struct kv_node *node, u32 from, u32 to, const void *data, u32 size)
+{
+    u32 old_size = node->size;
+    u32 new_size = old_size - (to - from) + size;
+    if (allocation_for(new_size) > allocation_for(old_size))
+        node = memory_resize(node, allocation_for(new_size));
+    memmove(node->data + from + size, node->data + to, old_size - to);
+    if (size > 0)
+        memcpy(node->data + from, data, size);
+    if (allocation_for(new_size) < allocation_for(old_size))
+        node = memory_resize(node, allocation_for(new_size));
+    node->size = (u16)new_size;
+    return node;
+}
+
+static struct kv_node *splice_slots(struct kv_node *node, u32 at, u32 removed,
+                                    const struct slot *added)
+{
+    const u32 size = sizeof(struct slot);
+    return splice(node, at * size, (at + removed) * size, added, added != NULL ? size : 0);
+}
+
+static void count_blocks(const struct kv_node *leaf, u32 from, u32 to, bool holds)
+{
+    while (leaf->may_have_blocks && from < to) {
+        const struct parsed parsed = parse(leaf, from);
+        from += parsed.size;
+        if (holds && parsed.block != NULL)
+            (void)block_hold(parsed.block);
+        else
+            block_release(parsed.block);
+    }
+}
+
+static void hold(struct kv_node *node)
+{
+    ASSERT(node->references < UINT32_MAX);
+    node->references++;
+}
+
+/* Exchanges a reference for a node that may be changed: a copy, if the node is shared. */
+static struct kv_node *own(struct kv_node *node)
+{
+    if (node->references == 1)
+        return node;
+    node->references--;
+    struct kv_node *copy = memory_alloc(allocation_for(node->size));
+    memcpy(copy, node, sizeof(*node) + node->size);
+    copy->references = 1;
+    count_blocks(copy, 0, copy->size, true);
+    for (u32 i = 0; copy->height > 0 && i < width_of(copy); i++)
+        hold(slots_of(copy)[i].child);
+    return copy;
+}
+
+static void release(struct kv_forest *forest, struct kv_node *node)
+{
+    if (--node->references > 0)
+        return;
+    node->next = forest->garbage;
+    forest->garbage = node;
+}
+
+u32 kv_forest_free(struct kv_forest *forest, u32 nodes_max)
+{
+    u32 freed = 0;
+    for (; freed < nodes_max && forest->garbage != NULL; freed++) {
+        struct kv_node *node = forest->garbage;
+        forest->garbage = node->next;
+        count_blocks(node, 0, node->size, false);
+        for (u32 i = 0; node->height > 0 && i < width_of(node); i++)
+            release(forest, slots_of(node)[i].child);
+        memory_free(node);
+    }
+    return freed;
+}
+
+void kv_forest_adopt(struct kv_forest *forest, struct kv_forest *other)
+{
+    struct kv_node **end = &forest->garbage;
+    while (*end != NULL)
+        end = &(*end)->next;
+    *end = other->garbage;
+    other->garbage = NULL;
+}
+
+void kv_tree_hold(const struct kv_tree *tree)
+{
+    if (tree->root != NULL)
+        hold(tree->root);
+}
+
+void kv_tree_release(struct kv_tree *tree)
+{
+    if (tree->root != NULL)
+        release(tree->forest, tree->root);
+    tree->root = NULL;
+}
+
+/* ---- reading ---- */
+
+u64 kv_tree_count(const struct kv_tree *tree)
+{
+    return tree->root != NULL ? tree->root->count : 0;
+}
+
+u64 kv_tree_bytes(const struct kv_tree *tree)
+{
+    return tree->root != NULL ? tree->root->bytes : 0;
+}
+
+u64 kv_tree_digest(const struct kv_tree *tree)
+{
+    return tree->root != NULL ? tree->root->digest : 0;
+}
+
+/* The child that holds a rank, or the last one. The rank becomes relative to that child. */
+static u32 child_at(const struct kv_node *node, u64 *rank)
+{
+    const struct slot *slots = read_slots(node);
+    u32 i = 0;
+    for (; i + 1 < width_of(node) && *rank >= slots[i].count; i++)
+        *rank -= slots[i].count;
+    return i;
+}
+
+static const struct kv_node *leaf_at(const struct kv_node *node, u64 *rank)
+{
+    while (node->height > 0)
+        node = read_slots(node)[child_at(node, rank)].child;
+    return node;
+}
+
+struct kv_entry kv_tree_at(const struct kv_tree *tree, u64 rank)
+{
+    ASSERT(tree->root != NULL && rank < tree->root->count);
+    tree->forest->work += KV_DESCENT_WORK;
+    const struct kv_node *leaf = leaf_at(tree->root, &rank);
+    return parse(leaf, skip(leaf, 0, rank)).entry;
+}
+
+static u64 bytes_before(const struct kv_node *node, u64 rank)
+{
+    u64 bytes = 0;
+    if (rank == 0 || rank == node->count)
+        return rank == 0 ? 0 : node->bytes;
+    while (node->height > 0) {
+        u32 child = child_at(node, &rank);
+        for (u32 i = 0; i < child; i++)
+            bytes += read_slots(node)[i].bytes;
+        node = read_slots(node)[child].child;
+    }
+    for (u32 offset = 0; rank > 0; rank--) {
+        const struct parsed parsed = parse(node, offset);
+        bytes += (u64)parsed.entry.key.size + parsed.entry.value.size;
+        offset += parsed.size;
+    }
+    return bytes;
+}
+
+u64 kv_tree_range_bytes(const struct kv_tree *tree, u64 first, u64 count)
+{
+    if (count == 0)
+        return 0;
+    ASSERT(tree->root != NULL && first + count <= tree->root->count);
+    return bytes_before(tree->root, first + count) - bytes_before(tree->root, first);
+}
+
+static int compare_keys(const struct kv_argument *one, const struct kv_argument *other)
+{
+    u64 shared = u64_min(one->size, other->size);
+    int order = shared == 0 ? 0 : memcmp(one->data, other->data, shared);
+    return order != 0 ? order : (one->size > other->size) - (one->size < other->size);
+}
+
+static bool starts_after(const struct slot *slot, u64 prefix, const struct kv_argument *key)
+{
+    if (slot->prefix != prefix)
+        return slot->prefix > prefix;
+    u64 rank = 0;
+    const struct parsed first = parse(leaf_at(slot->child, &rank), 0);
+    return compare_keys(&first.entry.key, key) > 0;
+}
+
+/* The only leaf that can hold the key. Adds the entries before it to `*rank`. */
+static const struct kv_node *leaf_for(const struct kv_node *node, u64 prefix,
+                                      const struct kv_argument *key, u64 *rank)
+{
+    while (node->height > 0) {
+        const struct slot *slots = read_slots(node);
+        u32 low = 0;
+        for (u32 high = width_of(node); high - low > 1;) {
+            u32 middle = (low + high) / 2;
+            if (starts_after(&slots[middle], prefix, key))
+                high = middle;
+            else
+                low = middle;
+        }
+        for (u32 i = 0; i < low; i++)
+            *rank += slots[i].count;
+        node = slots[low].child;
+    }
+    return node;
+}
+
+static bool search(const struct kv_tree *tree, u64 prefix, const struct kv_argument *key, u64 *rank,
+                   struct kv_entry *entry)
+{
+    *rank = 0;
+    tree->forest->work += KV_DESCENT_WORK + key->size;
+    if (tree->root == NULL)
+        return false;
+    const struct kv_node *leaf = leaf_for(tree->root, prefix, key, rank);
+    u16 offsets[KV_LEAF_ENTRIES_MAX];
+    list_offsets(leaf, offsets);
+    u64 low = 0;
+    for (u64 high = leaf->count; low < high;) {
+        u64 middle = (low + high) / 2;
+        const struct parsed parsed = parse(leaf, offsets[middle]);
+        u64 other = stored_prefix(tree->order, &parsed);
+        int order = other == prefix  ? compare_keys(&parsed.entry.key, key)
+                    : other < prefix ? -1
+                                     : 1;
+        if (order == 0) {
+            *rank += middle;
+            *entry = parsed.entry;
+            return true;
+        }
+        if (order < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    *rank += low;
+    return false;
+}
+
+bool kv_tree_find(const struct kv_tree *tree, const struct kv_argument *key, u64 *rank,
+                  struct kv_entry *entry)
+{
+    u64 unused_rank;
+    struct kv_entry unused_entry;
+    ASSERT(tree->order != KV_BY_POSITION);
+    return search(tree, prefix_of(tree->order, key), key, rank != NULL ? rank : &unused_rank,
+                  entry != NULL ? entry : &unused_entry);
+}
+
+u64 kv_tree_rank_of_hash(const struct kv_tree *tree, u64 hash)
+{
+    u64 rank;
+    struct kv_entry entry;
+    ASSERT(tree->order == KV_BY_HASH);
+    (void)search(tree, hash, &(struct kv_argument){NULL, 0}, &rank, &entry);
+    return rank;
+}
+
+void kv_cursor_open(struct kv_cursor *cursor, const struct kv_tree *tree, u64 rank, bool backward)
+{
+    tree->forest->work += KV_DESCENT_WORK;
+    cursor->tree = *tree;
+    cursor->rank = rank;
+    cursor->backward = backward;
+    cursor->leaf = NULL;
+}
+
+bool kv_cursor_next(struct kv_cursor *cursor, struct kv_entry *entry)
+{
+    if (cursor->leaf == NULL || cursor->rank - cursor->leaf_rank >= cursor->leaf->count) {
+        u64 rank = cursor->rank;
+        if (cursor->tree.root == NULL || rank >= cursor->tree.root->count)
+            return false;
+        cursor->leaf = leaf_at(cursor->tree.root, &rank);
+        cursor->leaf_rank = cursor->rank - rank;
+        list_offsets(cursor->leaf, cursor->offsets);
+    }
+    *entry = parse(cursor->leaf, cursor->offsets[cursor->rank - cursor->leaf_rank]).entry;
+    cursor->rank += cursor->backward ? UINT64_MAX : 1;
+    cursor->tree.forest->work += KV_VISIT_WORK;
+    return true;
+}
+
+/* ---- writing ---- */
+
+/* Replaces `removed` entries at a rank with `added`, which may be NULL. */
+static struct kv_node *edit_leaf(enum kv_order order, struct kv_node *leaf, u64 rank, u64 removed,
+                                 const struct packed *added)
+{
+    u32 from = rank == leaf->count ? leaf->size : skip(leaf, 0, rank);
+    u32 to = skip(leaf, from, removed);
+    const struct slot gone = sum_entries(order, leaf, from, to);
+    u64 weight = power(order, BASE, rank);
+    u64 rest = leaf->digest - weight * gone.digest;
+    u64 after = 0; /* the digest's part that moves; only the shorter side is hashed */
+    if (order == KV_BY_POSITION && from < leaf->size - to)
+        after = rest - sum_entries(order, leaf, 0, from).digest;
+    else if (order == KV_BY_POSITION)
+        after = weight * gone.power * sum_entries(order, leaf, to, leaf->size).digest;
+    leaf->digest = rest - after + after * power(order, BASE_INVERSE, removed) * (added ? BASE : 1);
+    leaf->count -= removed;
+    leaf->bytes -= gone.bytes;
+    count_blocks(leaf, from, to, false);
+    if (added == NULL)
+        return splice(leaf, from, to, NULL, 0);
+    leaf->digest += weight * added->hash;
+    leaf->count++;
+    leaf->bytes += added->bytes;
+    leaf->may_have_blocks |= added->bytes > INLINE_MAX;
+    return splice(leaf, from, to, added->data, added->size);
+}
+
+/* Whether so many bytes and entries fill more than `quarters` of a node like this one. */
+static bool exceeds(enum kv_order order, const struct kv_node *node, u64 size, u64 count,
+                    u64 quarters)
+{
+    if (node->height > 0)
+        return 4 * size > quarters * FANOUT * sizeof(struct slot);
+    u64 count_max = order == KV_BY_POSITION ? KV_LEAF_ENTRIES_MAX : KEYED_ENTRIES_MAX;
+    return 4 * size > quarters * LEAF_BYTES_MAX || 4 * count > quarters * count_max;
+}
+
+/* In the middle, except that a tree growing at one end leaves full leaves. */
+static u32 split_offset(const struct kv_node *node, const struct packed *added)
+{
+    if (node->height > 0)
+        return width_of(node) / 2 * (u32)sizeof(struct slot);
+    if (added->is_first || added->is_last)
+        return added->is_first ? added->size : node->size - added->size;
+    u32 offset = skip(node, 0, 1);
+    while (skip(node, offset, 1) <= node->size / 2U)
+        offset = skip(node, offset, 1);
+    return offset;
+}
+
+/* Returns the new right sibling of `*link` if that had to split, otherwise NULL. */
+static struct kv_node *write_below(enum kv_order order, struct kv_node **link, u64 rank,
+                                   const struct packed *added)
+{
+    struct kv_node *node = own(*link);
+    if (node->height == 0) {
+        node = edit_leaf(order, node, rank, added->replaces, added);
+    } else {
+        u32 i = child_at(node, &rank);
+        struct slot *slot = &slots_of(node)[i];
+        struct kv_node *sibling = write_below(order, &slot->child, rank, added);
+        *slot = slot_for(order, slot->child);
+        if (sibling != NULL) {
+            const struct slot next = slot_for(order, sibling);
+            node = splice_slots(node, i + 1, 0, &next);
+        }
+        summarise(order, node);
+    }
+    *link = node;
+    if (!exceeds(order, node, node->size, node->count, 4))
+        return NULL;
+    u32 offset = split_offset(node, added);
+    struct kv_node *right = create(node->height, node->data + offset, node->size - offset);
+    right->may_have_blocks = node->may_have_blocks;
+    *link = splice(node, offset, node->size, NULL, 0);
+    summarise(order, *link);
+    summarise(order, right);
+    return right;
+}
+
+static void write_entry(struct kv_tree *tree, u64 rank, const struct kv_entry *entry, bool replaces)
+{
+    struct packed packed;
+    u64 count = kv_tree_count(tree);
+    ASSERT(rank + replaces <= count);
+    pack(tree, entry, &packed);
+    packed.replaces = replaces;
+    packed.is_first = rank == 0;
+    packed.is_last = rank + replaces == count;
+    tree->forest->work += KV_DESCENT_WORK + packed.bytes;
+    tree->forest->written_bytes += packed.bytes;
+    if (tree->root == NULL)
+        tree->root = create(0, NULL, 0);
+    struct kv_node *sibling = write_below(tree->order, &tree->root, rank, &packed);
+    if (sibling != NULL) {
+        const struct slot slots[] = {slot_for(tree->order, tree->root),
+                                     slot_for(tree->order, sibling)};
+        tree->root = create((u8)(sibling->height + 1), slots, sizeof(slots));
+        summarise(tree->order, tree->root);
+    }
+    (void)kv_forest_free(tree->forest, FREED_PER_WRITE);
+}
+
+void kv_tree_insert(struct kv_tree *tree, u64 rank, const struct kv_entry *entry)
+{
+    write_entry(tree, rank, entry, false);
+}
+
+void kv_tree_replace(struct kv_tree *tree, u64 rank, const struct kv_entry *entry)
+{
+    write_entry(tree, rank, entry, true);
+}
+
+/* ---- removing ---- */
+
+/* Merges child `i` with the next one, if both exist and the result has room to grow. */
+static struct kv_node *merge_children(enum kv_order order, struct kv_node *node, u32 i)
+{
+    if (i + 1 >= width_of(node))
+        return node;
+    struct slot *slots = &slots_of(node)[i];
+    struct kv_node *left = slots[0].child;
+    struct kv_node *right = slots[1].child;
+    if (exceeds(order, left, (u64)left->size + right->size, left->count + right->count, 3))
+        return node;
+    left = own(left);
+    right = own(right);
+    left->may_have_blocks |= right->may_have_blocks;
+    left = splice(left, left->size, left->size, right->data, right->size);
+    memory_free(right);
+    summarise(order, left);
+    slots[0] = slot_for(order, left);
+    return splice_slots(node, i + 1, 1, NULL);
+}
+
+/* At least one entry below the node remains. */
+static struct kv_node *remove_below(const struct kv_tree *tree, struct kv_node *node, u64 first,
+                                    u64 count)
+{
+    node = own(node);
+    if (node->height == 0)
+        return edit_leaf(tree->order, node, first, count, NULL);
+    u32 start = child_at(node, &first);
+    u32 end = start;
+    bool shrank = false;
+    for (; count > 0; first = 0) {
+        struct slot *slot = &slots_of(node)[end];
+        u64 part = u64_min(count, slot->count - first);
+        count -= part;
+        if (part == slot->count) {
+            release(tree->forest, slot->child);
+            node = splice_slots(node, end, 1, NULL);
+            shrank = true;
+            continue;
+        }
+        struct kv_node *child = remove_below(tree, slot->child, first, part);
+        *slot = slot_for(tree->order, child);
+        shrank |= !exceeds(tree->order, child, child->size, child->count, 2);
+        end++;
+    }
+    for (u32 i = end; shrank && i > 0 && i >= start; i--)
+        node = merge_children(tree->order, node, i - 1);
+    summarise(tree->order, node);
+    return node;
+}
+
+void kv_tree_remove(struct kv_tree *tree, u64 first, u64 count)
+{
+    if (count == 0)
+        return;
+    ASSERT(tree->root != NULL && first + count <= tree->root->count);
+    tree->forest->work += KV_DESCENT_WORK;
+    if (count == tree->root->count) {
+        kv_tree_release(tree);
+        return;
+    }
+    tree->root = remove_below(tree, tree->root, first, count);
+    while (tree->root->height > 0 && width_of(tree->root) == 1) {
+        struct kv_node *root = own(tree->root);
+        tree->root = slots_of(root)[0].child;
+        memory_free(root);
+    }
+}
