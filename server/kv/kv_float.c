@@ -19,6 +19,9 @@ enum {
     DECIMAL_MIN = -4951,  /* 10 to this is nearer to 0 than to the least one */
     EXPONENT_MAX = 99999, /* beyond it, all are the same */
     FRACTION_DIGITS = 17,
+    DOUBLE_BITS = 53,
+    DOUBLE_LOWEST_BIT = -1074,
+    DOUBLE_HIGHEST_BIT = 1023,
     /* 5^10,070, as a number of 5,119 digits may be divided by it, has 23,382 bits. */
     LARGE_WORDS = 768,
     WORD_BITS = 32,
@@ -41,7 +44,9 @@ struct number {
 
 /* What is being done, and how much of that there was. */
 struct calculation {
-    u64 work; /* words */
+    u64 work;        /* words */
+    bool is_double;  /* rounds to binary64 instead of the x87 format */
+    bool saturating; /* reads a number out of range as zero or infinity */
 };
 
 /* ---- large integers ---- */
@@ -218,8 +223,9 @@ static struct number nearest(struct calculation *calculation, struct large *abov
         large_shift_up(calculation, above, 1);
         highest--;
     }
-    int bits = highest - LOWEST_BIT + 1;
-    bits = bits > MANTISSA_BITS ? MANTISSA_BITS : bits;
+    int precision = calculation->is_double ? DOUBLE_BITS : MANTISSA_BITS;
+    int bits = highest - (calculation->is_double ? DOUBLE_LOWEST_BIT : LOWEST_BIT) + 1;
+    bits = bits > precision ? precision : bits;
     if (bits < 0)
         return number;
     for (int i = 0; i < bits; i++) {
@@ -233,13 +239,13 @@ static struct number nearest(struct calculation *calculation, struct large *abov
     int rest = large_compare(above, below); /* with a half */
     if (rest > 0 || (rest == 0 && number.mantissa % 2 == 1)) {
         number.mantissa++;
-        if (number.mantissa == 0) {
-            number.mantissa = (u64)1 << (MANTISSA_BITS - 1);
+        if ((number.mantissa << (MANTISSA_BITS - precision)) == 0) {
+            number.mantissa = (u64)1 << (precision - 1);
             number.exponent++;
             highest++;
         }
     }
-    number.infinite = highest > HIGHEST_BIT;
+    number.infinite = highest > (calculation->is_double ? DOUBLE_HIGHEST_BIT : HIGHEST_BIT);
     return number;
 }
 
@@ -352,7 +358,7 @@ static bool read_finite(struct calculation *calculation, struct reading *reading
         *number = from_decimal(calculation, &digits, exponent - behind_point);
     }
     /* Redis takes neither what is too large nor what is too near to 0. */
-    return !number->infinite && (number->mantissa != 0 || is_zero);
+    return calculation->saturating || (!number->infinite && (number->mantissa != 0 || is_zero));
 }
 
 static bool read_number(struct calculation *calculation, const struct kv_argument *text,
@@ -488,4 +494,51 @@ enum kv_float_result kv_float_add(const struct kv_argument *one, const struct kv
     }
     *work = calculation.work * sizeof(u32);
     return result;
+}
+
+/* ---- doubles ---- */
+
+bool kv_float_read_double(const struct kv_argument *text, bool saturating, u64 *bits, u64 *work)
+{
+    struct calculation calculation = {.is_double = true, .saturating = saturating};
+    struct number number;
+    bool valid = read_number(&calculation, text, &number);
+    *work += calculation.work * sizeof(u32);
+    if (!valid)
+        return false;
+    /* A normal number's leading bit carries into the exponent field, which supplies its bias. */
+    *bits = number.mantissa;
+    if (number.infinite)
+        *bits = (u64)0x7ff << (DOUBLE_BITS - 1);
+    else if (number.mantissa != 0)
+        *bits += (u64)(number.exponent - DOUBLE_LOWEST_BIT) << (DOUBLE_BITS - 1);
+    *bits |= (u64)number.negative << 63;
+    return true;
+}
+
+u32 kv_float_double_digits(u64 bits, u8 digits[KV_FLOAT_DOUBLE_DIGITS], int *decimal_exponent)
+{
+    const u64 leading_bit = (u64)1 << (DOUBLE_BITS - 1);
+    int field = (int)(bits / leading_bit & 0x7ff);
+    u64 mantissa = bits % leading_bit + (field != 0 ? leading_bit : 0);
+    ASSERT(mantissa != 0 && field != 0x7ff);
+    int zeros = __builtin_ctzll(mantissa);
+    int exponent = DOUBLE_LOWEST_BIT + (field != 0 ? field - 1 : 0) + zeros;
+    struct calculation calculation = {0};
+    struct large large;
+    large_set(&large, mantissa >> zeros);
+    if (exponent >= 0)
+        large_shift_up(&calculation, &large, (u32)exponent);
+    else /* 2^-n = 5^n / 10^n */
+        large_multiply_by_5(&calculation, &large, (u32)-exponent);
+    u8 *first = digits + KV_FLOAT_DOUBLE_DIGITS;
+    while (large.count > 0) {
+        u32 part = large_divide_by_part(&calculation, &large);
+        for (u32 i = 0; i < PART_DIGITS && (part != 0 || large.count > 0); i++, part /= 10)
+            *--first = (u8)('0' + part % 10);
+    }
+    u32 count = (u32)(digits + KV_FLOAT_DOUBLE_DIGITS - first);
+    memmove(digits, first, count);
+    *decimal_exponent = (int)count - 1 + (exponent < 0 ? exponent : 0);
+    return count;
 }
