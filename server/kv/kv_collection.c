@@ -2,6 +2,7 @@
 #include "server/kv/kv_collection.h"
 
 #include "common/memory.h"
+#include "server/kv/kv_stream.h"
 
 enum { SHORT_KEY_MAX = 128 };
 
@@ -39,27 +40,49 @@ u64 kv_collection_digest(const struct kv_collection *collection)
            8 * kv_collection_count(collection) + (u64)collection->type;
 }
 
+/* The key in a sorted set's index for one of its entries. */
+struct index_key {
+    struct kv_argument bytes;
+    u8 *allocated; /* NULL: the bytes are in `space` */
+    u8 space[SHORT_KEY_MAX];
+};
+
+static void index_key_init(struct index_key *key, const struct kv_entry *entry)
+{
+    u32 size = KV_SCORE_SIZE + entry->key.size;
+    key->allocated = size > sizeof(key->space) ? memory_alloc(size) : NULL;
+    u8 *to = key->allocated != NULL ? key->allocated : key->space;
+    ASSERT(entry->value.size == KV_SCORE_SIZE);
+    memcpy(to, entry->value.data, KV_SCORE_SIZE);
+    if (entry->key.size > 0)
+        memcpy(to + KV_SCORE_SIZE, entry->key.data, entry->key.size);
+    key->bytes = (struct kv_argument){to, size};
+}
+
 /* Adds a sorted set's entry to its index, or removes it from there. */
 static void update_index(struct kv_tree *index, const struct kv_entry *entry, bool adds)
 {
-    u8 short_key[SHORT_KEY_MAX];
-    u32 size = KV_SCORE_SIZE + entry->key.size;
-    u8 *key = size <= sizeof(short_key) ? short_key : memory_alloc(size);
-    ASSERT(entry->value.size >= KV_SCORE_SIZE);
-    memcpy(key, entry->value.data, KV_SCORE_SIZE);
-    if (entry->key.size > 0)
-        memcpy(key + KV_SCORE_SIZE, entry->key.data, entry->key.size);
-    const struct kv_entry indexed = {
-        {key, size}, {entry->value.data + KV_SCORE_SIZE, entry->value.size - KV_SCORE_SIZE}};
+    struct index_key key;
     u64 rank;
-    bool found = kv_tree_find(index, &indexed.key, &rank, NULL);
+    index_key_init(&key, entry);
+    bool found = kv_tree_find(index, &key.bytes, &rank, NULL);
     ASSERT(found != adds);
     if (adds)
-        kv_tree_insert(index, rank, &indexed);
+        kv_tree_insert(index, rank, &(const struct kv_entry){.key = key.bytes});
     else
         kv_tree_remove(index, rank, 1);
-    if (key != short_key)
-        memory_free(key);
+    memory_free(key.allocated);
+}
+
+u64 kv_collection_rank(const struct kv_collection *collection, const struct kv_entry *entry)
+{
+    struct index_key key;
+    u64 rank;
+    index_key_init(&key, entry);
+    bool found = kv_tree_find(&collection->index, &key.bytes, &rank, NULL);
+    ASSERT(found);
+    memory_free(key.allocated);
+    return rank;
 }
 
 bool kv_collection_put(struct kv_collection *collection, const struct kv_entry *entry)
@@ -144,9 +167,10 @@ static bool is_well_formed(enum kv_type type, const struct kv_entry *entry)
     case KV_TYPE_SET:
         return entry->value.size == 0;
     case KV_TYPE_ZSET:
-        return entry->value.size >= KV_SCORE_SIZE;
-    case KV_TYPE_HASH:
+        return kv_score_is_stored(&entry->value);
     case KV_TYPE_STREAM:
+        return kv_stream_entry_is_valid(&entry->key, &entry->value);
+    case KV_TYPE_HASH:
         return true;
     case KV_TYPE_STRING:
         break;

@@ -4,10 +4,10 @@
  *   list        by position: nothing -> element         empty
  *   hash        by hash: field -> value                 empty
  *   set         by hash: member -> nothing              empty
- *   sorted set  by hash: member -> score                by key: score, member -> rest of the score
+ *   sorted set  by hash: member -> score                by key: score, member -> nothing
  *   stream      by key: ID -> fields                    at most one entry: the metadata
  *
- * A score is at least KV_SCORE_SIZE bytes, and those bytes sort bytewise. Read both trees directly.
+ * kv_score.h and kv_stream.h define the encodings of scores and streams. Read both trees directly.
  * Change a sorted set only through the functions below, which maintain its index; the entries of
  * other types may also be changed with kv_tree.h.
  *
@@ -15,10 +15,10 @@
 #ifndef MAILRAFT_KV_COLLECTION_H
 #define MAILRAFT_KV_COLLECTION_H
 
+#include "server/kv/kv_score.h"
 #include "server/kv/kv_tree.h"
 
 enum {
-    KV_SCORE_SIZE = 8,
     /* Logical bytes per entry, for the quotas. A change needs a feature level. */
     KV_ENTRY_OVERHEAD = 8
 };
@@ -47,6 +47,8 @@ u64 kv_collection_digest(const struct kv_collection *collection);
 bool kv_collection_put(struct kv_collection *collection, const struct kv_entry *entry);
 /* Returns whether the key existed. Not for lists. */
 bool kv_collection_delete(struct kv_collection *collection, const struct kv_argument *key);
+/* The rank in a sorted set's index of one of its entries. */
+u64 kv_collection_rank(const struct kv_collection *collection, const struct kv_entry *entry);
 /* Removes a range of ranks of a sorted set's index. Costs two updates per member. */
 void kv_collection_remove_ranked(struct kv_collection *collection, u64 first, u64 count);
 

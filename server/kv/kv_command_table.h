@@ -349,7 +349,122 @@ enum kv_cost {
       "Stores the difference of sets and returns its size.") \
     X(SINTERCARD, "sintercard", 2, -1, NUMKEYS, READ, 0, SMALL, 7, kv_execute_sintercard, \
       "set", "numkeys key [key ...] [LIMIT limit]", \
-      "Returns the size of the intersection of sets.")
+      "Returns the size of the intersection of sets.") \
+    X(ZADD, "zadd", 3, -1, FIRST, WRITE, KV_GROWS, SMALL, 7, kv_execute_zadd, \
+      "sorted-set", "key [NX|XX] [GT|LT] [CH] [INCR] score member [score member ...]", \
+      "Adds members to a sorted set, or updates their scores.") \
+    X(ZINCRBY, "zincrby", 3, 3, FIRST, WRITE, KV_GROWS, SMALL, 7, kv_execute_zincrby, \
+      "sorted-set", "key increment member", "Increments the score of a member.") \
+    X(ZREM, "zrem", 2, -1, FIRST, WRITE, KV_BLIND, SMALL, 7, kv_execute_zrem, \
+      "sorted-set", "key member [member ...]", "Removes members and returns how many existed.") \
+    X(ZCARD, "zcard", 1, 1, FIRST, READ, 0, SMALL, 7, kv_execute_zcard, \
+      "sorted-set", "key", "Returns the number of members of a sorted set.") \
+    X(ZSCORE, "zscore", 2, 2, FIRST, READ, 0, SMALL, 7, kv_execute_zscore, \
+      "sorted-set", "key member", "Returns the score of a member.") \
+    X(ZMSCORE, "zmscore", 2, -1, FIRST, READ, 0, SMALL, 7, kv_execute_zmscore, \
+      "sorted-set", "key member [member ...]", "Returns the scores of several members.") \
+    X(ZRANK, "zrank", 2, 2, FIRST, READ, 0, SMALL, 7, kv_execute_zrank, \
+      "sorted-set", "key member", "Returns a member's rank by ascending score.") \
+    X(ZREVRANK, "zrevrank", 2, 2, FIRST, READ, 0, SMALL, 7, kv_execute_zrevrank, \
+      "sorted-set", "key member", "Returns a member's rank by descending score.") \
+    X(ZRANDMEMBER, "zrandmember", 1, -1, FIRST, READ, 0, SMALL, 7, kv_execute_zrandmember, \
+      "sorted-set", "key [count [WITHSCORES]]", "Returns random members of a sorted set.") \
+    X(ZSCAN, "zscan", 2, -1, FIRST, READ, 0, SMALL, 7, kv_execute_zscan, \
+      "sorted-set", "key cursor [MATCH pattern] [COUNT count]", \
+      "Iterates over members and their scores.") \
+    X(ZPOPMIN, "zpopmin", 1, -1, FIRST, WRITE, 0, SMALL, 7, kv_execute_zpopmin, \
+      "sorted-set", "key [count]", "Removes and returns the members with the lowest scores.") \
+    X(ZPOPMAX, "zpopmax", 1, -1, FIRST, WRITE, 0, SMALL, 7, kv_execute_zpopmax, \
+      "sorted-set", "key [count]", "Removes and returns the members with the highest scores.") \
+    X(ZMPOP, "zmpop", 3, -1, NUMKEYS, WRITE, 0, SMALL, 7, kv_execute_zmpop, \
+      "sorted-set", "numkeys key [key ...] MIN|MAX [COUNT count]", \
+      "Pops members from the first sorted set that exists.") \
+    X(BZPOPMIN, "bzpopmin", 2, -1, BUT_LAST, WRITE, KV_BLOCKS, SMALL, 7, kv_execute_bzpopmin, \
+      "sorted-set", "key [key ...] timeout", \
+      "Pops the lowest member of the first sorted set that exists, or waits for one.") \
+    X(BZPOPMAX, "bzpopmax", 2, -1, BUT_LAST, WRITE, KV_BLOCKS, SMALL, 7, kv_execute_bzpopmax, \
+      "sorted-set", "key [key ...] timeout", \
+      "Pops the highest member of the first sorted set that exists, or waits for one.") \
+    X(BZMPOP, "bzmpop", 4, -1, COUNTED, WRITE, KV_BLOCKS, SMALL, 7, kv_execute_bzmpop, \
+      "sorted-set", "timeout numkeys key [key ...] MIN|MAX [COUNT count]", \
+      "As ZMPOP, but waits for a member.") \
+    X(ZRANGE, "zrange", 3, -1, FIRST, READ, 0, SMALL, 7, kv_execute_zrange, \
+      "sorted-set", "key start stop [BYSCORE|BYLEX] [REV] [LIMIT offset count] [WITHSCORES]", \
+      "Returns members by rank, by score or in lexicographical order.") \
+    X(ZRANGESTORE, "zrangestore", 4, -1, TWO, WRITE, KV_GROWS | KV_STORES, SMALL, 7, \
+      kv_execute_zrangestore, "sorted-set", \
+      "destination source start stop [BYSCORE|BYLEX] [REV] [LIMIT offset count]", \
+      "Stores a range of a sorted set in another key.") \
+    X(ZREVRANGE, "zrevrange", 3, -1, FIRST, READ, 0, SMALL, 7, kv_execute_zrevrange, \
+      "sorted-set", "key start stop [WITHSCORES]", \
+      "Returns a range of ranks, highest score first.") \
+    X(ZRANGEBYSCORE, "zrangebyscore", 3, -1, FIRST, READ, 0, SMALL, 7, kv_execute_zrangebyscore, \
+      "sorted-set", "key min max [WITHSCORES] [LIMIT offset count]", \
+      "Returns the members in a range of scores.") \
+    X(ZREVRANGEBYSCORE, "zrevrangebyscore", 3, -1, FIRST, READ, 0, SMALL, 7, \
+      kv_execute_zrevrangebyscore, "sorted-set", "key max min [WITHSCORES] [LIMIT offset count]", \
+      "Returns the members in a range of scores, highest first.") \
+    X(ZRANGEBYLEX, "zrangebylex", 3, -1, FIRST, READ, 0, SMALL, 7, kv_execute_zrangebylex, \
+      "sorted-set", "key min max [LIMIT offset count]", \
+      "Returns a lexicographical range of members with equal scores.") \
+    X(ZREVRANGEBYLEX, "zrevrangebylex", 3, -1, FIRST, READ, 0, SMALL, 7, \
+      kv_execute_zrevrangebylex, "sorted-set", "key max min [LIMIT offset count]", \
+      "Returns a lexicographical range of members with equal scores, in reverse.") \
+    X(ZCOUNT, "zcount", 3, 3, FIRST, READ, 0, SMALL, 7, kv_execute_zcount, \
+      "sorted-set", "key min max", "Counts the members in a range of scores.") \
+    X(ZLEXCOUNT, "zlexcount", 3, 3, FIRST, READ, 0, SMALL, 7, kv_execute_zlexcount, \
+      "sorted-set", "key min max", "Counts the members in a lexicographical range.") \
+    X(ZREMRANGEBYRANK, "zremrangebyrank", 3, 3, FIRST, WRITE, KV_BLIND, SMALL, 7, \
+      kv_execute_zremrangebyrank, "sorted-set", "key start stop", \
+      "Removes the members in a range of ranks.") \
+    X(ZREMRANGEBYSCORE, "zremrangebyscore", 3, 3, FIRST, WRITE, KV_BLIND, SMALL, 7, \
+      kv_execute_zremrangebyscore, "sorted-set", "key min max", \
+      "Removes the members in a range of scores.") \
+    X(ZREMRANGEBYLEX, "zremrangebylex", 3, 3, FIRST, WRITE, KV_BLIND, SMALL, 7, \
+      kv_execute_zremrangebylex, "sorted-set", "key min max", \
+      "Removes the members in a lexicographical range.") \
+    X(ZUNION, "zunion", 2, -1, NUMKEYS, READ, 0, SMALL, 7, kv_execute_zunion, \
+      "sorted-set", "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM|MIN|MAX] " \
+      "[WITHSCORES]", "Returns the union of sorted sets.") \
+    X(ZUNIONSTORE, "zunionstore", 3, -1, STORE, WRITE, KV_GROWS | KV_STORES, SMALL, 7, \
+      kv_execute_zunionstore, "sorted-set", \
+      "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM|MIN|MAX]", \
+      "Stores the union of sorted sets.") \
+    X(ZINTER, "zinter", 2, -1, NUMKEYS, READ, 0, SMALL, 7, kv_execute_zinter, \
+      "sorted-set", "numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM|MIN|MAX] " \
+      "[WITHSCORES]", "Returns the intersection of sorted sets.") \
+    X(ZINTERSTORE, "zinterstore", 3, -1, STORE, WRITE, KV_GROWS | KV_STORES, SMALL, 7, \
+      kv_execute_zinterstore, "sorted-set", \
+      "destination numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM|MIN|MAX]", \
+      "Stores the intersection of sorted sets.") \
+    X(ZINTERCARD, "zintercard", 2, -1, NUMKEYS, READ, 0, SMALL, 7, kv_execute_zintercard, \
+      "sorted-set", "numkeys key [key ...] [LIMIT limit]", \
+      "Counts the members in the intersection of sorted sets.") \
+    X(ZDIFF, "zdiff", 2, -1, NUMKEYS, READ, 0, SMALL, 7, kv_execute_zdiff, \
+      "sorted-set", "numkeys key [key ...] [WITHSCORES]", \
+      "Returns the members that only the first sorted set has.") \
+    X(ZDIFFSTORE, "zdiffstore", 3, -1, STORE, WRITE, KV_GROWS | KV_STORES, SMALL, 7, \
+      kv_execute_zdiffstore, "sorted-set", "destination numkeys key [key ...]", \
+      "Stores the members that only the first sorted set has.") \
+    X(XADD, "xadd", 4, -1, FIRST, WRITE, KV_GROWS | KV_BLIND | KV_CLOCK, SMALL, 7, \
+      kv_execute_xadd, "stream", \
+      "key [NOMKSTREAM] [MAXLEN|MINID [=|~] threshold [LIMIT count]] *|id field value " \
+      "[field value ...]", "Appends an entry to a stream and returns its ID.") \
+    X(XTRIM, "xtrim", 3, -1, FIRST, WRITE, KV_BLIND, SMALL, 7, kv_execute_xtrim, \
+      "stream", "key MAXLEN|MINID [=|~] threshold [LIMIT count]", \
+      "Removes the oldest entries and returns their number.") \
+    X(XDEL, "xdel", 2, -1, FIRST, WRITE, KV_BLIND, SMALL, 7, kv_execute_xdel, \
+      "stream", "key id [id ...]", "Removes entries and returns how many existed.") \
+    X(XLEN, "xlen", 1, 1, FIRST, READ, 0, SMALL, 7, kv_execute_xlen, \
+      "stream", "key", "Returns the number of entries of a stream.") \
+    X(XRANGE, "xrange", 3, -1, FIRST, READ, 0, SMALL, 7, kv_execute_xrange, \
+      "stream", "key start end [COUNT count]", "Returns the entries in a range of IDs.") \
+    X(XREVRANGE, "xrevrange", 3, -1, FIRST, READ, 0, SMALL, 7, kv_execute_xrevrange, \
+      "stream", "key end start [COUNT count]", \
+      "Returns the entries in a range of IDs, newest first.") \
+    X(XREAD, "xread", 3, -1, STREAMS, READ, KV_BLOCKS, SMALL, 7, kv_execute_xread, \
+      "stream", "[COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]", \
+      "Returns the entries after the given IDs; with BLOCK, waits for one.")
 /* clang-format on */
 
 #endif

@@ -167,3 +167,11 @@ double kv_score_load(const u8 from[KV_SCORE_SIZE])
     u64 bits = __builtin_bswap64(load_u64(from));
     return score_of((bits & SIGN_BIT) != 0 ? bits & ~SIGN_BIT : ~bits);
 }
+
+bool kv_score_is_stored(const struct kv_argument *bytes)
+{
+    if (bytes->size != KV_SCORE_SIZE)
+        return false;
+    double score = kv_score_load(bytes->data);
+    return !isnan(score) && bits_of(score) != SIGN_BIT;
+}

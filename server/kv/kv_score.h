@@ -30,5 +30,7 @@ double kv_score_multiply(double score, double weight);
 /* Stored scores compare with memcmp as their numbers do. -0 is stored as 0. */
 void kv_score_store(double score, u8 to[KV_SCORE_SIZE]);
 double kv_score_load(const u8 from[KV_SCORE_SIZE]);
+/* Whether kv_score_store can have written these bytes. */
+bool kv_score_is_stored(const struct kv_argument *bytes);
 
 #endif

@@ -24,7 +24,14 @@ static const char *const commands_by_level[FEATURE_NEWEST + 1] = {
           "91:hmget 92:hdel 93:hlen 94:hstrlen 95:hexists 96:hkeys 97:hvals 98:hgetall 99:hincrby "
           "100:hincrbyfloat 101:hrandfield 102:hscan 103:sadd 104:srem 105:scard 106:sismember "
           "107:smismember 108:smembers 109:smove 110:spop 111:srandmember 112:sscan 113:sinter "
-          "114:sinterstore 115:sunion 116:sunionstore 117:sdiff 118:sdiffstore 119:sintercard ",
+          "114:sinterstore 115:sunion 116:sunionstore 117:sdiff 118:sdiffstore 119:sintercard "
+          "120:zadd 121:zincrby 122:zrem 123:zcard 124:zscore 125:zmscore 126:zrank 127:zrevrank "
+          "128:zrandmember 129:zscan 130:zpopmin 131:zpopmax 132:zmpop 133:bzpopmin 134:bzpopmax "
+          "135:bzmpop 136:zrange 137:zrangestore 138:zrevrange 139:zrangebyscore "
+          "140:zrevrangebyscore 141:zrangebylex 142:zrevrangebylex 143:zcount 144:zlexcount "
+          "145:zremrangebyrank 146:zremrangebyscore 147:zremrangebylex 148:zunion 149:zunionstore "
+          "150:zinter 151:zinterstore 152:zintercard 153:zdiff 154:zdiffstore 155:xadd 156:xtrim "
+          "157:xdel 158:xlen 159:xrange 160:xrevrange 161:xread ",
 };
 
 START_TEST(table__each_level_has_exactly_its_commands)

@@ -46,11 +46,32 @@ static void check_format(double score)
         ck_abort_msg("%s is written as %.*s", expected, (int)size, (const char *)text);
 }
 
-static const char *const edges[] = {
-    "0", "-0", "inf", "-Infinity", ".5", "5.", "+1", "0x1.8p3", "1e17", "1e22", "1e23", "1e-4",
-    "1e-5", "99999999999999999", "9007199254740993", "9007199254740995", "4.9e-324", "2.5e-324",
-    "2.2250738585072011e-308", "2.2250738585072014e-308", "1.7976931348623158e308", "1e-14",
-    "0.99999999999999999", "1e-305", "1125899906842624.25", "1125899906842624.75"};
+static const char *const edges[] = {"0",
+                                    "-0",
+                                    "inf",
+                                    "-Infinity",
+                                    ".5",
+                                    "5.",
+                                    "+1",
+                                    "0x1.8p3",
+                                    "1e17",
+                                    "1e22",
+                                    "1e23",
+                                    "1e-4",
+                                    "1e-5",
+                                    "99999999999999999",
+                                    "9007199254740993",
+                                    "9007199254740995",
+                                    "4.9e-324",
+                                    "2.5e-324",
+                                    "2.2250738585072011e-308",
+                                    "2.2250738585072014e-308",
+                                    "1.7976931348623158e308",
+                                    "1e-14",
+                                    "0.99999999999999999",
+                                    "1e-305",
+                                    "1125899906842624.25",
+                                    "1125899906842624.75"};
 
 START_TEST(kv_score_parse__rounds_to_nearest)
 {
@@ -105,6 +126,14 @@ START_TEST(kv_score_store__keeps_value_and_order)
     kv_score_store(-0.0, stored[1]);
     ck_assert_mem_eq(stored[0], "\x80\0\0\0\0\0\0\0", KV_SCORE_SIZE);
     ck_assert_mem_eq(stored[0], stored[1], KV_SCORE_SIZE);
+    ck_assert(kv_score_is_stored(&(const struct kv_argument){stored[0], KV_SCORE_SIZE}));
+    /* -0, a NaN, and too few bytes */
+    static const char *const invalid[] = {"\x7f\xff\xff\xff\xff\xff\xff\xff", "\xff\xff......",
+                                          "short"};
+    for (size_t i = 0; i < ARRAY_LENGTH(invalid); i++) {
+        const struct kv_argument bytes = argument_of(invalid[i]);
+        ck_assert(!kv_score_is_stored(&bytes));
+    }
     for (u32 i = 0; i < ROUNDS; i++) {
         const double scores[2] = {draw_score(&rng), draw_score(&rng)};
         kv_score_store(scores[0], stored[0]);
