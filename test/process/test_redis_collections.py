@@ -1,0 +1,178 @@
+"""Sends the same random commands on collections to mailraft and to redis-server, and compares the replies, the keyspace
+notifications and the final contents. `comparable` lists the differences that are intended.
+
+A failure prints the shortest sequence that reproduces it. SEED=n starts at that seed, and COMMANDS=n sets the number of
+commands per type."""
+import os
+import random
+import re
+
+import pytest
+
+from beside_redis import BesideRedis, read_value
+from cluster import CALM
+from collection_commands import CALL, CALL_RESP3, KEYS, TYPES, Draw, draw_steps
+from test_redis import Side, about, short
+
+UNORDERED = {b"HKEYS", b"HVALS", b"SMEMBERS", b"SUNION", b"SINTER", b"SDIFF"}
+RANDOM = {b"SPOP", b"SRANDMEMBER", b"HRANDFIELD", b"ZRANDMEMBER"}
+SCANS = {b"SCAN": 1, b"SSCAN": 1, b"HSCAN": 2, b"ZSCAN": 2}  # values per element
+READ_ALL = {b"list": [b"LRANGE", b"0", b"-1"], b"hash": [b"HGETALL"], b"set": [b"SMEMBERS"], b"string": [b"GET"],
+            b"zset": [b"ZRANGE", b"0", b"-1", b"WITHSCORES"], b"stream": [b"XRANGE", b"-", b"+"], b"none": [b"EXISTS"]}
+SCAN_OF = {b"hash": b"HSCAN", b"set": b"SSCAN", b"zset": b"ZSCAN"}
+END = b"end of the run"
+
+
+def in_order(values, width=1):
+    return sorted(values[at:at + width] for at in range(0, len(values), width))
+
+
+def map_leaves(reply, change):
+    kind, content = reply
+    if isinstance(content, list):
+        return kind, [map_leaves(part, change) for part in content]
+    return kind, content and change(content)
+
+
+def comparable(words, reply):
+    """Removes from a reply what two correct servers need not agree on."""
+    if words[0] == b"EVAL" and words[1] in (CALL, CALL_RESP3):
+        words = words[3:]
+    name, (kind, content) = words[0], reply
+    if kind == "-" or content is None:
+        return reply
+    if b"Z" in name[:2]:  # Redis keeps the sign of a zero score in only one of its encodings.
+        kind, content = reply = map_leaves(reply, lambda text: b"0" if text == b"-0" else text)
+    if name in RANDOM or words[:3] == [b"XADD", b"auto", b"*"]:
+        return map_leaves(reply, lambda _: b"") if content else (kind, b"" if content == b"" else [])
+    if name in UNORDERED or name == b"HGETALL":
+        return kind, in_order(content, 2 if name == b"HGETALL" else 1)
+    if name in SCANS:
+        elements = in_order(content[1][1], SCANS[name])
+        if name == b"ZSCAN":  # Redis' notation depends on the encoding here.
+            elements = [(member, float(score)) for member, (_, score) in elements]
+        return kind, content[0], elements
+    return about(reply) if name == b"TTL" else reply
+
+
+def comparable_step(step, replies):
+    queued = [words for words, reply in zip(step, replies) if reply == ("+", b"QUEUED")]
+    return [reply if reply == ("+", b"QUEUED")
+            else [comparable(*part) for part in zip(queued, reply[1], strict=True)]
+            if words == [b"EXEC"] and isinstance(reply[1], list) else comparable(words, reply)
+            for words, reply in zip(step, replies)]
+
+
+class Subject:
+    """One of the two servers, with a connection for commands and one for notifications."""
+
+    def __init__(self, case, port):
+        self.side, self.subscriber = Side(port), Side(port)
+        case.addCleanup(self.side.close)
+        case.addCleanup(self.subscriber.close)
+        case.assertEqual(self.call(b"CONFIG", b"SET", b"notify-keyspace-events", b"EA"), ("+", b"OK"))
+        self.subscriber.send([[b"PSUBSCRIBE", b"__keyevent@*"]])
+        self.subscriber.answers(1)
+
+    def call(self, *words):
+        self.side.send([words])
+        return self.side.answers(1)[0]
+
+    def events(self):
+        self.call(b"SET", END, b"")
+        events = []
+        while (event := [part[1] for part in read_value(self.subscriber.stream)[1][2:]])[1] != END:
+            events.append(event)
+        return events
+
+    def scan(self, name, key):
+        cursor, found = b"0", set()
+        while True:
+            _, (_, cursor), elements = comparable([name], self.call(name, key, cursor, b"COUNT", b"300"))
+            found.update(map(tuple, elements))
+            if cursor == b"0":
+                return sorted(found)
+
+    def contents(self, key):
+        kind = self.call(b"TYPE", key)[1]
+        words = [READ_ALL[kind][0], key, *READ_ALL[kind][1:]]
+        return key, comparable(words, self.call(*words)), kind in SCAN_OF and self.scan(SCAN_OF[kind], key)
+
+    def run(self, protocol, steps, keys):
+        """Returns everything that was observed: a result per step, then each event and each key's contents."""
+        self.call(b"HELLO", protocol)
+        self.call(b"FLUSHALL")
+        results = []
+        for first in range(0, len(steps), 100):
+            batch = steps[first:first + 100]
+            self.side.send([words for step in batch for words in step])
+            results += [comparable_step(step, self.side.answers(len(step))) for step in batch]
+        return results + self.events() + [self.contents(key) for key in keys]
+
+
+class Comparison(BesideRedis):
+    settings = CALM
+    # Nodes of one entry make Redis' approximate trimming exact, as ours is. A high `hz` ends short waits on time.
+    redis_options = ("--stream-node-max-entries", "1", "--hz", "500")
+
+    def difference(self, *run):
+        ours, theirs = [subject.run(*run) for subject in self.subjects]
+        return next(((at, *pair) for at, pair in enumerate(zip(ours, theirs)) if pair[0] != pair[1]), None)
+
+    def shrink(self, protocol, steps, keys):
+        width = len(steps)
+        while width := width // 2:
+            for at in reversed(range(0, len(steps), width)):
+                if self.difference(protocol, steps[:at] + steps[at + width:], keys):
+                    steps = steps[:at] + steps[at + width:]
+        return steps
+
+    def play(self, kind, seed, large_size):
+        """Every 40 seeds include two large runs, one per protocol. Returns the number of random commands."""
+        large = seed % 40 < 2
+        draw = Draw(seed, kind, large_size if large else 12)
+        count = 1000 if large else 100
+        protocol, steps, keys = b"%d" % (2 + seed % 2), draw_steps(draw, count), [*KEYS[kind], b"lex"]
+        if found := self.difference(protocol, steps, keys):
+            steps = self.shrink(protocol, steps[:found[0] + 1], keys)
+            _, ours, theirs = self.difference(protocol, steps, keys) or found
+            commands = "\n".join(short(re.sub(rb"\.{20,}", b"...", b" ".join(words))) for words in sum(steps, [])[-30:])
+            self.fail("SEED=%d, RESP%s:\n%s\nours:  %s\nRedis: %s" % (
+                seed, protocol.decode(), commands, short(ours), short(theirs)))
+        return sum(map(len, steps[-count:]))
+
+    def compare(self, kinds, commands, large_size):
+        self.subjects = [Subject(self, self.one.port), Subject(self, self.redis_port)]
+        first = int(os.environ.get("SEED", 40 * random.randrange(10 ** 7)))
+        for kind in kinds:
+            played, seed = 0, first
+            while played < int(os.environ.get("COMMANDS", commands)):
+                played += self.play(kind, seed, large_size)
+                seed += 1
+            print("%s: %d commands, SEED=%d..%d: no difference" % (kind, played, first, seed - 1))
+
+
+class Short(Comparison):
+    def test_all_types(self):
+        self.compare(TYPES, 5000, 2000)
+
+
+@pytest.mark.nightly
+class Million(Comparison):
+    def million(self, kind):
+        self.compare([kind], 10 ** 6, 10000)
+
+    def test_list(self):
+        self.million("list")
+
+    def test_hash(self):
+        self.million("hash")
+
+    def test_set(self):
+        self.million("set")
+
+    def test_zset(self):
+        self.million("zset")
+
+    def test_stream(self):
+        self.million("stream")
