@@ -266,8 +266,8 @@ library: $(LIBRARIES:%=$(B)/lib%.a) $(LIBRARIES:%=$(B)/lib%.so.0) ## build libma
 # ---- tests ----
 CHECK_LIBS := $(shell pkg-config --libs check 2>/dev/null)
 # Sources mirror the folders of the code; the programs are all in $(B)/test/unit, so their names are unique.
-UNIT_PROGRAMS := $(addprefix $(B)/test/unit/,$(basename $(notdir $(UNIT_SOURCES))) bench_kv)
-$(foreach source,$(UNIT_SOURCES) test/unit/kv/bench_kv.c, \
+UNIT_PROGRAMS := $(addprefix $(B)/test/unit/,$(basename $(notdir $(UNIT_SOURCES))) bench_kv bench_collections)
+$(foreach source,$(UNIT_SOURCES) $(wildcard test/unit/kv/bench_*.c), \
 	$(eval $(B)/test/unit/$(basename $(notdir $(source))): $(call object,$(source))))
 # Optimising Check's macros takes longer than running them.
 $(call object,$(UNIT_SOURCES)): private COMPILE += -O0 -U_FORTIFY_SOURCE -Wno-format-nonliteral
@@ -377,6 +377,10 @@ bench-kv: $(B)/test/unit/bench_kv ## measure pauses and speed of a large store (
 .PHONY: bench-table
 bench-table: $(B)/test/unit/bench_kv ## measure the hash table at 10,000 to 10,000,000 keys, and Redis' memory (8 GB)
 	@tools/bench/table.py $<
+
+.PHONY: bench-collections
+bench-collections: $(B)/test/unit/bench_collections ## measure values of 10 million elements, and memory against Redis (3 GB)
+	@python3 -B tools/bench/value_types.py $<
 
 .PHONY: bench-page
 bench-page: all ## measure size, load time and frame times of the HTML timeline (tools/setup look)

@@ -21,11 +21,15 @@ static const struct kv_command_info infos[KV_COMMAND_END] = {[KV_NONE] = {.name 
 
 const struct kv_command_info *kv_command_find(const u8 *name, size_t size)
 {
-    if (size > UINT32_MAX)
+#define X(NAME, text, ...) [KV_##NAME] = sizeof(text) - 1,
+    static const u8 sizes[KV_COMMAND_END] = {KV_COMMANDS(X)};
+#undef X
+    if (size == 0 || size > UINT8_MAX)
         return NULL;
     struct kv_argument word = {name, (u32)size};
     for (u32 i = KV_NONE + 1; i < KV_COMMAND_END; i++) {
-        if (kv_word_is(&word, infos[i].name))
+        if (sizes[i] == size && infos[i].name[0] == (name[0] | 0x20) &&
+            kv_word_is(&word, infos[i].name))
             return &infos[i];
     }
     return NULL;

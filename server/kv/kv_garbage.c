@@ -117,8 +117,10 @@ bool kv_garbage_free(struct kv *kv, u32 items_max)
     u64 cost = 0;
     while (cost < items_max && kv_garbage_is_any(kv)) {
         cost++;
-        if (kv_forest_free(&kv->forest, 1) > 0) {
-            kv_note_work(kv, ITEM_WORK);
+        u32 nodes = kv_forest_free(&kv->forest, 1);
+        if (nodes > 0) {
+            cost += nodes - 1;
+            kv_note_work(kv, (u64)nodes * ITEM_WORK);
             continue;
         }
         struct kv_item *item =

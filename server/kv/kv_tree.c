@@ -26,9 +26,11 @@ enum {
     LEAF_BYTES_MAX = 2048,
     KEYED_ENTRIES_MAX = 64, /* a search parses the whole leaf */
     FANOUT = 32,
-    BLOCK_HEAD = 16,       /* the entry's hash and its prefix */
-    FREED_PER_WRITE = 2,   /* nodes; keeps garbage from outgrowing the data */
-    ALLOCATOR_OVERHEAD = 8 /* per allocation */
+    LEAF_WEIGHT_MAX = 256 * 1024, /* bytes including blocks; bounds the time to free a leaf */
+    BYTES_PER_FREED = 64 * 1024,  /* that take as long to free as one node */
+    BLOCK_HEAD = 16,              /* the entry's hash and its prefix */
+    FREED_PER_WRITE = 2,          /* nodes; keeps garbage from outgrowing the data */
+    ALLOCATOR_OVERHEAD = 8        /* per allocation */
 };
 
 struct kv_node {
@@ -339,6 +341,7 @@ u32 kv_forest_free(struct kv_forest *forest, u32 nodes_max)
     for (; freed < nodes_max && forest->garbage != NULL; freed++) {
         struct kv_node *node = forest->garbage;
         forest->garbage = node->next;
+        freed += node->height == 0 ? (u32)(node->bytes / BYTES_PER_FREED) : 0;
         count_blocks(node, 0, node->size, false);
         for (u32 i = 0; node->height > 0 && i < width_of(node); i++)
             release(forest, slots_of(node)[i].child);
@@ -580,14 +583,18 @@ static struct kv_node *edit_leaf(enum kv_order order, struct kv_node *leaf, u64 
     return splice(leaf, from, to, added->data, added->size);
 }
 
-/* Whether so many bytes and entries fill more than `quarters` of a node like this one. */
-static bool exceeds(enum kv_order order, const struct kv_node *node, u64 size, u64 count,
+/* Whether the node, together with `other` unless that is NULL, is more than `quarters` full. */
+static bool exceeds(enum kv_order order, const struct kv_node *node, const struct kv_node *other,
                     u64 quarters)
 {
+    u64 size = node->size + (other != NULL ? other->size : 0U);
+    u64 count = node->count + (other != NULL ? other->count : 0);
+    u64 weight = node->bytes + (other != NULL ? other->bytes : 0);
     if (node->height > 0)
         return 4 * size > quarters * FANOUT * sizeof(struct slot);
     u64 count_max = order == KV_BY_POSITION ? KV_LEAF_ENTRIES_MAX : KEYED_ENTRIES_MAX;
-    return 4 * size > quarters * LEAF_BYTES_MAX || 4 * count > quarters * count_max;
+    return 4 * size > quarters * LEAF_BYTES_MAX || 4 * count > quarters * count_max ||
+           (count > 1 && 4 * weight > quarters * LEAF_WEIGHT_MAX);
 }
 
 /* In the middle, except that a tree growing at one end leaves full leaves. */
@@ -622,7 +629,7 @@ static struct kv_node *write_below(enum kv_order order, struct kv_node **link, u
         summarise(order, node);
     }
     *link = node;
-    if (!exceeds(order, node, node->size, node->count, 4))
+    if (!exceeds(order, node, NULL, 4))
         return NULL;
     u32 offset = split_offset(node, added);
     struct kv_node *right = create(node->height, node->data + offset, node->size - offset);
@@ -676,7 +683,7 @@ static struct kv_node *merge_children(enum kv_order order, struct kv_node *node,
     struct slot *slots = &slots_of(node)[i];
     struct kv_node *left = slots[0].child;
     struct kv_node *right = slots[1].child;
-    if (exceeds(order, left, (u64)left->size + right->size, left->count + right->count, 3))
+    if (exceeds(order, left, right, 3))
         return node;
     left = own(left);
     right = own(right);
@@ -710,7 +717,7 @@ static struct kv_node *remove_below(const struct kv_tree *tree, struct kv_node *
         }
         struct kv_node *child = remove_below(tree, slot->child, first, part);
         *slot = slot_for(tree->order, child);
-        shrank |= !exceeds(tree->order, child, child->size, child->count, 2);
+        shrank |= !exceeds(tree->order, child, NULL, 2);
         end++;
     }
     for (u32 i = end; shrank && i > 0 && i >= start; i--)

@@ -76,7 +76,7 @@ void kv_tree_hold(const struct kv_tree *tree);
 /* Drops a reference in O(1), and leaves the tree empty. */
 void kv_tree_release(struct kv_tree *tree);
 
-/* Frees at most so many nodes of garbage, and returns how many it freed. */
+/* Frees about so many nodes of garbage, and returns how many; large entries count as several. */
 u32 kv_forest_free(struct kv_forest *forest, u32 nodes_max);
 /* Takes over the garbage of another forest. */
 void kv_forest_adopt(struct kv_forest *forest, struct kv_forest *other);

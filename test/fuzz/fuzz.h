@@ -36,6 +36,7 @@
     X(publication)      \
     X(resp)             \
     X(command)          \
+    X(collections)      \
     X(script)           \
     X(answer)           \
     X(kv_state)         \

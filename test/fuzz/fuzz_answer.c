@@ -12,7 +12,7 @@ enum { DEPTH_MAX = 512 };
 static void run(const u8 *data, size_t size)
 {
     bool value = value_is_whole(data, size);
-    ASSERT(!value || (size > 0 && fuzz_resp_value(data, size, 3, DEPTH_MAX) == size));
+    ASSERT(!value || (size > 0 && fuzz_resp_value(data, size, FUZZ_INTERNAL, DEPTH_MAX) == size));
     for (u8 protocol = 2; protocol <= 3 && value; protocol++) {
         struct buffer converted;
         buffer_init(&converted);
@@ -21,7 +21,9 @@ static void run(const u8 *data, size_t size)
                converted.size);
         /* RESP3 has one way to say that there is nothing, and none of its own for a list. */
         bool same = converted.size == size && memcmp(converted.data, data, size) == 0;
-        ASSERT(protocol == 2 || same || memmem(data, size, "*-1\r\n", 5) != NULL);
+        ASSERT(protocol == 2 || same || memmem(data, size, "*-", 2) != NULL ||
+               fuzz_resp_value(data, size, 3, DEPTH_MAX) != size);
+        ASSERT(!reply_is_alike(protocol, data, size) || same);
         buffer_deinit(&converted);
     }
 }

@@ -1,6 +1,8 @@
 /* fuzz_resp_value.c - see fuzz_resp_value.h. */
 #include "test/fuzz/fuzz_resp_value.h"
 
+#include "common/value.h"
+
 /* The header line at `data`, with its line end; 0: there is none. */
 static size_t line_size(const u8 *data, size_t size)
 {
@@ -67,6 +69,12 @@ size_t fuzz_resp_value(const u8 *data, size_t size, u8 protocol, u32 depth)
             memcmp(data + line + number, "\r\n", 2) != 0)
             return 0;
         return line + (size_t)number + 2;
+    case VALUE_TYPE_PAIRS:
+    case VALUE_TYPE_KEYED:
+        if (protocol != FUZZ_INTERNAL || !line_number(data, line, &number) || number < 0 ||
+            number > INT32_MAX)
+            return 0;
+        return elements(data, size, line, number * 2, protocol, depth);
     case '*':
     case '~':
     case '>':

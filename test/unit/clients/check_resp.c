@@ -307,6 +307,31 @@ START_TEST(reply_convert__resp2)
 }
 END_TEST
 
+START_TEST(reply_convert__pairs_and_nested_null_arrays)
+{
+    static const char *const cases[][3] = {
+        /* the value, RESP2, RESP3 */
+        {"&0\r\n", "*0\r\n", "*0\r\n"},
+        {"*3\r\n&2\r\n+a\r\n,1\r\n+b\r\n_\r\n*-1\r\n:1\r\n",
+         "*3\r\n*4\r\n+a\r\n$1\r\n1\r\n+b\r\n$-1\r\n*-1\r\n:1\r\n",
+         "*3\r\n*2\r\n*2\r\n+a\r\n,1\r\n*2\r\n+b\r\n_\r\n_\r\n:1\r\n"},
+        {"@2\r\n+a\r\n*1\r\n*1\r\n:1\r\n+b\r\n*0\r\n",
+         "*2\r\n*2\r\n+a\r\n*1\r\n*1\r\n:1\r\n*2\r\n+b\r\n*0\r\n",
+         "%2\r\n+a\r\n*1\r\n*1\r\n:1\r\n+b\r\n*0\r\n"}};
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
+        for (u8 protocol = 2; protocol <= 3; protocol++) {
+            struct buffer to = {0};
+            const u8 *value = (const u8 *)cases[i][0];
+            ck_assert(!reply_is_alike(protocol, value, strlen(cases[i][0])));
+            reply_convert(&to, protocol, value, strlen(cases[i][0]));
+            buffer_append(&to, "", 1);
+            ck_assert_str_eq((const char *)to.data, cases[i][protocol - 1]);
+            buffer_deinit(&to);
+        }
+    }
+}
+END_TEST
+
 static void build(struct reply *reply)
 {
     buffer_clear(reply->to);
@@ -345,4 +370,4 @@ UNIT_MAIN("resp", parse__array_of_bulk_strings, parse__empty_commands_are_skippe
           parse__huge_announcement_is_refused_before_it_comes,
           parse__memory_follows_the_bytes_and_not_the_announcement, parse__announced,
           parse__every_split_gives_the_same_commands, parse__byte_by_byte, parse__many_arguments,
-          reply_convert__resp2, reply__both_protocols)
+          reply_convert__resp2, reply_convert__pairs_and_nested_null_arrays, reply__both_protocols)

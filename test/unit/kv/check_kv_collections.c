@@ -1,0 +1,511 @@
+/* check_kv_collections.c - collections in the store: snapshots, replicas, undo, limits and scans.
+ * The replies of single commands are compared with Redis in test_redis_collections.py. */
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "common/rng.h"
+#include "common/value.h"
+#include "server/kv/kv_transaction.h"
+#include "test/unit/support/kv_unit.h"
+
+#define NOT_EXECUTED "-ERR not executed: "
+
+static struct kv_limits sizes = {KIB, MIB, MIB};
+static const struct kv_origin origin = {.extended = true, .script = {KIB, MIB, 200000, 4 * MIB}};
+static struct machine *leader;
+static struct machine *follower; /* applies the same entries without replying */
+static struct buffer queued;     /* the commands of the next transaction */
+static struct buffer reply;
+
+static void begin(void)
+{
+    context.level = KV_LEVEL_QUOTAS;
+    leader = kv_create();
+    follower = kv_create();
+}
+
+static void end(void)
+{
+    leader->ops->destroy(leader);
+    follower->ops->destroy(follower);
+    buffer_deinit(&reply);
+    buffer_deinit(&queued);
+}
+
+static u64 digest_of(struct machine *store)
+{
+    return store->ops->digest(store);
+}
+
+/* Returns the reply, with each CRLF turned into a space. */
+static const char *apply(const u8 *entry, size_t size)
+{
+    context.id.index++;
+    context.time_ns += NS_PER_MS;
+    buffer_clear(&reply);
+    leader->ops->apply(leader, &context, entry, size, &reply);
+    follower->ops->apply(follower, &context, entry, size, NULL);
+    ASSERT(value_is_whole(reply.data, reply.size) && digest_of(leader) == digest_of(follower));
+    size_t kept = 0;
+    for (size_t i = 0; i < reply.size; i++)
+        if (reply.data[i] != '\r')
+            reply.data[kept++] = reply.data[i] == '\n' ? ' ' : reply.data[i];
+    reply.data[kept - 1] = '\0';
+    return (const char *)reply.data;
+}
+
+/* Splits a line at its spaces, and returns the number of arguments. */
+static u32 split(char *line, const struct kv_command_info **info, struct kv_argument *arguments)
+{
+    u32 count = 0;
+    const char *name = strtok(line, " ");
+    *info = kv_command_find((const u8 *)name, strlen(name));
+    for (char *word = strtok(NULL, " "); word != NULL; word = strtok(NULL, " "))
+        arguments[count++] = (struct kv_argument){(const u8 *)word, (u32)strlen(word)};
+    ASSERT(*info != NULL && kv_command_takes(*info, count));
+    return count;
+}
+
+static void queue_list(const char *format, va_list list)
+{
+    static char line[64 * KIB];
+    static struct kv_argument arguments[8 * KIB];
+    const struct kv_command_info *info;
+    (void)vsnprintf(line, sizeof(line), format, list);
+    u32 count = split(line, &info, arguments);
+    kv_transaction_add_from(&queued, &sizes, &origin, info->command, arguments, count);
+}
+
+PRINTF_LIKE(1, 2) static void queue(const char *format, ...)
+{
+    va_list list;
+    va_start(list, format);
+    queue_list(format, list);
+    va_end(list);
+}
+
+static const char *exec(void)
+{
+    const struct buffer watched = {0};
+    size_t size = kv_transaction_size(&watched, &queued);
+    u8 *entry = memory_alloc(size);
+    kv_transaction_encode(&sizes, &watched, &queued, entry);
+    const char *text = apply(entry, size);
+    memory_free(entry);
+    buffer_clear(&queued);
+    return text;
+}
+
+PRINTF_LIKE(1, 2) static const char *call(const char *format, ...)
+{
+    va_list list;
+    va_start(list, format);
+    queue_list(format, list);
+    va_end(list);
+    const char *text = apply(queued.data + sizeof(u32), queued.size - sizeof(u32));
+    buffer_clear(&queued);
+    return text;
+}
+
+static void expect_prefix(const char *text, const char *prefix)
+{
+    ck_assert_msg(strncmp(text, prefix, strlen(prefix)) == 0, "%.200s, not %s", text, prefix);
+}
+
+/* Adds the numbers from `first` on, in thousands. */
+static void fill(const char *command, u32 first, u32 thousands)
+{
+    struct buffer numbers = {0};
+    for (u32 i = 0; i < thousands * 1000; i++) {
+        buffer_append_format(&numbers, " %u", first + i);
+        if (i % 1000 == 999) {
+            expect_prefix(call("%s%.*s", command, (int)numbers.size, (char *)numbers.data), ":");
+            buffer_clear(&numbers);
+        }
+    }
+    buffer_deinit(&numbers);
+}
+
+/* ---- snapshots and replicas ---- */
+
+/* Formats for two numbers below 3, and then two below 300. */
+static const char *const random_commands[] = {"rpush l%u l%u %u %u",
+                                              "lpush l%u %u %0600u %u",
+                                              "lmove l%u l%u left right",
+                                              "lrem l%u -%u %u",
+                                              "ltrim l%u %u -2",
+                                              "linsert l%u before %u %u%u",
+                                              "hset h%u %u%u %u",
+                                              "hincrby h%u %u%u %u",
+                                              "hdel h%u %u%u %u",
+                                              "sadd s%u %u %u %u",
+                                              "spop s%u %u",
+                                              "srandmember s%u -%u",
+                                              "smove s%u s%u %u",
+                                              "sunionstore s%u s%u s0",
+                                              "sdiffstore s%u s%u s%u",
+                                              "copy l%u l%u replace",
+                                              "pexpire h%u 1%u%u",
+                                              "rename s%u s%u",
+                                              "move h%u %u",
+                                              "copy h%u c%u%u replace",
+                                              "set c%u%u%u %u"};
+
+static void queue_random(struct rng *rng)
+{
+    const char *format = random_commands[rng_range(rng, 0, ARRAY_LENGTH(random_commands) - 1)];
+    queue(format, (u32)rng_range(rng, 0, 2), (u32)rng_range(rng, 0, 2), (u32)rng_range(rng, 0, 299),
+          (u32)rng_range(rng, 0, 299));
+}
+
+static struct machine *restore_in_pieces(const struct buffer *state, size_t size, struct rng *rng)
+{
+    struct machine *store = kv_create();
+    for (size_t at = 0, piece; at < size; at += piece) {
+        piece = u64_min(size - at, rng_range(rng, 1, 300));
+        ASSERT(store->ops->restore(store, state->data + at, piece));
+    }
+    return store;
+}
+
+/* Runs random entries during a snapshot, and checks that it holds the state of its beginning. */
+static void run_during_snapshot(struct rng *rng)
+{
+    struct buffer state = {0};
+    u64 digest = digest_of(leader);
+    u64 used_bytes = kv_of(leader)->quota.used_bytes;
+    leader->ops->snapshot_begin(leader);
+    while (leader->ops->snapshot_next(leader, rng_range(rng, 1, 400), &state)) {
+        for (u64 i = rng_range(rng, 1, 3); i > 0; i--)
+            queue_random(rng);
+        if (rng_range(rng, 0, 100) == 0) /* aborts the whole entry */
+            queue("eval repeat\tuntil\tfalse 0");
+        (void)exec();
+    }
+    leader->ops->snapshot_end(leader);
+    struct machine *store = restore_in_pieces(&state, state.size, rng);
+    ck_assert(store->ops->restore_end(store));
+    ck_assert_uint_eq(digest_of(store), digest);
+    ck_assert_uint_eq(kv_of(store)->quota.used_bytes, used_bytes);
+    store->ops->destroy(store);
+
+    store = restore_in_pieces(&state, rng_range(rng, 0, state.size - 1), rng);
+    ck_assert(!store->ops->restore_end(store));
+    store->ops->destroy(store);
+    buffer_deinit(&state);
+}
+
+/* From now on the follower's trees have other shapes than the leader's. */
+static void install_snapshot(struct rng *rng)
+{
+    struct buffer state = {0};
+    leader->ops->snapshot_begin(leader);
+    while (leader->ops->snapshot_next(leader, MIB, &state))
+        continue;
+    leader->ops->snapshot_end(leader);
+    struct machine *store = restore_in_pieces(&state, state.size, rng);
+    ck_assert(store->ops->restore_end(store));
+    store->ops->replace(store, follower);
+    follower = store;
+    buffer_deinit(&state);
+}
+
+START_TEST(snapshot__is_unaffected_by_writes_and_replicas_agree)
+{
+    for (u64 seed = 1; seed <= 3; seed++) {
+        struct rng rng;
+        rng_init(&rng, seed);
+        begin();
+        fill("rpush l0", 0, 1);
+        fill("hset h0", 0, 1);
+        fill("sadd s0", 0, 1);
+        for (u32 round = 0; round < 3; round++) {
+            run_during_snapshot(&rng);
+            install_snapshot(&rng);
+        }
+        end();
+    }
+}
+END_TEST
+
+START_TEST(digest__depends_on_content_and_type_only)
+{
+    static const char *const ways[][3] = {{"sadd k a b c", "srem k c", "sadd k d"},
+                                          {"sadd k d", "sadd k b", "sadd k a"},
+                                          {"sadd k d", "sadd k b", "sadd k c"},
+                                          {"rpush k d", "rpush k b", "rpush k a"}};
+    u64 digests[ARRAY_LENGTH(ways)];
+    for (size_t i = 0; i < ARRAY_LENGTH(ways); i++) {
+        begin();
+        context.id.index = 1;
+        for (size_t j = 0; j < 3; j++)
+            (void)call("%s", ways[i][j]);
+        digests[i] = digest_of(leader);
+        end();
+    }
+    ck_assert(digests[0] == digests[1] && digests[1] != digests[2] && digests[1] != digests[3]);
+}
+END_TEST
+
+START_TEST(script__that_is_aborted_restores_every_collection)
+{
+    begin();
+    fill("rpush list", 0, 1);
+    (void)call("hset hash a 1");
+    (void)call("sadd set a");
+    u64 digest = digest_of(leader);
+    u64 used_bytes = kv_of(leader)->quota.used_bytes;
+    expect_prefix(call("eval local\tr=redis.call;r('lpop','list',500);r('lpush','list','x');"
+                       "r('hset','hash','a',2);r('spop','set');r('sadd','set','b');"
+                       "r('rename','list','hash');r('ltrim','hash',1,0);repeat\tuntil\tfalse 0"),
+                  "-ERR script exceeded");
+    ck_assert_uint_eq(digest_of(leader), digest);
+    ck_assert_uint_eq(kv_of(leader)->quota.used_bytes, used_bytes);
+    ck_assert_str_eq(call("lrange list 499 500"), "*2 $3 499 $3 500");
+    ck_assert_str_eq(call("hgetall hash"), "%1 $1 a $1 1");
+    ck_assert_str_eq(call("smembers set"), "~1 $1 a");
+    end();
+}
+END_TEST
+
+START_TEST(script__pays_for_the_elements_that_it_scans)
+{
+    begin();
+    fill("rpush list", 0, 20);
+    const char *loop = "eval for\ti=1,20\tdo\tredis.call('lpos','list','%s')end 0";
+    ck_assert_str_eq(call(loop, "0"), "_");
+    expect_prefix(call(loop, "absent"), "-ERR script exceeded the limit script-max-steps");
+    end();
+}
+END_TEST
+
+/* ---- types ---- */
+
+START_TEST(wrong_type__changes_nothing)
+{
+    static const char *const commands[] = {"get k",
+                                           "set k v get",
+                                           "getset k v",
+                                           "getdel k",
+                                           "getex k persist",
+                                           "strlen k",
+                                           "append k v",
+                                           "incr k",
+                                           "decrby k 1",
+                                           "getrange k 0 1",
+                                           "cas k a b",
+                                           "raft.cas k 0 v",
+                                           "raft.get k",
+                                           "setrange k 0 v",
+                                           "incrbyfloat k 1",
+                                           "rpush k v",
+                                           "rpoplpush list k",
+                                           "sadd k v",
+                                           "smove set k a",
+                                           "sunionstore set set k",
+                                           "blpop k list 0"};
+    begin();
+    (void)call("hset k a 1");
+    (void)call("rpush list a");
+    (void)call("sadd set a");
+    u64 digest = digest_of(leader);
+    for (size_t i = 0; i < ARRAY_LENGTH(commands); i++)
+        expect_prefix(call("%s", commands[i]), "-WRONGTYPE");
+    ck_assert_uint_eq(digest_of(leader), digest);
+    ck_assert_str_eq(call("mget k"), "*1 _");
+    ck_assert_str_eq(call("scan 0 type hash count 100"), "*2 $1 0 *1 $1 k");
+    ck_assert_ptr_nonnull(strstr(call("raft.scan 0 k"), " $1 k *1 $4 hash :"));
+    ck_assert_str_eq(call("set k 12345678"), "+OK");
+    ck_assert_str_eq(call("get k"), "$8 12345678");
+    end();
+}
+END_TEST
+
+START_TEST(quota__counts_elements_and_lets_queues_drain)
+{
+    begin();
+    fill("rpush list", 1000, 1);
+    ck_assert_uint_eq(kv_of(leader)->quota.used_bytes,
+                      4 + KV_KEY_OVERHEAD + 1000 * (4 + KV_ENTRY_OVERHEAD));
+    (void)call("raft.maxmemory 5000");
+    expect_prefix(call("rpush list x"), "-OOM");
+    expect_prefix(call("lpop list 1000"), "*1000 $4 1000");
+    ck_assert_uint_eq(kv_of(leader)->quota.used_bytes, 0);
+    end();
+}
+END_TEST
+
+START_TEST(del__frees_a_large_value_in_parts)
+{
+    u32 calls = 0;
+    begin();
+    fill("sadd set", 0, 40);
+    ck_assert_str_eq(call("del set"), ":1");
+    while (leader->ops->tidy(leader))
+        calls++;
+    ck_assert_uint_ge(calls, 2);
+    end();
+}
+END_TEST
+
+/* ---- limits ---- */
+
+START_TEST(limits__refuse_before_any_change)
+{
+    begin();
+    fill("sadd set", 0, 70);
+    fill("rpush list", 0, 70);
+    u64 digest = digest_of(leader);
+    expect_prefix(call("lpop list 70000"), NOT_EXECUTED "the reply would have");
+    expect_prefix(call("spop set 69000"), NOT_EXECUTED "the reply would have");
+    expect_prefix(call("smembers set"), NOT_EXECUTED "the reply would have");
+    expect_prefix(call("srandmember set -9000000000000000000"), NOT_EXECUTED "a command");
+    expect_prefix(call("sinterstore list set set set set"), NOT_EXECUTED "a command");
+    ck_assert_uint_eq(digest_of(leader), digest);
+    ck_assert_str_eq(call("sintercard 4 set set set set limit 5"), ":5");
+    ck_assert_str_eq(call("ltrim list 1 2"), "+OK");
+    end();
+}
+END_TEST
+
+/* The follower builds no replies, and must refuse the same commands. */
+START_TEST(transaction__shares_its_limits)
+{
+    begin();
+    fill("rpush list", 0, 50);
+    queue("lrange list 0 29999");
+    queue("lpop list 30000");
+    queue("lpop list");
+    ck_assert_ptr_nonnull(strstr(exec(), " 29999 " NOT_EXECUTED "the replies of this"));
+    ck_assert_str_eq(call("llen list"), ":49999");
+
+    for (u32 i = 0; i < 90; i++)
+        queue("lpos list absent");
+    queue("lrem list 1 49999");
+    ck_assert_ptr_nonnull(strstr(exec(), "_ " NOT_EXECUTED "a command or transaction"));
+    ck_assert_str_eq(call("llen list"), ":49999");
+
+    queue("copy list a");
+    queue("copy list b");
+    queue("rename a c");
+    expect_prefix(exec(), "*3 :1 " NOT_EXECUTED);
+    ck_assert_str_eq(call("exists a b c"), ":1");
+    end();
+}
+END_TEST
+
+/* ---- scans and picks ---- */
+
+/* Counts the numbers below `end` among the bulk strings of a reply. */
+static void count_members(const char *text, u32 *counts, u32 end)
+{
+    while ((text = strchr(text, '$')) != NULL) {
+        u32 number = (u32)atoi(text = strchr(text, ' '));
+        if (number < end)
+            counts[number]++;
+    }
+}
+
+START_TEST(scan__returns_each_lasting_member_once)
+{
+    enum { LASTING = 3000 };
+    static u32 counts[LASTING];
+    unsigned long long cursor = 0;
+    u32 calls = 0;
+    begin();
+    fill("sadd set", 0, 6);
+    do {
+        const char *text = call("sscan set %llu count 200", cursor);
+        ck_assert_int_eq(sscanf(text, "*2 $%*d %llu", &cursor), 1);
+        ck_assert_uint_lt(cursor, 1ULL << 53);
+        count_members(strchr(text + 1, '*'), counts, LASTING);
+        fill(calls % 2 == 0 ? "srem set" : "sadd set", LASTING + calls * 300, 1);
+        calls++;
+    } while (cursor != 0);
+    ck_assert_uint_gt(calls, 10);
+    for (u32 i = 0; i < LASTING; i++)
+        ASSERT(counts[i] == 1);
+    end();
+}
+END_TEST
+
+START_TEST(picks__are_distinct_and_uniform)
+{
+    u32 totals[10] = {0};
+    begin();
+    (void)call("sadd set 0 1 2 3 4 5 6 7 8 9");
+    for (u32 i = 0; i < 2000; i++) {
+        u32 counts[10] = {0};
+        count_members(call("srandmember set 5"), counts, 10);
+        for (u32 j = 0; j < 10; j++) {
+            ASSERT(counts[j] <= 1);
+            totals[j] += counts[j];
+        }
+    }
+    for (u32 j = 0; j < 10; j++)
+        ck_assert(totals[j] > 900 && totals[j] < 1100);
+    end();
+}
+END_TEST
+
+/* ---- observers ---- */
+
+static void note_ready(void *to, u8 database, const struct kv_argument *key, enum kv_type type)
+{
+    if (key == NULL)
+        buffer_append_string(to, "all ");
+    else
+        buffer_append_format(to, "%u:%.*s:%s ", database, (int)key->size, (const char *)key->data,
+                             kv_type_name(type));
+}
+
+START_TEST(ready__reports_every_way_that_a_list_appears)
+{
+    struct buffer seen = {0};
+    struct kv_view view = {.ready = note_ready, .context = &seen};
+    begin();
+    kv_show(follower, &view);
+    follower->ops->applied(follower, 1);
+    (void)call("rpush a x");
+    (void)call("rename a b");
+    (void)call("copy b c db 2");
+    (void)call("eval redis.call('rpoplpush','b','d') 0");
+    (void)call("move d 1");
+    (void)call("sadd e x");
+    follower->ops->applied(follower, 7);
+    buffer_append(&seen, "", 1);
+    ck_assert_str_eq((char *)seen.data, "all 0:a:list 0:b:list 2:c:list 0:d:list 1:d:list ");
+    buffer_deinit(&seen);
+    end();
+}
+END_TEST
+
+START_TEST(is_key__finds_the_keys_of_each_layout)
+{
+    static const char *const cases[][2] = {
+        {"blpop a b 0", "ab"},           {"lmpop 2 a b left", "ab"}, {"blmpop 0 1 a left", "a"},
+        {"sintercard 1 a limit 1", "a"}, {"lmpop 9 a left", ""},     {"smove a b c", "ab"}};
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
+        char line[64];
+        char keys[8] = "";
+        struct kv_argument arguments[8];
+        const struct kv_command_info *info;
+        (void)snprintf(line, sizeof(line), "%s", cases[i][0]);
+        u32 count = split(line, &info, arguments);
+        for (u32 j = 0; j < count; j++)
+            if (kv_command_is_key(info, arguments, count, j))
+                keys[strlen(keys)] = (char)arguments[j].data[0];
+        ck_assert_str_eq(keys, cases[i][1]);
+    }
+}
+END_TEST
+
+UNIT_MAIN("kv_collections", snapshot__is_unaffected_by_writes_and_replicas_agree,
+          digest__depends_on_content_and_type_only,
+          script__that_is_aborted_restores_every_collection,
+          script__pays_for_the_elements_that_it_scans, wrong_type__changes_nothing,
+          quota__counts_elements_and_lets_queues_drain, del__frees_a_large_value_in_parts,
+          limits__refuse_before_any_change, transaction__shares_its_limits,
+          scan__returns_each_lasting_member_once, picks__are_distinct_and_uniform,
+          ready__reports_every_way_that_a_list_appears, is_key__finds_the_keys_of_each_layout)
