@@ -111,7 +111,7 @@ START_TEST(kv_history__shares_large_values_and_lets_them_go)
         blocks[i] = block_create(SIZE);
         const struct kv_change change = {
             i + 1, KV_CHANGE_SET, KV_SET, false, {(const u8 *)"k", 1}, {blocks[i]->data, SIZE}, 0,
-            0};
+            0,     KV_TYPE_STRING};
         kv_history_note(history, &change, blocks[i]);
         kv_history_publish(history, i + 1);
     }
@@ -187,7 +187,8 @@ START_TEST(kv_history__readers_beside_the_writer)
                                          {(const u8 *)"key", 3},
                                          {value, sizeof(value)},
                                          0,
-                                         0};
+                                         0,
+                                         KV_TYPE_STRING};
         kv_history_note(history, &change, NULL);
         kv_history_note(history, &change, NULL);
         if (revision % 3 == 0 || revision == REVISIONS)
