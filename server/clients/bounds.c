@@ -90,6 +90,7 @@ static enum connection_patience patience_for(const struct clients *clients,
     case WAIT_READS:
     case WAIT_ALL:
     case WAIT_PLACES:
+    case WAIT_BLOCKED:
         break; /* for us */
     }
     return other;
@@ -102,7 +103,8 @@ void bounds_note(struct clients *clients, struct connection *connection)
     bool nothing = connection->input.size == connection->input_start &&
                    connection->patience == PATIENCE_NONE && connection->input_noted == 0 &&
                    connection->transaction == NULL && connection->listens.memory == 0 &&
-                   (connection->interest & EPOLLOUT) == 0 && !is_stranger(clients, connection);
+                   connection->blocked == NULL && (connection->interest & EPOLLOUT) == 0 &&
+                   !is_stranger(clients, connection);
     if (nothing)
         return;
     connection_note_input(connection);

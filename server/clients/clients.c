@@ -14,7 +14,7 @@
 #include "common/memory.h"
 #include "common/resolver.h"
 #include "common/text.h"
-#include "server/clients/commands.h"
+#include "server/clients/blocking.h"
 
 enum {
     BACKLOG = 1024,
@@ -142,6 +142,7 @@ static struct clients *make_clients(const struct clients_options *options, struc
     buffer_init(&clients->told);
     buffer_init(&clients->watches.changes);
     subscribers_init(&clients->subscribers);
+    waiters_init(&clients->waiters);
     raft_events_init(&clients->events);
     command_times_init(&clients->times);
     command_table_name(&clients->times);
@@ -198,6 +199,7 @@ static void free_clients(struct clients *clients)
     buffer_deinit(&clients->told);
     buffer_deinit(&clients->watches.changes);
     subscribers_deinit(&clients->subscribers);
+    waiters_deinit(&clients->waiters);
     keyspace_end(clients);
     hosts_deinit(&clients->hosts);
     slow_log_deinit(&clients->slow_log);
@@ -231,6 +233,7 @@ enum error_code clients_create(const struct clients_options *options, struct mai
         kv_users_board_serve(options->users, users_wake, clients);
     if (options->store != NULL) { /* the server thread has not started yet */
         options->store->publish = publish_applied;
+        options->store->ready = blocking_key_ready;
         options->store->log = log_script;
         options->store->context = clients;
         options->store->replayed_index = options->keyspace_from;

@@ -322,11 +322,12 @@ u32 connection_answer_status(struct connection *connection, u64 number,
     return notice;
 }
 
-/* The port consumes the result of such a read; the client never sees it. */
-static bool is_internal_read(const struct place *place)
+/* The port consumes the result of such a command, and decides what the client sees. */
+static bool is_internal(const struct place *place)
 {
     return place->shape == SHAPE_STATE || place->shape == SHAPE_LOGIN ||
-           place->shape == SHAPE_KEYS || place->shape == SHAPE_SENTINEL_MASTER;
+           place->shape == SHAPE_BLOCKED || place->shape == SHAPE_KEYS ||
+           place->shape == SHAPE_SENTINEL_MASTER;
 }
 
 static u32 answer_place_locked(struct connection *connection, u64 number, enum command_class class,
@@ -336,7 +337,7 @@ static u32 answer_place_locked(struct connection *connection, u64 number, enum c
     if (place == NULL)
         return NOTICE_NONE;
     ordering_note_reply(&connection->ordering, class, value, size);
-    if (is_internal_read(place)) {
+    if (is_internal(place)) {
         store_locked(connection, place, value, size);
         put_status_locked(connection, place, NULL);
         return ask_for_port_locked(connection);
@@ -399,7 +400,8 @@ u32 connection_answer_places(struct connection *connection, const struct command
 static bool wants_status(const struct place *place)
 {
     return place->shape != SHAPE_NONE && place->shape != SHAPE_WATCH &&
-           place->shape != SHAPE_USAGE && place->shape != SHAPE_SELECT;
+           place->shape != SHAPE_USAGE && place->shape != SHAPE_SELECT &&
+           place->shape != SHAPE_BLOCKED;
 }
 
 /* Whether the place waits for the server, and for too long. */
@@ -417,8 +419,9 @@ static void give_up_locked(struct connection *connection, u64 number,
     struct place *place = place_at(connection, number);
     enum command_class class = (enum command_class)place->class;
     place->given_up = true;
+    connection->ordering.in_doubt |= class == COMMAND_WRITE;
     connection->flying_bytes -= place->flying;
-    if (is_internal_read(place)) {
+    if (is_internal(place)) {
         note_answer_locked(connection, class, 0);
         put_status_locked(connection, place, NULL);
         return;
@@ -428,7 +431,6 @@ static void give_up_locked(struct connection *connection, u64 number,
         return;
     }
     connection->watch_failed |= place->shape == SHAPE_WATCH;
-    connection->ordering.in_doubt |= class == COMMAND_WRITE;
     note_answer_locked(connection, class, 0);
     settle_failure_locked(connection, number,
                           class == COMMAND_READ ? COMMAND_STALLED : COMMAND_UNKNOWN_OUTCOME);

@@ -77,6 +77,7 @@ enum status_shape {
     SHAPE_STATE,            /* no status: an answer of the machine, for who watches */
     SHAPE_LOGIN,            /* the same, for login.h */
     SHAPE_KEYS,             /* the same, for key_listing.h */
+    SHAPE_BLOCKED,          /* the same, for blocking.h; also of a write */
     SHAPE_SELECT, /* no status: the reply of an EXEC that contains SELECT; details: the database */
     SHAPE_HELLO,  /* an answer also when there is no status: the protocol has changed already */
     SHAPE_WATCH,  /* no status: a read's answer that is kept, and the client is told OK */
@@ -103,7 +104,8 @@ enum connection_wait {
     WAIT_READS,  /* reads answered: a write must not overtake them */
     WAIT_ALL,    /* everything answered: the command changes how answers look */
     WAIT_PLACES, /* places free again */
-    WAIT_OUTPUT  /* the client has read some of its answers */
+    WAIT_OUTPUT, /* the client has read some of its answers */
+    WAIT_BLOCKED /* the blocking command has ended: see connection_set_wait */
 };
 
 /* What kind of command wants to be taken. */
@@ -166,6 +168,7 @@ struct key_listing {
     struct buffer reply; /* the keys so far, or an error */
 };
 
+struct blocked;
 struct watch;
 struct host;
 
@@ -198,6 +201,8 @@ struct connection {
     u64 received;                    /* bytes */
     u64 input_noted;                 /* bytes that the account knows of */
     struct watch *watch;             /* NULL: it does not watch */
+    struct blocked *blocked;         /* its blocking command in progress; NULL: none */
+    u64 blocked_memory;              /* bytes of that */
     struct ear *ear;                 /* NULL: it hears no events of the server's */
     struct subscriber listens;       /* to what others publish */
     struct connection *pushed_next;  /* in the list of those that were told something this round */
@@ -212,6 +217,7 @@ struct connection {
     u8 database;  /* selected */
     bool selects; /* the previous command may select another, and the next must wait for it */
     bool end_of_input;
+    bool hung_up;    /* the client has closed its side, after input that is not read yet */
     bool quiet;      /* CLIENT REPLY OFF */
     bool quiet_next; /* CLIENT REPLY SKIP: the next command */
     bool quiet_this; /* ... which is this one */
@@ -341,6 +347,9 @@ enum connection_sent connection_flush_port(struct connection *connection, u64 *s
 
 /* Encrypts and sends what is in order, for connection_flush_port. Thread: port. */
 enum connection_sent connection_send_tls_locked(struct connection *connection, u64 *sent_bytes);
+
+/* Begins WAIT_BLOCKED, or replaces it by a wait that can end. Thread: port. */
+void connection_set_wait(struct connection *connection, enum connection_wait wait);
 
 /* Whether the wait is over; if so, none is noted any more. Thread: port. */
 bool connection_may_go_on(struct connection *connection);

@@ -59,6 +59,7 @@ bool connection_wait_is_over_locked(const struct connection *connection)
 {
     switch ((enum connection_wait)connection->wait) {
     case WAIT_NOTHING:
+    case WAIT_BLOCKED:
         return false;
     case WAIT_READS:
         return ordering_may_write(&connection->ordering);
@@ -70,6 +71,13 @@ bool connection_wait_is_over_locked(const struct connection *connection)
         return !output_is_full_locked(connection, connection_output_max(connection) / 2);
     }
     UNREACHABLE();
+}
+
+void connection_set_wait(struct connection *connection, enum connection_wait wait)
+{
+    mutex_lock(&connection->lock);
+    connection->wait = (u8)wait;
+    mutex_unlock(&connection->lock);
 }
 
 bool connection_may_go_on(struct connection *connection)

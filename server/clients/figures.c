@@ -20,6 +20,7 @@ void figures_work(struct clients *clients)
         .output_bytes = atomic_load_explicit(&clients->output_bytes, memory_order_relaxed),
         .hung_up_on = counters->evicted + counters->half_commands + counters->stalled +
                       counters->vanished + counters->slow_subscribers,
+        .blocked = clients->waiters.blocked_count,
         .watchers = clients->watches.count,
     };
     mutex_lock(&clients->lock);

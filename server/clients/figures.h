@@ -16,6 +16,7 @@ struct clients_figures {
     u64 input_bytes;
     u64 output_bytes;
     u64 hung_up_on; /* evicted, stalled, vanished, half a command, slow subscribers */
+    u64 blocked;    /* now */
     u64 watchers;   /* now */
 };
 

@@ -17,6 +17,7 @@
 
 #include "common/clock.h"
 #include "common/memory.h"
+#include "server/clients/blocking.h"
 
 enum {
     EVENTS_MAX = 256,
@@ -130,6 +131,10 @@ static size_t parse(struct clients *clients, struct connection *connection, cons
     take_limits(clients);
     users_take(clients);
     while (done < size) {
+        if (connection->blocked != NULL) {
+            connection_set_wait(connection, WAIT_BLOCKED);
+            break;
+        }
         const struct resp_limits *limits = clients->access.guarded && connection->user == NULL
                                                ? &clients->stranger_limits
                                                : &clients->limits;
@@ -292,6 +297,13 @@ static bool input_rests(struct clients *clients, struct connection *connection)
            connection_is_waiting(connection);
 }
 
+/* Nothing may be popped for a blocked client that has left, even if unread input hides the end. */
+static void suspend_input(struct clients *clients, struct connection *connection)
+{
+    u32 hang_up = connection->blocked != NULL && !connection->hung_up ? EPOLLRDHUP : 0U;
+    watch(clients, connection, (connection->interest & ~(u32)EPOLLIN) | hang_up);
+}
+
 static void serve_event(struct clients *clients, struct connection *connection, u32 events)
 {
     if (connection->closed)
@@ -301,9 +313,15 @@ static void serve_event(struct clients *clients, struct connection *connection, 
         port_close(clients, connection);
         return;
     }
+    if (events & EPOLLRDHUP) {
+        watch(clients, connection, connection->interest & ~(u32)EPOLLRDHUP);
+        connection->hung_up = true;
+        if (blocking_is_waiting(connection))
+            note_end_of_input(connection);
+    }
     if (events & EPOLLIN) {
         if (input_rests(clients, connection))
-            watch(clients, connection, connection->interest & ~(u32)EPOLLIN);
+            suspend_input(clients, connection);
         else
             read_more(clients, connection);
     }
@@ -514,7 +532,7 @@ static int sooner(int one, int other)
 }
 
 /* How long the thread may sleep when nothing happens. */
-static int patience_ms(const struct clients *clients, bool waits_for_descriptor)
+static int patience_ms(struct clients *clients, bool waits_for_descriptor)
 {
     if (clients->pushed_first != NULL)
         return 0;
@@ -524,6 +542,7 @@ static int patience_ms(const struct clients *clients, bool waits_for_descriptor)
                 : waits_for_descriptor ? LISTEN_AGAIN_MS
                                        : -1;
     int told = sooner(watch_timeout_ms(clients), keyspace_timeout_ms(clients));
+    patience = sooner(patience, blocking_timeout_ms(clients));
     return sooner(sooner(patience, other), sooner(told, users_timeout_ms(clients)));
 }
 
@@ -543,6 +562,7 @@ void port_run(void *context)
         users_take(clients);
         round_of_events(clients, events, count);
         end = serve_handed_over(clients);
+        blocking_work(clients);
         watch_work(clients, count == 0);
         if (clients->watches.slice_ns != 0) {
             push_work(clients);

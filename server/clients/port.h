@@ -5,6 +5,7 @@
  *   port.c, deliver.c, drain.c, stall.c  the event loop
  *   run_command.c, commands/             dispatch, the command table and the handlers
  *   close.c, bounds.c                    closing connections, and enforcing their limits
+ *   blocking.c                           blocked clients
  *   watch.c, keyspace.c, raft_events.c   sources of push messages
  *   submit.c, push.c, sink.c             commands to the server thread, messages and replies back
  *   connection.c                         one client's reply slots and buffers */
@@ -20,6 +21,7 @@
 #include "server/clients/hosts.h"
 #include "server/clients/keyspace.h"
 #include "server/clients/raft_events.h"
+#include "server/clients/waiters.h"
 #include "server/clients/watch.h"
 #include "server/kv/kv_origin.h"
 
@@ -102,6 +104,8 @@ struct clients {
     struct command_times times;       /* has its own lock, */
     struct slow_log slow_log;         /* and so has this */
     struct report_limit script_lines; /* of redis.log; used by the server thread alone */
+
+    struct waiters waiters; /* blocked clients; see there for the threads */
 
     bool members_changed;   /* guarded by lock: `newest`, since the port last took it */
     struct mutex lock;      /* never taken with a connection's lock held, nor the other way round */
@@ -285,6 +289,9 @@ int sentinel_timeout_ms(const struct clients *clients);
  * whoever has waited long enough. */
 void stall_look(struct clients *clients);
 void stall_work(struct clients *clients);
+/* From when on this server's state counts as stale, unless it hears from a leader; UINT64_MAX:
+ * never. Thread: port. */
+u64 stall_stale_from_ns(const struct clients *clients);
 
 /* user_commands.c, thread: port. If other users are in force than before, connections follow. */
 void users_take(struct clients *clients);

@@ -1,7 +1,7 @@
 /* run_command.c - what becomes of a parsed command: answered here, or sent to the server. */
 #include "common/clock.h"
 #include "common/memory.h"
-#include "server/clients/commands.h"
+#include "server/clients/blocking.h"
 #include "server/clients/commands/status_text.h"
 #include "server/clients/key_listing.h"
 #include "server/clients/login.h"
@@ -108,7 +108,12 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
            !refused(clients);
     if (good && info->command == KV_KEYS && key_listing_is_needed(clients, connection))
         return dispatch_listing(clients, connection, &arguments[0]);
-    enum connection_take take = !good ? TAKE_LOCAL : info->writes ? TAKE_WRITE : TAKE_READ;
+    struct blocking_form form;
+    bool blocks = good && blocking_form_parse(info, arguments, count, &form);
+    enum connection_take take = !good          ? TAKE_LOCAL
+                                : blocks       ? TAKE_ALONE
+                                : info->writes ? TAKE_WRITE
+                                               : TAKE_READ;
     if (!may_take(clients, connection, take))
         return DISPATCH_WAIT;
     connection->last_command = info->name;
@@ -124,6 +129,10 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
                                   .arguments = arguments - 1, /* with the name */
                                   .count = count + 1};
         users_log_change(&call, "RAFT.USER");
+    }
+    if (blocks) {
+        blocking_begin(clients, connection, info, arguments, count, &form);
+        return DISPATCH_DONE;
     }
     struct prepared prepared;
     dispatch_prepare(clients, connection, connection->database, info, arguments, count, &prepared);
@@ -496,6 +505,9 @@ static void write_shape(struct clients *clients, struct connection *connection,
         break;
     case SHAPE_KEYS:
         key_listing_take_reply(&connection->listing, place->bytes, place->size);
+        break;
+    case SHAPE_BLOCKED:
+        blocking_take_reply(clients, connection, place->bytes, place->size, reply);
         break;
     case SHAPE_HELLO:
         hello_shape(connection, status, reply);

@@ -123,6 +123,14 @@ void stall_look(struct clients *clients)
     clients->stalled = !clients->stopping && liveness_stalled_ns(clients->options.liveness) != 0;
 }
 
+/* A stopping port must not touch the server's liveness. */
+u64 stall_stale_from_ns(const struct clients *clients)
+{
+    const struct liveness *liveness = clients->options.liveness;
+    u64 stale_ns = clients->stopping || liveness == NULL ? 0 : atomic_load(&liveness->stale_ns);
+    return stale_ns != 0 ? stale_ns : UINT64_MAX;
+}
+
 /* The status as it is known here, in place of the server's answer. */
 static void answer_known_status(struct clients *clients, struct command *command)
 {

@@ -7,8 +7,6 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-enum { BUCKETS_MIN = 16 };
-
 struct topic {
     struct topic_link link; /* must be the first */
     enum topic_kind kind;
@@ -31,67 +29,6 @@ struct subscription {
     struct subscription *previous_own;
 };
 
-/* ---- the tables ---- */
-
-static struct topic_link **bucket_of(const struct topic_table *table, u64 hash)
-{
-    return &table->buckets[hash & (table->capacity - 1)];
-}
-
-static void grow(struct topic_table *table)
-{
-    struct topic_table grown = {.capacity = table->capacity > 0 ? 2 * table->capacity : BUCKETS_MIN,
-                                .count = table->count};
-    grown.buckets = memory_alloc_zero(grown.capacity, sizeof(*grown.buckets));
-    for (u32 i = 0; i < table->capacity; i++) {
-        for (struct topic_link *link = table->buckets[i], *next; link != NULL; link = next) {
-            next = link->next;
-            struct topic_link **bucket = bucket_of(&grown, link->hash);
-            link->next = *bucket;
-            *bucket = link;
-        }
-    }
-    memory_free(table->buckets);
-    *table = grown;
-}
-
-static void table_add(struct topic_table *table, struct topic_link *link, u64 hash)
-{
-    if (table->count >= table->capacity)
-        grow(table);
-    struct topic_link **bucket = bucket_of(table, hash);
-    link->hash = hash;
-    link->next = *bucket;
-    *bucket = link;
-    table->count++;
-}
-
-/* An empty table has no memory. */
-static void table_remove(struct topic_table *table, struct topic_link *link)
-{
-    struct topic_link **at = bucket_of(table, link->hash);
-    while (*at != link)
-        at = &(*at)->next;
-    *at = link->next;
-    if (--table->count > 0)
-        return;
-    memory_free(table->buckets);
-    *table = (struct topic_table){0};
-}
-
-/* The first link with this hash from `link` on. */
-static struct topic_link *with_hash(struct topic_link *link, u64 hash)
-{
-    while (link != NULL && link->hash != hash)
-        link = link->next;
-    return link;
-}
-
-static struct topic_link *table_first(const struct topic_table *table, u64 hash)
-{
-    return table->capacity == 0 ? NULL : with_hash(*bucket_of(table, hash), hash);
-}
-
 /* ---- topics and subscriptions ---- */
 
 static u64 hash_name(const struct subscribers *subscribers, const struct kv_argument *name)
@@ -103,8 +40,8 @@ static struct topic *find_topic(const struct subscribers *subscribers, enum topi
                                 const struct kv_argument *name)
 {
     u64 hash = hash_name(subscribers, name);
-    struct topic_link *link = table_first(&subscribers->topics[kind], hash);
-    for (; link != NULL; link = with_hash(link->next, hash)) {
+    struct topic_link *link = topic_table_first(&subscribers->topics[kind], hash);
+    for (; link != NULL; link = topic_table_next(link)) {
         struct topic *topic = CONTAINER_OF(link, struct topic, link);
         if (topic->size == name->size &&
             (name->size == 0 || memcmp(topic->name, name->data, name->size) == 0))
@@ -124,8 +61,8 @@ static struct subscription *find_subscription(const struct subscribers *subscrib
                                               const struct subscriber *subscriber)
 {
     u64 hash = hash_pair(topic, subscriber);
-    struct topic_link *link = table_first(&subscribers->subscriptions, hash);
-    for (; link != NULL; link = with_hash(link->next, hash)) {
+    struct topic_link *link = topic_table_first(&subscribers->subscriptions, hash);
+    for (; link != NULL; link = topic_table_next(link)) {
         struct subscription *found = CONTAINER_OF(link, struct subscription, link);
         if (found->topic == topic && found->subscriber == subscriber)
             return found;
@@ -146,7 +83,7 @@ static struct topic *add_topic(struct subscribers *subscribers, enum topic_kind 
     topic->size = name->size;
     if (name->size > 0)
         memcpy(topic->name, name->data, name->size);
-    table_add(&subscribers->topics[kind], &topic->link, hash_name(subscribers, name));
+    topic_table_add(&subscribers->topics[kind], &topic->link, hash_name(subscribers, name));
     if (kind != TOPIC_PATTERN)
         return topic;
     topic->previous_pattern = subscribers->last_pattern;
@@ -160,7 +97,7 @@ static struct topic *add_topic(struct subscribers *subscribers, enum topic_kind 
 
 static void remove_topic(struct subscribers *subscribers, struct topic *topic)
 {
-    table_remove(&subscribers->topics[topic->kind], &topic->link);
+    topic_table_remove(&subscribers->topics[topic->kind], &topic->link);
     if (topic->kind == TOPIC_PATTERN) {
         if (topic->previous_pattern != NULL)
             topic->previous_pattern->next_pattern = topic->next_pattern;
@@ -224,7 +161,7 @@ static void end_subscription(struct subscribers *subscribers, struct subscriptio
     struct topic *topic = subscription->topic;
     subscription->subscriber->memory -= memory_of(topic);
     unlink_subscription(subscription);
-    table_remove(&subscribers->subscriptions, &subscription->link);
+    topic_table_remove(&subscribers->subscriptions, &subscription->link);
     memory_free(subscription);
     if (topic->count == 0)
         remove_topic(subscribers, topic);
@@ -255,7 +192,7 @@ bool subscribers_add(struct subscribers *subscribers, struct subscriber *subscri
     subscription->topic = topic;
     subscription->subscriber = subscriber;
     link_subscription(subscription);
-    table_add(&subscribers->subscriptions, &subscription->link, hash_pair(topic, subscriber));
+    topic_table_add(&subscribers->subscriptions, &subscription->link, hash_pair(topic, subscriber));
     subscriber->memory += memory_of(topic);
     return true;
 }

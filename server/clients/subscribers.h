@@ -12,6 +12,7 @@
 #ifndef MAILRAFT_CLIENTS_SUBSCRIBERS_H
 #define MAILRAFT_CLIENTS_SUBSCRIBERS_H
 
+#include "server/clients/topic_table.h"
 #include "server/kv/kv.h"
 
 enum {
@@ -31,17 +32,6 @@ struct subscriber {
     struct subscription *last[TOPIC_KINDS];
     u32 count[TOPIC_KINDS];
     u64 memory; /* bytes that its subscriptions take; a topic's own count for each */
-};
-
-/* A hash table of things that begin with a topic_link. */
-struct topic_link {
-    struct topic_link *next; /* in its bucket */
-    u64 hash;
-};
-struct topic_table {
-    struct topic_link **buckets; /* NULL: none yet */
-    u32 capacity;                /* a power of two, or 0 */
-    u32 count;
 };
 
 struct subscribers {

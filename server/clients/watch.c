@@ -351,18 +351,10 @@ static void end_stale(struct clients *clients, struct watch *watch)
     end_with(clients, watch->connection, stale_error, sizeof(stale_error) - 1);
 }
 
-/* UINT64_MAX: never. A stopping port must not touch the server's liveness. */
-static u64 stale_from_ns(const struct clients *clients)
-{
-    const struct liveness *liveness = clients->options.liveness;
-    u64 stale_ns = clients->stopping || liveness == NULL ? 0 : atomic_load(&liveness->stale_ns);
-    return stale_ns != 0 ? stale_ns : UINT64_MAX;
-}
-
 static void run_timers(struct clients *clients)
 {
     struct watches *watches = &clients->watches;
-    if (clients->now_ns >= stale_from_ns(clients))
+    if (clients->now_ns >= stall_stale_from_ns(clients))
         for_each_watch(clients, end_stale);
     if (watches->progress_ns != 0 && clients->now_ns >= watches->progress_ns) {
         watches->progress_ns = 0;
@@ -373,7 +365,7 @@ static void run_timers(struct clients *clients)
 static int timers_timeout_ms(const struct clients *clients)
 {
     /* Bounded, because a new setting or member can move the deadline forward. */
-    u64 due_ns = u64_min(stale_from_ns(clients), clients->now_ns + PROGRESS_NS);
+    u64 due_ns = u64_min(stall_stale_from_ns(clients), clients->now_ns + PROGRESS_NS);
     if (clients->watches.progress_ns != 0)
         due_ns = u64_min(due_ns, clients->watches.progress_ns);
     return (int)((due_ns - u64_min(due_ns, clients->now_ns)) / NS_PER_MS) + 1;
@@ -505,7 +497,7 @@ void command_run_raft_watch(struct call *call)
         reply_error(&call->reply, "ERR value is not an integer or out of range");
         return;
     }
-    if (clients->now_ns >= stale_from_ns(clients)) {
+    if (clients->now_ns >= stall_stale_from_ns(clients)) {
         reply_error(&call->reply, "%s", stale_error);
         return;
     }

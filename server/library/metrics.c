@@ -332,6 +332,7 @@ static void write_clients(const struct clients_figures *clients, struct buffer *
     one(to, "protocol_errors_total", counter, "Malformed RESP requests.", clients->protocol_errors);
     one(to, "received_bytes_total", counter, "Bytes received from clients.", clients->input_bytes);
     one(to, "sent_bytes_total", counter, "Bytes sent to clients.", clients->output_bytes);
+    one(to, "clients_blocked", gauge, "Clients waiting in a blocking command.", clients->blocked);
     one(to, "watchers", gauge, "Clients with an active RAFT.WATCH.", clients->watchers);
 }
 

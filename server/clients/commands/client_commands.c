@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "common/memory.h"
-#include "server/clients/commands.h"
+#include "server/clients/blocking.h"
 #include "server/clients/transaction.h"
 
 enum {
@@ -87,9 +87,9 @@ static void write_client(struct clients *clients, struct connection *connection,
     u64 waiting = connection->end - connection->first;
     mutex_unlock(&connection->lock);
     u64 memory = connection_memory(connection);
-    char flags[3] = "";
-    (void)snprintf(flags, sizeof(flags), "%s%s", connection_listens(connection) ? "P" : "",
-                   connection->no_evict ? "e" : "");
+    char flags[4] = "";
+    (void)snprintf(flags, sizeof(flags), "%s%s%s", connection_listens(connection) ? "P" : "",
+                   blocking_is_waiting(connection) ? "b" : "", connection->no_evict ? "e" : "");
     buffer_append_format(
         to,
         "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=%s db=%u sub=%u psub=%u "
@@ -314,6 +314,26 @@ static void kill_client(struct call *call)
     reply_integer(&call->reply, kill_all(call, &filter));
 }
 
+/* CLIENT UNBLOCK id [TIMEOUT | ERROR]. */
+static void unblock(struct call *call)
+{
+    i64 id;
+    bool with_error = call->count == 4 && argument_is(&call->arguments[3], "error");
+    if (call->count > 4) {
+        reply_error(&call->reply, "ERR syntax error");
+    } else if (call->count == 4 && !with_error && !argument_is(&call->arguments[3], "timeout")) {
+        reply_error(&call->reply, "ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
+    } else if (!argument_integer(&call->arguments[2], &id)) {
+        reply_error(&call->reply, "ERR value is not an integer or out of range");
+    } else {
+        struct connection *found = call->clients->connections;
+        while (found != NULL && found->id != (u64)id)
+            found = found->next;
+        reply_integer(&call->reply,
+                      found != NULL && blocking_unblock(call->clients, found, with_error));
+    }
+}
+
 /* ---- switches ---- */
 
 static bool read_switch(struct call *call, bool *value)
@@ -415,6 +435,8 @@ void command_run_client(struct call *call)
          "Sets the client library's name or version."},
         {"setname", 3, set_name, "SETNAME <name>", "Sets this connection's name."},
         {"tracking", -3, tracking, "TRACKING OFF", "Has no effect; ON is not supported."},
+        {"unblock", -3, unblock, "UNBLOCK <id> [TIMEOUT|ERROR]",
+         "Ends a client's blocking command with a null reply or an error."},
     };
     static const struct container container = {"CLIENT", subcommands, ARRAY_LENGTH(subcommands)};
     call_subcommand(call, &container);

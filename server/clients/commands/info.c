@@ -141,8 +141,9 @@ static void write_clients(struct clients *clients, const struct server_status *s
                          "connected_clients:%u\r\n"
                          "cluster_connections:0\r\n"
                          "maxclients:%u\r\n"
-                         "blocked_clients:0\r\n",
-                         clients->connection_count, clients->options.connections_max);
+                         "blocked_clients:%u\r\n",
+                         clients->connection_count, clients->options.connections_max,
+                         clients->waiters.blocked_count);
     buffer_append_format(to,
                          "max_command_bytes:%llu\r\n"
                          "max_key_bytes:%llu\r\n"

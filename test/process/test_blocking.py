@@ -1,0 +1,282 @@
+"""Blocking commands: wake-ups, order, failover, and every way in which a wait can end."""
+import collections
+import itertools
+import signal
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from cluster import CALM, RAFTCTL, Case, run, wait_until
+from wire import Wire
+
+PATIENT = "leader-wait 60s\nforward-timeout 60s\n"
+
+
+class Blocking(Case):
+    def wait_for_blocked(self, server, count):
+        with server.client() as client:
+            wait_until(f"{count} clients are blocked", lambda: client.info("clients")["blocked_clients"] == count)
+
+    def block(self, server, *commands, wire=None):
+        """Sends the commands, and returns the connection once it waits."""
+        wire = wire or Wire(self, server)
+        wire.id = wire("CLIENT ID")
+        wire.send(*commands)
+        admin = Wire(self, server)
+        wait_until("the client is blocked", lambda: " flags=b " in admin("CLIENT", "LIST", "ID", wire.id))
+        admin.close()
+        return wire
+
+    def start_with_faults(self, settings):
+        cluster = self.cluster(settings=settings)
+        cluster.init()
+        for server in cluster.servers:
+            server.start("--allow-faults")
+        wait_until("all servers vote", lambda: all(server.info().get("raft_voting") for server in cluster.servers))
+        return cluster
+
+    def fault(self, cluster, *words):
+        code, text = run(RAFTCTL, "fault", "-c", cluster.config, *map(str, words))
+        self.assertEqual(code, 0, text)
+
+
+class OneServer(Blocking):
+    def start(self, settings=""):
+        self.server = self.cluster(1, settings).start()[1]
+        return Wire(self, self.server)
+
+    def test_each_command_wakes_and_times_out(self):
+        ask = self.start()
+        for command, write, reply in [
+            ("BLPOP other k {}", "RPUSH k a b", ["k", "a"]),
+            ("BRPOP k k {}", "RPUSH k a b", ["k", "b"]),
+            ("BLMOVE k to RIGHT LEFT {}", "RPUSH k a b", "b"),
+            ("BRPOPLPUSH k to {}", "RPUSH k a b", "b"),
+            ("BLMPOP {} 2 other k LEFT COUNT 5", "RPUSH k a b", ["k", ["a", "b"]]),
+            ("BZPOPMIN other k {}", "ZADD k 1 a 2 b", ["k", "a", "1"]),
+            ("BZPOPMAX k {}", "ZADD k 1 a 2 b", ["k", "b", "2"]),
+            ("BZMPOP {} 1 k MAX", "ZADD k 1 a 2 b", ["k", [["b", "2"]]]),
+            ("XREAD COUNT 1 BLOCK {} STREAMS other k 0 $", "XADD k 1-1 f v", [["k", [["1-1", ["f", "v"]]]]]),
+        ]:
+            with self.subTest(command):
+                ask.send(command.format(1 if "XREAD" in command else 0.001))
+                self.assertEqual(ask.file.readline(), b"*-1\r\n")
+                waiter = self.block(self.server, command.format(0))
+                ask(write)
+                self.assertEqual(waiter.read(), reply)
+                ask("FLUSHALL")
+        self.wait_for_blocked(self.server, 0)
+        ask("SET k string")
+        for command in ("BLPOP k 0", "BZPOPMIN k 0", "XREAD BLOCK 0 STREAMS k $"):
+            self.assertRegex(ask(command), "^-WRONGTYPE")
+        self.assertEqual(ask("BLPOP k -1"), "-ERR timeout is negative")
+        self.assertEqual(ask.pipeline("MULTI", "BLPOP empty 0", "EXEC")[-1], [None])
+
+    def test_any_write_that_creates_the_key_wakes(self):
+        ask = self.start("watch-history-bytes 0\n")
+        for writes in (["RPUSH x a", "RENAME x k"], ["RPUSH x a", "COPY x k"], ["RPUSH x a", "LMOVE x k LEFT LEFT"],
+                       ["SELECT 1", "RPUSH k a", "MOVE k 0", "SELECT 0"], ["MULTI", "RPUSH k a", "EXEC"],
+                       [("EVAL", "redis.call('rpush', 'k', 'a')", 0)], ["SET k string", "DEL k", "RPUSH k a"],
+                       ["MULTI", "RPUSH k gone", "DEL k", "EXEC", "RPUSH k a"]):
+            waiter = self.block(self.server, "BLPOP k 0")
+            ask.pipeline(*writes)
+            self.assertEqual(waiter.read(), ["k", "a"], writes)
+            ask("FLUSHALL")
+        mover, taker = self.block(self.server, "BLMOVE k next LEFT LEFT 0"), self.block(self.server, "BLPOP next 0")
+        ask("RPUSH k a")
+        self.assertEqual((mover.read(), taker.read()), ("a", ["next", "a"]))
+        elsewhere = Wire(self, self.server)
+        elsewhere("SELECT 3")
+        self.block(self.server, "BLPOP k 0", wire=elsewhere)
+        ask.pipeline("RPUSH k zero", "SELECT 3", "RPUSH k three")
+        self.assertEqual(elsewhere.read(), ["k", "three"])
+
+    def test_stream_readers_all_get_only_new_entries(self):
+        ask = self.start()
+        ask.pipeline("XADD s 1-1 f old", "XADD s 2-1 f old", "XDEL s 2-1", "XADD t 1-1 f old")
+        readers = [self.block(self.server, "XREAD BLOCK 0 STREAMS t s $ $") for _ in range(3)]
+        later = self.block(self.server, "XREAD BLOCK 0 STREAMS s 3-1")
+        ask("XADD s 3-1 f new")
+        self.assertEqual([reader.read() for reader in readers], [[["s", [["3-1", ["f", "new"]]]]]] * 3)
+        ask("XADD s 4-1 f last")
+        self.assertEqual(later.read(), [["s", [["4-1", ["f", "last"]]]]])
+
+    def test_waiters_are_served_in_order(self):
+        ask = self.start()
+        waiters = [self.block(self.server, "BLPOP k 0") for _ in range(20)]
+        ask("RPUSH", "k", *range(13))
+        self.assertEqual([int(waiter.read()[1]) for waiter in waiters[:13]], list(range(13)))
+        self.wait_for_blocked(self.server, 7)
+
+    def test_pipelined_commands_wait_for_their_turn(self):
+        ask = self.start()
+        waiter = self.block(self.server, "SET before 1", "BLPOP k 0", "PING", "SET after 1", "CLIENT REPLY SKIP",
+                            "BLPOP k 0", "BLPOP none 0.001", "LRANGE k 0 -1")
+        waiter.socket.sendall(b"*x\r\n")
+        self.assertEqual(ask("MGET before after"), ["1", None])
+        ask("RPUSH k a b c")
+        self.assertEqual([waiter.read() for _ in range(6)], ["+OK", ["k", "a"], "+PONG", "+OK", None, ["c"]])
+        self.assertRegex(waiter.read(), "^-ERR Protocol error")
+
+    def test_nothing_is_popped_for_a_client_that_has_left(self):
+        ask = self.start()
+        leavers = [self.block(self.server, "BLPOP k 0", *more) for more in ([], ["SET after 1"], [], [])]
+        last = self.block(self.server, "BLPOP k 0")
+        leavers[2].send("SET after 1")
+        self.assertEqual(ask("CLIENT", "KILL", "ID", leavers[3].id), 1)
+        for leaver in leavers:
+            leaver.close()
+        self.wait_for_blocked(self.server, 1)
+        ask("RPUSH k a b")
+        self.assertEqual(last.read(), ["k", "a"])
+        self.assertEqual(ask.pipeline("LRANGE k 0 -1", "GET after"), [["b"], None])
+
+    def test_client_unblock(self):
+        ask = self.start()
+        for option, reply in (("", None), ("TIMEOUT", None), ("ERROR", "-UNBLOCKED client unblocked via CLIENT UNBLOCK")):
+            waiter = self.block(self.server, "BLPOP k 0", "PING")
+            self.assertEqual(ask(f"CLIENT UNBLOCK {waiter.id} {option}"), 1)
+            self.assertEqual([waiter.read(), waiter.read()], [reply, "+PONG"])
+            self.assertEqual(ask(f"CLIENT UNBLOCK {waiter.id}"), 0)
+        self.assertRegex(ask("CLIENT UNBLOCK 1 NOW"), "^-ERR .*TIMEOUT or ERROR")
+        self.assertRegex(ask("CLIENT UNBLOCK one"), "^-ERR value is not an integer")
+
+    def test_revoked_users_get_nothing(self):
+        ask = self.start()
+        waiters = {}
+        for name in ("narrowed", "deleted", "stays"):
+            self.assertEqual(ask(f"ACL SETUSER {name} on >word ~k +@read +@write"), "+OK")
+            waiters[name] = self.block(self.server, "BLPOP k 0", wire=Wire(self, self.server, name, "word"))
+        ask.pipeline("ACL SETUSER narrowed resetkeys ~other", "ACL DELUSER deleted", "RPUSH k a")
+        self.assertRegex(waiters["narrowed"].read(), "^-NOPERM")
+        self.assertEqual((waiters["deleted"].read(), waiters["stays"].read()), ("", ["k", "a"]))
+
+    def test_a_waiter_is_charged_for_memory_but_never_counts_as_stalled(self):
+        ask = self.start("client-stall-timeout 1s\n")
+        keys = " ".join(f"{i:01000}" for i in range(100))
+        waiter = self.block(self.server, f"BLPOP {keys} k 0", "PING")
+        self.assertGreater(int(self.server.client().client_list(client_id=[str(waiter.id)])[0]["tot-mem"]), 200_000)
+        stalled = Wire(self, self.server)
+        stalled.socket.sendall(b"*2\r\n")
+        self.assertEqual(stalled.read(), "")
+        ask("RPUSH k a")
+        self.assertEqual([waiter.read(), waiter.read()], [["k", "a"], "+PONG"])
+
+    def test_shutdown_closes_waiters_and_consumes_nothing(self):
+        self.start()
+        waiter = self.block(self.server, "BLPOP k 0", "SET after 1")
+        self.assertEqual(self.server.end(signal.SIGTERM), 0)
+        self.assertEqual(waiter.read(), "")
+        self.server.start()
+        self.server.cluster.wait_for_leader()
+        client = self.server.client()
+        self.assertEqual((client.rpush("k", "a"), client.llen("k"), client.get("after")), (1, 1, None))
+
+
+class Failures(Blocking):
+    def test_waiters_survive_a_leader_kill(self):
+        cluster = self.cluster(settings=PATIENT).start()
+        leader, followers = cluster.wait_for_leader(), cluster.followers()
+        waiters = [self.block(server, "BLPOP k 0") for server in followers]
+        reader = self.block(followers[0], "XREAD BLOCK 0 STREAMS s $")
+        leader.kill()
+        Wire(self, followers[1]).pipeline("RPUSH k a b", "XADD s 1-1 f v")
+        self.assertEqual(sorted(waiter.read()[1] for waiter in waiters), ["a", "b"])
+        self.assertEqual(reader.read(), [["s", [["1-1", ["f", "v"]]]]])
+
+    @pytest.mark.extended
+    def test_an_isolated_server_releases_its_waiters(self):
+        cluster = self.start_with_faults(CALM)
+        for choose in (cluster.wait_for_leader, lambda: cluster.followers()[0]):
+            server = choose()
+            waiters = [self.block(server, command) for command in ("BLPOP k 0", "XREAD BLOCK 0 STREAMS s $")]
+            self.fault(cluster, "isolate", server.number)
+            for waiter in waiters:
+                self.assertRegex(waiter.read(), "^-CLUSTERDOWN")
+            self.fault(cluster, "heal")
+            cluster.wait_until_equal()
+
+    def test_a_snapshot_install_wakes_waiters(self):
+        cluster = self.start_with_faults(PATIENT + "trailing-entries 0\nsegment-bytes 256KiB\nclient-input-bytes 128KiB\n"
+                                         "message-bytes 64KiB\nmax-value-bytes 32KiB\nlog-memory-bytes 16KiB\n")
+        server = cluster.followers()[0]
+        waiters = [self.block(server, "BLPOP k 0") for _ in range(2)]
+        self.fault(cluster, "isolate", server.number)
+        others = [other for other in cluster.servers if other is not server]
+        client = others[0].client()
+        client.rpush("k", "a", "b")
+        pushed = cluster.wait_for_leader(others).info()["raft_last_index"]
+
+        def compacted():
+            client.mset({f"filler{i}": "x" * 30000 for i in range(3)})
+            for other in others:
+                other.client().execute_command("RAFT.SNAPSHOT")
+            return all(other.info()["raft_log_first_index"] > pushed for other in others)
+        wait_until("the push is compacted", compacted)
+        self.fault(cluster, "heal")
+        self.assertEqual([waiter.read() for waiter in waiters], [["k", "a"], ["k", "b"]])
+
+    def test_each_element_is_delivered_once_through_leader_changes(self):
+        cluster = self.cluster(settings=PATIENT).start()
+        received, stop = [], threading.Event()
+
+        def consume(server, timeout):
+            wire = Wire(self, server)
+            while (reply := wire(f"BLPOP a b {timeout}")) != ["b", "stop"]:
+                if reply is not None:
+                    received.append(int(reply[1]))
+
+        def produce():
+            wire = Wire(self, cluster[1])
+            for first in itertools.count(0, 3):
+                if stop.is_set():
+                    return first
+                self.assertIsInstance(wire("RPUSH", "ab"[first % 2], first, first + 1, first + 2), int)
+
+        with ThreadPoolExecutor(7) as pool:
+            consumers = [pool.submit(consume, server, timeout) for server in cluster.servers for timeout in (0, 0.001)]
+            producer = pool.submit(produce)
+            try:
+                for _ in range(4):
+                    target = len(received) + 60
+                    wait_until("elements are delivered", lambda: len(received) > target)
+                    run(RAFTCTL, "-c", cluster.config, "transfer")
+            finally:
+                stop.set()
+                pushed = producer.result()
+                cluster[1].client().rpush("b", *["stop"] * len(consumers))
+            for consumer in consumers:
+                consumer.result()
+        self.assertEqual(collections.Counter(received), collections.Counter(range(pushed)))
+
+
+@pytest.mark.extended
+class Idle(Blocking):
+    def check(self, count):
+        cluster = self.cluster(settings=CALM + PATIENT).start()
+        server = cluster.followers()[0]
+        wires = [Wire(self, server) for _ in range(count)]
+        server.client().set("k", 1)
+        cluster.wait_until_equal()
+        before = server.info()["raft_last_index"]
+        commands = ["BRPOP q r {}", "BLMOVE q r LEFT LEFT {}", "BZPOPMIN z {}", "XREAD BLOCK 1 STREAMS s $"]
+        for _ in range(2):  # as workers poll
+            for wire, command in zip(wires, itertools.cycle(commands)):
+                wire.send(command.format(0.01))
+            self.assertEqual({wire.read() for wire in wires}, {None})
+        for wire in wires:
+            wire.send("BLPOP q 0")
+        self.wait_for_blocked(server, count)
+        cluster.wait_until_equal()
+        self.assertLess(server.info()["raft_last_index"] - before, 5)  # an election may append some
+        server.client().rpush("q", *range(count))
+        self.assertEqual(sorted(int(wire.read()[1]) for wire in wires), list(range(count)))
+        self.assertLess(server.info()["raft_last_index"] - before, count + 10)
+
+    def test_idle_waiters_append_nothing(self):
+        self.check(200)
+
+    @pytest.mark.nightly
+    def test_ten_thousand_idle_waiters_append_nothing(self):
+        self.check(10_000)
