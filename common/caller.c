@@ -159,6 +159,11 @@ void caller_put(struct caller *caller, u32 count, const char *const *words)
     }
 }
 
+void caller_put_encoded(struct caller *caller, const struct buffer *commands)
+{
+    buffer_append(&caller->out, commands->data, commands->size);
+}
+
 void caller_say_who(struct caller *caller, const struct credentials *credentials)
 {
     const char *words[] = {"AUTH", credentials->user, credentials->password};
@@ -423,6 +428,14 @@ enum error_code caller_take(struct caller *caller, struct answer **answer, struc
         return ERROR_NONE;
     answer_free(*answer);
     return caller_take(caller, answer, error);
+}
+
+struct answer *answer_parse(const u8 *bytes, size_t size)
+{
+    size_t whole;
+    u32 count;
+    return measure(bytes, size, &whole, &count) == PIECE_WHOLE ? make_answer(bytes, whole, count)
+                                                               : NULL;
 }
 
 void answer_free(struct answer *answer)

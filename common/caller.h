@@ -25,6 +25,8 @@ struct answer {
     const struct answer *items;
 };
 
+/* The reply in these bytes; NULL if they do not begin with a whole one. */
+struct answer *answer_parse(const u8 *bytes, size_t size);
 void answer_free(struct answer *answer);
 
 struct caller;
@@ -55,6 +57,8 @@ short caller_events(const struct caller *caller);
 
 /* A command, to be sent as soon as possible. */
 void caller_put(struct caller *caller, u32 count, const char *const *words);
+/* The same for commands that are encoded already. */
+void caller_put_encoded(struct caller *caller, const struct buffer *commands);
 
 /* Says who asks, before any command is put. The answer is taken here; but an error stands in the
  * place of the next command's answer, and the connection is of no use then. */

@@ -55,6 +55,12 @@ const char *progress_bar_format(const struct progress_bar *progress, u64 done, u
     double speed = seconds > 0 ? (double)(done - progress->began_at) / seconds : 0;
     if (speed > 0)
         (void)time_text((double)(total - done) / speed, left);
+    if (progress->counts_keys) {
+        (void)snprintf(text, PROGRESS_TEXT_SIZE, "%s %3.0f%%  %llu of %llu keys  %.0f/s  %s to go",
+                       progress->what, percent, (unsigned long long)done, (unsigned long long)total,
+                       speed, left);
+        return text;
+    }
     (void)snprintf(text, PROGRESS_TEXT_SIZE, "%s %3.0f%%  %s of %s  %s/s  %s to go", progress->what,
                    percent, size_text((double)done, of), size_text((double)total, all),
                    size_text(speed, rate), left);

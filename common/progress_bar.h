@@ -15,6 +15,7 @@ enum { PROGRESS_TEXT_SIZE = 256 };
 struct progress_bar {
     const char *what; /* borrowed; NULL: nobody looks */
     u64 total;        /* bytes */
+    bool counts_keys; /* instead of bytes; set it after progress_bar_begin */
     u64 began_ns;     /* when, */
     u64 began_at;     /* and how much was done then */
     u64 shown_ns;     /* 0: the line was not shown */

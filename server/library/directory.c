@@ -258,7 +258,7 @@ static enum error_code restore_from(struct making *making, struct vfs *from, con
     struct snapshot_info info;
     enum error_code code = try_snapshot(making->empty, from, name, &info, error);
     if (code != ERROR_NONE)
-        return code;
+        return snapshot_explain_foreign(from, name, error);
     configuration.index = recovery_index(making, info.last.index);
     u8 checksum[sizeof(info.checksum)];
     store_u32(checksum, info.checksum);

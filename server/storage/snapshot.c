@@ -268,6 +268,24 @@ enum error_code snapshot_load_file(struct vfs *vfs, const char *path,
     return code;
 }
 
+enum error_code snapshot_explain_foreign(struct vfs *vfs, const char *path, struct error *error)
+{
+    struct error ignored;
+    struct vfs_file *file = NULL;
+    char magic[7] = "";
+    size_t got;
+    if (vfs_open(vfs, path, VFS_READ, &file, &ignored) == ERROR_NONE)
+        (void)!vfs_read_at(file, magic, sizeof(magic) - 1, 0, &got, &ignored);
+    vfs_close(file);
+    if (strcmp(magic, "REDIS0") != 0 && strcmp(magic, "VALKEY") != 0)
+        return error->code;
+    return error_set(
+        error, ERROR_FORMAT,
+        "%s is a Redis RDB file, not a mailraft backup: start redis-server on it, start "
+        "an empty cluster, and run \"raftctl import redis://HOST:PORT\"",
+        path);
+}
+
 /* A taker that asks for one entry's snapshot before another gets to see anything. */
 struct named_taker {
     const struct snapshot_taker *taker;

@@ -66,6 +66,10 @@ struct snapshot_taker {
     void *context;
 };
 
+/* For a file that a user has named and that could not be loaded: if it is an RDB file of Redis,
+ * replaces the error by one that says how to import it. Returns error->code. Blocks. */
+enum error_code snapshot_explain_foreign(struct vfs *vfs, const char *path, struct error *error);
+
 /* ---- receiving ---- */
 
 struct snapshot_receiver;

@@ -28,6 +28,20 @@ enum error_code snapshot_run(struct raftctl *raftctl, struct error *error);
 enum error_code backup_make(struct raftctl *raftctl, const struct backup_series *series,
                             struct error *error);
 
+struct loaded_backup {
+    struct machine *machine;
+    struct snapshot_info info;
+    char cluster_id[CLUSTER_ID_SIZE];
+    u64 time_ns; /* log time of its last entry */
+    bool custom; /* of a custom state machine: `machine` is empty */
+    bool started;
+};
+
+/* series.c: restores the file in memory, as a new cluster would. The caller destroys
+ * loaded->machine, also after an error. Blocks. */
+WARN_UNUSED enum error_code backup_load(const char *path, struct loaded_backup *loaded,
+                                        struct error *error);
+
 /* series.c: one backup; or one after the other in the directory raftctl->file; or none, but a look
  * at all of that file (raftctl->verify). Errors: as above. Blocks, with raftctl->every_ns for ever.
  */

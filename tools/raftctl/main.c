@@ -13,6 +13,8 @@
  *     raftctl log          entries of a running server's log
  *     raftctl snapshot     makes a server write its state to a file, and forget the log before it
  *     raftctl backup       fetches such a file from the running cluster
+ *     raftctl import       copies the data of a Redis server into the cluster
+ *     raftctl export       writes a backup as Redis commands
  *     raftctl repair       replaces the state of a diverged server
  *     raftctl fault        makes the network between the servers worse, for trials
  *     raftctl servers      the servers of cluster.conf, one a line, for scripts
@@ -30,8 +32,10 @@
 #include "server/settings/overrides.h"
 #include "tools/raftctl/backup.h"
 #include "tools/raftctl/conf.h"
+#include "tools/raftctl/export.h"
 #include "tools/raftctl/fault.h"
 #include "tools/raftctl/health.h"
+#include "tools/raftctl/import.h"
 #include "tools/raftctl/log.h"
 #include "tools/raftctl/member.h"
 #include "tools/raftctl/ok_to_stop.h"
@@ -550,6 +554,31 @@ static const struct command_row commands[] = {
       "directory; 69 no leader, or server unreachable; 73 FILE exists; 74 disk failed or full; 64 "
       "usage error; 78 invalid configuration.",
       children, NULL, NULL}},
+    {"import",
+     import_run,
+     {import_options, import_parse, "URL",
+      "Copy all keys of a Redis server into the cluster, then compare the two.\v"
+      "WARNING: stop all writers first. The copy is not atomic, and replaces keys of the same "
+      "name. "
+      "It can be repeated.\n\n"
+      "URL is redis://[[USER]:PASSWORD@]HOST[:PORT][/DB], or rediss://... for TLS. Without DB, all "
+      "databases are copied. MAILRAFT_SOURCE_PASSWORD keeps the password off the command line.\n\n"
+      "Examples:\n"
+      "  $ raftctl import --dry-run redis://10.0.0.9\n"
+      "  $ raftctl import redis://10.0.0.9:6379/2\n\n"
+      "Exit status: 0 success; 65 some keys do not fit or differ, or --dry-run found an obstacle; "
+      "69 a server is unreachable or refuses; 64 usage error; 78 invalid configuration.",
+      children, NULL, NULL}},
+    {"export",
+     export_run,
+     {NULL, export_parse, "FILE",
+      "Write the keys of a backup to standard output, as commands for redis-cli --pipe.\v"
+      "FILE comes from \"raftctl backup\" and is loaded into memory. No server is contacted. The "
+      "commands replace keys of the same name. Users, sessions and scripts are not exported.\n\n"
+      "Example:\n"
+      "  $ raftctl export backup.snap | redis-cli -h 10.0.0.9 --pipe\n\n"
+      "Exit status: 0 success; 65 corrupt data; 66 no such file; 74 cannot write; 64 usage error.",
+      NULL, NULL, NULL}},
     {"fault",
      fault_run,
      {NULL, fault_parse,
@@ -615,7 +644,7 @@ static error_t parse_main(int key, char *value, struct argp_state *state)
         argp_error(state, "a command is missing: status, health, ok-to-stop, why, transfer, "
                           "member, top, web, slowlog, "
                           "watch, log, snapshot, repair, "
-                          "backup, fault, trace, conf or servers");
+                          "backup, import, export, fault, trace, conf or servers");
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;
@@ -646,6 +675,8 @@ static void parse_arguments(int argc, char **argv, struct choice *choice)
         "  snapshot   take a snapshot on one server\n"
         "  repair     replace a diverged server's state\n"
         "  backup     create or verify a backup\n"
+        "  import     copy the data of a Redis server into the cluster\n"
+        "  export     write a backup as commands for redis-cli --pipe\n"
         "  fault      inject network and clock faults\n"
         "  trace      render event traces as an HTML timeline\n\n"
         "Run \"raftctl COMMAND --help\" for a command's options and exit status.\n\n"
@@ -680,8 +711,8 @@ int main(int argc, char **argv)
     parse_arguments(argc, argv, &choice);
     enum error_code code = ERROR_NONE;
     /* These read files, and ask nobody. */
-    if (choice.command->run != trace_run && choice.command->run != conf_run && !raftctl.verify &&
-        raftctl.question.term == 0)
+    if (choice.command->run != trace_run && choice.command->run != conf_run &&
+        choice.command->run != export_run && !raftctl.verify && raftctl.question.term == 0)
         code = ask_prepare(&raftctl, &error);
     if (code == ERROR_NONE)
         code = choice.command->run(&raftctl, &error);

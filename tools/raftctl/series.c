@@ -79,35 +79,28 @@ static bool read_name(const char *name, struct named *named)
 /* The key count of a custom state machine's snapshot, which only its own program can decode. */
 #define KEYS_UNKNOWN UINT64_MAX
 
-struct looked_at {
-    struct machine *machine;
-    bool started;
-    bool custom;
-    char cluster_id[CLUSTER_ID_SIZE];
-};
-
 static bool take_head(void *context, const struct snapshot_head *head)
 {
-    struct looked_at *looked_at = context;
-    memcpy(looked_at->cluster_id, head->cluster_id, sizeof(looked_at->cluster_id));
+    struct loaded_backup *loaded = context;
+    memcpy(loaded->cluster_id, head->cluster_id, sizeof(loaded->cluster_id));
+    loaded->time_ns = head->time_ns;
     return true;
 }
 
 static bool take_piece(void *context, const u8 *data, size_t size)
 {
-    struct looked_at *looked_at = context;
-    if (!looked_at->started)
-        looked_at->custom = adapter_owns_state(data, size);
-    looked_at->started = true;
-    return looked_at->custom || looked_at->machine->ops->restore(looked_at->machine, data, size);
+    struct loaded_backup *loaded = context;
+    if (!loaded->started)
+        loaded->custom = adapter_owns_state(data, size);
+    loaded->started = true;
+    return loaded->custom || loaded->machine->ops->restore(loaded->machine, data, size);
 }
 
-/* Reads all of it, and restores it in memory, as a new cluster would. */
-static enum error_code look_at(const char *path, struct snapshot_info *info, u64 *keys,
-                               char cluster_id[CLUSTER_ID_SIZE], struct error *error)
+enum error_code backup_load(const char *path, struct loaded_backup *loaded, struct error *error)
 {
-    struct looked_at looked_at = {.machine = kv_create()};
-    const struct snapshot_taker taker = {take_head, take_piece, &looked_at};
+    *loaded = (struct loaded_backup){.machine = kv_create()};
+    const struct snapshot_taker taker = {take_head, take_piece, loaded};
+    const struct snapshot_info *info = &loaded->info;
     const char *slash = strrchr(path, '/');
     const char *name = slash == NULL ? path : slash + 1;
     char directory[PATH_SIZE];
@@ -116,20 +109,30 @@ static enum error_code look_at(const char *path, struct snapshot_info *info, u64
     (void)snprintf(directory, sizeof(directory), "%.*s", (int)(name - path), path);
     enum error_code code = vfs_posix_create(slash == NULL ? "." : directory, &vfs, error);
     if (code == ERROR_NONE)
-        code = snapshot_load_file(vfs, name, &taker, info, error);
-    if (code == ERROR_NONE && !looked_at.custom &&
-        !looked_at.machine->ops->restore_end(looked_at.machine))
+        code = snapshot_load_file(vfs, name, &taker, &loaded->info, error);
+    if (code == ERROR_CORRUPT)
+        code = snapshot_explain_foreign(vfs, name, error);
+    if (code == ERROR_NONE && !loaded->custom &&
+        !loaded->machine->ops->restore_end(loaded->machine))
         code = error_set(error, ERROR_CORRUPT, "%s: its state is incomplete", path);
     if (code == ERROR_NONE && read_name(name, &named) &&
         (named.checksum != info->checksum || named.index != info->last.index))
         code =
             error_set(error, ERROR_CORRUPT, "%s: intact, but does not match its file name", path);
-    *keys =
-        code == ERROR_NONE && !looked_at.custom ? kv_key_count(looked_at.machine) : KEYS_UNKNOWN;
-    memcpy(cluster_id, looked_at.cluster_id, CLUSTER_ID_SIZE);
-    looked_at.machine->ops->destroy(looked_at.machine);
     if (vfs != NULL)
         vfs_posix_destroy(vfs);
+    return code;
+}
+
+static enum error_code look_at(const char *path, struct snapshot_info *info, u64 *keys,
+                               char cluster_id[CLUSTER_ID_SIZE], struct error *error)
+{
+    struct loaded_backup loaded;
+    enum error_code code = backup_load(path, &loaded, error);
+    *info = loaded.info;
+    *keys = code == ERROR_NONE && !loaded.custom ? kv_key_count(loaded.machine) : KEYS_UNKNOWN;
+    memcpy(cluster_id, loaded.cluster_id, CLUSTER_ID_SIZE);
+    loaded.machine->ops->destroy(loaded.machine);
     return code;
 }
 

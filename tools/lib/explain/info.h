@@ -62,6 +62,10 @@ struct raftctl {
     server_id to;                /* transfer: to whom; 0: to whoever can take over soonest */
     server_id with[SERVERS_MAX]; /* must follow too, before --wait is content */
     u32 with_count;
+    const char *source;          /* import: the URL */
+    struct tls_files source_tls; /* import, as the next two */
+    bool dry_run;
+    bool prune;
     struct settings settings;
     struct target targets[SERVERS_MAX];
     u32 target_count;

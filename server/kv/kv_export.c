@@ -1,0 +1,36 @@
+/* kv_export.c - see kv_export.h. */
+#include "server/kv/kv_export.h"
+
+#include "server/kv/kv_store.h"
+
+static struct kv_exported describe(struct kv *kv, const struct kv_item *item)
+{
+    u64 due_ms = kv_item_due(item);
+    struct kv_exported exported = {.database = item->database,
+                                   .key = {item->data, item->key_size},
+                                   .date_ms = due_ms >= KV_DUE_DATED ? due_ms - KV_DUE_DATED : 0,
+                                   .is_bound = kv_due_is_bound(due_ms)};
+    if (item->type == KV_TYPE_STREAM) {
+        const struct kv_collection stream = kv_item_collection(item, &kv->forest);
+        const struct kv_argument metadata = kv_collection_metadata(&stream);
+        exported.last_id = kv_stream_id_load(&metadata);
+    }
+    return exported;
+}
+
+void kv_export(struct machine *machine, bool (*visit)(void *context, const struct kv_exported *key),
+               void *context)
+{
+    struct kv *kv = kv_of(machine);
+    for (u32 i = 0; i < KV_DATABASES * KV_TABLES; i++) {
+        const struct kv_table *table = &kv->databases[i / KV_TABLES].tables->tables[i % KV_TABLES];
+        for (u32 place = 0; place < kv_table_places(table); place++) {
+            const struct kv_item *item = kv_table_at(table, place);
+            if (item == NULL)
+                continue;
+            const struct kv_exported exported = describe(kv, item);
+            if (!visit(context, &exported))
+                return;
+        }
+    }
+}

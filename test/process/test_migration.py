@@ -1,0 +1,236 @@
+"""raftctl import and export, against a real redis-server."""
+import contextlib
+import os
+import pty
+import select
+import socket
+import subprocess
+import threading
+import time
+
+import pytest
+import redis
+
+from beside_redis import BesideRedis
+from cluster import PATIENCE, RAFTCTL, free_ports, run, wait_until
+from lib.harness.authority import Authority
+
+BINARY = bytes(range(256))
+HOUR_MS = 3600 * 1000
+READERS = {b"string": "GET", b"list": "LRANGE 0 -1", b"hash": "HGETALL", b"set": "SMEMBERS",
+           b"zset": "ZRANGE 0 -1 WITHSCORES", b"stream": "XRANGE - +"}
+
+
+def connect(port, database=0):
+    return redis.Redis("127.0.0.1", port, database, socket_timeout=PATIENCE)
+
+
+def fill(port):
+    """Every type, small and in several parts, with and without a TTL. Returns the number of keys."""
+    for database, size in ((0, 1300), (15, 2)):
+        pipe = connect(port, database).pipeline(transaction=False)
+        members = [b"", BINARY] + [b"m%d" % i for i in range(size)]
+        pipe.mset({b"": b"", BINARY: BINARY * size, **{b"k%d" % i: i for i in range(size)}})
+        pipe.rpush("list", *members, *members).sadd("set", *members)
+        pipe.hset("hash", mapping={member: member * 2 for member in members})
+        pipe.zadd("zset", {"low": "-inf", "high": "inf", **{member: i / 3 for i, member in enumerate(members)}})
+        for i in range(size):
+            pipe.execute_command("XADD", "stream", f"{i // 2 + 1}-{i % 2 * (2 ** 64 - 1)}", "f", i, BINARY, "")
+        pipe.execute_command("XADD", "empty", "MAXLEN", 0, "7-7", "f", "v")
+        pipe.xadd("trimmed", {"f": "v"}, id="9-1").xadd("trimmed", {"f": "v"}, id="10-1").xdel("trimmed", "10-1")
+        for key in ("k0", "list", "set", "hash", "zset", "stream") if database else ():
+            pipe.pexpire(key, HOUR_MS)
+        pipe.execute()
+    return sum(connect(port, database).dbsize() for database in (0, 15))
+
+
+def contents(port):
+    found = {}
+    for database in (0, 15):
+        client = connect(port, database)
+        keys = client.keys()
+        pipe = client.pipeline(transaction=False)
+        for key in keys:
+            pipe.type(key)
+        for key, kind in zip(keys, pipe.execute()):
+            name, *rest = READERS[kind].split()
+            pipe.execute_command(name, key, *rest).pttl(key)
+        replies = pipe.execute()
+        for key, value, ttl in zip(keys, replies[::2], replies[1::2]):
+            found[database, key] = value, round(ttl / HOUR_MS)
+    return found
+
+
+class Migration(BesideRedis):
+    settings = ""
+
+    def run_import(self, *options, url=None, cluster=None, **more):
+        config = (cluster or self.one.cluster).config
+        return run(RAFTCTL, "-c", config, "import", *options, url or f"redis://127.0.0.1:{self.redis_port}", **more)
+
+    def assert_result(self, result, code, *patterns):
+        self.assertEqual(result[0], code, result[1])
+        for pattern in patterns:
+            self.assertRegex(result[1], pattern)
+
+    def assert_last_ids(self, port):
+        for key, taken in (("empty", "7-7"), ("trimmed", "10-1")):
+            with self.assertRaisesRegex(redis.ResponseError, "equal or smaller"):
+                connect(port).xadd(key, {"f": "v"}, id=taken)
+
+
+class Import(Migration):
+    def test_copies_everything_and_can_be_repeated(self):
+        count = fill(self.redis_port)
+        self.assert_result(self.run_import("--dry-run"), 0, f"would copy {count} keys", "Stop all writers")
+        self.assertEqual(contents(self.one.port), {})
+        self.assert_result(self.run_import(), 0, "writers must be stopped", f"{count} keys are equal, 0 differ")
+        self.assertEqual(contents(self.one.port), contents(self.redis_port))
+        self.assert_last_ids(self.one.port)
+        source = connect(self.redis_port)
+        source.pipeline().delete("k1", "set").lpop("list").hset("set", "now", "a hash").execute()
+        connect(self.one.port).expire("k2", 3600)
+        self.assert_result(self.run_import(), 0, 'only in the cluster: db 0, key "k1"', "--prune deletes them")
+        self.assert_result(self.run_import("--prune", "--dry-run"), 0, "would be deleted")
+        self.assertEqual(connect(self.one.port).get("k1"), b"1")
+        self.assert_result(self.run_import("--prune"), 0, "1 keys exist only in the cluster; they were deleted")
+        self.assertEqual(contents(self.one.port), contents(self.redis_port))
+
+    def test_the_comparison_finds_a_writer(self):
+        source = connect(self.redis_port)
+        source.pipeline().rpush("order", 1, 2).sadd("grows", 1).set("ttl", 1).set("type", 1).set("same", 1).execute()
+        changes = [("LMOVE", "order", "order", "LEFT", "RIGHT"), ("SADD", "grows", 2), ("EXPIRE", "ttl", 3600),
+                   ("DEL", "type"), ("SADD", "type", 1), ("SET", "new", 1)]
+        port = self.proxy(lambda: [source.execute_command(*change) for change in changes])
+        self.assert_result(self.run_import(url=f"redis://127.0.0.1:{port}"), 65, "1 keys are equal, 5 differ",
+                           '"order": its contents differ', '"grows": its length is 2', '"ttl": its PTTL',
+                           '"type": its type differs', '"new": it is missing', "stop all writers")
+
+    def proxy(self, before_second_scan):
+        """Relays one connection to Redis, and returns its port."""
+        listener = socket.create_server(("127.0.0.1", 0))
+        self.addCleanup(listener.close)
+
+        def relay():
+            scans = 0
+            with listener.accept()[0] as near, socket.create_connection(("127.0.0.1", self.redis_port)) as far:
+                while data := (ready := select.select([near, far], [], [])[0][0]).recv(65536):
+                    if ready is near and b"\r\nSCAN\r\n" in data and (scans := scans + 1) == 2:
+                        before_second_scan()
+                    (far if ready is near else near).sendall(data)
+        threading.Thread(target=relay, daemon=True).start()
+        return listener.getsockname()[1]
+
+    def test_bad_sources_get_clear_errors(self):
+        closed, = free_ports(1)
+        for url, code, text in [
+            ("dump.rdb", 64, "start redis-server on it"), ("redis://", 64, "invalid host"),
+            ("redis://:secret@127.0.0.1:99999", 64, "invalid host or port"), ("redis://:secret%@127.0.0.1", 64, "%25"),
+            ("redis://127.0.0.1/16", 64, "from 0 to 15"), (f"redis://:secret@127.0.0.1:{closed}", 69, "refused"),
+            (f"redis://127.0.0.1:{self.one.port}", 64, "belongs to the destination cluster"),
+        ]:
+            result = self.run_import(url=url)
+            self.assert_result(result, code, text)
+            self.assertNotIn("secret", result[1])
+
+    def test_passwords_and_tls(self):
+        source = connect(self.redis_port, 15)
+        source.set("k", "v")
+        connect(self.redis_port).set("unwanted", 1)
+        authority = Authority(os.path.join(self.directory, "tls"))
+        authority.sign("redis", "IP:127.0.0.1")
+        port, = free_ports(1)
+        source.config_set("tls-cert-file", authority.path("redis.crt"), "tls-key-file", authority.path("redis.key"),
+                          "tls-auth-clients", "no", "tls-port", port)
+        source.execute_command("ACL SETUSER reader on >pw ~* +@read +@connection +info")
+        source.config_set("requirepass", "p@ss/%")
+        plain, trusted = f"127.0.0.1:{self.redis_port}/15", ("--source-cacert", authority.certificate)
+        self.assert_result(self.run_import(url=f"redis://{plain}"), 69, "NOAUTH")
+        self.assert_result(self.run_import(url=f"redis://:wrong@{plain}"), 69, "WRONGPASS")
+        self.assert_result(self.run_import(url=f"redis://:p%40ss%2f%25@{plain}"), 0, "1 keys are equal")
+        self.assert_result(self.run_import(url=f"rediss://reader:pw@127.0.0.1:{port}/15"), 69, "certificate")
+        self.assert_result(self.run_import(*trusted, url=f"rediss://reader@127.0.0.1:{port}/15",
+                                           env={**os.environ, "MAILRAFT_SOURCE_PASSWORD": "pw"}), 0, "1 keys are equal")
+        self.assertEqual(contents(self.one.port), {(15, b"k"): (b"v", 0)})
+
+    @pytest.mark.extended
+    def test_survives_a_leader_kill_and_shows_progress(self):
+        cluster = self.cluster(name="three").start()
+        source = connect(self.redis_port)
+        source.eval("for i = 1, 50000 do redis.call('rpush', 'list', i) end "
+                    "for i = 1, 10000 do redis.call('set', i, i) end", 0)
+        terminal, its_end = pty.openpty()
+        process = subprocess.Popen([RAFTCTL, "-c", cluster.config, "import", f"redis://127.0.0.1:{self.redis_port}"],
+                                   stdout=its_end, stderr=its_end)
+        os.close(its_end)
+        self.addCleanup(process.kill)
+        wait_until("the copy has begun", lambda: cluster[1].client().dbsize() > 0)
+        source.client_pause(1000)
+        cluster.wait_for_leader().kill()
+        shown = b""
+        with contextlib.suppress(OSError):  # the end of a terminal
+            while data := os.read(terminal, 65536):
+                shown += data
+        self.assert_result((process.wait(), shown.decode()), 0, r"% +\d+ of 10001 keys", "10001 keys are equal")
+        self.assertEqual(cluster.wait_for_leader().client().llen("list"), 50000)
+
+
+class Limits(Migration):
+    settings = ("max-key-bytes 1KiB\nmax-value-bytes 4KiB\nclient-input-bytes 16KiB\nmessage-bytes 16KiB\n"
+                "max-answer-bytes 64KiB\nsegment-bytes 1MiB\n")
+    redis_options = ("--databases", "20")
+
+    def test_lists_what_does_not_fit_and_copies_the_rest(self):
+        source = connect(self.redis_port)
+        source.set("n" * 2000, 1)
+        source.set("string", "x" * 5000)
+        source.rpush("list", *["x" * 100] * 20000, "x" * 5000)
+        source.xadd("wide", {i: "x" * 4000 for i in range(5)})
+        source.xgroup_create("grouped", "workers", mkstream=True)
+        source.rpush("fits", *["x" * 4000] * 100)
+        source.pfadd("visitors", 1)
+        source.client_pause(1)
+        connect(self.redis_port, 17).set("k", 1)
+        unfit = ['"n{100}"...: .*max-key-bytes', '"string": .*max-value-bytes', '"list": .*max-value-bytes',
+                 '"wide": .*client-input-bytes', '"grouped": .*consumer groups', "db 17, 1 keys", "6 keys do not fit"]
+        self.assert_result(self.run_import("--dry-run"), 65, *unfit, r"unsupported command: pfadd \(1 calls\)",
+                           "unsupported command: client pause", "3 commands in use")
+        self.assert_result(self.run_import(), 65, *unfit, "3 keys are equal")
+        self.assertEqual(sorted(connect(self.one.port).keys()), [b"fits", b"grouped", b"visitors"])
+
+    def test_the_quota(self):
+        connect(self.redis_port).mset({i: "x" * 4000 for i in range(600)})
+        connect(self.one.port).config_set("maxmemory", "1mb")
+        self.assert_result(self.run_import("--dry-run"), 65, "exceeds the cluster's maxmemory")
+        self.assert_result(self.run_import(), 69, "incomplete.*OOM")
+
+
+class Export(Migration):
+    def test_a_backup_loads_into_redis(self):
+        count = fill(self.one.port)
+        ours, theirs = connect(self.one.port), connect(self.redis_port)
+        date = int(time.time()) + 3600
+        ours.expireat("k5", date)
+        expected = contents(self.one.port)
+        ours.execute_command("SET", "lock", 1, "SESSION", ours.execute_command("RAFT.SESSION", "OPEN", "TTL", HOUR_MS))
+        theirs.rpush("list", "replaced")
+        backup = os.path.join(self.directory, "backup.snap")
+        self.assert_result(run(RAFTCTL, "-c", self.one.cluster.config, "backup", backup), 0)
+        exported = subprocess.run([RAFTCTL, "export", backup], capture_output=True, check=True)
+        self.assertRegex(exported.stderr.decode(), f"exported {count} keys.*\n.*1 keys .* bound to sessions")
+        piped = subprocess.run(["redis-cli", "-p", str(self.redis_port), "--pipe"], input=exported.stdout,
+                               capture_output=True, check=True)
+        self.assertIn(b"errors: 0", piped.stdout)
+        self.assertEqual(contents(self.redis_port), expected)
+        self.assertEqual(theirs.execute_command("EXPIRETIME", "k5"), date)
+        self.assert_last_ids(self.redis_port)
+        with open("/dev/full", "wb") as full:
+            failed = subprocess.run([RAFTCTL, "export", backup], stdout=full, stderr=subprocess.PIPE, text=True)
+        self.assert_result((failed.returncode, failed.stderr), 74, "standard output: No space")
+
+    def test_an_rdb_file_points_to_import(self):
+        connect(self.redis_port).save()
+        dump = os.path.join(self.directory, "redis", "dump.rdb")
+        fresh = self.cluster(1, name="fresh")
+        for words in ([RAFTCTL, "export"], [RAFTCTL, "backup", "--verify"], fresh[1].words("--restore")):
+            self.assert_result(run(*words, dump), 65, "is a Redis RDB file.*raftctl import")

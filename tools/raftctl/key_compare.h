@@ -1,0 +1,16 @@
+/* key_compare.h - compares keys of two endpoints by type, contents and TTL. */
+#ifndef MAILRAFT_TOOLS_RAFTCTL_KEY_COMPARE_H
+#define MAILRAFT_TOOLS_RAFTCTL_KEY_COMPARE_H
+
+#include "tools/raftctl/key_reader.h"
+
+/* A copy's TTL starts when it is written, and stands still while the cluster has no leader. */
+enum { TTL_TOLERANCE_MS = 30 * 1000 };
+
+/* `keys` are described at `source`. Sets the problem of each one that differs in `copy`. Errors: as
+ * endpoint_take. Blocks. */
+WARN_UNUSED enum error_code keys_compare(struct endpoint *source, struct endpoint *copy,
+                                         struct key *keys, u32 count, bool one_by_one,
+                                         struct error *error);
+
+#endif
