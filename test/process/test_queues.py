@@ -1,0 +1,149 @@
+"""Unmodified Celery, RQ and BullMQ lose no acknowledged job while leaders are killed."""
+import contextlib
+import itertools
+import os
+import signal
+import subprocess
+import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from cluster import PATIENCE, RAFTCTL, TOP, Case, die_with_parent, run, wait_until
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+RECORD_SIZE = 8  # of a line in the file of finished jobs
+BACKLOG = 100
+
+
+class Queues:
+    """A subclass starts its workers in start_workers(), and returns the command of its producer."""
+
+    def spawn(self, *words, **options):
+        options = {"stdin": subprocess.DEVNULL, "stdout": self.log, **options}
+        process = subprocess.Popen(words, stderr=self.log, env=self.environment, text=True, start_new_session=True,
+                                   preexec_fn=die_with_parent, **options)
+        self.processes.append(process)
+        return process
+
+    def end_processes(self):
+        for process in self.processes:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)
+            process.wait()
+
+    def output(self):
+        with open(self.log.name) as log:
+            return log.read()
+
+    def use_learner(self, cluster):
+        """Celery and RQ take a job off its list before they record it, so their own server must survive."""
+        wait_until("4 is a learner", lambda: run(RAFTCTL, "-c", cluster.config, "member", "demote", "4")[0] == 0)
+        wait_until("a voter leads", lambda: cluster.wait_for_leader() is not cluster[4])
+        self.environment["QUEUE_URL"] = f"redis://127.0.0.1:{cluster[4].port}/0"
+
+    def finished_count(self):
+        return os.path.getsize(self.done) // RECORD_SIZE
+
+    def finished(self):
+        with open(self.done) as done:
+            return [int(line) for line in done if line.endswith("\n")]
+
+    def feed(self, producer, stop):
+        acknowledged = set()
+        for number in itertools.count():
+            wait_until("the workers keep up", lambda: stop.is_set() or
+                       len(acknowledged) < self.finished_count() + BACKLOG)
+            if stop.is_set():
+                return acknowledged
+            print(number, file=producer.stdin, flush=True)
+            reply = producer.stdout.readline()
+            self.assertNotEqual(reply, "", "the producer has exited")
+            if reply == "ok\n":
+                acknowledged.add(number)
+
+    def check(self, jobs, kills):
+        cluster = self.cluster(self.server_count, "leader-wait 30s\nforward-timeout 30s\n").start()
+        self.done, self.processes = os.path.join(self.directory, "done"), []
+        open(self.done, "w").close()
+        self.log = self.enterContext(open(os.path.join(self.directory, "log"), "a"))
+        self.environment = {**os.environ, "QUEUE_DONE": self.done, "PYTHONPATH": HERE, "PYTHONDONTWRITEBYTECODE": "1",
+                            "NODE_PATH": os.path.join(TOP, "build", "node", "node_modules")}
+        self.addCleanup(lambda: print(self.output().replace("completed\n", "")[-3000:]))
+        self.addCleanup(self.end_processes)
+        producer = self.spawn(*self.start_workers(cluster), stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        stop = threading.Event()
+        with ThreadPoolExecutor(1) as pool:
+            feeder = pool.submit(self.feed, producer, stop)
+            try:
+                for step in range(kills + 1):
+                    target = self.finished_count() + jobs // (kills + 1) + 1
+                    wait_until("jobs are processed", lambda: self.finished_count() >= target or feeder.done(),
+                               5 * PATIENCE)
+                    if step < kills:
+                        leader = cluster.wait_for_leader()
+                        leader.kill()
+                        cluster.wait_for_leader()
+                        leader.start()
+                stop.set()
+                acknowledged = feeder.result(PATIENCE)
+            finally:
+                stop.set()
+                producer.kill()
+        with contextlib.suppress(AssertionError):
+            wait_until("all jobs are processed", lambda: acknowledged <= set(self.finished()))
+        finished = self.finished()
+        self.assertEqual(acknowledged - set(finished), set(), "lost jobs")
+        self.assertGreaterEqual(len(finished), jobs)
+        self.assertEqual([process.poll() for process in self.processes[:-1]], [None] * (len(self.processes) - 1))
+        self.check_more(finished)
+        self.end_processes()
+        self.processes.clear()
+        self.assertEqual(len(set(cluster.wait_until_equal())), 1)
+        print(f"{len(acknowledged)} acknowledged, {len(finished) - len(set(finished))} processed twice")
+
+    def check_more(self, finished):
+        self.assertEqual(len(finished), len(set(finished)), "a job ran twice")
+
+    @pytest.mark.extended
+    def test_short(self):
+        self.check(60, 1)
+
+    @pytest.mark.nightly
+    def test_ten_thousand_jobs_through_ten_leader_kills(self):
+        self.check(10_000, 10)
+
+
+class Celery(Queues, Case):
+    server_count = 4
+
+    def start_workers(self, cluster):
+        self.use_learner(cluster)
+        self.spawn(sys.executable, "-m", "celery", "-A", "queue_jobs", "worker", "--concurrency", "2")
+        return sys.executable, "-m", "queue_jobs", "celery"
+
+
+class Rq(Queues, Case):
+    server_count = 4
+
+    def start_workers(self, cluster):
+        self.use_learner(cluster)
+        for kind in ("rq.Worker", "rq.SimpleWorker"):
+            self.spawn(sys.executable, "-c", "import queue_jobs, rq.cli; rq.cli.main()", "worker", "--quiet",
+                       "--url", self.environment["QUEUE_URL"], "--worker-class", kind)
+        return sys.executable, "-m", "queue_jobs", "rq"
+
+
+class BullMq(Queues, Case):
+    """In Sentinel mode, so each kill also takes the server that the clients are connected to."""
+    server_count = 3
+
+    def start_workers(self, cluster):
+        script, ports = os.path.join(HERE, "node", "queue_jobs.js"), [str(server.port) for server in cluster.servers]
+        self.spawn("node", script, "work", *ports)
+        return "node", script, "produce", *ports
+
+    def check_more(self, finished):
+        self.assertIn("completed\n", self.output())
+        self.assertNotRegex(self.output(), "ERR ")
