@@ -19,19 +19,27 @@ static const struct kv_command_info infos[KV_COMMAND_END] = {[KV_NONE] = {.name 
 #undef X
 };
 
+/* A one-byte hash that ignores case, so that a lookup compares few names. */
+#define NAME_TAG(name, size)                                               \
+    (u8)((size) + 11 * ((name)[0] | 32) + 37 * ((name)[(size) / 2] | 32) + \
+         101 * ((name)[(size)-1] | 32))
+
+__extension__ static const u8 name_tags[KV_COMMAND_END] = {
+#define X(NAME, name, ...) [KV_##NAME] = NAME_TAG(name, (int)sizeof(name) - 1),
+    KV_COMMANDS(X)
+#undef X
+};
+
 const struct kv_command_info *kv_command_find(const u8 *name, size_t size)
 {
-#define X(NAME, text, ...) [KV_##NAME] = sizeof(text) - 1,
-    static const u8 sizes[KV_COMMAND_END] = {KV_COMMANDS(X)};
-#undef X
     if (size == 0 || size > UINT8_MAX)
         return NULL;
-    struct kv_argument word = {name, (u32)size};
-    for (u32 i = KV_NONE + 1; i < KV_COMMAND_END; i++) {
-        if (sizes[i] == size && infos[i].name[0] == (name[0] | 0x20) &&
-            kv_word_is(&word, infos[i].name))
-            return &infos[i];
-    }
+    const struct kv_argument word = {name, (u32)size};
+    const u8 tag = NAME_TAG(name, (int)size);
+    const u8 *end = name_tags + KV_COMMAND_END;
+    for (const u8 *at = name_tags + 1; (at = memchr(at, tag, (size_t)(end - at))) != NULL; at++)
+        if (kv_word_is(&word, infos[at - name_tags].name))
+            return &infos[at - name_tags];
     return NULL;
 }
 

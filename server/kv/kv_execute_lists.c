@@ -43,18 +43,20 @@ static void pop(const struct execution *execution, struct kv_handle *list, bool 
 {
     const struct kv_span end = end_of(list, right, count != NULL ? *count : 1);
     const struct kv_tree *tree = &list->value.entries;
-    if (!kv_afford_span(execution, tree, end, &elements))
+    struct kv_entry entry = {0};
+    if (count == NULL)
+        entry = kv_tree_at(tree, end.first);
+    if (count == NULL ? !kv_afford_reply(execution, 1, entry.value.size)
+                      : !kv_afford_span(execution, tree, end, &elements))
         return;
     if (names_key) {
         value_array(execution->answer, 2);
         value_bytes(execution->answer, list->place.key->data, list->place.key->size);
     }
-    if (count != NULL) {
-        kv_write_span(execution->answer, tree, end, &elements);
-    } else if (execution->answer != NULL) {
-        const struct kv_entry entry = kv_tree_at(tree, end.first);
+    if (count == NULL)
         kv_write_value(execution->answer, &entry);
-    }
+    else
+        kv_write_span(execution->answer, tree, end, &elements);
     remove_end(list, end);
 }
 
