@@ -351,9 +351,12 @@ void acknowledged_answered(struct sim_server *server, const struct flight *fligh
 
 /* ---- whether it is still there ---- */
 
-/* Whether the answer of a GET is the item's value. */
+/* Whether the reply that read_item got is the item's value. */
 static bool is_value(const struct buffer *answer, const struct model_item *item)
 {
+    if (item->type != KV_TYPE_STRING)
+        return model_answer_of(answer->data, answer->size, false).number ==
+               model_contents(item).number;
     if (item->value == NULL)
         return answer->size == 3 && answer->data[0] == '_';
     char head[32];
@@ -367,12 +370,26 @@ static void read_item(const struct sim_server *server, const struct model_item *
                       struct buffer *command, struct buffer *answer)
 {
     const struct kv_limits limits = {UINT32_MAX, UINT32_MAX, UINT32_MAX};
-    const struct kv_argument key = {item->key, item->key_size};
+    static const struct {
+        enum kv_command code;
+        const char *words[3]; /* after the key */
+    } reads[] = {[KV_TYPE_STRING] = {KV_GET, {NULL}},
+                 [KV_TYPE_LIST] = {KV_LRANGE, {"0", "-1"}},
+                 [KV_TYPE_HASH] = {KV_HGETALL, {NULL}},
+                 [KV_TYPE_SET] = {KV_SMEMBERS, {NULL}},
+                 [KV_TYPE_ZSET] = {KV_ZRANGE, {"0", "-1", "withscores"}},
+                 [KV_TYPE_STREAM] = {KV_XRANGE, {"-", "+"}}};
+    const char *const *words = reads[item->type].words;
+    struct kv_argument arguments[4] = {{item->key, item->key_size}};
+    u32 count = 1;
+    for (; count < ARRAY_LENGTH(arguments) && *words != NULL; words++)
+        arguments[count++] = (struct kv_argument){(const u8 *)*words, (u32)strlen(*words)};
     struct machine *machine = server->server->machine;
     buffer_clear(command);
     buffer_clear(answer);
-    size_t size = kv_command_size(&key, 1);
-    kv_command_encode(&limits, KV_GET, &key, 1, buffer_reserve(command, size));
+    size_t size = kv_command_size(arguments, count);
+    kv_command_encode(&limits, reads[item->type].code, arguments, count,
+                      buffer_reserve(command, size));
     const struct raft *raft = &server->server->raft;
     const struct machine_context context = {.level = lineage_at(raft, raft->last_applied)->feature};
     machine->ops->read(machine, &context, command->data, size, answer);

@@ -262,7 +262,8 @@ void flight_take_answer(struct flight *flight, const u8 *data, size_t size)
         answer->kind = ANSWER_OK;
         keep_value(flight, value.data, value.size);
         break;
-    case VALUE_ARRAY: /* SCAN, MULTI: all of it */
+    case VALUE_ARRAY: /* SCAN, MULTI, collections: all of it */
+    case VALUE_OTHER:
         answer->kind = ANSWER_OK;
         keep_value(flight, data, size);
         break;
@@ -275,7 +276,6 @@ void flight_take_answer(struct flight *flight, const u8 *data, size_t size)
             answer->kind = ANSWER_UNKNOWN;
         break;
     case VALUE_NONE:
-    case VALUE_OTHER:
         ASSERT(!"unexpected reply type");
     }
 }

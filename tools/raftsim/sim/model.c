@@ -2,6 +2,7 @@
 #include "tools/raftsim/sim/model.h"
 
 #include "common/value.h"
+#include "server/kv/kv_origin.h"
 #include "server/kv/kv_transaction.h"
 #include "tools/raftsim/sim/model_scripts.h"
 #include "tools/raftsim/sim/model_state.h"
@@ -17,8 +18,10 @@ enum { WATCH_EXISTED = 8, WATCH_KEY_SIZE = 9, WATCH_KEY = 13 };
 static struct model_answer admit(const struct model *model, enum kv_command code)
 {
     static const bool grows[KV_COMMAND_END] = {
-        [KV_SET] = true,  [KV_MSET] = true, [KV_GETSET] = true,  [KV_APPEND] = true,
-        [KV_INCR] = true, [KV_CAS] = true,  [KV_RAFT_CAS] = true};
+        [KV_SET] = true,     [KV_MSET] = true,      [KV_GETSET] = true,   [KV_APPEND] = true,
+        [KV_INCR] = true,    [KV_CAS] = true,       [KV_RAFT_CAS] = true, [KV_LPUSH] = true,
+        [KV_RPUSH] = true,   [KV_RPOPLPUSH] = true, [KV_HSET] = true,     [KV_SADD] = true,
+        [KV_ZINCRBY] = true, [KV_XADD] = true};
     const struct quota *quota = &model->quota;
     u64 limit = model->maxmemory != MAXMEMORY_AUTO ? model->maxmemory : quota->configured_bytes;
     if (limit == MAXMEMORY_AUTO && !quota->advisory)
@@ -74,7 +77,13 @@ static struct model_answer raft_session(struct model *model, const struct model_
 
 static struct model_answer raft_do(struct model *model, const struct model_call *call)
 {
-    struct model_answer error = {0};
+    struct model_answer error = model_error("ERR");
+    struct model_call inner = *call;
+    inner.code = kv_command_find(call->arguments[2].data, call->arguments[2].size)->command;
+    inner.arguments += 3;
+    inner.count -= 3;
+    if (model_is_too_new(model, inner.code))
+        return error;
     struct model_session *session =
         model_use_session(model, call->user, model_argument(call, 0), &error);
     u64 sequence = model_argument(call, 1);
@@ -87,10 +96,6 @@ static struct model_answer raft_do(struct model *model, const struct model_call 
     struct model_reply *reply = &session->replies[sequence];
     if (reply->executed)
         return reply->answer;
-    struct model_call inner = *call;
-    inner.code = kv_command_find(call->arguments[2].data, call->arguments[2].size)->command;
-    inner.arguments += 3;
-    inner.count -= 3;
     error = admit(model, inner.code);
     if (error.refused)
         return error;
@@ -160,7 +165,7 @@ static bool is_script(const struct model_call *call, enum model_script script)
 
 static struct model_answer eval(struct model *model, const struct model_call *call)
 {
-    if (is_script(call, MODEL_SCRIPT_RUNAWAY))
+    if (is_script(call, MODEL_SCRIPT_RUNAWAY) || is_script(call, MODEL_SCRIPT_RUNAWAY_LISTS))
         return model_error("ERR"); /* and its writes are undone */
     struct model_call inner = *call;
     inner.code = is_script(call, MODEL_SCRIPT_SWAP) ? KV_GETSET : KV_GETDEL;
@@ -178,6 +183,7 @@ static struct model_answer execute(struct model *model, const u8 *command, size_
     ASSERT(count >= 0);
     const struct kv_argument user = kv_command_user(command);
     call.count = (u32)count;
+    call.wall_us = kv_origin_of(command).wall_us;
     call.user = user.size > 0 ? crc32c(0, user.data, user.size) : 0;
     model_reserve(model);
     if (model->now.level < KV_LEVEL_LIVES && call.code > KV_FLUSHALL &&
@@ -211,6 +217,8 @@ struct model_answer model_apply(struct model *model, const u8 *command, size_t s
     size_t at = kv_transaction_first(command, size);
     struct kv_argument part;
     for (size_t next = at; kv_transaction_next(command, size, &next, &part);) {
+        if (model_is_too_new(model, kv_opcode_of(part.data)))
+            return model_error("ERR");
         struct model_answer admitted = admit(model, kv_opcode_of(part.data));
         if (admitted.refused)
             return admitted;
@@ -232,11 +240,26 @@ struct model_answer model_read(struct model *model, const struct machine_context
 
 /* ---- servers' replies ---- */
 
+static i64 fingerprint(const u8 **at, const u8 *end, bool unordered);
+
+/* Consumes the elements of a set or a map, in any order, or of a list of pairs. */
+static i64 fingerprint_of_group(const u8 **at, const u8 *end, u8 type, u64 values)
+{
+    i64 all = 0;
+    for (u64 i = 0; i < values; i += type == '~' ? 1 : 2) {
+        i64 element = fingerprint(at, end, false);
+        if (type != '~')
+            element = model_answer_add(model_answer_add(0, element), fingerprint(at, end, false));
+        all = type == VALUE_TYPE_PAIRS ? model_answer_add(all, element) : all + element;
+    }
+    return all;
+}
+
 /* Consumes one value with all its elements. */
 static i64 fingerprint(const u8 **at, const u8 *end, bool unordered)
 {
     struct value value;
-    bool is_array = *at < end && **at == '*';
+    u8 type = *at < end ? **at : 0;
     *at += value_read(*at, (size_t)(end - *at), &value);
     const struct kv_argument text = {value.data, (u32)value.size};
     i64 number = 0;
@@ -244,7 +267,7 @@ static i64 fingerprint(const u8 **at, const u8 *end, bool unordered)
     case VALUE_WORD:
         return kv_word_is(&text, "ok") ? MODEL_OK : INT64_MIN;
     case VALUE_NULL:
-        return is_array ? MODEL_ABORTED : MODEL_NULL;
+        return type == '*' ? MODEL_ABORTED : MODEL_NULL;
     case VALUE_INTEGER:
         return model_parse(&text, &number) ? number : INT64_MIN;
     case VALUE_BYTES:
@@ -259,8 +282,10 @@ static i64 fingerprint(const u8 **at, const u8 *end, bool unordered)
             number = unordered ? number + element : model_answer_add(number, element);
         }
         return number;
-    case VALUE_NONE:
     case VALUE_OTHER:
+        return type == ',' ? crc32c(0, text.data, text.size)
+                           : fingerprint_of_group(at, end, type, value.count);
+    case VALUE_NONE:
         break;
     }
     return INT64_MIN;

@@ -22,11 +22,13 @@ struct model_item {
     u32 hash;
     u8 *value; /* NULL: the key is absent */
     u32 value_size;
-    u64 revision; /* index of the entry that wrote the value */
-    u64 modified; /* the same for the value or the expiry */
-    u64 end_ns;   /* expiry in log time; 0: none */
-    u64 date_ms;  /* expiry date; 0: none */
-    u64 session;  /* that the key is bound to; 0: none */
+    enum kv_type type;    /* a collection's value is in the form of model_collections.c */
+    u64 collection_bytes; /* its logical size */
+    u64 revision;         /* index of the entry that wrote the value */
+    u64 modified;         /* the same for the value or the expiry */
+    u64 end_ns;           /* expiry in log time; 0: none */
+    u64 date_ms;          /* expiry date; 0: none */
+    u64 session;          /* that the key is bound to; 0: none */
 };
 
 struct model_reply {
@@ -80,6 +82,9 @@ struct model_answer model_apply(struct model *model, const u8 *command, size_t s
 /* Executes a read between entries. */
 struct model_answer model_read(struct model *model, const struct machine_context *context,
                                const u8 *command, size_t size);
+
+/* The reply to a read of a whole collection, with scores for a sorted set. */
+struct model_answer model_contents(const struct model_item *item);
 
 /* The fingerprint of a server's reply. `unordered` ignores the order of elements, for SCAN. */
 struct model_answer model_answer_of(const u8 *reply, size_t size, bool unordered);

@@ -178,7 +178,7 @@ static struct model_answer rename_key(struct model *model, const struct model_ca
     if (item->value == NULL)
         return model_error("ERR");
     if (target != item) {
-        model_write(model, target, 0, &(const struct kv_argument){item->value, item->value_size});
+        model_copy(model, target, item);
         model_set_expiry(model, target, item->end_ns, item->session);
         target->date_ms = item->date_ms;
         (void)model_remove(model, item);
@@ -272,6 +272,7 @@ static struct model_answer (*const commands[KV_COMMAND_END])(struct model *,
 
 struct model_answer model_key_command(struct model *model, const struct model_call *call)
 {
-    ASSERT(commands[call->code] != NULL);
+    if (commands[call->code] == NULL)
+        return model_collection_command(model, call);
     return commands[call->code](model, call);
 }

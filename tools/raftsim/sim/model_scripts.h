@@ -4,7 +4,12 @@
 
 #include "server/kv/kv.h"
 
-enum model_script { MODEL_SCRIPT_SWAP, MODEL_SCRIPT_TAKE, MODEL_SCRIPT_RUNAWAY };
+enum model_script {
+    MODEL_SCRIPT_SWAP,
+    MODEL_SCRIPT_TAKE,
+    MODEL_SCRIPT_RUNAWAY,
+    MODEL_SCRIPT_RUNAWAY_LISTS
+};
 
 enum { MODEL_SCRIPT_STEPS = 10000 };
 
@@ -16,7 +21,10 @@ static inline struct kv_argument model_script_source(enum model_script script)
         [MODEL_SCRIPT_TAKE] = "local old = redis.call('get', KEYS[1]) "
                               "if old then redis.call('del', KEYS[1]) end return old",
         [MODEL_SCRIPT_RUNAWAY] = "redis.call('del', KEYS[1]) redis.call('append', KEYS[2], 'x') "
-                                 "redis.call('move', KEYS[2], 1) while true do end"};
+                                 "redis.call('move', KEYS[2], 1) while true do end",
+        [MODEL_SCRIPT_RUNAWAY_LISTS] =
+            "redis.call('rpop', KEYS[1]) redis.call('rpush', KEYS[2], 'x') "
+            "while true do end"};
     return (struct kv_argument){(const u8 *)sources[script], (u32)strlen(sources[script])};
 }
 

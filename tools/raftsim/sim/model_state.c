@@ -91,26 +91,53 @@ static void note_change(struct model *model, const struct model_item *item)
 {
     const struct kv_argument key = {item->key, item->key_size};
     const struct kv_argument value = {item->value, item->value_size};
-    model->changes += model_change(model->now.id.index, &key, item->value != NULL ? &value : NULL);
+    bool is_string = item->value != NULL && item->type == KV_TYPE_STRING;
+    model->changes += model_change(model->now.id.index, &key, is_string ? &value : NULL);
 }
 
 static u64 logical_size(const struct model_item *item)
 {
-    return item->value != NULL ? (u64)item->key_size + item->value_size + KEY_OVERHEAD_BYTES : 0;
+    u64 value_bytes = item->type == KV_TYPE_STRING ? item->value_size : item->collection_bytes;
+    return item->value != NULL ? item->key_size + value_bytes + KEY_OVERHEAD_BYTES : 0;
+}
+
+static void store(struct model *model, struct model_item *item, u32 offset,
+                  const struct kv_argument *data, enum kv_type type, u64 collection_bytes)
+{
+    model->present += item->value == NULL;
+    model->used_bytes -= logical_size(item);
+    item->type = type;
+    item->collection_bytes = collection_bytes;
+    item->value_size = offset + data->size;
+    item->value = sim_resize(item->value, item->value_size + 1);
+    memcpy(item->value + offset, data->data, data->size);
+    model->used_bytes += logical_size(item);
+}
+
+void model_touch(struct model *model, struct model_item *item)
+{
+    item->revision = model->now.level >= KV_LEVEL_LIVES ? model->now.id.index : 1;
+    item->modified = item->revision;
+    note_change(model, item);
 }
 
 void model_write(struct model *model, struct model_item *item, u32 offset,
                  const struct kv_argument *data)
 {
-    model->present += item->value == NULL;
-    model->used_bytes -= logical_size(item);
-    item->value_size = offset + data->size;
-    item->value = sim_resize(item->value, item->value_size + 1);
-    memcpy(item->value + offset, data->data, data->size);
-    item->revision = model->now.level >= KV_LEVEL_LIVES ? model->now.id.index : 1;
-    item->modified = item->revision;
-    model->used_bytes += logical_size(item);
-    note_change(model, item);
+    store(model, item, offset, data, KV_TYPE_STRING, 0);
+    model_touch(model, item);
+}
+
+void model_create(struct model *model, struct model_item *item, enum kv_type type)
+{
+    store(model, item, 0, &(const struct kv_argument){(const u8 *)"", 0}, type, 0);
+}
+
+void model_copy(struct model *model, struct model_item *target, const struct model_item *source)
+{
+    const struct kv_argument value = {source->value, source->value_size};
+    store(model, target, 0, &value, source->type, source->collection_bytes);
+    model_touch(model, target);
 }
 
 void model_set_expiry(struct model *model, struct model_item *item, u64 end_ns, u64 session)

@@ -12,7 +12,8 @@ struct model_call {
     const struct kv_argument *arguments;
     u32 count;
     u32 value_bytes_max;
-    u32 user; /* checksum of the name; 0: unrestricted */
+    u32 user;    /* checksum of the name; 0: unrestricted */
+    u64 wall_us; /* of the origin server */
 };
 
 static inline struct model_answer model_number(i64 number)
@@ -38,6 +39,12 @@ u32 model_group(const struct model_item *item);
 /* Keeps the first `offset` bytes of the value and writes `data` after them. Keeps the expiry. */
 void model_write(struct model *model, struct model_item *item, u32 offset,
                  const struct kv_argument *data);
+/* Makes an absent key an empty collection. */
+void model_create(struct model *model, struct model_item *item, enum kv_type type);
+/* Gives a changed value its revision, and notes the change for watchers. */
+void model_touch(struct model *model, struct model_item *item);
+/* Gives `target` the value of another key. Keeps the expiry. */
+void model_copy(struct model *model, struct model_item *target, const struct model_item *source);
 void model_set_expiry(struct model *model, struct model_item *item, u64 end_ns, u64 session);
 /* Returns whether the key existed. */
 bool model_remove(struct model *model, struct model_item *item);
@@ -56,5 +63,9 @@ void model_end_session(struct model *model, struct model_session *session);
 
 /* Executes a command on keys: model_commands.c. */
 struct model_answer model_key_command(struct model *model, const struct model_call *call);
+/* Executes a command on a collection: model_collections.c. */
+struct model_answer model_collection_command(struct model *model, const struct model_call *call);
+/* Whether it is such a command, and the feature level does not allow it yet. */
+bool model_is_too_new(const struct model *model, enum kv_command code);
 
 #endif

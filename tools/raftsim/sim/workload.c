@@ -1,4 +1,5 @@
-/* workload.c - clients that use transactions, sessions, locks, revisions, expiry and users.
+/* workload.c - clients that use transactions, sessions, locks, revisions, expiry, users and
+ * collections.
  *
  * Each client runs short scripts on one connection without waiting for replies. Commands leave in
  * bursts or about a round trip apart, so that a fault can fall between any two of them. The oracle
@@ -8,12 +9,13 @@
 #include "common/value.h"
 #include "tools/raftsim/sim/inside.h"
 
-enum { CLIENTS = 3, KEYS = 4, PIPELINE = 8, PADDING_MAX = 1500, SEQUENCE_MAX = 500 };
+enum { CLIENTS = 3, KEYS = 4, MEMBERS = 12, PIPELINE = 8, PADDING_MAX = 1500, SEQUENCE_MAX = 500 };
 
 /* Commands are separated by ';'. Capital letters are placeholders:
  *   K, L  two keys     V  a unique value      T  a TTL or size    R  the last revision read
  *   S     the session  O  another's session   U  a user
  *   N     the next sequence number            P  a recent one, to retry or acknowledge
+ *   M     a field or member
  *   D     a date in the near future           @n  the Lua script n of model_scripts.h */
 static const char *const scripts[] = {
     "set K V;get K",
@@ -38,6 +40,22 @@ static const char *const scripts[] = {
     "set K V pxat D;pttl K;get K",
 };
 
+/* Appends to a list that is read whole, a reliable queue, and the other types. Values grow to
+ * several nodes, so that snapshots and undone scripts share some with later writes. */
+static const char *const collection_scripts[] = {
+    "rpush log V;rpush log V;lrange log 0 -1",
+    "raft.do S N rpush log V;raft.do S P rpush log V;llen log",
+    "watch log;llen log;exec rpush log V,lrange log 0 -1",
+    "lpush jobs V;lpush jobs V;rpoplpush jobs busy;lrange jobs 0 -1",
+    "raft.do S N rpoplpush jobs busy;raft.do S P rpoplpush jobs busy;rpop busy",
+    "lpush jobs V;eval @3 2 jobs log;exec lpop jobs,llen busy",
+    "hset hash M V;hset hash M V;hdel hash M;hgetall hash",
+    "sadd set M;sadd set M;srem set M;smembers set",
+    "zincrby zset T M;zincrby zset T M;zrem zset M;zrange zset 0 -1 withscores",
+    "zincrby zset 1 M;zincrby zset 1 M;zpopmin zset;llen zset;llen K",
+    "xadd stream maxlen 20 * f V;raft.do S N xadd stream maxlen 20 * f V;xrange stream - +",
+};
+
 /* These end sessions or block writes, and so run less often. */
 static const char *const rare_scripts[] = {
     "raft.session close S;mget K L",
@@ -46,6 +64,8 @@ static const char *const rare_scripts[] = {
     "raft.maxmemory T;set K V;raft.do S N incr counter;raft.maxmemory auto",
     "raft.maxmemory T;exec del K,set L V;del L;raft.maxmemory auto",
     "raft.user delete U;mget K L",
+    "pexpire hash T;rename busy jobs;raft.bind zset S;del log",
+    "raft.maxmemory T;rpush log V;sadd set M;lpop log;raft.maxmemory auto",
 };
 
 static const char open_script[] = "raft.session open ttl T";
@@ -89,6 +109,8 @@ static char *expand(struct actor *actor, char letter, char *to)
         memset(to, 'v', padding);
         return put_number(to + padding, rng_next(rng) >> 24);
     }
+    case 'M':
+        return put_number(stpcpy(to, "m"), rng_range(rng, 1, MEMBERS));
     case 'T':
         return put_number(to, rng_range(rng, 1, 2000));
     case 'D': {
@@ -135,6 +157,8 @@ static void begin_script(struct actor *actor, struct cluster *cluster)
         actor->script = open_script;
     else if (rng_chance(rng, 1, 12))
         actor->script = rare_scripts[rng_range(rng, 0, ARRAY_LENGTH(rare_scripts) - 1)];
+    else if (rng_chance(rng, 1, 3))
+        actor->script = collection_scripts[rng_range(rng, 0, ARRAY_LENGTH(collection_scripts) - 1)];
     else
         actor->script = scripts[rng_range(rng, 0, ARRAY_LENGTH(scripts) - 1)];
     if (client_is_idle(actor->client))
