@@ -13,7 +13,9 @@ static const char *next_argument(const char *text, struct kv_argument *argument,
     *optional = *text == '[';
     if (*optional)
         text++;
-    size_t size = strcspn(text, *optional ? "]" : " ");
+    size_t size = *optional ? 0 : strcspn(text, " ");
+    for (int depth = 0; *optional && text[size] != '\0' && (text[size] != ']' || depth > 0); size++)
+        depth += (text[size] == '[') - (text[size] == ']');
     *argument = (struct kv_argument){(const u8 *)text, (u32)size};
     text += size;
     return *optional && *text == ']' ? text + 1 : text;
