@@ -21,7 +21,7 @@ PROGRAMS = {
     "raftstress": "run play summary compare",
     "raftctl": "status health why transfer member top web slowlog watch log snapshot backup fault trace servers"}
 ERROR_CODES = """BUSY CLUSTERDOWN COMPACTED DENIED ERR EXECABORT EXECUTED FORGOTTEN LOADING MOVED NOAUTH NOPERM NOPROTO
-    NOSESSION NOSPACE OOM TIMEOUT TRYAGAIN WRONGPASS""".split()
+    NOSESSION NOSPACE OOM TIMEOUT TRYAGAIN WRONGPASS WRONGTYPE""".split()
 SUBCOMMANDS = ("ACL", "CLIENT", "CLUSTER", "CONFIG", "LATENCY", "MEMORY", "PUBSUB", "SLOWLOG")
 
 

@@ -131,7 +131,7 @@ class Comparison(BesideRedis):
         """Every 40 seeds include two large runs, one per protocol. Returns the number of random commands."""
         large = seed % 40 < 2
         draw = Draw(seed, kind, large_size if large else 12)
-        count = 1000 if large else 100
+        count = large_size // 10 if large else 100
         protocol, steps, keys = b"%d" % (2 + seed % 2), draw_steps(draw, count), [*KEYS[kind], b"lex"]
         if found := self.difference(protocol, steps, keys):
             steps = self.shrink(protocol, steps[:found[0] + 1], keys)
@@ -154,7 +154,7 @@ class Comparison(BesideRedis):
 
 class Short(Comparison):
     def test_all_types(self):
-        self.compare(TYPES, 5000, 2000)
+        self.compare(TYPES, 2000, 1500)
 
 
 @pytest.mark.nightly

@@ -10,6 +10,7 @@ import pytest
 import redis
 
 from cluster import BUILD, CALM, RAFTCTL, RAFTD, RAFTDUMP, TOP, Load, run, wait_until
+from test_collections import ADD
 from test_disk_full import MIB, SETTINGS, SmallDisks
 
 PREVIOUS = os.environ.get("PREVIOUS_RAFTD")
@@ -66,6 +67,9 @@ class Rolling(SmallDisks):
                     with self.assertRaises(redis.ResponseError):
                         client.execute_command(*words)
                 self.assertTrue(client.set("app:dated", 1, pxat=2 ** 42))
+                for add in ADD.values():
+                    with self.assertRaisesRegex(redis.ResponseError, "unknown command|upgrade"):
+                        client.execute_command(*add("app:collection", 1))
         code, text = run(RAFTCTL, "status", "-c", cluster.config)
         self.assertEqual(code, 0, text)
         self.assertIn("3 of 3 voters follow it", text)
@@ -111,6 +115,8 @@ class Rolling(SmallDisks):
             self.assertTrue(client.execute_command("set", "app:lock", "held", "nx", "session", own))
             self.assertEqual(client.eval("return {redis.call('move', KEYS[1], 1), redis.call('select', 1), "
                                          "redis.call('pttl', KEYS[1]) > 0}", 1, "app:dated"), [1, "OK", 1])
+            for kind, add in ADD.items():
+                self.assertTrue(client.execute_command(*add("app:" + kind, 1)))
             with self.assertRaises(redis.ResponseError):  # it is as old as the cluster
                 client.execute_command("raft.do", session, 1, "incr", "app:n")
         new = cluster.add_server()
