@@ -119,7 +119,7 @@ bool kv_afford_reply(const struct execution *execution, u64 strings, u64 bytes)
 {
     struct kv_budget *budget = &execution->kv->budget;
     u64 size = budget->reply_bytes + bytes + u64_min(strings, UINT32_MAX) * VALUE_AROUND_SIZE;
-    if (size > execution->limit && (strings > 2 || budget->reply_bytes > 0)) {
+    if (size > execution->limit && (strings > 1 || budget->reply_bytes > 0)) {
         bool writes = kv_command_info(execution->kv->executing)->writes;
         value_error(execution->answer,
                     "ERR not executed: the reply would have about %" PRIu64
@@ -163,11 +163,19 @@ struct kv_span kv_span_of(const struct kv_range *range, u64 count)
     return (struct kv_span){.first = (u64)first, .count = (u64)(last - first + 1)};
 }
 
+/* An entry counts as one string, so that a single one is never refused. */
+static bool afford_formatted(const struct execution *execution, u64 entries, u64 bytes,
+                             const struct kv_format *format)
+{
+    u64 further_strings = format->strings > 1 ? entries * (format->strings - 1) : 0;
+    return kv_afford_reply(execution, entries, bytes + further_strings * VALUE_AROUND_SIZE);
+}
+
 bool kv_afford_span(const struct execution *execution, const struct kv_tree *tree,
                     struct kv_span span, const struct kv_format *format)
 {
-    return kv_afford_reply(execution, span.count * format->strings,
-                           kv_tree_range_bytes(tree, span.first, span.count));
+    return afford_formatted(execution, span.count,
+                            kv_tree_range_bytes(tree, span.first, span.count), format);
 }
 
 void kv_write_span(struct buffer *to, const struct kv_tree *tree, struct kv_span span,
@@ -312,7 +320,7 @@ bool kv_reply_ranks(const struct execution *execution, const struct kv_tree *tre
         entries[i] = kv_tree_at(tree, ranks[i]);
         bytes += (u64)entries[i].key.size + entries[i].value.size;
     }
-    bool fits = kv_afford_reply(execution, count * format->strings, bytes);
+    bool fits = afford_formatted(execution, count, bytes, format);
     if (fits && format->head != NULL)
         format->head(execution->answer, count);
     for (u64 i = 0; fits && i < count; i++)

@@ -11,7 +11,7 @@
 
 #define NOT_EXECUTED "-ERR not executed: "
 
-static struct kv_limits sizes = {KIB, MIB, MIB};
+static struct kv_limits sizes;
 static const struct kv_origin origin = {.extended = true, .script = {KIB, MIB, 200000, 4 * MIB}};
 static struct machine *leader;
 static struct machine *follower; /* applies the same entries without replying */
@@ -21,6 +21,7 @@ static struct buffer reply;
 static void begin(void)
 {
     context.level = KV_LEVEL_QUOTAS;
+    sizes = (struct kv_limits){KIB, MIB, MIB};
     leader = kv_create();
     follower = kv_create();
 }
@@ -369,6 +370,19 @@ START_TEST(limits__refuse_before_any_change)
 }
 END_TEST
 
+START_TEST(limits__allow_one_element_of_any_size_but_not_two)
+{
+    begin();
+    sizes.value_bytes_max = sizes.answer_bytes_max = 100;
+    (void)call("rpush list %0100d %0100d", 1, 2);
+    (void)call("hset hash field %0100d", 1);
+    expect_prefix(call("lpop list 2"), NOT_EXECUTED "the reply would have");
+    expect_prefix(call("lpop list 1"), "*1 $100");
+    expect_prefix(call("hgetall hash"), "%1 $5 field $100");
+    end();
+}
+END_TEST
+
 /* The follower builds no replies, and must refuse the same commands. */
 START_TEST(transaction__shares_its_limits)
 {
@@ -506,6 +520,7 @@ UNIT_MAIN("kv_collections", snapshot__is_unaffected_by_writes_and_replicas_agree
           script__that_is_aborted_restores_every_collection,
           script__pays_for_the_elements_that_it_scans, wrong_type__changes_nothing,
           quota__counts_elements_and_lets_queues_drain, del__frees_a_large_value_in_parts,
-          limits__refuse_before_any_change, transaction__shares_its_limits,
-          scan__returns_each_lasting_member_once, picks__are_distinct_and_uniform,
-          ready__reports_every_way_that_a_list_appears, is_key__finds_the_keys_of_each_layout)
+          limits__refuse_before_any_change, limits__allow_one_element_of_any_size_but_not_two,
+          transaction__shares_its_limits, scan__returns_each_lasting_member_once,
+          picks__are_distinct_and_uniform, ready__reports_every_way_that_a_list_appears,
+          is_key__finds_the_keys_of_each_layout)
