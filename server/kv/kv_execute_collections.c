@@ -185,7 +185,8 @@ void kv_write_span(struct buffer *to, const struct kv_tree *tree, struct kv_span
     struct kv_entry entry;
     if (to == NULL)
         return;
-    format->head(to, span.count);
+    if (format->head != NULL)
+        format->head(to, span.count);
     kv_cursor_open(&cursor, tree, span.backward ? span.first + span.count - 1 : span.first,
                    span.backward);
     for (u64 i = 0; i < span.count && kv_cursor_next(&cursor, &entry); i++)

@@ -77,7 +77,7 @@ bool kv_afford_reply(const struct execution *execution, u64 strings, u64 bytes);
 /* How an entry appears in a reply. */
 struct kv_format {
     u32 strings; /* per entry */
-    void (*head)(struct buffer *to, size_t entries);
+    void (*head)(struct buffer *to, size_t entries); /* NULL: the reply has none */
     void (*write)(struct buffer *to, const struct kv_entry *entry);
 };
 
@@ -103,7 +103,7 @@ bool kv_afford_span(const struct execution *execution, const struct kv_tree *tre
 void kv_write_span(struct buffer *to, const struct kv_tree *tree, struct kv_span span,
                    const struct kv_format *format);
 
-/* As kv_reply_span, for the entries at these ranks. Omits the head if `format->head` is NULL. */
+/* As kv_reply_span, for the entries at these ranks. */
 bool kv_reply_ranks(const struct execution *execution, const struct kv_tree *tree, const u64 *ranks,
                     u64 count, const struct kv_format *format);
 
