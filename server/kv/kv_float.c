@@ -9,7 +9,7 @@
  *     number to text:  mantissa * 10^17 * 2^exponent, to an integer */
 #include "server/kv/kv_float.h"
 
-#include "server/kv/kv_store.h"
+#include <string.h>
 
 enum {
     MANTISSA_BITS = 64,

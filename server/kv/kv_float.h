@@ -15,8 +15,8 @@
 #include "server/kv/kv.h"
 
 enum {
-    KV_FLOAT_TEXT_MAX = 5119, /* bytes of a number that is read; longer ones are none */
-    KV_FLOAT_SUM_SIZE = 4960, /* a sign, 4,933 digits, a point, 17 more */
+    KV_FLOAT_TEXT_MAX = 5119,    /* bytes of a number that is read; longer ones are none */
+    KV_FLOAT_SUM_SIZE = 4960,    /* a sign, 4,933 digits, a point, 17 more */
     KV_FLOAT_DOUBLE_DIGITS = 768 /* significant digits in the exact value of a double, at most */
 };
 

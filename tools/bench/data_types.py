@@ -6,6 +6,7 @@ import subprocess
 from typing import Any
 
 from bench import clusters, turns
+from lib.harness.patience import Stuck
 
 COMMANDS = ["SET", "LPUSH", "LPOP", "HSET", "SADD", "ZADD"]  # LPOP takes what LPUSH left
 CLIENTS = 64
@@ -19,13 +20,13 @@ def rate(port: int, command: str, pipeline: int, requests: int) -> float:
                            "-P", str(pipeline), "-r", str(KEYS), "-n", str(requests)], capture_output=True, text=True)
     rows = list(csv.DictReader(done.stdout.splitlines()))
     if done.returncode != 0 or len(rows) != 1:
-        raise clusters.Failed("redis-benchmark -t %s: %s" % (command, done.stderr.strip()))
+        raise Stuck("redis-benchmark -t %s: %s" % (command, done.stderr.strip()))
     return float(rows[0]["rps"])
 
 
 def measure(bench: Any) -> list[dict[str, Any]]:
     if shutil.which("redis-benchmark") is None:
-        raise clusters.Failed("redis-benchmark is not installed; run tools/setup bench")
+        raise Stuck("redis-benchmark is not installed; run tools/setup bench")
     options, rows = bench.options, []
     with bench.started(clusters.Mailraft(bench.new_directory(), options.build, raftd=options.raftd)) as (cluster,):
         port = cluster.find()[0]
