@@ -7,7 +7,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from cluster import CALM, RAFTCTL, Case, run, wait_until
+from beside_redis import talk
+from cluster import CALM, RAFTCTL, SLOW, Case, run, wait_until
 from wire import Wire
 
 PATIENT = "leader-wait 60s\nforward-timeout 60s\n"
@@ -132,6 +133,18 @@ class OneServer(Blocking):
         self.assertEqual(last.read(), ["k", "a"])
         self.assertEqual(ask.pipeline("LRANGE k 0 -1", "GET after"), [["b"], None])
 
+    def test_pops_work_above_the_quota(self):
+        ask = self.start()
+        ask.pipeline(("RPUSH", "k", "a", "x" * 2_000_000), "CONFIG SET maxmemory 1mb")
+        wait_until("the quota applies", lambda: str(ask("RPUSH other a")).startswith("-OOM"))
+        self.assertEqual(ask("BLPOP k 0"), ["k", "a"])
+
+    def test_a_client_that_closes_its_side_gets_what_is_there(self):
+        self.start()
+        replies = talk(self.server.port, b"RPUSH k a\r\nBLPOP k 0\r\nBLPOP k 0\r\nPING\r\n")
+        self.assertEqual(replies[:2], [(":", b"1"), ("*", [("$", b"k"), ("$", b"a")])])
+        self.assertNotIn(("+", b"PONG"), replies)
+
     def test_client_unblock(self):
         ask = self.start()
         for option, reply in (("", None), ("TIMEOUT", None), ("ERROR", "-UNBLOCKED client unblocked via CLIENT UNBLOCK")):
@@ -216,6 +229,25 @@ class Failures(Blocking):
         wait_until("the push is compacted", compacted)
         self.fault(cluster, "heal")
         self.assertEqual([waiter.read() for waiter in waiters], [["k", "a"], ["k", "b"]])
+        self.assertGreater(server.info()["raft_snapshots_installed"], 0)
+
+    @pytest.mark.extended
+    @pytest.mark.skipif(SLOW > 1, reason="a sanitizer wants to be loaded first")
+    def test_a_pop_on_a_stalled_disk_gets_timeout_instead_of_null(self):
+        cluster = self.cluster(1, "forward-timeout 1s\n")
+        cluster.init()
+        server = cluster[1]
+        server.start_on_faulty_disk()
+        cluster.wait_for_leader()
+        parked, popping = self.block(server, "BLPOP other 0"), Wire(self, server)
+        popping("RPUSH k a")
+        server.disk.order(stalled=1)
+        self.addCleanup(server.disk.order)
+        self.assertRegex(popping("BLPOP k 0.001"), "^-TIMEOUT")
+        server.disk.order()
+        client = server.client()
+        client.rpush("other", "b")
+        self.assertEqual(parked.read(), ["other", "b"])
 
     def test_each_element_is_delivered_once_through_leader_changes(self):
         cluster = self.cluster(settings=PATIENT).start()

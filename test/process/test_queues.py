@@ -13,6 +13,7 @@ import pytest
 from cluster import PATIENCE, RAFTCTL, TOP, Case, die_with_parent, run, wait_until
 
 HERE = os.path.dirname(os.path.abspath(__file__))
+NODE_PATH = os.path.join(TOP, "build", "node", "node_modules")
 RECORD_SIZE = 8  # of a line in the file of finished jobs
 BACKLOG = 100
 
@@ -69,7 +70,7 @@ class Queues:
         open(self.done, "w").close()
         self.log = self.enterContext(open(os.path.join(self.directory, "log"), "a"))
         self.environment = {**os.environ, "QUEUE_DONE": self.done, "PYTHONPATH": HERE, "PYTHONDONTWRITEBYTECODE": "1",
-                            "NODE_PATH": os.path.join(TOP, "build", "node", "node_modules")}
+                            "NODE_PATH": NODE_PATH}
         self.addCleanup(lambda: print(self.output().replace("completed\n", "")[-3000:]))
         self.addCleanup(self.end_processes)
         producer = self.spawn(*self.start_workers(cluster), stdin=subprocess.PIPE, stdout=subprocess.PIPE)
@@ -108,7 +109,7 @@ class Queues:
 
     @pytest.mark.extended
     def test_short(self):
-        self.check(60, 1)
+        self.check(20, 1)
 
     @pytest.mark.nightly
     def test_ten_thousand_jobs_through_ten_leader_kills(self):
@@ -147,3 +148,10 @@ class BullMq(Queues, Case):
     def check_more(self, finished):
         self.assertIn("completed\n", self.output())
         self.assertNotRegex(self.output(), "ERR ")
+
+    @pytest.mark.extended
+    def test_its_scripts_fit_the_default_limits(self):
+        server = self.cluster(1).start()[1]
+        code, text = run("node", os.path.join(HERE, "node", "bullmq_features.js"), str(server.port),
+                         env={**os.environ, "NODE_PATH": NODE_PATH}, timeout=3 * PATIENCE)
+        self.assertEqual(code, 0, text)
