@@ -3,6 +3,7 @@
 
 #include "common/memory.h"
 #include "common/value.h"
+#include "server/clients/blocked.h"
 
 enum {
     STREAM_ID_SIZE = 2 * VALUE_NUMBER_SIZE + 1,
@@ -10,31 +11,7 @@ enum {
     CHECK_INTERVAL_MS = 1000 /* a new setting or member can move the time at which state is stale */
 };
 
-static const char stale_error[] = "CLUSTERDOWN this server is not receiving changes from a leader, "
-                                  "use another server; nothing was executed";
-
 static const char closing_error[] = "UNBLOCKED the connection is closing; nothing was executed";
-
-enum step {
-    STEP_RESOLVE, /* XREVRANGE, for the next `$` */
-    STEP_PROBE,   /* EXISTS */
-    STEP_EXECUTE  /* the client's command */
-};
-
-struct blocked {
-    struct waiter waiter;
-    struct connection *connection;
-    const struct kv_command_info *info;
-    struct blocking_form form;
-    enum step step; /* in flight, or next */
-    u32 resolved;   /* streams whose ID is known */
-    u64 active_ns;  /* when the latest attempt began */
-    bool muted;     /* by CLIENT REPLY */
-    bool unblock_with_error;
-    u32 count; /* of arguments */
-    /* The name, then the arguments. Their bytes follow, with room for an ID in place of a `$`. */
-    struct kv_argument words[];
-};
 
 static struct kv_argument *keys_of(struct blocked *blocked)
 {
@@ -46,7 +23,7 @@ static struct kv_argument *unresolved_id(struct blocked *blocked)
     return &keys_of(blocked)[blocked->form.key_count + blocked->resolved];
 }
 
-static enum step first_step(struct blocked *blocked)
+static enum blocked_step first_step(struct blocked *blocked)
 {
     if (blocked->form.type != KV_TYPE_STREAM)
         return STEP_PROBE;
@@ -119,7 +96,7 @@ static bool proceed(struct clients *clients, struct blocked *blocked, struct rep
     return true;
 }
 
-/* ---- beginning and end ---- */
+/* ---- the beginning ---- */
 
 static size_t room_for(const struct kv_argument *argument)
 {
@@ -157,52 +134,6 @@ void blocking_begin(struct clients *clients, struct connection *connection,
     submit_step(clients, blocked);
 }
 
-static void release(struct clients *clients, struct connection *connection, bool served)
-{
-    waiters_remove(&clients->waiters, &connection->blocked->waiter, served);
-    memory_free(connection->blocked);
-    connection->blocked = NULL;
-    connection->blocked_memory = 0;
-}
-
-void blocking_forget(struct clients *clients, struct connection *connection)
-{
-    if (connection->blocked != NULL)
-        release(clients, connection, false);
-}
-
-/* `reply` holds the client's reply, and is cleared if the client does not want it. */
-static void finish(struct clients *clients, struct blocked *blocked, struct buffer *reply,
-                   bool served)
-{
-    struct connection *connection = blocked->connection;
-    /* As in Redis, the time spent waiting for data does not count. */
-    command_times_note(&clients->times, (u16)blocked->info->command,
-                       clients->now_ns - blocked->active_ns, reply->data[0] == '-');
-    if (blocked->muted)
-        buffer_clear(reply);
-    release(clients, connection, served);
-    if (connection_wait_of(connection) == WAIT_BLOCKED)
-        connection_set_wait(connection, WAIT_ALL);
-}
-
-static struct reply begin_reply(struct clients *clients, const struct connection *connection)
-{
-    buffer_clear(&clients->reply);
-    return (struct reply){&clients->reply, connection->protocol};
-}
-
-/* Ends a command that has nothing in flight, with clients->reply. */
-static void finish_idle(struct clients *clients, struct blocked *blocked)
-{
-    struct connection *connection = blocked->connection;
-    blocked->active_ns = clients->now_ns;
-    finish(clients, blocked, &clients->reply, false);
-    if (clients->reply.size > 0)
-        connection_answer_local(connection, clients->reply.data, clients->reply.size);
-    push_schedule(clients, connection);
-}
-
 /* ---- replies from the server ---- */
 
 /* Any later entry has a higher ID than the newest that exists, even if newer ones were deleted. */
@@ -219,7 +150,8 @@ static bool take_newest_id(struct blocked *blocked, const u8 *value, size_t size
     if (id.kind != VALUE_BYTES || id.size == 0 || id.size > STREAM_ID_SIZE)
         return false;
     struct kv_argument *word = unresolved_id(blocked);
-    memcpy((u8 *)(uintptr_t)word->data, id.data, id.size);
+    u8 *bytes = (u8 *)blocked;
+    memcpy(bytes + (word->data - bytes), id.data, id.size);
     word->size = (u32)id.size;
     blocked->resolved++;
     return true;
@@ -254,25 +186,25 @@ void blocking_take_reply(struct clients *clients, struct connection *connection,
         bool wrote = blocked->step == STEP_EXECUTE && blocked->info->writes;
         failure_value(&(struct failure){.why = wrote ? COMMAND_UNKNOWN_OUTCOME : COMMAND_STALLED},
                       reply->to);
-        finish(clients, blocked, reply->to, false);
+        blocked_finish(clients, blocked, reply->to, false);
         return;
     }
     enum result result = advance(blocked, value, size);
     if (result == RESULT_FINAL) {
         reply_convert(reply->to, reply->protocol, value, size);
-        finish(clients, blocked, reply->to, value[0] != '-');
+        blocked_finish(clients, blocked, reply->to, value[0] != '-');
         return;
     }
     if (result == RESULT_NOTHING)
         waiters_park(&clients->waiters, &blocked->waiter, clients->now_ns);
     if (is_abandoned(blocked)) {
         reply_error(reply, "%s", closing_error);
-        finish(clients, blocked, reply->to, false);
+        blocked_finish(clients, blocked, reply->to, false);
         connection_close_when_done(connection);
     } else if (result == RESULT_NEXT_STEP && blocked->waiter.has_waited) {
         waiters_continue(&clients->waiters, &blocked->waiter); /* in order of arrival */
     } else if (result == RESULT_NEXT_STEP && !proceed(clients, blocked, reply)) {
-        finish(clients, blocked, reply->to, false);
+        blocked_finish(clients, blocked, reply->to, false);
     }
 }
 
@@ -280,7 +212,8 @@ void blocking_take_reply(struct clients *clients, struct connection *connection,
 
 static void resume(struct clients *clients, struct blocked *blocked, bool expired)
 {
-    struct reply reply = begin_reply(clients, blocked->connection);
+    struct reply reply = {&clients->reply, blocked->connection->protocol};
+    buffer_clear(reply.to);
     if (expired && blocked->unblock_with_error) {
         reply_error(&reply, "UNBLOCKED client unblocked via CLIENT UNBLOCK");
     } else if (expired) {
@@ -290,16 +223,7 @@ static void resume(struct clients *clients, struct blocked *blocked, bool expire
     } else if (proceed(clients, blocked, &reply)) {
         return;
     }
-    finish_idle(clients, blocked);
-}
-
-void blocking_fail_stale(struct clients *clients, struct connection *connection)
-{
-    if (connection->blocked == NULL || connection->blocked->waiter.state == WAITER_BUSY)
-        return;
-    struct reply reply = begin_reply(clients, connection);
-    reply_error(&reply, "%s", stale_error);
-    finish_idle(clients, connection->blocked);
+    blocked_finish_idle(clients, blocked);
 }
 
 void blocking_work(struct clients *clients)
@@ -321,7 +245,7 @@ void blocking_work(struct clients *clients)
     /* A server that applies nothing would never wake them. */
     while (waiters->heap_count > 0) {
         struct blocked *blocked = CONTAINER_OF(waiters->heap[0], struct blocked, waiter);
-        blocking_fail_stale(clients, blocked->connection);
+        blocked_fail_stale(clients, blocked->connection);
     }
 }
 
@@ -335,27 +259,4 @@ int blocking_timeout_ms(struct clients *clients)
     if (waiters->heap_count > 0)
         due_ns = u64_min(due_ns, stall_stale_from_ns(clients));
     return due_ns <= now_ns ? 0 : (int)((due_ns - now_ns) / NS_PER_MS) + 1;
-}
-
-bool blocking_is_waiting(const struct connection *connection)
-{
-    return connection->blocked != NULL && connection->blocked->waiter.has_waited;
-}
-
-bool blocking_unblock(struct clients *clients, struct connection *connection, bool with_error)
-{
-    struct blocked *blocked = connection->blocked;
-    if (blocked == NULL)
-        return false;
-    blocked->unblock_with_error = with_error;
-    waiters_expire(&clients->waiters, &blocked->waiter);
-    return true;
-}
-
-void blocking_key_ready(void *context, u8 database, const struct kv_argument *key,
-                        enum kv_type type)
-{
-    struct clients *clients = context;
-    if (waiters_signal(&clients->waiters, database, key, type))
-        clients_wake(clients);
 }

@@ -9,7 +9,7 @@
  * Nothing but the end of the connection interrupts a command in flight. Timeouts and CLIENT UNBLOCK
  * take effect after it has found nothing, so they cannot lose an element.
  *
- * Thread: the port's, except for blocking_key_ready. */
+ * Thread: the port's. */
 #ifndef MAILRAFT_CLIENTS_BLOCKING_H
 #define MAILRAFT_CLIENTS_BLOCKING_H
 
@@ -26,23 +26,5 @@ void blocking_begin(struct clients *clients, struct connection *connection,
  * Appends the client's reply if the blocking command ends with it. */
 void blocking_take_reply(struct clients *clients, struct connection *connection, const u8 *value,
                          size_t size, struct reply *reply);
-
-/* Called in each round of the event loop. */
-void blocking_work(struct clients *clients);
-/* Time until blocking_work is due without an event; -1: never. */
-int blocking_timeout_ms(struct clients *clients);
-
-/* Whether the client has found nothing and waits. */
-bool blocking_is_waiting(const struct connection *connection);
-/* CLIENT UNBLOCK. Returns whether the client was in a blocking command. */
-bool blocking_unblock(struct clients *clients, struct connection *connection, bool with_error);
-/* Replies -CLUSTERDOWN if the client is blocked and has no command in flight. */
-void blocking_fail_stale(struct clients *clients, struct connection *connection);
-/* Drops the connection's blocking command, if any, without a reply. */
-void blocking_forget(struct clients *clients, struct connection *connection);
-
-/* kv_view.ready. `context`: the clients. Thread: the server's. */
-void blocking_key_ready(void *context, u8 database, const struct kv_argument *key,
-                        enum kv_type type);
 
 #endif

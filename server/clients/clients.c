@@ -14,7 +14,7 @@
 #include "common/memory.h"
 #include "common/resolver.h"
 #include "common/text.h"
-#include "server/clients/blocking.h"
+#include "server/clients/commands.h"
 
 enum {
     BACKLOG = 1024,
@@ -233,7 +233,7 @@ enum error_code clients_create(const struct clients_options *options, struct mai
         kv_users_board_serve(options->users, users_wake, clients);
     if (options->store != NULL) { /* the server thread has not started yet */
         options->store->publish = publish_applied;
-        options->store->ready = blocking_key_ready;
+        options->store->ready = blocked_key_ready;
         options->store->log = log_script;
         options->store->context = clients;
         options->store->replayed_index = options->keyspace_from;

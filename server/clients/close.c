@@ -1,6 +1,6 @@
 /* close.c - closes a connection and cancels all that it is registered for. Command handlers may
  * call this; the event loop frees the connection at the end of its round. */
-#include "server/clients/blocking.h"
+#include "server/clients/port.h"
 
 void port_close(struct clients *clients, struct connection *connection)
 {
@@ -8,7 +8,7 @@ void port_close(struct clients *clients, struct connection *connection)
         return;
     bounds_forget(clients, connection);
     subscribers_remove_all(&clients->subscribers, &connection->listens);
-    blocking_forget(clients, connection);
+    blocked_forget(clients, connection);
     watch_forget(clients, connection);
     raft_events_forget(clients, connection);
     connection_close(connection);

@@ -17,7 +17,6 @@
 
 #include "common/clock.h"
 #include "common/memory.h"
-#include "server/clients/blocking.h"
 
 enum {
     EVENTS_MAX = 256,
@@ -316,7 +315,7 @@ static void serve_event(struct clients *clients, struct connection *connection, 
     if (events & EPOLLRDHUP) {
         watch(clients, connection, connection->interest & ~(u32)EPOLLRDHUP);
         connection->hung_up = true;
-        if (blocking_is_waiting(connection))
+        if (blocked_is_waiting(connection))
             note_end_of_input(connection);
     }
     if (events & EPOLLIN) {

@@ -4,8 +4,9 @@
  *   clients.c                            opens and ends the port
  *   port.c, deliver.c, drain.c, stall.c  the event loop
  *   run_command.c, commands/             dispatch, the command table and the handlers
+ *   blocking.c                           the steps of blocking commands
  *   close.c, bounds.c                    closing connections, and enforcing their limits
- *   blocking.c                           blocked clients
+ *   blocked.c, waiters.c                 blocked clients, and their queues
  *   watch.c, keyspace.c, raft_events.c   sources of push messages
  *   submit.c, push.c, sink.c             commands to the server thread, messages and replies back
  *   connection.c                         one client's reply slots and buffers */
@@ -284,6 +285,24 @@ bool sentinel_is_cut_off(const struct clients *clients);
 void sentinel_work(struct clients *clients);
 /* Time until sentinel_work is due without an event; -1: never. */
 int sentinel_timeout_ms(const struct clients *clients);
+
+/* blocking.c, thread: port. Called in each round of the event loop. */
+void blocking_work(struct clients *clients);
+/* Time until blocking_work is due without an event; -1: never. */
+int blocking_timeout_ms(struct clients *clients);
+
+/* blocked.c, thread: port. Whether the client has found nothing and waits. */
+bool blocked_is_waiting(const struct connection *connection);
+/* CLIENT UNBLOCK. Returns whether the client was in a blocking command. */
+bool blocked_unblock(struct clients *clients, struct connection *connection, bool with_error);
+/* Replies -CLUSTERDOWN if the client is blocked and has no command in flight. */
+void blocked_fail_stale(struct clients *clients, struct connection *connection);
+/* Drops the connection's blocking command, if any, without a reply. */
+void blocked_forget(struct clients *clients, struct connection *connection);
+
+/* kv_view.ready. `context`: the clients. Thread: the server's. */
+void blocked_key_ready(void *context, u8 database, const struct kv_argument *key,
+                       enum kv_type type);
 
 /* stall.c, thread: port. Each round: whether the server's thread has stalled; and if so, answers
  * whoever has waited long enough. */

@@ -9,7 +9,7 @@
  * query by publishing to SENTINEL_HELLO.
  *
  * Thread: the port's, except for sentinel_note_event. */
-#include "server/clients/blocking.h"
+#include "server/clients/commands.h"
 
 enum { CHECK_INTERVAL_MS = 100, CUT_OFF_ELECTION_TIMEOUTS = 3 };
 
@@ -124,7 +124,7 @@ static void disconnect_clients(struct clients *clients)
         bool uses_data = at->login.is_confirmed || at->login.stage == LOGIN_FAILED;
         if (at->closing || !(uses_data || connection_listens(at)))
             continue;
-        blocking_fail_stale(clients, at);
+        blocked_fail_stale(clients, at);
         connection_close_when_done(at);
         push_schedule(clients, at);
     }

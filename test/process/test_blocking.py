@@ -12,6 +12,8 @@ from cluster import CALM, RAFTCTL, SLOW, Case, run, wait_until
 from wire import Wire
 
 PATIENT = "leader-wait 60s\nforward-timeout 60s\n"
+SHORT_LOG = ("trailing-entries 0\nsegment-bytes 256KiB\nclient-input-bytes 128KiB\nmessage-bytes 64KiB\n"
+             "max-value-bytes 32KiB\nlog-memory-bytes 16KiB\n")
 
 
 class Blocking(Case):
@@ -147,7 +149,8 @@ class OneServer(Blocking):
 
     def test_client_unblock(self):
         ask = self.start()
-        for option, reply in (("", None), ("TIMEOUT", None), ("ERROR", "-UNBLOCKED client unblocked via CLIENT UNBLOCK")):
+        error = "-UNBLOCKED client unblocked via CLIENT UNBLOCK"
+        for option, reply in (("", None), ("TIMEOUT", None), ("ERROR", error)):
             waiter = self.block(self.server, "BLPOP k 0", "PING")
             self.assertEqual(ask(f"CLIENT UNBLOCK {waiter.id} {option}"), 1)
             self.assertEqual([waiter.read(), waiter.read()], [reply, "+PONG"])
@@ -211,8 +214,7 @@ class Failures(Blocking):
             cluster.wait_until_equal()
 
     def test_a_snapshot_install_wakes_waiters(self):
-        cluster = self.start_with_faults(PATIENT + "trailing-entries 0\nsegment-bytes 256KiB\nclient-input-bytes 128KiB\n"
-                                         "message-bytes 64KiB\nmax-value-bytes 32KiB\nlog-memory-bytes 16KiB\n")
+        cluster = self.start_with_faults(PATIENT + SHORT_LOG)
         server = cluster.followers()[0]
         waiters = [self.block(server, "BLPOP k 0") for _ in range(2)]
         self.fault(cluster, "isolate", server.number)

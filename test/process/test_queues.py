@@ -15,11 +15,13 @@ from cluster import PATIENCE, RAFTCTL, TOP, Case, die_with_parent, run, wait_unt
 HERE = os.path.dirname(os.path.abspath(__file__))
 NODE_PATH = os.path.join(TOP, "build", "node", "node_modules")
 RECORD_SIZE = 8  # of a line in the file of finished jobs
-BACKLOG = 100
+BATCH = 10
+BACKLOG = 30
 
 
 class Queues:
     """A subclass starts its workers in start_workers(), and returns the command of its producer."""
+    scale = 1  # of the number of workers
 
     def spawn(self, *words, **options):
         options = {"stdin": subprocess.DEVNULL, "stdout": self.log, **options}
@@ -53,16 +55,17 @@ class Queues:
 
     def feed(self, producer, stop):
         acknowledged = set()
-        for number in itertools.count():
+        for first in itertools.count(0, BATCH):
             wait_until("the workers keep up", lambda: stop.is_set() or
                        len(acknowledged) < self.finished_count() + BACKLOG)
             if stop.is_set():
                 return acknowledged
-            print(number, file=producer.stdin, flush=True)
-            reply = producer.stdout.readline()
-            self.assertNotEqual(reply, "", "the producer has exited")
-            if reply == "ok\n":
-                acknowledged.add(number)
+            print(*range(first, first + BATCH), sep="\n", file=producer.stdin, flush=True)
+            for number in range(first, first + BATCH):
+                reply = producer.stdout.readline()
+                self.assertNotEqual(reply, "", "the producer has exited")
+                if reply == "ok\n":
+                    acknowledged.add(number)
 
     def check(self, jobs, kills):
         cluster = self.cluster(self.server_count, "leader-wait 30s\nforward-timeout 30s\n").start()
@@ -113,6 +116,7 @@ class Queues:
 
     @pytest.mark.nightly
     def test_ten_thousand_jobs_through_ten_leader_kills(self):
+        self.scale = 8
         self.check(10_000, 10)
 
 
@@ -130,7 +134,7 @@ class Rq(Queues, Case):
 
     def start_workers(self, cluster):
         self.use_learner(cluster)
-        for kind in ("rq.Worker", "rq.SimpleWorker"):
+        for kind in ["rq.Worker"] + ["rq.SimpleWorker"] * self.scale:
             self.spawn(sys.executable, "-c", "import queue_jobs, rq.cli; rq.cli.main()", "worker", "--quiet",
                        "--url", self.environment["QUEUE_URL"], "--worker-class", kind)
         return sys.executable, "-m", "queue_jobs", "rq"
@@ -149,7 +153,7 @@ class BullMq(Queues, Case):
         self.assertIn("completed\n", self.output())
         self.assertNotRegex(self.output(), "ERR ")
 
-    @pytest.mark.extended
+    @pytest.mark.nightly
     def test_its_scripts_fit_the_default_limits(self):
         server = self.cluster(1).start()[1]
         code, text = run("node", os.path.join(HERE, "node", "bullmq_features.js"), str(server.port),

@@ -2,7 +2,7 @@
 #include <stdio.h>
 
 #include "common/memory.h"
-#include "server/clients/blocking.h"
+#include "server/clients/commands.h"
 #include "server/clients/transaction.h"
 
 enum {
@@ -89,7 +89,7 @@ static void write_client(struct clients *clients, struct connection *connection,
     u64 memory = connection_memory(connection);
     char flags[4] = "";
     (void)snprintf(flags, sizeof(flags), "%s%s%s", connection_listens(connection) ? "P" : "",
-                   blocking_is_waiting(connection) ? "b" : "", connection->no_evict ? "e" : "");
+                   blocked_is_waiting(connection) ? "b" : "", connection->no_evict ? "e" : "");
     buffer_append_format(
         to,
         "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=%s db=%u sub=%u psub=%u "
@@ -330,7 +330,7 @@ static void unblock(struct call *call)
         while (found != NULL && found->id != (u64)id)
             found = found->next;
         reply_integer(&call->reply,
-                      found != NULL && blocking_unblock(call->clients, found, with_error));
+                      found != NULL && blocked_unblock(call->clients, found, with_error));
     }
 }
 
