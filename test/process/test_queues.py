@@ -21,7 +21,7 @@ BACKLOG = 30
 
 class Queues:
     """A subclass starts its workers in start_workers(), and returns the command of its producer."""
-    scale = 1  # of the number of workers
+    scale = 1  # of the number of workers and producers
 
     def spawn(self, *words, **options):
         options = {"stdin": subprocess.DEVNULL, "stdout": self.log, **options}
@@ -53,19 +53,50 @@ class Queues:
         with open(self.done) as done:
             return [int(line) for line in done if line.endswith("\n")]
 
-    def feed(self, producer, stop):
-        acknowledged = set()
-        for first in itertools.count(0, BATCH):
+    def feed(self, producer, batches, acknowledged, stop):
+        for first in batches:
             wait_until("the workers keep up", lambda: stop.is_set() or
-                       len(acknowledged) < self.finished_count() + BACKLOG)
+                       len(acknowledged) < self.finished_count() + BACKLOG * self.scale, 5 * PATIENCE)
             if stop.is_set():
-                return acknowledged
+                return
             print(*range(first, first + BATCH), sep="\n", file=producer.stdin, flush=True)
             for number in range(first, first + BATCH):
                 reply = producer.stdout.readline()
                 self.assertNotEqual(reply, "", "the producer has exited")
                 if reply == "ok\n":
                     acknowledged.add(number)
+
+    def wait_for_jobs(self, count, feeders):
+        """Fails if progress stops, however slow it is."""
+        target = self.finished_count() + count
+        while (seen := self.finished_count()) < target:
+            wait_until("a job is processed", lambda: self.finished_count() > seen or any(f.done() for f in feeders),
+                       2 * PATIENCE)
+            for feeder in feeders:
+                if feeder.done():
+                    feeder.result()
+
+    def produce_through_kills(self, cluster, command, jobs, kills):
+        producers = [self.spawn(*command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) for _ in range(self.scale)]
+        acknowledged, batches, stop = set(), itertools.count(0, BATCH), threading.Event()
+        with ThreadPoolExecutor(len(producers)) as pool:
+            feeders = [pool.submit(self.feed, producer, batches, acknowledged, stop) for producer in producers]
+            try:
+                for step in range(kills + 1):
+                    self.wait_for_jobs(max((jobs - self.finished_count()) // (kills + 1 - step), BATCH), feeders)
+                    if step < kills:
+                        leader = cluster.wait_for_leader()
+                        leader.kill()
+                        cluster.wait_for_leader()
+                        leader.start()
+                stop.set()
+                for feeder in feeders:
+                    feeder.result(2 * PATIENCE)
+            finally:
+                stop.set()
+                for producer in producers:
+                    producer.kill()
+        return acknowledged
 
     def check(self, jobs, kills):
         cluster = self.cluster(self.server_count, "leader-wait 30s\nforward-timeout 30s\n").start()
@@ -76,31 +107,15 @@ class Queues:
                             "NODE_PATH": NODE_PATH}
         self.addCleanup(lambda: print(self.output().replace("completed\n", "")[-3000:]))
         self.addCleanup(self.end_processes)
-        producer = self.spawn(*self.start_workers(cluster), stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-        stop = threading.Event()
-        with ThreadPoolExecutor(1) as pool:
-            feeder = pool.submit(self.feed, producer, stop)
-            try:
-                for step in range(kills + 1):
-                    target = self.finished_count() + jobs // (kills + 1) + 1
-                    wait_until("jobs are processed", lambda: self.finished_count() >= target or feeder.done(),
-                               5 * PATIENCE)
-                    if step < kills:
-                        leader = cluster.wait_for_leader()
-                        leader.kill()
-                        cluster.wait_for_leader()
-                        leader.start()
-                stop.set()
-                acknowledged = feeder.result(PATIENCE)
-            finally:
-                stop.set()
-                producer.kill()
+        command = self.start_workers(cluster)
+        workers = list(self.processes)
+        acknowledged = self.produce_through_kills(cluster, command, jobs, kills)
         with contextlib.suppress(AssertionError):
-            wait_until("all jobs are processed", lambda: acknowledged <= set(self.finished()))
+            wait_until("all jobs are processed", lambda: acknowledged <= set(self.finished()), 3 * PATIENCE)
         finished = self.finished()
         self.assertEqual(acknowledged - set(finished), set(), "lost jobs")
         self.assertGreaterEqual(len(finished), jobs)
-        self.assertEqual([process.poll() for process in self.processes[:-1]], [None] * (len(self.processes) - 1))
+        self.assertEqual({worker.poll() for worker in workers}, {None}, "a worker has exited")
         self.check_more(finished)
         self.end_processes()
         self.processes.clear()
@@ -116,7 +131,7 @@ class Queues:
 
     @pytest.mark.nightly
     def test_ten_thousand_jobs_through_ten_leader_kills(self):
-        self.scale = 8
+        self.scale = 5
         self.check(10_000, 10)
 
 
@@ -125,7 +140,9 @@ class Celery(Queues, Case):
 
     def start_workers(self, cluster):
         self.use_learner(cluster)
-        self.spawn(sys.executable, "-m", "celery", "-A", "queue_jobs", "worker", "--concurrency", "2")
+        for number in range(self.scale):
+            self.spawn(sys.executable, "-m", "celery", "-A", "queue_jobs", "worker", "--concurrency", "2",
+                       "--hostname", f"worker{number}")
         return sys.executable, "-m", "queue_jobs", "celery"
 
 
