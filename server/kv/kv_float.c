@@ -531,14 +531,14 @@ u32 kv_float_double_digits(u64 bits, u8 digits[KV_FLOAT_DOUBLE_DIGITS], int *dec
         large_shift_up(&calculation, &large, (u32)exponent);
     else /* 2^-n = 5^n / 10^n */
         large_multiply_by_5(&calculation, &large, (u32)-exponent);
-    u8 *first = digits + KV_FLOAT_DOUBLE_DIGITS;
+    u32 first = KV_FLOAT_DOUBLE_DIGITS;
     while (large.count > 0) {
         u32 part = large_divide_by_part(&calculation, &large);
         for (u32 i = 0; i < PART_DIGITS && (part != 0 || large.count > 0); i++, part /= 10)
-            *--first = (u8)('0' + part % 10);
+            digits[--first] = (u8)('0' + part % 10);
     }
-    u32 count = (u32)(digits + KV_FLOAT_DOUBLE_DIGITS - first);
-    memmove(digits, first, count);
+    u32 count = KV_FLOAT_DOUBLE_DIGITS - first;
+    memmove(digits, digits + first, count);
     *decimal_exponent = (int)count - 1 + (exponent < 0 ? exponent : 0);
     return count;
 }

@@ -324,5 +324,6 @@ struct model_answer model_collection_command(struct model *model, const struct m
         return model_error("ERR");
     if (access.item->value != NULL && access.item->type != access.type)
         return model_error("WRONGTYPE");
+    // cppcheck-suppress returnDanglingLifetime ; it takes the call for a constructor
     return commands[call->code].execute(&access);
 }
