@@ -40,8 +40,10 @@ static bool open_sources(struct request *request, u32 numkeys, const char *name)
         value_error(execution->answer, "ERR at least 1 input key is needed for '%s' command", name);
         return false;
     }
-    if (count > execution->count - numkeys - 1)
-        return kv_passes(execution, KV_SYNTAX_ERROR);
+    if (count > execution->count - numkeys - 1) {
+        value_error(execution->answer, KV_SYNTAX_ERROR);
+        return false;
+    }
     request->source_count = (u32)count;
     request->sources = memory_alloc(request->source_count * sizeof(*request->sources));
     for (u32 i = 0; i < request->source_count; i++) {

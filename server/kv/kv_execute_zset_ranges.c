@@ -19,14 +19,14 @@ struct bound {
     i64 index;                 /* BY_RANK */
     double score;              /* BY_SCORE */
     struct kv_argument member; /* BY_MEMBER */
-    char infinite;             /* BY_MEMBER: '-', '+' or 0 */
+    u8 infinite;               /* BY_MEMBER: '-', '+' or 0 */
 };
 
 static bool parse_bound(const struct execution *execution, u32 argument, enum range_kind kind,
                         bool is_upper, struct bound *bound)
 {
     const struct kv_argument *text = &execution->arguments[argument];
-    char mark = text->size > 0 ? (char)text->data[0] : '\0';
+    u8 mark = text->size > 0 ? text->data[0] : 0;
     *bound = (struct bound){.after = (mark == '(') != is_upper};
     if (kind == BY_RANK)
         return kv_parse_integer(execution, argument, &bound->index);
