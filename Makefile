@@ -380,7 +380,7 @@ bench-table: $(B)/test/unit/bench_kv ## measure the hash table at 10,000 to 10,0
 
 .PHONY: bench-collections
 bench-collections: $(B)/test/unit/bench_collections ## measure values of 10 million elements, and memory against Redis (3 GB)
-	@python3 -B tools/bench/value_types.py $<
+	@PYTHONPATH=tools python3 -B -m bench.value_types $<
 
 .PHONY: bench-page
 bench-page: all ## measure size, load time and frame times of the HTML timeline (tools/setup look)

@@ -234,7 +234,7 @@ struct search {
     u64 skipped;     /* matches to pass over */
     u64 matches_max; /* 0: no limit */
     u64 visits_max;  /* likewise */
-    u64 *ranks;      /* of the matches; the caller frees it */
+    u64 *ranks;      /* of the matches, or NULL; the caller frees it */
     u64 matches;
 };
 
@@ -300,7 +300,7 @@ void kv_execute_lrem(struct execution *execution)
                             .backward = count < 0,
                             .matches_max = count < 0 ? 0 - (u64)count : (u64)count};
     if (find(execution, &list, &search) && kv_afford(execution, 0, search.matches)) {
-        for (u64 i = 0; i < search.matches; i++)
+        for (u64 i = 0; search.ranks != NULL && i < search.matches; i++)
             kv_tree_remove(&kv_edit(&list)->entries, search.ranks[i] - (count < 0 ? 0 : i), 1);
         kv_commit(&list, "lrem");
         value_integer(execution->answer, (i64)search.matches);
@@ -353,7 +353,7 @@ void kv_execute_lpos(struct execution *execution)
             value_array(execution->answer, search.matches);
         else if (search.matches == 0)
             value_null(execution->answer);
-        for (u64 i = 0; i < search.matches; i++)
+        for (u64 i = 0; search.ranks != NULL && i < search.matches; i++)
             value_integer(execution->answer, (i64)search.ranks[i]);
     }
     memory_free(search.ranks);

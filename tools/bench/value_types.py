@@ -1,4 +1,3 @@
-#!/usr/bin/python3
 """Measures the time per operation and the longest step of one large value of each type, and compares memory with Redis.
 
 No mailraft server runs: test/unit/kv/bench_collections.c drives the store. Prints Markdown tables, and exits with
@@ -11,7 +10,7 @@ import sys
 import tempfile
 import time
 
-from table import ask, fail, used_memory
+from bench.table import ask, fail, used_memory
 
 # The commands that add and remove one element; # is a running number.
 TYPES = {"list": ("rpush k element:#", "lpop k"),
