@@ -110,6 +110,7 @@ static inline struct parsed parse(const struct kv_node *leaf, u32 offset)
     } else {
         memcpy(&parsed.block, at, sizeof(parsed.block));
         parsed.size += (u32)sizeof(parsed.block);
+        ASSERT(parsed.block != NULL);
         at = parsed.block->data + BLOCK_HEAD;
     }
     parsed.entry = (struct kv_entry){{at, key_size}, {at + key_size, value_size}};
@@ -525,7 +526,7 @@ u64 kv_tree_rank_of_hash(const struct kv_tree *tree, u64 hash)
     u64 rank;
     struct kv_entry entry;
     ASSERT(tree->order == KV_BY_HASH);
-    (void)search(tree, hash, &(struct kv_argument){NULL, 0}, &rank, &entry);
+    (void)search(tree, hash, &(struct kv_argument){(const u8 *)"", 0}, &rank, &entry);
     return rank;
 }
 
@@ -642,13 +643,11 @@ static struct kv_node *write_below(enum kv_order order, struct kv_node **link, u
 
 static void write_entry(struct kv_tree *tree, u64 rank, const struct kv_entry *entry, bool replaces)
 {
-    struct packed packed;
     u64 count = kv_tree_count(tree);
+    struct packed packed = {
+        .replaces = replaces, .is_first = rank == 0, .is_last = rank + replaces == count};
     ASSERT(rank + replaces <= count);
     pack(tree, entry, &packed);
-    packed.replaces = replaces;
-    packed.is_first = rank == 0;
-    packed.is_last = rank + replaces == count;
     tree->forest->work += KV_DESCENT_WORK + packed.bytes;
     tree->forest->written_bytes += packed.bytes;
     if (tree->root == NULL)
