@@ -41,7 +41,7 @@ UNIT_HELPER const char *run_extended(struct machine *machine, const char *text)
     size = 0;
     for (size_t i = 0; i < answer.size - 2; i++)
         if (answer.data[i] != '\r')
-            result[size++] = answer.data[i] == '\n' ? ' ' : (char)answer.data[i];
+            result[size++] = (char)(answer.data[i] == '\n' ? ' ' : answer.data[i]);
     result[size] = '\0';
     buffer_deinit(&answer);
     return result;
