@@ -53,7 +53,7 @@ class Attach(Case):
                                  "--rounds", "1")
         self.assertEqual(code, 0, text)
         self.assertRegex(text, r"linearizable \| kept \| \d{3,} operations")
-        self.assertIn("all servers hold the same | kept", text)
+        self.assertIn("all replicas are identical | kept", text)
         self.assertIn("every fault had an effect | kept | 3 faults", text)
         self.assertIn("2 processes killed by signal 9", text)
         self.check_that_all_is_well()

@@ -190,7 +190,7 @@ expect value k "two words"
                                      "--network", network, "--nemesis", ",".join(names), "--out", "out"),
                          env=self.environment, cwd=self.directory, timeout=3 * PATIENCE)
         self.assertEqual(code, 0, text)
-        self.assertIn("# raftstress: all promises were kept", text)
+        self.assertIn("# raftstress: all guarantees were kept", text)
         self.assertRegex(text, r"linearizable \| kept \| \d{4,} operations")
         self.assertIn("every fault had an effect | kept | %d faults" % len(names), text)
         for kind in workloads.KINDS:
@@ -318,8 +318,8 @@ expect value k "two words"
         code, text = run(sys.executable, RAFTSTRESS, "summary", "--page", page,
                          *(os.path.join(self.directory, name) for name in "01"))
         self.assertEqual(code, 1, text)
-        self.assertIn("| all | 1.00 | 2,000 | 0 | 2 | 3 | a promise was BROKEN |", text)
-        self.assertIn("a promise was BROKEN; what: why |", text)
+        self.assertIn("| all | 1.00 | 2,000 | 0 | 2 | 3 | a guarantee was BROKEN |", text)
+        self.assertIn("a guarantee was BROKEN; what: why |", text)
         self.assertIn("| kill | 3 | 0.25 s | 1.25 s |", text)
         with open(page, encoding="utf-8") as file:
             self.assertEqual(file.read().count("<title>kill, step: "), 3)

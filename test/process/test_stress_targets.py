@@ -103,7 +103,7 @@ class Measures(Case):
             self.assertEqual((len(found), reads), (stale, 1), (value, t0))
 
     def test_status_of_a_comparison(self):
-        def result(name, state, promise="what clients saw is linearizable", faults=1):
+        def result(name, state, promise="the history is linearizable", faults=1):
             facts = {"state": state, "verdicts": [[promise, state, ""]], "faults": [{"schedule": "kill:one"}] * faults}
             return compare.Result(systems.ALL[name](BUILD, []), facts, "")
 
@@ -152,7 +152,7 @@ class Clusters(WithFiles):
                                      "kill:leader,pause:one", "--interval", "1s", "--out", "out", *LENIENT)
         self.assertEqual(code, 1, text)
         self.assertRegex(text, r"\| good \| 0 of [1-9][\d,]* \| 0 of [1-9][\d,]* \| [\d.]+ s \| passes \|")
-        self.assertRegex(text, r"\| Unreplicated Redis \| [1-9][\d,]* of .*BROKEN; what clients saw is linearizable")
+        self.assertRegex(text, r"\| Unreplicated Redis \| [1-9][\d,]* of .*BROKEN; the history is linearizable")
         self.assertNotIn("Not every system", text)
         self.assertEqual(self.writers(), [])
         seen = browser.look(os.path.join(self.directory, "out/1-good/report.html"), """

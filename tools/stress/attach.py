@@ -348,7 +348,7 @@ class AttachedRun(Run):
     def digests(self):
         """Others may go on writing, so each server is compared where it was at the same entry as another
         one."""
-        promise = "all servers hold the same"
+        promise = "all replicas are identical"
         seen, met, wrong = {}, set(), []
         patience = Patience(30 * self.cluster.slow)
         while len(met) < len(self.cluster.servers) and patience.is_left():

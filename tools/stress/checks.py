@@ -13,7 +13,7 @@ from stress import vitals
 KEPT, BROKEN, UNCLEAR = "kept", "BROKEN", "unclear"
 SKIPPED = "skipped"  # the check does not apply to this cluster; the report says why
 Verdict = collections.namedtuple("Verdict", "promise state words")
-LINEARIZABLE = "what clients saw is linearizable"
+LINEARIZABLE = "the history is linearizable"
 
 PROGRESS_SECONDS = 3  # after healing, for a leader and a write
 # More than this is no fluctuation any more. A server's memory may grow by what its data needs, besides.
@@ -102,7 +102,7 @@ def ledgers(operations):
     for key, found in read:
         wrong += ledger_faults(key, found, told[key])
     acknowledged = sum(len(lists[resp.DONE]) for lists in told.values())
-    promise = "every acknowledged write is there, once, and no refused one"
+    promise = "acknowledged writes appear once, rejected writes never"
     unread = set(told) - {key for key, _ in read}
     if unread and not wrong:
         return Verdict(promise, UNCLEAR, "%d ledgers were not read" % len(unread))
@@ -130,7 +130,7 @@ def ledger_faults(key, found, told):
 
 def digests(cluster):
     """Waits until all have applied the same, and compares what that has made of their machines."""
-    promise = "all servers hold the same"
+    promise = "all replicas are identical"
     patience = Patience(60 * cluster.slow)
     while True:
         infos = cluster.ask(ANSWER_SECONDS)
@@ -151,7 +151,7 @@ def digests(cluster):
 def progress(healings, operations, shortage, limit=PROGRESS_SECONDS):
     """After each healing, a new write is acknowledged within `limit` seconds. `healings`: (from, to) in
     nanoseconds, up to the next fault. A delay that an overloaded host may have caused is inconclusive."""
-    promise = "after healing there is progress within %g s" % limit
+    promise = "writes resume after healing within %g s" % limit
     writes = sorted((o["t1"], o["t0"]) for o in operations if o["st"] == resp.DONE and o["op"] != "get")
     wrong, undecided, longest = [], [], 0
     for since, until in healings:
@@ -167,7 +167,7 @@ def progress(healings, operations, shortage, limit=PROGRESS_SECONDS):
             undecided.append("no write in the %.1f s that were observed" % seconds)
     if undecided and not wrong:
         return verdict(promise, undecided, "")._replace(state=UNCLEAR)
-    return decided(promise, wrong, healings, "%.2f s at most, after %d times" % (longest, len(healings)))
+    return decided(promise, wrong, healings, "%.2f s at most, over %d recoveries" % (longest, len(healings)))
 
 
 def terms(first, last, seconds, faults):
@@ -175,8 +175,8 @@ def terms(first, last, seconds, faults):
     most = seconds + TERMS_A_FAULT * (faults + 1)
     words = "from term %d to %d in %d s" % (first, last, seconds)
     if last == 0:
-        return Verdict("terms do not explode", UNCLEAR, "no server reported its term")
-    return verdict("terms do not explode", [words] if last - first > most else [], words)
+        return Verdict("terms stop rising", UNCLEAR, "no server reported its term")
+    return verdict("terms stop rising", [words] if last - first > most else [], words)
 
 
 def back_to_normal(cluster, before, operations, seconds=60):
@@ -234,8 +234,8 @@ def logs_agree(cluster, build):
                 wrong.append("entry %d: server %d has %s, server %d has %s" % (
                     index, *other, number, entry))
     if not wrong and (unread or compared == 0):
-        return Verdict("all logs are the same up to commit", UNCLEAR, "; ".join(unread) or "no entry is in two logs")
-    return verdict("all logs are the same up to commit", wrong,
+        return Verdict("all committed log entries match", UNCLEAR, "; ".join(unread) or "no entry is in two logs")
+    return verdict("all committed log entries match", wrong,
                    "%d entries compared, through entry %d" % (compared, commit))
 
 
@@ -247,7 +247,7 @@ def no_complaint(cluster, explained):
             error = "level=error" in line and not any(re.search(p, line) for p in explained)
             if error or re.search(r"broken invariant|Sanitizer|runtime error:", line):
                 wrong.append("server %d: %s" % (server.number, line.partition("room=")[2] or line))
-    promise = "no server complains of what no fault explains"
+    promise = "no unexplained errors are logged"
     logs = sum(server.log_path is not None for server in cluster.everybody)
     if logs == 0:
         return Verdict(promise, SKIPPED, "no log is readable from this host")

@@ -83,7 +83,7 @@ class Leases:
             if passed_ms < PROMISED * lease.life_ms:
                 wrong.append("%s had a TTL of %d ms, but expired after %.1f" % (
                     lease.key, lease.life_ms, passed_ms))
-        promise = "keys that end by themselves do, and none too early"
+        promise = "keys expire, and never early"
         if not wrong and not self.ended and self.unsupported:
             return checks.Verdict(promise, checks.SKIPPED, "the servers lack key expiry: " + self.unsupported)
         return checks.decided(promise, wrong, self.ended, "%d keys" % len(self.ended))

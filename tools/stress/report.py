@@ -64,7 +64,7 @@ class Report:
 
     def tables(self):
         """(columns, rows): the promises; then the faults."""
-        yield ("promise", "verdict", "evidence"), [(promise, state, words.partition("\n")[0])
+        yield ("guarantee", "verdict", "evidence"), [(promise, state, words.partition("\n")[0])
                                     for promise, state, words in self.run.verdicts]
         rows = [("baseline", "no fault", "-", *self.felt(self.phases[0]))]
         phases = iter(self.phases[1:])

@@ -412,7 +412,7 @@ class Run:
             self.verdicts.append(Verdict("the cluster started", UNCLEAR, "; ".join(wrong + self.undecided)))
             return
         self.verdicts.append(checks.decided(
-            "servers run on, end when told, and lead and serve after healing", wrong, self.healed_ns,
+            "servers stay up, stop on request, and serve after healing", wrong, self.healed_ns,
             "%.2f s after the last fault" % self.healed_after if self.healed_ns else "healing did not finish"))
         self.verdicts += [*self.complaints(), self.effects(), self.baseline()]
         if self.undecided:
@@ -456,7 +456,7 @@ class Run:
         done = sum(o["st"] == resp.DONE and o["c"] < history.CLIENTS_END and self.began_ns <= o["t1"] < first
                    for o in self.operations)
         rate = done / max((first - self.began_ns) / 1e9, 0.001)
-        return Verdict("there was work to disturb", KEPT if rate >= self.options.least else UNCLEAR,
+        return Verdict("the load was sufficient", KEPT if rate >= self.options.least else UNCLEAR,
                        "%d operations a second before the first fault" % rate)
 
     def state(self):

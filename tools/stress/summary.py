@@ -11,7 +11,7 @@ from stress import picture
 FILE = "run.json"
 SHORT_CELL = 24  # characters that are not wrapped
 STATES = ("kept", "BROKEN", "unclear", "skipped")
-TITLES = {"kept": "all promises were kept", "BROKEN": "a promise was BROKEN", "unclear": "inconclusive"}
+TITLES = {"kept": "all guarantees were kept", "BROKEN": "a guarantee was BROKEN", "unclear": "inconclusive"}
 
 
 def load(directory):
