@@ -147,7 +147,7 @@ static bool take_member(struct request *request, const struct kv_argument *membe
 {
     double total;
     u64 lookups = request->operation == UNION ? 1 : request->source_count - 1;
-    if (!kv_afford(request->execution, 1 + lookups * member->size / KV_DESCENT_WORK, lookups))
+    if (!kv_afford(request->execution, 1 + lookups * member->size / KV_VISIT_WORK, lookups))
         return false;
     if (request->operation != UNION && !matches(request, member, &score))
         return true;

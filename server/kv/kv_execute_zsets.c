@@ -55,9 +55,10 @@ bool kv_zset_parse_score(const struct execution *execution, const struct kv_argu
            (work <= ORDINARY_SCORE_WORK || kv_afford(execution, work / KV_VISIT_WORK, 0));
 }
 
+/* Both trees hold each member. This also bounds what one entry can add beyond the quotas. */
 bool kv_zset_afford_changes(const struct execution *execution, u64 members, u64 bytes)
 {
-    return kv_afford(execution, members + bytes / KV_DESCENT_WORK, 2 * members);
+    return kv_afford(execution, members + 2 * bytes / KV_VISIT_WORK, 2 * members);
 }
 
 /* ---- ZADD and ZINCRBY ---- */

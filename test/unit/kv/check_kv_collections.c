@@ -409,6 +409,23 @@ START_TEST(transaction__shares_its_limits)
 }
 END_TEST
 
+/* The quotas are checked once per entry, and with distinct keys this one would store 144 MB. */
+START_TEST(transaction__limits_the_bytes_that_sorted_sets_copy)
+{
+    begin();
+    ck_assert_str_eq(call("zadd source 1 %060000d", 0), ":1");
+    for (u32 i = 0; i < 600; i++) {
+        queue("zrangestore copy source 0 -1");
+        queue("zinterstore copy 1 source");
+    }
+    ck_assert_ptr_nonnull(strstr(exec(), ":1 " NOT_EXECUTED "a command or transaction"));
+    for (u32 i = 0; i < 2400; i++)
+        queue("zintercard 2 source source");
+    ck_assert_ptr_nonnull(strstr(exec(), ":1 " NOT_EXECUTED "a command or transaction"));
+    end();
+}
+END_TEST
+
 /* ---- scans and picks ---- */
 
 /* Counts the numbers below `end` among the bulk strings of a reply. */
@@ -521,6 +538,6 @@ UNIT_MAIN("kv_collections", snapshot__is_unaffected_by_writes_and_replicas_agree
           script__pays_for_the_elements_that_it_scans, wrong_type__changes_nothing,
           quota__counts_elements_and_lets_queues_drain, del__frees_a_large_value_in_parts,
           limits__refuse_before_any_change, limits__allow_one_element_of_any_size_but_not_two,
-          transaction__shares_its_limits, scan__returns_each_lasting_member_once,
-          picks__are_distinct_and_uniform, ready__reports_every_way_that_a_list_appears,
-          is_key__finds_the_keys_of_each_layout)
+          transaction__shares_its_limits, transaction__limits_the_bytes_that_sorted_sets_copy,
+          scan__returns_each_lasting_member_once, picks__are_distinct_and_uniform,
+          ready__reports_every_way_that_a_list_appears, is_key__finds_the_keys_of_each_layout)
