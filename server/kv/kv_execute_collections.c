@@ -264,7 +264,8 @@ void kv_reply_scan(const struct execution *execution, enum kv_type type,
     u64 next = gather(execution, &handle.value.entries, format, &scan);
     kv->forest.work += (KV_SCAN_STEPS_MAX - scan.steps_left) * KV_GLOB_WORK;
     /* One call is bounded by itself, so it is charged afterwards. */
-    kv->budget.work = u64_min(KV_BUDGET_WORK_MAX, kv->budget.work + kv->forest.work - work_before);
+    u64 work = kv->forest.work - work_before + kv->gathered.size;
+    kv->budget.work = u64_min(KV_BUDGET_WORK_MAX, kv->budget.work + work);
     if (!kv_passes(execution, scan.steps_left == 0 ? KV_PATTERN_TAKES_TOO_LONG : NULL) ||
         !kv_afford_reply(execution, 1, kv->gathered.size) || execution->answer == NULL)
         return;

@@ -262,7 +262,8 @@ static void write_entry(struct buffer *to, const struct kv_entry *entry)
 
 static const struct kv_format entry_format = {.head = value_array, .write = write_entry};
 
-/* One entry counts as one string, so that it can be read whatever its size. */
+/* One entry counts as one string, so that it can be read whatever its size. Counting the fields
+ * takes time even if the reply is then refused, so that is paid for first. */
 static bool afford_entries(const struct execution *execution, const struct kv_handle *stream,
                            struct kv_span span)
 {
@@ -271,10 +272,16 @@ static bool afford_entries(const struct execution *execution, const struct kv_ha
     struct kv_entry entry;
     u64 bytes = kv_tree_range_bytes(entries, span.first, span.count) + stream->place.key->size +
                 span.count * KV_STREAM_ID_TEXT_SIZE;
+    u64 strings_max = u64_min(bytes, span.count * KV_ARGUMENTS_MAX);
+    if (bytes <= execution->limit && !kv_afford(execution, strings_max / KV_VISIT_WORK, 0))
+        return false;
     kv_cursor_open(&cursor, entries, span.first, false);
     for (u64 i = 0; i < span.count && bytes <= execution->limit && kv_cursor_next(&cursor, &entry);
-         i++)
-        bytes += kv_stream_string_count(&entry.value) * VALUE_AROUND_SIZE;
+         i++) {
+        u64 strings = kv_stream_string_count(&entry.value);
+        execution->kv->forest.work += strings;
+        bytes += strings * VALUE_AROUND_SIZE;
+    }
     return kv_afford_reply(execution, span.count, bytes);
 }
 

@@ -426,6 +426,35 @@ START_TEST(transaction__limits_the_bytes_that_sorted_sets_copy)
 }
 END_TEST
 
+/* These commands learn the size of their reply only by reading the value. */
+START_TEST(transaction__pays_for_replies_that_are_refused)
+{
+    begin();
+    ck_assert_str_eq(call("hset hash f %060000d", 0), ":1");
+    ck_assert_str_eq(call("xadd stream 1-1 f %060000d", 0), "$3 1-1");
+    static const char *const commands[] = {"hscan hash 0", "xrange stream - +"};
+    for (u32 i = 0; i < ARRAY_LENGTH(commands); i++) {
+        for (u32 j = 0; j < 2400; j++)
+            queue("%s", commands[i]);
+        ck_assert_ptr_nonnull(strstr(exec(), NOT_EXECUTED "a command or transaction"));
+    }
+    end();
+}
+END_TEST
+
+START_TEST(script__pays_for_a_range_that_is_refused)
+{
+    begin();
+    for (u32 i = 0; i < 20; i++)
+        expect_prefix(call("eval redis.call('xadd','s','*',string.rep('x',4000):byte(1,-1)) 0"),
+                      "_");
+    const char *loop = "eval for\ti=1,100\tdo\tredis.pcall('xrange','s','-','%s')end 0";
+    ck_assert_str_eq(call(loop, "0-0"), "_");
+    expect_prefix(call(loop, "+"), "-ERR script exceeded the limit script-max-steps");
+    end();
+}
+END_TEST
+
 /* ---- scans and picks ---- */
 
 /* Counts the numbers below `end` among the bulk strings of a reply. */
@@ -539,5 +568,6 @@ UNIT_MAIN("kv_collections", snapshot__is_unaffected_by_writes_and_replicas_agree
           quota__counts_elements_and_lets_queues_drain, del__frees_a_large_value_in_parts,
           limits__refuse_before_any_change, limits__allow_one_element_of_any_size_but_not_two,
           transaction__shares_its_limits, transaction__limits_the_bytes_that_sorted_sets_copy,
+          transaction__pays_for_replies_that_are_refused, script__pays_for_a_range_that_is_refused,
           scan__returns_each_lasting_member_once, picks__are_distinct_and_uniform,
           ready__reports_every_way_that_a_list_appears, is_key__finds_the_keys_of_each_layout)
