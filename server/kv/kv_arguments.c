@@ -185,15 +185,14 @@ const char *kv_copy_options_parse(const struct kv_argument *arguments, u32 count
 /* ---- collections ---- */
 
 /* Goes through a decimal text, so that every CPU gets the same result. */
-const char *kv_timeout_parse(const struct kv_argument *argument, u64 *ms)
+const char *kv_timeout_parse_counting(const struct kv_argument *argument, u64 *ms, u64 *work)
 {
     static const struct kv_argument zero = {(const u8 *)"0", 1};
     static const char negative[] = "ERR timeout is negative";
     static const char too_long[] = "ERR timeout is out of range";
     u8 text[KV_FLOAT_SUM_SIZE];
     u32 size = 0;
-    u64 work;
-    enum kv_float_result result = kv_float_add(argument, &zero, text, &size, &work);
+    enum kv_float_result result = kv_float_add(argument, &zero, text, &size, work);
     if (result == KV_FLOAT_NO_NUMBER)
         return "ERR timeout is not a float or out of range";
     bool is_negative = argument->data[0] == '-';
@@ -209,6 +208,12 @@ const char *kv_timeout_parse(const struct kv_argument *argument, u64 *ms)
         return *ms > 0 ? negative : NULL;
     *ms += size > whole + 4; /* rounds up: 0 means forever */
     return *ms > INT64_MAX - ((u64)1 << 41) ? too_long : NULL;
+}
+
+const char *kv_timeout_parse(const struct kv_argument *argument, u64 *ms)
+{
+    u64 work;
+    return kv_timeout_parse_counting(argument, ms, &work);
 }
 
 u32 kv_streams_position(const struct kv_argument *arguments, u32 count)

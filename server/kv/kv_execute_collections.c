@@ -409,9 +409,10 @@ bool kv_parse_at_least(const struct execution *execution, u32 argument, i64 min,
 bool kv_parse_timeout(const struct execution *execution, u32 argument)
 {
     u64 ms;
-    const struct kv_argument *text = &execution->arguments[argument];
-    execution->kv->forest.work += KV_UPDATE_WORK * (u64)u64_min(text->size, 1024);
-    return kv_passes(execution, kv_timeout_parse(text, &ms));
+    u64 work;
+    const char *error = kv_timeout_parse_counting(&execution->arguments[argument], &ms, &work);
+    execution->kv->forest.work += KV_UPDATE_WORK + work;
+    return kv_passes(execution, error);
 }
 
 bool kv_parse_multi_pop(const struct execution *execution, u32 argument, const char *front,

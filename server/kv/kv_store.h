@@ -414,6 +414,8 @@ struct kv_multi_pop {
 const char *kv_multi_pop_parse(const struct kv_argument *arguments, u32 count, u32 numkeys,
                                const char *front, const char *back, struct kv_multi_pop *pop);
 const char *kv_directions_parse(const struct kv_argument arguments[2], bool right[2]);
+/* As kv_timeout_parse, and stores its cost in bytes. */
+const char *kv_timeout_parse_counting(const struct kv_argument *argument, u64 *ms, u64 *work);
 /* Checks all arguments of a blocking pop or move. */
 const char *kv_blocking_check(const struct kv_command_info *info,
                               const struct kv_argument *arguments, u32 count);

@@ -455,6 +455,16 @@ START_TEST(script__pays_for_a_range_that_is_refused)
 }
 END_TEST
 
+START_TEST(script__pays_for_parsing_a_timeout)
+{
+    begin();
+    const char *loop = "eval for\ti=1,50\tdo\tredis.pcall('blpop','list','%s')end 0";
+    ck_assert_str_eq(call(loop, "0.5"), "_");
+    expect_prefix(call(loop, "1e4900"), "-ERR script exceeded the limit script-max-steps");
+    end();
+}
+END_TEST
+
 /* ---- scans and picks ---- */
 
 /* Counts the numbers below `end` among the bulk strings of a reply. */
@@ -569,5 +579,6 @@ UNIT_MAIN("kv_collections", snapshot__is_unaffected_by_writes_and_replicas_agree
           limits__refuse_before_any_change, limits__allow_one_element_of_any_size_but_not_two,
           transaction__shares_its_limits, transaction__limits_the_bytes_that_sorted_sets_copy,
           transaction__pays_for_replies_that_are_refused, script__pays_for_a_range_that_is_refused,
-          scan__returns_each_lasting_member_once, picks__are_distinct_and_uniform,
-          ready__reports_every_way_that_a_list_appears, is_key__finds_the_keys_of_each_layout)
+          script__pays_for_parsing_a_timeout, scan__returns_each_lasting_member_once,
+          picks__are_distinct_and_uniform, ready__reports_every_way_that_a_list_appears,
+          is_key__finds_the_keys_of_each_layout)
