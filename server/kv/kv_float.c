@@ -165,6 +165,20 @@ static void large_add(struct calculation *calculation, struct large *to, const s
     calculation->work += to->count;
 }
 
+/* Divides by 2^bits and discards the remainder. The number has at least so many bits. Leading zero
+ * words may remain. */
+static void large_truncate(struct large *large, u32 bits)
+{
+    u32 words = bits / WORD_BITS;
+    large->count -= words;
+    for (u32 i = 0; i < large->count; i++) {
+        u64 both = large->words[i + words];
+        if (i + 1 < large->count)
+            both |= (u64)large->words[i + words + 1] << WORD_BITS;
+        large->words[i] = (u32)(both >> (bits % WORD_BITS));
+    }
+}
+
 /* Divides by 2^bits, and rounds as all is rounded here. */
 static void large_shift_down(struct calculation *calculation, struct large *large, u32 bits)
 {
@@ -184,13 +198,7 @@ static void large_shift_down(struct calculation *calculation, struct large *larg
         return;
     }
     middle &= (large->words[words] & (((u32)1 << rest) - 1)) == 0;
-    large->count -= words;
-    for (u32 i = 0; i < large->count; i++) {
-        u64 both = large->words[i + words];
-        if (i + 1 < large->count)
-            both |= (u64)large->words[i + words + 1] << WORD_BITS;
-        large->words[i] = (u32)(both >> rest);
-    }
+    large_truncate(large, bits);
     if (middle)
         large->words[0] &= ~(u32)1;
     large_trim(large);
@@ -516,6 +524,21 @@ bool kv_float_read_double(const struct kv_argument *text, bool saturating, u64 *
     return true;
 }
 
+/* Multiplies odd * 2^-bits by a power of 10 that makes it an integer, and returns the exponent. Of
+ * a long expansion it keeps at least 19 digits and appends a 1, since the rest is not zero. */
+static int scale_fraction(struct calculation *calculation, struct large *odd, u32 bits)
+{
+    u32 leading_zero_bits = bits + 1 - (u32)u64_min(large_bits(odd), bits + 1);
+    u32 places = (u32)u64_min(bits, 20 + leading_zero_bits * 302 / 1000);
+    large_multiply_by_5(calculation, odd, places);
+    if (places == bits)
+        return (int)places;
+    large_truncate(odd, bits - places);
+    large_trim(odd);
+    large_multiply_add(calculation, odd, 10, 1);
+    return (int)places + 1;
+}
+
 u32 kv_float_double_digits(u64 bits, u8 digits[KV_FLOAT_DOUBLE_DIGITS], int *decimal_exponent)
 {
     const u64 leading_bit = (u64)1 << (DOUBLE_BITS - 1);
@@ -527,10 +550,11 @@ u32 kv_float_double_digits(u64 bits, u8 digits[KV_FLOAT_DOUBLE_DIGITS], int *dec
     struct calculation calculation = {0};
     struct large large;
     large_set(&large, mantissa >> zeros);
+    int places = 0;
     if (exponent >= 0)
         large_shift_up(&calculation, &large, (u32)exponent);
-    else /* 2^-n = 5^n / 10^n */
-        large_multiply_by_5(&calculation, &large, (u32)-exponent);
+    else
+        places = scale_fraction(&calculation, &large, (u32)-exponent);
     u32 first = KV_FLOAT_DOUBLE_DIGITS;
     while (large.count > 0) {
         u32 part = large_divide_by_part(&calculation, &large);
@@ -539,6 +563,6 @@ u32 kv_float_double_digits(u64 bits, u8 digits[KV_FLOAT_DOUBLE_DIGITS], int *dec
     }
     u32 count = KV_FLOAT_DOUBLE_DIGITS - first;
     memmove(digits, digits + first, count);
-    *decimal_exponent = (int)count - 1 + (exponent < 0 ? exponent : 0);
+    *decimal_exponent = (int)count - 1 - places;
     return count;
 }

@@ -17,7 +17,7 @@
 enum {
     KV_FLOAT_TEXT_MAX = 5119,    /* bytes of a number that is read; longer ones are none */
     KV_FLOAT_SUM_SIZE = 4960,    /* a sign, 4,933 digits, a point, 17 more */
-    KV_FLOAT_DOUBLE_DIGITS = 768 /* significant digits in the exact value of a double, at most */
+    KV_FLOAT_DOUBLE_DIGITS = 309 /* of the largest double */
 };
 
 enum kv_float_result {
@@ -39,8 +39,8 @@ enum kv_float_result kv_float_add(const struct kv_argument *one, const struct kv
  * `saturating` becomes zero or infinity. Adds to `*work`. */
 bool kv_float_read_double(const struct kv_argument *text, bool saturating, u64 *bits, u64 *work);
 
-/* Writes the exact decimal digits of a finite, non-zero double and returns their count. Its
- * magnitude is d.ddd * 10^decimal_exponent. */
+/* Writes enough decimal digits of a finite, non-zero double to round it correctly to 17, and
+ * returns their count. Its magnitude is d.ddd * 10^decimal_exponent. */
 u32 kv_float_double_digits(u64 bits, u8 digits[KV_FLOAT_DOUBLE_DIGITS], int *decimal_exponent);
 
 #endif

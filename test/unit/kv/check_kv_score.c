@@ -1,4 +1,5 @@
 /* check_kv_score.c - scores are read and written as a correctly rounding C library does it. */
+#include "server/kv/kv_float.h"
 #include "server/kv/kv_score.h"
 
 #include <math.h>
@@ -117,6 +118,17 @@ START_TEST(kv_score_format__prints_17_digits)
 }
 END_TEST
 
+/* The exact value has 750 digits, which would make a large range of such scores take seconds. */
+START_TEST(kv_float_double_digits__does_not_expand_a_tiny_number)
+{
+    u8 digits[KV_FLOAT_DOUBLE_DIGITS];
+    int exponent;
+    ck_assert_uint_le(kv_float_double_digits(0x001fffffffffffffU, digits, &exponent), 24);
+    ck_assert_mem_eq(digits, "44501477170144022721", 20);
+    ck_assert_int_eq(exponent, -308);
+}
+END_TEST
+
 START_TEST(kv_score_store__keeps_value_and_order)
 {
     struct rng rng;
@@ -146,4 +158,5 @@ START_TEST(kv_score_store__keeps_value_and_order)
 END_TEST
 
 UNIT_MAIN("kv_score", kv_score_parse__rounds_to_nearest, kv_score_parse__is_stricter_than_a_bound,
-          kv_score_format__prints_17_digits, kv_score_store__keeps_value_and_order)
+          kv_score_format__prints_17_digits, kv_float_double_digits__does_not_expand_a_tiny_number,
+          kv_score_store__keeps_value_and_order)
