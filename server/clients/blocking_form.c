@@ -25,7 +25,8 @@ static bool parse_xread(const struct kv_argument *arguments, u32 count, struct b
         if (kv_word_is(&arguments[at], "block") && !kv_number_parse(value->data, value->size, &ms))
             return false;
     }
-    if (ms < 0 || at + 3 > count)
+    /* The ACL check must have seen the same keys, because resolving `$` reads them. */
+    if (ms < 0 || at + 3 > count || at != kv_streams_position(arguments, count))
         return false;
     *form = (struct blocking_form){KV_TYPE_STREAM, at + 1, (count - at - 1) / 2,
                                    timeout_from_ms((u64)ms)};

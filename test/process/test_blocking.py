@@ -168,6 +168,14 @@ class OneServer(Blocking):
         self.assertRegex(waiters["narrowed"].read(), "^-NOPERM")
         self.assertEqual((waiters["deleted"].read(), waiters["stays"].read()), ("", ["k", "a"]))
 
+    def test_a_malformed_xread_reveals_nothing_about_other_keys(self):
+        self.start().pipeline("SET secret 1", "ACL SETUSER reader on >word ~BLOCK ~1 +@read")
+        ask = Wire(self, self.server, "reader", "word")
+        for options in ("COUNT 1 " * 8, "COUNT streams "):
+            absent, secret = (ask(f"XREAD {options}BLOCK 1 STREAMS {key} $") for key in ("absent", "secret"))
+            self.assertRegex(absent, "^-ERR")
+            self.assertEqual(secret, absent)
+
     def test_a_waiter_is_charged_for_memory_but_never_counts_as_stalled(self):
         ask = self.start("client-stall-timeout 1s\n")
         keys = " ".join(f"{i:01000}" for i in range(100))
