@@ -13,6 +13,7 @@ import redis
 
 from beside_redis import BesideRedis
 from cluster import PATIENCE, RAFTCTL, free_ports, run, wait_until
+from lib.harness import launcher
 from lib.harness.authority import Authority
 
 BINARY = bytes(range(256))
@@ -105,6 +106,29 @@ class Import(Migration):
         self.assert_result(self.run_import(url=f"redis://127.0.0.1:{port}"), 65, "1 keys are equal, 5 differ",
                            '"order": its contents differ', '"grows": its length is 2', '"ttl": its PTTL',
                            '"type": its type differs', '"new": it is missing', "stop all writers")
+
+    def test_the_comparison_finds_a_database_that_was_empty(self):
+        connect(self.redis_port).set("k", 1)
+        port = self.proxy(lambda: connect(self.redis_port, 3).set("late", 1))
+        self.assert_result(self.run_import(url=f"redis://127.0.0.1:{port}"), 65, "db 3 has received keys")
+
+    def test_a_source_that_is_loading_is_refused(self):
+        source = connect(self.redis_port)
+        source.mset({i: os.urandom(1024) for i in range(2000)})
+        source.save()
+        port, = free_ports(1)
+        loading = launcher.Process(
+            ["redis-server", "--port", str(port), "--bind", "127.0.0.1", "--dir", source.config_get("dir")["dir"],
+             "--key-load-delay", "200000", "--loading-process-events-interval-bytes", "1024"],
+            os.path.join(self.directory, "loading.log"), port)
+        loading.spawn()
+        self.addCleanup(loading.kill)
+
+        def is_loading():
+            with contextlib.suppress(redis.ConnectionError):
+                return connect(port).info()["loading"]
+        wait_until("redis-server loads its file", is_loading)
+        self.assert_result(self.run_import("--prune", url=f"redis://127.0.0.1:{port}"), 69, "is still loading")
 
     def proxy(self, before_second_scan):
         """Relays one connection to Redis, and returns its port."""

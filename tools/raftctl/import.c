@@ -168,13 +168,17 @@ static u64 info_count(const struct answer *info, const char *name)
     return strtoull(info_field(info, name), NULL, 10);
 }
 
+static bool is_wanted(const struct import *import, u64 database)
+{
+    return import->url.database < 0 || database == (u64)import->url.database;
+}
+
 static void count_source_keys(struct import *import, const struct answer *info)
 {
     for (const char *at = strstr(info->text, "\ndb"); at != NULL; at = strstr(at + 1, "\ndb")) {
         char *rest;
         u64 database = strtoull(at + 3, &rest, 10);
-        if (strncmp(rest, ":keys=", 6) != 0 ||
-            (import->url.database >= 0 && database != (u64)import->url.database))
+        if (strncmp(rest, ":keys=", 6) != 0 || !is_wanted(import, database))
             continue;
         u64 keys = strtoull(rest + 6, NULL, 10);
         if (database < KV_DATABASES) {
@@ -195,6 +199,10 @@ static enum error_code take_info(struct import *import, const struct answer *sou
     size_t size = strcspn(uuid, "\r");
     if (size > 0 && strncmp(uuid, info_field(cluster, "raft_incarnation"), size) == 0)
         return error_set(error, ERROR_USAGE, "%s belongs to the destination cluster",
+                         import->source.name);
+    if (info_count(source, "loading") != 0) /* it lists only the databases that it has read */
+        return error_set(error, ERROR_UNAVAILABLE,
+                         "%s is still loading its data: run this again when it has finished",
                          import->source.name);
     import->limits = (struct kv_limits){(u32)info_count(cluster, "max_key_bytes"),
                                         (u32)info_count(cluster, "max_value_bytes"), UINT32_MAX};
@@ -223,6 +231,26 @@ static enum error_code survey(struct import *import, struct error *error)
         code = take_info(import, source, cluster, error);
     answer_free(source);
     answer_free(cluster);
+    return code;
+}
+
+/* The passes skip the databases that were empty at the start. */
+static enum error_code check_empty_databases(struct import *import, struct error *error)
+{
+    struct answer *info = NULL;
+    enum error_code code = endpoint_ask(&import->source, "INFO", "keyspace", &info, error);
+    for (u32 database = 0; database < KV_DATABASES && code == ERROR_NONE; database++) {
+        char name[16];
+        (void)snprintf(name, sizeof(name), "db%u", database);
+        const char *line = info_field(info, name);
+        if (is_wanted(import, database) && import->source_keys[database] == 0 &&
+            strncmp(line, "keys=", 5) == 0 && line[5] != '0')
+            code = error_set(error, ERROR_FORMAT,
+                             "db %u has received keys since the import began: stop all writers "
+                             "and run it again",
+                             database);
+    }
+    answer_free(info);
     return code;
 }
 
@@ -370,8 +398,8 @@ static enum error_code run_pass(struct import *import, const struct pass *pass, 
     progress_bar_begin(&import->progress, pass->name, 0, import->source_total);
     import->progress.counts_keys = true;
     for (u32 database = 0; database < KV_DATABASES && code == ERROR_NONE; database++) {
-        bool is_wanted = import->url.database < 0 || import->url.database == database;
-        if (!is_wanted || (!pass->scans_cluster && import->source_keys[database] == 0))
+        if (!is_wanted(import, database) ||
+            (!pass->scans_cluster && import->source_keys[database] == 0))
             continue;
         char cursor[CURSOR_SIZE] = "0";
         import->database = database;
@@ -432,6 +460,8 @@ static enum error_code copy(struct import *import, struct error *error)
         return error_add(error, "incomplete after %" PRIu64 " keys, run it again", import->copied);
     printf("copied %" PRIu64 " keys, %" PRIu64 " bytes\n", import->copied, import->bytes);
     code = run_pass(import, &comparing, error);
+    if (code == ERROR_NONE)
+        code = check_empty_databases(import, error);
     if (code == ERROR_NONE)
         code = run_extra_pass(import, error);
     if (code != ERROR_NONE)
