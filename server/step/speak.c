@@ -22,28 +22,40 @@ void step_speak_early(struct step *step)
         step_do(step, DO_SEND)->as.send.staged = item;
 }
 
+static void hold(struct step *step, struct outbox_item *item, u64 store)
+{
+    item->store = store;
+    if (step->held == NULL)
+        step->held = item;
+    else
+        step->last_held->next = item;
+    step->last_held = item;
+}
+
+/* The messages that are about to leave promise only what is durable. */
+static void limit_to_durable(struct step *step)
+{
+    struct message more;
+    struct outbox_item *item = step->held;
+    for (; item != NULL && item->store <= step->stores.synced; item = item->next)
+        acknowledge_limit(step->raft, &item->message);
+    if (item == NULL && acknowledge_more(step->raft, &more)) {
+        outbox_put(&step->outbox, &more);
+        hold(step, outbox_take(&step->outbox), step->stores.synced);
+    }
+}
+
 void step_speak(struct step *step)
 {
     struct outbox_item *item;
     step_speak_early(step);
-    while ((item = outbox_take(&step->outbox)) != NULL) {
-        item->store = step->stores.asked;
-        if (step->held == NULL)
-            step->held = item;
-        else
-            step->last_held->next = item;
-        step->last_held = item;
-    }
+    while ((item = outbox_take(&step->outbox)) != NULL)
+        hold(step, item, step->stores.asked);
+    limit_to_durable(step);
     while ((item = step->held) != NULL && item->store <= step->stores.synced) {
         step->held = item->next;
         item->next = NULL;
-        acknowledge_limit(step->raft, &item->message);
         step_do(step, DO_SEND)->as.send.staged = item;
-    }
-    struct message more;
-    if (step->held == NULL && acknowledge_more(step->raft, &more)) {
-        outbox_put(&step->outbox, &more);
-        step_do(step, DO_SEND)->as.send.staged = outbox_take(&step->outbox);
     }
 }
 
