@@ -24,6 +24,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/clock.h"
 #include "server/clients/port.h"
 
 #define DRAIN_QUIET_NS (100 * NS_PER_MS)
@@ -42,12 +43,16 @@ static void begin(struct clients *clients, u64 grace_ns)
         connection_begin_leaving(at);
 }
 
-static bool has_more_to_say(struct connection *connection)
+static bool has_unread_input(const struct connection *connection)
 {
     u8 next;
+    return recv(connection->fd, &next, 1, MSG_PEEK | MSG_DONTWAIT) > 0;
+}
+
+static bool has_more_to_say(struct connection *connection)
+{
     return connection_is_in_transaction(connection) ||
-           connection->input.size > connection->input_start ||
-           recv(connection->fd, &next, 1, MSG_PEEK | MSG_DONTWAIT) > 0;
+           connection->input.size > connection->input_start || has_unread_input(connection);
 }
 
 void drain_note_answer(struct clients *clients, struct connection *connection)
@@ -63,16 +68,16 @@ void drain_note_answer(struct clients *clients, struct connection *connection)
 
 static bool may_end(const struct clients *clients, struct connection *connection)
 {
-    u64 now_ns = clients->now_ns;
     if (!connection_is_quiet(connection) ||
         (!drain_refuses(clients) && connection_is_in_transaction(connection))) {
         connection->quiet_ns = 0;
         return false;
     }
     if (connection->quiet_ns == 0)
-        connection->quiet_ns = now_ns;
+        connection->quiet_ns = clock_monotonic_ns();
     u64 since_ns = u64_max(connection->quiet_ns, connection->heard_ns);
-    return now_ns >= since_ns + clients->idle_ns;
+    /* This thread may have been paused since it last polled the socket. */
+    return clients->now_ns >= since_ns + clients->idle_ns && !has_unread_input(connection);
 }
 
 static void end_the_quiet(struct clients *clients)

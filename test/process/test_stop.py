@@ -1,4 +1,5 @@
 """A server that is told to end, by SIGTERM or SIGINT: it answers before it goes."""
+import contextlib
 import re
 import signal
 import socket
@@ -11,6 +12,7 @@ from lib.harness import resp
 from test_tls import Tls
 
 CLIENTS = 32
+IDLE_SECONDS = 0.1  # after which a stopping server without stop-grace closes a connection
 LONG_GRACE = "stop-timeout 2m\nstop-grace 15s\n"
 
 
@@ -29,11 +31,12 @@ class Talker:
         self.may_lose = may_lose
         self.stopping = stopping
         self.done, self.refused, self.wrong = {}, {}, []
-        self.times = []  # when it was answered that a write is done
+        self.active = 0  # when it last began to connect or send
         self.thread = threading.Thread(target=self._run, daemon=True)
         self.thread.start()
 
     def _connect(self, at):
+        self.active = time.monotonic()
         try:
             return self.servers[at % len(self.servers)].raw()
         except ConnectionError:
@@ -58,16 +61,22 @@ class Talker:
 
     def _exchange(self, link, keys, server):
         """Returns whether the client stays."""
+        before, self.active = self.active, time.monotonic()
         link.sendall(b"".join(command("SET", key, key) for key in keys))
+        may_be_idle = time.monotonic() - before >= IDLE_SECONDS
         text = b""
         while text.count(b"\r\n") < len(keys):
-            more = link.recv(65536)
+            more = b""
+            with contextlib.suppress(ConnectionResetError):
+                more = link.recv(65536)
+            if not more and not text and may_be_idle:
+                self.refused.update(zip(keys, keys))  # closed as idle, so none may have been executed
+                return False
             if not more:
                 raise ConnectionError("hung up on %d commands, of which %d were answered" %
                                       (len(keys), text.count(b"\r\n")))
             text += more
         stays = True
-        self.times.append(time.monotonic())
         for key, answer in zip(keys, text.decode().split("\r\n")):
             if answer == "+OK":
                 self.done[key] = key
@@ -89,7 +98,7 @@ class Stop(Case):
 
     def in_turn(self, design, number):
         """Each server in turn is told to end, and started again, under load. Nobody is left without
-        an answer, or with one that says that the outcome is unknown."""
+        an answer, unless idle for too long, or with one that says that the outcome is unknown."""
         self.use(design)
         servers = self.cluster(settings=CALM, name=design).start()
         stopping = threading.Event()
@@ -249,6 +258,23 @@ class Grace(Tls):
             ask(b"EXEC", b"*1\r\n:1")
             link.setblocking(False)
             self.assertEqual(link.recv(100), b"")
+
+    def test_a_connection_with_an_unread_command_is_not_idle(self):
+        server = self.cluster(1, "stop-timeout 2m\nstop-grace 30s\n").start()[1]
+        with server.raw() as link:
+            def drains():
+                with socket.socket() as probe:
+                    refused = probe.connect_ex(("127.0.0.1", server.port)) != 0
+                link.sendall(b"PING\r\n")
+                self.assertEqual(link.recv(100), b"+PONG\r\n")
+                return refused
+            server.signal(signal.SIGTERM)
+            wait_until("it takes no new connections", drains)
+            server.signal(signal.SIGSTOP)
+            link.sendall(b"PING\r\n")
+            time.sleep(3)  # as long as an idle connection is kept
+            server.signal(signal.SIGCONT)
+            self.assertEqual(link.recv(100), b"+PONG\r\n")
 
     def test_commands_are_refused_when_it_is_over(self):
         server = self.cluster(1, "stop-grace 2s\nstop-timeout 1m\n").start()[1]
