@@ -12,6 +12,7 @@
 #include "common/memory_limit.h"
 #include "common/rng.h"
 #include "common/signal_guard.h"
+#include "common/value.h"
 #include "server/kv/kv_history.h"
 #include "server/kv/kv_users.h"
 #include "server/library/announce.h"
@@ -19,12 +20,70 @@
 #include "server/library/inside.h"
 #include "server/library/misuse.h"
 #include "server/library/opening.h"
-#include "server/library/rewrite.h"
+#include "server/settings/rewrite.h"
 
 enum {
     ADMIN_CONNECTIONS_MAX = 128,          /* few enough to fit the usual limit on open files */
     PUBLICATIONS_BYTES = 16 * 1024 * 1024 /* that others have published, and wait for the port */
 };
+
+/* ---- CONFIG REWRITE ---- */
+
+struct job {
+    struct mailraft *server; /* held */
+    struct command *command;
+};
+
+static void answer_with(struct command *command, enum error_code code, const struct error *error)
+{
+    struct command_sink *sink = command->sink;
+    struct buffer answer;
+    buffer_init(&answer);
+    if (code == ERROR_NONE)
+        value_ok(&answer);
+    else
+        value_error(&answer, "ERR Rewriting config file: %s", error->text);
+    command_answer(command, answer.data, answer.size);
+    sink->ops->flush(sink);
+    buffer_deinit(&answer);
+}
+
+static void do_job(void *argument)
+{
+    struct job *job = argument;
+    struct mailraft *server = job->server;
+    struct error error;
+    enum error_code code =
+        rewrite(&server->settings, server->options.config_file, server->options.config,
+                (const char *)job->command->body.data, &server->report, &error);
+    answer_with(job->command, code, &error);
+    memory_free(job);
+    server_release(server);
+}
+
+/* For struct clients_options: answers the command, whose body says who wants it, when that is done,
+ * from a thread of its own, since the port must not wait for a disk. `context`: struct mailraft. */
+static void rewrite_answer(void *context, struct command *command)
+{
+    struct mailraft *server = context;
+    struct error error;
+    if (!server_hold(server)) {
+        answer_with(command, error_set(&error, ERROR_UNAVAILABLE, "this server is stopping"),
+                    &error);
+        return;
+    }
+    struct job *job = memory_alloc_zero(1, sizeof(*job));
+    struct thread thread = {0};
+    *job = (struct job){.server = server, .command = command};
+    enum error_code code = thread_start(&thread, "rewrite", do_job, job, &error);
+    if (code == ERROR_NONE) {
+        thread_abandon(&thread); /* it holds the server for as long as it runs */
+        return;
+    }
+    answer_with(command, code, &error);
+    memory_free(job);
+    server_release(server);
+}
 
 /* ---- phases ---- */
 

@@ -10,8 +10,8 @@
 
 #include "common/config_edit.h"
 #include "common/text.h"
-#include "server/library/rewrite.h"
 #include "server/settings/overrides.h"
+#include "server/settings/rewrite.h"
 
 static const char default_path[] = "cluster.conf";
 

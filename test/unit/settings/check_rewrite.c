@@ -1,5 +1,5 @@
 /* check_rewrite.c - CONFIG REWRITE: what goes into the file, and what becomes of the file. */
-#include "server/library/rewrite.h"
+#include "server/settings/rewrite.h"
 
 #include <sys/stat.h>
 

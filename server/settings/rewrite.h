@@ -8,12 +8,10 @@
  *
  * Several servers of one machine may share a file: whoever rewrites it speaks for all that read it,
  * who take it at SIGHUP or at their next start. */
-#ifndef MAILRAFT_LIBRARY_REWRITE_H
-#define MAILRAFT_LIBRARY_REWRITE_H
+#ifndef MAILRAFT_SETTINGS_REWRITE_H
+#define MAILRAFT_SETTINGS_REWRITE_H
 
 #include "server/settings/settings.h"
-
-struct command;
 
 /* Rewrites the file at `path`, all of it or nothing, also after a crash: it gets its old owner and
  * mode, and is replaced in one step. `given`: as for reread. `who` wants it, for the log. Errors:
@@ -29,9 +27,5 @@ typedef enum error_code rewrite_editor(const void *context, struct buffer *text,
 WARN_UNUSED enum error_code rewrite_with(struct settings *settings, const char *path,
                                          const char *given, rewrite_editor *edit,
                                          const void *context, struct error *error);
-
-/* For struct clients_options: answers the command, whose body says who wants it, when that is done,
- * from a thread of its own, since the port must not wait for a disk. `context`: struct mailraft. */
-void rewrite_answer(void *context, struct command *command);
 
 #endif

@@ -1,5 +1,5 @@
 /* rewrite.c - see rewrite.h. */
-#include "server/library/rewrite.h"
+#include "server/settings/rewrite.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -13,8 +13,6 @@
 
 #include "common/config_edit.h"
 #include "common/memory.h"
-#include "common/value.h"
-#include "server/library/inside.h"
 
 /* ---- what changes ---- */
 
@@ -183,60 +181,4 @@ enum error_code rewrite_with(struct settings *settings, const char *path, const 
     (void)close(fd);
     free(real);
     return code;
-}
-
-/* ---- for a client ---- */
-
-struct job {
-    struct mailraft *server; /* held */
-    struct command *command;
-};
-
-static void answer_with(struct command *command, enum error_code code, const struct error *error)
-{
-    struct command_sink *sink = command->sink;
-    struct buffer answer;
-    buffer_init(&answer);
-    if (code == ERROR_NONE)
-        value_ok(&answer);
-    else
-        value_error(&answer, "ERR Rewriting config file: %s", error->text);
-    command_answer(command, answer.data, answer.size);
-    sink->ops->flush(sink);
-    buffer_deinit(&answer);
-}
-
-static void do_job(void *argument)
-{
-    struct job *job = argument;
-    struct mailraft *server = job->server;
-    struct error error;
-    enum error_code code =
-        rewrite(&server->settings, server->options.config_file, server->options.config,
-                (const char *)job->command->body.data, &server->report, &error);
-    answer_with(job->command, code, &error);
-    memory_free(job);
-    server_release(server);
-}
-
-void rewrite_answer(void *context, struct command *command)
-{
-    struct mailraft *server = context;
-    struct error error;
-    if (!server_hold(server)) {
-        answer_with(command, error_set(&error, ERROR_UNAVAILABLE, "this server is stopping"),
-                    &error);
-        return;
-    }
-    struct job *job = memory_alloc_zero(1, sizeof(*job));
-    struct thread thread = {0};
-    *job = (struct job){.server = server, .command = command};
-    enum error_code code = thread_start(&thread, "rewrite", do_job, job, &error);
-    if (code == ERROR_NONE) {
-        thread_abandon(&thread); /* it holds the server for as long as it runs */
-        return;
-    }
-    answer_with(command, code, &error);
-    memory_free(job);
-    server_release(server);
 }
