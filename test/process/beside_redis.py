@@ -6,20 +6,7 @@ import socket
 
 from cluster import CALM, PATIENCE, Case, free_ports, wait_until
 from lib.harness import launcher, resp
-
-
-def read_value(stream):
-    """One answer as a tree of (type, contents); None at the end of the stream."""
-    line = stream.readline()
-    if not line.endswith(b"\r\n"):
-        return None
-    kind, rest = line[:1].decode(), line[1:-2]
-    if kind in "$=!":
-        return kind, None if rest == b"-1" else stream.read(int(rest) + 2)[:-2]
-    if kind in "*~>%":
-        count = int(rest) * (2 if kind == "%" else 1)
-        return kind, None if count < 0 else [read_value(stream) for _ in range(count)]
-    return kind, rest
+from lib.harness.resp import read_value
 
 
 def talk(port, data):

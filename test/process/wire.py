@@ -2,6 +2,16 @@
 import socket
 
 from cluster import PATIENCE
+from lib.harness import resp
+
+
+def as_text(value):
+    kind, content = value
+    if isinstance(content, list):
+        return [as_text(part) for part in content]
+    if kind == ":":
+        return int(content)
+    return None if content is None else kind.strip("$") + content.decode("latin-1")
 
 
 class Wire:
@@ -18,24 +28,15 @@ class Wire:
     def read(self):
         """The next reply; "" once the server has closed the connection."""
         try:
-            line = self.file.readline().decode("latin-1").rstrip("\r\n")
+            value = resp.read_value(self.file)
         except ConnectionResetError:
             return ""
-        if line in ("$-1", "*-1"):
-            return None
-        if line.startswith("$"):
-            return self.file.read(int(line[1:]) + 2)[:-2].decode("latin-1")
-        if line.startswith("*"):
-            return [self.read() for _ in range(int(line[1:]))]
-        return int(line[1:]) if line.startswith(":") else line
+        return as_text(value) if value else ""
 
     def send(self, *commands):
         """Each command is a sequence of words, or a string of them."""
-        text = ""
-        for command in commands:
-            words = command.split() if isinstance(command, str) else [str(word) for word in command]
-            text += "*%d\r\n" % len(words) + "".join("$%d\r\n%s\r\n" % (len(word), word) for word in words)
-        self.socket.sendall(text.encode("latin-1"))
+        split = [command.split() if isinstance(command, str) else command for command in commands]
+        self.socket.sendall(b"".join(resp.command([str(word).encode("latin-1") for word in words]) for words in split))
 
     def pipeline(self, *commands):
         self.send(*commands)
