@@ -8,39 +8,9 @@ import unittest.mock
 
 import redis
 
-from cluster import CALM, PATIENCE, SLOW, Case, run
+from cluster import BUILD, CALM, PATIENCE, SLOW, Case
 
 MIB = 1024 * 1024
-
-# While the file SLOW_SYNC is there, a sync takes half a second longer.
-SLOW_SYNC = """
-#define _GNU_SOURCE
-#include <dlfcn.h>
-#include <stdlib.h>
-#include <unistd.h>
-int fdatasync(int fd)
-{
-    int (*real)(int) = (int (*)(int))dlsym(RTLD_NEXT, "fdatasync");
-    if (access(getenv("SLOW_SYNC"), F_OK) == 0)
-        usleep(500000);
-    return real(fd);
-}
-"""
-
-# Each new file of the log takes a fifth of a second longer.
-SLOW_FILES = """
-#define _GNU_SOURCE
-#include <dlfcn.h>
-#include <fcntl.h>
-#include <unistd.h>
-int fallocate(int fd, int mode, off_t offset, off_t size)
-{
-    int (*real)(int, int, off_t, off_t) =
-        (int (*)(int, int, off_t, off_t))dlsym(RTLD_NEXT, "fallocate");
-    usleep(200000);
-    return real(fd, mode, offset, size);
-}
-"""
 
 # Small files for the log, so that it needs a new one with every few writes.
 SMALL_SEGMENTS = CALM + "max-value-bytes 1MiB\nclient-input-bytes 2MiB\nmessage-bytes 1MiB\n" \
@@ -58,15 +28,11 @@ def memory_peak(server):
 
 
 class Cost(Case):
-    def preloaded(self, source):
-        """The environment of a server in which this C code stands before the system's library."""
+    def slow_disk(self, **delays):
+        """Servers that start in this context have the disk of tools/bench/slow.c."""
         if SLOW > 1:
             self.skipTest("a sanitizer wants to be the first library")
-        code, library = (os.path.join(self.directory, name) for name in ("slow.c", "slow.so"))
-        with open(code, "w") as file:
-            file.write(source)
-        self.assertEqual(run("cc", "-shared", "-fPIC", "-o", library, code)[0], 0)
-        return {"LD_PRELOAD": library}
+        return unittest.mock.patch.dict(os.environ, LD_PRELOAD=os.path.join(BUILD, "slow.so"), **delays)
 
     def write_in_bulk(self, cluster, size, clients, count):
         """Each client sets `count` values, through one of the servers."""
@@ -106,7 +72,7 @@ class Cost(Case):
         self.check_bulk_writes(self.cluster(settings=SMALL_SEGMENTS).start())
 
     def test_bulk_writes_do_not_wait_where_files_are_slow(self):
-        with unittest.mock.patch.dict(os.environ, self.preloaded(SLOW_FILES)):
+        with self.slow_disk(ALLOCATE_US="200000"):
             cluster = self.cluster(settings=SMALL_SEGMENTS).start()
         began = time.monotonic()
         self.check_bulk_writes(cluster)
@@ -224,13 +190,12 @@ class Cost(Case):
     def test_a_slow_disk_is_no_silence(self):
         """A disk takes longer for each sync than the election timeout: the leader's, then all
         others'. The leader stays."""
-        library = self.preloaded(SLOW_SYNC)
         cluster = self.cluster()
         flags = {}
         cluster.init()
         for server in cluster.servers:
             flags[server] = os.path.join(self.directory, "slow.%d" % server.number)
-            with unittest.mock.patch.dict(os.environ, {**library, "SLOW_SYNC": flags[server]}):
+            with self.slow_disk(SYNC_US="500000", SYNC_WHILE=flags[server]):
                 server.start()
         leader = cluster.wait_for_leader()
         followers = [server for server in cluster.servers if server is not leader]

@@ -3,7 +3,9 @@
  * A sync of a file's data is done, and then waits until SYNC_US microseconds have passed since it
  * began. Exact to some microseconds, as an average would hide what a prediction is compared with;
  * tools/stress/disk.c has disks that fail. If SYNC_FILE names a file, its first 8 bytes are that
- * number instead, and may change at any time, even during a sync. Thread: any. */
+ * number instead, and may change at any time, even during a sync. If SYNC_WHILE names a file,
+ * syncs are slow only while it exists. Each fallocate takes ALLOCATE_US microseconds longer.
+ * Thread: any. */
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -19,6 +21,7 @@
 static int (*next)(int);
 static _Atomic u64 fixed_us;
 static _Atomic u64 *sync_us = &fixed_us;
+static const char *sync_while;
 
 __attribute__((constructor)) static void begin(void)
 {
@@ -26,6 +29,7 @@ __attribute__((constructor)) static void begin(void)
     const char *path = getenv("SYNC_FILE");
     next = (int (*)(int))dlsym(RTLD_NEXT, "fdatasync");
     fixed_us = text != NULL ? strtoull(text, NULL, 10) : 0;
+    sync_while = getenv("SYNC_WHILE");
     if (path == NULL)
         return;
     int fd = open(path, O_RDONLY | O_CLOEXEC);
@@ -42,8 +46,18 @@ static u64 now_ns(void)
     return (u64)now.tv_sec * NS_PER_S + (u64)now.tv_nsec;
 }
 
+int fallocate(int fd, int mode, off_t offset, off_t size)
+{
+    const char *text = getenv("ALLOCATE_US");
+    if (text != NULL)
+        (void)usleep((useconds_t)strtoul(text, NULL, 10));
+    return ((int (*)(int, int, off_t, off_t))dlsym(RTLD_NEXT, "fallocate"))(fd, mode, offset, size);
+}
+
 int fdatasync(int fd)
 {
+    if (sync_while != NULL && access(sync_while, F_OK) != 0)
+        return next(fd);
     u64 began_ns = now_ns();
     int result = next(fd);
     int failure = errno;
