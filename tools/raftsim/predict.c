@@ -5,6 +5,7 @@
 
 #include <argp.h>
 #include <inttypes.h>
+#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -300,28 +301,26 @@ static void print_row(const struct arguments *arguments, const struct row *row)
 
 static bool write_json(const char *path, const struct row *rows, u32 count)
 {
-    FILE *file = fopen(path, "we");
-    if (file == NULL)
-        return false;
-    (void)fprintf(file, "[");
-    for (u32 i = 0; i < count; i++) {
-        const struct prediction *found = &rows[i].found;
-        (void)fprintf(file, "%s\n {", i == 0 ? "" : ",");
-        for (u32 what = 0; what < SWEPT_COUNT; what++)
-            (void)fprintf(file, "\"%s%s\": %.10g, ", swept[what].option,
-                          swept[what].kind == KIND_TIME ? "-ms" : "",
-                          swept[what].kind == KIND_TIME ? in_ms(rows[i].at[what])
-                                                        : (double)rows[i].at[what]);
-        (void)fprintf(file,
-                      "\"rate\": %.1f, \"p50\": %.4f, \"p99\": %.4f, \"p999\": %.4f, "
-                      "\"longest\": %.4f, \"writes-a-message\": %.2f, \"processors\": %.3f}",
-                      found->rate, in_ms(found->p50_ns), in_ms(found->p99_ns),
-                      in_ms(found->p999_ns), in_ms(found->longest_ns), found->commands_a_frame,
-                      found->busy);
+    json_t *all = json_array();
+    for (const struct row *row = rows; row < rows + count; row++) {
+        const struct prediction *found = &row->found;
+        json_t *one =
+            json_pack("{sf sf sf sf sf sf sf}", "rate", found->rate, "p50", in_ms(found->p50_ns),
+                      "p99", in_ms(found->p99_ns), "p999", in_ms(found->p999_ns), "longest",
+                      in_ms(found->longest_ns), "writes-a-message", found->commands_a_frame,
+                      "processors", found->busy);
+        for (u32 what = 0; what < SWEPT_COUNT; what++) {
+            json_t *field =
+                swept[what].kind == KIND_TIME
+                    ? json_pack("{s+f}", swept[what].option, "-ms", in_ms(row->at[what]))
+                    : json_pack("{sI}", swept[what].option, (json_int_t)row->at[what]);
+            ASSERT(json_object_update_new(one, field) == 0);
+        }
+        ASSERT(json_array_append_new(all, one) == 0);
     }
-    (void)fprintf(file, "\n]\n");
-    bool whole = ferror(file) == 0;
-    return fclose(file) == 0 && whole;
+    bool written = json_dump_file(all, path, JSON_INDENT(1) | JSON_REAL_PRECISION(10)) == 0;
+    json_decref(all);
+    return written;
 }
 
 /* ---- the plot ---- */
