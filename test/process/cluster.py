@@ -10,7 +10,6 @@ import resource
 import shutil
 import socket
 import subprocess
-import sys
 import tempfile
 import threading
 import time
@@ -18,11 +17,9 @@ import unittest
 
 import redis
 
-TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path.append(os.path.join(TOP, "tools"))
-from lib.harness import disk, launcher  # noqa: E402
-from lib.harness.launcher import die_with_parent  # noqa: E402
-from lib.harness.patience import free_ports  # noqa: E402
+from lib.harness import TOP, disk, launcher
+from lib.harness.launcher import die_with_parent
+from lib.harness.patience import free_ports
 
 BUILD = os.path.abspath(os.environ.get("BUILD_DIR", "build/release"))
 RAFTD = os.path.join(BUILD, "raftd")

@@ -136,8 +136,8 @@ class Tools(Case):
         self.assertNotIn("to go", text)
 
     def test_how_far_a_measurement_is(self):
-        words = [sys.executable, "-B", "-c", "import sys; sys.path[:0] = sys.argv[1:]; from lib.harness import progress\n"
-                 "shown = progress.Progress(4); shown.next(); shown.next()", os.path.join(TOP, "tools")]
+        words = ["/usr/bin/env", "PYTHONPATH=" + os.path.join(TOP, "tools"), sys.executable, "-B", "-c",
+                 "from lib.harness import progress; shown = progress.Progress(4); shown.next(); shown.next()"]
         measuring = Terminal(*words)
         self.assertEqual(measuring.exit_code(), 0)
         self.assertRegex(measuring.seen, rb"25%  run 2 of 4  \S+ each  \S+ to go")
