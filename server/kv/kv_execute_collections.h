@@ -76,7 +76,7 @@ bool kv_afford_reply(const struct execution *execution, u64 strings, u64 bytes);
 
 /* How an entry appears in a reply. */
 struct kv_format {
-    u32 strings; /* per entry */
+    u32 strings;                                     /* per entry */
     void (*head)(struct buffer *to, size_t entries); /* NULL: the reply has none */
     void (*write)(struct buffer *to, const struct kv_entry *entry);
 };
