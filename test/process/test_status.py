@@ -7,7 +7,7 @@ import signal
 import time
 
 import cluster
-from cluster import CALM, RAFTCTL, RAFTDUMP, Case, run, wait_until
+from cluster import CALM, INLINE, RAFTCTL, RAFTDUMP, Case, run, wait_until
 
 WORDS = ("mean", "p50", "p99", "p999", "max")
 
@@ -28,7 +28,7 @@ class Status(Case):
     def test_syncs_and_rounds_are_measured(self):
         before, cluster.DESIGN = cluster.DESIGN, "mixed"
         self.addCleanup(setattr, cluster, "DESIGN", before)
-        servers = self.cluster().start()
+        servers = self.cluster(settings=INLINE).start()
         with servers.wait_for_leader().client() as client:
             for count in range(200):
                 client.set("key:%d" % count, "x" * 100)
