@@ -234,11 +234,11 @@ class Cluster(launcher.Cluster):
         return [server for server in self.running() if server is not leader]
 
     def wait_until_equal(self):
-        """Waits until all running servers have applied the same entries; returns their digests."""
+        """Waits until all running servers have applied and synced the same entries; returns their digests."""
         def digests():
             infos = [server.info() for server in self.running()]
             applied = {info.get("raft_last_applied") for info in infos}
-            last = {info.get("raft_last_index") for info in infos}
+            last = {info.get(field) for info in infos for field in ("raft_last_index", "raft_durable_index")}
             if len(applied) == 1 and applied == last and None not in applied:
                 return [info["raft_machine_digest"] for info in infos]
             return None
