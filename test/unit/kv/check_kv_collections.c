@@ -445,8 +445,8 @@ END_TEST
 START_TEST(script__pays_for_a_range_that_is_refused)
 {
     begin();
-    for (u32 i = 0; i < 20; i++)
-        expect_prefix(call("eval redis.call('xadd','s','*',string.rep('x',4000):byte(1,-1)) 0"),
+    for (u32 i = 0; i < 40; i++)
+        expect_prefix(call("eval redis.call('xadd','s','*',string.rep('x',2000):byte(1,-1)) 0"),
                       "_");
     const char *loop = "eval for\ti=1,100\tdo\tredis.pcall('xrange','s','-','%s')end 0";
     ck_assert_str_eq(call(loop, "0-0"), "_");
