@@ -153,7 +153,7 @@ static const char *entry_error(const struct execution *execution, const struct o
 static const char *choose_id(const struct kv_handle *stream, struct options *options)
 {
     const struct kv_argument metadata = kv_collection_metadata(&stream->value);
-    struct kv_stream_id next = kv_stream_id_load(&metadata);
+    struct kv_stream_id next = kv_stream_metadata_load(&metadata, NULL);
     struct kv_stream_id *id = &options->id;
     if (!kv_stream_id_increment(&next))
         return "ERR The stream has exhausted the last possible ID, unable to add more items";
@@ -164,18 +164,50 @@ static const char *choose_id(const struct kv_handle *stream, struct options *opt
     return kv_stream_id_is_less(*id, next) ? ID_TOO_LOW : NULL;
 }
 
+/* Records the new entry's ID, and for the stream's first entry its field names. */
+static void update_metadata(const struct execution *execution, struct kv_collection *stream,
+                            const struct options *options, const struct kv_argument *id)
+{
+    const struct kv_argument old = kv_collection_metadata(stream);
+    struct kv_argument names;
+    struct buffer *to = &execution->kv->gathered;
+    (void)kv_stream_metadata_load(&old, &names);
+    buffer_clear(to);
+    buffer_append(to, id->data, id->size);
+    if (names.size > 0)
+        buffer_append(to, names.data, names.size);
+    for (u32 i = options->fields; old.size == 0 && i < execution->count; i += 2) {
+        if (to->size - id->size + 1 + execution->arguments[i].size > KV_STREAM_NAMES_SIZE_MAX)
+            break;
+        kv_stream_append_string(to, &execution->arguments[i]);
+    }
+    kv_collection_set_metadata(stream, &(const struct kv_argument){to->data, (u32)to->size});
+}
+
+static struct kv_argument shared_names(const struct kv_collection *stream)
+{
+    const struct kv_argument metadata = kv_collection_metadata(stream);
+    struct kv_argument names;
+    (void)kv_stream_metadata_load(&metadata, &names);
+    return names;
+}
+
 static void append(const struct execution *execution, struct kv_collection *stream,
                    const struct options *options)
 {
     u8 stored[KV_STREAM_ID_SIZE_MAX];
+    const struct kv_argument id = kv_stream_id_store(options->id, stored);
+    update_metadata(execution, stream, options, &id);
+    struct kv_argument names = shared_names(stream);
     struct buffer *fields = &execution->kv->gathered;
     buffer_clear(fields);
-    for (u32 i = options->fields; i < execution->count; i++)
-        kv_stream_append_string(fields, &execution->arguments[i]);
-    const struct kv_entry entry = {kv_stream_id_store(options->id, stored),
-                                   {fields->data, (u32)fields->size}};
+    for (u32 i = options->fields; i < execution->count; i += 2) {
+        const struct kv_argument name = kv_stream_swap_name(&names, &execution->arguments[i]);
+        kv_stream_append_string(fields, &name);
+        kv_stream_append_string(fields, &execution->arguments[i + 1]);
+    }
+    const struct kv_entry entry = {id, {fields->data, (u32)fields->size}};
     (void)kv_collection_put(stream, &entry);
-    kv_collection_set_metadata(stream, &entry.key);
 }
 
 void kv_execute_xadd(struct execution *execution)
@@ -249,18 +281,35 @@ void kv_execute_xlen(struct execution *execution)
 
 /* ---- XRANGE and XREVRANGE ---- */
 
-static void write_entry(struct buffer *to, const struct kv_entry *entry)
+static void write_entry(struct buffer *to, const struct kv_entry *entry, struct kv_argument names)
 {
     struct kv_argument rest = entry->value;
-    struct kv_argument string;
+    struct kv_argument name;
+    struct kv_argument value;
     value_array(to, 2);
     write_id(to, kv_stream_id_load(&entry->key));
     value_array(to, kv_stream_string_count(&rest));
-    while (kv_stream_next_string(&rest, &string))
-        value_bytes(to, string.data, string.size);
+    while (kv_stream_next_string(&rest, &name) && kv_stream_next_string(&rest, &value)) {
+        name = kv_stream_swap_name(&names, &name);
+        value_bytes(to, name.data, name.size);
+        value_bytes(to, value.data, value.size);
+    }
 }
 
-static const struct kv_format entry_format = {.head = value_array, .write = write_entry};
+static void write_entries(struct buffer *to, const struct kv_collection *stream,
+                          struct kv_span span)
+{
+    struct kv_cursor cursor;
+    struct kv_entry entry;
+    if (to == NULL)
+        return;
+    const struct kv_argument names = shared_names(stream);
+    value_array(to, span.count);
+    kv_cursor_open(&cursor, &stream->entries,
+                   span.backward ? span.first + span.count - 1 : span.first, span.backward);
+    for (u64 i = 0; i < span.count && kv_cursor_next(&cursor, &entry); i++)
+        write_entry(to, &entry, names);
+}
 
 /* One entry counts as one string, so that it can be read whatever its size. Counting the fields
  * takes time even if the reply is then refused, so that is paid for first. */
@@ -271,7 +320,7 @@ static bool afford_entries(const struct execution *execution, const struct kv_ha
     struct kv_cursor cursor;
     struct kv_entry entry;
     u64 bytes = kv_tree_range_bytes(entries, span.first, span.count) + stream->place.key->size +
-                span.count * KV_STREAM_ID_TEXT_SIZE;
+                span.count * (KV_STREAM_ID_TEXT_SIZE + shared_names(&stream->value).size);
     u64 strings_max = u64_min(bytes, span.count * KV_ARGUMENTS_MAX);
     if (bytes <= execution->limit && !kv_afford(execution, strings_max / KV_VISIT_WORK, 0))
         return false;
@@ -334,7 +383,7 @@ static void reply_range(const struct execution *execution, bool reversed)
     u64 count = u64_min(end - first, (u64)limit);
     const struct kv_span span = {reversed ? end - count : first, count, reversed};
     if (afford_entries(execution, &stream, span))
-        kv_write_span(execution->answer, &stream.value.entries, span, &entry_format);
+        write_entries(execution->answer, &stream.value, span);
 }
 
 void kv_execute_xrange(struct execution *execution)
@@ -435,7 +484,7 @@ void kv_execute_xread(struct execution *execution)
     for (u32 i = 0; i < reading.keys; i++) {
         if (open_unread(execution, &reading, i, &stream, &span) && span.count > 0) {
             value_bytes(execution->answer, stream.place.key->data, stream.place.key->size);
-            kv_write_span(execution->answer, &stream.value.entries, span, &entry_format);
+            write_entries(execution->answer, &stream.value, span);
         }
     }
 }

@@ -13,7 +13,7 @@ static struct kv_exported describe(struct kv *kv, const struct kv_item *item)
     if (item->type == KV_TYPE_STREAM) {
         const struct kv_collection stream = kv_item_collection(item, &kv->forest);
         const struct kv_argument metadata = kv_collection_metadata(&stream);
-        exported.last_id = kv_stream_id_load(&metadata);
+        exported.last_id = kv_stream_metadata_load(&metadata, NULL);
     }
     return exported;
 }

@@ -81,6 +81,30 @@ struct kv_stream_id kv_stream_id_load(const struct kv_argument *stored)
     return (struct kv_stream_id){0};
 }
 
+struct kv_stream_id kv_stream_metadata_load(const struct kv_argument *metadata,
+                                            struct kv_argument *names)
+{
+    struct kv_argument rest = *metadata;
+    struct kv_stream_id id = {0};
+    if (!load_number(&rest, &id.ms) || !load_number(&rest, &id.sequence))
+        rest.size = 0;
+    if (names != NULL)
+        *names = rest;
+    return id;
+}
+
+struct kv_argument kv_stream_swap_name(struct kv_argument *names, const struct kv_argument *name)
+{
+    struct kv_argument shared;
+    if (!kv_stream_next_string(names, &shared))
+        return *name;
+    if (name->size == 0)
+        return shared;
+    if (name->size == shared.size && memcmp(name->data, shared.data, shared.size) == 0)
+        return (struct kv_argument){name->data, 0};
+    return *name;
+}
+
 void kv_stream_append_string(struct buffer *entry, const struct kv_argument *string)
 {
     u8 head[5];

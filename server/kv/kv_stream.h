@@ -2,7 +2,11 @@
  *
  * A stored ID is two numbers, each a length byte and so many big-endian bytes without leading
  * zeros, so that IDs compare with memcmp. An entry's key is its ID. Its value is the fields and
- * values in turn, each a LEB128 size and the bytes. A stream's metadata is its last ID.
+ * values in turn, each a LEB128 size and the bytes.
+ *
+ * A stream's metadata is its last ID, followed by the *shared names*: the field names of the first
+ * entry ever added, as many as fit. An entry that has the shared name of a position stores an empty
+ * name there, and the other way round.
  *
  * Thread: any. */
 #ifndef MAILRAFT_KV_STREAM_H
@@ -12,7 +16,8 @@
 
 enum {
     KV_STREAM_ID_SIZE_MAX = 18, /* stored */
-    KV_STREAM_ID_TEXT_SIZE = 41
+    KV_STREAM_ID_TEXT_SIZE = 41,
+    KV_STREAM_NAMES_SIZE_MAX = 128 /* of the shared names, as stored */
 };
 
 struct kv_stream_id {
@@ -44,6 +49,12 @@ static inline bool kv_stream_id_decrement(struct kv_stream_id *id)
 struct kv_argument kv_stream_id_store(struct kv_stream_id id, u8 to[KV_STREAM_ID_SIZE_MAX]);
 /* Returns 0-0, which no entry has, for bytes that are no stored ID. */
 struct kv_stream_id kv_stream_id_load(const struct kv_argument *stored);
+
+/* Returns the last ID. Unless `names` is NULL, points it to the shared names. */
+struct kv_stream_id kv_stream_metadata_load(const struct kv_argument *metadata,
+                                            struct kv_argument *names);
+/* Converts a field name to its stored form or back, and takes its position's name from `*names`. */
+struct kv_argument kv_stream_swap_name(struct kv_argument *names, const struct kv_argument *name);
 
 /* Appends a field or a value to an entry. */
 void kv_stream_append_string(struct buffer *entry, const struct kv_argument *string);

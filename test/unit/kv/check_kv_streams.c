@@ -68,6 +68,17 @@ START_TEST(commands__ranges_trimming_and_reading)
 }
 END_TEST
 
-UNIT_MAIN("kv_streams", kv_stream_id_store__keeps_value_and_order,
+START_TEST(xadd__shares_field_names_by_position)
+{
+    COLLECTION_STORY({"xadd s 1 a 1 _ 2", "$3 1-0"}, {"xadd s 2 _ 3 a 4 a 5", "$3 2-0"},
+                     {"xadd s 3 b 6", "$3 3-0"}, {"xadd s 4 a 7", "$3 4-0"},
+                     {"xrange s 1 1", "*1 *2 $3 1-0 *4 $1 a $1 1 $0  $1 2"}, {"xdel s 1", ":1"},
+                     {"xrange s 2 2", "*1 *2 $3 2-0 *6 $0  $1 3 $1 a $1 4 $1 a $1 5"},
+                     {"xrevrange s + 3", "*2 *2 $3 4-0 *2 $1 a $1 7 *2 $3 3-0 *2 $1 b $1 6"});
+}
+END_TEST
+
+UNIT_MAIN("kv_streams", xadd__shares_field_names_by_position,
+          kv_stream_id_store__keeps_value_and_order,
           kv_stream_entry_is_valid__rejects_malformed_entries,
           xadd__ids_rise_although_clocks_differ, commands__ranges_trimming_and_reading)
