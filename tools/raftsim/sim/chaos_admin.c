@@ -90,6 +90,17 @@ static server_id unused_id(const struct cluster *cluster, struct rng *rng)
     return rng_chance(rng, 1, 5) ? cluster_pick(rng, unused) : cluster_set_first(unused);
 }
 
+/* A server that joins has not met the lost start, so it would count a server that has not yet been
+ * told of its loss (rules/trust.h). */
+static bool is_loss_unreported(const struct cluster *cluster)
+{
+    for (cluster_set lost = cluster_lost(cluster); lost != 0; lost &= lost - 1) {
+        if (!cluster->checks.servers[cluster_set_first(lost)].told)
+            return true;
+    }
+    return false;
+}
+
 /* What is ordered may be refused, or come to nothing with its leader. The members are between 1 and
  * MEMBERS_MAX, as far as that is known when it is drawn. */
 static struct cluster_change draw_change(struct cluster *cluster, struct rng *rng)
@@ -99,7 +110,8 @@ static struct cluster_change draw_change(struct cluster *cluster, struct rng *rn
     cluster_set members = cluster_members_now(cluster);
     server_id next = unused_id(cluster, rng);
     /* A blank directory joins the first cluster that it meets, for good. */
-    bool may_join = next != SERVER_NONE && !cluster_is_misplaced(cluster);
+    bool may_join =
+        next != SERVER_NONE && !cluster_is_misplaced(cluster) && !is_loss_unreported(cluster);
     u64 dice = rng_range(rng, 0, 99);
     /* What is a minority of many may be half of fewer: then nobody could make good what it lost. */
     if ((dice >= 50 || !may_join) && checks_damaged_count(cluster, SERVER_NONE) > 0)
