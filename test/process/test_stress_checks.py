@@ -209,6 +209,6 @@ class Verdicts(WithServers):
                          "1", "--set", "election-timeout 2s..2500ms", "--progress", "1s", cwd=self.directory,
                          timeout=3 * PATIENCE)
         self.assertIn(code, (1, 2), text)  # 2 if the host is overloaded
-        self.assertRegex(text, r"progress within 1 s \| (BROKEN|unclear) \| no write for")
+        self.assertRegex(text, r"resume after healing within 1 s \| (BROKEN|unclear) \| no write for")
         outages = re.findall(r"kill -9 of all [^|]*\|[^|]*\| ([\d.]+) s", text)
         self.assertEqual([float(seconds) > 2.5 for seconds in outages], [True, True], text)
