@@ -1,12 +1,14 @@
 """Blocking commands: wake-ups, order, failover, and every way in which a wait can end."""
 import collections
 import itertools
+import os
 import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
+import test_disk_full
 from beside_redis import talk
 from cluster import CALM, RAFTCTL, SLOW, Case, run, wait_until
 from wire import Wire
@@ -322,3 +324,68 @@ class Idle(Blocking):
     @pytest.mark.nightly
     def test_ten_thousand_idle_waiters_append_nothing(self):
         self.check(10_000)
+
+
+@pytest.mark.extended
+class FullDisk(Blocking, test_disk_full.SmallDisks):
+    @staticmethod
+    def job(number):
+        return "%050000d" % number
+
+    def start(self):
+        cluster = self.cluster_on_small_disks(16 * test_disk_full.MIB).start()
+        wait_until("the quota is logged", lambda: all(s.info().get("raft_disk_quota_bytes") for s in cluster.servers))
+        return cluster
+
+    def push_until_refused(self, ask):
+        """Returns the length of the list."""
+        for number in range(1000):
+            if (reply := ask("RPUSH", "jobs", self.job(number))) != number + 1:
+                self.assertRegex(str(reply), "^-NOSPACE")
+                return number
+        self.fail("no push was refused")
+
+    def test_above_the_disk_quota(self):
+        cluster = self.start()
+        ask = Wire(self, cluster.wait_for_leader())
+        waiters = [self.block(server, "BLPOP later 0") for server in cluster.servers]
+        ask("RPUSH small a")
+        length = self.push_until_refused(ask)
+        self.assertRegex(ask("RPUSH later refused"), "^-NOSPACE")
+        waiters += [self.block(server, "BLPOP later 0") for server in cluster.servers]
+
+        for server in cluster.servers:
+            self.assertRegex(Wire(self, server)("BLMOVE jobs running LEFT LEFT 0"), "^-NOSPACE")
+        # A client that is woken and then refused leaves the element to the next one.
+        mover, taker = self.block(cluster[1], "BLMOVE s running LEFT LEFT 0"), self.block(cluster[1], "BLPOP s 0")
+        self.assertEqual(ask("RENAME small s"), "+OK")
+        self.assertRegex(mover.read(), "^-NOSPACE")
+        self.assertEqual(taker.read(), ["s", "a"])
+        self.assertEqual(ask.pipeline("LLEN jobs", "EXISTS running"), [length, 0])
+
+        for number, server in enumerate(cluster.servers):
+            self.wait_for_blocked(server, 2)
+            self.assertEqual(Wire(self, server)("BLPOP jobs 0"), ["jobs", self.job(number)])
+        self.assertEqual(ask("BLMOVE jobs running LEFT LEFT 0"), self.job(3))
+        self.assertEqual(ask("RPUSH later a b c d e f"), 6)
+        self.assertCountEqual([waiter.read() for waiter in waiters], [["later", element] for element in "abcdef"])
+        self.assertEqual(len(set(cluster.wait_until_equal())), 1)
+
+    def test_no_space_for_the_log(self):
+        cluster = self.start()
+        ask = Wire(self, cluster.wait_for_leader())
+        waiters = [self.block(server, "BLPOP later 0") for server in cluster.servers]
+        fillers = [test_disk_full.DiskFull.fill(server) for server in cluster.servers]
+        length = self.push_until_refused(ask)
+        for number, server in enumerate(cluster.servers):
+            waiters.append(self.block(server, "BLPOP later 0"))
+            self.assertRegex(Wire(self, server)("BLMOVE jobs running LEFT LEFT 0"), "^-NOSPACE")
+            self.assertEqual(Wire(self, server)("BLPOP jobs 0"), ["jobs", self.job(number)])
+            self.wait_for_blocked(server, 2)
+        self.assertEqual(Wire(self, cluster[1]).pipeline("LLEN jobs", "EXISTS running"), [length - 3, 0])
+
+        for filler in fillers:
+            os.unlink(filler)
+        wait_until("writes resume", lambda: ask("RPUSH later a b c d e f") == 6)
+        self.assertCountEqual([waiter.read() for waiter in waiters], [["later", element] for element in "abcdef"])
+        self.assertEqual(len(set(cluster.wait_until_equal())), 1)

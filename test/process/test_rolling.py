@@ -12,12 +12,17 @@ import redis
 from cluster import BUILD, CALM, RAFTCTL, RAFTD, RAFTDUMP, TOP, Load, run, wait_until
 from test_collections import ADD
 from test_disk_full import MIB, SETTINGS, SmallDisks
+from wire import Wire
 
 PREVIOUS = os.environ.get("PREVIOUS_RAFTD")
 # Snapshots all the time; and files so small that who was away lacks what the others' logs have let go.
 SMALL_LOGS = "snapshot-log-bytes 64KiB\nsnapshot-ratio 0\ntrailing-entries 20\n"
 SMALL_FILES = ("segment-bytes 1MiB\nclient-input-bytes 512KiB\nmax-value-bytes 256KiB\n"
                "message-bytes 256KiB\n")
+# None has a timeout, so a server that waits never replies.
+BLOCKING = ("BLPOP app:a 0", "BRPOP app:a 0", "BLMOVE app:a app:b LEFT LEFT 0", "BRPOPLPUSH app:a app:b 0",
+            "BLMPOP 0 1 app:a LEFT", "BZPOPMIN app:a 0", "BZPOPMAX app:a 0", "BZMPOP 0 1 app:a MIN",
+            "XREAD BLOCK 0 STREAMS app:a 0", "XREAD BLOCK 0 STREAMS app:a $")
 
 
 @unittest.skipUnless(PREVIOUS, "make rolling builds the version before, and runs this")
@@ -70,6 +75,10 @@ class Rolling(SmallDisks):
                 for add in ADD.values():
                     with self.assertRaisesRegex(redis.ResponseError, "unknown command|upgrade"):
                         client.execute_command(*add("app:collection", 1))
+            wire = Wire(self, server, "app", "pw")
+            for command in BLOCKING:
+                self.assertRegex(str(wire(command)), "^-.*(unknown command|upgrade)", command)
+            wire.close()
         code, text = run(RAFTCTL, "status", "-c", cluster.config)
         self.assertEqual(code, 0, text)
         self.assertIn("3 of 3 voters follow it", text)
@@ -117,6 +126,7 @@ class Rolling(SmallDisks):
                                          "redis.call('pttl', KEYS[1]) > 0}", 1, "app:dated"), [1, "OK", 1])
             for kind, add in ADD.items():
                 self.assertTrue(client.execute_command(*add("app:" + kind, 1)))
+            self.assertEqual(Wire(self, cluster[2], "app", "pw")("BLPOP app:list 0"), ["app:list", "1"])
             with self.assertRaises(redis.ResponseError):  # it is as old as the cluster
                 client.execute_command("raft.do", session, 1, "incr", "app:n")
         new = cluster.add_server()
