@@ -177,7 +177,7 @@ class Etcd(Contender):
 def missing(build, parts):
     """What these parts of raftbench need, and is not there."""
     needs, own = [], ["raftd", "raftctl"]
-    if set(parts) - {"idle", "kills", "snapshots", "adversaries", "sentinel"}:
+    if set(parts) - {"idle", "kills", "snapshots", "adversaries", "sentinel", "large-values"}:
         needs.append("redis-server")
         own += ["bound", "load", "count.so"]
     elif "snapshots" in parts:
