@@ -248,13 +248,18 @@ static u64 digits_of(u64 number, u32 bits)
     return number == 0 ? 0 : 1 + digits_of(number >> bits, bits);
 }
 
+static u64 string_bytes(const struct kv_argument *string)
+{
+    return digits_of(string->size, 7) + string->size;
+}
+
 static u64 id_bytes(const struct element *element)
 {
     return 2 + digits_of(element->order[0], 8) + digits_of(element->order[1], 8);
 }
 
-/* XADD key MAXLEN n * field value, where n is positive and constant, and neither string is empty.
- */
+/* XADD key MAXLEN n * field value, where n and the field are constant, n is positive, and neither
+ * string is empty. The metadata holds the field's name, and each entry one byte in its place. */
 static struct model_answer xadd(const struct access *access)
 {
     struct model_item *item = access->item;
@@ -263,20 +268,19 @@ static struct model_answer xadd(const struct access *access)
                               checksum(&strings[1]),
                               {access->call->wall_us / 1000, 0},
                               ENTRY_OVERHEAD_BYTES};
+    u64 fixed_metadata_bytes = ENTRY_OVERHEAD_BYTES + string_bytes(&strings[0]);
     u64 old_metadata_bytes = 0;
     if (item->value != NULL) {
         const struct element *last = &elements_of(item)[length_of(item) - 1];
-        old_metadata_bytes = id_bytes(last) + ENTRY_OVERHEAD_BYTES;
+        old_metadata_bytes = id_bytes(last) + fixed_metadata_bytes;
         if (!precedes(last, &element)) {
             element.order[0] = last->order[0];
             element.order[1] = last->order[1] + 1;
         }
     }
-    element.bytes += id_bytes(&element);
-    for (u32 i = 0; i < 2; i++)
-        element.bytes += digits_of(strings[i].size, 7) + strings[i].size;
+    element.bytes += id_bytes(&element) + 1 + string_bytes(&strings[1]);
     insert(access->model, item, KV_TYPE_STREAM, length_of(item), element);
-    resize(access->model, item, id_bytes(&element) + ENTRY_OVERHEAD_BYTES, old_metadata_bytes);
+    resize(access->model, item, id_bytes(&element) + fixed_metadata_bytes, old_metadata_bytes);
     commit(access->model, item);
     if (length_of(item) > model_argument(access->call, 2)) {
         (void)take(access->model, item, 0);
