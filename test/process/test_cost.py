@@ -8,7 +8,7 @@ import unittest.mock
 
 import redis
 
-from cluster import BUILD, CALM, PATIENCE, SLOW, Case
+from cluster import BUILD, CALM, INLINE, PATIENCE, SLOW, Case
 
 MIB = 1024 * 1024
 
@@ -189,8 +189,15 @@ class Cost(Case):
 
     def test_a_slow_disk_is_no_silence(self):
         """A disk takes longer for each sync than the election timeout: the leader's, then all
-        others'. The leader stays."""
-        cluster = self.cluster()
+        others'. With inline syncs, the leader stays."""
+        self.check_leader_stays(INLINE, slow_leader=True)
+
+    def test_slow_followers_keep_their_leader(self):
+        """By default only a slow leader gives way (test_log_writer.py)."""
+        self.check_leader_stays("", slow_leader=False)
+
+    def check_leader_stays(self, settings, slow_leader):
+        cluster = self.cluster(settings=settings)
         flags = {}
         cluster.init()
         for server in cluster.servers:
@@ -200,7 +207,7 @@ class Cost(Case):
         leader = cluster.wait_for_leader()
         followers = [server for server in cluster.servers if server is not leader]
         with leader.client() as client:
-            for slow in ([leader], followers):
+            for slow in ([leader], followers) if slow_leader else (followers,):
                 client.set("warm", "up")
                 cluster.wait_until_equal()
                 before = offices(cluster)
