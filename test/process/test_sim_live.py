@@ -93,9 +93,10 @@ class Requests(Session):
     def test_the_examples_of_the_page_and_the_readme_are_accepted(self):
         self.start()
         self.post("run", "1s")
-        for name, part, example in (("page.html", r'(?s)<datalist id="examples">.*?</datalist>', r"<option>([^<\n]+)"),
-                                    ("README.md", r"scenario language.*", r"`(.*?)`")):
-            with open(os.path.join(TOP, "tools", "raftsim", "live", name), encoding="utf-8") as file:
+        for name, part, example in (("tools/raftsim/live/page.html", r'(?s)<datalist id="examples">.*?</datalist>',
+                                     r"<option>([^<\n]+)"),
+                                    ("docs/live-simulator.md", r"scenario language.*", r"`(.*?)`")):
+            with open(os.path.join(TOP, name), encoding="utf-8") as file:
                 orders = re.findall(example, re.search(part, file.read()).group())
             self.assertTrue(orders)
             for order in orders:
