@@ -3,6 +3,8 @@
 
 #include "common/memory.h"
 
+enum { ROOT_SIZE = sizeof(struct kv_node *) };
+
 enum {
     /* The allocator rounds up to this, and keeps so much of it for itself. What it would waste is
      * asked for, so that a value of about the same size fits in the place of the old one. */
@@ -69,7 +71,7 @@ static bool has_index(enum kv_type type)
 struct kv_item *kv_item_create_collection(const struct kv_argument *key,
                                           const struct kv_collection *collection, bool lives)
 {
-    u32 size = (u32)sizeof(struct kv_node *) * (has_index(collection->type) ? 2 : 1);
+    u32 size = (u32)ROOT_SIZE * (has_index(collection->type) ? 2 : 1);
     struct kv_item *item = create(key, size, size, lives);
     item->type = collection->type & 7U;
     kv_item_set_roots(item, collection);
@@ -80,18 +82,18 @@ struct kv_collection kv_item_collection(const struct kv_item *item, struct kv_fo
 {
     struct kv_collection collection = kv_collection_of((enum kv_type)item->type, forest);
     const u8 *roots = item->data + item->key_size;
-    memcpy(&collection.entries.root, roots, sizeof(struct kv_node *));
+    memcpy(&collection.entries.root, roots, ROOT_SIZE);
     if (has_index(collection.type))
-        memcpy(&collection.index.root, roots + sizeof(struct kv_node *), sizeof(struct kv_node *));
+        memcpy(&collection.index.root, roots + ROOT_SIZE, ROOT_SIZE);
     return collection;
 }
 
 void kv_item_set_roots(struct kv_item *item, const struct kv_collection *collection)
 {
     u8 *roots = item->data + item->key_size;
-    memcpy(roots, &collection->entries.root, sizeof(struct kv_node *));
+    memcpy(roots, &collection->entries.root, ROOT_SIZE);
     if (has_index(collection->type))
-        memcpy(roots + sizeof(struct kv_node *), &collection->index.root, sizeof(struct kv_node *));
+        memcpy(roots + ROOT_SIZE, &collection->index.root, ROOT_SIZE);
 }
 
 struct kv_item *kv_item_copy(const struct kv_item *item, bool lives)

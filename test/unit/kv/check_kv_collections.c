@@ -236,7 +236,7 @@ START_TEST(digest__depends_on_content_and_type_only)
                                           {"sadd k d", "sadd k b", "sadd k a"},
                                           {"sadd k d", "sadd k b", "sadd k c"},
                                           {"rpush k d", "rpush k b", "rpush k a"}};
-    u64 digests[ARRAY_LENGTH(ways)];
+    u64 digests[ARRAY_LENGTH(ways)] = {0};
     for (size_t i = 0; i < ARRAY_LENGTH(ways); i++) {
         begin();
         context.id.index = 1;

@@ -155,8 +155,9 @@ START_TEST(kv_apply__newer_commands_wait_for_the_level)
 {
     static const struct machine_context before = {
         .id = {1, 1}, .time_ns = 1, .level = KV_LEVEL_LIVES - 1};
-    static const struct kv_argument words[4] = {
-        {(const u8 *)"a", 1}, {(const u8 *)"1", 1}, {(const u8 *)"2", 1}, {(const u8 *)"3", 1}};
+    struct kv_argument words[8];
+    for (size_t i = 0; i < ARRAY_LENGTH(words); i++)
+        words[i] = (struct kv_argument){(const u8 *)"a1234567" + i, 1};
     struct machine *machine = kv_create();
     (void)run(machine, "set a 1");
     u64 digest = machine->ops->digest(machine);
@@ -165,6 +166,7 @@ START_TEST(kv_apply__newer_commands_wait_for_the_level)
         if (!info->writes)
             continue;
         u32 count = (u32)info->arguments_min;
+        ck_assert_uint_le(count, ARRAY_LENGTH(words));
         u8 encoded[100];
         kv_command_encode(&limits, info->command, words, count, encoded);
         struct buffer answer;
