@@ -56,6 +56,7 @@ static void begin_healthy(void)
 
 static struct progress *progress_of_2(void)
 {
+    /* NOLINTNEXTLINE(performance-no-int-to-ptr): drops const, so that a test can corrupt it */
     return (struct progress *)(uintptr_t)&nth(1)->server->lead->leadership.peers[1];
 }
 
