@@ -70,7 +70,8 @@ static void encode_commands(const struct command_list *commands, struct message 
         to[1] = (u8)((c->after_write ? FLAG_AFTER_WRITE : 0) | (c->again ? FLAG_AGAIN : 0));
         store_u16(to + 2, 0);
         store_u32(to + 4, c->body.size);
-        memcpy(to + COMMAND_HEADER_SIZE, c->body.data, c->body.size);
+        if (c->body.size > 0)
+            memcpy(to + COMMAND_HEADER_SIZE, c->body.data, c->body.size);
         to += COMMAND_HEADER_SIZE + c->body.size;
     }
     message->spans[0] = (struct span){block, block->data, (u32)size};
