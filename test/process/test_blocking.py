@@ -339,7 +339,7 @@ class FullDisk(Blocking, test_disk_full.SmallDisks):
 
     def push_until_refused(self, ask):
         """Returns the length of the list."""
-        for number in range(1000):
+        for number in range(ask("LLEN jobs"), 1000):
             if (reply := ask("RPUSH", "jobs", self.job(number))) != number + 1:
                 self.assertRegex(str(reply), "^-NOSPACE")
                 return number
@@ -375,6 +375,8 @@ class FullDisk(Blocking, test_disk_full.SmallDisks):
         cluster = self.start()
         ask = Wire(self, cluster.wait_for_leader())
         waiters = [self.block(server, "BLPOP later 0") for server in cluster.servers]
+        for number in range(4):  # the lowered quota can refuse even the first push after the fill
+            self.assertEqual(ask("RPUSH", "jobs", self.job(number)), number + 1)
         fillers = [test_disk_full.DiskFull.fill(server) for server in cluster.servers]
         length = self.push_until_refused(ask)
         for number, server in enumerate(cluster.servers):
