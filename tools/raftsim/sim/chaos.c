@@ -17,10 +17,13 @@ static void begin(void *context)
     chaos_links_update(fault);
 }
 
-/* A server that was asked to stop, and has not yet, would stop later. */
+/* A server that was asked to stop or whose disk has failed, and that still runs, would stop later.
+ */
 static void revive(struct cluster *cluster, server_id id)
 {
-    if (cluster->servers[id].process == NULL || cluster->servers[id].asked_to_stop)
+    const struct sim_server *server = &cluster->servers[id];
+    if (server->process == NULL || server->asked_to_stop ||
+        (server->server != NULL && server->server->failure.code != ERROR_NONE))
         cluster_restart(cluster, id);
 }
 
