@@ -23,6 +23,7 @@ static void revive(struct cluster *cluster, server_id id)
 {
     const struct sim_server *server = &cluster->servers[id];
     if (server->process == NULL || server->asked_to_stop ||
+        server->stop_reason.code != ERROR_NONE ||
         (server->server != NULL && server->server->failure.code != ERROR_NONE))
         cluster_restart(cluster, id);
 }
