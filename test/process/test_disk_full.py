@@ -1,4 +1,5 @@
 """Disks that are really full: each server's data lies in a small filesystem of its own."""
+import contextlib
 import ctypes
 import os
 import re
@@ -71,7 +72,7 @@ class DiskFull(SmallDisks):
     def fill(server, left=0):
         """Takes what is left of its filesystem but so many bytes; returns the file to be removed."""
         path = os.path.join(server.data, "filler")
-        with open(path, "wb", buffering=0) as file:
+        with open(path, "ab", buffering=0) as file:
             try:
                 while True:
                     status = os.statvfs(server.data)
@@ -212,9 +213,19 @@ class DiskFull(SmallDisks):
             fillers = [self.fill(server, MIB) for server in cluster.servers]
             refused = next((count for count in range(400, 4000) if not write(count)), None)
             self.assertIsNotNone(refused, "the disks are never full")
+
+            def snapshot_fails(server):
+                self.fill(server, MIB)  # compaction frees space in the background
+                with contextlib.suppress(redis.ResponseError):
+                    client.delete("absent")  # without a new entry, the last snapshot would do
+                with server.client() as asker:
+                    try:
+                        asker.execute_command("RAFT.SNAPSHOT")
+                        return False
+                    except redis.ResponseError:
+                        return True
             for server in cluster.servers:
-                with server.client() as asker, self.assertRaises(redis.ResponseError):
-                    asker.execute_command("RAFT.SNAPSHOT")
+                wait_until("a snapshot fails", lambda: snapshot_fails(server))
                 self.assertRegex(server.log(), "snapshot of entry [0-9]+ cannot be written, will retry: .*No space "
                                                "left")
             for key, value in done.items():

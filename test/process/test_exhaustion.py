@@ -237,7 +237,7 @@ class Exhaustion(Case):
         server = cluster[1]
         server.init()
         user, binary = self.as_nobody_else(cluster)
-        sleeper = self.sleeper(user)
+        sleepers = [self.sleeper(user)]
         refused = 0
         for count in range(1, 64):
             line = self.refusal(server, limited({resource.RLIMIT_NPROC: count}, user), binary)
@@ -247,7 +247,7 @@ class Exhaustion(Case):
             refused += 1
         self.assertGreater(refused, 2)
         cluster.wait_for_leader()
-        self.sleeper(user)  # in place of the thread that has started the server
+        sleepers.append(self.sleeper(user))  # in place of the thread that has started the server
         with server.client() as client:  # with no thread more than it must have
             self.assert_works(client, "before")
             with self.assertRaises(redis.ResponseError):
@@ -256,8 +256,10 @@ class Exhaustion(Case):
                        server.log())
             self.assert_works(client, "without a snapshot")
             self.assert_calm(server)
-            sleeper.kill()
-            sleeper.wait()
+            # One for the snapshot thread, and one for the log writer, which starts after a slow sync.
+            for sleeper in sleepers:
+                sleeper.kill()
+                sleeper.wait()
             self.assertGreater(client.execute_command("RAFT.SNAPSHOT"), 0)
 
     # ---- memory ----
