@@ -522,12 +522,14 @@ C_FILES := $(filter-out $(if $(HTTP),,$(HTTP_SOURCES)) $(if $(MICROHTTPD),,serve
 C_SOURCES := $(filter %.c,$(C_FILES))
 PYTHON_FILES := $(shell grep -lE '^.!/usr/bin/python3' test/* test/fuzz/* test/planted/* tools/* 2>/dev/null) \
 	$(wildcard test/process/*.py test/planted/*.py tools/*/*.py tools/lib/*/*.py)
+# cppcheck reads a file again for each #if in its headers. These two only add annotations and tracing.
+CPPCHECK_OMITS := -U__clang__ -URULE_WITNESS
 lint: lint-structure ## formatting, static analysis and structure of the whole tree (tools/setup lint)
 	clang-format --dry-run -Werror $(C_FILES)
 	@printf '%s\n' $(C_SOURCES) | xargs -P $(JOBS) -n 8 clang -fsyntax-only -Wthread-safety \
 	    -Wno-unknown-warning-option $(STANDARD) $(INCLUDES) -Iserver/include -Wall -Wextra -Werror
 	@echo "clang -Wthread-safety: clean"
-	cppcheck --quiet --error-exitcode=1 --inline-suppr --std=c11 -I. -I$(B)/proto \
+	cppcheck --quiet --error-exitcode=1 --inline-suppr --std=c11 -I. -I$(B)/proto $(CPPCHECK_OMITS) \
 	    --enable=warning,portability --suppress=missingIncludeSystem -j $(JOBS) common server test tools
 	test/lint-new
 
@@ -551,10 +553,11 @@ lint-structure: all
 
 # Only what is shipped: gcc 12 does not see that the tests' and the simulator's allocations end the
 # program when they fail.
-analyze: $(B)/proto/raft.pb.h ## run gcc -fanalyzer on the server and tools
+analyze: $(B)/proto/raft.pb.h ## run gcc -fanalyzer on the server and tools, and clang's analyser in depth on new code
 	@printf '%s\n' $(filter-out test/% tools/raftsim/sim/% tools/lib/history/% tools/lib/scenario/% tools/bench/% tools/examples/%,$(C_SOURCES)) | xargs -P $(JOBS) -I FILE \
 	    $(CC) $(STANDARD) -O2 -fanalyzer -Werror $(INCLUDES) -c FILE -o /dev/null
 	@echo "gcc -fanalyzer: clean"
+	ANALYSER_NODES=225000 test/lint-new
 
 # ---- installing ----
 .PHONY: manuals

@@ -42,22 +42,17 @@
     X(7, 0x493c7d27, 0x9278fa4e, 0x211d826d, 0x423b04da, 0x847609b4, 0x0d006599, 0x1a00cb32, \
       0x34019664)
 
-/* The entry for byte `i`, and runs of entries from `i` on. */
-#define ENTRY(i, b0, b1, b2, b3, b4, b5, b6, b7)                                     \
-    (((i)&1 ? b0 : 0u) ^ ((i)&2 ? b1 : 0u) ^ ((i)&4 ? b2 : 0u) ^ ((i)&8 ? b3 : 0u) ^ \
-     ((i)&16 ? b4 : 0u) ^ ((i)&32 ? b5 : 0u) ^ ((i)&64 ? b6 : 0u) ^ ((i)&128 ? b7 : 0u))
-#define ENTRIES_4(i, ...)                                                            \
-    ENTRY(i, __VA_ARGS__), ENTRY((i) + 1, __VA_ARGS__), ENTRY((i) + 2, __VA_ARGS__), \
-        ENTRY((i) + 3, __VA_ARGS__)
-#define ENTRIES_16(i, ...)                                                                       \
-    ENTRIES_4(i, __VA_ARGS__), ENTRIES_4((i) + 4, __VA_ARGS__), ENTRIES_4((i) + 8, __VA_ARGS__), \
-        ENTRIES_4((i) + 12, __VA_ARGS__)
-#define ENTRIES_64(i, ...)                                         \
-    ENTRIES_16(i, __VA_ARGS__), ENTRIES_16((i) + 16, __VA_ARGS__), \
-        ENTRIES_16((i) + 32, __VA_ARGS__), ENTRIES_16((i) + 48, __VA_ARGS__)
-#define TABLE(n, ...)                                                                             \
-    [n] = {ENTRIES_64(0, __VA_ARGS__), ENTRIES_64(64, __VA_ARGS__), ENTRIES_64(128, __VA_ARGS__), \
-           ENTRIES_64(192, __VA_ARGS__)},
+/* Each level doubles the entries: first without the highest bit, then with it. */
+#define ENTRIES_2(sum, bit)        sum, sum ^ bit
+#define ENTRIES_4(sum, bit, ...)   ENTRIES_2(sum, __VA_ARGS__), ENTRIES_2(sum ^ bit, __VA_ARGS__)
+#define ENTRIES_8(sum, bit, ...)   ENTRIES_4(sum, __VA_ARGS__), ENTRIES_4(sum ^ bit, __VA_ARGS__)
+#define ENTRIES_16(sum, bit, ...)  ENTRIES_8(sum, __VA_ARGS__), ENTRIES_8(sum ^ bit, __VA_ARGS__)
+#define ENTRIES_32(sum, bit, ...)  ENTRIES_16(sum, __VA_ARGS__), ENTRIES_16(sum ^ bit, __VA_ARGS__)
+#define ENTRIES_64(sum, bit, ...)  ENTRIES_32(sum, __VA_ARGS__), ENTRIES_32(sum ^ bit, __VA_ARGS__)
+#define ENTRIES_128(sum, bit, ...) ENTRIES_64(sum, __VA_ARGS__), ENTRIES_64(sum ^ bit, __VA_ARGS__)
+#define TABLE(n, b0, b1, b2, b3, b4, b5, b6, b7)        \
+    [n] = {ENTRIES_128(0u, b6, b5, b4, b3, b2, b1, b0), \
+           ENTRIES_128(b7, b6, b5, b4, b3, b2, b1, b0)},
 
 static const u32 tables[8][256] = {CRC32C_BITS(TABLE)};
 
