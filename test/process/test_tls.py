@@ -1,5 +1,6 @@
 """TLS: who may talk to a server with which certificate, while certificates change and strangers say
 what they like."""
+import contextlib
 import os
 import random
 import re
@@ -341,14 +342,14 @@ class Peers(Tls):
         for authorities in old + certificate, certificate:
             with open(trusted + ".new", "w") as file:
                 file.write(authorities)
-            os.rename(trusted + ".new", trusted)
-            self.read_again(cluster)
+            with self.reloading(cluster):
+                os.rename(trusted + ".new", trusted)
             load.wait_for_more()
             if authorities != certificate:
                 self.authority = new
-                for server in cluster.servers:
-                    self.sign(server.number)
-                self.read_again(cluster)
+                with self.reloading(cluster):
+                    for server in cluster.servers:
+                        self.sign(server.number)
         cluster[1].kill()
         cluster[1].start()
         self.assert_tls(cluster)
@@ -356,10 +357,13 @@ class Peers(Tls):
         load.stop()
         load.check(self, cluster)
 
-    def read_again(self, cluster):
+    @contextlib.contextmanager
+    def reloading(self, cluster):
+        """Counts reloads before the files change, because a server may notice the change before SIGHUP."""
         said = "new connections use them"
-        for server in cluster.servers:
-            before = server.log().count(said)
+        counts = [server.log().count(said) for server in cluster.servers]
+        yield
+        for server, before in zip(cluster.servers, counts):
             server.signal(signal.SIGHUP)
             wait_until("they are taken", lambda s=server, n=before: s.log().count(said) > n)
 
