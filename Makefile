@@ -86,7 +86,10 @@ UNIT_SOURCES  := $(wildcard test/unit/*/check_*.c)
 UNIT ?=
 select_unit    = $(or $(filter test/unit/$(1)/% %/$(1).c,$(UNIT_SOURCES)),$(error UNIT: no folder or suite is named $(1)))
 UNIT_SELECTED := $(if $(UNIT),$(foreach word,$(UNIT),$(call select_unit,$(word))),$(UNIT_SOURCES))
-UNIT_TESTS    := $(filter-out $(NO_THREADS_$(VARIANT)) $(if $(HTTP),,check_transport_http),$(basename $(notdir $(UNIT_SELECTED))))
+# QUICK=yes omits the suites that enumerate faults or run long random sequences.
+SLOW_SUITES   := check_sim_exhaustion check_sim_crash_points check_sim_cluster check_kv_snapshot check_kv_sessions \
+	check_kv_float check_linearizability check_snapshot_faults
+UNIT_TESTS    := $(filter-out $(if $(QUICK),$(SLOW_SUITES)) $(NO_THREADS_$(VARIANT)) $(if $(HTTP),,check_transport_http),$(basename $(notdir $(UNIT_SELECTED))))
 TOOLS_C       := $(patsubst tools/%/main.c,%,$(wildcard tools/raft*/main.c))
 PYTHON_TOOLS  := raftbench raftcompare raftlab raftrecord raftstress
 INSTALLED_SCRIPTS := raftcluster $(PYTHON_TOOLS)
@@ -423,14 +426,15 @@ abi: library previous ## compare the binary interface of the libraries with the 
 	done
 	@echo "abi: compatible with $(RELEASE)"
 
-scenarios: all ## play every scenario file
-	@test/run-scenarios $(B)
+DESIGNS ?=
+scenarios: all ## play every scenario file; in some designs only: DESIGNS="per-state step"
+	@test/run-scenarios $(B) $(DESIGNS)
 
 SEEDS ?= 1..2000
 # One event at a time, and in piles; a second each.
 DIFFER_SEEDS ?= 1..300
-sim: scenarios ## all scenarios in all designs, the designs compared, and a sweep of seeds (SEEDS=1..2000)
-	@test/run-scenarios $(B) dispatch step mixed
+sim: all ## all scenarios in all designs, the designs compared, and a sweep of seeds (SEEDS=1..2000)
+	@test/run-scenarios $(B) per-state dispatch step mixed
 	$(B)/raftsim differ --seeds $(DIFFER_SEEDS)
 	$(B)/raftsim differ --seeds $(DIFFER_SEEDS) --servers 5
 	$(B)/raftsim differ --seeds $(DIFFER_SEEDS) --pile 8
@@ -488,12 +492,12 @@ fuzzers: $(addprefix $(B)/,$(FUZZ))
 test: ## unit, scenario and whole-process tests
 	@$(MAKE) --no-print-directory unit
 	@$(MAKE) --no-print-directory check-table
-	@$(MAKE) --no-print-directory scenarios
+	@$(MAKE) --no-print-directory scenarios DESIGNS=per-state
 	@$(MAKE) --no-print-directory process
 
 .PHONY: check nightly
 check: lint-quick ## before each commit: lint, unit tests, scenarios and a few process tests
-	@$(MAKE) --no-print-directory unit scenarios
+	@$(MAKE) --no-print-directory unit scenarios QUICK=yes DESIGNS=per-state
 	@$(MAKE) --no-print-directory process PROCESS="test_alike test_transactions test_fail_over"
 nightly: ## all that CI omits: every mutant, labs, examples, packages, long sweeps (hours, as root)
 	@test/run-nightly

@@ -15,6 +15,14 @@ SANITIZER_SKIPS = r"sanitizer|loaded first|uses the release build"
 PRIVILEGE_SKIPS = r"\broot\b|can be mounted|no name server can be played"
 HOST_SKIPS = r"core files|no IPv6|no address but loopback"
 
+# Whole files outside the standard tier, by the time budgets of `tools/setup test` and `.ci/run`. A marker can move a
+# single test to a later tier.
+FILES = {
+    "extended": """adversaries compat costs day_two docs exhaustion migration observers raftcheck raftsim recipes
+                   redis_collections resource_limits sim_live stress tools""".split(),
+    "nightly": "attach bench book compare cost lab record".split(),
+}
+
 
 def pytest_addoption(parser):
     parser.addoption("--select", action="append", default=[], metavar="NAME",
@@ -27,7 +35,9 @@ def full_name(item):
 
 
 def tier_of(item):
-    return next((tier for tier in ("separate", "nightly", "extended") if item.get_closest_marker(tier)), "standard")
+    name = item.path.stem.removeprefix("test_")
+    return next((tier for tier in ("separate", "nightly", "extended")
+                 if item.get_closest_marker(tier) or name in FILES.get(tier, ())), "standard")
 
 
 def fail_unmatched(name):

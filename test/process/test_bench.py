@@ -8,8 +8,6 @@ import threading
 import time
 import unittest
 
-import pytest
-
 from cluster import BUILD, CALM, RAFTD, SLOW, TOP, Case, run
 from test_tls import Tls
 
@@ -114,7 +112,6 @@ class Reads(Case):
         self.check(server.start().find()[0])
 
     @unittest.skipIf(shutil.which("etcd") is None, "etcd is not installed (tools/setup bench)")
-    @pytest.mark.extended
     def test_etcd(self):
         server = clusters.Etcd(self.directory)
         self.addCleanup(server.end)

@@ -4,15 +4,12 @@ import os
 import time
 import unittest
 
-import pytest
-
 from cluster import BUILD, TOP, Case, run
 from lib.harness import browser
 
 
 @unittest.skipUnless(all(map(importlib.util.find_spec, ("markdown_it", "pygments"))),
                      "markdown-it or Pygments is missing: tools/setup book installs them")
-@pytest.mark.extended
 class Book(Case):
     def build(self, *options):
         self.out = os.path.join(self.directory, "book")

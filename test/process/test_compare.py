@@ -6,8 +6,6 @@ import shutil
 import subprocess
 import sys
 
-import pytest
-
 from cluster import BUILD, TOP, Case, run
 
 RAFTCOMPARE = os.path.join(TOP, "tools", "raftcompare")
@@ -48,7 +46,6 @@ def designs():
         return re.findall(r'X\(DESIGN_\w+, "([\w-]+)"\)', header.read())
 
 
-@pytest.mark.extended
 class Compare(Case):
     def test_report_is_whole(self):
         out = os.path.join(self.directory, "out")

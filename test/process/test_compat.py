@@ -5,7 +5,6 @@ import re
 import subprocess
 from pathlib import Path
 
-import pytest
 import redis
 
 import interface
@@ -90,7 +89,6 @@ class Interface(Case):
         subprocess.run(["cc", "-g", "-shared", folder / "x.c", "-o", folder / "x.so"], check=True)
         return folder / "x.so", folder
 
-    @pytest.mark.extended
     def test_the_abi_check_accepts_only_appended_members(self):
         old = self.library("long a, b")
         for members, status in (("long a, b, c", 0), ("long a, c, b", 1), ("long b, a, c", 1), ("int a; long b", 1),

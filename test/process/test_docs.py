@@ -11,8 +11,6 @@ import signal
 import subprocess
 from pathlib import Path
 
-import pytest
-
 from cluster import BUILD, PATIENCE, SLOW, TOP, Case, die_with_parent, free_ports, run
 
 README = Path(TOP, "README.md")
@@ -95,7 +93,6 @@ class Examples(Case):
     def test_readme(self):
         self.check_page(README, setup="tools/raftcluster start\n")  # the last step of tools/setup run
 
-    @pytest.mark.extended
     def test_fault_testing(self):
         self.check_page(Path(TOP, "docs/fault-testing.md"))
 

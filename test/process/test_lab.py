@@ -18,7 +18,6 @@ ALL_LABS = bool(os.environ.get("ALL_LABS"))
 
 
 @unittest.skipUnless(os.path.basename(BUILD) == "release", "raftlab uses the release build")
-@pytest.mark.extended
 class Lab(Case):
     def raftlab(self, *words, program=RAFTLAB):
         done = subprocess.run([program, *map(str, words)], capture_output=True, text=True, timeout=900)

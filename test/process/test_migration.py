@@ -8,7 +8,6 @@ import subprocess
 import threading
 import time
 
-import pytest
 import redis
 
 from beside_redis import BesideRedis
@@ -177,7 +176,6 @@ class Import(Migration):
                                            env={**os.environ, "MAILRAFT_SOURCE_PASSWORD": "pw"}), 0, "1 keys are equal")
         self.assertEqual(contents(self.one.port), {(15, b"k"): (b"v", 0)})
 
-    @pytest.mark.extended
     def test_survives_a_leader_kill_and_shows_progress(self):
         cluster = self.cluster(name="three").start()
         source = connect(self.redis_port)

@@ -7,8 +7,6 @@ import random
 import re
 import unittest
 
-import pytest
-
 from cluster import BUILD, TOP, Case, run, wait_until
 from lib.harness import browser
 from sites import Sites
@@ -150,7 +148,6 @@ class Requests(Session):
 
 
 @unittest.skipUnless(browser.BROWSER, "chromium is missing: tools/setup look installs it")
-@pytest.mark.extended
 class Browser(Session):
     def value(self, script):
         """Once the page has all its answers."""

@@ -74,12 +74,10 @@ class Stress(Case):
                     found[fd] = os.readlink("/proc/%s/fd/%s" % (pid, fd))
         return {fd: name for fd, name in found.items() if name.startswith("net:")}
 
-    @pytest.mark.extended
     def test_each_nemesis_once(self):
         """On a cluster of five, of all designs."""
         self.check_each_nemesis("inside")
 
-    @pytest.mark.extended
     def test_a_scenario(self):
         scenario = os.path.join(TOP, "test", "scenarios", "02-leader-cut-off.scn")
         words = [sys.executable, RAFTSTRESS, "play", "--build", BUILD, *LENIENT]
@@ -347,7 +345,6 @@ expect value k "two words"
         times = [at for at, _ in skew.right_times("\n".join(lines))]
         self.assertEqual([at - times[0] for at in times], [0, 1, 3, 4, 5])
 
-    @pytest.mark.extended
     def test_what_was_done_is_a_scenario(self):
         """That the simulator plays, and this one, too."""
         path = os.path.join(self.directory, "done.scn")
