@@ -231,22 +231,44 @@ const struct config_key *config_nearest(const struct config_table *table, const 
     return nearest;
 }
 
-static enum error_code refuse_key(const struct config_table *table, const char *name,
-                                  struct error *error)
+/* The length of the longest key with all these flags that the name begins with, or 0. */
+static size_t key_prefix_size(const struct config_table *table, const char *name, unsigned flags)
 {
-    size_t size = 0;
-    while (isalnum((u8)name[size]) || name[size] == '-' || name[size] == '_')
-        size++;
-    if (name[size] != '\0') /* the rest may be a password */
-        return error_set(error, ERROR_CONFIG,
-                         "unknown key \"%.*s...\"; expected a key, %s and a value",
-                         (int)u64_min(size + ((u8)name[size] < 0x80), 64), name,
-                         (u8)name[size] < 0x80 ? "a space" : "an ASCII space");
+    size_t longest = 0;
+    for (size_t i = 0; i < table->count; i++) {
+        const struct config_key *key = &table->keys[i];
+        size_t size = strlen(key->name);
+        if ((key->flags & flags) == flags && strncasecmp(key->name, name, size) == 0)
+            longest = u64_max(longest, size);
+    }
+    return longest;
+}
+
+/* For a word that may contain a secret. Repeats only a known key at its start. */
+static enum error_code refuse_run_on(const struct config_table *table, const char *name,
+                                     struct error *error)
+{
+    size_t size = key_prefix_size(table, name, 0);
+    if (size == 0)
+        return error_set(error, ERROR_CONFIG, "unknown key; expected a key, a space and a value");
+    return error_set(error, ERROR_CONFIG, "unknown key \"%.*s...\"; expected a key, %s and a value",
+                     (int)size + (name[size] == ':'), name,
+                     (u8)name[size] < 0x80 ? "a space" : "an ASCII space");
+}
+
+static enum error_code refuse_key(const struct config_table *table, const char *name,
+                                  bool has_value, struct error *error)
+{
     for (const struct config_hint *hint = table->hints; hint != NULL && hint->name != NULL;
          hint++) {
         if (strcasecmp(hint->name, name) == 0)
             return error_set(error, ERROR_CONFIG, "unknown key \"%s\"; %s", name, hint->advice);
     }
+    size_t size = 0;
+    while (isalnum((u8)name[size]) || name[size] == '-' || name[size] == '_')
+        size++;
+    if (!has_value || name[size] != '\0' || key_prefix_size(table, name, CONFIG_SECRET) > 0)
+        return refuse_run_on(table, name, error);
     const struct config_key *nearest = config_nearest(table, name);
     if (nearest != NULL)
         return error_set(error, ERROR_CONFIG, "unknown key \"%.64s\"; did you mean \"%s\"?", name,
@@ -284,7 +306,7 @@ enum error_code config_set(const struct config_table *table, void *values, const
 {
     const struct config_key *key = config_find(table, name);
     if (key == NULL)
-        return refuse_key(table, name, error);
+        return refuse_key(table, name, true, error);
     if (key->type == CONFIG_LINE && (key->flags & CONFIG_RUNTIME) == 0)
         return error_set(error, ERROR_CONFIG, "%s: can only be set in the configuration file",
                          key->name);
@@ -310,7 +332,7 @@ static enum error_code take_words(struct reader *reader, const struct config_lin
     const struct config_table *table = reader->table;
     const struct config_key *key = config_find(table, line->words[0]);
     if (key == NULL)
-        return refuse_key(table, line->words[0], error);
+        return refuse_key(table, line->words[0], line->count > 1, error);
     u32 *seen = &reader->seen[key - table->keys];
     if (*seen != 0 && (key->flags & CONFIG_REPEATED) == 0)
         return error_set(error, ERROR_CONFIG, "%s: already set on line %u; expected it once",

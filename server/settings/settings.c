@@ -133,7 +133,7 @@ static const struct config_key keys[] = {
      "a file whose first line is the value of requirepass"},
     {"user", CONFIG_LINE, CONFIG_REPEATED, 0, 0, 0, NULL, NULL,
      "a user that the cluster is founded with, in the words of ACL SETUSER"},
-    {"cluster-secret", CONFIG_LINE, 0, 0, 0, 0, NULL, NULL,
+    {"cluster-secret", CONFIG_LINE, CONFIG_SECRET, 0, 0, 0, NULL, NULL,
      "what servers have to know to be listened to by the others; a second one is taken as well"},
     {"cluster-secret-file", CONFIG_STRING, 0, AT(cluster_secret_file), 0, 4095, "", NULL,
      "a file whose first line is the value of cluster-secret"},

@@ -211,6 +211,16 @@ START_TEST(load__each_refusal_says_where_and_what)
     } cases[] = {
         {"requirepass:hush",
          ":1: unknown key \"requirepass:...\"; expected a key, a space and a value"},
+        {"requirepassHUSH",
+         ":1: unknown key \"requirepass...\"; expected a key, a space and a value"},
+        {"requirepass$HUSH HUSH",
+         ":1: unknown key \"requirepass...\"; expected a key, a space and a value"},
+        {"requirepass\xc2\xa0HUSH",
+         ":1: unknown key \"requirepass...\"; expected a key, an ASCII space and a value"},
+        {"cluster-secretNEW OLD",
+         ":1: unknown key \"cluster-secret...\"; expected a key, a space and a value"},
+        {"requirpassHUSH", ":1: unknown key; expected a key, a space and a value"},
+        {"HUSH+HUSH", ":1: unknown key; expected a key, a space and a value"},
         {"tls-port 6380", ":1: unknown key \"tls-port\"; TLS shares the client port: use "
                           "client-tls offer or client-tls require"},
         {"user app on hush",
