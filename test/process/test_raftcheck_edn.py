@@ -77,6 +77,17 @@ class Edn(Case):
         self.check_reads(appends + call("txn", "[[:append 5 2]]"), ["[1 2]"], ["[2 1]", "[1]", "[12]", "nil"],
                          reader=lambda value: call("txn", "[[:r 5 nil]]", f"[[:r 5 {value}]]"))
 
+    def test_steps_are_a_transaction_under_any_function(self):
+        """As in Jepsen's long-fork test."""
+        self.check_reads(call("write", "[[:w 1 7]]"), ["7"], ["nil"], reader=lambda value: call(
+            "read", "[[:r 1 nil] [:r 2 nil] [:r 3 nil]]", f"[[:r 1 {value}] [:r 2 nil] [:r 3 nil]]"))
+
+    def test_a_file_that_is_sorted_by_process(self):
+        def indexed(text, *indexes):
+            return "".join(f"{{:index {index}, {line[1:]}" for line, index in zip(text.splitlines(True), indexes))
+        self.check(indexed(call("write", 1) + read("1"), 0, 1, 5, 6), 0)
+        self.check(indexed(call("write", 1) + read("nil"), 0, 3, 1, 2), 65, says=":3: :index does not rise")
+
     NOISY = r'''; a comment
 [#jepsen.history.Op{:index 0, :time 1.5e3, :type :invoke, :process 0, :f :write, :value 1}
  {:type :info, :f :start, :process :nemesis, :value [:isolated {"n1" #{"n2" "n3"}}]}
@@ -100,6 +111,9 @@ class Edn(Case):
                            (call("cas", 1), "the value of :cas must be"),
                            (call("write", "{:a 1}"), "maps and sets"),
                            (call("txn", "[[:r 1]]"), "a step of a transaction"),
+                           (call("read", "[5 [[:r 1 nil]]]"), "transactions on independent keys"),
+                           (call("txn", "[[:r 1 nil]]", more=", :key 5"), "transactions on independent keys"),
+                           (call("read", "nil", more=", :key 5"), "only some operations have a :key"),
                            ("{:process 0, :type}", "a map has a key without"),
                            ('{:process 0, :f "', "the file ends inside a string"),
                            ("{:process 0", "the file ends inside a value"),

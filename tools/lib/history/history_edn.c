@@ -8,7 +8,10 @@
 
 #include "tools/lib/history/edn.h"
 
-enum { PEEK_MAX = 256, PROCESS_DIGITS_MAX = 18 };
+enum { PEEK_MAX = 256, DIGITS_MAX = 18 };
+
+static const char NO_KEYED_TRANSACTIONS[] =
+    "transactions on independent keys are not supported; check the history of each key by itself";
 
 enum keys { KEYS_UNDECIDED, KEYS_ONE_REGISTER, KEYS_INDEPENDENT };
 
@@ -29,7 +32,9 @@ struct reader {
     struct buffer notes;   /* a struct note for each text ID */
     struct buffer scratch; /* the text being built */
     enum keys keys;
-    u64 time; /* maps read so far */
+    bool seen_key_field[2]; /* whether a single operation without, and with, :key was read */
+    u64 time;               /* maps read so far */
+    u64 next_index;         /* the lowest :index that may follow */
 };
 
 /* One operation on one key, as the file states it. */
@@ -59,6 +64,31 @@ static struct note *note_of(struct reader *reader, const struct text *text)
 static bool is_tuple(const struct edn_node *node, u32 count)
 {
     return node != NULL && node->kind == EDN_SEQUENCE && node->count == count;
+}
+
+/* Whether the node begins like [[:r k v] ...]. Some Jepsen tests call that :read or :write. */
+static bool is_steps(const struct edn_parser *parser, const struct edn_node *node)
+{
+    static const char *const functions[] = {":r", ":w", ":read", ":write", ":append"};
+    if (node == NULL || node->kind != EDN_SEQUENCE || node->count == 0 ||
+        !is_tuple(edn_first(node), 3))
+        return false;
+    for (size_t i = 0; i < ARRAY_LENGTH(functions); i++)
+        if (edn_is(parser, edn_first(edn_first(node)), functions[i]))
+            return true;
+    return false;
+}
+
+static bool parse_natural(const struct edn_parser *parser, const struct edn_node *node, u64 *number)
+{
+    const u8 *digits = parser->text.data + node->offset;
+    *number = 0;
+    for (u32 i = 0; i < node->size; i++) {
+        if (!isdigit(digits[i]) || i == DIGITS_MAX)
+            return false;
+        *number = *number * 10 + (u64)(digits[i] - '0');
+    }
+    return node->size > 0;
 }
 
 /* ---- values ---- */
@@ -155,6 +185,9 @@ static bool read_single(struct reader *reader, const struct edn_node *map, struc
         return false;
     if (part->value == NULL && part->kind != OPERATION_GET && part->kind != OPERATION_DEL)
         return fail(reader, ":value is missing");
+    reader->seen_key_field[part->key != NULL] = true;
+    if (reader->seen_key_field[part->key == NULL])
+        return fail(reader, "only some operations have a :key");
     if (part->key != NULL)
         return true;
     bool has_key = is_tuple(part->value, 2) &&
@@ -261,7 +294,12 @@ static bool read_parts(struct reader *reader, const struct edn_node *map, u64 cl
 {
     const struct edn_parser *parser = &reader->parser;
     const struct edn_node *steps = edn_get(parser, map, ":value");
-    bool is_transaction = edn_is(parser, edn_get(parser, map, ":f"), ":txn");
+    bool is_transaction =
+        edn_is(parser, edn_get(parser, map, ":f"), ":txn") || is_steps(parser, steps);
+    if (is_transaction && edn_get(parser, map, ":key") != NULL)
+        return fail(reader, NO_KEYED_TRANSACTIONS);
+    if (is_tuple(steps, 2) && is_steps(parser, edn_next(edn_first(steps))))
+        return fail(reader, NO_KEYED_TRANSACTIONS);
     if (is_transaction && (steps == NULL || steps->kind != EDN_SEQUENCE))
         return fail(reader, "the value of :txn must be a vector of steps");
     u32 count = is_transaction ? steps->count : 1;
@@ -302,18 +340,16 @@ static bool read_invocation(struct reader *reader, const struct edn_node *map,
     return true;
 }
 
-static bool read_process(struct reader *reader, const struct edn_node *process, u64 *client)
+/* The order of the file is the order in time, so a sorted or merged file would be misjudged. */
+static bool read_index(struct reader *reader, const struct edn_node *node)
 {
-    const u8 *digits = reader->parser.text.data + process->offset;
-    *client = 0;
-    for (u32 i = 0; i < process->size; i++) {
-        if (!isdigit(digits[i]) || i == PROCESS_DIGITS_MAX)
-            break;
-        *client = *client * 10 + (u64)(digits[i] - '0');
-        if (i + 1 == process->size)
-            return true;
-    }
-    return fail(reader, ":process must be a number, or a keyword such as :nemesis");
+    u64 index;
+    if (node == NULL || !parse_natural(&reader->parser, node, &index))
+        return true;
+    if (index < reader->next_index)
+        return fail(reader, ":index does not rise; the file must be one history, sorted by :index");
+    reader->next_index = index + 1;
+    return true;
 }
 
 static bool read_map(struct reader *reader, const struct edn_node *map)
@@ -329,7 +365,10 @@ static bool read_map(struct reader *reader, const struct edn_node *map)
         return fail(reader, ":process is missing");
     if (process->kind == EDN_ATOM && parser->text.data[process->offset] == ':')
         return true;
-    if (!read_process(reader, process, &client) || !read_text(reader, process, false, &name))
+    if (!parse_natural(parser, process, &client))
+        return fail(reader, ":process must be a number, or a keyword such as :nemesis");
+    if (!read_index(reader, edn_get(parser, map, ":index")) ||
+        !read_text(reader, process, false, &name))
         return false;
     reader->time++;
     if (edn_is(parser, type, ":invoke"))

@@ -5,13 +5,14 @@
  *
  * An invocation is completed by its process's next map: :ok, :fail (did not happen) or :info
  * (unknown, as is a missing completion). The order of the file is the order in time; :time is
- * ignored. So are processes that are not numbers, such as :nemesis.
+ * ignored, and an :index must rise. Processes that are keywords, such as :nemesis, are ignored.
  *
  * :f is :read or :get, :write or :put or :set, :cas, :append, :delete, or :txn with a value such as
  * [[:r k nil] [:w k 1] [:append k 2]]. nil is an absent key. The key is :key if there is one, and
  * then "" is also an absent key. Otherwise the history is of one register, unless its first value
  * has the form [key value] of Jepsen's independent keys. Outside a transaction, :append
- * concatenates strings; inside one, it adds an element to a list.
+ * concatenates strings; inside one, it adds an element to a list. A value that consists of steps
+ * is a transaction whatever its :f.
  *
  * Thread: one at a time. */
 #ifndef MAILRAFT_HISTORY_HISTORY_EDN_H
