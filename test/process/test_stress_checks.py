@@ -7,6 +7,7 @@ import re
 import signal
 import sys
 import time
+import xml.etree.ElementTree
 from pathlib import Path
 from types import SimpleNamespace
 from unittest import mock
@@ -17,7 +18,7 @@ from cluster import BUILD, PATIENCE, TOP, Case, run, wait_until
 
 from lib.harness import history, resp
 from lib.harness.patience import NotSetUp, Stuck
-from stress import attach, checks, directories, leases, nemesis, recovery, servers, shortages, vitals
+from stress import attach, checks, directories, leases, nemesis, picture, recovery, servers, shortages, vitals
 from stress.run import Fault, Run
 from stress.steps import Steps
 
@@ -25,9 +26,13 @@ RAFTSTRESS = [sys.executable, os.path.join(TOP, "tools", "raftstress"), "run", "
 SECOND = 10**9
 
 
+def impatient(module):
+    return mock.patch(f"stress.{module}.Patience", return_value=SimpleNamespace(is_left=lambda: False))
+
+
 class WithServers(Case):
-    def start(self, name, count=1):
-        cluster = servers.Cluster(os.path.join(self.directory, name), BUILD, count, "per-state", [], "inside")
+    def start(self, name, count=1, settings=()):
+        cluster = servers.Cluster(os.path.join(self.directory, name), BUILD, count, "per-state", [*settings], "inside")
         self.addCleanup(cluster.end_all)
         cluster.found()
         cluster.wait_for_leader(PATIENCE)
@@ -77,6 +82,40 @@ class ServerChecks(WithServers):
             log.write("level=error room=storage msg=surprise\n")
         self.assert_verdict(checks.no_complaint(cluster, []), "BROKEN", "surprise")
         self.assert_verdict(checks.no_complaint(cluster, ["surprise"]), "kept", "1 logs")
+
+    def test_a_log_in_json(self):
+        cluster = self.start("a", settings=["log-format json"])
+        wait_until("the election is logged", cluster.leaderships)
+        self.assert_verdict(checks.no_complaint(cluster, []), "kept", "1 logs")
+        with open(cluster[1].log_path, "a") as log:
+            log.write('{"time":"2026-01-01T00:00:00Z","level":"error","room":"storage","msg":"surprise","n":1}\n')
+        self.assert_verdict(checks.no_complaint(cluster, []), "BROKEN", "surprise")
+        self.assert_verdict(checks.no_complaint(cluster, ['storage msg="surprise" n=1']), "kept", "1 logs")
+
+    def test_a_server_that_is_down_and_corrupt(self):
+        cluster = self.start("a")
+        self.assertEqual(checks.stop_all(cluster), [])
+        with impatient("checks"):
+            self.assert_verdict(checks.digests(cluster), "BROKEN", "did not converge")
+            with self.assertRaisesRegex(Stuck, "does not answer a read"):
+                checks.read_all(cluster, {"key"}, os.path.join(self.directory, "history"))
+        Path(cluster[1].data, "metadata").write_bytes(b"x" * 8192)
+        self.assert_verdict(checks.logs_agree(cluster, BUILD), "BROKEN", "server 1")
+
+    def test_a_failed_mount_leaves_the_server_its_data(self):
+        cluster = self.start("a")
+        with mock.patch.multiple(shortages.Full, see_mounts_alone=mock.DEFAULT, call=mock.Mock(side_effect=NotSetUp)):
+            with self.assertRaises(NotSetUp):
+                shortages.Full(cluster, random.Random(1)).begin("one")
+        cluster.heal()
+        cluster.wait_for_leader(PATIENCE)
+        self.assertEqual(cluster.ended, [])
+
+    def test_bit_flips_that_are_never_detected(self):
+        fault = directories.Flip(None, None)
+        fault.victim, fault.found, fault.flip, fault.start = mock.Mock(number=1), 0, mock.Mock(), lambda: ""
+        with self.assertRaisesRegex(NotSetUp, "logged no corruption"):
+            fault.restart_damaged()
 
     def test_set_back_does_not_depend_on_the_log(self):
         """Servers rate-limit the lines about connections."""
@@ -154,11 +193,16 @@ class HistoryChecks(WithServers):
 
 
 class Verdicts(WithServers):
-    def played(self, failure=None, proofs=("done",), least=0):
-        """A run without servers, whose faults have these effects and are followed by the failure."""
+    def without_servers(self, least=0):
         options = argparse.Namespace(seed=1, build=BUILD, servers=1, design="step", set=[], network="inside",
-                                     other_build=None, least=least)
+                                     other_build=None, least=least, interval=0.01, progress=0.05)
         one = Run(options, os.path.join(self.directory, str(time.monotonic_ns())))
+        one.why = one.show = lambda *_: ""
+        return one
+
+    def played(self, failure=None, proofs=("done",), least=0, heals=True):
+        """A run without servers, whose faults have these effects and are followed by the failure."""
+        one = self.without_servers(least)
 
         def drive():
             one.clients = True
@@ -169,8 +213,9 @@ class Verdicts(WithServers):
                 raise failure
 
         one.drive, one.heal = drive, lambda: setattr(one, "healed_ns", history.now_ns())
+        if not heals:
+            one.heal = mock.Mock(side_effect=Stuck("no leader"))
         one.collect = one.judge = lambda: None
-        one.why = lambda: ""
         one.go()
         return one
 
@@ -180,9 +225,59 @@ class Verdicts(WithServers):
                                  ({"proofs": ()}, "unclear"), ({"least": 1}, "unclear"),
                                  ({"failure": NotSetUp("mount: denied")}, "unclear"),
                                  ({"failure": KeyError("a bug")}, "unclear"),
+                                 ({"failure": KeyError("a bug"), "heals": False}, "unclear"),
+                                 ({"heals": False}, "BROKEN"),
                                  ({"failure": Stuck("no leader")}, "BROKEN"),
                                  ({"failure": nemesis.Wrong("status 3")}, "BROKEN")):
             self.assertEqual(self.played(**arguments).state(), state, arguments)
+
+    def test_a_check_that_crashes_hides_no_violation(self):
+        one = self.without_servers()
+        one.healed_ns = history.now_ns()
+        violation = checks.Verdict(checks.LINEARIZABLE, "BROKEN", "")
+        one.judge_history = lambda: [violation]
+        with mock.patch("stress.checks.digests", side_effect=KeyError("a bug")), \
+                mock.patch("stress.checks.stop_all", return_value=["status -6"]):
+            one.attempt(one.judge)
+        self.assertIn(violation, one.verdicts)
+        self.assertEqual(one.wrong, ["status -6"])
+        self.assertIn("a bug", one.undecided[0])
+
+    def test_an_outage_that_begins_after_the_first_write(self):
+        one = self.without_servers()
+        one.cluster.write = lambda _: None
+        one.well()
+        one.await_progress()
+        one.cluster.write = lambda _: time.sleep(0.1)
+        one.rest()
+        self.assertRegex(one.progress().words, "no write for")
+        one.cluster.write = mock.Mock(side_effect=OSError)
+        with impatient("recovery"), self.assertRaisesRegex(Stuck, "no server acknowledged a write"):
+            one.rest()
+
+    def test_a_crashed_client_leaves_the_history_unchecked(self):
+        one = self.without_servers()
+        one.clients = SimpleNamespace(stop=lambda: False, directory=os.path.join(self.directory, "clients"))
+        os.mkdir(one.clients.directory)
+        one.collect()
+        self.assertEqual([verdict.state for verdict in one.verdicts + one.judge_history()], ["unclear", "unclear"])
+
+    def test_the_picture_has_a_lane_for_any_server_id(self):
+        fault = Fault("kill", "one", True)
+        fault.hit = {70}
+        members = [SimpleNamespace(number=number, ended_ns=[]) for number in (5, 70)]
+        cluster = SimpleNamespace(everybody=members, leaderships=lambda: [(fault.began_ns, members[1], 1, True)])
+        drawn = xml.etree.ElementTree.fromstring(picture.svg(SimpleNamespace(
+            cluster=cluster, faults=[fault], began_ns=fault.began_ns, healed_ns=fault.began_ns + 1, wall_ns=0), []))
+        heights = [float(part.get("y")) for part in drawn if "server 70" in "".join(part.itertext())]
+        self.assertEqual([(y - 18) // picture.LANE for y in heights], [1, 1, 1])
+
+    def test_bad_options_are_refused_before_the_run(self):
+        for words, sentence in ((["--out", __file__ + "/out"], "is not a writable directory"),
+                                (["--save", self.directory], "is a directory"), (["--progress", "nan"], "--progress")):
+            code, text = run(*RAFTSTRESS, *words, cwd=self.directory)
+            self.assertEqual(code, 64, text)
+            self.assertIn(sentence, text)
 
     def test_an_incomplete_history_is_not_checked(self):
         self.assert_verdict(*self.played().judge_history(), "unclear", "incomplete")

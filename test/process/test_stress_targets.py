@@ -52,11 +52,24 @@ class Descriptions(WithFiles):
         nodes = [SimpleNamespace(number=number, host=f"h{number}", data="/a b") for number in (1, 2, 3)]
         for old, new in (("", ""), ("\n", "\r\n"), ("\n", "\r"), ("# comment", "\ufeff"), ("\n", "  \n\n\t"),
                          ("port 4000", "Port = 4000 # clients"), ("port 4000", 'port: "4000"'),
-                         (" -p", " \\\n    -p"), ("NOTLEADER MOVED", "-NOTLEADER, -MOVED"), ("My Raft", '"My Raft"')):
+                         (" -p", " \\\n    -p"), (" -p", " \\\n  # --verbose \\\n  -p"),
+                         ("NOTLEADER MOVED", "-NOTLEADER, -MOVED"), ("My Raft", '"My Raft"')):
             target = description.Described(self.file(self.SAMPLE.replace(old, new)))
             self.assertEqual((target.title, target.rejections, target.commands(nodes[1], nodes)),
                              ("My Raft", (b"NOTLEADER", b"MOVED"),
                               ["./server -i 2 -d '/a b' -p 4000 -o 0=h1:7000,2=h3:7000 ${HOME}"]), new)
+
+    def test_a_placeholder_is_one_word_with_or_without_quotes(self):
+        nodes = [SimpleNamespace(number=1, host="h", data="/it's $a b")]
+        target = description.Described(self.file(
+            """start printf '<%s>' {data} "{data}" '{data}' "'{id}" \\"{peers} "x={others}"\npeer {id} {host}"""))
+        self.assertEqual(run("sh", "-c", *target.commands(nodes[0], nodes)),
+                         (0, 3 * "</it's $a b>" + """<'1><"1 h><x=>"""))
+
+    def test_text_with_quotes_and_hashes(self):
+        target = description.Described(self.file(
+            "name Bob's C# Raft # it's mine\nstart x\nleader-command INFO\nleader-reply role#1 # it's the leader"))
+        self.assertEqual((target.title, target.value("leader-reply")), ("Bob's C# Raft", "role#1"))
 
     def test_errors(self):
         for text, words in (("strat x", ':1: unknown key "strat"; did you mean "start"'),
@@ -135,6 +148,12 @@ class Clusters(WithFiles):
         code, text = self.raftstress("run", "--target", self.file("start ./missing {port}"), *LENIENT)
         self.assertEqual(code, 2, text)
         self.assertRegex(text, r"the cluster started \| unclear \| server \d exited .* not found")
+
+    def test_a_pipe_among_the_evidence(self):
+        code, text = self.raftstress("run", "--target", self.file("init mkfifo {data}/pipe\nstart false"), "--out",
+                                     "out", *LENIENT)
+        self.assertEqual(code, 2, text)
+        self.assertTrue(list(Path(self.directory, "out", "cluster").glob("*.log")), text)
 
     def test_a_killed_run_leaves_no_server(self):
         process = subprocess.Popen([*RAFTSTRESS, "run", "--target", self.file(UNREPLICATED), *LENIENT], text=True,

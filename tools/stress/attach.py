@@ -13,14 +13,14 @@ import shlex
 import signal
 import subprocess
 
-from lib.harness import history, resp
+from lib.harness import resp
 from lib.harness.patience import ANSWER_SECONDS, Patience, Stuck
 from stress import checks, nemeses, network
 from stress.checks import Verdict
 from stress.guard import ATTACHED
 from stress.nemesis import OnNetwork
 from stress.run import Run
-from stress.servers import Cluster, Server
+from stress.servers import Cluster, Server, as_logfmt
 
 NEED_PROCESSES = ("kill", "pause", "stutter")
 UNAVAILABLE, USAGE = 69, 64
@@ -130,7 +130,7 @@ class AttachedServer(Server):
             return ""
         with open(self.log_path, encoding="utf-8", errors="replace") as log:
             log.seek(self.log_begin)
-            return log.read()
+            return as_logfmt(log.read())
 
 
 class Spoilers(network.Inside):
@@ -338,12 +338,9 @@ class AttachedRun(Run):
             self.say("no faults: " + missing(self.options, False))
             self.pass_time(self.options.seconds)
 
-    def judge(self):
+    def check_servers(self):
         """What can be seen while it runs."""
-        self.say("checking")
-        self.verdicts += [*self.judge_history(), self.digests(), self.progress(),
-                          checks.terms(self.first_term, self.cluster.term(),
-                                       (history.now_ns() - self.began_ns) / 1e9, len(self.faults))]
+        self.check([self.digests, self.progress, self.terms])
 
     def digests(self):
         """Others may go on writing, so each server is compared where it was at the same entry as another

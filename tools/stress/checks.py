@@ -167,7 +167,7 @@ def progress(healings, operations, shortage, limit=PROGRESS_SECONDS):
             undecided.append("no write in the %.1f s that were observed" % seconds)
     if undecided and not wrong:
         return verdict(promise, undecided, "")._replace(state=UNCLEAR)
-    return decided(promise, wrong, healings, "%.2f s at most, over %d recoveries" % (longest, len(healings)))
+    return decided(promise, wrong, healings, "%.2f s at most, over %d probes" % (longest, len(healings)))
 
 
 def terms(first, last, seconds, faults):

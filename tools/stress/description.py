@@ -16,6 +16,9 @@ KEYS = {"name": (), "start": COMMAND_FIELDS, "init": COMMAND_FIELDS, "port": (),
         "leader-command": (), "leader-reply": (), "rejected": ()}
 SHELL_KEYS = ("start", "init")  # they may repeat, and the shell interprets their quotes and comments
 PLACEHOLDER = re.compile(r"(?<!\$)\{([\w-]+)\}")
+QUOTED = r"""\\.|'[^']*'|"(?:\\.|[^"\\])*\""""
+CLOSED_QUOTES = re.compile(rf"(?:{QUOTED}|[^'\"\\])*")
+BEFORE_COMMENT = re.compile(rf"(?:{QUOTED}|(?<=\S)#|[^#])*")
 STATEMENT = re.compile(r"([^\s=:]*)\s*[=:]?\s*(.*)")
 
 
@@ -29,13 +32,29 @@ def statements(text: str) -> Iterator[tuple[int, str]]:
     first, pending = 0, ""
     for number, line in enumerate([*re.split(r"\r\n?|\n", text), ""], 1):
         line = line.replace("\xa0", " ").strip()
-        if not pending and (not line or line.startswith("#")):
+        if line.startswith("#") or not (line or pending):
             continue
         first = first if pending else number
         pending += line.removesuffix("\\").rstrip() + " "
         if not line.endswith("\\"):
             yield first, pending.strip()
             pending = ""
+
+
+def quote_within(before: str, value: str) -> str:
+    """Quotes a value for the shell, as part of a command that begins with `before`."""
+    quote = CLOSED_QUOTES.sub("", before, count=1)[:1].strip("\\")
+    quoted = shlex.quote(value)
+    return value if quoted == value else quote + quoted + quote
+
+
+def split(key: str, value: str) -> list[str]:
+    """As in the shell, # starts a comment only at the start of a word. A name may contain a lone quote."""
+    if key == "name" and not re.match("['\"]", value):
+        return re.split(r"(?:^|\s)#", value)[0].split()
+    match = BEFORE_COMMENT.match(value)
+    assert match
+    return shlex.split(match[0])
 
 
 def parse_statement(statement: str) -> tuple[str, str]:
@@ -47,7 +66,7 @@ def parse_statement(statement: str) -> tuple[str, str]:
         raise ValueError(f'unknown key "{match[1][:40]}"; {suggestion(key, tuple(KEYS))}')
     if re.search(r"[\x00-\x08\u2018\u2019\u201c\u201d]", value):
         raise ValueError(f"{key} contains a control character or a typographic quote; use plain text")
-    words = shlex.split(value, comments=True)
+    words = split(key, value)
     if not words:
         raise ValueError(f"{key} needs a value")
     for field in PLACEHOLDER.findall(value) if KEYS[key] else ():
@@ -114,8 +133,8 @@ class Described(Target):
 
         fields = {**self.fields(node), "data": node.data, "peers": peers(nodes),
                   "others": peers([each for each in nodes if each is not node])}
-        return [PLACEHOLDER.sub(lambda field: shlex.quote(str(fields[field[1]])), template)
-                for template in self.values.get(key, [])]
+        return [PLACEHOLDER.sub(lambda field: quote_within(field.string[:field.start()], str(fields[field[1]])), line)
+                for line in self.values.get(key, [])]
 
     def prepare(self, node: Any, nodes: list[Any]) -> list[str]:
         return self.expand("init", node, nodes)

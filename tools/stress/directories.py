@@ -52,6 +52,7 @@ class Flip(OneDirectory):
     name = "flip"
     explains = (log_events.CORRUPTION, log_events.ENTRIES_LOST, log_events.READ_FAILED)
     FOUND = re.compile(log_events.CORRUPTION)
+    TRIES = 50
 
     def begin(self, target):
         self.victim = self.choose_one(target)
@@ -63,10 +64,15 @@ class Flip(OneDirectory):
         return "bits have flipped under server %d, which was down" % self.victim.number
 
     def restart_damaged(self):
-        while self.found == 0:  # they may hit what nobody needs any more
+        for _ in range(self.TRIES):  # they may hit what nobody needs any more
+            if self.found:
+                return
             self.victim.end(signal.SIGKILL)
             self.flip()
             self.found = len(self.FOUND.findall(self.start()))
+        if not self.found:
+            raise NotSetUp("server %d logged no corruption after %d rounds of bit flips" % (
+                self.victim.number, self.TRIES))
 
     def flip(self):
         """Some bits of the log and of snapshots, or of one of the two copies of votes and acquaintances."""

@@ -96,19 +96,20 @@ def svg(run, operations):
     canvas = Canvas(run)
     servers = run.cluster.everybody
     top = 18
+    lanes = {server.number: top + LANE * place for place, server in enumerate(servers)}
     bottom = top + LANE * len(servers) + 14 + WORK
     for number, fault in enumerate(run.faults, 1):
         canvas.box("fault", fault.began_ns, fault.ended_ns or run.healed_ns, top - 4, bottom - top + 4,
                    fault.words)
         canvas.text(canvas.x(fault.began_ns) + 2, 11, str(number))
         for hit in sorted(fault.hit):
-            canvas.box("hit", fault.began_ns, fault.ended_ns or run.healed_ns, top + LANE * (hit - 1) + 1, LANE - 2,
+            canvas.box("hit", fault.began_ns, fault.ended_ns or run.healed_ns, lanes[hit] + 1, LANE - 2,
                        "server %d: %s" % (hit, fault.words))
     for server in servers:
-        canvas.text(0, top + LANE * server.number - 8, "server %d" % server.number, "dim")
+        canvas.text(0, lanes[server.number] + LANE - 8, "server %d" % server.number, "dim")
     for number, term, since, until in reigns(run):
         words = "server %d led%s, %.2f s" % (number, " in term %d" % term if term else "", (until - since) / 1e9)
-        canvas.box("", since, until, top + LANE * (number - 1) + 7, LANE - 14, words,
+        canvas.box("", since, until, lanes[number] + 7, LANE - 14, words,
                    TERMS[term % len(TERMS)])
     draw_work(canvas, operations, top + LANE * len(servers) + 14)
     step = next(s for s in (1, 5, 10, 30, 60, 300, 600, 3600) if canvas.seconds / s <= 20 or s == 3600)

@@ -26,6 +26,7 @@ SYMPTOMS = ("fine", "leads", "no-leader", "no-quorum", "not-followed", "election
 REMARKS = {"slow-disk": ("disk",), "slow-cpu": ("processor",), "slow-trip": ("delay", "reorder", "stall"),
            "quiet": ("partition", "flap", "stall", "loss", "vanish"),
            "disconnected": ("reset", "corrupt", "restart", "rolling", "crashes")}
+PROBE_SECONDS = 0.5  # between test writes while no fault is active
 READER_PATIENCE = 60  # seconds
 OPERATIONS_A_KEY = 500  # about so many: longer histories of one key take long to judge
 
@@ -112,8 +113,9 @@ class Run:
         self.dice = random.Random(options.seed)
         self.faults, self.verdicts, self.wrong = [], [], []
         self.undecided = []  # failures of the test itself
+        self.has_crashed = False  # raftstress itself, so a fault may not have been undone
         self.measures = {}  # of a --target: lost writes and stale reads
-        self.probes = []  # the first write after each healing
+        self.probes = []  # test writes, one for each of well_ns
         self.is_complete = False  # whether the history has every client's operations
         self.answers = []  # with --why: (a fault in words, the causes that were named)
         self.operations = []  # of the clients, when all is over
@@ -126,7 +128,7 @@ class Run:
         self.wall_ns = time.time_ns() - time.monotonic_ns()  # between the servers' clock and ours
         self.shortage = vitals.Shortage()
         self.normal, self.first_term = None, 0  # what a server holds without any work; then the term
-        self.well_ns = []  # when all faults of a round were over
+        self.well_ns = []  # times without a fault, from which a write must succeed in time
         self.healed_ns = None  # when all faults were over, and all servers took writes again
         self.healed_after = 0  # and how many seconds that took
         self.shown = 0
@@ -220,7 +222,17 @@ class Run:
             self.rest()
 
     def rest(self):
-        self.pass_time(self.options.interval / 2)
+        self.observe(self.options.interval / 2)
+
+    def observe(self, seconds):
+        """Time without faults. An outage may begin after the first write, for example when a server rejoins."""
+        until = time.monotonic() + seconds
+        while True:
+            self.pass_time(min(until - time.monotonic(), PROBE_SECONDS))
+            self.well()
+            self.await_progress()
+            if time.monotonic() >= until:
+                return
 
     def progress_limit(self):
         return self.options.progress or checks.PROGRESS_SECONDS * self.cluster.slow
@@ -314,8 +326,7 @@ class Run:
         all_report = self.clients.stop()
         if not all_report:
             self.verdicts.append(Verdict("all clients report", UNCLEAR, "one of them has failed"))
-        self.verdicts += [workload.finish() for workload in self.workloads]
-        self.verdicts += [self.leases.judge()] if self.leases else []
+        self.check([workload.finish for workload in self.workloads] + ([self.leases.judge] if self.leases else []))
         names = [os.path.join(self.clients.directory, name)
                  for name in sorted(os.listdir(self.clients.directory))]
         keys = {operation["k"] for name in names for operation in history.read(name)}
@@ -343,14 +354,45 @@ class Run:
         return [checks.linearizable(self.options.build, self.history), checks.ledgers(self.operations)]
 
     def judge(self):
-        options, cluster = self.options, self.cluster
         self.say("checking")
-        self.verdicts += [*self.judge_history(), checks.digests(cluster), self.progress(),
-                          checks.terms(self.first_term, cluster.term(),
-                                       (history.now_ns() - self.began_ns) / 1e9, len(self.faults)),
-                          checks.back_to_normal(cluster, self.normal, self.operations)]
-        self.wrong += checks.stop_all(cluster)
-        self.verdicts.append(checks.logs_agree(cluster, options.build))
+        self.attempt(lambda: self.verdicts.extend(self.judge_history()))
+        if not self.may_have_faults():
+            self.check_servers()
+
+    def check_servers(self):
+        cluster = self.cluster
+        self.check([lambda: checks.digests(cluster), self.progress, self.terms,
+                    lambda: checks.back_to_normal(cluster, self.normal, self.operations)])
+        self.attempt(lambda: self.wrong.extend(checks.stop_all(cluster)))
+        self.check([lambda: checks.logs_agree(cluster, self.options.build)])
+
+    def terms(self):
+        return checks.terms(self.first_term, self.cluster.term(), (history.now_ns() - self.began_ns) / 1e9,
+                            len(self.faults))
+
+    def check(self, functions):
+        """Adds the verdict of each. One that raises an exception must not hide what another has found."""
+        for function in functions:
+            self.attempt(lambda: self.verdicts.append(function()))
+
+    def may_have_faults(self):
+        """Whether raftstress, rather than the cluster, may be the reason why healing has not finished."""
+        return self.has_crashed and self.healed_ns is None
+
+    def attempt(self, part):
+        """Records a failure of the part as a violation or as inconclusive."""
+        try:
+            part()
+        except NotSetUp as problem:
+            self.undecided.append(str(problem))
+        except (Stuck, nemesis.Wrong) as problem:
+            (self.undecided if self.may_have_faults() else self.wrong).append(str(problem) + self.why())
+        except (BadSetting, inputs.BadInput, scenario.Unplayable):
+            raise
+        except Exception as error:  # a failure of the tool must not exit with the status of a violation
+            traceback.print_exc()
+            self.has_crashed = True
+            self.undecided.append("raftstress failed: %r" % error)
 
     def ask_why(self, *words):
         """The lines that raftctl why prints."""
@@ -387,20 +429,11 @@ class Run:
         """All of it, and the verdicts. What goes wrong in one part keeps no other from telling more."""
         for part in (self.drive, self.heal, self.collect, self.judge):
             try:
-                part()
+                self.attempt(part)
             except KeyboardInterrupt:
                 if part != self.drive:
                     raise
                 self.say("interrupted: checking the history so far; interrupt again to exit immediately")
-            except NotSetUp as problem:
-                self.undecided.append(str(problem))
-            except (Stuck, nemesis.Wrong) as problem:
-                self.wrong.append(str(problem) + self.why())
-            except (BadSetting, inputs.BadInput, scenario.Unplayable):
-                raise
-            except Exception as error:  # a failure of the tool must not exit with the status of a violation
-                traceback.print_exc()
-                self.undecided.append("raftstress failed: %r" % error)
             if self.clients is None:
                 break  # there was never a cluster to work on
         self.conclude()

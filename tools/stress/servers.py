@@ -3,6 +3,7 @@
 Thread: the one that made it, but for `ask`, which any may call."""
 import concurrent.futures
 import functools
+import json
 import os
 import re
 import signal
@@ -41,6 +42,21 @@ def knows(raftd, key):
     """Whether this build has that key of cluster.conf: it has the word then."""
     with open(raftd, "rb") as program:
         return key.encode() in program.read()
+
+
+def as_logfmt(text):
+    """A server's log with its JSON lines converted, so that the checks need to know only one format."""
+    def field(key, value):
+        is_bare = key != "msg" and isinstance(value, str) and " " not in value
+        return "%s=%s" % (key, value if is_bare else json.dumps(value))
+
+    def convert(line):
+        try:
+            return " ".join(field(*pair) for pair in json.loads(line[0]).items())
+        except ValueError:
+            return line[0]
+
+    return re.sub(r'(?m)^\{"time":.*', convert, text)
 
 
 class Server(launcher.Server):
@@ -137,6 +153,9 @@ class Server(launcher.Server):
         """Whether a fault explains that. Who ends because of one is ended at once by SIGTERM."""
         explained = self.may_end_with | ({disk.FAILED} if process is self.failing else set())
         return status in explained or (status == -signal.SIGTERM and bool(explained))
+
+    def log_text(self):
+        return as_logfmt(super().log_text())
 
     def last_words(self):
         return self.log_text().strip().rpartition("\n")[2].rpartition("room=")[2]

@@ -211,7 +211,7 @@ class Sink(Shortage):
             while not text.strip() and patience.is_left():
                 with contextlib.suppress(BlockingIOError):
                     text += os.read(reader, 1 << 16)
-            held += text.count(b"time=")
+            held += len(text.strip().splitlines())
             runs = victim.process is not None and victim.process.poll() is None
             if runs:
                 victim.signal(signal.SIGTERM)
@@ -252,6 +252,8 @@ class Full(Nemesis):
 
     @staticmethod
     def call(*words):
+        if shutil.which(words[0]) is None:
+            raise NotSetUp("%s is not on the PATH" % words[0])
         done = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         if done.returncode != 0:
             raise NotSetUp("%s: %s" % (" ".join(words), done.stdout.strip()))
@@ -263,8 +265,8 @@ class Full(Nemesis):
         for victim in self.victims:
             victim.end(signal.SIGTERM)
             self.said[victim] = len(self.FULL.findall(victim.log_text()))
-            self.disks[victim], victim.disk = victim.disk, None  # the system's own errors are wanted
             self.move(victim, True)
+            self.disks[victim], victim.disk = victim.disk, None  # the system's own errors are wanted
             victim.start()
         for victim in self.victims:
             self.fill(victim)
@@ -277,7 +279,11 @@ class Full(Nemesis):
             os.rename(victim.data, aside)
             os.mkdir(victim.data)
             size = sum(entry.st_blocks * 512 for entry in map(os.lstat, self.files(aside)))
-            self.call("mount", "-t", "tmpfs", "-o", "size=%d" % (size + 3 * MIB), "tmpfs", victim.data)
+            try:
+                self.call("mount", "-t", "tmpfs", "-o", "size=%d" % (size + 3 * MIB), "tmpfs", victim.data)
+            except NotSetUp:
+                os.rename(aside, victim.data)  # or the server would be blamed for not restarting
+                raise
             shutil.copytree(aside, victim.data, dirs_exist_ok=True)
             shutil.rmtree(aside)
         else:

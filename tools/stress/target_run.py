@@ -138,7 +138,7 @@ class TargetRun(Run):
     def rest(self) -> None:
         """Every system meets every fault in a healthy state, however long its recovery takes."""
         self.cluster.wait_for_leader()
-        self.pass_time(min(self.options.interval / 2, 2))
+        self.observe(min(self.options.interval / 2, 2))
 
     def wait_until_healthy(self) -> None:
         self.cluster.wait_for_leader()
@@ -159,10 +159,12 @@ class TargetRun(Run):
                         raise Stuck(f"after healing, {len(left)} keys cannot be read: {error}") from None
 
     def judge(self) -> None:
-        self.say("checking")
         self.cluster.look_for_ends()
         self.cluster.stop()
-        self.verdicts += [*self.judge_history(), self.progress()]
+        super().judge()
+
+    def check_servers(self) -> None:
+        self.check([self.progress])
 
     def check_history(self) -> list[Any]:
         (lost, inserts), (stale, reads) = lost_writes(self.operations), stale_reads(self.operations)
