@@ -14,6 +14,7 @@ import machine
 from cluster import PATIENCE, TOP, run, wait_until
 
 PACKAGES = os.environ.get("PACKAGES", "")
+RESTART_FAILED = r"mailraft: mailraft@\d+"  # begins every complaint of mailraft.postinst
 
 # Writes one key after the other until /run/enough is there, at whichever server takes it, and says what became
 # of that: how many were written, what was answered besides OK, and the longest pause.
@@ -105,7 +106,7 @@ class Package(machine.Case):
         self.machine.must("dpkg", "--remove", "mailraft")
         self.assertEqual(self.machine.run("pgrep", "raftd")[1], "")
         said = self.machine.must("dpkg", "--purge", "mailraft")
-        self.assertIn("the data in /var/lib/mailraft stays", said)
+        self.assertIn("kept the data in /var/lib/mailraft", said)
         self.assertEqual(self.machine.run("test", "-e", "/etc/mailraft/cluster.conf")[0], 1)
         self.assertIn("metadata", self.machine.must("ls", "/var/lib/mailraft/3"))
         self.come_back()
@@ -119,7 +120,7 @@ class Package(machine.Case):
                                   text=True)
         time.sleep(1)
         said = self.install(later)
-        self.assertNotIn("does not follow", said)
+        self.assertNotRegex(said, RESTART_FAILED)
         time.sleep(1)
         self.machine.must("touch", "/run/enough")
         figures = json.loads(client.communicate(timeout=2 * PATIENCE)[0])

@@ -15,7 +15,7 @@ import redis
 
 import machine
 from cluster import PATIENCE, TOP, Load, PatientClient, roaming, wait_until
-from test_package import PACKAGES, later_package, package
+from test_package import PACKAGES, RESTART_FAILED, later_package, package
 from test_tls import Authority
 
 CONFIG = "/etc/mailraft/cluster.conf"
@@ -212,7 +212,7 @@ class Trial(machine.Case):
     def upgrade(self):
         later = later_package(self.directory)
         for server in self.servers.values():
-            self.assertNotIn("does not follow", server.install(later))
+            self.assertNotRegex(server.install(later), RESTART_FAILED)
             server.wait(*self.servers)
             self.assertIn("+next", server.must("dpkg-query", "--show", "mailraft"))
         self.clients.wait_for_more()
