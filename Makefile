@@ -459,8 +459,7 @@ PLANTED_JOBS ?= 1
 planted: all ## mutation tests: fail if a mutant survives (PLANTED=names, PLANTED_JOBS=1)
 	@test/planted/run -j $(PLANTED_JOBS) $(B) $(PLANTED)
 
-# Eight runs: each design, and all together, by both networks, and for root by a third one; one that breaks
-# a promise keeps no other from telling more.
+# One run for each design and network: eight, or twelve as root. A violation does not stop the other runs.
 STRESS_SECONDS ?= 450
 STRESS_DESIGNS ?= mixed per-state dispatch step
 STRESS_NETWORKS ?= inside proxy $(if $(filter 0,$(shell id -u)),netns)
@@ -478,8 +477,10 @@ stress: all ## real servers under faults for an hour or more (STRESS_SECONDS=450
 # Those of test/planted that processes, networks and disks can show, and a run of a minute finds.
 STRESS_PLANTED ?= 01-vote-twice 02-vote-without-comparing-logs 08-no-fdatasync 09-failed-sync-ignored \
     12-half-is-a-quorum 14-no-truncation 15-commit-beyond-the-verified 19-read-without-round sessions-executed-again
+# Mutants 08 and 09 are in the server thread's sync, which the log writer would replace on most disks.
+STRESS ?= --set background-sync=0ms
 stress-planted: all ## check that raftstress detects mutants (STRESS_PLANTED=names)
-	@test/planted/run --judge stress $(B) $(STRESS_PLANTED)
+	@STRESS="$(STRESS)" test/planted/run --judge stress $(B) $(STRESS_PLANTED)
 
 FUZZ_SECONDS ?= 60
 FUZZ ?= $(FUZZ_TARGETS)
