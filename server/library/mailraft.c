@@ -242,7 +242,7 @@ static enum mailraft_result work_offline(const struct mailraft_options *options,
 {
     struct mailraft *server;
     enum mailraft_result result = mailraft_create(options, &server, error);
-    if (result != MAILRAFT_OK)
+    if (server == NULL)
         return result;
     struct buffer text;
     struct error failure = {0};
