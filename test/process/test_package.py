@@ -94,6 +94,8 @@ class Package(machine.Case):
 
     def test_from_the_first_start_to_the_purge(self):
         self.install(package("mailraft"))
+        # Without it, a stopping server replies -CLUSTERDOWN, and the upgrade is not free of errors.
+        self.machine.must("sh", "-c", "echo stop-grace 1s >>/etc/mailraft/cluster.conf")
         self.start_cluster()
         for number in (1, 2, 3):
             self.assertEqual(self.state(number, "ActiveState"), "active")
