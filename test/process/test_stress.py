@@ -8,11 +8,12 @@ import shutil
 import signal
 import subprocess
 import sys
+import unittest
 import xml.etree.ElementTree
 
 import pytest
 
-from cluster import BUILD, PATIENCE, TOP, Case, limited, run, wait_until
+from cluster import BUILD, PATIENCE, SLOW, TOP, Case, limited, run, wait_until
 from conftest import is_privileged
 
 from stress import checks, leases, nemeses, skew, vitals, workloads
@@ -103,6 +104,7 @@ class Stress(Case):
         self.assertIn("file.scn:3: until expect leader one within 1s: expectation failed", text)
         self.assertRegex(text, r"\(raftctl why: (server \d leads|no leader)")
 
+    @unittest.skipIf(SLOW > 1, "disk faults do not work with a sanitizer")
     def test_a_scenario_with_most_words(self):
         path = os.path.join(self.directory, "file.scn")
         with open(path, "w", encoding="utf-8") as file:
@@ -264,6 +266,10 @@ expect value k "two words"
         code, text = run(sys.executable, RAFTSTRESS, "run", "--build", self.directory)
         self.assertEqual(code, 66, text)
 
+    def test_a_sanitizer_build_gets_no_disk_faults(self):
+        self.assertEqual(["disk" in nemeses.usual("inside", "build/" + name) for name in ("release", "asan")],
+                         [True, False])
+
     def test_what_the_ledgers_show(self):
         good = [("done", "1,"), ("unknown", "2,"), ("refused", "3,"), ("done", "4,"), ("unknown", "5,")]
         for held, sentence in (("1,4,", None), ("1,2,4,", None), ("1,4,2,5,", None),
@@ -345,6 +351,7 @@ expect value k "two words"
         times = [at for at, _ in skew.right_times("\n".join(lines))]
         self.assertEqual([at - times[0] for at in times], [0, 1, 3, 4, 5])
 
+    @unittest.skipIf(SLOW > 1, "disk faults do not work with a sanitizer")
     def test_what_was_done_is_a_scenario(self):
         """That the simulator plays, and this one, too."""
         path = os.path.join(self.directory, "done.scn")

@@ -210,6 +210,10 @@ class Disk(Nemesis):
     ORDERS = {"slow": {"slow_ms": 30}, "stalled": {"stalled": 1}, "full": {"write_errno": errno.ENOSPC},
               "failed": {"sync_errno": errno.EIO}}
 
+    @staticmethod
+    def why_not(build):
+        return None if disk.library(build) else "its preloaded library does not work with a sanitizer"
+
     def begin(self, target):
         whom = self.dice.choice(("leader", "one", "minority"))
         self.victims = [v for v in self.choose(whom) if v.disk]
