@@ -9,7 +9,7 @@ static const char stale_error[] = "CLUSTERDOWN this server is not receiving chan
 
 static void release(struct clients *clients, struct connection *connection, bool served)
 {
-    waiters_remove(&clients->waiters, &connection->blocked->waiter, served);
+    blocking_steps_end(&connection->blocked->steps, &clients->waiters, served);
     memory_free(connection->blocked);
     connection->blocked = NULL;
     connection->blocked_memory = 0;
@@ -26,7 +26,7 @@ void blocked_finish(struct clients *clients, struct blocked *blocked, struct buf
 {
     struct connection *connection = blocked->connection;
     /* As in Redis, the time spent waiting for data does not count. */
-    command_times_note(&clients->times, (u16)blocked->info->command,
+    command_times_note(&clients->times, (u16)blocked->steps.info->command,
                        clients->now_ns - blocked->active_ns, reply->data[0] == '-');
     if (blocked->muted)
         buffer_clear(reply);
@@ -47,7 +47,7 @@ void blocked_finish_idle(struct clients *clients, struct blocked *blocked)
 
 void blocked_fail_stale(struct clients *clients, struct connection *connection)
 {
-    if (connection->blocked == NULL || connection->blocked->waiter.state == WAITER_BUSY)
+    if (connection->blocked == NULL || connection->blocked->steps.waiter.state == WAITER_BUSY)
         return;
     buffer_clear(&clients->reply);
     value_error(&clients->reply, "%s", stale_error);
@@ -56,7 +56,7 @@ void blocked_fail_stale(struct clients *clients, struct connection *connection)
 
 bool blocked_is_waiting(const struct connection *connection)
 {
-    return connection->blocked != NULL && connection->blocked->waiter.has_waited;
+    return connection->blocked != NULL && connection->blocked->steps.waiter.has_waited;
 }
 
 bool blocked_unblock(struct clients *clients, struct connection *connection, bool with_error)
@@ -65,7 +65,7 @@ bool blocked_unblock(struct clients *clients, struct connection *connection, boo
     if (blocked == NULL)
         return false;
     blocked->unblock_with_error = with_error;
-    waiters_expire(&clients->waiters, &blocked->waiter);
+    waiters_expire(&clients->waiters, &blocked->steps.waiter);
     return true;
 }
 

@@ -4,9 +4,10 @@
  *   clients.c                            opens and ends the port
  *   port.c, deliver.c, drain.c, stall.c  the event loop
  *   run_command.c, commands/             dispatch, the command table and the handlers
- *   blocking.c                           the steps of blocking commands
+ *   blocking.c                           submits the steps of blocking commands
  *   close.c, bounds.c                    closing connections, and enforcing their limits
  *   blocked.c, waiters.c                 blocked clients, and their queues
+ *   blocking_steps.c                     their decisions, which the simulator shares
  *   watch.c, keyspace.c, raft_events.c   sources of push messages
  *   submit.c, push.c, sink.c             commands to the server thread, messages and replies back
  *   connection.c                         one client's reply slots and buffers */
