@@ -3,6 +3,8 @@
 A step is a list of commands that belong together, such as a transaction. Commands whose effect may differ between two
 correct servers work on keys of their own: SPOP on `popped`, XADD * on `auto`, and ranges by member on `lex`, whose
 scores are all equal."""
+import functools
+import itertools
 import random
 
 from test_redis import FLOATS, NUMBERS
@@ -42,6 +44,13 @@ class Draw(random.Random):
 
     def chance(self, share):
         return self.random() < share
+
+    # The inherited methods are exactly uniform, and take three times as long.
+    def randint(self, low, high):
+        return low + int(self.random() * (high - low + 1))
+
+    def choice(self, options):
+        return options[int(self.random() * len(options))]
 
     def many(self, draw, most=4):
         return [word for _ in range(self.randint(1, most)) for word in draw()]
@@ -293,6 +302,13 @@ def may_block(words):
     return words[0].startswith(b"B") or b"BLOCK" in map(bytes.upper, words)
 
 
+@functools.cache
+def cumulative_weights(kind, large):
+    names = list(COMMANDS[kind])
+    weights = [0.05 if large and name in WHOLE else WEIGHTS.get(name, 1) for name in names]
+    return names, list(itertools.accumulate(weights))
+
+
 def draw_command(draw):
     draw.near = draw.randrange(draw.size)
     if draw.chance(0.01 if draw.large else 0.08):
@@ -300,10 +316,9 @@ def draw_command(draw):
         return [name, *GENERIC[name](draw)]
     if draw.kind == "zset" and draw.chance(0.04):
         return [b"ZADD", b"lex", *draw.many(lambda: [b"0", draw.element()], 8)]
-    table = COMMANDS[draw.kind]
-    weights = [0.05 if draw.large and name in WHOLE else WEIGHTS.get(name, 1) for name in table]
-    name = draw.choices(list(table), weights)[0]
-    return [name, *table[name](draw)]
+    names, weights = cumulative_weights(draw.kind, draw.large)
+    name = draw.choices(names, cum_weights=weights)[0]
+    return [name, *COMMANDS[draw.kind][name](draw)]
 
 
 def with_wrong_arity(draw, words):

@@ -2,16 +2,19 @@
 notifications and the final contents. `comparable` lists the differences that are intended.
 
 A failure prints the shortest sequence that reproduces it. SEED=n starts at that seed, and COMMANDS=n sets the number of
-commands per type."""
+commands per type. A long run spends most of its time in log syncs, unless TMPDIR is a tmpfs such as /dev/shm."""
+import gc
+import itertools
 import os
 import random
 import re
 
 import pytest
 
-from beside_redis import BesideRedis, read_value
+from beside_redis import BesideRedis
 from cluster import CALM
 from collection_commands import CALL, CALL_RESP3, KEYS, TYPES, Draw, draw_steps
+from lib.harness import resp
 from test_redis import Side, about, short
 
 UNORDERED = {b"HKEYS", b"HVALS", b"SMEMBERS", b"SUNION", b"SINTER", b"SDIFF"}
@@ -21,6 +24,8 @@ READ_ALL = {b"list": [b"LRANGE", b"0", b"-1"], b"hash": [b"HGETALL"], b"set": [b
             b"zset": [b"ZRANGE", b"0", b"-1", b"WITHSCORES"], b"stream": [b"XRANGE", b"-", b"+"], b"none": [b"EXISTS"]}
 SCAN_OF = {b"hash": b"HSCAN", b"set": b"SSCAN", b"zset": b"ZSCAN"}
 END = b"end of the run"
+BATCH_STEPS = 128  # a small run is one batch
+CYCLE_SEEDS = 200  # each cycle starts with two large runs, one per protocol
 
 
 def in_order(values, width=1):
@@ -63,6 +68,22 @@ def comparable_step(step, replies):
             for words, reply in zip(step, replies)]
 
 
+def read_reply(stream):
+    """As resp.read_value, but several times faster: replies are most of this test's work."""
+    line = stream.readline()
+    assert line[-2:] == b"\r\n", line
+    kind, content = chr(line[0]), line[1:-2]
+    if kind not in "$*~%":
+        return kind, content
+    if (size := int(content)) < 0:
+        return kind, None
+    if kind != "$":
+        return kind, [read_reply(stream) for _ in range(2 * size if kind == "%" else size)]
+    content = stream.read(size + 2)
+    assert content[size:] == b"\r\n", content
+    return kind, content[:size]
+
+
 class Subject:
     """One of the two servers, with a connection for commands and one for notifications."""
 
@@ -74,14 +95,16 @@ class Subject:
         self.subscriber.send([[b"PSUBSCRIBE", b"__keyevent@*"]])
         self.subscriber.answers(1)
 
+    def replies(self, step):
+        return [read_reply(self.side.stream) for _ in step]
+
     def call(self, *words):
         self.side.send([words])
-        return self.side.answers(1)[0]
+        return read_reply(self.side.stream)
 
     def events(self):
-        self.call(b"SET", END, b"")
         events = []
-        while (event := [part[1] for part in read_value(self.subscriber.stream)[1][2:]])[1] != END:
+        while (event := read_reply(self.subscriber.stream)[1][2:])[1][1] != END:
             events.append(event)
         return events
 
@@ -91,23 +114,7 @@ class Subject:
             _, (_, cursor), elements = comparable([name], self.call(name, key, cursor, b"COUNT", b"300"))
             found.update(map(tuple, elements))
             if cursor == b"0":
-                return sorted(found)
-
-    def contents(self, key):
-        kind = self.call(b"TYPE", key)[1]
-        words = [READ_ALL[kind][0], key, *READ_ALL[kind][1:]]
-        return key, comparable(words, self.call(*words)), kind in SCAN_OF and self.scan(SCAN_OF[kind], key)
-
-    def run(self, protocol, steps, keys):
-        """Returns everything that was observed: a result per step, then each event and each key's contents."""
-        self.call(b"HELLO", protocol)
-        self.call(b"FLUSHALL")
-        results = []
-        for first in range(0, len(steps), 100):
-            batch = steps[first:first + 100]
-            self.side.send([words for step in batch for words in step])
-            results += [comparable_step(step, self.side.answers(len(step))) for step in batch]
-        return results + self.events() + [self.contents(key) for key in keys]
+                return found
 
 
 class Comparison(BesideRedis):
@@ -115,9 +122,31 @@ class Comparison(BesideRedis):
     # Nodes of one entry make Redis' approximate trimming exact, as ours is. A high `hz` ends short waits on time.
     redis_options = ("--stream-node-max-entries", "1", "--hz", "500")
 
-    def difference(self, *run):
-        ours, theirs = [subject.run(*run) for subject in self.subjects]
-        return next(((at, *pair) for at, pair in enumerate(zip(ours, theirs)) if pair[0] != pair[1]), None)
+    def exchange(self, steps):
+        """Runs the steps on both servers at the same time. Returns a pair of replies per step."""
+        pairs = []
+        for first in range(0, len(steps), BATCH_STEPS):
+            batch = steps[first:first + BATCH_STEPS]
+            data = b"".join([resp.command(words) for step in batch for words in step])
+            for subject in self.subjects:
+                subject.side.connection.sendall(data)
+            for step, *pair in zip(batch, *[[subject.replies(step) for step in batch] for subject in self.subjects]):
+                pairs.append(pair if pair[0] == pair[1] else [comparable_step(step, replies) for replies in pair])
+        return pairs
+
+    def difference(self, protocol, steps, keys):
+        """Compares each step, then the events and each key's contents. Returns (position, ours, theirs) or None."""
+        start = [[b"HELLO", protocol], [b"FLUSHALL"]]
+        pairs = self.exchange([start, *steps, [[b"SET", END, b""]], [[b"TYPE", key] for key in keys]])[1:]
+        types = [(key, kind) for key, (_, kind) in zip(keys, pairs[-1][0])]
+        types_agree = pairs[-1][0] == pairs[-1][1]
+        pairs += itertools.zip_longest(*[subject.events() for subject in self.subjects])
+        pairs += self.exchange([[[READ_ALL[kind][0], key, *READ_ALL[kind][1:]]] for key, kind in types])
+        for key, kind in types:
+            if kind in SCAN_OF and types_agree:
+                ours, theirs = [subject.scan(SCAN_OF[kind], key) for subject in self.subjects]
+                pairs.append((ours - theirs, theirs - ours))
+        return next(((at, *pair) for at, pair in enumerate(pairs) if pair[0] != pair[1]), None)
 
     def shrink(self, protocol, steps, keys):
         width = len(steps)
@@ -128,8 +157,8 @@ class Comparison(BesideRedis):
         return steps
 
     def play(self, kind, seed, large_size):
-        """Every 40 seeds include two large runs, one per protocol. Returns the number of random commands."""
-        large = seed % 40 < 2
+        """Returns the number of random commands."""
+        large = seed % CYCLE_SEEDS < 2
         draw = Draw(seed, kind, large_size if large else 12)
         count = large_size // 10 if large else 100
         protocol, steps, keys = b"%d" % (2 + seed % 2), draw_steps(draw, count), [*KEYS[kind], b"lex"]
@@ -143,7 +172,9 @@ class Comparison(BesideRedis):
 
     def compare(self, kinds, commands, large_size):
         self.subjects = [Subject(self, self.one.port), Subject(self, self.redis_port)]
-        first = int(os.environ.get("SEED", 40 * random.randrange(10 ** 7)))
+        gc.disable()  # replies are millions of tuples without reference cycles
+        self.addCleanup(gc.enable)
+        first = int(os.environ.get("SEED", CYCLE_SEEDS * random.randrange(10 ** 7)))
         for kind in kinds:
             played, seed = 0, first
             while played < int(os.environ.get("COMMANDS", commands)):
