@@ -214,6 +214,15 @@ static void load_with_scripts(const struct chaos_options *options, struct cluste
         subscriber_start(cluster, options->duration_ns + 2 * NS_PER_S);
 }
 
+/* A quarter of the runs add blocking pops. */
+static void load_with_consumers(const struct chaos_options *options, struct cluster *cluster)
+{
+    struct rng rng;
+    rng_init(&rng, options->seed ^ 0x626c706f70ULL);
+    if (rng_chance(&rng, 1, 4))
+        consumers_start(cluster, options->duration_ns + NS_PER_S);
+}
+
 static void tell_failure(const struct chaos_options *options, const struct cluster *cluster,
                          const struct chaos_plan *plan)
 {
@@ -260,6 +269,7 @@ void chaos_run(const struct chaos_options *options, struct chaos_result *result)
     if (options->guest == NULL) {
         load_with_leases(options, cluster);
         load_with_scripts(options, cluster);
+        load_with_consumers(options, cluster);
     }
     cluster->checks.healthy.enabled = true;
     cluster->skips_search = options->seed % SEARCHED_ONE_IN != 0;

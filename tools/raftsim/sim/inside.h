@@ -285,6 +285,8 @@ struct client {
     struct client_answer answer;
     /* Sees each command with its reply, before the next is sent. May be NULL. */
     void (*observe)(void *observer, const struct flight *flight);
+    /* Sees the bytes of each reply as its server sends them. May be NULL. */
+    void (*see_reply)(void *observer, const u8 *data, size_t size);
     void *observer;
     /* Told of each answer; it may ask again. NULL: nobody is. */
     void (*told)(void *context, struct client *client);
@@ -364,6 +366,7 @@ struct cluster {
     u64 load_count;
     u64 holder_count;
     struct subscriber subscriber;
+    struct consumers *consumers; /* NULL: no client blocks */
     struct history history;
     u64 history_clock; /* events of clients so far */
     bool timers_on;
@@ -595,6 +598,14 @@ bool load_is_pipelined(const struct cluster *cluster);
 /* ---- workload.c ---- */
 
 void workload_start(struct cluster *cluster, u64 per_second, u64 duration_ns);
+
+/* ---- consumers.c ---- */
+
+/* Call before the servers take their first step. */
+void consumers_start(struct cluster *cluster, u64 duration_ns);
+/* Lets a starting server's store wake blocked clients, and drops those of its last process. */
+void consumers_attach(struct sim_server *server, struct machine *machine);
+void consumers_deinit(struct cluster *cluster);
 
 /* ---- subscriber.c ---- */
 

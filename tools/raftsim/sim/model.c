@@ -18,10 +18,10 @@ enum { WATCH_EXISTED = 8, WATCH_KEY_SIZE = 9, WATCH_KEY = 13 };
 static struct model_answer admit(const struct model *model, enum kv_command code)
 {
     static const bool grows[KV_COMMAND_END] = {
-        [KV_SET] = true,     [KV_MSET] = true,      [KV_GETSET] = true,   [KV_APPEND] = true,
-        [KV_INCR] = true,    [KV_CAS] = true,       [KV_RAFT_CAS] = true, [KV_LPUSH] = true,
-        [KV_RPUSH] = true,   [KV_RPOPLPUSH] = true, [KV_HSET] = true,     [KV_SADD] = true,
-        [KV_ZINCRBY] = true, [KV_XADD] = true};
+        [KV_SET] = true,     [KV_MSET] = true,      [KV_GETSET] = true,    [KV_APPEND] = true,
+        [KV_INCR] = true,    [KV_CAS] = true,       [KV_RAFT_CAS] = true,  [KV_LPUSH] = true,
+        [KV_RPUSH] = true,   [KV_RPOPLPUSH] = true, [KV_HSET] = true,      [KV_SADD] = true,
+        [KV_ZINCRBY] = true, [KV_XADD] = true,      [KV_BRPOPLPUSH] = true};
     const struct quota *quota = &model->quota;
     u64 limit = model->maxmemory != MAXMEMORY_AUTO ? model->maxmemory : quota->configured_bytes;
     if (limit == MAXMEMORY_AUTO && !quota->advisory)

@@ -157,10 +157,24 @@ static struct model_answer pop(const struct access *access)
     struct model_item *item = access->item;
     if (item->value == NULL)
         return model_number(MODEL_NULL);
-    u32 at = access->call->code == KV_LPOP ? 0 : length_of(item) - 1;
+    bool left = access->call->code == KV_LPOP || access->call->code == KV_BLPOP;
+    u32 at = left ? 0 : length_of(item) - 1;
     const struct element element = take(access->model, item, at);
     commit(access->model, item);
     return model_number(element.name);
+}
+
+/* BLPOP and BRPOP, on keys that are lists or absent. The store itself never blocks. */
+static struct model_answer pop_first(const struct access *access)
+{
+    struct access each = *access;
+    for (u32 i = 0; i + 1 < access->call->count; i++) {
+        const struct kv_argument *key = &access->call->arguments[i];
+        each.item = model_item(access->model, key);
+        if (each.item->value != NULL)
+            return model_number(pair(checksum(key), pop(&each).number));
+    }
+    return model_number(MODEL_ABORTED); /* a null array */
 }
 
 /* Between two different lists. */
@@ -298,6 +312,9 @@ static const struct {
     [KV_LPOP] = {KV_TYPE_LIST, pop},
     [KV_RPOP] = {KV_TYPE_LIST, pop},
     [KV_RPOPLPUSH] = {KV_TYPE_LIST, rpoplpush},
+    [KV_BLPOP] = {KV_TYPE_LIST, pop_first},
+    [KV_BRPOP] = {KV_TYPE_LIST, pop_first},
+    [KV_BRPOPLPUSH] = {KV_TYPE_LIST, rpoplpush},
     [KV_LLEN] = {KV_TYPE_LIST, length},
     [KV_LRANGE] = {KV_TYPE_LIST, contents},
     [KV_HSET] = {KV_TYPE_HASH, put},

@@ -216,6 +216,7 @@ static void run_server(struct sim_server *server)
     struct server *made = NULL;
     struct machine *machine = acknowledged_watch(server, guest_machine(server));
     subscriber_attach(server, machine);
+    consumers_attach(server, machine);
     if (server_create(&options, &world, machine, &made, &server->stop_reason) != ERROR_NONE)
         return;
     options_reload(&made->options, &server->options); /* they may have changed during startup */
