@@ -2,7 +2,7 @@
 
 A step is a list of commands that belong together, such as a transaction. Commands whose effect may differ between two
 correct servers work on keys of their own: SPOP on `popped`, XADD * on `auto`, and ranges by member on `lex`, whose
-scores are all equal."""
+scores are all equal, or on `constant`, which stays a string."""
 import functools
 import itertools
 import random
@@ -133,7 +133,7 @@ class Draw(random.Random):
         return self.choice([b"[", b"("]) + b"e%05d" % self.position() + self.choice([b"", b"." * 20])
 
     def lex_key(self):
-        return b"lex" if self.chance(0.9) else self.choice([b"missing", b"string0"])
+        return b"lex" if self.chance(0.9) else self.choice([b"missing", b"constant"])
 
     def by_score(self):
         return [self.key(), self.score_bound(), self.score_bound()]
@@ -358,7 +358,7 @@ def fill(draw, kind, key, count):
 
 
 def draw_steps(draw, count):
-    steps = [[[b"SET", b"string0", b"1"]]]
+    steps = [[[b"MSET", b"string0", b"1", b"constant", b"1"]]]
     for kind in TYPES:
         steps.append(fill(draw, kind, KEYS[kind][0], draw.size * 3 // 4 if kind == draw.kind else 4))
     steps.append(fill(draw, draw.kind, KEYS[draw.kind][1], min(draw.size // 2, 200)))
