@@ -17,7 +17,7 @@ u64 rng_next(struct rng *rng);
 u64 rng_range(struct rng *rng, u64 low, u64 high);
 /* True `numerator` times in `denominator`. */
 bool rng_chance(struct rng *rng, u64 numerator, u64 denominator);
-/* A seed from the operating system's entropy. Production only; the simulator never calls it. */
+/* A seed from the operating system's entropy. No simulated run may depend on it. */
 u64 rng_entropy(void);
 
 #endif
