@@ -81,16 +81,15 @@ static bool is_due(struct server *server)
     if (server_snapshot_is_going_on(server) || !can_take(server) || !has_news(raft))
         return false;
     if (raft->divergence.own.wants_snapshot)
-        return false; /* it could replace the leader's file of the same index */
+        return false;        /* it could replace the leader's file of the same index */
+    if (self->retry_ns != 0) /* the last one failed, whatever has made it due */
+        return clock_monotonic_ns() >= self->retry_ns;
     u64 enough = enough_log(server);
     if (!self->wanted && !raft->snapshot_unusable && self->log_bytes < enough)
         return false;
-    u64 now_ns = clock_monotonic_ns();
     /* A disk that spoils one snapshot may spoil the next as soon as it is taken. */
-    if (!self->wanted && self->log_bytes < enough && self->taken_ns != 0 &&
-        now_ns < self->taken_ns + RETRY_NS)
-        return false;
-    return self->retry_ns == 0 || now_ns >= self->retry_ns;
+    return self->wanted || self->log_bytes >= enough || self->taken_ns == 0 ||
+           clock_monotonic_ns() >= self->taken_ns + RETRY_NS;
 }
 
 static void begin(struct server *server)
@@ -215,7 +214,7 @@ void server_snapshot_taken(struct server *server, u64 order, bool success)
     }
     self->going_on = false;
     self->failed++;
-    self->log_bytes = u64_max(self->log_bytes, enough_log(server)); /* it is due again */
+    self->log_bytes = u64_max(self->log_bytes, enough_log(server)); /* still in no snapshot */
     self->retry_ns = clock_monotonic_ns() + RETRY_NS;
     struct command *command;
     while ((command = command_list_take(&self->waiting)) != NULL)

@@ -280,7 +280,8 @@ START_TEST(server_snapshot_taken__one_that_failed_is_due_again)
     server_snapshot_taken(server, server->snapshot.order, false);
     server_snapshot_work(server);
     ck_assert(!server_snapshot_is_going_on(server));
-    server->snapshot.retry_ns = 0; /* a second has passed */
+    server->options.snapshot_log_bytes = 1024 * MIB; /* raised at run time */
+    server->snapshot.retry_ns = 1;                   /* a second has passed */
     server_snapshot_work(server);
     ck_assert(server_snapshot_is_going_on(server));
     end();
