@@ -36,6 +36,19 @@ static void leader_append_only(struct cluster *cluster, const struct sim_server 
                      server->id, judged->current_term, judged->last_index, common);
 }
 
+/* A server is blank, and sends nothing, until the entry that it bootstraps with is durable. If it
+ * crashes before that, it bootstraps again with another entry 1. */
+static bool is_first_founder(const struct cluster *cluster, const struct sim_server *server)
+{
+    if (!server->server->raft.trust.own.blank || cluster->checks.committed_count > 0)
+        return false;
+    for (server_id id = 1; id <= cluster->count; id++) {
+        if (id != server->id && cluster->checks.servers[id].last_index > 0)
+            return false;
+    }
+    return true;
+}
+
 /* Log Matching: if two logs contain an entry with the same index and term, then the logs are
  * identical in all entries up through the given index. §5.3
  *
@@ -46,7 +59,7 @@ static void log_matching(struct cluster *cluster, const struct sim_server *serve
     bool crc_known = false;
     u32 crc = checks_record_crc(server, index, &crc_known);
     struct known_entry *known = checks_known(&cluster->checks, index, term);
-    if (known->index == 0) {
+    if (known->index == 0 || is_first_founder(cluster, server)) {
         i64 ahead_ns = checks_entry_time(cluster, server, index, term, previous_term);
         *known = (struct known_entry){index, term, previous_term, crc, crc_known, ahead_ns};
         return;
@@ -376,6 +389,7 @@ static void look_at_log(struct cluster *cluster, struct sim_server *server, stru
                      "server %u has removed entry " U64 ", which it knew to be committed",
                      server->id, common + 1);
     checks_set_log(&cluster->checks, judged, &raft->log, common);
+    judged->log_changed_ns = cluster->world.now_ns;
     checks_entries(cluster, server, u64_max(common, raft->log.base.index) + 1);
     for (u64 index = u64_max(common, raft->log.base.index) + 1; index <= last; index++)
         log_matching(cluster, server, index, seen_term(cluster, judged, index),
