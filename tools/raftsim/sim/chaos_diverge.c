@@ -16,6 +16,28 @@ static bool is_quarantined(struct cluster *cluster, server_id id)
     return cluster_verdict(cluster, id) == DIGEST_DIVERGED && leader != SERVER_NONE && leader != id;
 }
 
+/* Servers in dispute send no snapshots, so a voter that needs one never reports a digest. Without a
+ * majority of other intact voters only a restore settles the dispute. */
+static bool is_undecidable(struct cluster *cluster, server_id id)
+{
+    server_id leader = cluster_leader(cluster);
+    if (leader == SERVER_NONE || !is_disputed(cluster, leader) || !is_disputed(cluster, id))
+        return false;
+    cluster_set voters = cluster_voters(cluster);
+    u64 base = cluster->servers[leader].server->raft.log.base.index;
+    u32 witnesses = 0;
+    for (cluster_set rest = voters & ~cluster_set_of(id); rest != 0; rest &= rest - 1) {
+        server_id voter = cluster_set_first(rest);
+        witnesses += !cluster_is_live(cluster, voter) || cluster_last_index(cluster, voter) >= base;
+    }
+    return witnesses * 2 <= cluster_set_count(voters);
+}
+
+static bool is_decided(struct cluster *cluster, server_id id)
+{
+    return is_quarantined(cluster, id) || is_undecidable(cluster, id);
+}
+
 static bool is_repaired(struct cluster *cluster, server_id id)
 {
     server_id leader = cluster_leader(cluster);
@@ -114,7 +136,11 @@ void chaos_diverge(struct cluster *cluster)
         admin_send_repair(&cluster->servers[id]);
         chaos_each(cluster, killed, cluster_restart);
     }
-    chaos_await(cluster, id, is_quarantined, property, "quarantined after it diverged");
+    chaos_await(cluster, id, is_decided, property, "quarantined after it diverged");
+    if (!is_quarantined(cluster, id)) {
+        cluster_run(cluster, NS_PER_S); /* the checks report a snapshot of the corrupt state */
+        return;
+    }
     for (u32 i = 0; i < 4; i++)
         admin_send_random(&cluster->servers[id], rng);
     try_to_use(cluster, id);
