@@ -78,12 +78,47 @@ static bool is_queued(const struct ledger *ledger, const struct ledger_operation
     return false;
 }
 
+/* The rounds that the mail waiting for this server will take. */
+static u64 queued_rounds(const struct sim_server *server)
+{
+    const struct server *live = server->server;
+    u64 bytes = live->mailbox.peer_bytes + live->mailbox.client_bytes;
+    for (const struct mail *mail = live->mailbox.backlog.first; mail != NULL; mail = mail->next)
+        bytes += mail->size;
+    u64 rounds = bytes / live->options.round_bytes_max;
+    /* The dispatch design takes one message of a peer in each round. */
+    for (server_id peer = 1; peer <= server->cluster->count; peer++) {
+        u64 count = 0;
+        for (const struct mail *mail = server->readers[peer].first; mail != NULL; mail = mail->next)
+            count++;
+        rounds = u64_max(rounds, count);
+    }
+    return rounds;
+}
+
+/* With `background-sync 0` every round waits for a sync. If rounds are also small, the load can
+ * exceed what the disk syncs, and commands queue without limit. A server whose log has stopped
+ * growing is stalled, not overloaded. */
+static bool is_overloaded(const struct cluster *cluster)
+{
+    enum { ROUNDS_MAX = 4 }; /* a write passes the queue up to four times: see wait_limit_ns */
+    for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1) {
+        const struct sim_server *server = &cluster->servers[cluster_set_first(rest)];
+        u64 idle_ns = cluster->world.now_ns - cluster->checks.servers[server->id].log_changed_ns;
+        if (server->server != NULL && server->server->options.background_sync_ns == 0 &&
+            idle_ns <= 2 * cluster->config.disk_sync.max_ns && queued_rounds(server) > ROUNDS_MAX)
+            return true;
+    }
+    return false;
+}
+
 void healthy_tick(struct cluster *cluster)
 {
     struct healthy *healthy = &cluster->checks.healthy;
     const struct ledger *ledger = &cluster->checks.oracle.ledger;
     u64 now_ns = cluster->world.now_ns;
-    if (healthy->enabled && healthy->since_ns == 0 && has_recovered(cluster, healthy))
+    if (healthy->since_ns != 0 ? is_overloaded(cluster)
+                               : healthy->enabled && has_recovered(cluster, healthy))
         healthy->since_ns = now_ns;
     for (; healthy->checked < ledger->count; healthy->checked++) {
         const struct ledger_operation *operation = &ledger->operations[healthy->checked + 1];

@@ -2,7 +2,8 @@
  *
  * A healthy period begins when no fault is active, the last fault or admin request is a grace
  * period ago, and every member follows one leader and has caught up. The next fault or admin
- * request ends it; an election does not. Only commands that arrive within the period count. */
+ * request ends it; an election does not. It begins again while a server that is configured to sync
+ * inline cannot keep up with the load. Only commands that arrive within the period count. */
 #ifndef MAILRAFT_SIM_HEALTHY_H
 #define MAILRAFT_SIM_HEALTHY_H
 

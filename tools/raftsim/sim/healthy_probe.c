@@ -17,6 +17,17 @@ static const struct configuration *settled_configuration(const struct cluster *c
     return configuration;
 }
 
+/* Whether an operator still has a transfer or a membership change to send, or awaits a reply. */
+static bool has_open_order(const struct cluster *cluster)
+{
+    for (const struct client *client = cluster->clients; client != NULL; client = client->next) {
+        if ((client->first != NULL && client->first->op == CLIENT_TRANSFER) ||
+            (client->flights != NULL && client->flights->request->op == CLIENT_TRANSFER))
+            return true;
+    }
+    return false;
+}
+
 /* Lets a little time pass. Returns false after the deadline or a failure. */
 static bool keep_waiting(struct cluster *cluster, u64 deadline_ns)
 {
@@ -47,7 +58,7 @@ void healthy_probe(struct cluster *cluster, u64 load_per_second)
     struct healthy *healthy = &cluster->checks.healthy;
     u64 deadline_ns = cluster->world.now_ns + checks_time_to_settle_ns(cluster);
     /* A server that lost its disk cannot be promoted, and the others' votes may all be needed. */
-    while (healthy->since_ns == 0 ||
+    while (healthy->since_ns == 0 || has_open_order(cluster) ||
            (cluster_lost(cluster) == 0 && settled_configuration(cluster) == NULL)) {
         if (keep_waiting(cluster, deadline_ns))
             continue;
