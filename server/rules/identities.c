@@ -68,16 +68,25 @@ static bool identify(const struct raft *raft, struct configuration *configuratio
 
 static bool add_what_is_known(const struct raft *raft, struct configuration *configuration)
 {
-    bool news = false;
     if (configuration->incarnation == 0)
         return identify(raft, configuration);
     for (u32 p = 0; p < configuration->count; p++) {
         struct member *member = &configuration->members[p];
-        u64 directory = member->directory_id == 0 ? directory_of(raft, member->id) : 0;
-        news = news || directory != 0;
-        member->directory_id = member->directory_id != 0 ? member->directory_id : directory;
+        if (member->directory_id == 0)
+            member->directory_id = directory_of(raft, member->id);
     }
-    return news;
+    return true;
+}
+
+/* Checked in every round of a cluster below the newest level, before copying the configuration. */
+static bool may_know_more(const struct raft *raft)
+{
+    for (u32 p = 0; p < raft->configuration.count; p++) {
+        const struct member *member = &raft->configuration.members[p];
+        if (member->directory_id == 0 && directory_of(raft, member->id) != 0)
+            return true;
+    }
+    return raft->configuration.incarnation == 0;
 }
 
 u64 identities_settle(struct raft *raft, struct leadership *leadership)
@@ -87,7 +96,7 @@ u64 identities_settle(struct raft *raft, struct leadership *leadership)
     u32 level = raft->configuration.feature < FEATURE_NEWEST ? level_of_all(raft) : 0;
     if (level > raft->configuration.feature)
         return reconfigure_feature(raft, leadership, level);
-    if (raft->configuration.feature < FEATURE_IDENTITY)
+    if (raft->configuration.feature < FEATURE_IDENTITY || !may_know_more(raft))
         return 0;
     struct configuration changed = raft->configuration;
     if (!add_what_is_known(raft, &changed))
