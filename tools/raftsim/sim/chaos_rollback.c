@@ -4,6 +4,8 @@
  * other faults, while leadership stays in place. */
 #include "tools/raftsim/sim/chaos_fault.h"
 
+static const char property[] = "rollbacks are detected";
+
 static bool is_excluded(struct cluster *cluster, server_id id)
 {
     return cluster_is_live(cluster, id) && cluster_distrusts(cluster, id, id);
@@ -12,8 +14,21 @@ static bool is_excluded(struct cluster *cluster, server_id id)
 static bool is_caught_up(struct cluster *cluster, server_id id)
 {
     server_id leader = cluster_leader(cluster);
-    return leader != SERVER_NONE &&
+    return leader != SERVER_NONE && cluster_is_live(cluster, id) &&
            cluster_commit_index(cluster, id) == cluster_last_index(cluster, leader);
+}
+
+/* The leader notices the loss when its entries are refused. If it has compacted its log beyond the
+ * acknowledged entries first, it sends a snapshot instead, which restores them unnoticed. */
+static bool is_restored_by_snapshot(struct cluster *cluster, server_id leader, server_id id)
+{
+    const struct link *link = cluster_link(cluster, leader, id);
+    u64 acknowledged = cluster_last_index(cluster, leader);
+    u64 snapshots = link->sent[MESSAGE_INSTALL_SNAPSHOT];
+    chaos_await(cluster, id, is_caught_up, property, "caught up after a rollback");
+    return !cluster->failed && !cluster_distrusts(cluster, leader, id) &&
+           link->sent[MESSAGE_INSTALL_SNAPSHOT] > snapshots &&
+           cluster->servers[leader].server->raft.log.base.index > acknowledged;
 }
 
 static bool is_readmitted(struct cluster *cluster, server_id id)
@@ -27,7 +42,6 @@ static bool is_readmitted(struct cluster *cluster, server_id id)
 
 bool chaos_rollback(struct cluster *cluster)
 {
-    static const char property[] = "rollbacks are detected";
     struct rng *rng = &cluster->fault_rng;
     server_id leader = cluster_leader(cluster);
     if (cluster->failed || cluster_has_guest(cluster) || cluster_lost(cluster) != 0 ||
@@ -46,6 +60,8 @@ bool chaos_rollback(struct cluster *cluster)
     bool put_back = cluster_set_back(cluster, id);
     ASSERT(put_back);
     cluster_restart(cluster, id);
+    if (is_restored_by_snapshot(cluster, leader, id))
+        return true;
     chaos_await(cluster, id, is_excluded, property, "excluded from voting after a rollback");
     client_send(client, &(struct client_request){.op = CLIENT_TRANSFER, .target = id});
     cluster_client_wait(cluster, client);
