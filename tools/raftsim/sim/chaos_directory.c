@@ -1,4 +1,5 @@
 /* chaos_directory.c - data directories that are lost, rolled back or mounted in the wrong place. */
+#include "server/rules/trust.h"
 #include "tools/raftsim/sim/chaos_fault.h"
 
 /* ---- lost data ---- */
@@ -46,6 +47,20 @@ static void loss_end(struct chaos_fault *fault)
 
 const struct chaos_family chaos_loss = {loss_begin, loss_end};
 
+/* Whether a temporary empty directory is mounted, or is the last that a peer has seen of `id`. */
+static bool is_seen_unmounted(struct cluster *cluster, server_id id)
+{
+    for (server_id peer = 1; peer <= cluster->count; peer++) {
+        const struct server *live = cluster->servers[peer].server;
+        const struct known_peer *met = live != NULL ? trust_known_peer(&live->raft, id) : NULL;
+        for (u64 nth = 1; met != NULL && nth <= cluster->servers[id].strays; nth++) {
+            if (met->shown.directory_id == world_stream(&cluster->world, "empty", id * 1000 + nth))
+                return true;
+        }
+    }
+    return cluster->servers[id].unmounted;
+}
+
 /* Usually names a server that has lost its data. Readmitting a temporary empty directory would
  * disown the original. */
 static void readmit_begin(struct chaos_fault *fault)
@@ -55,7 +70,7 @@ static void readmit_begin(struct chaos_fault *fault)
     server_id id = cluster_pick(
         &fault->rng, lost != 0 && rng_chance(&fault->rng, 7, 8) ? lost : cluster_all(cluster));
     struct client_request order = {.op = CLIENT_TRANSFER, .value = "readmit", .target = id};
-    if (!cluster->servers[id].unmounted)
+    if (!is_seen_unmounted(cluster, id))
         client_send(cluster_client(cluster, "readmit"), &order);
 }
 
