@@ -519,7 +519,19 @@ static void cut_off_leader_steps_down(struct cluster *cluster, struct sim_server
                      server->id, server->server->raft.current_term, (now - heard) / NS_PER_MS);
 }
 
-/* While nothing stands in the way, there is a leader and its entries are committed. */
+/* How far the leader's snapshots have come, summed over the followers that still need them. */
+static u64 snapshot_bytes_held(const struct server *leader)
+{
+    u64 bytes = 0;
+    for (u32 p = 0; leader->lead != NULL && p < leader->lead->leadership.count; p++) {
+        const struct progress *peer = &leader->lead->leadership.peers[p];
+        bytes += peer->mode == PROGRESS_SNAPSHOT ? peer->snapshot_held : 0;
+    }
+    return bytes;
+}
+
+/* While nothing stands in the way, there is a leader and its entries are committed. The quorum may
+ * need a snapshot first: a transfer counts while it comes further than any before. */
 static void progress(struct cluster *cluster)
 {
     struct checks *checks = &cluster->checks;
@@ -528,11 +540,15 @@ static void progress(struct cluster *cluster)
         return;
     for (server_id id = 1; id <= cluster->count; id++) {
         const struct sim_server *server = &cluster->servers[id];
-        if (sim_server_is_live(server) && server->server->state == RAFT_LEADER &&
-            server->server->raft.commit_index > 0 &&
-            log_term_at(&server->server->raft.log, server->server->raft.commit_index) ==
-                server->server->raft.current_term)
+        if (!sim_server_is_live(server) || server->server->state != RAFT_LEADER)
+            continue;
+        const struct raft *raft = &server->server->raft;
+        u64 held = snapshot_bytes_held(server->server);
+        if (held > checks->snapshot_bytes_max ||
+            (raft->commit_index > 0 &&
+             log_term_at(&raft->log, raft->commit_index) == raft->current_term))
             checks->progress_ns = now;
+        checks->snapshot_bytes_max = u64_max(checks->snapshot_bytes_max, held);
     }
     u64 since = u64_max(checks->well_since_ns, checks->progress_ns);
     u64 bound = checks_progress_bound_ns(cluster);

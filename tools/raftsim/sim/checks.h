@@ -110,6 +110,7 @@ struct checks {
     struct healthy healthy;
     u64 well_since_ns; /* nothing stands in the way of a leader since then; TIME_NEVER: it does */
     u64 progress_ns;   /* when there last was a leader with an entry of its own committed */
+    u64 snapshot_bytes_max; /* the furthest that snapshot transfers have come since well_since_ns */
     bool liveness_off;
 };
 

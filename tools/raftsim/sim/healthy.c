@@ -55,7 +55,9 @@ static bool has_recovered(struct cluster *cluster, struct healthy *healthy)
             continue;
         if (!sim_server_is_healthy(server) || server->stray || server->asked_to_stop ||
             cluster->checks.servers[id].damaged || server->server->raft.leader != leader ||
-            server->server->raft.last_applied < healthy->target_index)
+            server->server->raft.last_applied < healthy->target_index ||
+            server->server->raft.log.last_index <
+                cluster->servers[leader].server->raft.log.base.index)
             return false;
     }
     return true;
