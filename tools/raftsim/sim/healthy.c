@@ -35,9 +35,21 @@ static bool awaits_retry(const struct cluster *cluster)
     return false;
 }
 
+/* Bulk load is a fault until its last value is sent, which an outage can delay. */
+static bool is_bulk_loading(const struct cluster *cluster)
+{
+    for (const struct client *client = cluster->clients; client != NULL; client = client->next) {
+        const struct asked *oldest =
+            client->flights != NULL ? client->flights->request : client->first;
+        if (oldest != NULL && oldest->op == CLIENT_SET && strcmp(client->name, "bulk") == 0)
+            return true;
+    }
+    return false;
+}
+
 static bool has_recovered(struct cluster *cluster, struct healthy *healthy)
 {
-    if (awaits_retry(cluster))
+    if (awaits_retry(cluster) || is_bulk_loading(cluster))
         healthy_disturb(cluster);
     u64 grace_ns = cluster->config.election_timeout.max_ns + wait_limit_ns(cluster);
     if (cluster->checks.well_since_ns == TIME_NEVER ||
