@@ -1,7 +1,7 @@
 /* codec.c - messages to frames and back; the format is in codec.h.
  *
- * nanopb encodes and decodes the head of a message. The tag and size of the payload, the last
- * field, are written and checked here by hand, so that the payload itself is never moved. */
+ * message_fields.h encodes and decodes the head of a message. The tag and size of the payload, the
+ * last field, are written and checked here by hand, so that the payload itself is never moved. */
 #include "server/peers/codec.h"
 
 #include <pb_decode.h>
@@ -9,6 +9,7 @@
 
 #include "raft.pb.h"
 #include "server/peers/frame.h"
+#include "server/peers/message_fields.h"
 #include "server/rules/entry.h"
 
 _Static_assert((int)mailraft_Kind_KIND_PRE_VOTE == (int)MESSAGE_PRE_VOTE &&
@@ -211,7 +212,7 @@ void message_encode_for(const struct message *message, u32 protocol_version,
     ASSERT(message->kind > MESSAGE_NONE && message->kind < MESSAGE_KIND_END);
     mailraft_Message wire = message_to_wire(message);
     pb_ostream_t stream = pb_ostream_from_buffer(head->bytes + prefix_size, FRAME_HEADER_MAX);
-    bool encoded = pb_encode(&stream, mailraft_Message_fields, &wire);
+    bool encoded = message_fields_encode(&stream, &wire);
     ASSERT(encoded);
     u64 payload_size = message_payload_size(message);
     ASSERT(payload_size <= UINT32_MAX);
@@ -505,9 +506,9 @@ static enum error_code message_open(const u8 *frame, u32 size, struct message *m
     u32 head_size;
     if (!frame_announces_payload(parts, &head_size))
         return error_set(error, ERROR_FORMAT, "message whose header does not match its payload");
-    mailraft_Message wire = mailraft_Message_init_zero;
+    mailraft_Message wire;
     pb_istream_t stream = pb_istream_from_buffer(parts->head, head_size);
-    if (!pb_decode(&stream, mailraft_Message_fields, &wire))
+    if (!message_fields_decode(&stream, &wire))
         return error_set(error, ERROR_FORMAT, "message that cannot be decoded: %s",
                          PB_GET_ERROR(&stream));
     return message_from_wire(&wire, parts, message, error);
