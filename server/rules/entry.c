@@ -17,6 +17,10 @@ enum {
     AT_ZERO = 50
 };
 
+/* A walk learns where a record is only from the one before, so its cache misses cannot overlap.
+ * Neighbours mostly have similar sizes: guess the header this many records ahead. */
+enum { RECORDS_AHEAD = 8 };
+
 void record_encode(const struct entry *entry, u8 *to)
 {
     ASSERT(entry->payload_size <= RECORD_SIZE_MAX - RECORD_HEADER_SIZE);
@@ -55,6 +59,9 @@ u32 record_decode(const u8 *data, size_t size, struct entry *entry)
 u32 record_peek(const u8 *data, struct entry *entry)
 {
     u32 size = load_u32(data + AT_SIZE);
+    uintptr_t ahead = (uintptr_t)data + (uintptr_t)size * RECORDS_AHEAD; /* may be anywhere */
+    __builtin_prefetch((const void *)ahead);
+    __builtin_prefetch((const void *)(ahead + RECORD_HEADER_SIZE));
     entry->id.index = load_u64(data + AT_INDEX);
     entry->id.term = load_u64(data + AT_TERM);
     entry->type = (enum entry_type)data[AT_TYPE];
