@@ -366,9 +366,9 @@ bench-embedded: $(B)/embedded $(B)/embedded_raft ## compare libmailraft's write 
 bench: all bound ## fail on a slowdown relative to the baseline and Redis (two minutes; tools/setup bench)
 	tools/raftbench --build $(B) --only quick --seconds 0.5
 .PHONY: bench-disks
-bench-disks: all bound ## check the targets for slow and stopped disks, against the last release (three minutes)
+bench-disks: all bound ## check the targets for slow and stopped disks, against the last release (five minutes)
 	@test/build-release --optimised $(RELEASE) $(PREVIOUS)-optimised
-	tools/raftbench --build $(B) --only disk-targets --rounds 5 --versus $(PREVIOUS)-optimised/build/release
+	tools/raftbench --build $(B) --only disk-targets --rounds 10 --versus $(PREVIOUS)-optimised/build/release
 figures: all bound ## regenerate the results in docs/performance.md and README.md (ten minutes on an idle machine)
 	rm -f $(B)/figures.json
 	tools/raftbench --build $(B) --seconds 0.5 --data 512 --json $(B)/figures.json

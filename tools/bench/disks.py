@@ -138,12 +138,14 @@ def elections_with_large_values(run: turns.Turns, ours: Any) -> int:
     return int(ours.status(ours.leader(ours.servers))["raft_current_term"] - before)
 
 
-def on_this_disk(run: turns.Turns, ours: Any, rivals: list[Any]) -> Figures:
+def on_this_disk(run: turns.Turns, ours: Any, order: list[Any]) -> Figures:
+    """Reverses `order` for the next round: the first to run inherits the snapshots and write-back of the last."""
     found = {}
     for load in turns.QUICK:
-        load = load._replace(keys=KEYS)
-        rate = timed(run, ours, load)["rate"]
-        found.update({f"{rival.name}: {load.name}": rate / timed(run, rival, load)["rate"] for rival in rivals})
+        rates = {contender.name: timed(run, contender, load._replace(keys=KEYS))["rate"] for contender in order}
+        rate = rates.pop(ours.name)
+        found.update({f"{rival}: {load.name}": rate / theirs for rival, theirs in rates.items()})
+    order.reverse()
     return found
 
 
@@ -163,9 +165,10 @@ def measure_targets(bench: Any) -> dict[str, list[float]]:
                 found.setdefault(key, []).append(figure)
 
     rounds, few = bench.options.rounds, min(bench.options.rounds, 3)
+    order = [ours, redis, *versus]
     with bench.started(*contenders):
         fill(run, contenders)
-        repeat("this machine's disk", 0, rounds, lambda: on_this_disk(run, ours, [redis, *versus]))
+        repeat("this machine's disk", 0, rounds, lambda: on_this_disk(run, ours, order))
         repeat("5 ms syncs", SYNC_MS, few, lambda: on_cloud_disk(run, ours, [redis, *versus]))
         repeat("one slow disk", 0, few, lambda: with_one_slow_disk(run, ours))
         repeat("a fast disk stops", 0, few, lambda: {"outage_fast": outage_ms(ours)})
