@@ -1,4 +1,4 @@
-/* flush.c - contract 4, "speak only after persisting": the end of every pile, in every state.
+/* flush.c - contract 4, "a message waits only for what it promises": the end of every pile.
  *
  * The order in server_flush is the whole guarantee. What it sends before the sync promises nothing
  * that the disk does not hold already: entries of a term that is on disk, and answers to what a

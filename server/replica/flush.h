@@ -1,4 +1,4 @@
-/* flush.h - contract 4, "speak only after persisting": the end of every pile.
+/* flush.h - contract 4, "a message waits only for what it promises": the end of every pile.
  *
  * Thread: the one that runs the server's rules. */
 #ifndef MAILRAFT_REPLICA_FLUSH_H
@@ -6,8 +6,8 @@
 
 #include "server/replica/replica.h"
 
-/* Contract 4, "speak only after persisting": the end of every pile, in this order: (1) early
- * messages, if the term is on disk; (2) commit what a quorum holds, apply, answer; (3) metadata if
+/* The end of every pile, in every state. The order is: (1) early messages,
+ * if the term is on disk; (2) commit what a quorum holds, apply, answer; (3) metadata if
  * it changed, then new entries as one batch with one sync; (4) all other messages; (5) as (2).
  * With the log writer, (3) only starts the batch, and it and (4) come before (2).
  * `lead` is NULL in other states. Returns false when the disk failed: server->failure says why,

@@ -1,4 +1,4 @@
-/* speak.c - actions, and what they must wait for: contract 4, "speak only after persisting".
+/* speak.c - actions, and contract 4: "a message waits only for what it promises".
  *
  * Each store that is asked for has a number. A message carries the number of the newest store at
  * the end of the call that wrote it, and may leave when that store is synced: whatever it promises

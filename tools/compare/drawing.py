@@ -14,7 +14,8 @@ STYLE = """
 .drawn path { fill: none; stroke: var(--edge) } .drawn .wakes { stroke: var(--wakes); stroke-width: 1.8 }
 """
 LEGEND = ("Each column is a thread, read from the top down. A thread can block in the red, rounded boxes. It holds "
-          "the lock where the background is yellow. A purple arrow is a hand-off: one thread wakes another.")
+          "the lock where the background is yellow. A purple arrow is a hand-off: one thread wakes another. "
+          "The disk is fast here: on a slow one, a log writer thread syncs the log and reports by mail.")
 LABELS = {"input": "wait for input", "lock": "wait for the lock", "put": "queue the mail", "wake": "wake the server",
           "wait": "sleep until needed", "take": "take all mail", "handle": "handle the mail",
           "send-early": "send entries", "apply": "apply, reply", "save": "wait for the disk",
