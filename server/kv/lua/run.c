@@ -61,9 +61,20 @@ static void create_state(void)
     lua_settop(lua, 0);
     lua_pushcfunction(lua, describe_error);
     ASSERT(sandbox.used < SANDBOX_LIBRARY_BYTES);
-    memcpy(sandbox.memory->libraries, sandbox.memory->heap, SANDBOX_LIBRARY_BYTES);
+    sandbox.library_size = sandbox.used;
+    memcpy(sandbox.memory->libraries, sandbox.memory->heap, sandbox.library_size);
     sandbox.lua = lua;
     sandbox.budget = NULL;
+}
+
+/* Nothing is ever allocated between the libraries and SANDBOX_LIBRARY_BYTES. */
+static void restore_heap(const u8 *image, size_t size)
+{
+    u8 *heap = sandbox.memory->heap;
+    memcpy(heap, image, sandbox.library_size);
+    memcpy(heap + SANDBOX_LIBRARY_BYTES, image + SANDBOX_LIBRARY_BYTES,
+           size - SANDBOX_LIBRARY_BYTES);
+    sandbox.used = size;
 }
 
 /* ---- compiling ---- */
@@ -88,8 +99,7 @@ static bool compile(const struct kv_argument *source, struct buffer *reply)
     sandbox_charge(500 + (u64)source->size);
     u64 jumps = count_jumps(source);
     sandbox_charge(jumps * jumps / 4);
-    memcpy(sandbox.memory->heap, sandbox.memory->libraries, SANDBOX_LIBRARY_BYTES);
-    sandbox.used = SANDBOX_LIBRARY_BYTES;
+    restore_heap(sandbox.memory->libraries, SANDBOX_LIBRARY_BYTES);
     const char *error = "user_script:1: unexpected symbol near 'char(27)'"; /* bytecode */
     if (source->size == 0 || source->data[0] != LUA_SIGNATURE[0]) {
         const char *text = (const char *)source->data;
@@ -116,8 +126,7 @@ static bool load(const struct script_call *call, struct buffer *reply)
     if (image->heap_size != 0 && image->heap_size <= budget->heap_bytes && steps <= budget->steps &&
         kv_argument_equals(&cached, &call->source)) {
         sandbox_charge(steps);
-        memcpy(sandbox.memory->heap, image->data, image->heap_size);
-        sandbox.used = image->heap_size;
+        restore_heap(image->data, image->heap_size);
     } else {
         u64 steps_before = budget->steps;
         if (!compile(&call->source, reply))

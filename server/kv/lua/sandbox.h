@@ -43,8 +43,9 @@ struct sandbox_memory {
 struct sandbox {
     struct sandbox_memory *memory;
     lua_State *lua;
-    size_t used;     /* bytes of the heap */
-    size_t writable; /* at least `used` while a script runs; the rest is only reserved */
+    size_t library_size; /* bytes that the libraries use, of SANDBOX_LIBRARY_BYTES */
+    size_t used;         /* bytes of the heap */
+    size_t writable;     /* at least `used` while a script runs; the rest is only reserved */
     struct script_budget *budget;
     const struct script_call *call;
     jmp_buf escape;
