@@ -59,18 +59,21 @@ static void index_key_init(struct index_key *key, const struct kv_entry *entry)
     key->bytes = (struct kv_argument){to, size};
 }
 
-/* Adds a sorted set's entry to its index, or removes it from there. */
-static void update_index(struct kv_tree *index, const struct kv_entry *entry, bool adds)
+static void add_to_index(struct kv_tree *index, const struct index_key *key)
+{
+    struct kv_path path;
+    bool found = kv_tree_seek(index, &key->bytes, &path);
+    ASSERT(!found);
+    kv_tree_put_at(index, &path, &(const struct kv_entry){.key = key->bytes});
+}
+
+static void remove_from_index(struct kv_tree *index, const struct kv_entry *entry)
 {
     struct index_key key;
-    u64 rank;
+    struct kv_path path;
     index_key_init(&key, entry);
-    bool found = kv_tree_find(index, &key.bytes, &rank, NULL);
-    ASSERT(found != adds);
-    if (adds)
-        kv_tree_insert(index, rank, &(const struct kv_entry){.key = key.bytes});
-    else
-        kv_tree_remove(index, rank, 1);
+    (void)kv_tree_seek(index, &key.bytes, &path);
+    kv_tree_remove_at(index, &path);
     memory_free(key.allocated);
 }
 
@@ -85,37 +88,40 @@ u64 kv_collection_rank(const struct kv_collection *collection, const struct kv_e
     return rank;
 }
 
+void kv_collection_put_at(struct kv_collection *collection, const struct kv_path *path,
+                          const struct kv_entry *entry)
+{
+    if (collection->type != KV_TYPE_ZSET) {
+        kv_tree_put_at(&collection->entries, path, entry);
+        return;
+    }
+    struct index_key key;
+    index_key_init(&key, entry); /* a copy: `entry` may point into either tree */
+    const struct kv_entry copy = {{key.bytes.data + KV_SCORE_SIZE, entry->key.size},
+                                  {key.bytes.data, KV_SCORE_SIZE}};
+    if (path->found)
+        remove_from_index(&collection->index, &path->entry);
+    kv_tree_put_at(&collection->entries, path, &copy);
+    add_to_index(&collection->index, &key);
+    memory_free(key.allocated);
+}
+
 bool kv_collection_put(struct kv_collection *collection, const struct kv_entry *entry)
 {
-    u64 rank;
-    struct kv_entry old;
-    struct kv_tree *entries = &collection->entries;
-    bool found = kv_tree_find(entries, &entry->key, &rank, &old);
-    if (collection->type != KV_TYPE_ZSET) {
-        (found ? kv_tree_replace : kv_tree_insert)(entries, rank, entry);
-        return !found;
-    }
-    if (found) {
-        update_index(&collection->index, &old, false);
-        const struct kv_entry changed = {old.key, entry->value};
-        kv_tree_replace(entries, rank, &changed);
-    } else {
-        kv_tree_insert(entries, rank, entry);
-    }
-    const struct kv_entry stored = kv_tree_at(entries, rank); /* `entry` may be stale now */
-    update_index(&collection->index, &stored, true);
-    return !found;
+    struct kv_path path;
+    (void)kv_tree_seek(&collection->entries, &entry->key, &path);
+    kv_collection_put_at(collection, &path, entry);
+    return !path.found;
 }
 
 bool kv_collection_delete(struct kv_collection *collection, const struct kv_argument *key)
 {
-    u64 rank;
-    struct kv_entry old;
-    if (!kv_tree_find(&collection->entries, key, &rank, &old))
+    struct kv_path path;
+    if (!kv_tree_seek(&collection->entries, key, &path))
         return false;
     if (collection->type == KV_TYPE_ZSET)
-        update_index(&collection->index, &old, false);
-    kv_tree_remove(&collection->entries, rank, 1);
+        remove_from_index(&collection->index, &path.entry);
+    kv_tree_remove_at(&collection->entries, &path);
     return true;
 }
 
@@ -132,10 +138,9 @@ void kv_collection_remove_ranked(struct kv_collection *collection, u64 first, u6
     for (u64 i = 0; i < count && kv_cursor_next(&cursor, &entry); i++) {
         const struct kv_argument member = {entry.key.data + KV_SCORE_SIZE,
                                            entry.key.size - KV_SCORE_SIZE};
-        u64 rank;
-        bool found = kv_tree_find(&collection->entries, &member, &rank, NULL);
-        ASSERT(found);
-        kv_tree_remove(&collection->entries, rank, 1);
+        struct kv_path path;
+        (void)kv_tree_seek(&collection->entries, &member, &path);
+        kv_tree_remove_at(&collection->entries, &path);
     }
     kv_tree_remove(&collection->index, first, count);
 }
@@ -181,14 +186,16 @@ static bool is_well_formed(enum kv_type type, const struct kv_entry *entry)
 bool kv_collection_restore(struct kv_collection *collection, const struct kv_entry *entry)
 {
     u64 count = kv_collection_count(collection);
-    u64 rank = count;
+    struct kv_path path;
     if (!is_well_formed(collection->type, entry))
         return false;
-    if (collection->type != KV_TYPE_LIST &&
-        (kv_tree_find(&collection->entries, &entry->key, &rank, NULL) || rank != count))
+    if (collection->type == KV_TYPE_LIST) {
+        kv_tree_insert(&collection->entries, count, entry);
+        return true;
+    }
+    if (kv_tree_seek(&collection->entries, &entry->key, &path) ||
+        kv_tree_rank_at(&collection->entries, &path) != count)
         return false;
-    kv_tree_insert(&collection->entries, count, entry);
-    if (collection->type == KV_TYPE_ZSET)
-        update_index(&collection->index, entry, true);
+    kv_collection_put_at(collection, &path, entry);
     return true;
 }

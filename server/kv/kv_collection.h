@@ -45,6 +45,9 @@ u64 kv_collection_digest(const struct kv_collection *collection);
 
 /* Adds an entry or replaces the one with its key; returns whether it is new. Not for lists. */
 bool kv_collection_put(struct kv_collection *collection, const struct kv_entry *entry);
+/* The same at a path that kv_tree_seek found among the entries. */
+void kv_collection_put_at(struct kv_collection *collection, const struct kv_path *path,
+                          const struct kv_entry *entry);
 /* Returns whether the key existed. Not for lists. */
 bool kv_collection_delete(struct kv_collection *collection, const struct kv_argument *key);
 /* The rank in a sorted set's index of one of its entries. */

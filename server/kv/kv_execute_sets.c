@@ -22,10 +22,10 @@ static bool reply_members(const struct execution *execution, const struct kv_col
 
 static bool add(struct kv_handle *set, const struct kv_argument *member)
 {
-    u64 rank;
-    if (kv_tree_find(&set->value.entries, member, &rank, NULL))
+    struct kv_path path;
+    if (kv_tree_seek(&set->value.entries, member, &path))
         return false;
-    kv_tree_insert(&kv_edit(set)->entries, rank, &(struct kv_entry){.key = *member});
+    kv_tree_put_at(&kv_edit(set)->entries, &path, &(struct kv_entry){.key = *member});
     return true;
 }
 

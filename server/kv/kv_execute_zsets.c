@@ -94,11 +94,13 @@ static const char *add_error(u32 flags, u32 words)
 static enum outcome add_member(struct kv_handle *handle, u32 flags,
                                const struct kv_argument *member, double *score)
 {
-    double old = 0;
-    bool exists = kv_zset_find(&handle->value, member, &old);
+    struct kv_path path;
+    u8 stored[KV_SCORE_SIZE];
+    bool exists = kv_tree_seek(&handle->value.entries, member, &path);
     if ((flags & (exists ? ADD_NX : ADD_XX)) != 0)
         return SKIPPED;
     if (exists) {
+        double old = kv_score_load(path.entry.value.data);
         if ((flags & ADD_INCR) != 0)
             *score += old;
         if (isnan(*score))
@@ -108,7 +110,9 @@ static enum outcome add_member(struct kv_handle *handle, u32 flags,
         if (*score == old)
             return UNCHANGED;
     }
-    kv_zset_put(kv_edit(handle), member, *score);
+    kv_score_store(*score, stored);
+    kv_collection_put_at(kv_edit(handle), &path,
+                         &(const struct kv_entry){*member, {stored, sizeof(stored)}});
     return exists ? UPDATED : ADDED;
 }
 

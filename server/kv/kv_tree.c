@@ -30,7 +30,8 @@ enum {
     BYTES_PER_FREED = 64 * 1024,  /* that take as long to free as one node */
     BLOCK_HEAD = 16,              /* the entry's hash and its prefix */
     FREED_PER_WRITE = 2,          /* nodes; keeps garbage from outgrowing the data */
-    ALLOCATOR_OVERHEAD = 8        /* per allocation */
+    ALLOCATOR_OVERHEAD = 8,       /* per allocation */
+    CACHE_LINE = 64
 };
 
 struct kv_node {
@@ -70,9 +71,13 @@ struct packed {
     u32 size;
     u64 bytes;
     u64 hash;
-    bool replaces;
-    bool is_first; /* in the whole tree */
-    bool is_last;
+};
+
+/* The insertion, replacement or removal of one entry. */
+struct edit {
+    const struct kv_path *path;
+    bool removes;               /* the entry at the path */
+    const struct packed *added; /* NULL: none */
 };
 
 /* ---- entries ---- */
@@ -136,17 +141,19 @@ u64 kv_tree_hash(const struct kv_argument *key)
 }
 
 /* Keys are ordered by this number first. */
-static u64 prefix_of(enum kv_order order, const struct kv_argument *key)
+static inline u64 prefix_of(enum kv_order order, const struct kv_argument *key)
 {
     if (order == KV_BY_HASH)
         return kv_tree_hash(key);
     u8 bytes[8] = {0};
-    if (key->size > 0)
-        memcpy(bytes, key->data, u64_min(key->size, sizeof(bytes)));
+    if (key->size >= sizeof(bytes))
+        memcpy(bytes, key->data, sizeof(bytes));
+    else if (key->size > 0)
+        memcpy(bytes, key->data, key->size);
     return __builtin_bswap64(load_u64(bytes));
 }
 
-static u64 stored_prefix(enum kv_order order, const struct parsed *parsed)
+static inline u64 stored_prefix(enum kv_order order, const struct parsed *parsed)
 {
     return parsed->block != NULL ? load_u64(parsed->block->data + 8)
                                  : prefix_of(order, &parsed->entry.key);
@@ -239,17 +246,42 @@ static void summarise(enum kv_order order, struct kv_node *node)
     node->digest = sum.digest;
 }
 
+static u64 first_prefix(enum kv_order order, const struct kv_node *node)
+{
+    if (order == KV_BY_POSITION)
+        return 0;
+    if (node->height > 0)
+        return read_slots(node)[0].prefix;
+    const struct parsed first = parse(node, 0);
+    return stored_prefix(order, &first);
+}
+
 static struct slot slot_for(enum kv_order order, struct kv_node *child)
 {
-    struct slot slot = {
-        child, 0, child->count, child->bytes, child->digest, power(order, BASE, child->count)};
-    if (child->height > 0) {
-        slot.prefix = read_slots(child)[0].prefix;
-    } else if (order != KV_BY_POSITION) {
-        const struct parsed first = parse(child, 0);
-        slot.prefix = stored_prefix(order, &first);
+    return (struct slot){child,         first_prefix(order, child),      child->count, child->bytes,
+                         child->digest, power(order, BASE, child->count)};
+}
+
+/* After an edit below child `i`, which did not split. Cheaper than summarise. */
+static void update_slot(enum kv_order order, struct kv_node *node, u32 i, const struct edit *edit)
+{
+    struct slot *slots = slots_of(node);
+    const struct kv_node *child = slots[i].child;
+    u64 before = 0; /* the digest's part that does not move */
+    u64 weight = 1;
+    u64 shift = 1;
+    if (order == KV_BY_POSITION) {
+        shift = (edit->added != NULL ? BASE : 1) * (edit->removes ? BASE_INVERSE : 1);
+        for (u32 j = 0; j < i; weight *= slots[j++].power)
+            before += weight * slots[j].digest;
     }
-    return slot;
+    u64 after = node->digest - before - weight * slots[i].digest;
+    node->digest = before + weight * child->digest + shift * after;
+    node->count += child->count - slots[i].count;
+    node->bytes += child->bytes - slots[i].bytes;
+    u64 prefix = edit->path->offset == 0 ? first_prefix(order, child) : slots[i].prefix;
+    slots[i] = (struct slot){slots[i].child, prefix,        child->count,
+                             child->bytes,   child->digest, shift * slots[i].power};
 }
 
 /* ---- memory ---- */
@@ -458,76 +490,199 @@ static bool starts_after(const struct slot *slot, u64 prefix, const struct kv_ar
     return compare_keys(&first.entry.key, key) > 0;
 }
 
-/* The only leaf that can hold the key. Adds the entries before it to `*rank`. */
-static const struct kv_node *leaf_for(const struct kv_node *node, u64 prefix,
-                                      const struct kv_argument *key, u64 *rank)
+/* The only child that can hold the key. */
+static u32 child_for(const struct kv_node *node, u64 prefix, const struct kv_argument *key)
 {
-    while (node->height > 0) {
-        const struct slot *slots = read_slots(node);
-        u32 low = 0;
-        for (u32 high = width_of(node); high - low > 1;) {
-            u32 middle = (low + high) / 2;
-            if (starts_after(&slots[middle], prefix, key))
-                high = middle;
-            else
-                low = middle;
-        }
-        for (u32 i = 0; i < low; i++)
-            *rank += slots[i].count;
-        node = slots[low].child;
+    const struct slot *slots = read_slots(node);
+    u32 last = 0; /* whose prefix is not greater; this loop has no unpredictable branch */
+    for (u32 left = width_of(node); left > 1; left -= left / 2)
+        last += slots[last + left / 2].prefix <= prefix ? left / 2 : 0;
+    if (slots[last].prefix != prefix)
+        return last;
+    u32 low = 0;
+    for (u32 high = last + 1; high - low > 1;) {
+        u32 middle = (low + high) / 2;
+        if (starts_after(&slots[middle], prefix, key))
+            high = middle;
+        else
+            low = middle;
     }
-    return node;
+    return low;
 }
 
-static bool search(const struct kv_tree *tree, u64 prefix, const struct kv_argument *key, u64 *rank,
-                   struct kv_entry *entry)
+static void begin_path(struct kv_path *path)
 {
-    *rank = 0;
-    tree->forest->work += KV_DESCENT_WORK + key->size;
-    if (tree->root == NULL)
-        return false;
-    const struct kv_node *leaf = leaf_for(tree->root, prefix, key, rank);
-    u16 offsets[KV_LEAF_ENTRIES_MAX];
-    list_offsets(leaf, offsets);
-    u64 low = 0;
-    for (u64 high = leaf->count; low < high;) {
-        u64 middle = (low + high) / 2;
-        const struct parsed parsed = parse(leaf, offsets[middle]);
-        u64 other = stored_prefix(tree->order, &parsed);
-        int order = other == prefix  ? compare_keys(&parsed.entry.key, key)
-                    : other < prefix ? -1
-                                     : 1;
-        if (order == 0) {
-            *rank += middle;
-            *entry = parsed.entry;
-            return true;
-        }
-        if (order < 0)
-            low = middle + 1;
-        else
-            high = middle;
+    path->found = false;
+    path->rank = path->offset = 0;
+    path->in_first_leaf = path->in_last_leaf = true;
+}
+
+static const struct kv_node *descend(const struct kv_node *node, u32 i, struct kv_path *path)
+{
+    path->children[node->height - 1] = (u8)i;
+    path->in_first_leaf &= i == 0;
+    path->in_last_leaf &= i + 1 == width_of(node);
+    return read_slots(node)[i].child;
+}
+
+/* Overlaps the cache misses of a search in child `i`, whose size is estimated. */
+static inline __attribute__((always_inline)) void prefetch_child(const struct kv_node *node, u32 i)
+{
+    const struct slot *slot = &read_slots(node)[i];
+    u64 size = node->height > 1 ? FANOUT * 3 / 4 * sizeof(*slot)
+                                : u64_min(slot->bytes + 2 * slot->count, LEAF_BYTES_MAX);
+    for (u64 at = 0; at < sizeof(*node) + size + CACHE_LINE; at += CACHE_LINE)
+        __builtin_prefetch((const u8 *)slot->child + at);
+}
+
+/* Tells most keys of the same size apart. */
+static inline u64 tail_of(const struct kv_argument *key)
+{
+    if (key->size >= sizeof(u64))
+        return load_u64(key->data + key->size - sizeof(u64));
+    return key->size > 0 ? key->data[key->size - 1] : 0;
+}
+
+/* The entries of a leaf, from rank `low` to before `high`, among which a key belongs. */
+struct candidates {
+    u32 low;
+    u32 high;
+    u16 offsets[KV_LEAF_ENTRIES_MAX + 1]; /* by rank; set from `low` through `high` */
+};
+
+static void scan_by_prefix(const struct kv_node *leaf, u64 prefix, struct candidates *found)
+{
+    u32 rank = 0;
+    u32 offset = 0;
+    u32 low = 0;
+    while (offset < leaf->size) {
+        const struct parsed parsed = parse(leaf, offset);
+        u64 other = stored_prefix(KV_BY_KEY, &parsed);
+        if (other > prefix)
+            break;
+        low += other < prefix;
+        found->offsets[rank++] = (u16)offset;
+        offset += parsed.size;
     }
-    *rank += low;
-    return false;
+    found->offsets[rank] = (u16)offset;
+    found->low = low;
+    found->high = rank;
+}
+
+/* Finds an existing small entry without hashing any key. The empty key may stand for any hash. */
+static void scan_for_key(const struct kv_node *leaf, const struct kv_argument *key,
+                         struct candidates *found)
+{
+    u64 tail = tail_of(key);
+    u32 rank = 0;
+    u32 offset = 0;
+    u32 low = 0;
+    for (bool equal = false; !equal && offset < leaf->size; rank++) {
+        const struct parsed parsed = parse(leaf, offset);
+        const struct kv_argument *other = &parsed.entry.key;
+        equal = parsed.block == NULL && other->size == key->size && tail_of(other) == tail &&
+                key->size > 0 && compare_keys(other, key) == 0;
+        low = equal ? rank : 0;
+        found->offsets[rank] = (u16)offset;
+        offset += parsed.size;
+    }
+    found->offsets[rank] = (u16)offset;
+    found->low = low;
+    found->high = rank;
+}
+
+static void search_leaf(enum kv_order order, const struct kv_node *leaf, u64 prefix,
+                        const struct kv_argument *key, struct kv_path *path)
+{
+    struct candidates left;
+    if (order == KV_BY_KEY)
+        scan_by_prefix(leaf, prefix, &left);
+    else
+        scan_for_key(leaf, key, &left);
+    while (left.low < left.high) {
+        u32 middle = (left.low + left.high) / 2;
+        const struct parsed parsed = parse(leaf, left.offsets[middle]);
+        u64 other = stored_prefix(order, &parsed);
+        int sign = other == prefix ? compare_keys(&parsed.entry.key, key) : other < prefix ? -1 : 1;
+        if (sign == 0) {
+            path->found = true;
+            path->entry = parsed.entry;
+            left.low = middle;
+            break;
+        }
+        if (sign < 0)
+            left.low = middle + 1;
+        else
+            left.high = middle;
+    }
+    path->rank = left.low;
+    path->offset = left.offsets[left.low];
+}
+
+static void search(const struct kv_tree *tree, u64 prefix, const struct kv_argument *key,
+                   struct kv_path *path)
+{
+    const struct kv_node *node = tree->root;
+    begin_path(path);
+    tree->forest->work += KV_DESCENT_WORK + key->size;
+    if (node == NULL)
+        return;
+    while (node->height > 0) {
+        u32 i = child_for(node, prefix, key);
+        prefetch_child(node, i);
+        node = descend(node, i, path);
+    }
+    search_leaf(tree->order, node, prefix, key, path);
+}
+
+static void locate(const struct kv_node *node, u64 rank, struct kv_path *path)
+{
+    begin_path(path);
+    if (node == NULL)
+        return;
+    while (node->height > 0)
+        node = descend(node, child_at(node, &rank), path);
+    path->rank = (u32)rank;
+    path->offset = rank == node->count ? node->size : skip(node, 0, rank);
+}
+
+u64 kv_tree_rank_at(const struct kv_tree *tree, const struct kv_path *path)
+{
+    const struct kv_node *node = tree->root;
+    u64 rank = path->rank;
+    while (node != NULL && node->height > 0) {
+        u32 child = path->children[node->height - 1];
+        for (u32 i = 0; i < child; i++)
+            rank += read_slots(node)[i].count;
+        node = read_slots(node)[child].child;
+    }
+    return rank;
+}
+
+bool kv_tree_seek(const struct kv_tree *tree, const struct kv_argument *key, struct kv_path *path)
+{
+    ASSERT(tree->order != KV_BY_POSITION);
+    search(tree, prefix_of(tree->order, key), key, path);
+    return path->found;
 }
 
 bool kv_tree_find(const struct kv_tree *tree, const struct kv_argument *key, u64 *rank,
                   struct kv_entry *entry)
 {
-    u64 unused_rank;
-    struct kv_entry unused_entry;
-    ASSERT(tree->order != KV_BY_POSITION);
-    return search(tree, prefix_of(tree->order, key), key, rank != NULL ? rank : &unused_rank,
-                  entry != NULL ? entry : &unused_entry);
+    struct kv_path path;
+    if (kv_tree_seek(tree, key, &path) && entry != NULL)
+        *entry = path.entry;
+    if (rank != NULL)
+        *rank = kv_tree_rank_at(tree, &path);
+    return path.found;
 }
 
 u64 kv_tree_rank_of_hash(const struct kv_tree *tree, u64 hash)
 {
-    u64 rank;
-    struct kv_entry entry;
+    struct kv_path path;
     ASSERT(tree->order == KV_BY_HASH);
-    (void)search(tree, hash, &(struct kv_argument){(const u8 *)"", 0}, &rank, &entry);
-    return rank;
+    search(tree, hash, &(struct kv_argument){(const u8 *)"", 0}, &path);
+    return kv_tree_rank_at(tree, &path);
 }
 
 void kv_cursor_open(struct kv_cursor *cursor, const struct kv_tree *tree, u64 rank, bool backward)
@@ -557,11 +712,10 @@ bool kv_cursor_next(struct kv_cursor *cursor, struct kv_entry *entry)
 
 /* ---- writing ---- */
 
-/* Replaces `removed` entries at a rank with `added`, which may be NULL. */
-static struct kv_node *edit_leaf(enum kv_order order, struct kv_node *leaf, u64 rank, u64 removed,
-                                 const struct packed *added)
+/* Replaces `removed` entries at a rank, whose offset is `from`, with `added`, which may be NULL. */
+static struct kv_node *edit_leaf(enum kv_order order, struct kv_node *leaf, u64 rank, u32 from,
+                                 u64 removed, const struct packed *added)
 {
-    u32 from = rank == leaf->count ? leaf->size : skip(leaf, 0, rank);
     u32 to = skip(leaf, from, removed);
     const struct slot gone = sum_entries(order, leaf, from, to);
     u64 weight = power(order, BASE, rank);
@@ -598,82 +752,6 @@ static bool exceeds(enum kv_order order, const struct kv_node *node, const struc
            (count > 1 && 4 * weight > quarters * LEAF_WEIGHT_MAX);
 }
 
-/* In the middle, except that a tree growing at one end leaves full leaves. */
-static u32 split_offset(const struct kv_node *node, const struct packed *added)
-{
-    if (node->height > 0)
-        return width_of(node) / 2 * (u32)sizeof(struct slot);
-    if (added->is_first || added->is_last)
-        return added->is_first ? added->size : node->size - added->size;
-    u32 offset = skip(node, 0, 1);
-    while (skip(node, offset, 1) <= node->size / 2U)
-        offset = skip(node, offset, 1);
-    return offset;
-}
-
-/* Returns the new right sibling of `*link` if that had to split, otherwise NULL. */
-static struct kv_node *write_below(enum kv_order order, struct kv_node **link, u64 rank,
-                                   const struct packed *added)
-{
-    struct kv_node *node = own(*link);
-    if (node->height == 0) {
-        node = edit_leaf(order, node, rank, added->replaces, added);
-    } else {
-        u32 i = child_at(node, &rank);
-        struct slot *slot = &slots_of(node)[i];
-        struct kv_node *sibling = write_below(order, &slot->child, rank, added);
-        *slot = slot_for(order, slot->child);
-        if (sibling != NULL) {
-            const struct slot next = slot_for(order, sibling);
-            node = splice_slots(node, i + 1, 0, &next);
-        }
-        summarise(order, node);
-    }
-    *link = node;
-    if (!exceeds(order, node, NULL, 4))
-        return NULL;
-    u32 offset = split_offset(node, added);
-    struct kv_node *right = create(node->height, node->data + offset, node->size - offset);
-    right->may_have_blocks = node->may_have_blocks;
-    *link = splice(node, offset, node->size, NULL, 0);
-    summarise(order, *link);
-    summarise(order, right);
-    return right;
-}
-
-static void write_entry(struct kv_tree *tree, u64 rank, const struct kv_entry *entry, bool replaces)
-{
-    u64 count = kv_tree_count(tree);
-    struct packed packed = {
-        .replaces = replaces, .is_first = rank == 0, .is_last = rank + replaces == count};
-    ASSERT(rank + replaces <= count);
-    pack(tree, entry, &packed);
-    tree->forest->work += KV_DESCENT_WORK + packed.bytes;
-    tree->forest->written_bytes += packed.bytes;
-    if (tree->root == NULL)
-        tree->root = create(0, NULL, 0);
-    struct kv_node *sibling = write_below(tree->order, &tree->root, rank, &packed);
-    if (sibling != NULL) {
-        const struct slot slots[] = {slot_for(tree->order, tree->root),
-                                     slot_for(tree->order, sibling)};
-        tree->root = create((u8)(sibling->height + 1), slots, sizeof(slots));
-        summarise(tree->order, tree->root);
-    }
-    (void)kv_forest_free(tree->forest, FREED_PER_WRITE);
-}
-
-void kv_tree_insert(struct kv_tree *tree, u64 rank, const struct kv_entry *entry)
-{
-    write_entry(tree, rank, entry, false);
-}
-
-void kv_tree_replace(struct kv_tree *tree, u64 rank, const struct kv_entry *entry)
-{
-    write_entry(tree, rank, entry, true);
-}
-
-/* ---- removing ---- */
-
 /* Merges child `i` with the next one, if both exist and the result has room to grow. */
 static struct kv_node *merge_children(enum kv_order order, struct kv_node *node, u32 i)
 {
@@ -694,13 +772,137 @@ static struct kv_node *merge_children(enum kv_order order, struct kv_node *node,
     return splice_slots(node, i + 1, 1, NULL);
 }
 
+static u32 split_offset(const struct kv_node *node)
+{
+    if (node->height > 0)
+        return width_of(node) / 2 * (u32)sizeof(struct slot);
+    u32 offset = skip(node, 0, 1);
+    for (u32 next; (next = skip(node, offset, 1)) <= node->size / 2U;)
+        offset = next;
+    return offset;
+}
+
+static struct kv_node *split(enum kv_order order, struct kv_node **link)
+{
+    struct kv_node *node = *link;
+    u32 offset = split_offset(node);
+    struct kv_node *right = create(node->height, node->data + offset, node->size - offset);
+    right->may_have_blocks = node->may_have_blocks;
+    *link = splice(node, offset, node->size, NULL, 0);
+    summarise(order, *link);
+    summarise(order, right);
+    return right;
+}
+
+/* A tree that grows at one end starts a new leaf there, and so leaves full ones. */
+static bool starts_leaf(enum kv_order order, const struct kv_node *leaf, const struct edit *edit)
+{
+    const struct kv_path *path = edit->path;
+    bool at_end =
+        path->offset == 0 ? path->in_first_leaf : path->offset == leaf->size && path->in_last_leaf;
+    if (!at_end || edit->removes)
+        return false;
+    const struct kv_node more = {
+        .size = (u16)edit->added->size, .count = 1, .bytes = edit->added->bytes};
+    return exceeds(order, leaf, &more, 4);
+}
+
+static struct kv_node *start_leaf(enum kv_order order, struct kv_node **link,
+                                  const struct edit *edit)
+{
+    struct kv_node *full = *link;
+    struct kv_node *leaf = edit_leaf(order, create(0, NULL, 0), 0, 0, 0, edit->added);
+    if (edit->path->offset > 0)
+        return leaf;
+    *link = leaf;
+    return full;
+}
+
+/* Returns the new right sibling of `*link` if there is one, otherwise NULL. A removal must not
+ * empty its leaf. */
+static struct kv_node *edit_below(enum kv_order order, struct kv_node **link,
+                                  const struct edit *edit)
+{
+    const struct kv_path *path = edit->path;
+    if ((*link)->height == 0 && starts_leaf(order, *link, edit))
+        return start_leaf(order, link, edit);
+    struct kv_node *node = own(*link);
+    if (node->height == 0) {
+        node = edit_leaf(order, node, path->rank, path->offset, edit->removes, edit->added);
+    } else {
+        u32 i = path->children[node->height - 1];
+        struct slot *slot = &slots_of(node)[i];
+        struct kv_node *sibling = edit_below(order, &slot->child, edit);
+        if (sibling != NULL) {
+            const struct slot next = slot_for(order, sibling);
+            *slot = slot_for(order, slot->child);
+            node = splice_slots(node, i + 1, 0, &next);
+            summarise(order, node);
+        } else {
+            update_slot(order, node, i, edit);
+        }
+        if (edit->added == NULL && !exceeds(order, slots_of(node)[i].child, NULL, 2)) {
+            node = merge_children(order, node, i);
+            node = i > 0 ? merge_children(order, node, i - 1) : node;
+        }
+    }
+    *link = node;
+    return edit->added != NULL && exceeds(order, node, NULL, 4) ? split(order, link) : NULL;
+}
+
+static void write_at(struct kv_tree *tree, const struct kv_path *path, const struct kv_entry *entry,
+                     bool replaces)
+{
+    struct packed packed;
+    pack(tree, entry, &packed);
+    tree->forest->work += KV_DESCENT_WORK + packed.bytes;
+    tree->forest->written_bytes += packed.bytes;
+    if (tree->root == NULL)
+        tree->root = create(0, NULL, 0);
+    struct kv_node *sibling =
+        edit_below(tree->order, &tree->root, &(const struct edit){path, replaces, &packed});
+    if (sibling != NULL) {
+        const struct slot slots[] = {slot_for(tree->order, tree->root),
+                                     slot_for(tree->order, sibling)};
+        ASSERT(sibling->height < KV_TREE_HEIGHT_MAX);
+        tree->root = create((u8)(sibling->height + 1), slots, sizeof(slots));
+        summarise(tree->order, tree->root);
+    }
+    (void)kv_forest_free(tree->forest, FREED_PER_WRITE);
+}
+
+static void write_rank(struct kv_tree *tree, u64 rank, const struct kv_entry *entry, bool replaces)
+{
+    struct kv_path path;
+    ASSERT(rank + replaces <= kv_tree_count(tree));
+    locate(tree->root, rank, &path);
+    write_at(tree, &path, entry, replaces);
+}
+
+void kv_tree_insert(struct kv_tree *tree, u64 rank, const struct kv_entry *entry)
+{
+    write_rank(tree, rank, entry, false);
+}
+
+void kv_tree_replace(struct kv_tree *tree, u64 rank, const struct kv_entry *entry)
+{
+    write_rank(tree, rank, entry, true);
+}
+
+void kv_tree_put_at(struct kv_tree *tree, const struct kv_path *path, const struct kv_entry *entry)
+{
+    write_at(tree, path, entry, path->found);
+}
+
+/* ---- removing ---- */
+
 /* At least one entry below the node remains. */
 static struct kv_node *remove_below(const struct kv_tree *tree, struct kv_node *node, u64 first,
                                     u64 count)
 {
     node = own(node);
     if (node->height == 0)
-        return edit_leaf(tree->order, node, first, count, NULL);
+        return edit_leaf(tree->order, node, first, skip(node, 0, first), count, NULL);
     u32 start = child_at(node, &first);
     u32 end = start;
     bool shrank = false;
@@ -725,6 +927,15 @@ static struct kv_node *remove_below(const struct kv_tree *tree, struct kv_node *
     return node;
 }
 
+static void lower_root(struct kv_tree *tree)
+{
+    while (tree->root->height > 0 && width_of(tree->root) == 1) {
+        struct kv_node *root = own(tree->root);
+        tree->root = slots_of(root)[0].child;
+        memory_free(root);
+    }
+}
+
 void kv_tree_remove(struct kv_tree *tree, u64 first, u64 count)
 {
     if (count == 0)
@@ -736,9 +947,20 @@ void kv_tree_remove(struct kv_tree *tree, u64 first, u64 count)
         return;
     }
     tree->root = remove_below(tree, tree->root, first, count);
-    while (tree->root->height > 0 && width_of(tree->root) == 1) {
-        struct kv_node *root = own(tree->root);
-        tree->root = slots_of(root)[0].child;
-        memory_free(root);
+    lower_root(tree);
+}
+
+void kv_tree_remove_at(struct kv_tree *tree, const struct kv_path *path)
+{
+    const struct kv_node *leaf = tree->root;
+    ASSERT(path->found);
+    while (leaf->height > 0)
+        leaf = read_slots(leaf)[path->children[leaf->height - 1]].child;
+    if (leaf->count == 1) {
+        kv_tree_remove(tree, kv_tree_rank_at(tree, path), 1);
+        return;
     }
+    tree->forest->work += KV_DESCENT_WORK;
+    (void)edit_below(tree->order, &tree->root, &(const struct edit){path, true, NULL});
+    lower_root(tree);
 }

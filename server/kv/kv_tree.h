@@ -17,6 +17,7 @@
 
 enum {
     KV_LEAF_ENTRIES_MAX = 128,
+    KV_TREE_HEIGHT_MAX = 24, /* each level takes at least eight times as many insertions */
     /* Work is counted in bytes touched. Scripts pay for it, so a change needs a feature level. */
     KV_DESCENT_WORK = 256,
     KV_VISIT_WORK = 32
@@ -60,6 +61,22 @@ struct kv_entry kv_tree_at(const struct kv_tree *tree, u64 rank);
  * exists; `*entry` is set only if it does. Both may be NULL. Not for KV_BY_POSITION. */
 bool kv_tree_find(const struct kv_tree *tree, const struct kv_argument *key, u64 *rank,
                   struct kv_entry *entry);
+
+/* Where a key is, or would be inserted. Valid until the tree changes, also for its copies. */
+struct kv_path {
+    bool found;
+    struct kv_entry entry; /* only if found */
+    /* The rest is private. */
+    u8 children[KV_TREE_HEIGHT_MAX]; /* by the child's height */
+    u32 rank;                        /* in the leaf */
+    u32 offset;
+    bool in_first_leaf;
+    bool in_last_leaf;
+};
+
+/* As kv_tree_find. A write at the path needs no second search. */
+bool kv_tree_seek(const struct kv_tree *tree, const struct kv_argument *key, struct kv_path *path);
+u64 kv_tree_rank_at(const struct kv_tree *tree, const struct kv_path *path);
 /* 52 bits, so that a scan cursor is exact in JavaScript. Unseeded, and part of the format. */
 u64 kv_tree_hash(const struct kv_argument *key);
 /* The number of entries with a smaller hash. Only for KV_BY_HASH. */
@@ -70,6 +87,10 @@ void kv_tree_insert(struct kv_tree *tree, u64 rank, const struct kv_entry *entry
 void kv_tree_replace(struct kv_tree *tree, u64 rank, const struct kv_entry *entry);
 /* The range must exist; `count` may be 0. */
 void kv_tree_remove(struct kv_tree *tree, u64 first, u64 count);
+/* Inserts or replaces the entry whose key was sought. */
+void kv_tree_put_at(struct kv_tree *tree, const struct kv_path *path, const struct kv_entry *entry);
+/* The key must have been found. */
+void kv_tree_remove_at(struct kv_tree *tree, const struct kv_path *path);
 
 /* Adds a reference, which makes a copy of the struct an independent tree. */
 void kv_tree_hold(const struct kv_tree *tree);

@@ -79,7 +79,13 @@ static void write_one(struct pair *pair)
         entry.value = pair->model[from].value;
         passed.value = kv_tree_at(&pair->tree, from).value;
     }
-    (replaces ? kv_tree_replace : kv_tree_insert)(&pair->tree, rank, &passed);
+    if (pair->tree.order != KV_BY_POSITION && below(2) == 0) {
+        struct kv_path path;
+        REQUIRE(kv_tree_seek(&pair->tree, &entry.key, &path) == replaces);
+        kv_tree_put_at(&pair->tree, &path, &passed);
+    } else {
+        (replaces ? kv_tree_replace : kv_tree_insert)(&pair->tree, rank, &passed);
+    }
     if (!replaces)
         memmove(pair->model + rank + 1, pair->model + rank, (pair->count++ - rank) * sizeof(entry));
     pair->model[rank] = entry;
@@ -90,7 +96,15 @@ static void remove_some(struct pair *pair, u64 count_max)
     u64 count = below(u64_min(count_max, pair->count) + 1);
     const u64 firsts[] = {0, pair->count - count, below(pair->count - count + 1)};
     u64 first = firsts[below(3)];
-    kv_tree_remove(&pair->tree, first, count);
+    bool by_key = pair->tree.order != KV_BY_POSITION && below(2) == 0;
+    for (u64 i = 0; by_key && i < count; i++) {
+        struct kv_path path;
+        REQUIRE(kv_tree_seek(&pair->tree, &pair->model[first + i].key, &path));
+        REQUIRE(kv_tree_rank_at(&pair->tree, &path) == first);
+        kv_tree_remove_at(&pair->tree, &path);
+    }
+    if (!by_key)
+        kv_tree_remove(&pair->tree, first, count);
     pair->count -= count;
     memmove(pair->model + first, pair->model + first + count,
             (pair->count - first) * sizeof(*pair->model));
@@ -204,6 +218,24 @@ START_TEST(digest__depends_on_the_order_of_a_list)
 }
 END_TEST
 
+START_TEST(rank_of_hash__is_not_confused_by_an_empty_key)
+{
+    struct kv_tree tree = {NULL, KV_BY_HASH, &forest};
+    for (u32 size = 0; size < 20; size++) {
+        const struct kv_entry entry = {.key = {pool, size}};
+        struct kv_path path;
+        ck_assert(!kv_tree_seek(&tree, &entry.key, &path));
+        kv_tree_put_at(&tree, &path, &entry);
+    }
+    for (u64 rank = 0; rank < 20; rank++) {
+        const struct kv_entry entry = kv_tree_at(&tree, rank);
+        ck_assert_uint_eq(kv_tree_rank_of_hash(&tree, kv_tree_hash(&entry.key)), rank);
+    }
+    kv_tree_release(&tree);
+    (void)kv_forest_free(&forest, UINT32_MAX);
+}
+END_TEST
+
 START_TEST(insert__into_a_shared_tree_copies_one_path)
 {
     const struct kv_entry entry = {.value = {pool, 8}};
@@ -257,5 +289,6 @@ END_TEST
 
 UNIT_MAIN("kv_tree", tree__by_position_matches_an_array, tree__by_key_matches_an_array,
           tree__by_hash_matches_an_array, digest__depends_on_the_order_of_a_list,
-          insert__into_a_shared_tree_copies_one_path, free__large_entries_are_freed_a_few_at_a_time,
+          rank_of_hash__is_not_confused_by_an_empty_key, insert__into_a_shared_tree_copies_one_path,
+          free__large_entries_are_freed_a_few_at_a_time,
           restore__refuses_repeated_unordered_and_malformed_entries)
