@@ -70,7 +70,7 @@ enum outcome { SKIPPED, UNCHANGED, UPDATED, ADDED, NOT_A_NUMBER };
 static u32 add_flag(const struct kv_argument *word)
 {
     static const char *const names[] = {"nx", "xx", "gt", "lt", "ch", "incr"};
-    for (u32 i = 0; i < ARRAY_LENGTH(names); i++)
+    for (u32 i = 0; word->size <= 4 && i < ARRAY_LENGTH(names); i++)
         if (kv_word_is(word, names[i]))
             return 1U << i;
     return 0;
@@ -134,7 +134,8 @@ static void add(const struct execution *execution, u32 flags)
     i64 counted = 0;
     enum outcome outcome = SKIPPED;
     for (u32 i = first; i < execution->count; i += 2) {
-        (void)kv_score_parse(&arguments[i], &score, &execution->kv->forest.work);
+        if (execution->count - first > 2) /* a single score is parsed already */
+            (void)kv_score_parse(&arguments[i], &score, &execution->kv->forest.work);
         outcome = add_member(&handle, flags, &arguments[i + 1], &score);
         counted += outcome == ADDED || (outcome == UPDATED && (flags & ADD_CH) != 0);
     }

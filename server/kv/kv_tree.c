@@ -31,6 +31,8 @@ enum {
     BLOCK_HEAD = 16,              /* the entry's hash and its prefix */
     FREED_PER_WRITE = 2,          /* nodes; keeps garbage from outgrowing the data */
     ALLOCATOR_OVERHEAD = 8,       /* per allocation */
+    GRAIN = 16,
+    SLACK_MAX = 128, /* bytes beyond the rounding that a node may keep when it shrinks */
     CACHE_LINE = 64
 };
 
@@ -42,9 +44,10 @@ struct kv_node {
     u64 bytes; /* of the keys and values below */
     u64 count; /* of the entries below */
     u32 references;
-    u16 size;  /* of data */
-    u8 height; /* 0: a leaf */
-    bool may_have_blocks;
+    u16 size;      /* of data */
+    u8 grains;     /* allocated, including this header and the allocator's overhead */
+    u8 height : 7; /* 0: a leaf */
+    bool may_have_blocks : 1;
     _Alignas(8) u8 data[];
 };
 
@@ -78,6 +81,7 @@ struct edit {
     const struct kv_path *path;
     bool removes;               /* the entry at the path */
     const struct packed *added; /* NULL: none */
+    bool reserves;              /* a new leaf at one end gets its final size at once */
 };
 
 /* ---- entries ---- */
@@ -287,18 +291,28 @@ static void update_slot(enum kv_order order, struct kv_node *node, u32 i, const 
 /* ---- memory ---- */
 
 /* Rounded up, so that most changes need no reallocation. */
-static size_t allocation_for(u32 size)
+static u8 grains_for(u32 size)
 {
     size_t wanted = sizeof(struct kv_node) + size + ALLOCATOR_OVERHEAD;
-    size_t step = wanted <= 512 ? 16 : 128;
-    return (wanted + step - 1) / step * step - ALLOCATOR_OVERHEAD;
+    size_t step = wanted <= 512 ? GRAIN : 128;
+    return (u8)((wanted + step - 1) / step * step / GRAIN);
+}
+_Static_assert(LEAF_BYTES_MAX + PACKED_MAX + 256 <= UINT8_MAX * GRAIN, "a node's grains fit");
+
+/* `node` may be NULL. */
+static struct kv_node *resize(struct kv_node *node, u8 grains)
+{
+    node = memory_resize(node, (size_t)grains * GRAIN - ALLOCATOR_OVERHEAD);
+    node->grains = grains;
+    return node;
 }
 
 /* The caller computes its summary. */
-static struct kv_node *create(u8 height, const void *data, u32 size)
+static struct kv_node *create(u32 height, const void *data, u32 size)
 {
-    struct kv_node *node = memory_alloc(allocation_for(size));
-    *node = (struct kv_node){.references = 1, .size = (u16)size, .height = height};
+    struct kv_node *node = resize(NULL, grains_for(size));
+    *node = (struct kv_node){
+        .references = 1, .size = (u16)size, .grains = node->grains, .height = height & 127U};
     if (size > 0)
         memcpy(node->data, data, size);
     return node;
@@ -309,13 +323,15 @@ static struct kv_node *splice(struct kv_node *node, u32 from, u32 to, const void
 {
     u32 old_size = node->size;
     u32 new_size = old_size - (to - from) + size;
-    if (allocation_for(new_size) > allocation_for(old_size))
-        node = memory_resize(node, allocation_for(new_size));
-    memmove(node->data + from + size, node->data + to, old_size - to);
+    u8 grains = grains_for(new_size);
+    if (grains > node->grains)
+        node = resize(node, grains);
+    if (new_size != old_size)
+        memmove(node->data + from + size, node->data + to, old_size - to);
     if (size > 0)
         memcpy(node->data + from, data, size);
-    if (allocation_for(new_size) < allocation_for(old_size))
-        node = memory_resize(node, allocation_for(new_size));
+    if (new_size < old_size && node->grains > grains + u64_min(grains / 4, SLACK_MAX / GRAIN))
+        node = resize(node, grains);
     node->size = (u16)new_size;
     return node;
 }
@@ -351,8 +367,9 @@ static struct kv_node *own(struct kv_node *node)
     if (node->references == 1)
         return node;
     node->references--;
-    struct kv_node *copy = memory_alloc(allocation_for(node->size));
+    struct kv_node *copy = resize(NULL, grains_for(node->size));
     memcpy(copy, node, sizeof(*node) + node->size);
+    copy->grains = grains_for(node->size);
     copy->references = 1;
     count_blocks(copy, 0, copy->size, true);
     for (u32 i = 0; copy->height > 0 && i < width_of(copy); i++)
@@ -738,6 +755,11 @@ static struct kv_node *edit_leaf(enum kv_order order, struct kv_node *leaf, u64 
     return splice(leaf, from, to, added->data, added->size);
 }
 
+static u64 entries_max(enum kv_order order)
+{
+    return order == KV_BY_POSITION ? KV_LEAF_ENTRIES_MAX : KEYED_ENTRIES_MAX;
+}
+
 /* Whether the node, together with `other` unless that is NULL, is more than `quarters` full. */
 static bool exceeds(enum kv_order order, const struct kv_node *node, const struct kv_node *other,
                     u64 quarters)
@@ -747,8 +769,7 @@ static bool exceeds(enum kv_order order, const struct kv_node *node, const struc
     u64 weight = node->bytes + (other != NULL ? other->bytes : 0);
     if (node->height > 0)
         return 4 * size > quarters * FANOUT * sizeof(struct slot);
-    u64 count_max = order == KV_BY_POSITION ? KV_LEAF_ENTRIES_MAX : KEYED_ENTRIES_MAX;
-    return 4 * size > quarters * LEAF_BYTES_MAX || 4 * count > quarters * count_max ||
+    return 4 * size > quarters * LEAF_BYTES_MAX || 4 * count > quarters * entries_max(order) ||
            (count > 1 && 4 * weight > quarters * LEAF_WEIGHT_MAX);
 }
 
@@ -760,6 +781,9 @@ static struct kv_node *merge_children(enum kv_order order, struct kv_node *node,
     struct slot *slots = &slots_of(node)[i];
     struct kv_node *left = slots[0].child;
     struct kv_node *right = slots[1].child;
+    /* The slots often tell, without a cache miss. */
+    if (node->height == 1 && 4 * (slots[0].count + slots[1].count) > 3 * entries_max(order))
+        return node;
     if (exceeds(order, left, right, 3))
         return node;
     left = own(left);
@@ -811,7 +835,10 @@ static struct kv_node *start_leaf(enum kv_order order, struct kv_node **link,
                                   const struct edit *edit)
 {
     struct kv_node *full = *link;
-    struct kv_node *leaf = edit_leaf(order, create(0, NULL, 0), 0, 0, 0, edit->added);
+    struct kv_node *leaf = create(0, NULL, 0);
+    if (edit->reserves)
+        leaf = resize(leaf, grains_for(full->size));
+    leaf = edit_leaf(order, leaf, 0, 0, 0, edit->added);
     if (edit->path->offset > 0)
         return leaf;
     *link = leaf;
@@ -859,13 +886,13 @@ static void write_at(struct kv_tree *tree, const struct kv_path *path, const str
     tree->forest->written_bytes += packed.bytes;
     if (tree->root == NULL)
         tree->root = create(0, NULL, 0);
-    struct kv_node *sibling =
-        edit_below(tree->order, &tree->root, &(const struct edit){path, replaces, &packed});
+    const struct edit edit = {path, replaces, &packed, .reserves = tree->root->height > 1};
+    struct kv_node *sibling = edit_below(tree->order, &tree->root, &edit);
     if (sibling != NULL) {
         const struct slot slots[] = {slot_for(tree->order, tree->root),
                                      slot_for(tree->order, sibling)};
         ASSERT(sibling->height < KV_TREE_HEIGHT_MAX);
-        tree->root = create((u8)(sibling->height + 1), slots, sizeof(slots));
+        tree->root = create(sibling->height + 1U, slots, sizeof(slots));
         summarise(tree->order, tree->root);
     }
     (void)kv_forest_free(tree->forest, FREED_PER_WRITE);
@@ -961,6 +988,6 @@ void kv_tree_remove_at(struct kv_tree *tree, const struct kv_path *path)
         return;
     }
     tree->forest->work += KV_DESCENT_WORK;
-    (void)edit_below(tree->order, &tree->root, &(const struct edit){path, true, NULL});
+    (void)edit_below(tree->order, &tree->root, &(const struct edit){path, true, NULL, false});
     lower_root(tree);
 }
