@@ -56,6 +56,13 @@ static inline bool kv_has_type(const struct execution *execution, const struct k
     return false;
 }
 
+/* Converting a float with thousands of digits takes milliseconds, and its cost is known only
+ * afterwards. Call the first function before a conversion, and pass its work to the second. Once a
+ * command or transaction has spent its budget, the first replies with an error and returns false.
+ */
+bool kv_afford_float(const struct execution *execution);
+void kv_charge_float(const struct execution *execution, u64 work);
+
 /* Answers the item's string, or null for none or another type. */
 void kv_answer_value(struct buffer *answer, const struct kv_item *item);
 

@@ -410,8 +410,11 @@ bool kv_parse_timeout(const struct execution *execution, u32 argument)
 {
     u64 ms;
     u64 work;
+    if (!kv_afford_float(execution))
+        return false;
     const char *error = kv_timeout_parse_counting(&execution->arguments[argument], &ms, &work);
     execution->kv->forest.work += KV_UPDATE_WORK + work;
+    kv_charge_float(execution, work);
     return kv_passes(execution, error);
 }
 

@@ -93,6 +93,7 @@ static const char *add_float(const struct execution *execution, struct kv_argume
         other = (struct kv_argument){(const u8 *)"0", 1};
     enum kv_float_result result = kv_float_add(&other, &execution->arguments[2], text, size, &work);
     execution->kv->forest.work += 1024 + work;
+    kv_charge_float(execution, work);
     return result == KV_FLOAT_DONE ? NULL : errors[result == KV_FLOAT_INFINITE];
 }
 
@@ -105,7 +106,8 @@ void kv_execute_hincrbyfloat(struct execution *execution)
     u8 text[KV_FLOAT_SUM_SIZE];
     struct kv_argument sum = {text, 0};
     const struct kv_argument nothing = {NULL, 0};
-    if (!kv_passes(execution, add_float(execution, nothing, of_increment, text, &sum.size)) ||
+    if (!kv_afford_float(execution) ||
+        !kv_passes(execution, add_float(execution, nothing, of_increment, text, &sum.size)) ||
         !kv_open(execution, 0, KV_TYPE_HASH, &hash) ||
         !kv_passes(execution,
                    add_float(execution, value_of(execution, &hash, 1), of_sum, text, &sum.size)) ||

@@ -366,7 +366,7 @@ void kv_execute_incrbyfloat(struct execution *execution)
 {
     static const struct kv_argument zero = {(const u8 *)"0", 1};
     const struct kv_place place = kv_place_of(execution, 0);
-    if (!kv_has_type(execution, place.item, KV_TYPE_STRING))
+    if (!kv_has_type(execution, place.item, KV_TYPE_STRING) || !kv_afford_float(execution))
         return;
     struct kv_argument value = zero;
     if (place.item != NULL)
@@ -377,6 +377,7 @@ void kv_execute_incrbyfloat(struct execution *execution)
     enum kv_float_result result =
         kv_float_add(&value, &execution->arguments[1], text, &size, &work);
     kv_note_work(execution->kv, work);
+    kv_charge_float(execution, work);
     execution->kv->journal.work += 1024 + work;
     switch (result) {
     case KV_FLOAT_NO_NUMBER:

@@ -3,8 +3,6 @@
 
 #include <math.h>
 
-enum { ORDINARY_SCORE_WORK = 4096 }; /* parsing up to this is paid for by the argument's size */
-
 /* ---- shared with the other sorted-set handlers ---- */
 
 void kv_zset_write_score(struct buffer *to, double score)
@@ -49,10 +47,12 @@ bool kv_zset_parse_score(const struct execution *execution, const struct kv_argu
                          bool is_bound, const char *error, double *score)
 {
     u64 work = 0;
+    if (!kv_afford_float(execution))
+        return false;
     bool valid = (is_bound ? kv_score_parse_bound : kv_score_parse)(text, score, &work);
     execution->kv->forest.work += work;
-    return kv_passes(execution, valid ? NULL : error) &&
-           (work <= ORDINARY_SCORE_WORK || kv_afford(execution, work / KV_VISIT_WORK, 0));
+    kv_charge_float(execution, work);
+    return kv_passes(execution, valid ? NULL : error);
 }
 
 /* Both trees hold each member. This also bounds what one entry can add beyond the quotas. */

@@ -118,9 +118,10 @@ struct kv_scripting {
     bool wrote;              /* a write command was called */
 };
 
-/* What collection commands may still do; see kv_afford. */
+/* What commands may still do; see kv_afford. */
 struct kv_budget {
     u64 work;        /* reserved by this entry, read, or call from a script */
+    u64 float_work;  /* likewise spent on extreme floats; see kv_afford_float */
     u64 reply_bytes; /* reserved by the current command */
     u64 reply_room;  /* what its transaction has left; UINT64_MAX outside one */
 };

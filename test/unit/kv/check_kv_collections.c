@@ -442,6 +442,40 @@ START_TEST(transaction__pays_for_replies_that_are_refused)
 }
 END_TEST
 
+START_TEST(transaction__limits_its_extreme_floats)
+{
+    static const char *const commands[] = {"incrbyfloat k 1e4900", "hincrbyfloat h f 1e4900",
+                                           "blpop list 0x1p16000", "zadd z 1e4000 m",
+                                           "zcount z 1e-4900 1e4900"};
+    begin();
+    for (u32 i = 0; i < ARRAY_LENGTH(commands); i++) {
+        (void)leader->ops->work(leader);
+        for (u32 j = 0; j < 600; j++)
+            queue("%s", commands[i]);
+        queue("incr counter");
+        const char *text = exec();
+        ck_assert_ptr_nonnull(strstr(text, "too many floats"));
+        ck_assert_int_eq(atoi(strrchr(text, ':') + 1), i + 1);
+        ck_assert_uint_lt(leader->ops->work(leader), KV_BUDGET_WORK_MAX / 8 * 9);
+    }
+    ck_assert_str_eq(call("incrbyfloat other 1.5"), "$3 1.5");
+    end();
+}
+END_TEST
+
+START_TEST(transaction__has_no_float_limit_at_earlier_levels)
+{
+    begin();
+    context.level = KV_LEVEL_QUOTAS - 1;
+    const struct kv_argument arguments[] = {{(const u8 *)"k", 1}, {(const u8 *)"1e-4900", 7}};
+    for (u32 i = 0; i < 400; i++)
+        kv_transaction_add_of(&queued, &sizes, &origin.user, KV_INCRBYFLOAT, arguments, 2);
+    ck_assert_ptr_null(strstr(exec(), "ERR"));
+    ck_assert_uint_gt(leader->ops->work(leader), KV_BUDGET_WORK_MAX / 8 * 9);
+    end();
+}
+END_TEST
+
 START_TEST(script__pays_for_a_range_that_is_refused)
 {
     begin();
@@ -578,7 +612,8 @@ UNIT_MAIN("kv_collections", snapshot__is_unaffected_by_writes_and_replicas_agree
           quota__counts_elements_and_lets_queues_drain, del__frees_a_large_value_in_parts,
           limits__refuse_before_any_change, limits__allow_one_element_of_any_size_but_not_two,
           transaction__shares_its_limits, transaction__limits_the_bytes_that_sorted_sets_copy,
-          transaction__pays_for_replies_that_are_refused, script__pays_for_a_range_that_is_refused,
-          script__pays_for_parsing_a_timeout, scan__returns_each_lasting_member_once,
-          picks__are_distinct_and_uniform, ready__reports_every_way_that_a_list_appears,
-          is_key__finds_the_keys_of_each_layout)
+          transaction__pays_for_replies_that_are_refused, transaction__limits_its_extreme_floats,
+          transaction__has_no_float_limit_at_earlier_levels,
+          script__pays_for_a_range_that_is_refused, script__pays_for_parsing_a_timeout,
+          scan__returns_each_lasting_member_once, picks__are_distinct_and_uniform,
+          ready__reports_every_way_that_a_list_appears, is_key__finds_the_keys_of_each_layout)
