@@ -4,6 +4,7 @@
  * that runs the server, under its lock. */
 #include "server/dispatch/dispatch.h"
 #include "server/replica/elections.h"
+#include "server/replica/round.h"
 #include "server/requests/parked.h"
 #include "server/requests/pending.h"
 #include "server/service/follow.h"
@@ -52,7 +53,7 @@ u64 dispatch_next_deadline_ns(const struct dispatch *dispatch)
 {
     const struct server *server = dispatch->server;
     /* Between two batches of entries or reads there is only a look at who waits for the lock. */
-    if (server->state != RAFT_STOPPED && server->raft.last_applied < server->raft.commit_index)
+    if (server->state != RAFT_STOPPED && server_has_work_left(server))
         return 0;
     switch (server->state) {
     case RAFT_FOLLOWER:

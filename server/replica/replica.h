@@ -128,6 +128,7 @@ struct server_snapshot {
     u64 index;                   /* of the last entry in it */
     bool wanted;                 /* somebody asked for one */
     bool state_freed;            /* the machine is an empty placeholder (reload.h) */
+    bool tidy_left;              /* the machine has deferred work, such as freeing a large value */
     bool remove_due;             /* there is a new one, so that older ones may go */
     struct command_list waiting; /* COMMAND_SNAPSHOT: answered when it has been taken */
     u64 log_bytes;               /* of entries applied since the last one was begun */

@@ -63,8 +63,7 @@ void server_end_round(struct server *server)
 u64 server_collect(struct server *server, u64 deadline_ns, u64 *now_ns)
 {
     server_end_round(server);
-    /* Between two batches of what is to be applied there is only a look into the mailbox. */
-    if (server->raft.last_applied < server->raft.commit_index)
+    if (server_has_work_left(server))
         deadline_ns = 0;
     u64 before_ns = server->mailbox.emptied_ns;
     u64 heard_ns =

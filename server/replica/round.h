@@ -19,6 +19,12 @@ void server_pause_round(struct server *server);
 /* The thread is about to wait. */
 void server_end_round(struct server *server);
 
+/* Whether entries wait to be applied, or memory to be freed. The next round then starts at once. */
+static inline bool server_has_work_left(const struct server *server)
+{
+    return server->raft.last_applied < server->raft.commit_index || server->snapshot.tidy_left;
+}
+
 /* Takes in a round's mail, waiting for some until `deadline_ns`. The only place where a loop waits
  * for anything but the disk. Returns as mailbox_collect: all mail that came before that instant is
  * on the pile or has been read, and no later deadline may be acted upon. `*now_ns` is the time

@@ -167,8 +167,7 @@ void server_snapshot_work(struct server *server)
     if (server->snapshot.going_on && server->snapshot.index <= server->raft.log.durable_index)
         hand_over_what_is_due(server);
     const struct machine_ops *ops = server->machine->ops;
-    if (ops->tidy != NULL)
-        (void)ops->tidy(server->machine);
+    server->snapshot.tidy_left = ops->tidy != NULL && ops->tidy(server->machine);
 }
 
 void server_snapshot_answer_waiting(struct server *server)

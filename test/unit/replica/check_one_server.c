@@ -39,6 +39,23 @@ START_TEST(entries__are_acknowledged_when_they_are_on_disk)
 }
 END_TEST
 
+START_TEST(garbage__is_freed_without_further_mail)
+{
+    EACH_DESIGN(design)
+    {
+        one_begin(design);
+        one_hand(append_of(2, 2, nothing, "2 2", 3));
+        one_await(one_applied, "2:x 3:x");
+        pthread_mutex_lock(&one_lock);
+        one_garbage = 1000;
+        pthread_mutex_unlock(&one_lock);
+        one_hand(append_of(2, 2, (struct entry_id){2, 3}, "", 3));
+        one_await(one_applied, "2:x 3:x tidied");
+        one_end();
+    }
+}
+END_TEST
+
 START_TEST(entries__that_are_not_on_disk_are_not_acknowledged)
 {
     EACH_DESIGN(design)
@@ -541,6 +558,7 @@ UNIT_MAIN("one_server", entries__are_acknowledged_when_they_are_on_disk,
           entries__that_are_not_on_disk_are_not_acknowledged,
           entries__a_conflict_is_said_and_repaired, votes__are_on_disk_before_they_are_given,
           votes__are_asked_for_again_over_a_new_connection, leader__answers_what_a_quorum_holds,
+          garbage__is_freed_without_further_mail,
           leader__lets_reads_wait_for_room_for_their_answers,
           leader__that_is_deposed_gives_back_reads_without_room,
           leader__that_is_deposed_does_not_know_the_outcome,

@@ -144,8 +144,25 @@ static void one_destroy(struct machine *machine)
     free(machine);
 }
 
-static const struct machine_ops one_machine_ops = {
-    .apply = one_apply, .read = one_read, .digest = one_digest, .destroy = one_destroy};
+static u32 one_garbage; /* calls of tidy that are needed; guarded by one_lock */
+
+static bool one_tidy(struct machine *machine)
+{
+    (void)machine;
+    pthread_mutex_lock(&one_lock);
+    if (one_garbage == 1)
+        one_add(one_applied, " tidied");
+    one_garbage -= one_garbage > 0;
+    bool more = one_garbage > 0;
+    pthread_mutex_unlock(&one_lock);
+    return more;
+}
+
+static const struct machine_ops one_machine_ops = {.tidy = one_tidy,
+                                                   .apply = one_apply,
+                                                   .read = one_read,
+                                                   .digest = one_digest,
+                                                   .destroy = one_destroy};
 
 static inline struct machine *one_machine(void)
 {
