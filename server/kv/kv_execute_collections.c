@@ -163,6 +163,21 @@ struct kv_span kv_span_of(const struct kv_range *range, u64 count)
     return (struct kv_span){.first = (u64)first, .count = (u64)(last - first + 1)};
 }
 
+void kv_span_open(struct kv_span_cursor *cursor, const struct kv_tree *tree, struct kv_span span)
+{
+    kv_cursor_open(&cursor->entries, tree, span.backward ? span.first + span.count - 1 : span.first,
+                   span.backward);
+    cursor->left = span.count;
+}
+
+bool kv_span_next(struct kv_span_cursor *cursor, struct kv_entry *entry)
+{
+    if (cursor->left == 0)
+        return false;
+    cursor->left--;
+    return kv_cursor_next(&cursor->entries, entry);
+}
+
 /* An entry counts as one string, so that a single one is never refused. */
 static bool afford_formatted(const struct execution *execution, u64 entries, u64 bytes,
                              const struct kv_format *format)
@@ -181,15 +196,13 @@ bool kv_afford_span(const struct execution *execution, const struct kv_tree *tre
 void kv_write_span(struct buffer *to, const struct kv_tree *tree, struct kv_span span,
                    const struct kv_format *format)
 {
-    struct kv_cursor cursor;
+    struct kv_span_cursor cursor;
     struct kv_entry entry;
     if (to == NULL)
         return;
     if (format->head != NULL)
         format->head(to, span.count);
-    kv_cursor_open(&cursor, tree, span.backward ? span.first + span.count - 1 : span.first,
-                   span.backward);
-    for (u64 i = 0; i < span.count && kv_cursor_next(&cursor, &entry); i++)
+    for (kv_span_open(&cursor, tree, span); kv_span_next(&cursor, &entry);)
         format->write(to, &entry);
 }
 

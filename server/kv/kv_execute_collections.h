@@ -94,6 +94,16 @@ struct kv_span {
 
 /* The span of Redis' inclusive indexes, where -1 is the last of `count` entries. */
 struct kv_span kv_span_of(const struct kv_range *range, u64 count);
+
+/* Iterates over a span, in its order. */
+struct kv_span_cursor {
+    struct kv_cursor entries;
+    u64 left;
+};
+
+void kv_span_open(struct kv_span_cursor *cursor, const struct kv_tree *tree, struct kv_span span);
+bool kv_span_next(struct kv_span_cursor *cursor, struct kv_entry *entry);
+
 /* Checks the cost of a span's reply, and writes it. To nest it in another reply, call the two
  * halves, and write the outer head between them. */
 bool kv_reply_span(const struct execution *execution, const struct kv_tree *tree,

@@ -299,15 +299,13 @@ static void write_entry(struct buffer *to, const struct kv_entry *entry, struct 
 static void write_entries(struct buffer *to, const struct kv_collection *stream,
                           struct kv_span span)
 {
-    struct kv_cursor cursor;
+    struct kv_span_cursor cursor;
     struct kv_entry entry;
     if (to == NULL)
         return;
     const struct kv_argument names = shared_names(stream);
     value_array(to, span.count);
-    kv_cursor_open(&cursor, &stream->entries,
-                   span.backward ? span.first + span.count - 1 : span.first, span.backward);
-    for (u64 i = 0; i < span.count && kv_cursor_next(&cursor, &entry); i++)
+    for (kv_span_open(&cursor, &stream->entries, span); kv_span_next(&cursor, &entry);)
         write_entry(to, &entry, names);
 }
 
