@@ -52,6 +52,25 @@ class Databases(Case):
         self.assertEqual(client.execute_command("PEXPIRETIME", "later"), 2 * date)
         self.assertEqual(client.dbsize(), 2)
 
+    def test_many_keys_expire_after_an_outage_without_any_write(self):
+        cluster = self.cluster().start()
+        fill = """local date = (redis.call('time')[1] + 3) * 1000
+                  for i = 1, 3500 do
+                      redis.call('select', i % 2)
+                      redis.call('set', i, 1, 'pxat', date)
+                  end
+                  return {date, redis.call('dbsize')}"""
+        date, keys = cluster[1].client().eval(fill, 0)
+        self.assertEqual(keys, 1750)
+        cluster.end_all()
+        wait_until("the date has passed", lambda: time.time() * 1000 > date)
+        for server in cluster.servers:
+            server.start()
+        cluster.wait_for_leader()
+        for server in cluster.servers:
+            even, odd = server.client(db=0), server.client(db=1)
+            wait_until("all keys expire", lambda: even.dbsize() + odd.dbsize() == 0)
+
     def test_shard_channels_wait_and_large_keys(self):
         cluster = self.cluster(settings=CALM).start()
         message = self.stream(cluster.wait_for_leader(), "SSUBSCRIBE a")
