@@ -2,6 +2,7 @@
 #include "server/replica/compact.h"
 
 #include "common/clock.h"
+#include "server/replica/snapshot.h"
 
 enum {
     LAGGING_FACTOR = 4 /* a log of so many times snapshot-log-bytes waits for no peer */
@@ -38,6 +39,7 @@ u64 server_snapshot_log_bytes(struct server *server)
 
 void server_snapshot_compact(struct server *server, u64 index)
 {
+    server_snapshot_note_disk_busy(server);
     storage_compact(server->storage, index + 1);
 }
 

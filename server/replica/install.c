@@ -15,6 +15,7 @@ bool server_write_piece(struct server *server, const struct message *request)
     const struct machine *machine = server->machine;
     if (machine->ops->create_empty == NULL)
         return false;
+    server_snapshot_note_disk_busy(server);
     struct machine *empty = install->offset == 0 ? machine->ops->create_empty(machine) : NULL;
     if (empty != NULL)
         snapshot_thread_defer_loading(&server->snapshot.thread,
@@ -46,6 +47,7 @@ static void swap_machine(struct server *server, struct machine *machine)
     struct server_snapshot *self = &server->snapshot;
     struct machine *before = server->machine;
     self->installed++;
+    server_snapshot_note_disk_busy(server);
     server_snapshot_abandon(server);
     server->machine = machine;
     self->state_freed = false;

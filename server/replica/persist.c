@@ -81,8 +81,9 @@ bool server_begin_batch(struct server *server, u64 first)
 {
     struct raft *raft = &server->raft;
     u64 threshold_ns = server->options.background_sync_ns;
-    if (raft->writing_ns != 0 || raft->metadata_unsaved || threshold_ns == 0 ||
-        storage_timing(server->storage)->batches.mean_ns < threshold_ns)
+    bool is_fast = storage_timing(server->storage)->batches.mean_ns < threshold_ns &&
+                   server->loop_time.began_ns >= server->snapshot.disk_busy_until_ns;
+    if (raft->writing_ns != 0 || raft->metadata_unsaved || threshold_ns == 0 || is_fast)
         return false;
     u32 span_count;
     u32 count;

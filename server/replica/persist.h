@@ -21,10 +21,10 @@
  * 5. Entries are admitted only into reserved space (server_room), so at most one segment's worth
  *    waits for the batch in flight.
  *
- * A flush is also inline on a fast disk, where that saves a hand-off, and once a batch has been in
- * flight for STALLED_TIMEOUTS. The server then falls silent until its disk recovers, so that no
- * client or peer keeps waiting for it. A leader has tried to transfer leadership by then
- * (rules/slow_disk.h).
+ * A flush is also inline on a fast disk that no snapshot keeps busy, where that saves a hand-off,
+ * and once a batch has been in flight for STALLED_TIMEOUTS. The server then falls silent until its
+ * disk recovers, so that no client or peer keeps waiting for it. A leader has tried to transfer
+ * leadership by then (rules/slow_disk.h).
  *
  * Thread: the one that runs the server's rules. */
 #ifndef MAILRAFT_REPLICA_PERSIST_H

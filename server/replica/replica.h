@@ -133,6 +133,7 @@ struct server_snapshot {
     struct command_list waiting; /* COMMAND_SNAPSHOT: answered when it has been taken */
     u64 log_bytes;               /* of entries applied since the last one was begun */
     u64 retry_ns;                /* the last one failed: not before */
+    u64 disk_busy_until_ns;      /* see server_snapshot_note_disk_busy */
     bool awaited;                /* somebody waits for the one that is going on */
     struct snapshot_pace pace;   /* how much of it was handed to the thread, and how fast; */
     u64 begun_ns;                /* when the last one was begun, */

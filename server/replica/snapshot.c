@@ -13,6 +13,8 @@ enum {
 
 /* Whoever makes a backup is expected to ask for the next piece within this time. */
 #define PINNED_NS (30 * NS_PER_S)
+/* Covers the removal of old files, which other threads do after a snapshot. */
+#define DISK_BUSY_NS (2 * NS_PER_S)
 
 void server_snapshot_init(struct server *server, struct mail_slot *slot)
 {
@@ -159,10 +161,17 @@ static void hand_over_what_is_due(struct server *server)
     }
 }
 
+void server_snapshot_note_disk_busy(struct server *server)
+{
+    server->snapshot.disk_busy_until_ns = clock_monotonic_ns() + DISK_BUSY_NS;
+}
+
 void server_snapshot_work(struct server *server)
 {
     if (is_due(server))
         begin(server);
+    if (server_snapshot_is_going_on(server))
+        server_snapshot_note_disk_busy(server);
     /* Entries may be applied before they are durable here. A snapshot must not overtake the log. */
     if (server->snapshot.going_on && server->snapshot.index <= server->raft.log.durable_index)
         hand_over_what_is_due(server);

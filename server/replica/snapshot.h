@@ -37,6 +37,10 @@ void server_snapshot_pin(struct server *server, struct command *command);
 /* The end of a pile: begins a snapshot if one is due, and hands over a slice. Never blocks. */
 void server_snapshot_work(struct server *server);
 
+/* Large files are being written or removed. That can delay a single sync of the log by hundreds of
+ * milliseconds even on a fast disk, so the log writer is used until a little later (persist.h). */
+void server_snapshot_note_disk_busy(struct server *server);
+
 /* Cancels the snapshot in progress, if any, because its machine is about to be replaced. */
 void server_snapshot_abandon(struct server *server);
 

@@ -163,7 +163,9 @@ def measure_step(value: Value, elements: int, step: Callable[[Any], None]) -> Ro
             "push_ms": 1000 * max(done - sent for sent, done in probe.writes),
             "elections": max(status["raft_current_term"] for status in statuses) - term,
             "rounds": [max(status[f"raft_loop_{what}_max"] for status in statuses) / 1000
-                       for what in ("us", "nodisk_us", "cpu_us")]}
+                       for what in ("us", "nodisk_us", "cpu_us")],
+            "waits": [max(status[f"raft_{what}_us_max"] for status in statuses) / 1000
+                      for what in ("sync", "metadata", "segment_wait")]}
 
 
 def measure(bench: Any) -> list[Row]:
@@ -186,9 +188,11 @@ def show(rows: list[Row]) -> None:
     print(f"One key with {rows[0]['elements']:,} elements, while a client adds to it. The longest round of any server "
           "is shown in total, without disk waits, and as CPU time.\n")
     turns.table(["", "s", "pushes", "slowest push ms", "elections", "longest round ms", "without the disk", "CPU time",
+                 "longest log sync, metadata sync, segment wait",
                  f"target: no election, {ROUND_MS_MAX} ms"],
                 [[f"{row['type']}, {row['step']}", f"{row['seconds']:.1f}", f"{row['pushes']:,}",
                   f"{row['push_ms']:.1f}", str(row["elections"]), *(f"{ms:.1f}" for ms in row["rounds"]),
+                  ", ".join(f"{ms:.1f}" for ms in row["waits"]),
                   "**missed**" if row["elections"] or row["errors"] or row["rounds"][0] > ROUND_MS_MAX else "met"]
                  for row in rows])
     for row in rows:
