@@ -880,7 +880,7 @@ static struct kv_node *edit_below(enum kv_order order, struct kv_node **link,
 static void write_at(struct kv_tree *tree, const struct kv_path *path, const struct kv_entry *entry,
                      bool replaces)
 {
-    struct packed packed;
+    struct packed packed = {0};
     pack(tree, entry, &packed);
     tree->forest->work += KV_DESCENT_WORK + packed.bytes;
     tree->forest->written_bytes += packed.bytes;
