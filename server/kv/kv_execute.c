@@ -2,8 +2,6 @@
  * RAFT.DO and transactions contain. */
 #include "server/kv/kv_execute.h"
 
-enum { ORDINARY_FLOAT_WORK = 4096 }; /* up to this is paid for by the size of the command */
-
 static void (*const handlers[KV_COMMAND_END])(struct execution *execution) = {
 #define X(NAME, name, min, max, keys, acl, flags, cost, level, handler, ...) [KV_##NAME] = handler,
     KV_COMMANDS(X)
@@ -20,21 +18,4 @@ void kv_execute(struct kv *kv, enum kv_command command, u32 limit,
     if (kv_knows(kv, kv_command_info(command)->level, answer))
         handlers[command](&execution);
     kv->executing = around;
-}
-
-bool kv_afford_float(const struct execution *execution)
-{
-    const struct kv *kv = execution->kv;
-    if (kv->budget.float_work < KV_BUDGET_WORK_MAX || kv->now.level < KV_LEVEL_QUOTAS)
-        return true;
-    value_error(execution->answer,
-                "ERR not executed: this command or transaction has too many floats with extreme "
-                "exponents or lengths; split it into smaller ones");
-    return false;
-}
-
-void kv_charge_float(const struct execution *execution, u64 work)
-{
-    if (work > ORDINARY_FLOAT_WORK)
-        execution->kv->budget.float_work += work;
 }
