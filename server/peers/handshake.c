@@ -115,10 +115,7 @@ static enum error_code compare_clusters(struct peers *peers, const struct hello 
     const struct hello own = handshake_hello(peers, hello->from);
     enum kinship kinship = kinship_of(peers, hello);
     *joining = kinship == KIN_WE_JOIN || kinship == KIN_IT_JOINS || kinship == KIN_BOTH_BLANK;
-    const struct identity here = hello_identity(&own);
-    const struct identity there = hello_identity(hello);
-    if (kinship == KIN_WE_JOIN || kinship == KIN_BOTH_BLANK || kinship == KIN_OTHER_CLUSTER ||
-        kinship_may_rejoin(&here, &there))
+    if (kinship == KIN_WE_JOIN || kinship == KIN_BOTH_BLANK || kinship == KIN_OTHER_CLUSTER)
         introduce(peers, hello);
     switch (kinship) {
     case KIN:

@@ -154,7 +154,7 @@ void founding_meet(struct server *server, const struct introduction *from, u64 n
     if (from->identity.blank) {
         if (members != NULL && bootstrap_roll_call(&server->roll_call, raft, members, from, now_ns))
             bootstrap(server);
-    } else if (identity_may_join(raft, &from->identity)) {
+    } else if (raft->trust.own.blank) {
         identity_join(server, &from->identity);
     } else if (bootstrap_must_yield(raft, from)) {
         yield(server, from);

@@ -69,16 +69,10 @@ static void save_own(struct server *server, const char *what)
         (void)server_disk_failed(server, what);
 }
 
-bool identity_may_join(const struct raft *raft, const struct identity *through)
-{
-    return raft->trust.own.blank || (kinship_may_rejoin(&raft->trust.own, through) &&
-                                     raft->log.last_index == 0 && raft->acked_through.index == 0);
-}
-
 void identity_join(struct server *server, const struct identity *through)
 {
     struct identity *own = &server->raft.trust.own;
-    if (!identity_may_join(&server->raft, through))
+    if (!own->blank)
         return;
     own->blank = false;
     own->incarnation = through->incarnation;

@@ -25,10 +25,8 @@ void identity_seed_machine(struct machine *machine, u64 incarnation);
 WARN_UNUSED enum error_code identity_check_removed(const struct server *server,
                                                    struct error *error);
 
-/* Whether this server is blank, or has neither an incarnation nor ever held an entry. */
-bool identity_may_join(const struct raft *raft, const struct identity *through);
-
-/* A member of a cluster was met, which has shown this: this server joins, if it may. */
+/* This server's directory is blank, and a member of a cluster was met, which has shown this: it
+ * joins. Ignored when it is not blank (any more). */
 void identity_join(struct server *server, const struct identity *through);
 
 /* To be called when more is committed, and whenever a configuration may have come: what it says of

@@ -501,8 +501,3 @@ enum kinship kinship_judge(const struct identity *own, const struct kin *kin, se
      * directories were in it then. */
     return shown->incarnation != 0 || was_in(kin, peer, shown) ? KIN : KIN_NOT_MET;
 }
-
-bool kinship_may_rejoin(const struct identity *own, const struct identity *shown)
-{
-    return own->incarnation == 0 && own->joined_through != 0 && shown->incarnation != 0;
-}

@@ -160,8 +160,4 @@ void kin_take(struct kin *kin, const struct configuration *configuration);
 enum kinship kinship_judge(const struct identity *own, const struct kin *kin, server_id peer,
                            const struct identity *shown);
 
-/* Whether `own` joined through a server without an incarnation, and the peer shows one. With an
- * empty log it then joins again: the peer refuses it once that server has left the cluster. */
-bool kinship_may_rejoin(const struct identity *own, const struct identity *shown);
-
 #endif

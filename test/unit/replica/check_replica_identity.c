@@ -213,24 +213,6 @@ START_TEST(identity_join__through_a_member_of_an_older_cluster)
 }
 END_TEST
 
-START_TEST(identity_may_join__again_only_without_an_incarnation_and_entries)
-{
-    static struct raft raft;
-    const struct identity through = {.directory_id = 5, .incarnation = 0xabc};
-    raft.trust.own.joined_through = 4;
-    ck_assert(identity_may_join(&raft, &through));
-    ck_assert(!identity_may_join(&raft, &(struct identity){.directory_id = 5}));
-    raft.log.last_index = 1;
-    ck_assert(!identity_may_join(&raft, &through));
-    raft.log.last_index = 0;
-    raft.acked_through.index = 1; /* it has lost the entries that it held */
-    ck_assert(!identity_may_join(&raft, &through));
-    raft.acked_through.index = 0;
-    raft.trust.own.incarnation = 0xdef;
-    ck_assert(!identity_may_join(&raft, &through));
-}
-END_TEST
-
 static void note_removed(void *context)
 {
     ++*(u32 *)context;
@@ -266,5 +248,4 @@ UNIT_MAIN("replica_identity", identity_save_own__a_removed_server_is_stopped_by_
           identity_settle__nothing_new_is_not_shown_again,
           identity_join__is_ignored_by_who_belongs_to_a_cluster,
           identity_join__a_blank_one_belongs_to_the_first_cluster_that_it_meets,
-          identity_join__through_a_member_of_an_older_cluster,
-          identity_may_join__again_only_without_an_incarnation_and_entries)
+          identity_join__through_a_member_of_an_older_cluster)

@@ -8,8 +8,7 @@ void network_identify(struct transport *transport, const struct identity *own,
     struct sim_server *server = CONTAINER_OF(transport, struct sim_server, transport);
     bool anew = server->server != NULL && own->readmitted != server->shown.readmitted;
     server->shown = *own;
-    bool undecided = own->blank || (own->incarnation == 0 && own->joined_through != 0);
-    server->joined = server->joined || (!undecided && !server->stray);
+    server->joined = server->joined || (!own->blank && !server->stray);
     server->shown_configuration = *configuration;
     if (anew)
         network_connect_anew(server);
@@ -20,8 +19,7 @@ bool network_is_kin(struct sim_server *server, const struct sim_server *peer)
     struct kin kin;
     kin_take(&kin, &server->shown_configuration);
     enum kinship kinship = kinship_judge(&server->shown, &kin, peer->id, &peer->shown);
-    if (kinship == KIN_WE_JOIN || kinship == KIN_BOTH_BLANK || kinship == KIN_OTHER_CLUSTER ||
-        kinship_may_rejoin(&server->shown, &peer->shown)) {
+    if (kinship == KIN_WE_JOIN || kinship == KIN_BOTH_BLANK || kinship == KIN_OTHER_CLUSTER) {
         const struct member *named = configuration_member(&peer->shown_configuration, server->id);
         struct process *before;
         struct mail *mail = sim_mail_begin(server, MAIL_JOIN, &before);

@@ -1,5 +1,6 @@
 /* healthy_probe.c - the fault-free phase at the end of a chaos run. See healthy.h. */
 #include "server/rules/membership.h"
+#include "server/rules/trust.h"
 #include "tools/raftsim/sim/checks_see.h"
 
 enum { POLL_MS = 25, LOAD_MS = 500 };
@@ -26,6 +27,28 @@ static bool has_open_order(const struct cluster *cluster)
             return true;
     }
     return false;
+}
+
+/* A server that joined through a member without an incarnation is refused once that member is
+ * removed. The refusal tells the operator to start it on an empty directory. */
+static void reinitialise_refused(struct cluster *cluster)
+{
+    server_id leader = cluster_leader(cluster);
+    if (leader == SERVER_NONE)
+        return;
+    struct kin kin;
+    kin_take(&kin, &cluster->servers[leader].shown_configuration);
+    for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1) {
+        server_id id = cluster_set_first(rest);
+        const struct sim_server *server = &cluster->servers[id];
+        if (server->server != NULL && !server->stray && server->shown.joined_through != 0 &&
+            cluster_last_index(cluster, id) == 0 &&
+            kinship_judge(&cluster->servers[leader].shown, &kin, id, &server->shown) ==
+                KIN_NOT_MET) {
+            cluster_wipe(cluster, id);
+            cluster_restart(cluster, id);
+        }
+    }
 }
 
 /* Lets a little time pass. Returns false after the deadline or a failure. */
@@ -60,6 +83,7 @@ void healthy_probe(struct cluster *cluster, u64 load_per_second)
     /* A server that lost its disk cannot be promoted, and the others' votes may all be needed. */
     while (healthy->since_ns == 0 || has_open_order(cluster) ||
            (cluster_lost(cluster) == 0 && settled_configuration(cluster) == NULL)) {
+        reinitialise_refused(cluster);
         if (keep_waiting(cluster, deadline_ns))
             continue;
         if (healthy->since_ns == 0)
