@@ -534,8 +534,8 @@ lint: lint-structure ## formatting, static analysis and structure of the whole t
 	@printf '%s\n' $(C_SOURCES) | xargs -P $(JOBS) -n 8 clang -fsyntax-only -Wthread-safety \
 	    -Wno-unknown-warning-option $(STANDARD) $(INCLUDES) -Iserver/include -Wall -Wextra -Werror
 	@echo "clang -Wthread-safety: clean"
-	cppcheck --quiet --error-exitcode=1 --inline-suppr --std=c11 -I. -I$(B)/proto $(CPPCHECK_OMITS) \
-	    --enable=warning,portability --suppress=missingIncludeSystem -j $(JOBS) common server test tools
+	find common server test tools -name '*.c' | xargs -P $(JOBS) -n 1 cppcheck --quiet --error-exitcode=1 --inline-suppr \
+	    --std=c11 -I. -I$(B)/proto $(CPPCHECK_OMITS) --enable=warning,portability --suppress=missingIncludeSystem
 	test/lint-new
 
 # The per-file linters are slow, so this gives them only the files with uncommitted changes.
