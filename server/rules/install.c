@@ -235,8 +235,7 @@ void install_wait_for_heartbeat(struct raft *raft, struct progress *progress)
 /* Whether the peer has to wait for a new snapshot. */
 static bool waits_for_another(const struct raft *raft, const struct progress *progress)
 {
-    if (divergence_is_suspect(&raft->divergence) ||
-        progress->snapshot.last.index < progress->repair_index)
+    if (progress->snapshot.last.index < progress->repair_index)
         return true;
     return raft->snapshot_unusable &&
            snapshot_names_are_equal(&progress->snapshot, &raft->snapshot);

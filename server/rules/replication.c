@@ -235,6 +235,18 @@ static enum replicate_verdict send_probe(struct raft *raft, struct leadership *l
     return REPLICATE_SEND;
 }
 
+/* A leader whose state is suspect sends no snapshots. Its heartbeats ask instead whether the peer
+ * holds the log's base: the acknowledgement may have been late or lost, and only a peer that
+ * follows the log can report the digest that settles a dispute. */
+static void avoid_snapshot(struct raft *raft, struct progress *progress)
+{
+    if (progress->mode != PROGRESS_SNAPSHOT && progress->next_index > raft->log.base.index)
+        return;
+    progress->reading = 0;
+    enter_probe(raft, progress, u64_max(progress->match_index, raft->log.base.index) + 1);
+    progress->probe_sent = true;
+}
+
 /* [Leaders 1, §5.2] "Repeat during idle periods to prevent election timeouts": `due` is that
  * repetition, and the very first message. */
 enum replicate_verdict replicate(struct raft *raft, struct leadership *leadership,
@@ -244,6 +256,8 @@ enum replicate_verdict replicate(struct raft *raft, struct leadership *leadershi
                progress->round_sent < leadership->round;
     if (progress->repair_index != 0)
         install_continue_repair(raft, progress);
+    if (divergence_is_suspect(&raft->divergence))
+        avoid_snapshot(raft, progress);
     if (progress->mode != PROGRESS_SNAPSHOT && progress->next_index <= raft->log.base.index)
         install_begin(raft, progress);
     if (progress->mode == PROGRESS_SNAPSHOT)

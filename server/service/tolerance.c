@@ -18,12 +18,19 @@ bool tolerance_is_voting(const struct raft *raft)
     return caught_up && raft_may_campaign(raft);
 }
 
+/* A leader in dispute keeps probing a peer that is behind its log. */
+static bool needs_snapshot(const struct raft *raft, const struct progress *peer)
+{
+    return peer->mode == PROGRESS_SNAPSHOT ||
+           (peer->mode == PROGRESS_PROBE && peer->match_index < raft->log.base.index);
+}
+
 static bool acknowledges(const struct raft *raft, const struct progress *peer, u64 now_ns)
 {
     if (peer->id == raft->self)
         return !raft_is_full(raft);
-    return peer->match_index != 0 && peer->mode != PROGRESS_SNAPSHOT && !peer->gone &&
-           !peer->full && !peer->repairing && !progress_is_silent(raft, peer, now_ns) &&
+    return peer->match_index != 0 && !needs_snapshot(raft, peer) && !peer->gone && !peer->full &&
+           !peer->repairing && !progress_is_silent(raft, peer, now_ns) &&
            trust_counts(raft, peer->id);
 }
 
