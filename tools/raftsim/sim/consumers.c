@@ -6,6 +6,7 @@
  * with a definite error. This file checks the decisions between the steps. */
 #include <inttypes.h>
 
+#include "common/value.h"
 #include "server/clients/blocking_steps.h"
 #include "tools/raftsim/sim/checks_see.h"
 #include "tools/raftsim/sim/model_state.h"
@@ -193,6 +194,16 @@ static void keep_reply(void *observer, const u8 *data, size_t size)
     (void)process_enter(world, before);
 }
 
+/* Only the server's reply tells: the client may lose it with the connection. */
+static bool may_have_popped(const struct flight *flight, const struct buffer *reply)
+{
+    struct value value;
+    (void)value_read(reply->data, reply->size, &value);
+    if (flight->request->class != COMMAND_WRITE || value.kind == VALUE_NULL)
+        return false;
+    return value.kind != VALUE_ERROR || client_reply_is_indefinite(reply->data, reply->size);
+}
+
 static void take_reply(void *observer, const struct flight *flight)
 {
     struct consumer *consumer = observer;
@@ -206,10 +217,7 @@ static void take_reply(void *observer, const struct flight *flight)
     }
     enum blocking_next next = blocking_steps_take_reply(&consumer->steps, &port->waiters,
                                                         reply->data, reply->size, local_ns(port));
-    bool may_have_popped =
-        flight->request->class == COMMAND_WRITE &&
-        (flight->incoming.kind == ANSWER_OK || flight->incoming.kind == ANSWER_UNKNOWN);
-    if (may_have_popped && next != BLOCKING_REPLY)
+    if (may_have_popped(flight, reply) && next != BLOCKING_REPLY)
         fail(consumer, "pops reach their client", "continues after it may have taken an element");
     wake_port(port);
     if (next == BLOCKING_REPLY)
