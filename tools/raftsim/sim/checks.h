@@ -57,6 +57,7 @@ struct judged {
     u64 contact_ns[CLUSTER_SERVERS_MAX + 1]; /* when a leader last heard each peer; world time */
     u64 led_since_ns;
     u64 log_changed_ns;
+    u64 leader_messages;   /* delivered to it, from leaders of its term or a later one */
     u64 heard_ns;          /* when it last got a message of its leader, by its own clock; 0: it did
                               not, since something else told it to campaign */
     bool may_campaign;     /* that may not be read yet */

@@ -20,6 +20,7 @@ void checks_delivered(struct cluster *cluster, struct sim_server *server, const 
     if (mail->kind == MAIL_APPEND_ENTRIES || mail->kind == MAIL_INSTALL_SNAPSHOT) {
         if (mail->as.message.term < raft->current_term)
             return; /* of a leadership that is over */
+        judged->leader_messages++;
         judged->heard_ns = local_ns(cluster, server);
         judged->heard_term = mail->as.message.term;
         judged->heard_timeout_ns = raft->election_timeout_ns_min;

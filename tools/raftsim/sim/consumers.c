@@ -332,8 +332,10 @@ static void note_contact(struct waiting_port *port)
     const struct cluster *cluster = port->all->cluster;
     const struct server *server = port->server->server;
     if (sim_server_is_healthy(port->server) && server->state != RAFT_LEADER) {
-        u64 mark =
-            server->raft.leader_heard_ns + cluster->checks.servers[port->server->id].led_since_ns;
+        /* The server clears leader_heard_ns, so a contact can come and go between two checks. */
+        const struct judged *judged = &cluster->checks.servers[port->server->id];
+        u64 mark = server->raft.leader_heard_ns + judged->leader_messages + judged->led_since_ns +
+                   port->server->incarnation;
         if (mark == port->contact_mark)
             return;
         port->contact_mark = mark;
