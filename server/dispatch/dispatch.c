@@ -115,6 +115,8 @@ static void finish(struct dispatch *dispatch, bool may_block)
         condition_broadcast(&dispatch->changed);
         return; /* so does the timers' thread */
     }
+    if (atomic_load(&dispatch->waiting) > 0) /* the round is full */
+        dispatch->overtaker = thread_self();
     /* Whoever has stopped says no more: as in a loop that is left, what was staged is dropped. */
     if (dispatch->server->state != RAFT_STOPPED)
         flush(dispatch);
@@ -140,6 +142,10 @@ static bool handle(struct dispatch *dispatch, struct mail *mail, bool may_block)
 {
     while (!dispatch->running && !dispatch->stopped)
         condition_wait(&dispatch->changed, &dispatch->lock);
+    if (dispatch->overtaker != NULL) {
+        dispatch->overtaker = NULL;
+        condition_broadcast(&dispatch->changed);
+    }
     bool taken = !dispatch->stopped && dispatch->server->state != RAFT_STOPPED;
     if (taken) {
         tell_time(dispatch);
@@ -159,6 +165,11 @@ static bool slot_post(struct mail_slot *slot, struct mail *mail)
     struct dispatch *dispatch = CONTAINER_OF(slot, struct dispatch, slot);
     atomic_fetch_add(&dispatch->waiting, 1);
     mutex_lock(&dispatch->lock);
+    /* A mutex is not fair: a reader with a backlog takes it again before a woken thread runs. The
+     * wait is timed because slot_try_post can give up without taking the lock. */
+    while (dispatch->overtaker == thread_self() && atomic_load(&dispatch->waiting) > 1)
+        (void)condition_wait_until(&dispatch->changed, &dispatch->lock,
+                                   clock_monotonic_ns() + LEFT_LOOK_NS);
     atomic_fetch_sub(&dispatch->waiting, 1);
     return handle(dispatch, mail, true);
 }

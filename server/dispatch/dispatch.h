@@ -9,9 +9,10 @@
  * thread that runs the server.
  *
  * Group commit: a handler that sees others waiting for the lock leaves the flush to the last of
- * them. Nobody waits longer than a flush. The client port (try_post) does not wait for the disk at
- * all, or no client were answered, not even by PONG, while that does not answer: a flush that has
- * something to save it leaves to the timers' thread.
+ * them. If the round is full it flushes, and lets one of them in before its next message. The
+ * client port (try_post) does not wait for the disk at all, or no client were answered, not even by
+ * PONG, while that does not answer: a flush that has something to save it leaves to the timers'
+ * thread.
  *
  * Compare with per_state/: same rules, same acts, same storage; only the control flow differs. */
 #ifndef MAILRAFT_DISPATCH_DISPATCH_H
@@ -30,6 +31,7 @@ struct dispatch {
     u32 unflushed;            /* messages handled since the last flush */
     u64 unflushed_bytes;      /* of those, as mail_weigh has it */
     bool flush_left;          /* to the timers' thread, by one that must not wait for the disk */
+    void *overtaker;          /* the thread that flushed while others waited; NULL: none */
     bool running;
     bool stopped;
     u64 now_ns;      /* when the handler or the timer took the lock */
