@@ -527,8 +527,8 @@ C_FILES := $(filter-out $(if $(HTTP),,$(HTTP_SOURCES)) $(if $(MICROHTTPD),,serve
 C_SOURCES := $(filter %.c,$(C_FILES))
 PYTHON_FILES := $(shell grep -lE '^.!/usr/bin/python3' test/* test/fuzz/* test/planted/* tools/* 2>/dev/null) \
 	$(wildcard test/process/*.py test/planted/*.py tools/*/*.py tools/lib/*/*.py)
-# cppcheck reads a file again for each #if in its headers. These two only add annotations and tracing.
-CPPCHECK_OMITS := -U__clang__ -URULE_WITNESS
+# cppcheck reads a file again for each #if in its headers. These only add annotations, tracing and extern "C".
+CPPCHECK_OMITS := -U__clang__ -URULE_WITNESS -U__cplusplus
 lint: lint-structure ## formatting, static analysis and structure of the whole tree (tools/setup lint)
 	clang-format --dry-run -Werror $(C_FILES)
 	@printf '%s\n' $(C_SOURCES) | xargs -P $(JOBS) -n 8 clang -fsyntax-only -Wthread-safety \
