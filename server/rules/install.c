@@ -302,6 +302,8 @@ bool install_read_done(struct raft *raft, struct leadership *leadership, struct 
     }
     if (offset != progress->snapshot_offset || !progress->snapshot_ready || progress->probe_sent)
         return false;
+    if (divergence_is_suspect(&raft->divergence))
+        return false; /* since the read was ordered */
     begin_install(raft, leadership, progress, now_ns, message);
     note_piece(progress, message->call, piece->size);
     message->spans[message->span_count++] = span_of(piece->block, piece->data, piece->size);

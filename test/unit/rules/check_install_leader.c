@@ -401,6 +401,18 @@ START_TEST(replicate__a_busy_peer_is_left_alone_until_the_next_heartbeat)
 }
 END_TEST
 
+START_TEST(install_read_done__sends_nothing_once_a_dispute_has_begun)
+{
+    begin_to_send();
+    struct message message = install_to(2, T_BEGIN);
+    answers(&message, INSTALL_CONTINUE, 0, T_BEGIN);
+    wants_piece(2, 0, T_BEGIN);
+    raft.divergence.own.verdict = DIGEST_DISPUTED;
+    ck_assert(!read_piece(2, 0, PIECE, T_BEGIN, &message));
+    release();
+}
+END_TEST
+
 START_TEST(install_read_done__begins_with_the_newest_when_the_file_is_gone)
 {
     begin_to_send();
@@ -565,6 +577,7 @@ UNIT_MAIN("install_leader", replicate__sends_the_snapshot_for_entries_that_are_g
           replicate__new_snapshots_within_a_round_trip,
           install_reply__of_the_snapshot_before_is_not_of_the_newest,
           replicate__a_busy_peer_is_left_alone_until_the_next_heartbeat,
+          install_read_done__sends_nothing_once_a_dispute_has_begun,
           install_read_done__begins_with_the_newest_when_the_file_is_gone,
           install_reply__a_file_refused_whole_is_not_sent_again,
           install_reply__an_older_file_refused_whole_makes_room_for_the_newest,

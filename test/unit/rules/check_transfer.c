@@ -130,6 +130,19 @@ START_TEST(transfer_begin__says_why_not)
 }
 END_TEST
 
+START_TEST(transfer_begin__not_to_a_peer_behind_the_log_during_a_dispute)
+{
+    lead_in_peace(3);
+    raft.log.base.index = 2;
+    peer(2)->match_index = 1;
+    raft.divergence.own.verdict = DIGEST_DISPUTED;
+    ck_assert_int_eq(begin(2, T_BEGIN), TRANSFER_LAGS);
+    ck_assert_int_eq(begin(3, T_BEGIN), TRANSFER_BEGUN);
+    raft.log.base.index = 0;
+    release();
+}
+END_TEST
+
 START_TEST(transfer_may_succeed_later__while_this_server_leads)
 {
     static const bool later[] = {
@@ -336,7 +349,9 @@ END_TEST
 
 UNIT_MAIN("transfer", transfer_init__nothing_goes_on, transfer_choose__who_holds_most,
           transfer_choose__not_whose_connection_has_ended, transfer_choose__nobody_who_could_not,
-          transfer_begin__says_why_not, transfer_may_succeed_later__while_this_server_leads,
+          transfer_begin__says_why_not,
+          transfer_begin__not_to_a_peer_behind_the_log_during_a_dispute,
+          transfer_may_succeed_later__while_this_server_leads,
           transfer_go_on__tells_a_target_that_has_everything,
           transfer_go_on__first_the_target_catches_up,
           transfer_go_on__tells_again_with_the_heartbeats,
