@@ -29,8 +29,21 @@ static bool has_open_order(const struct cluster *cluster)
     return false;
 }
 
-/* A server that joined through a member without an incarnation is refused once that member is
- * removed. The refusal tells the operator to start it on an empty directory. */
+/* By the simulator's records: whether this directory's server was removed or has a newer one. */
+static bool has_left(struct cluster *cluster, u64 directory_id)
+{
+    for (server_id id = 1; id <= cluster->count; id++) {
+        u64 current = cluster->servers[id].disks;
+        for (u64 disk = 0; disk <= current; disk++) {
+            if (sim_directory_id(cluster, id, disk) == directory_id)
+                return disk < current || !cluster_set_has(cluster->members.all, id);
+        }
+    }
+    return false;
+}
+
+/* A server that joined through a member without an incarnation is refused once that member has
+ * left. The refusal tells the operator to start it on an empty directory. */
 static void reinitialise_refused(struct cluster *cluster)
 {
     server_id leader = cluster_leader(cluster);
@@ -41,7 +54,8 @@ static void reinitialise_refused(struct cluster *cluster)
     for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1) {
         server_id id = cluster_set_first(rest);
         const struct sim_server *server = &cluster->servers[id];
-        if (server->server != NULL && !server->stray && server->shown.joined_through != 0 &&
+        if (server->server != NULL && !server->stray &&
+            has_left(cluster, server->shown.joined_through) &&
             cluster_last_index(cluster, id) == 0 &&
             kinship_judge(&cluster->servers[leader].shown, &kin, id, &server->shown) ==
                 KIN_NOT_MET) {
