@@ -490,8 +490,12 @@ fuzz: ## fuzz every parser for FUZZ_SECONDS=60, or one: FUZZ=fuzz_segment (tools
 	@test/run-fuzz build/fuzz $(FUZZ_SECONDS) $(JOBS) $(FUZZ)
 fuzzers: $(addprefix $(B)/,$(FUZZ))
 
+.PHONY: unit-slow
+unit-slow: ## the unit suites that `make test` and `make check` omit
+	@$(MAKE) --no-print-directory unit UNIT="$(SLOW_SUITES)"
+
 test: ## unit, scenario and whole-process tests
-	@$(MAKE) --no-print-directory unit
+	@$(MAKE) --no-print-directory unit QUICK=yes
 	@$(MAKE) --no-print-directory check-table
 	@$(MAKE) --no-print-directory scenarios DESIGNS=per-state
 	@$(MAKE) --no-print-directory process
