@@ -160,16 +160,21 @@ static bool handle(struct dispatch *dispatch, struct mail *mail, bool may_block)
     return taken;
 }
 
+/* A mutex is not fair: a reader with a backlog takes it again before a woken thread runs. The wait
+ * is timed because slot_try_post can give up without taking the lock. */
+static void take_turns(struct dispatch *dispatch)
+{
+    while (dispatch->overtaker == thread_self() && atomic_load(&dispatch->waiting) > 1)
+        (void)condition_wait_until(&dispatch->changed, &dispatch->lock,
+                                   clock_monotonic_ns() + LEFT_LOOK_NS);
+}
+
 static bool slot_post(struct mail_slot *slot, struct mail *mail)
 {
     struct dispatch *dispatch = CONTAINER_OF(slot, struct dispatch, slot);
     atomic_fetch_add(&dispatch->waiting, 1);
     mutex_lock(&dispatch->lock);
-    /* A mutex is not fair: a reader with a backlog takes it again before a woken thread runs. The
-     * wait is timed because slot_try_post can give up without taking the lock. */
-    while (dispatch->overtaker == thread_self() && atomic_load(&dispatch->waiting) > 1)
-        (void)condition_wait_until(&dispatch->changed, &dispatch->lock,
-                                   clock_monotonic_ns() + LEFT_LOOK_NS);
+    take_turns(dispatch);
     atomic_fetch_sub(&dispatch->waiting, 1);
     return handle(dispatch, mail, true);
 }

@@ -3,7 +3,7 @@ holds meanwhile, and whom it wakes. drawing.py makes a picture of it.
 
 A walk starts where a thread posts mail, or where the server thread starts. It follows the calls in line order,
 within the design and the few shared files between the mailbox and the disk, and notes the calls in MEANING. Waits
-at start-up and for a full mailbox are left out."""
+at start-up, for a full mailbox and after a full round are left out."""
 from compare import follow
 from compare.source import calls_in, matching
 
@@ -90,7 +90,7 @@ class Walk:
 
     def note(self, kind, call, function):
         what = "".join(call.arguments[0]).lstrip("&") if kind in ("wait", "lock", "wake") else call.name
-        if kind == "wait" and what == "mailbox->room":
+        if kind == "wait" and (what == "mailbox->room" or function.name == "take_turns"):
             return
         if kind == "unlock":
             self.lock = None
