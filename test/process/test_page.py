@@ -4,8 +4,6 @@ import os
 import signal
 import unittest
 
-import pytest
-
 from cluster import BUILD, TOP, Case, run
 from lib.harness import browser
 
@@ -76,7 +74,6 @@ FOLLOW = HANDS + """
 
 
 @unittest.skipUnless(browser.BROWSER, "chromium is missing: tools/setup look installs it")
-@pytest.mark.extended
 class Page(Case):
     def play(self, scenario, *options):
         path = os.path.join(self.directory, "run.html")

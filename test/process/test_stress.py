@@ -75,6 +75,7 @@ class Stress(Case):
                     found[fd] = os.readlink("/proc/%s/fd/%s" % (pid, fd))
         return {fd: name for fd, name in found.items() if name.startswith("net:")}
 
+    @pytest.mark.nightly
     def test_each_nemesis_once(self):
         """On a cluster of five, of all designs."""
         self.check_each_nemesis("inside")
@@ -352,6 +353,7 @@ expect value k "two words"
         self.assertEqual([at - times[0] for at in times], [0, 1, 3, 4, 5])
 
     @unittest.skipIf(SLOW > 1, "disk faults do not work with a sanitizer")
+    @pytest.mark.nightly
     def test_what_was_done_is_a_scenario(self):
         """That the simulator plays, and this one, too."""
         path = os.path.join(self.directory, "done.scn")
