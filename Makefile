@@ -327,7 +327,7 @@ unit-suites:
 	@$(MAKE) --no-print-directory VARIANT=release unit-programs UNIT_TESTS="$(UNIT_TESTS)"
 	@suites=$$(test/suites-with-threads build/release $(UNIT_TESTS)) && \
 	    $(MAKE) --no-print-directory unit-programs UNIT_TESTS="$$suites" && \
-	    test/run-unit $(B) $$suites
+	    JOBS=2 test/run-unit $(B) $$suites
 else
 unit-suites: unit-programs
 	@test/run-unit $(B) $(UNIT_TESTS)

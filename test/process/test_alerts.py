@@ -9,7 +9,6 @@ import subprocess
 import unittest
 import urllib.request
 
-import pytest
 
 import cluster
 import test_disk_full
@@ -84,7 +83,6 @@ class Watched:
 
 @unittest.skipUnless(shutil.which("prometheus"), "Prometheus is not installed: tools/setup metrics")
 @unittest.skipIf(cluster.SLOW > 1, "the disk's library wants to be loaded first")
-@pytest.mark.extended
 class Alerts(Watched, Case):
     def setUp(self):
         super().setUp()
@@ -162,7 +160,6 @@ class Alerts(Watched, Case):
 
 @unittest.skipUnless(shutil.which("prometheus"), "Prometheus is not installed: tools/setup metrics")
 @unittest.skipIf(cluster.SLOW > 1, "the disk's library wants to be loaded first")
-@pytest.mark.extended
 class Certificates(Watched, Tls):
     def test_a_certificate_ends_soon(self):
         base = free_ports(1)[0]
@@ -175,7 +172,6 @@ class Certificates(Watched, Tls):
 
 
 @unittest.skipUnless(shutil.which("prometheus"), "Prometheus is not installed: tools/setup metrics")
-@pytest.mark.extended
 class FullDisk(Watched, Case):
     cluster_on_small_disks = test_disk_full.DiskFull.cluster_on_small_disks
 
