@@ -162,7 +162,7 @@ static bool handle(struct dispatch *dispatch, struct mail *mail, bool may_block)
 
 /* A mutex is not fair: a reader with a backlog takes it again before a woken thread runs. The wait
  * is timed because slot_try_post can give up without taking the lock. */
-static void take_turns(struct dispatch *dispatch)
+static void take_turns(struct dispatch *dispatch) REQUIRES(dispatch->lock)
 {
     while (dispatch->overtaker == thread_self() && atomic_load(&dispatch->waiting) > 1)
         (void)condition_wait_until(&dispatch->changed, &dispatch->lock,
