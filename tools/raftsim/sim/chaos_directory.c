@@ -54,7 +54,7 @@ static bool is_seen_unmounted(struct cluster *cluster, server_id id)
         const struct server *live = cluster->servers[peer].server;
         const struct known_peer *met = live != NULL ? trust_known_peer(&live->raft, id) : NULL;
         for (u64 nth = 1; met != NULL && nth <= cluster->servers[id].strays; nth++) {
-            if (met->shown.directory_id == world_stream(&cluster->world, "empty", id * 1000 + nth))
+            if (met->shown.directory_id == sim_empty_directory_id(cluster, id, nth))
                 return true;
         }
     }

@@ -646,6 +646,8 @@ struct span members_order(struct cluster *cluster, const struct cluster_change *
 
 /* Of the directory that a server has at first, or of a later one. */
 u64 sim_directory_id(struct cluster *cluster, server_id id, u64 disks);
+/* Of the temporary empty directory that is mounted as a server's nth stray one. */
+u64 sim_empty_directory_id(struct cluster *cluster, server_id id, u64 strays);
 
 /* ---- iterating over links ---- */
 

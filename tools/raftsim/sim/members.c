@@ -112,6 +112,11 @@ u64 sim_directory_id(struct cluster *cluster, server_id id, u64 disks)
     return world_stream(&cluster->world, "directory", id * 1000 + disks);
 }
 
+u64 sim_empty_directory_id(struct cluster *cluster, server_id id, u64 strays)
+{
+    return world_stream(&cluster->world, "empty", id * 1000 + strays);
+}
+
 static void vary_naming(struct membership_order *order, enum cluster_naming naming)
 {
     server_id other = order->server == 1 ? 2 : 1;

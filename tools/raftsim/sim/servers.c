@@ -135,8 +135,7 @@ static enum error_code init_disk(struct sim_server *server, struct error *error)
                                 .seed_crc = crc32c(0, payload.data, payload.size)};
     buffer_deinit(&payload);
     if (server->unmounted) {
-        identity.directory_id =
-            world_stream(&cluster->world, "empty", server->id * 1000 + server->strays);
+        identity.directory_id = sim_empty_directory_id(cluster, server->id, server->strays);
         return storage_init(&server->disk.vfs, &options, &identity, NULL, error);
     }
     if (server->stray)
