@@ -9,7 +9,6 @@ import subprocess
 import unittest
 import urllib.request
 
-
 import cluster
 import test_disk_full
 from cluster import CALM, RAFTCTL, Case, die_with_parent, free_ports, run, wait_until
