@@ -39,18 +39,7 @@ static const char *const words[] = {
 #undef X
 };
 
-static const char *const meanings[] = {
-#define X(name, word, what) [name] = (what),
-    STEP_ACTIONS(X)
-#undef X
-};
-
 const char *step_action_word(enum step_action_kind kind)
 {
     return words[kind];
-}
-
-const char *step_action_meaning(enum step_action_kind kind)
-{
-    return meanings[kind];
 }

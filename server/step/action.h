@@ -132,8 +132,7 @@ void step_actions_deinit(struct step_actions *actions);
 /* The next place in the list. */
 struct step_action *step_actions_add(struct step_actions *actions, enum step_action_kind kind);
 
-/* "LogStore", and a sentence about it. */
+/* For example "LogStore". */
 const char *step_action_word(enum step_action_kind kind);
-const char *step_action_meaning(enum step_action_kind kind);
 
 #endif

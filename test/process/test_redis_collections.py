@@ -68,22 +68,6 @@ def comparable_step(step, replies):
             for words, reply in zip(step, replies)]
 
 
-def read_reply(stream):
-    """As resp.read_value, but several times faster: replies are most of this test's work."""
-    line = stream.readline()
-    assert line[-2:] == b"\r\n", line
-    kind, content = chr(line[0]), line[1:-2]
-    if kind not in "$*~%":
-        return kind, content
-    if (size := int(content)) < 0:
-        return kind, None
-    if kind != "$":
-        return kind, [read_reply(stream) for _ in range(2 * size if kind == "%" else size)]
-    content = stream.read(size + 2)
-    assert content[size:] == b"\r\n", content
-    return kind, content[:size]
-
-
 class Subject:
     """One of the two servers, with a connection for commands and one for notifications."""
 
@@ -96,15 +80,15 @@ class Subject:
         self.subscriber.answers(1)
 
     def replies(self, step):
-        return [read_reply(self.side.stream) for _ in step]
+        return [resp.read_value(self.side.stream) for _ in step]
 
     def call(self, *words):
         self.side.send([words])
-        return read_reply(self.side.stream)
+        return resp.read_value(self.side.stream)
 
     def events(self):
         events = []
-        while (event := read_reply(self.subscriber.stream)[1][2:])[1][1] != END:
+        while (event := resp.read_value(self.subscriber.stream)[1][2:])[1][1] != END:
             events.append(event)
         return events
 

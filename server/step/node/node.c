@@ -24,11 +24,6 @@
 #include "server/service/lead.h"
 #include "server/service/status.h"
 
-struct step_node *step_node_of(const struct server *server)
-{
-    return server->kept;
-}
-
 static void create(struct server *server)
 {
     struct step_node *node = memory_alloc_zero(1, sizeof(*node));

@@ -57,9 +57,6 @@ struct step_node {
 /* Runs until the machine has stopped. */
 extern const struct design step_design;
 
-/* The node of a server of this design. */
-struct step_node *step_node_of(const struct server *server);
-
 /* ---- inside: carry_out.c ---- */
 
 /* Carries out, in order, what the newest event led to. */

@@ -64,14 +64,13 @@ LISTS = {b"*": 1, b"~": 1, b">": 1, b"%": 2, b"|": 2}
 class Reader:
     """Takes what has come (`feed`), and gives one value after the other (`next`), or MORE."""
 
-    def __init__(self, inline=False, typed=False):
-        """`inline`: lines that begin as no value does are words, as people type them.
-        `typed`: every value is (type character, contents), and scalars stay the bytes that were sent."""
-        self.inline, self.typed = inline, typed
+    def __init__(self, inline=False):
+        """`inline`: lines that begin as no value does are words, as people type them."""
+        self.inline = inline
         self.data, self.at = b"", 0  # what comes next begins at `at`
         self.parts, self.size = [], 0  # what came later, and the size of all
         self.wanted = 0  # with fewer bytes there is nothing to see
-        self.lists = []  # those that are not whole, the outermost first: [list, values missing, type]
+        self.lists = []  # those that are not whole, the outermost first: [list, values missing]
         self.end = 0  # of the last value that was given, in bytes since the beginning
         self.before = 0  # bytes before `data`
 
@@ -94,13 +93,13 @@ class Reader:
             if value is MORE:
                 return MORE
             while self.lists:
-                whole, missing, kind = self.lists[-1]
+                whole, missing = self.lists[-1]
                 whole.append(value)
                 if missing > 1:
                     self.lists[-1][1] = missing - 1
                     break
                 self.lists.pop()
-                value = (kind.decode(), whole) if self.typed else whole
+                value = whole
             else:
                 self.end = self.before + self.at
                 return value
@@ -116,8 +115,6 @@ class Reader:
                 self.wanted = 0
                 return MORE
             kind, rest = data[at:at + 1], data[at + 1:line_end].rstrip(b"\r")
-            if self.typed and data[at + 1 + len(rest):line_end] != b"\r":
-                raise Malformed("invalid RESP: %r does not end with one CRLF" % data[at:line_end][:60])
             if kind in b"$=!":
                 size = self.number(rest)
                 value = None
@@ -133,15 +130,15 @@ class Reader:
                 if self.inline and (self.lists or count > ARGUMENTS_MAX):
                     raise Malformed("a command is a flat array of at most %d arguments" % ARGUMENTS_MAX)
                 if count > 0:
-                    self.lists.append([Push() if kind in b">|" else [], count, kind])
+                    self.lists.append([Push() if kind in b">|" else [], count])
                     self.at = line_end + 1
                     continue
                 value = None if count < 0 else []
             else:
-                value = rest if self.typed else self.scalar(kind, rest)
+                value = self.scalar(kind, rest)
             self.at = line_end + 1
             self.wanted = 0
-            return (kind.decode(), value) if self.typed else value
+            return value
 
     def scalar(self, kind, rest):
         if self.inline and not self.lists:
@@ -173,13 +170,27 @@ class Reader:
 
 
 def read_value(stream):
-    """The next typed value of a binary file, which is not read any further; None at its end."""
-    reader = Reader(typed=True)
-    for line in stream:
-        reader.feed(line)
-        if (value := reader.next()) is not MORE:
-            return value
-    return None
+    """The next value of a binary file as (type character, contents); None if the file ends before the value does.
+    Scalars stay the bytes that were sent, so that the replies of two servers can be compared exactly."""
+    line = stream.readline()
+    if line[-1:] != b"\n":
+        return None
+    kind, content = chr(line[0]), line[1:-2]
+    if line[-2:] != b"\r\n" or b"\r" in content:
+        raise Malformed("invalid RESP: %r does not end with one CRLF" % line[:60])
+    if kind not in "$=!*~>%|":
+        return kind, content
+    if (size := Reader.number(content)) < 0:
+        return kind, None
+    if kind not in "$=!":
+        values = [read_value(stream) for _ in range(size * LISTS[line[:1]])]
+        return None if None in values else (kind, values)
+    content = stream.read(size + 2)
+    if len(content) < size + 2:
+        return None
+    if content[size:] != b"\r\n":
+        raise Malformed("invalid RESP: a string of %d bytes does not end with CRLF" % size)
+    return kind, content[:size]
 
 
 def credentials():

@@ -538,7 +538,6 @@ u64 cluster_applied_index(const struct cluster *cluster, server_id server);
 u64 cluster_last_index(const struct cluster *cluster, server_id server);
 u64 cluster_log_term(const struct cluster *cluster, server_id server, u64 index); /* 0: none */
 u64 cluster_digest(const struct cluster *cluster, server_id server);
-cluster_set cluster_members(const struct cluster *cluster, server_id server);
 /* Depends on the keys and values that a live server's own machine holds, and on nothing else. */
 u64 cluster_machine_contents(struct cluster *cluster, server_id server);
 /* What the server's own machine holds under `key`. Returns false when there is none, or the server

@@ -197,7 +197,6 @@ struct sim_server {
     u64 last_digest;
     bool was_sent_malformed; /* an entry, at any time in this run */
     bool corrupted;          /* by cluster_diverge, at any time in this run */
-    cluster_set last_members;
     u64 last_configuration; /* index of its newest configuration */
     u32 last_staying;       /* members_staying of that configuration */
 };
@@ -592,8 +591,6 @@ void client_answer_set_text(struct client_answer *answer, const void *data, size
 /* ---- load.c ---- */
 
 enum { LOAD_KEY_SIZE = 32 };
-/* Whether any load has pipelines. */
-bool load_is_pipelined(const struct cluster *cluster);
 
 /* ---- workload.c ---- */
 

@@ -198,14 +198,6 @@ void cluster_load_pipelined(struct cluster *cluster, u64 per_second, u64 duratio
     load_begin(cluster, u64_max(1, per_second * 4 / (pipeline + 1)), duration_ns, &what);
 }
 
-bool load_is_pipelined(const struct cluster *cluster)
-{
-    for (const struct load *load = cluster->loads; load != NULL; load = load->next)
-        if (load->pipeline > 1)
-            return true;
-    return false;
-}
-
 bool cluster_is_loaded(const struct cluster *cluster)
 {
     for (const struct load *load = cluster->loads; load != NULL; load = load->next) {

@@ -212,18 +212,6 @@ u64 cluster_digest(const struct cluster *cluster, server_id server)
     return s->server != NULL ? s->server->machine->ops->digest(s->server->machine) : s->last_digest;
 }
 
-cluster_set cluster_members(const struct cluster *cluster, server_id server)
-{
-    const struct sim_server *s = &cluster->servers[server];
-    if (s->server == NULL)
-        return s->last_members;
-    const struct configuration *configuration = &s->server->raft.configuration;
-    cluster_set members = 0;
-    for (u32 i = 0; i < configuration->count; i++)
-        members |= cluster_set_of(configuration->members[i].id);
-    return members;
-}
-
 /* A read of one argument, of this server's own machine. What that keeps for itself meanwhile, and
  * the answer, are the server's memory. */
 static void ask_machine(struct cluster *cluster, server_id server, enum kv_command read,

@@ -319,9 +319,6 @@ void sim_server_remember(struct sim_server *server)
     server->last_digest = live->machine->ops->digest(live->machine);
     server->last_configuration = live->raft.configuration.index;
     server->last_staying = members_staying(&live->raft.configuration);
-    server->last_members = 0;
-    for (u32 i = 0; i < live->raft.configuration.count; i++)
-        server->last_members |= cluster_set_of(live->raft.configuration.members[i].id);
 }
 
 void cluster_crash(struct cluster *cluster, server_id id)
