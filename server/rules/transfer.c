@@ -165,13 +165,29 @@ server_id transfer_choose(const struct raft *raft, const struct leadership *lead
 
 /* ---- its life ---- */
 
-/* How long the messages of handing over to this peer take, the slower of it and a quorum. */
+/* How long the syncs of a quorum take, as its members have reported. */
+static u64 quorum_sync_ns(const struct raft *raft, const struct leadership *leadership)
+{
+    u64 speeds[SERVERS_MAX];
+    for (u32 position = 0; position < leadership->count; position++) {
+        const struct progress *progress = &leadership->peers[position];
+        speeds[position] =
+            UINT64_MAX - (progress->id == raft->self ? raft->sync_ns : progress->sync_ns);
+    }
+    return UINT64_MAX - trust_quorum_value(raft, speeds);
+}
+
+/* How long the messages of handing over to this peer take, the slower of it and a quorum. A reply
+ * does not wait for the log writer, so a round trip includes no sync. The target needs four: the
+ * batch in flight, the one behind it, and both copies of its vote. */
 static u64 way_ns(const struct raft *raft, const struct leadership *leadership, server_id target)
 {
     const struct progress *progress = find_peer(leadership, target);
     ASSERT(progress != NULL);
     u64 trip_ns = u64_max(progress->trip_ns, leadership_trip_ns(raft, leadership));
-    return HAND_OVER_TRIPS * u64_min(trip_ns, raft->election_timeout_ns_max);
+    u64 sync_ns = u64_max(progress->sync_ns, quorum_sync_ns(raft, leadership));
+    u64 limit_ns = raft->election_timeout_ns_max;
+    return HAND_OVER_TRIPS * u64_min(trip_ns + u64_min(sync_ns, limit_ns), limit_ns);
 }
 
 enum transfer_result transfer_begin(const struct raft *raft, const struct leadership *leadership,
@@ -214,9 +230,8 @@ bool transfer_from_slow_disk(const struct raft *raft, const struct leadership *l
                              struct transfer *transfer, u64 now_ns)
 {
     u64 rest_ns = REST_TIMEOUTS * raft->election_timeout_ns_min;
-    bool is_young = now_ns < leadership->began_ns + rest_ns;
-    if (transfer_goes_on(transfer) || now_ns < transfer->rests_ns ||
-        (is_young && !slow_disk_is_stalled(raft, leadership, now_ns)))
+    bool rests = now_ns < u64_max(transfer->rests_ns, leadership->began_ns + rest_ns);
+    if (transfer_goes_on(transfer) || (rests && !slow_disk_is_stalled(raft, leadership, now_ns)))
         return false;
     u64 sync_ns_max = slow_disk_successor_ns(raft, leadership, now_ns);
     server_id who = sync_ns_max != 0 ? choose(raft, leadership, sync_ns_max, now_ns) : SERVER_NONE;
