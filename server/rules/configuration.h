@@ -56,8 +56,9 @@ enum {
                              * state (kv/kv_users.h) */
     FEATURE_OWNERS = 6,     /* clients' sessions belong to users: the machine's commands for them
                              * say who gives them, and a section of its state whose they are */
-    FEATURE_QUOTAS = 7,     /* release 0.2.0; docs/formats.md lists what it changes */
-    FEATURE_NEWEST = FEATURE_QUOTAS
+    FEATURE_QUOTAS = 7,     /* docs/formats.md lists what this level and the next change */
+    FEATURE_LIBRARIES = 8,  /* release 0.2.0 */
+    FEATURE_NEWEST = FEATURE_LIBRARIES
 };
 
 typedef u32 member_set; /* bit p: members[p] */

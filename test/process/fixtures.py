@@ -5,6 +5,7 @@
 creates test/compat/level-N.tar.xz: three data directories, a backup, and the contents that the earlier build
 reported for each. Every write command of that build appears both in a snapshot and in the log after it.
 test_compat.py opens the fixtures with the current build."""
+import contextlib
 import json
 import os
 import signal
@@ -19,7 +20,7 @@ from cluster import RAFTCTL, TOP, Cluster, run, wait_until
 FIXTURES = os.path.join(TOP, "test", "compat")
 SETTINGS = ("election-timeout 1s..2s\nsegment-bytes 256KiB\nclient-input-bytes 128KiB\nmessage-bytes 64KiB\n"
             "max-value-bytes 32KiB\nmax-key-bytes 1KiB\ntrailing-entries 8\n")
-LEVEL_EXPIRY, LEVEL_USERS = 4, 5
+LEVEL_EXPIRY, LEVEL_USERS, LEVEL_COLLECTIONS = 4, 5, 7
 # "@" stands for the key prefix.
 WRITES = """MSET @a 1 @b 2 @c 3 @d 4 @e 5 @f 6 @g 7 @h 8 @i 9 @watched 1; INCR @a; INCRBY @a 41; DECR @b; DECRBY @b 7;
     APPEND @c tail; CAS @d 4 10; CAS @d 4 11; DEL @1; GETDEL @2; SET @a 0 NX; SET @absent 0 XX; GETSET @e 9;
@@ -28,6 +29,28 @@ WRITES = """MSET @a 1 @b 2 @c 3 @d 4 @e 5 @f 6 @g 7 @h 8 @i 9 @watched 1; INCR @
     RENAME @4 @renamed; RENAMENX @5 @renamednx; SETEX @setex 864000 v; PSETEX @psetex 864000000 v; PERSIST @psetex;
     RAFT.CAS @rcas 0 1"""
 EXPIRY_WRITES = "SET @ttl v EX 864000; SET @ttl w KEEPTTL; SET @short v PX 20"
+COLLECTION_WRITES = """RPUSH @list a b c d e f g h i j k l m; LPUSH @list z y; LPUSHX @list x; RPUSHX @list n;
+    LPOP @list; RPOP @list 2; LSET @list 3 B; LINSERT @list BEFORE B A; LREM @list 0 d; LTRIM @list 1 -1;
+    LMOVE @list @moved LEFT RIGHT; RPOPLPUSH @list @moved; LMPOP 1 @list LEFT; BLPOP @list 1; BRPOP @list 1;
+    BLMOVE @list @moved LEFT LEFT 1; BRPOPLPUSH @list @moved 1; BLMPOP 1 1 @list RIGHT; EXPIRE @list 864000;
+    HSET @hash a 1 b 2; HMSET @hash c 3; HSETNX @hash d 4; HDEL @hash b; HINCRBY @hash a 5; HINCRBYFLOAT @hash c 0.5;
+    SADD @set a b c d e f g h; SREM @set a; SMOVE @set @other b; SPOP @set 3; SUNIONSTORE @union @set @other;
+    SINTERSTORE @inter @union @set; SDIFFSTORE @diff @union @set;
+    ZADD @zset 1 a 2 b 3 c 4 d 5 e 6 f 7 g 8 h 9 i 10 j 11 k 12 l; ZINCRBY @zset 0.5 f; ZREM @zset a; ZPOPMIN @zset;
+    ZPOPMAX @zset; ZMPOP 1 @zset MIN; BZPOPMIN @zset 1; BZPOPMAX @zset 1; BZMPOP 1 1 @zset MAX;
+    ZRANGESTORE @zrange @zset 0 3; ZUNIONSTORE @zunion 2 @zset @set; ZINTERSTORE @zinter 2 @zset @zrange;
+    ZDIFFSTORE @zdiff 2 @zset @zrange; ZREMRANGEBYRANK @zunion 0 0; ZREMRANGEBYSCORE @zset 5 6;
+    ZADD @lex 0 a 0 b 0 c; ZREMRANGEBYLEX @lex - [a; XADD @stream * a 1; XADD @stream * b 2; XADD @stream * c 3;
+    XADD @stream 9999999999999-1 d 4; XDEL @stream 9999999999999-1; XTRIM @stream MAXLEN 2; MOVE @7 1; COPY @hash @hash DB 2;
+    SET @flushed 1; MOVE @flushed 3"""
+# Each stores something that a later level could change: replay must give what the earlier build gave.
+SCRIPTS = ["return tostring({}) .. tostring(pairs) .. math.random(1000000)",
+           "return tostring((pcall(function() return struct.pack('B', 1) end)))",
+           "return type(redis.pcall('MEMORY', 'USAGE', KEYS[1] .. ':hash'))",
+           "return table.concat(redis.call('SCAN', 0, 'MATCH', KEYS[1] .. ':?', 'COUNT', 2)[2], ' ')",
+           "local x = 1e-310 for i = 1, 100000 do x = x * 1.0000001 end return tostring(x)"]
+READ_ALL = {b"list": "LRANGE @ 0 -1", b"hash": "HGETALL @", b"set": "SMEMBERS @", b"zset": "ZRANGE @ 0 -1 WITHSCORES",
+            b"stream": "XRANGE @ - +"}
 
 
 def fixture_cluster(cluster, level):
@@ -41,12 +64,49 @@ def fixture_cluster(cluster, level):
     return cluster
 
 
+def value_of(client, key, level):
+    """The value as text, and its revision and TTL as far as the level has them."""
+    if (kind := client.execute_command("TYPE", key)) != b"string":
+        value = client.execute_command(*(key if word == "@" else word for word in READ_ALL[kind].split()))
+        return [repr(value), None, client.ttl(key)]
+    if level < LEVEL_EXPIRY:
+        return [client.get(key).hex(), None, -1]
+    has_date = level >= LEVEL_COLLECTIONS and key.endswith((b":g", b":h"))  # its TTL follows the wall clock
+    return [client.get(key).hex(), client.execute_command("RAFT.GET", key)[1],
+            client.execute_command("EXPIRETIME" if has_date else "TTL", key)]
+
+
 def contents(server, level):
-    """{key: [value, revision, TTL]}, as far as the level has them."""
-    with server.client(decode_responses=False) as client:
-        return {key.hex(): [client.get(key).hex(), *((client.execute_command("RAFT.GET", key)[1], client.ttl(key))
-                                                     if level >= LEVEL_EXPIRY else (None, -1))]
-                for key in client.scan_iter(count=1000)}
+    """{key: [value, revision, TTL]}; keys outside database 0 begin with their database."""
+    found = {}
+    for database in range(4 if level >= LEVEL_COLLECTIONS else 1):
+        with server.client(decode_responses=False, db=database) as client:
+            client.response_callbacks = {"SCAN": client.response_callbacks["SCAN"]}  # keep the servers' order
+            for key in client.scan_iter(count=1000):
+                found[(f"{database}:" if database else "") + key.hex()] = value_of(client, key, level)
+    return found
+
+
+def write_collections_and_scripts(server, prefix):
+    with server.client() as client, server.client(db=3) as other:
+        client.response_callbacks = {}
+        for line in COLLECTION_WRITES.split(";"):
+            client.execute_command(*line.replace("@", prefix + ":").split())
+        other.flushdb()
+        client.config_set("maxmemory", "1gb")
+        for number, script in enumerate(SCRIPTS):
+            source = f"redis.call('SET', KEYS[1] .. ':script{number}', select(2, pcall(function() {script} end)))"
+            client.eval(source, 1, prefix)
+        client.evalsha(client.script_load("return redis.call('INCR', KEYS[1])"), 1, prefix + ":loaded")
+        # Whether removals of other keys abort this transaction depends on the level.
+        with client.pipeline() as transaction:
+            transaction.watch(*(f"{prefix}:missing{number}" for number in range(200)))
+            others = [f"other{number}" for number in range(200)]
+            client.mset(dict.fromkeys(others, ""))
+            client.delete(*others)
+            transaction.multi()
+            with contextlib.suppress(redis.WatchError):
+                transaction.set(prefix + ":unwatched", 1).execute()
 
 
 def write(server, prefix, level):
@@ -77,6 +137,9 @@ def write(server, prefix, level):
         client.execute_command("acl", "setuser", "deleted", "on", ">password")
         client.execute_command("acl", "deluser", "deleted")
     session = client.execute_command("RAFT.SESSION", "OPEN", "TTL", 86400000)
+    if level >= LEVEL_COLLECTIONS:
+        write_collections_and_scripts(server, prefix)
+        client.execute_command("SET", prefix + ":lock", 1, "NX", "SESSION", session)
     client.execute_command("RAFT.DO", session, 1, "INCRBY", prefix + ":once", 7)
     client.execute_command("RAFT.BIND", prefix + ":6", session)
     client.execute_command("RAFT.SESSION", "CLOSE", client.execute_command("RAFT.SESSION", "OPEN"))

@@ -23,8 +23,9 @@ class StoredData(Case):
         self.assertGreater(len(found), 40)
         self.assertEqual(set(found), set(expected["keys"]))
         for key, (value, revision, ttl) in expected["keys"].items():
-            self.assertEqual(found[key][:2], [value, revision], bytes.fromhex(key))
-            self.assertAlmostEqual(found[key][2], ttl, delta=0 if ttl == -1 else 600, msg=bytes.fromhex(key))
+            name = bytes.fromhex(key.rpartition(":")[2])
+            self.assertEqual(found[key][:2], [value, revision], name)
+            self.assertAlmostEqual(found[key][2], ttl, delta=0 if ttl == -1 else 600, msg=name)
         for prefix, session in expected["sessions"].items():
             if level >= LEVEL_EXPIRY:
                 retry = ("RAFT.DO", session, 1, "INCRBY", prefix + ":once", 7)
