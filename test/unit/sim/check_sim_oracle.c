@@ -264,6 +264,30 @@ START_TEST(healthy__long_wait)
 }
 END_TEST
 
+START_TEST(healthy__needs_only_a_quorum)
+{
+    begin_healthy();
+    cluster_kill(cluster, 3);
+    run_ms(2000);
+    struct client *client = send_line("a", 2, "get k");
+    run_ms(1);
+    forge_reply(2, client, "-BUSY try again\r\n");
+    end_violating("no error while healthy");
+}
+END_TEST
+
+START_TEST(healthy__wait_that_began_during_a_fault)
+{
+    begin_healthy();
+    cluster_hold(cluster, cluster_set_of(2), cluster_set_of(1), 1U << MESSAGE_FORWARD);
+    (void)send_line("a", 2, "get k");
+    run_ms(100);
+    cluster_link(cluster, 2, 1)->held_kinds = 0; /* the message stays held */
+    run_ms(2000);
+    end_violating("no long wait while healthy");
+}
+END_TEST
+
 START_TEST(healthy__ends_with_a_fault)
 {
     begin_healthy();
@@ -312,5 +336,6 @@ UNIT_MAIN("sim_oracle", oracle__wrong_value, oracle__wrong_error_for_a_read,
           oracle__predicts_oom, workload__agrees_with_the_model, subscriber__missing_change,
           causes__read_without_a_round, causes__read_after_the_lease,
           causes__earlier_or_repeated_registration, healthy__error, healthy__long_wait,
+          healthy__needs_only_a_quorum, healthy__wait_that_began_during_a_fault,
           healthy__ends_with_a_fault, healthy_probe__changes_membership,
           healthy_probe__abandoned_change, healthy_probe__no_healthy_period)

@@ -195,6 +195,8 @@ static struct client_call *take_call(struct client_connection *connection, u64 s
     struct client_call *call = *at;
     if (call == NULL)
         return NULL;
+    if (previous == NULL)
+        connection->advanced_ns = call->client->cluster->world.now_ns;
     *at = call->next;
     if (connection->last == call)
         connection->last = previous;

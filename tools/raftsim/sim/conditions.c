@@ -33,9 +33,13 @@ bool shortages_last(const struct sim_server *server)
 
 bool network_is_faulty(const struct cluster *cluster)
 {
+    return links_are_faulty(cluster, everybody(cluster));
+}
+
+bool links_are_faulty(const struct cluster *cluster, cluster_set among)
+{
     const struct cluster_range *usual = &cluster->config.latency;
-    cluster_set all = everybody(cluster);
-    FOR_LINKS(cluster, link, all, all)
+    FOR_LINKS(cluster, link, among, among)
     {
         if (link->cut || link->stalled || link->loss_ppm != 0 || link->duplicate_ppm != 0 ||
             link->reorder_ppm != 0 || link->corrupt_ppm != 0 || link->full_ppm != 0 ||

@@ -1,6 +1,8 @@
 /* healthy.c - see healthy.h. */
 #include "tools/raftsim/sim/healthy.h"
 
+#include <string.h>
+
 #include "server/storage/inside.h"
 #include "tools/raftsim/sim/checks_see.h"
 
@@ -18,8 +20,8 @@ void healthy_disturb(struct cluster *cluster)
     if (healthy->pinned)
         return;
     healthy->disturbed_ns = cluster->world.now_ns;
-    healthy->target_index = 0;
     healthy->since_ns = 0;
+    memset(healthy->members, 0, sizeof(healthy->members));
 }
 
 /* Storage notices that a shortage is over only at its next attempt or measurement, up to a second
@@ -47,49 +49,79 @@ static bool is_bulk_loading(const struct cluster *cluster)
     return false;
 }
 
-static bool has_recovered(struct cluster *cluster, struct healthy *healthy)
+static cluster_set serving(const struct cluster *cluster)
 {
-    if (awaits_retry(cluster) || is_bulk_loading(cluster))
-        healthy_disturb(cluster);
-    u64 grace_ns = cluster->config.election_timeout.max_ns + wait_limit_ns(cluster);
-    if (cluster->checks.well_since_ns == TIME_NEVER ||
-        cluster->world.now_ns < healthy->disturbed_ns + grace_ns || cluster_is_changing(cluster))
-        return false;
-    server_id leader = cluster_leader(cluster);
-    if (cluster->world.now_ns < cluster->checks.servers[leader].led_since_ns + grace_ns)
-        return false;
-    if (healthy->target_index == 0)
-        healthy->target_index = cluster_last_index(cluster, leader);
-    healthy->target_index = u64_min(healthy->target_index, cluster_last_index(cluster, leader));
-    for (server_id id = 1; id <= cluster->count; id++) {
-        const struct sim_server *server = &cluster->servers[id];
-        if (!cluster_set_has(cluster->members.all, id))
-            continue;
-        if (!sim_server_is_healthy(server) || server->stray || server->asked_to_stop ||
-            cluster->checks.servers[id].damaged || server->server->raft.leader != leader ||
-            server->server->raft.last_applied < healthy->target_index ||
-            server->server->raft.log.last_index <
-                cluster->servers[leader].server->raft.log.base.index)
-            return false;
+    cluster_set set = 0;
+    for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1) {
+        server_id id = cluster_set_first(rest);
+        set |= cluster->checks.healthy.members[id].serving_ns != 0 ? cluster_set_of(id) : 0;
     }
-    return true;
+    return set;
 }
 
-static bool is_covered(const struct cluster *cluster, const struct ledger_operation *operation)
+bool healthy_is_complete(const struct cluster *cluster)
 {
-    u64 since_ns = cluster->checks.healthy.since_ns;
-    return since_ns != 0 && operation->invoked_ns >= since_ns &&
-           cluster_set_has(cluster->members.all, operation->server);
+    return cluster->checks.healthy.since_ns != 0 && serving(cluster) == cluster->members.all;
 }
 
-/* Whether an earlier command of the connection is pending. If that was lost in a fault, the ones
- * that follow it wait for its timeout. */
-static bool is_queued(const struct ledger *ledger, const struct ledger_operation *operation)
+static bool follows_without_fault(const struct cluster *cluster, server_id id, server_id leader)
 {
-    for (const struct ledger_operation *other = &ledger->operations[1]; other < operation; other++)
-        if (other->connection == operation->connection && other->outcome == LEDGER_PENDING)
-            return true;
-    return false;
+    const struct sim_server *server = &cluster->servers[id];
+    const struct judged *judged = &cluster->checks.servers[id];
+    return sim_server_is_healthy(server) && !server->stray && !server->asked_to_stop &&
+           !judged->damaged && server->server->raft.leader == leader &&
+           server->server->raft.log.last_index >=
+               cluster->servers[leader].server->raft.log.base.index;
+}
+
+/* A member that took long to reach its target may be far behind again, and gets a new one. */
+static bool has_caught_up(struct cluster *cluster, server_id id, server_id leader)
+{
+    struct healthy_member *member = &cluster->checks.healthy.members[id];
+    u64 last_index = cluster_last_index(cluster, leader);
+    if (member->target_index == 0 ||
+        cluster->world.now_ns > member->target_ns + wait_limit_ns(cluster)) {
+        member->target_index = last_index;
+        member->target_ns = cluster->world.now_ns;
+    }
+    return cluster->servers[id].server->raft.last_applied >=
+           u64_min(member->target_index, last_index);
+}
+
+/* Lets members begin to serve, and begins the period once they are a quorum. */
+static void admit(struct cluster *cluster, struct healthy *healthy)
+{
+    u64 now_ns = cluster->world.now_ns;
+    u64 grace_ns = cluster->config.election_timeout.max_ns + wait_limit_ns(cluster);
+    if (healthy->since_ns == 0 && (awaits_retry(cluster) || is_bulk_loading(cluster)))
+        healthy_disturb(cluster);
+    if (!cluster->timers_on || now_ns < healthy->disturbed_ns + grace_ns ||
+        cluster_is_changing(cluster))
+        return;
+    server_id leader = cluster_leader(cluster);
+    if (now_ns < cluster->checks.servers[leader].led_since_ns + grace_ns)
+        return;
+    cluster_set set = serving(cluster);
+    for (cluster_set rest = cluster->members.all & ~set; rest != 0; rest &= rest - 1) {
+        server_id id = cluster_set_first(rest);
+        if (follows_without_fault(cluster, id, leader) &&
+            !links_are_faulty(cluster, set | cluster_set_of(leader) | cluster_set_of(id)) &&
+            has_caught_up(cluster, id, leader)) {
+            set |= cluster_set_of(id);
+            healthy->members[id].serving_ns = now_ns;
+        }
+    }
+    if (healthy->since_ns == 0 && cluster_set_has(set, leader) &&
+        members_could_lead(cluster, set & ~cluster_lost(cluster)))
+        healthy->since_ns = now_ns;
+}
+
+/* From when on the commands at this server count; TIME_NEVER: they do not. */
+static u64 covered_since_ns(const struct healthy *healthy, server_id id)
+{
+    u64 serving_ns = healthy->members[id].serving_ns;
+    return healthy->since_ns != 0 && serving_ns != 0 ? u64_max(healthy->since_ns, serving_ns)
+                                                     : TIME_NEVER;
 }
 
 /* The rounds that the mail waiting for this server will take. */
@@ -116,7 +148,7 @@ static u64 queued_rounds(const struct sim_server *server)
 static bool is_overloaded(const struct cluster *cluster)
 {
     enum { ROUNDS_MAX = 4 }; /* a write passes the queue up to four times: see wait_limit_ns */
-    for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1) {
+    for (cluster_set rest = serving(cluster); rest != 0; rest &= rest - 1) {
         const struct sim_server *server = &cluster->servers[cluster_set_first(rest)];
         u64 idle_ns = cluster->world.now_ns - cluster->checks.servers[server->id].log_changed_ns;
         if (server->server != NULL && server->server->options.background_sync_ns == 0 &&
@@ -126,29 +158,54 @@ static bool is_overloaded(const struct cluster *cluster)
     return false;
 }
 
-void healthy_tick(struct cluster *cluster)
+/* A full send queue drops replies, and a simulated link, unlike TCP, drops frames without ending
+ * the connection. The follower cannot notice either, so the command waits for `forward-timeout`. */
+static bool may_be_dropped(struct cluster *cluster, const struct ledger_operation *operation)
 {
-    struct healthy *healthy = &cluster->checks.healthy;
+    server_id leader = cluster_leader(cluster);
+    if (leader == SERVER_NONE || leader == operation->server)
+        return false;
+    return operation->invoked_ns <=
+           u64_max(cluster_link(cluster, operation->server, leader)->forward_dropped_ns,
+                   cluster_link(cluster, leader, operation->server)->forward_dropped_ns);
+}
+
+/* Looks at each connection's oldest command, since the others may have to wait for it. */
+static void check_waits(struct cluster *cluster, server_id id, u64 since_ns)
+{
     const struct ledger *ledger = &cluster->checks.oracle.ledger;
     u64 now_ns = cluster->world.now_ns;
-    if (healthy->since_ns != 0 ? is_overloaded(cluster)
-                               : healthy->enabled && has_recovered(cluster, healthy))
-        healthy->since_ns = now_ns;
-    for (; healthy->checked < ledger->count; healthy->checked++) {
-        const struct ledger_operation *operation = &ledger->operations[healthy->checked + 1];
-        if (operation->outcome != LEDGER_PENDING || !is_covered(cluster, operation))
+    for (const struct client *client = cluster->clients; client != NULL; client = client->next) {
+        const struct client_connection *connection = &client->connections[id];
+        const struct client_call *oldest = connection->calls;
+        if (oldest == NULL || oldest->operation == 0)
             continue;
-        if (now_ns - operation->invoked_ns > wait_limit_ns(cluster) / 2 &&
-            is_queued(ledger, operation))
-            continue;
-        if (now_ns - operation->invoked_ns > wait_limit_ns(cluster))
+        const struct ledger_operation *operation = &ledger->operations[oldest->operation];
+        u64 waited_ns = now_ns - u64_max(operation->invoked_ns, connection->advanced_ns);
+        if (waited_ns > wait_limit_ns(cluster) && !may_be_dropped(cluster, operation))
             cluster_fail(cluster, "no long wait while healthy", 0,
                          "a %s of client %s has waited " U64
                          " ms at server %u; the cluster has been healthy for " U64 " ms",
                          operation->writes ? "write" : "read", operation->client,
-                         (now_ns - operation->invoked_ns) / NS_PER_MS, operation->server,
-                         (now_ns - healthy->since_ns) / NS_PER_MS);
+                         waited_ns / NS_PER_MS, id, (now_ns - since_ns) / NS_PER_MS);
+    }
+}
+
+void healthy_tick(struct cluster *cluster)
+{
+    struct healthy *healthy = &cluster->checks.healthy;
+    u64 now_ns = cluster->world.now_ns;
+    if (healthy->enabled && !healthy_is_complete(cluster))
+        admit(cluster, healthy);
+    if (healthy->since_ns == 0)
         return;
+    if (is_overloaded(cluster))
+        healthy->since_ns = now_ns;
+    for (cluster_set rest = serving(cluster); rest != 0; rest &= rest - 1) {
+        server_id id = cluster_set_first(rest);
+        u64 since_ns = covered_since_ns(healthy, id);
+        if (now_ns > since_ns && now_ns - since_ns > wait_limit_ns(cluster))
+            check_waits(cluster, id, since_ns);
     }
 }
 
@@ -167,7 +224,8 @@ static bool is_caused_by_settings(const struct cluster *cluster, const char *tex
 void healthy_error(struct cluster *cluster, const struct ledger_operation *operation,
                    const char *text)
 {
-    if (is_covered(cluster, operation) && !is_caused_by_settings(cluster, text))
+    if (operation->invoked_ns >= covered_since_ns(&cluster->checks.healthy, operation->server) &&
+        !is_caused_by_settings(cluster, text))
         cluster_fail(cluster, "no error while healthy", 0,
                      "server %u replies \"%s\" to client %s; the cluster has been healthy for " U64
                      " ms",

@@ -3,7 +3,7 @@
 #include "server/rules/trust.h"
 #include "tools/raftsim/sim/checks_see.h"
 
-enum { POLL_MS = 25, LOAD_MS = 500 };
+enum { POLL_MS = 25, LOAD_MS = 500, SYNC_MS_MAX = 50 };
 
 /* The leader's configuration if no change is planned or in progress; else NULL. */
 static const struct configuration *settled_configuration(const struct cluster *cluster)
@@ -90,17 +90,52 @@ static void change_vote(struct cluster *cluster, server_id id, bool votes)
                  votes ? "promoted" : "demoted", client_answer(client)->text);
 }
 
+static void set_disks(struct cluster *cluster, enum cluster_disk_fault fault, u64 ns)
+{
+    for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1)
+        cluster_disk(cluster, cluster_set_first(rest), fault, ns);
+}
+
+/* With other settings a follower on a slow disk may fall behind, or need a snapshot. */
+static bool all_use_the_writer(const struct cluster *cluster)
+{
+    for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1) {
+        const struct server_options *options = &cluster->servers[cluster_set_first(rest)].options;
+        if (options->background_sync_ns == 0 ||
+            options->snapshot_log_bytes < options->segment_bytes)
+            return false;
+    }
+    return true;
+}
+
+/* Equally slow disks are no reason for a transfer to fail. */
+static void transfer_to(struct cluster *cluster, server_id id, u64 load_per_second)
+{
+    struct client *client = cluster_client(cluster, "probe");
+    set_disks(cluster, CLUSTER_DISK_SLOW,
+              rng_range(&cluster->load_rng, 1, SYNC_MS_MAX) * NS_PER_MS);
+    cluster_load(cluster, load_per_second, 2 * LOAD_MS * NS_PER_MS, 0, 0);
+    cluster_run(cluster, LOAD_MS * NS_PER_MS);
+    client_send(client, &(struct client_request){.op = CLIENT_TRANSFER, .target = id});
+    cluster_client_wait(cluster, client);
+    if (client_answer(client)->kind != ANSWER_OK)
+        cluster_fail(cluster, "transfers complete while healthy", 0,
+                     "server %u did not take over; the reply to the request was \"%s\"", id,
+                     client_answer(client)->text);
+    set_disks(cluster, CLUSTER_DISK_HEAL, 0);
+}
+
 void healthy_probe(struct cluster *cluster, u64 load_per_second)
 {
     struct healthy *healthy = &cluster->checks.healthy;
     u64 deadline_ns = cluster->world.now_ns + checks_time_to_settle_ns(cluster);
     /* A server that lost its disk cannot be promoted, and the others' votes may all be needed. */
-    while (healthy->since_ns == 0 || has_open_order(cluster) ||
+    while (!healthy_is_complete(cluster) || has_open_order(cluster) ||
            (cluster_lost(cluster) == 0 && settled_configuration(cluster) == NULL)) {
         reinitialise_refused(cluster);
         if (keep_waiting(cluster, deadline_ns))
             continue;
-        if (healthy->since_ns == 0)
+        if (!healthy_is_complete(cluster))
             cluster_fail(cluster, "progress", 0,
                          "all faults are healed, but no healthy period begins");
         else
@@ -115,6 +150,11 @@ void healthy_probe(struct cluster *cluster, u64 load_per_second)
         cluster_lost(cluster) != 0)
         return;
     server_id id = cluster_pick(&cluster->load_rng, followers);
+    if (cluster_set_has(cluster_voters(cluster), id) && all_use_the_writer(cluster) &&
+        rng_chance(&cluster->load_rng, 1, 2)) {
+        transfer_to(cluster, id, load_per_second);
+        return;
+    }
     healthy->pinned = true;
     if (cluster_set_has(cluster_voters(cluster), id))
         change_vote(cluster, id, false);

@@ -88,6 +88,7 @@ struct link {
     u64 answer_bytes;          /* answers to forwarded commands that `from` has lately sent, */
     u64 answers_since_ns;      /* since then */
     bool room_awaited;         /* `from` is about to hear that there is room for more */
+    u64 forward_dropped_ns;    /* a forwarded command or its reply, on this connection; 0: none */
     u64 last_arrival_ns;       /* keeps the order within a connection */
     struct frame_list backlog; /* arrived, not yet taken in by `to` */
     bool retrying;
@@ -197,8 +198,8 @@ struct sim_server {
     u64 last_digest;
     bool was_sent_malformed; /* an entry, at any time in this run */
     bool corrupted;          /* by cluster_diverge, at any time in this run */
-    u64 last_configuration; /* index of its newest configuration */
-    u32 last_staying;       /* members_staying of that configuration */
+    u64 last_configuration;  /* index of its newest configuration */
+    u32 last_staying;        /* members_staying of that configuration */
 };
 
 /* ---- clients ---- */
@@ -238,6 +239,7 @@ struct client_call {
 /* The server's end of a client's connection. */
 struct client_connection {
     u64 number;       /* 0: not open */
+    u64 advanced_ns;  /* when its oldest call last ended */
     u64 first_number; /* before any reconnection; a server keeps writes in order across those */
     struct client **owner; /* of its commands; servers tell connections apart by this address */
     struct ordering ordering;
@@ -418,6 +420,7 @@ bool sim_server_is_live(const struct sim_server *server);
 bool shortages_last(const struct sim_server *server);
 /* Whether any link has a fault. */
 bool network_is_faulty(const struct cluster *cluster);
+bool links_are_faulty(const struct cluster *cluster, cluster_set among);
 /* When the round began that appended last; that is now, where nothing takes time. */
 u64 timed_round_ns(const struct sim_server *server);
 /* Draws from a range. */

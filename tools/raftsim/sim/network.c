@@ -94,6 +94,7 @@ static void connect_attempt(void *object, u64 argument)
     link->connected = true;
     link->standing = true;
     link->last_arrival_ns = 0;
+    link->forward_dropped_ns = 0;
     post_peer(from, MAIL_CONNECTED, link->to);
 }
 
@@ -258,6 +259,14 @@ bool network_is_arrival(const struct event *event)
     return event->run == frame_arrives;
 }
 
+static void drop(struct link *link, struct frame *frame)
+{
+    bool is_forward = frame->kind == MESSAGE_FORWARD || frame->kind == MESSAGE_FORWARD_REPLY;
+    if (is_forward && frame->epoch == link->epoch)
+        link->forward_dropped_ns = link->cluster->world.now_ns;
+    sim_free(frame);
+}
+
 void network_take_in(struct frame *frame)
 {
     struct link *link = frame->link;
@@ -266,7 +275,7 @@ void network_take_in(struct frame *frame)
                 (frame->epoch != 0 && frame->epoch != link->epoch) ||
                 link->backlog.bytes + frame->size > BACKLOG_BYTES_MAX;
     if (lost) {
-        sim_free(frame);
+        drop(link, frame);
         return;
     }
     if (link->backlog.first == NULL && !link->stalled && sim_server_is_live(to) &&
@@ -302,7 +311,7 @@ static void launch(struct link *link, struct frame *frame)
 {
     struct rng *rng = &link->cluster->net_rng;
     if (link->cut || by_chance(rng, link->loss_ppm)) {
-        sim_free(frame);
+        drop(link, frame);
         return;
     }
     if (by_chance(rng, link->duplicate_ppm))
@@ -340,6 +349,8 @@ bool network_send(struct transport *transport, struct message *message)
     link->sent[message->kind]++;
     link->sent_bytes[message->kind] += message_payload_size(message);
     if (!link->connected || is_queue_full(link)) {
+        if (message->kind == MESSAGE_FORWARD_REPLY) /* a FORWARD's sender notices, and retries */
+            link->forward_dropped_ns = cluster->world.now_ns;
         message_release(message);
         return false;
     }
