@@ -1,9 +1,11 @@
 /* healthy_probe.c - the fault-free phase at the end of a chaos run. See healthy.h. */
+#include <string.h>
+
 #include "server/rules/membership.h"
 #include "server/rules/trust.h"
 #include "tools/raftsim/sim/checks_see.h"
 
-enum { POLL_MS = 25, LOAD_MS = 500, SYNC_MS_MAX = 50 };
+enum { POLL_MS = 25, LOAD_MS = 500, SYNC_MS_MIN = 30, SYNC_MS_MAX = 60 };
 
 /* The leader's configuration if no change is planned or in progress; else NULL. */
 static const struct configuration *settled_configuration(const struct cluster *cluster)
@@ -108,18 +110,19 @@ static bool all_use_the_writer(const struct cluster *cluster)
     return true;
 }
 
-/* Equally slow disks are no reason for a transfer to fail. */
+/* Equally slow disks are no reason for the leader to abort a transfer. The election that follows
+ * waits for the disks, so it may take several attempts, and another server may win. */
 static void transfer_to(struct cluster *cluster, server_id id, u64 load_per_second)
 {
     struct client *client = cluster_client(cluster, "probe");
     set_disks(cluster, CLUSTER_DISK_SLOW,
-              rng_range(&cluster->load_rng, 1, SYNC_MS_MAX) * NS_PER_MS);
+              rng_range(&cluster->load_rng, SYNC_MS_MIN, SYNC_MS_MAX) * NS_PER_MS);
     cluster_load(cluster, load_per_second, 2 * LOAD_MS * NS_PER_MS, 0, 0);
     cluster_run(cluster, LOAD_MS * NS_PER_MS);
     client_send(client, &(struct client_request){.op = CLIENT_TRANSFER, .target = id});
     cluster_client_wait(cluster, client);
-    if (client_answer(client)->kind != ANSWER_OK)
-        cluster_fail(cluster, "transfers complete while healthy", 0,
+    if (strstr(client_answer(client)->text, "take over in time") != NULL)
+        cluster_fail(cluster, "no aborted transfer while healthy", 0,
                      "server %u did not take over; the reply to the request was \"%s\"", id,
                      client_answer(client)->text);
     set_disks(cluster, CLUSTER_DISK_HEAL, 0);
