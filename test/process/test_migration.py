@@ -8,6 +8,7 @@ import subprocess
 import threading
 import time
 
+import pytest
 import redis
 
 from beside_redis import BesideRedis
@@ -195,6 +196,51 @@ class Import(Migration):
                 shown += data
         self.assert_result((process.wait(), shown.decode()), 0, r"% +\d+ of 10001 keys", "10001 keys are equal")
         self.assertEqual(cluster.wait_for_leader().client().llen("list"), 50000)
+
+
+@pytest.mark.extended
+class FromRedisCluster(Migration):
+    def start_node(self):
+        port, bus = free_ports(2)
+        home = os.path.join(self.directory, f"node-{port}")
+        os.mkdir(home)
+        process = launcher.Process(
+            ["redis-server", "--port", str(port), "--bind", "127.0.0.1", "--save", "", "--dir", home,
+             "--cluster-enabled", "yes", "--cluster-port", str(bus), "--cluster-node-timeout", "600000"],
+            home + ".log", port)
+        process.spawn()
+        self.addCleanup(process.kill)
+
+        def answers():
+            with contextlib.suppress(redis.ConnectionError):
+                return connect(port).ping()
+        wait_until("redis-server answers", answers)
+        return port, bus
+
+    def test_each_master_in_turn(self):
+        def ask(port, *words):
+            return connect(port).execute_command("CLUSTER", *words)
+        (first, bus), (second, _), (replica, _) = (self.start_node() for _ in range(3))
+        ask(first, "ADDSLOTSRANGE", 0, 8191)
+        ask(second, "ADDSLOTSRANGE", 8192, 16383)
+        for port in (second, replica):
+            ask(port, "MEET", "127.0.0.1", first, bus)
+        wait_until("the nodes form a cluster",
+                   lambda: all(b"cluster_state:ok" in ask(port, "INFO") for port in (first, second, replica)))
+        ask(replica, "REPLICATE", ask(first, "MYID"))
+        keys = {first: [], second: []}
+        for key in (b"k%d" % i for i in range(40)):
+            port = first if ask(first, "KEYSLOT", key) < 8192 else second
+            connect(port).execute_command(("SET", "RPUSH", "SADD")[len(keys[port]) % 3], key, key)
+            keys[port].append(key)
+        for port in (first, second, first):
+            self.assert_result(self.run_import(url=f"redis://127.0.0.1:{port}"), 0, "import each of its masters",
+                               f"{len(keys[port])} keys are equal, 0 differ")
+        self.assertRegex(self.run_import("--dry-run", url=f"redis://127.0.0.1:{second}")[1],
+                         f"would copy {len(keys[second])} keys")
+        self.assert_result(self.run_import("--prune", url=f"redis://127.0.0.1:{first}"), 64, "each master without it")
+        self.assert_result(self.run_import(url=f"redis://127.0.0.1:{replica}"), 64, "is a replica")
+        self.assertCountEqual(connect(self.one.port).keys(), keys[first] + keys[second])
 
 
 class Limits(Migration):

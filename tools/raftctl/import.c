@@ -35,6 +35,7 @@ struct import {
     struct progress_bar progress;
     u32 database;
     bool retrying; /* the current page */
+    bool is_shard; /* the source is one master of a Redis Cluster */
 
     u64 copied;
     u64 bytes; /* of their names and elements */
@@ -192,6 +193,24 @@ static void count_source_keys(struct import *import, const struct answer *info)
     }
 }
 
+/* A node of a Redis Cluster answers only for the keys in its own slots, and a replica for none. */
+static enum error_code accept_shard(struct import *import, const struct answer *info,
+                                    struct error *error)
+{
+    const char *name = import->source.name;
+    if (strncmp(info_field(info, "role"), "slave", 5) == 0)
+        return error_set(error, ERROR_USAGE,
+                         "%s is a replica in a Redis Cluster: import each master instead", name);
+    if (import->raftctl->prune)
+        return error_set(error, ERROR_USAGE,
+                         "%s is one node of a Redis Cluster, and --prune would delete the keys of "
+                         "the others: import each master without it",
+                         name);
+    printf("%s is one node of a Redis Cluster: import each of its masters\n", name);
+    import->is_shard = true;
+    return ERROR_NONE;
+}
+
 static enum error_code take_info(struct import *import, const struct answer *source,
                                  const struct answer *cluster, struct error *error)
 {
@@ -211,9 +230,9 @@ static enum error_code take_info(struct import *import, const struct answer *sou
     if (import->limits.key_bytes_max == 0)
         return error_set(error, ERROR_UNAVAILABLE, "%s does not report its limits: upgrade it",
                          import->cluster.name);
-    if (size == 0 && info_count(source, "cluster_enabled") != 0)
-        printf("%s is one node of a Redis Cluster: import each of its masters\n",
-               import->source.name);
+    if (size == 0 && info_count(source, "cluster_enabled") != 0 &&
+        accept_shard(import, source, error) != ERROR_NONE)
+        return error->code;
     count_source_keys(import, source);
     return ERROR_NONE;
 }
@@ -415,6 +434,8 @@ static enum error_code run_pass(struct import *import, const struct pass *pass, 
 static enum error_code run_extra_pass(struct import *import, struct error *error)
 {
     static const struct pass pass = {"scan", true, find_extra};
+    if (import->is_shard)
+        return ERROR_NONE;
     enum error_code code = run_pass(import, &pass, error);
     const char *outcome = !import->raftctl->prune    ? "--prune deletes them"
                           : import->raftctl->dry_run ? "they would be deleted"
