@@ -11,8 +11,9 @@
 struct blocked {
     struct blocking_steps steps;
     struct connection *connection;
-    u64 active_ns; /* when the latest attempt began */
-    bool muted;    /* by CLIENT REPLY */
+    u64 received_ns; /* when the command was read from the socket */
+    u64 active_ns;   /* when the latest attempt began */
+    bool muted;      /* by CLIENT REPLY */
     bool unblock_with_error;
 };
 

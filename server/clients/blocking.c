@@ -1,9 +1,13 @@
 /* blocking.c - see blocking.h. */
 #include "server/clients/blocking.h"
 
+#include <poll.h>
+
 #include "common/memory.h"
 #include "common/value.h"
 #include "server/clients/blocked.h"
+
+#define PROMPT_MIN_NS (100 * NS_PER_MS)
 
 static const char closing_error[] = "UNBLOCKED the connection is closing; nothing was executed";
 
@@ -35,11 +39,33 @@ static void submit_step(struct clients *clients, struct blocked *blocked)
     blocked->active_ns = clients->now_ns;
 }
 
-/* Like any other command, the first attempt is completed for a client that has closed its side. */
-static bool is_abandoned(const struct blocked *blocked)
+/* Whether the command has taken longer than an election timeout. */
+static bool is_late(const struct clients *clients, const struct blocked *blocked)
+{
+    u64 elapsed_ns = clients->now_ns - blocked->received_ns;
+    if (elapsed_ns <= PROMPT_MIN_NS || clients->options.liveness == NULL)
+        return false;
+    struct server_status status;
+    status_take_stalled(clients->options.liveness, clients->now_ns, &status);
+    return elapsed_ns > status.raft_election_timeout_ms * NS_PER_MS;
+}
+
+/* The port does not watch a connection's input while earlier commands hold it up. */
+static bool has_closed_unnoticed(const struct connection *connection)
+{
+    struct pollfd socket = {.fd = connection->fd, .events = POLLRDHUP};
+    return poll(&socket, 1, 0) > 0;
+}
+
+/* A client that has closed only its sending side looks like one that has left. It is served if the
+ * first attempt is prompt. */
+static bool is_abandoned(const struct clients *clients, const struct blocked *blocked)
 {
     const struct connection *connection = blocked->connection;
-    return blocked->steps.waiter.has_waited && (connection->closing || connection->hung_up);
+    bool closed = connection->closing || connection->hung_up;
+    if (blocked->steps.waiter.has_waited)
+        return closed;
+    return is_late(clients, blocked) && (closed || has_closed_unnoticed(connection));
 }
 
 /* Submits the next step, unless permissions or the server's condition have changed since the
@@ -66,6 +92,7 @@ void blocking_begin(struct clients *clients, struct connection *connection,
 {
     struct blocked *blocked = memory_alloc(sizeof(*blocked));
     *blocked = (struct blocked){.connection = connection,
+                                .received_ns = connection->heard_ns,
                                 .muted = connection->quiet || connection->quiet_this};
     connection->blocked = blocked;
     connection->blocked_memory =
@@ -95,7 +122,7 @@ void blocking_take_reply(struct clients *clients, struct connection *connection,
     if (next == BLOCKING_REPLY) {
         reply_convert(reply->to, reply->protocol, value, size);
         blocked_finish(clients, blocked, reply->to, value[0] != '-');
-    } else if (is_abandoned(blocked)) {
+    } else if (is_abandoned(clients, blocked)) {
         reply_error(reply, "%s", closing_error);
         blocked_finish(clients, blocked, reply->to, false);
         connection_close_when_done(connection);
@@ -121,7 +148,7 @@ static void resume(void *context, struct blocking_steps *steps, enum blocking_wa
         reply_error(&reply, "UNBLOCKED client unblocked via CLIENT UNBLOCK");
     } else if (expired) {
         reply_null_array(&reply);
-    } else if (is_abandoned(blocked)) {
+    } else if (is_abandoned(clients, blocked)) {
         reply_error(&reply, "%s", closing_error);
     } else if (proceed(clients, blocked, &reply)) {
         return;

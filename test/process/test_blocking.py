@@ -3,7 +3,9 @@ import collections
 import itertools
 import os
 import signal
+import socket
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -144,7 +146,7 @@ class OneServer(Blocking):
         self.assertEqual(ask("BLPOP k 0"), ["k", "a"])
 
     def test_a_client_that_closes_its_side_gets_what_is_there(self):
-        self.start()
+        self.start(CALM)
         replies = talk(self.server.port, b"RPUSH k a\r\nBLPOP k 0\r\nBLPOP k 0\r\nPING\r\n")
         self.assertEqual(replies[:2], [(":", b"1"), ("*", [("$", b"k"), ("$", b"a")])])
         self.assertNotIn(("+", b"PONG"), replies)
@@ -201,6 +203,29 @@ class OneServer(Blocking):
 
 
 class Failures(Blocking):
+    def test_nothing_is_popped_for_a_client_that_left_during_an_outage(self):
+        cluster = self.cluster(settings=PATIENT).start()
+        server, others = cluster.wait_for_leader(), cluster.followers()
+        ask = Wire(self, server)
+        ask("RPUSH jobs a b c d")
+        *leavers, stays = (Wire(self, server) for _ in range(4))
+        for wire in (*leavers, stays):
+            wire("EXISTS jobs")
+        for other in others:
+            other.signal(signal.SIGSTOP)
+        for leaver, before in zip(leavers, ([], ["SET k 1"], ["SET k 1", "GET k"])):
+            leaver.send(*before, "BRPOP jobs 1")
+            leaver.socket.shutdown(socket.SHUT_WR)  # the server sees the same as after a close
+        stays.send("BRPOP jobs 1")
+        timeout_ms = server.info()["raft_election_timeout_ms"]
+        time.sleep(2 * timeout_ms / 1000 + 0.2)  # a lower bound for the length of the outage
+        for other in others:
+            other.signal(signal.SIGCONT)
+        for leaver in leavers:
+            self.assertRegex(list(iter(leaver.read, ""))[-1], "^-UNBLOCKED")
+        self.assertEqual(stays.read(), ["jobs", "d"])
+        self.assertEqual(ask("LRANGE jobs 0 -1"), ["a", "b", "c"])
+
     def test_waiters_survive_a_leader_kill(self):
         cluster = self.cluster(settings=PATIENT).start()
         leader, followers = cluster.wait_for_leader(), cluster.followers()
