@@ -55,8 +55,10 @@ enum local_flag {
     /* A command with an ACL category needs a confirmed login (login.h), and so a quorum. Except: */
     LOCAL_NO_DATA = 16, /* it exposes no data */
     LOCAL_APPLIED_DATA =
-        32,             /* it exposes only applied state, and that state has no access control */
-    LOCAL_OWN_DATA = 64 /* it asks no other server, and this one has caught up and found none */
+        32,              /* it exposes only applied state, and that state has no access control */
+    LOCAL_OWN_DATA = 64, /* it asks no other server, and this one has caught up and found none */
+
+    LOCAL_IN_MULTI = 128 /* as LOCAL_INSTANT inside MULTI, but timed outside */
 };
 
 /* A command that the port handles itself. Store commands are in kv/kv_command_table.h. */

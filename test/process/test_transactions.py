@@ -38,6 +38,15 @@ class Transactions(Case):
         self.cluster_ = self.cluster(settings=CALM + "leader-wait 30s\nforward-timeout 30s\n").start()
         self.leader = self.cluster_.wait_for_leader()
 
+    def test_info_inside_multi(self):
+        for server, role in ((self.leader, "master"), (self.cluster_.followers()[0], "slave")):
+            client = server.client()
+            client.set("k", 1)
+            client.execute_command("RAFT.BARRIER")
+            part, size, whole = client.pipeline().info("Server").dbsize().info().execute()
+            self.assertEqual((part["tcp_port"], size, "role" in part), (server.port, 1, False))
+            self.assertEqual((whole["role"], whole["db0"]["keys"], "raft_term" in whole), (role, 1, False))
+
     def test_of_redis_py_at_any_server(self):
         for server in self.cluster_.servers:
             with server.client() as client:

@@ -1,7 +1,8 @@
 /* info.c - INFO: what the server is doing, in Redis' sections and one of our own, "raft".
  *
  * What concerns clients and the process is known here. The rest is in the status that the
- * server thread gives; INFO asks for that only when a wanted section needs it. */
+ * server thread gives; INFO asks for that only when a wanted section needs it. Inside MULTI it
+ * cannot wait for the status: it reports what the port knows, and omits the section "raft". */
 #include <stdio.h>
 #include <sys/resource.h>
 #include <sys/utsname.h>
@@ -64,7 +65,7 @@ void command_run_info(struct call *call)
     }
     for (u32 s = 0; s < ARRAY_LENGTH(sections); s++)
         needs_status |= (wanted & 1U << s) != 0 && sections[s].needs_status;
-    if (needs_status) {
+    if (needs_status && call->connection->transaction == NULL) {
         call->outcome = CALL_STATUS;
         call->shape = SHAPE_INFO;
         call->details = wanted;
@@ -81,7 +82,7 @@ void info_write(struct clients *clients, u32 wanted, const struct server_status 
                 struct buffer *to)
 {
     for (u32 s = 0; s < ARRAY_LENGTH(sections); s++) {
-        if ((wanted & 1U << s) == 0)
+        if ((wanted & 1U << s) == 0 || (status == NULL && sections[s].write == write_raft))
             continue;
         buffer_append_format(to, "%s# %s\r\n", to->size > 0 ? "\r\n" : "", sections[s].title);
         sections[s].write(clients, status, to);
@@ -234,14 +235,15 @@ static void write_stats(struct clients *clients, const struct server_status *sta
 static void write_replication(struct clients *clients, const struct server_status *status,
                               struct buffer *to)
 {
-    if (status_leads(status)) {
+    server_id leader =
+        status != NULL ? (server_id)status->raft_leader_id : atomic_load(&clients->sentinel.leader);
+    if (status != NULL ? status_leads(status) : leader == clients->options.self) {
         buffer_append_format(to, "role:master\r\nconnected_slaves:%u\r\n",
                              clients->configuration.count > 0 ? clients->configuration.count - 1
                                                               : 0);
         return;
     }
-    const struct member *member =
-        configuration_member(&clients->configuration, (server_id)status->raft_leader_id);
+    const struct member *member = configuration_member(&clients->configuration, leader);
     char host[ADDRESS_SIZE] = "?";
     u32 port = 0;
     if (member != NULL)
@@ -286,7 +288,7 @@ static void write_cluster(struct clients *clients, const struct server_status *s
 static void write_keyspace(struct clients *clients, const struct server_status *status,
                            struct buffer *to)
 {
-    const struct kv_view totals = {.keys = {status->machine_keys}};
+    const struct kv_view totals = {.keys = {status != NULL ? status->machine_keys : 0}};
     const struct kv_view *store = clients->options.store != NULL ? clients->options.store : &totals;
     for (u32 i = 0; i < KV_DATABASES; i++) {
         u64 keys = store->keys[i];

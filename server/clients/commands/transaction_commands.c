@@ -4,9 +4,9 @@
  * What a client sends in one piece, and what it sends one by one, is the same. Texts, and what ends
  * or spoils a transaction, are Redis'.
  *
- * Of the port's own commands those may be queued that look at nothing but their words: they are
- * answered when they come, and the answer waits with the others. TIME, PUBLISH and SPUBLISH become
- * store commands. The rest is refused.
+ * Of the port's own commands INFO and those that look at nothing but their words may be queued:
+ * they are answered when they come, and the answer waits with the others. TIME, PUBLISH and
+ * SPUBLISH become store commands. The rest is refused.
  *
  * All queued commands together may be as large, and have as many words, as a single one. */
 #include "common/clock.h"
@@ -89,7 +89,7 @@ static bool queue_local(struct call *call, struct transaction *transaction,
     const struct kv_command_info *nested = kv_command_find_nested(&call->arguments[0]);
     if (nested != NULL)
         return queue_nested(call, nested, reply);
-    if (!command_has(command, LOCAL_INSTANT)) {
+    if (!command_has(command, LOCAL_INSTANT) && !command_has(command, LOCAL_IN_MULTI)) {
         reply_error(reply, "ERR Command not allowed inside a transaction");
         return false;
     }

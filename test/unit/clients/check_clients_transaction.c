@@ -86,7 +86,7 @@ START_TEST(queue__one_that_is_refused_spoils_all)
         {"HELLO 3\r\n", not_allowed},
         {"CLIENT REPLY OFF\r\n", not_allowed},
         {"CONFIG SET heartbeat 1s\r\n", not_allowed},
-        {"INFO\r\n", not_allowed},
+        {"RAFT.STATUS\r\n", not_allowed},
         {"RAFT.TRANSFER\r\n", not_allowed},
         {"RAFT.DO 1 1 INCR k\r\n", not_allowed},
         {"RAFT.SESSION OPEN\r\n", not_allowed},
