@@ -145,6 +145,24 @@ void kv_collection_remove_ranked(struct kv_collection *collection, u64 first, u6
     kv_tree_remove(&collection->index, first, count);
 }
 
+void kv_collection_rebuild_without(struct kv_collection *collection, u64 first, u64 count)
+{
+    ASSERT(collection->type == KV_TYPE_ZSET);
+    kv_tree_remove(&collection->index, first, count);
+    kv_tree_release(&collection->entries);
+    struct kv_cursor cursor;
+    struct kv_entry indexed;
+    kv_cursor_open(&cursor, &collection->index, 0, false);
+    while (kv_cursor_next(&cursor, &indexed)) {
+        const struct kv_entry entry = {
+            {indexed.key.data + KV_SCORE_SIZE, indexed.key.size - KV_SCORE_SIZE},
+            {indexed.key.data, KV_SCORE_SIZE}};
+        struct kv_path path;
+        (void)kv_tree_seek(&collection->entries, &entry.key, &path);
+        kv_tree_put_at(&collection->entries, &path, &entry);
+    }
+}
+
 struct kv_argument kv_collection_metadata(const struct kv_collection *collection)
 {
     if (collection->type != KV_TYPE_STREAM || collection->index.root == NULL)

@@ -54,6 +54,8 @@ bool kv_collection_delete(struct kv_collection *collection, const struct kv_argu
 u64 kv_collection_rank(const struct kv_collection *collection, const struct kv_entry *entry);
 /* Removes a range of ranks of a sorted set's index. Costs two updates per member. */
 void kv_collection_remove_ranked(struct kv_collection *collection, u64 first, u64 count);
+/* The same, at the cost of one insertion per member that remains. */
+void kv_collection_rebuild_without(struct kv_collection *collection, u64 first, u64 count);
 
 /* A stream's metadata; empty if it has none, and for other types. */
 struct kv_argument kv_collection_metadata(const struct kv_collection *collection);

@@ -290,6 +290,21 @@ void kv_execute_linsert(struct execution *execution)
     memory_free(search.ranks);
 }
 
+/* Removes each run of adjacent matches at once. Scripts still pay one descent per match. */
+static void remove_matches(struct kv_handle *list, const struct search *search)
+{
+    const u64 *ranks = search->ranks;
+    for (u64 i = 0, run; ranks != NULL && i < search->matches; i += run) {
+        run = 1;
+        while (i + run < search->matches &&
+               ranks[i + run] == (search->backward ? ranks[i] - run : ranks[i] + run))
+            run++;
+        u64 first = search->backward ? ranks[i + run - 1] : ranks[i] - i;
+        kv_tree_remove(&kv_edit(list)->entries, first, run);
+        list->kv->forest.work += (run - 1) * KV_DESCENT_WORK;
+    }
+}
+
 void kv_execute_lrem(struct execution *execution)
 {
     struct kv_handle list;
@@ -300,8 +315,7 @@ void kv_execute_lrem(struct execution *execution)
                             .backward = count < 0,
                             .matches_max = count < 0 ? 0 - (u64)count : (u64)count};
     if (find(execution, &list, &search) && kv_afford(execution, 0, search.matches)) {
-        for (u64 i = 0; search.ranks != NULL && i < search.matches; i++)
-            kv_tree_remove(&kv_edit(&list)->entries, search.ranks[i] - (count < 0 ? 0 : i), 1);
+        remove_matches(&list, &search);
         kv_commit(&list, "lrem");
         value_integer(execution->answer, (i64)search.matches);
     }

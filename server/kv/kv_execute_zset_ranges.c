@@ -243,18 +243,45 @@ void kv_execute_zlexcount(struct execution *execution)
     count_range(execution, BY_MEMBER);
 }
 
+/* A number of members, and their bytes in the index. */
+struct portion {
+    u64 members;
+    u64 bytes;
+};
+
+/* In proportion to what kv_zset_afford_changes charges. */
+static u64 cost_of(struct portion portion)
+{
+    return portion.members * (KV_VISIT_WORK + 2 * KV_UPDATE_WORK) + 2 * portion.bytes;
+}
+
+/* Removes the span's members or rebuilds the set from the others, whichever costs less. */
+static bool remove_span(const struct execution *execution, struct kv_handle *handle,
+                        struct kv_span span)
+{
+    const struct kv_tree *index = &handle->value.index;
+    const struct portion removed = {span.count, kv_tree_range_bytes(index, span.first, span.count)};
+    const struct portion kept = {kv_tree_count(index) - removed.members,
+                                 kv_tree_bytes(index) - removed.bytes};
+    bool rebuilds = execution->kv->now.level >= KV_LEVEL_LIBRARIES && kept.members > 0 &&
+                    cost_of(kept) < cost_of(removed);
+    const struct portion paid = rebuilds || kept.members == 0 ? kept : removed;
+    if (!kv_zset_afford_changes(execution, paid.members, paid.bytes))
+        return false;
+    if (rebuilds)
+        kv_collection_rebuild_without(kv_edit(handle), span.first, span.count);
+    else if (span.count > 0)
+        kv_collection_remove_ranked(kv_edit(handle), span.first, span.count);
+    return true;
+}
+
 static void remove_range(const struct execution *execution, enum range_kind kind, const char *event)
 {
     const struct query query = {.kind = kind, .limit = -1};
     struct kv_handle handle;
     struct kv_span span;
-    if (!open_range(execution, 0, &query, &handle, &span))
+    if (!open_range(execution, 0, &query, &handle, &span) || !remove_span(execution, &handle, span))
         return;
-    bool removes_all = span.count == kv_collection_count(&handle.value); /* in constant time */
-    if (!removes_all && !afford_changes(execution, &handle.value.index, span))
-        return;
-    if (span.count > 0)
-        kv_collection_remove_ranked(kv_edit(&handle), span.first, span.count);
     kv_commit(&handle, event);
     value_integer(execution->answer, (i64)span.count);
 }

@@ -20,7 +20,7 @@ static struct buffer reply;
 
 static void begin(void)
 {
-    context.level = KV_LEVEL_QUOTAS;
+    context.level = KV_LEVEL_LIBRARIES;
     sizes = (struct kv_limits){KIB, MIB, MIB};
     leader = kv_create();
     follower = kv_create();
@@ -605,7 +605,80 @@ START_TEST(is_key__finds_the_keys_of_each_layout)
 }
 END_TEST
 
-UNIT_MAIN("kv_collections", snapshot__is_unaffected_by_writes_and_replicas_agree,
+static void fill_scores(u32 thousands)
+{
+    struct buffer pairs = {0};
+    for (u32 i = 0; i < thousands * 1000; i++) {
+        buffer_append_format(&pairs, " %u m%u", i, i);
+        if (i % 1000 == 999) {
+            ck_assert_str_eq(call("zadd z%.*s", (int)pairs.size, (char *)pairs.data), ":1000");
+            buffer_clear(&pairs);
+        }
+    }
+    buffer_deinit(&pairs);
+}
+
+START_TEST(zremrange__pays_for_the_smaller_part)
+{
+    begin();
+    fill_scores(260);
+    ck_assert_str_eq(call("copy z other"), ":1");
+    expect_prefix(call("zremrangebyrank z 0 129999"), NOT_EXECUTED);
+    ck_assert_str_eq(call("zremrangebyscore z 1 259997"), ":259997");
+    ck_assert_str_eq(call("zrange z 0 -1"), "*3 $2 m0 $7 m259998 $7 m259999");
+    ck_assert_str_eq(call("zremrangebyrank other 5 6"), ":2");
+    ck_assert_str_eq(call("zcard other"), ":259998");
+    end();
+}
+END_TEST
+
+START_TEST(zremrange__rebuilds_what_plain_removal_leaves)
+{
+    static const char *const ranges[] = {"0 2998", "1 -1", "400 2600", "0 1500", "1501 -1"};
+    for (u32 i = 0; i < ARRAY_LENGTH(ranges); i++) {
+        u64 digests[2];
+        u64 sizes_used[2];
+        for (u32 rebuilds = 0; rebuilds < 2; rebuilds++) {
+            begin();
+            context.level = rebuilds ? KV_LEVEL_LIBRARIES : KV_LEVEL_QUOTAS;
+            context.id.index = 1;
+            fill_scores(3);
+            ck_assert_str_eq(call("zadd z 5000 %0600d", 0), ":1");
+            expect_prefix(call("zremrangebyrank z %s", ranges[i]), ":");
+            digests[rebuilds] = digest_of(leader);
+            sizes_used[rebuilds] = kv_of(leader)->quota.used_bytes;
+            end();
+        }
+        ck_assert_uint_eq(digests[0], digests[1]);
+        ck_assert_uint_eq(sizes_used[0], sizes_used[1]);
+    }
+}
+END_TEST
+
+/* The work is part of a script's steps, and so of the feature level. */
+START_TEST(lrem__pays_for_each_match_of_a_run)
+{
+    static const char *const cases[][3] = {{"x x a x x x b x", "4", "*4 $1 a $1 x $1 b $1 x"},
+                                           {"x x a x x x b x", "-3", "*5 $1 x $1 x $1 a $1 x $1 b"},
+                                           {"x x x x a b", "0", "*2 $1 a $1 b"},
+                                           {"x a x x b x", "0", "*2 $1 a $1 b"}};
+    u64 work[ARRAY_LENGTH(cases)];
+    for (u32 i = 0; i < ARRAY_LENGTH(cases); i++) {
+        begin();
+        expect_prefix(call("rpush list %s", cases[i][0]), ":");
+        (void)leader->ops->work(leader);
+        expect_prefix(call("lrem list %s x", cases[i][1]), ":");
+        work[i] = leader->ops->work(leader);
+        ck_assert_str_eq(call("lrange list 0 -1"), cases[i][2]);
+        end();
+    }
+    ck_assert_uint_eq(work[2], work[3]);
+}
+END_TEST
+
+UNIT_MAIN("kv_collections", zremrange__pays_for_the_smaller_part,
+          zremrange__rebuilds_what_plain_removal_leaves, lrem__pays_for_each_match_of_a_run,
+          snapshot__is_unaffected_by_writes_and_replicas_agree,
           digest__depends_on_content_and_type_only,
           script__that_is_aborted_restores_every_collection,
           script__pays_for_the_elements_that_it_scans, wrong_type__changes_nothing,

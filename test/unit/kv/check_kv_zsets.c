@@ -62,9 +62,8 @@ END_TEST
 
 START_TEST(cost__a_refused_command_changes_nothing)
 {
-    static const char *const costly[] = {"zremrangebyrank z 1 -1", "zrangestore d z 0 -1",
-                                         "zunionstore d 1 z", "zdiffstore z 2 z d",
-                                         "zpopmax z 150000"};
+    static const char *const costly[] = {"zrangestore d z 0 -1", "zunionstore d 1 z",
+                                         "zdiffstore z 2 z d", "zpopmax z 150000"};
     struct machine *machine = collection_machine();
     for (u32 i = 0; i < 150000; i++) {
         char command[40];
@@ -76,6 +75,9 @@ START_TEST(cost__a_refused_command_changes_nothing)
         ck_assert_ptr_nonnull(strstr(run_extended(machine, costly[i]), "-ERR not executed"));
         ck_assert_uint_eq(machine->ops->digest(machine), digest);
     }
+    context.level = KV_LEVEL_QUOTAS; /* from the next level on, it pays for the one that remains */
+    ck_assert_ptr_nonnull(strstr(run_extended(machine, "zremrangebyrank z 1 -1"), "-ERR not exec"));
+    ck_assert_uint_eq(machine->ops->digest(machine), digest);
     ck_assert_str_eq(run_extended(machine, "zintercard 2 z z limit 10"), ":10");
     ck_assert_str_eq(run_extended(machine, "zcount z (10 149998"), ":149988");
     ck_assert_str_eq(run_extended(machine, "zremrangebyscore z -inf inf"), ":150000");
