@@ -142,6 +142,13 @@ static void roll_back(struct kv *kv, const struct undo *undo)
     }
 }
 
+static void commit_removals(struct kv *kv)
+{
+    const u64 *names = (const void *)kv->journal.removed.data;
+    for (size_t i = 0; i < kv->journal.removed.size / sizeof(*names); i++)
+        kv_removals_add(&kv->removals, (struct kv_removal){names[i], kv->now.id.index});
+}
+
 static void reset(struct buffer *buffer)
 {
     buffer_clear(buffer);
@@ -161,10 +168,13 @@ void kv_journal_end(struct kv *kv, bool commits)
         else
             roll_back(kv, &records[count - 1 - i]);
     }
-    if (!commits)
+    if (commits)
+        commit_removals(kv);
+    else
         kv->cleared = journal->cleared;
     end_events(kv, commits);
     (void)kv_garbage_free(kv, (u32)u64_min(2 * count, UINT32_MAX));
     reset(&journal->undo);
     reset(&journal->events);
+    reset(&journal->removed);
 }

@@ -157,6 +157,8 @@ static void free_shell(struct kv *kv)
     kv_scripts_clear(&kv->scripts);
     buffer_deinit(&kv->journal.undo);
     buffer_deinit(&kv->journal.events);
+    buffer_deinit(&kv->journal.removed);
+    kv_removals_deinit(&kv->removals);
     kv_users_release(kv->users);
     memory_free(kv->arguments);
     memory_free(kv->found);

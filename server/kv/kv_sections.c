@@ -5,13 +5,14 @@
  * the snapshot begins. Each kind has a number, a function that writes it, and one that reads it:
  *
  *   1 removals: u64 index of the entry that removed all keys last; then for each group of keys of
- *     which one was removed since, in order: u32 group, u64 index (kv_last_removal)
+ *     which one was removed since, in order: u32 group, u64 index (kv_removals.h)
  *   2 clients' sessions: kv_sessions.h
  *   3 users: kv_users.h
  *   4 whose the sessions are: kv_sessions.h
  *   5 quotas, always present from KV_LEVEL_QUOTAS on: u64 maxmemory, struct quota (common/quota.h)
  *   6 for each database, u64 index of its last FLUSHDB
  *   7 the script cache: kv_scripts.h
+ *   8 recent removals, from KV_LEVEL_LIBRARIES on, oldest first: u64 name, u64 index
  *
  * A kind that is not known makes the state one that cannot be read: it would be lost. */
 #include "server/kv/kv_snapshot.h"
@@ -19,7 +20,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-enum { SECTION_HEAD_SIZE = 8, REMOVAL_SIZE = 12 };
+enum { SECTION_HEAD_SIZE = 8, REMOVAL_SIZE = 12, RECENT_SIZE = 16 };
 
 /* Upper bounds of the encodings. A cached reply takes fewer bytes than its cost. */
 enum {
@@ -31,7 +32,8 @@ enum {
         KV_SESSIONS_MAX * (FIXED_SIZE_MAX + KV_USER_NAME_MAX) + KV_SESSIONS_COST_MAX,
     SCRIPTS_SIZE_MAX = KV_SCRIPTS_MAX * FIXED_SIZE_MAX + KV_SCRIPTS_BYTES_MAX,
     CONTENTS_SIZE_MAX = SCRIPTS_SIZE_MAX + KV_DATABASES * 8 + KV_REMOVED_GROUPS * REMOVAL_SIZE +
-                        KV_USERS_MAX * USER_SIZE_MAX + SESSIONS_SIZE_MAX
+                        KV_RECENT_REMOVALS_MAX * RECENT_SIZE + KV_USERS_MAX * USER_SIZE_MAX +
+                        SESSIONS_SIZE_MAX
 };
 
 enum section_kind {
@@ -41,7 +43,8 @@ enum section_kind {
     SECTION_OWNERS = 4,
     SECTION_QUOTA = 5,
     SECTION_FLUSHES = 6,
-    SECTION_SCRIPTS = 7
+    SECTION_SCRIPTS = 7,
+    SECTION_RECENT = 8
 };
 
 struct section {
@@ -59,10 +62,10 @@ static void write_removals(const struct kv *kv, struct buffer *to)
     store_u64(at, kv->cleared);
     at += 8;
     for (u32 group = 0; group < KV_REMOVED_GROUPS; group++) {
-        if (kv->removed[group] <= kv->cleared)
+        if (kv->removals.groups[group] <= kv->cleared)
             continue;
         store_u32(at, group);
-        store_u64(at + 4, kv->removed[group]);
+        store_u64(at + 4, kv->removals.groups[group]);
         at += REMOVAL_SIZE;
     }
     size_t size = (size_t)(at - (to->data + begin));
@@ -80,8 +83,34 @@ static bool read_removals(struct kv *kv, const u8 *data, size_t size)
         u64 index = load_u64(data + at + 4);
         if (group < next || group >= KV_REMOVED_GROUPS || index <= kv->cleared)
             return false;
-        kv->removed[group] = index;
+        kv->removals.groups[group] = index;
         next = group + 1;
+    }
+    return true;
+}
+
+static void write_recent(const struct kv *kv, struct buffer *to)
+{
+    for (u32 i = 0; i < kv->removals.count; i++) {
+        const struct kv_removal removal = kv_removals_at(&kv->removals, i);
+        u8 *at = buffer_reserve(to, RECENT_SIZE);
+        store_u64(at, removal.name);
+        store_u64(at + 8, removal.index);
+        to->size += RECENT_SIZE;
+    }
+}
+
+static bool read_recent(struct kv *kv, const u8 *data, size_t size)
+{
+    if (size == 0 || size % RECENT_SIZE != 0 || size / RECENT_SIZE > KV_RECENT_REMOVALS_MAX)
+        return false;
+    u64 previous = 0;
+    for (size_t at = 0; at < size; at += RECENT_SIZE) {
+        const struct kv_removal removal = {load_u64(data + at), load_u64(data + at + 8)};
+        if (removal.index < previous)
+            return false;
+        kv_removals_add(&kv->removals, removal);
+        previous = removal.index;
     }
     return true;
 }
@@ -185,7 +214,8 @@ static const struct section sections[] = {{SECTION_REMOVALS, write_removals, rea
                                           {SECTION_OWNERS, write_owners, read_owners},
                                           {SECTION_QUOTA, write_quota, read_quota},
                                           {SECTION_FLUSHES, write_flushes, read_flushes},
-                                          {SECTION_SCRIPTS, write_scripts, read_scripts}};
+                                          {SECTION_SCRIPTS, write_scripts, read_scripts},
+                                          {SECTION_RECENT, write_recent, read_recent}};
 
 _Static_assert(CONTENTS_SIZE_MAX + ARRAY_LENGTH(sections) * FIXED_SIZE_MAX <= KV_SECTIONS_SIZE_MAX,
                "a state that reaches all its limits at once must fit in a snapshot");

@@ -453,7 +453,7 @@ void kv_update_collection(struct kv *kv, struct kv_item *item,
 
 u64 *kv_removal_of(struct kv *kv, const struct kv_item *item)
 {
-    return &kv->removed[name_hash(item) % KV_REMOVED_GROUPS];
+    return &kv->removals.groups[name_hash(item) % KV_REMOVED_GROUPS];
 }
 
 static void unlink_item(struct kv *kv, struct kv_item *item, u64 hash)
@@ -471,10 +471,21 @@ static void unlink_item(struct kv *kv, struct kv_item *item, u64 hash)
         kv_garbage_item(kv, item);
 }
 
+static void record_removal(struct kv *kv, const struct kv_item *item)
+{
+    u64 name = kv_removal_name(item->database, &(struct kv_argument){item->data, item->key_size});
+    if (kv->journal.active)
+        buffer_append(&kv->journal.removed, &name, sizeof(name));
+    else
+        kv_removals_add(&kv->removals, (struct kv_removal){name, kv->now.id.index});
+}
+
 void kv_remove(struct kv *kv, struct kv_item *item, u64 hash)
 {
     save_for_undo(kv, item);
-    if (kv->now.level >= KV_LEVEL_LIVES)
+    if (kv->now.level >= KV_LEVEL_LIBRARIES)
+        record_removal(kv, item);
+    else if (kv->now.level >= KV_LEVEL_LIVES)
         *kv_removal_of(kv, item) = kv->now.id.index;
     if (kv->history != NULL)
         note_change(kv, kv->executing == KV_NONE ? KV_CHANGE_ENDED : KV_CHANGE_REMOVED, item,
@@ -556,10 +567,11 @@ void kv_clear_selected(struct kv *kv)
     clear_database(kv, kv->database, kv->now.id.index);
 }
 
-u64 kv_last_removal(const struct kv *kv, const struct kv_argument *key)
+bool kv_was_removed(const struct kv *kv, struct kv_removal_search *search,
+                    const struct kv_argument *key, u64 index)
 {
-    u64 removed = kv->removed[kv_hash(kv->database, key) % KV_REMOVED_GROUPS];
-    return u64_max(u64_max(kv->cleared, kv_selected(kv)->flushed), removed);
+    return u64_max(kv->cleared, kv_selected(kv)->flushed) > index ||
+           kv_removed_after(&kv->removals, search, kv_removal_name(kv->database, key), index);
 }
 
 void kv_table_visit(const struct kv *kv, u32 number,

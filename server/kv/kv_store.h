@@ -27,6 +27,7 @@
 #include "server/kv/kv_history.h"
 #include "server/kv/kv_item.h"
 #include "server/kv/kv_origin.h"
+#include "server/kv/kv_removals.h"
 #include "server/kv/kv_scripts.h"
 #include "server/kv/kv_sessions.h"
 #include "server/kv/kv_table.h"
@@ -59,8 +60,6 @@ enum {
      * but that time passes. All servers have to have the same numbers. */
     KV_END_EACH_COMMAND = 32,
     KV_END_EACH_TICK = 1000,
-    /* Removals are remembered for so many groups of keys. */
-    KV_REMOVED_GROUPS = 4096,
     /* The limit of kv_budget.work, and the cost of a lookup, insertion or removal there. */
     KV_BUDGET_WORK_MAX = 128 * 1024 * 1024,
     KV_UPDATE_WORK = 2 * KV_DESCENT_WORK
@@ -99,7 +98,8 @@ struct kv_journal {
     bool active;
     struct buffer undo;
     struct buffer events;
-    u64 cleared; /* kv->cleared before the entry */
+    struct buffer removed; /* u64 names, for kv->removals once the entry commits */
+    u64 cleared;           /* kv->cleared before the entry */
     /* What the command that a script is calling has cost, the same on every server. */
     u64 bytes; /* stored, or kept for undo */
     u64 work;  /* bytes touched by arithmetic */
@@ -176,10 +176,8 @@ struct kv {
     u8 database_last; /* no later database has ever had a key */
     u64 count;        /* keys in all tables */
     u64 digest_sum;   /* of all items' digests */
-    /* Indexes of the entries that removed all keys last, and a key of this group (by its hash
-     * without a seed: that is the same everywhere). 0: none since level KV_LEVEL_LIVES */
-    u64 cleared;
-    u64 removed[KV_REMOVED_GROUPS];
+    u64 cleared; /* index of the last FLUSHALL that removed a key; 0: none since KV_LEVEL_LIVES */
+    struct kv_removals removals;
     u32 epoch; /* number of snapshots begun */
     struct kv_taking taking;
     struct kv_quota quota;
@@ -300,10 +298,10 @@ void kv_remove(struct kv *kv, struct kv_item *item, u64 hash);
 void kv_clear(struct kv *kv);
 /* The same of the selected database. */
 void kv_clear_selected(struct kv *kv);
-/* Index of the last entry that may have removed this key; 0: none has, from level KV_LEVEL_LIVES
- * on. Whoever saw that it was not there, and finds the same again, knows that it never was in
- * between if this entry is not behind the first look. */
-u64 kv_last_removal(const struct kv *kv, const struct kv_argument *key);
+/* Whether an entry after this index may have removed the key from the selected database. Entries
+ * before KV_LEVEL_LIVES do not count. */
+bool kv_was_removed(const struct kv *kv, struct kv_removal_search *search,
+                    const struct kv_argument *key, u64 index);
 
 /* Calls `each` for all items of a table. */
 void kv_table_visit(const struct kv *kv, u32 table,
@@ -328,7 +326,7 @@ void kv_revert_binding(struct kv *kv, struct kv_item *item);
 void kv_revert_database(struct kv *kv, u8 number, const struct kv_database *saved);
 /* Consumes the tables of a flushed database. */
 void kv_retire_tables(struct kv *kv, u8 number, struct kv_tables *tables);
-/* The item's element of kv->removed. */
+/* The item's element of kv->removals.groups. */
 u64 *kv_removal_of(struct kv *kv, const struct kv_item *item);
 
 /* These enclose an entry that contains scripts. If it exceeds a limit, the end undoes it and

@@ -188,14 +188,16 @@ void kv_execute_watch(struct execution *execution)
     buffer_deinit(&all);
 }
 
-static bool has_changed(struct kv *kv, const struct watched *watched)
+static bool has_changed(struct kv *kv, struct kv_removal_search *search,
+                        const struct watched *watched)
 {
     kv->database = watched->database;
     const struct kv_item *item = kv_find(kv, &watched->key, kv_hash_here(kv, &watched->key));
     if (watched->existed != (item != NULL))
         return true;
-    return (item != NULL ? kv_item_modified(item) : kv_last_removal(kv, &watched->key)) >
-           watched->index;
+    if (item == NULL)
+        return kv_was_removed(kv, search, &watched->key, watched->index);
+    return kv_item_modified(item) > watched->index;
 }
 
 /* ---- executing ---- */
@@ -261,11 +263,14 @@ static bool begin(struct transaction *transaction, const u8 *data, size_t size)
 static bool may_begin(struct kv *kv, const struct transaction *transaction)
 {
     struct watched watched;
+    struct kv_removal_search search = {0};
+    bool changed = false;
     for (size_t at = KV_TRANSACTION_HEAD_SIZE;
-         next_watched(transaction->data, transaction->first, &at, &watched);)
-        if (has_changed(kv, &watched))
-            return false;
-    return true;
+         !changed && next_watched(transaction->data, transaction->first, &at, &watched);)
+        changed = has_changed(kv, &search, &watched);
+    kv_note_work(kv, search.visits * sizeof(struct kv_removal));
+    kv_removal_search_end(&search);
+    return !changed;
 }
 
 /* The bytes that the keys' values have together. */

@@ -7,9 +7,9 @@
  * Watched keys. KV_WATCH is a read that answers, as bytes, what each key was and when: whether it
  * existed, and the index of the last entry applied. Those bytes come back with the transaction, and
  * nothing is executed if one of the keys has changed since: if a key that existed is gone or has a
- * later revision or expiry change; if one that did not exist does, or a key of its group
- * (kv_last_removal) was removed since, for then it may have come and gone. So a transaction may
- * fail in vain, and never succeeds wrongly. Then the answer is a null list.
+ * later revision or expiry change; if one that did not exist does, or may have been created and
+ * removed since (kv_removals.h). So a transaction may fail in vain, and never succeeds wrongly.
+ * Then the answer is a null list.
  *
  * Encoding, in the place of a command's (kv.h), little-endian:
  *   u8 KV_TRANSACTION, u8[3] 0, u32 the largest answer in bytes, u32 size of what follows about

@@ -460,11 +460,16 @@ END_TEST
 static u64 last_removal(struct machine *machine, const char *key)
 {
     const struct kv_argument argument = {(const u8 *)key, (u32)strlen(key)};
-    return kv_last_removal(kv_of(machine), &argument);
+    struct kv_removal_search search = {0};
+    u64 index = 0;
+    while (kv_was_removed(kv_of(machine), &search, &argument, index))
+        index++;
+    kv_removal_search_end(&search);
+    return index;
 }
 
 /* For each way to go, and through a snapshot; a key of another group is not concerned. */
-START_TEST(kv_last_removal__of_each_kind)
+START_TEST(kv_was_removed__of_each_kind)
 {
     struct machine *machine = kv_create();
     ck_assert_uint_eq(last_removal(machine, "a"), 0);
@@ -503,4 +508,4 @@ UNIT_MAIN("kv_lives", set__with_a_time, setex_setnx_getex, expire__with_conditio
           lives_end__so_many_with_each_entry_in_order, lives_end__more_when_only_time_passes,
           lives__nothing_before_all_servers_know, snapshot__has_the_times_of_its_begin,
           expire__a_value_that_grows, flushall__nothing_is_due_any_more,
-          lives__a_machine_that_was_restored_stays_equal, kv_last_removal__of_each_kind)
+          lives__a_machine_that_was_restored_stays_equal, kv_was_removed__of_each_kind)

@@ -147,9 +147,8 @@ static bool watched_key_changed(struct model *model, const u8 *at, const u8 *end
         const struct kv_argument key = {at + WATCH_KEY, load_u32(at + WATCH_KEY_SIZE)};
         model_reserve(model);
         const struct model_item *item = model_item(model, &key);
-        u64 modified = item->value != NULL
-                           ? item->modified
-                           : u64_max(model->cleared, model->removed[model_group(item)]);
+        u64 removed = u64_max(item->removed, model->removed[model_group(item)]);
+        u64 modified = item->value != NULL ? item->modified : u64_max(model->cleared, removed);
         if (modified > load_u64(at))
             return true;
         at += WATCH_KEY + key.size;

@@ -26,6 +26,7 @@ struct model_item {
     u64 collection_bytes; /* its logical size */
     u64 revision;         /* index of the entry that wrote the value */
     u64 modified;         /* the same for the value or the expiry */
+    u64 removed;          /* of an absent key: index of its removal; 0: none */
     u64 end_ns;           /* expiry in log time; 0: none */
     u64 date_ms;          /* expiry date; 0: none */
     u64 session;          /* that the key is bound to; 0: none */
@@ -60,7 +61,9 @@ struct model {
     u64 maxmemory;      /* set by RAFT.MAXMEMORY */
     struct quota quota; /* logged by the leader; the caller sets it */
 
-    /* WATCH may abort for a change to another key of the same group: server/kv/kv_transaction.h. */
+    /* Before KV_LEVEL_LIBRARIES, a removal aborts a WATCH on any missing key of its group. Later
+     * ones do so only after 16,384 more (server/kv/kv_removals.h), which no simulated WATCH sees.
+     */
     u64 removed[MODEL_KEY_GROUPS]; /* index of the latest removal */
     u64 cleared;                   /* index of the latest FLUSHALL that removed a key */
 

@@ -162,7 +162,9 @@ bool model_remove(struct model *model, struct model_item *item)
     if (item->value == NULL)
         return false;
     drop_value(model, item);
-    model->removed[model_group(item)] = model->now.id.index;
+    item->removed = model->now.id.index;
+    if (model->now.level < KV_LEVEL_LIBRARIES)
+        model->removed[model_group(item)] = model->now.id.index;
     note_change(model, item);
     return true;
 }

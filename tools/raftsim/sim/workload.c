@@ -38,6 +38,9 @@ static const char *const scripts[] = {
     "eval @0 1 K V;eval @1 1 L;mget K L",
     "watch K L;eval @2 2 K L;pttl L;exec raft.get K,raft.get L",
     "set K V pxat D;pttl K;get K",
+    /* The keys job and twin6751 are in the same group of server/kv/kv_removals.h. */
+    "watch job;set twin6751 V;del twin6751;exec set job V,del job",
+    "watch job;set job V;eval @1 1 job;exec incr counter",
 };
 
 /* Appends to a list that is read whole, a reliable queue, and the other types. Values grow to
