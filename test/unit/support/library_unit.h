@@ -172,7 +172,8 @@ UNIT_HELPER void cluster_do(u32 place, const char *command)
     do {
         result = mailraft_do(cluster[place], command, strlen(command), NULL, &error);
     } while (result == MAILRAFT_NO_LEADER && clock_monotonic_ns() < deadline_ns);
-    ck_assert_msg(result == MAILRAFT_OK, "%s: %s", mailraft_result_word(result), error.text);
+    ck_assert_msg(result == MAILRAFT_OK, "\"%s\" at server %u: %s: %s", command, place + 1,
+                  mailraft_result_word(result), error.text);
 }
 
 #define CLUSTER_AWAIT(condition)                                                                \
