@@ -14,7 +14,8 @@
 #include "common/clock.h"
 #include "common/memory.h"
 
-enum { THREAD_NAME_SIZE = 16 }; /* the kernel's bound, with the NUL */
+enum { THREAD_NAME_SIZE = 16 };                /* the kernel's bound, with the NUL */
+enum { THREAD_STACK_BYTES = 8 * 1024 * 1024 }; /* Linux's usual default; Lua scripts rely on it */
 
 /* ---- mutex ---- */
 
@@ -174,6 +175,19 @@ static void signals_to_block(sigset_t *set)
         sigdelset(set, faults[i]);
 }
 
+/* The default stack size would depend on RLIMIT_STACK and on the C library. */
+static int create_thread(pthread_t *thread, struct thread_start_note *note)
+{
+    pthread_attr_t attributes;
+    int failed = pthread_attr_init(&attributes);
+    ASSERT(!failed);
+    int refused = pthread_attr_setstacksize(&attributes, THREAD_STACK_BYTES);
+    if (!refused)
+        refused = pthread_create(thread, &attributes, thread_main, note);
+    (void)pthread_attr_destroy(&attributes);
+    return refused;
+}
+
 enum error_code thread_start(struct thread *thread, const char *name, void (*run)(void *argument),
                              void *argument, struct error *error)
 {
@@ -189,7 +203,7 @@ enum error_code thread_start(struct thread *thread, const char *name, void (*run
     signals_to_block(&blocked);
     int failed = pthread_sigmask(SIG_BLOCK, &blocked, &before);
     ASSERT(!failed);
-    int refused = pthread_create(&thread->as.posix, NULL, thread_main, note);
+    int refused = create_thread(&thread->as.posix, note);
     failed = pthread_sigmask(SIG_SETMASK, &before, NULL);
     ASSERT(!failed);
     if (refused) {

@@ -151,6 +151,21 @@ static const struct watcher_ops watcher_ops = {tell_stall, give_up};
 
 /* ---- opening ---- */
 
+struct creation {
+    const struct server_options *options;
+    const struct server_world *world;
+    struct machine *machine; /* NULL once server_create has consumed it */
+    struct server **created;
+};
+
+static enum error_code create_server(void *context, struct error *error)
+{
+    struct creation *creation = context;
+    struct machine *machine = creation->machine;
+    creation->machine = NULL;
+    return server_create(creation->options, creation->world, machine, creation->created, error);
+}
+
 static enum error_code open_server(struct mailraft *server, struct error *error)
 {
     enum error_code code = opening_directory(server, error);
@@ -198,7 +213,10 @@ static enum error_code open_server(struct mailraft *server, struct error *error)
     }
     world.serves_when_diverged =
         server->options.machine != NULL && !server->options.stop_when_diverged;
-    code = server_create(&options, &world, machine, &server->server, error);
+    struct creation creation = {&options, &world, machine, &server->server};
+    code = opening_replay(server, create_server, &creation, error);
+    if (creation.machine != NULL)
+        machine->ops->destroy(machine);
     return code == ERROR_NONE ? opening_check(server, error) : code;
 }
 

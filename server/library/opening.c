@@ -81,6 +81,37 @@ static void say_told(struct mailraft *server, const struct buffer *told)
     }
 }
 
+struct replay {
+    enum error_code (*work)(void *context, struct error *error);
+    void *context;
+    struct error *error;
+    enum error_code code;
+};
+
+static void run_replay(void *argument)
+{
+    struct replay *replay = argument;
+    replay->code = replay->work(replay->context, replay->error);
+}
+
+enum error_code opening_replay(const struct mailraft *server,
+                               enum error_code (*work)(void *context, struct error *error),
+                               void *context, struct error *error)
+{
+    if (server->options.machine != NULL)
+        return work(context, error);
+    struct replay replay = {.work = work, .context = context, .error = error};
+    struct thread thread = {0};
+    enum error_code code = thread_start(&thread, "replay", run_replay, &replay, error);
+    thread_join(&thread);
+    return code == ERROR_NONE ? replay.code : code;
+}
+
+static enum error_code force_new_cluster(void *making, struct error *error)
+{
+    return making_force_new_cluster(making, error);
+}
+
 enum error_code opening_make(struct mailraft *server, struct buffer *told, struct error *error)
 {
     const struct mailraft_options *options = &server->options;
@@ -122,7 +153,7 @@ enum error_code opening_make(struct mailraft *server, struct buffer *told, struc
         code = making_restore(&making, error);
         break;
     case MAILRAFT_SALVAGE:
-        code = making_force_new_cluster(&making, error);
+        code = opening_replay(server, force_new_cluster, &making, error);
         break;
     case MAILRAFT_EXISTING:
         code = error_set(error, ERROR_USAGE,

@@ -36,4 +36,11 @@ bool opening_is_inside(void);
 /* Whether the data directory exists. Does not touch the disk of a server that has failed. */
 bool opening_is_initialized(struct mailraft *server);
 
+/* Runs `work`, which applies log entries, and waits for it. The key-value store gets a thread for
+ * that, because the caller's stack may be too small for its scripts. */
+WARN_UNUSED enum error_code opening_replay(const struct mailraft *server,
+                                           enum error_code (*work)(void *context,
+                                                                   struct error *error),
+                                           void *context, struct error *error);
+
 #endif
