@@ -151,8 +151,10 @@ static void run(const struct execution *execution, struct script_call call)
     bool is_whole_entry = !kv->journal.active;
     if (is_whole_entry)
         kv_scripting_begin(kv, &kv->origin.script, reply);
-    struct kv_script_caller caller = {kv, execution->limit, !writes, {0}};
+    struct kv_script_caller caller = {
+        .kv = kv, .value_bytes_max = execution->limit, .read_only = !writes};
     call.seed = (u32)kv_script_draw(kv);
+    call.level = kv->now.level;
     call.budget = &kv->scripting.budget;
     call.execute = kv_script_execute;
     call.log = kv_script_log;
@@ -167,7 +169,7 @@ static void run(const struct execution *execution, struct script_call call)
     }
     if (is_whole_entry)
         kv_scripting_end(kv, reply);
-    buffer_deinit(&caller.reply);
+    kv_script_caller_deinit(&caller);
     buffer_deinit(&unused);
 }
 

@@ -126,10 +126,42 @@ static const char *run_store_command(struct kv_script_caller *caller,
         !script_spend(&kv->scripting.budget, hidden_steps(&execution, info->command)))
         return error;
     if (info->command == KV_KEYS || info->command == KV_SCAN || info->command == KV_RANDOMKEY)
-        kv_script_list_keys(&execution, info->command);
+        kv_script_list_keys(&execution, info->command, &caller->scan);
     else
         kv_execute(kv, info->command, limit, arguments, count, &caller->reply);
     return NULL;
+}
+
+/* MEMORY USAGE key [SAMPLES count]. The size is exact, so the samples have no effect. */
+static const char *run_memory_usage(struct kv_script_caller *caller,
+                                    const struct kv_argument *words, u32 count)
+{
+    if (count < 3)
+        return WRONG_ARITY;
+    for (u32 i = 3; i < count; i += 2) {
+        i64 samples = 0;
+        if (!kv_word_is(&words[i], "samples") || i + 1 == count)
+            return "ERR syntax error";
+        if (!kv_number_parse(words[i + 1].data, words[i + 1].size, &samples))
+            return "ERR value is not an integer or out of range";
+        if (samples < 0)
+            return "ERR syntax error";
+    }
+    return run_store_command(caller, kv_command_info(KV_RAFT_USAGE), &words[2], 1);
+}
+
+/* Returns an error, or NULL after replying. */
+static const char *run_command(struct kv_script_caller *caller, const struct kv_argument *words,
+                               u32 count)
+{
+    u32 level = caller->kv->now.level;
+    const struct kv_command_info *info = kv_command_find_nested(&words[0]);
+    if (info != NULL && info->level <= level)
+        return run_store_command(caller, info, words + 1, count - 1);
+    if (level >= KV_LEVEL_LIBRARIES && count >= 2 && kv_word_is(&words[0], "memory") &&
+        kv_word_is(&words[1], "usage"))
+        return run_memory_usage(caller, words, count);
+    return run_port_command(caller, words, count);
 }
 
 const struct buffer *kv_script_execute(void *context, const struct kv_argument *words, u32 count)
@@ -149,15 +181,12 @@ const struct buffer *kv_script_execute(void *context, const struct kv_argument *
                       CALL_STEPS + (u64)count * ARGUMENT_STEPS + bytes / BYTES_PER_STEP))
         return NULL;
 
-    const struct kv_command_info *info = kv_command_find_nested(&words[0]);
     kv->journal.bytes = 0;
     kv->journal.work = 0;
     const struct kv_forest before = kv->forest;
     const struct kv_budget outer = kv->budget;
     kv->budget = KV_BUDGET_UNUSED; /* the script's steps limit the sum */
-    const char *error = info != NULL && info->level <= kv->now.level
-                            ? run_store_command(caller, info, words + 1, count - 1)
-                            : run_port_command(caller, words, count);
+    const char *error = run_command(caller, words, count);
     kv->budget = outer;
     kv->journal.work += kv->forest.work - before.work;
     kv->journal.bytes += kv->forest.written_bytes - before.written_bytes;
@@ -171,6 +200,14 @@ const struct buffer *kv_script_execute(void *context, const struct kv_argument *
         scripting->written_bytes > scripting->budget.heap_bytes)
         scripting->budget.exceeded = SCRIPT_MEMORY;
     return &caller->reply;
+}
+
+void kv_script_caller_deinit(struct kv_script_caller *caller)
+{
+    buffer_deinit(&caller->reply);
+    buffer_deinit(&caller->scan.request);
+    buffer_deinit(&caller->scan.keys);
+    buffer_deinit(&caller->scan.names);
 }
 
 void kv_script_log(void *context, u32 level, const struct kv_argument *message)

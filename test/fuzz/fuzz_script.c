@@ -1,22 +1,29 @@
 /* fuzz_script.c - the input is a Lua script and its ARGV[1] or, after a zero byte, the input of
  * script_driver.h. Two replicas must agree, although the first compiles the script and replies, and
- * the second does neither. */
+ * the second does neither.
+ *
+ * A first byte of 1 selects the driver with error handlers. A script that begins with "--!" gets
+ * the default limits, which are too slow for all inputs. */
 #include "common/memory.h"
 #include "common/value.h"
 #include "server/kv/kv_origin.h"
 #include "test/fuzz/fuzz.h"
 #include "test/fuzz/script_driver.h"
 
-static void run(const u8 *data, size_t size)
+static void run_at_level(const u8 *data, size_t size, u32 level)
 {
     static const struct kv_limits limits = {KIB, 64 * KIB, 64 * KIB};
-    static const struct kv_origin origin = {.extended = true,
-                                            .script = {KIB, 64 * KIB, 100000, MIB}};
-    static const struct machine_context context = {.id.index = 2, .level = KV_LEVEL_QUOTAS};
-    static const char driver[] = "local bytes = ARGV[1]:sub(2) " SCRIPT_DRIVER;
+    static const char *const drivers[] = {
+        "local bytes = ARGV[1]:sub(2) " SCRIPT_DRIVER,
+        "local bytes = ARGV[1]:sub(2) " SCRIPT_DRIVER_WITH_HANDLERS};
+    struct kv_origin origin = {.extended = true, .script = {KIB, 64 * KIB, 100000, MIB}};
+    const struct machine_context context = {.id.index = 2, .level = level};
     struct kv_argument words[] = {{data, (u32)size}, {(const u8 *)"0", 1}, {data, (u32)size}};
-    if (size > 0 && data[0] == 0)
-        words[0] = (struct kv_argument){(const u8 *)driver, sizeof(driver) - 1};
+    if (size > 0 && data[0] < ARRAY_LENGTH(drivers))
+        words[0] =
+            (struct kv_argument){(const u8 *)drivers[data[0]], (u32)strlen(drivers[data[0]])};
+    if (size >= 3 && memcmp(data, "--!", 3) == 0)
+        origin.script = (struct kv_script_limits){KIB, 64 * KIB, 5000000, 64 * MIB};
     size_t entry_size = kv_origin_encoded_size(&origin, words, 3);
     u8 *entry = memory_alloc(entry_size);
     struct buffer reply = {0};
@@ -32,6 +39,12 @@ static void run(const u8 *data, size_t size)
     ASSERT(digests[0] == digests[1] && value_is_whole(reply.data, reply.size));
     buffer_deinit(&reply);
     memory_free(entry);
+}
+
+static void run(const u8 *data, size_t size)
+{
+    run_at_level(data, size, KV_LEVEL_QUOTAS);
+    run_at_level(data, size, KV_LEVEL_LIBRARIES);
 }
 
 const struct fuzz_target fuzz_script = {

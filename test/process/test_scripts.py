@@ -1,11 +1,13 @@
 """Lua scripts: the same replies as Redis, and what only a cluster can show."""
 import random
+import resource
 import shlex
+import shutil
 
 import redis
 
 from beside_redis import BesideRedis, pack, talk
-from cluster import CALM, Case, wait_until
+from cluster import CALM, Case, limited, run, wait_until
 
 SCRIPTS = r"""
 return {1, 2.9, -2.9, 'a', true, false, {KEYS[1], ARGV[1]}, 1e30, nil, 5}
@@ -39,6 +41,19 @@ return cmsgpack.pack(1, -1, -33, 200, 7e4, -7e4, 2^40, 1.5, 0.1, 1/0, ('a'):rep(
 return cjson.encode{cmsgpack.unpack(cmsgpack.pack(-1, -33, -7e4, 2^40, 1.5, 0.1, ('a'):rep(300), {1, {a=false}}))}
 return {{cmsgpack.unpack_one('\1\2')}, {cmsgpack.unpack_limit('\1\2\3', 2, 1)}, pcall(cmsgpack.unpack, '\146\1')}
 return {bit.band(12, 10), bit.lshift(1, 31), bit.tohex(255, -4), 7 % -3, 2^53, 10^15, math.floor(-0.5), math.max(1, 3)}
+return {struct.unpack('Bc0I', struct.pack('Bc0I', 3, 'abc', 7))}
+return {pcall(struct.unpack, 'c0', 'a')}
+return struct.pack('c3', 'a')
+return struct.pack('i')
+return {struct.size('c2147483647c9'), select(2, pcall(struct.size, 'c2147483648'))}
+return {struct.unpack('', '', 9), struct.unpack('sc0', '2\0abc')}
+return #{struct.unpack(('b'):rep(9000), ('a'):rep(9000))}
+return {('aab'):find('ab', 1, true), ('a\0b'):find('\0b', 1, true), ('ab'):find('', 3, true), ('a'):find('ab', 1, true)}
+return {xpcall(error, error)}
+local n = 0 return {xpcall(cjson.decode, function(e) n = n + 1 assert(n > 3) return n .. e end)}
+redis.call('set', 1, 1) return {redis.call('memory', 'usage', 1, 'samples', 0) > 0, redis.call('MEMORY', 'USAGE', 2)}
+redis.call('set', 'a', 1) return {redis.pcall('memory', 'usage'), redis.pcall('memory', 'usage', 'a', 'samples')}
+return {redis.pcall('memory', 'usage', 'a', 'samples', 'x'), redis.pcall('memory', 'usage', 'a', 'samples', -1)}
 math.randomseed(7) return {math.random(100), math.random(5, 9), tostring(math.random())}
 """.strip().split("\n") + [
     "#!lua flags=no-writes\nreturn redis.call('set', 'a', 1)", "#!lua\nerror('x')", "#!js\n", "#!lua flags=x\n", ""]
@@ -52,6 +67,16 @@ end
 local s, p = ARGV[1], ARGV[2]
 return {{pcall(string.find, s, p, ARGV[3])}, {pcall(string.match, s, p)}, {pcall(string.gsub, s, p, '<%1%0%%>')},
         {pcall(all, s, p)}}"""
+STRUCT = """
+local function show(...)
+    local values = {...}
+    for i, v in ipairs(values) do values[i] = v ~= v and 'nan' or type(v) == 'number' and ('%.17g'):format(v) or v end
+    return values
+end
+local format, position = ARGV[1], ARGV[2]
+local ok, packed = pcall(struct.pack, format, unpack(ARGV, 3))
+return {packed, show(pcall(struct.size, format)), show(pcall(struct.unpack, format, packed)),
+        show(pcall(struct.unpack, format, packed .. '\\200\\1\\0\\255', position))}"""
 SPIN = "redis.call('del', 'a') redis.call('publish', 'news', 'undone') while true do end"
 
 
@@ -73,6 +98,14 @@ class Differential(BesideRedis):
         items = "a b . %a %D %s [ab] [^a] []] [a-c%d] * + - ? ( ) () (.) (a*) %1 %b() %f[a] ^ $ % [".split()
         self.compare([["EVAL_RO", PATTERNS, 0, "".join(dice.choices("aab1 ()]", k=dice.randrange(9))),
                        "".join(dice.choices(items, k=dice.randrange(6))), dice.randint(-4, 9)] for _ in range(1000)])
+
+    def test_random_structs(self):
+        dice = random.Random(1)
+        options = [*"bBhHlLTiIfdxcs<>! ", "i3", "I7", "I12", "i0", "c2", "Bc0", "c0", "!2", "!4", "!16"] * 6 + [
+            "i33", "!3", "!0", "z", "=", "7"]
+        values = [0, 1, 2, -1, -2.5, 200, -7e4, 2 ** 31, 2 ** 53, -2 ** 63, 1e19, 1e30, -1e30, 1e-40, "inf", "ab"]
+        self.compare([["EVAL_RO", STRUCT, 0, "".join(dice.choices(options, k=dice.randrange(6))), dice.randint(-1, 5),
+                       *dice.choices(values, k=5)] for _ in range(1000)])
 
     def test_mathematics(self):
         script = "local r = math[ARGV[1]](ARGV[2], ARGV[3]) return r ~= r and 'nan' or ('%.13g'):format(r)"
@@ -97,6 +130,25 @@ class Replicated(Case):
         cluster.wait_until_equal()
         self.assertEqual(cluster.wait_for_leader().client(db=5).evalsha(sha, 0), 4)
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
+
+    def test_scripts_do_not_depend_on_the_stack_limit(self):
+        small_stack = limited({resource.RLIMIT_STACK: 192 * 1024})
+        cluster = self.cluster(1)
+        cluster.init()
+        server = cluster[1]
+        server.start(prepare=small_stack)
+        self.assertEqual(cluster.wait_for_leader().client().eval("""
+            local t = {} t[1] = t
+            local function encode() return cjson.encode(t) end
+            local function replace() return ('a'):gsub('a', replace) end
+            xpcall(encode, encode) xpcall(replace, encode)
+            return redis.call('incr', 'runs')""", 0), 1)
+        server.kill()
+        old = shutil.move(server.data, server.data + ".old")
+        code, text = run(*server.words("--force-new-cluster", old, "--yes"), prepare=small_stack)
+        self.assertEqual(code, 0, text)
+        server.start(prepare=small_stack)
+        self.assertEqual(cluster.wait_for_leader().client().get("runs"), "1")
 
     def test_messages_reach_every_server_unless_undone(self):
         cluster = self.cluster(settings=CALM + "script-max-steps 50000\n").start()
@@ -129,7 +181,9 @@ class Replicated(Case):
         app = server.client(username="app", password="secret")
         call = "return redis.call(unpack(ARGV))"
         self.assertEqual(app.eval(call, 0, "incr", "app:1"), 1)
-        for words in ("get b", "keys *", "flushdb", "publish b 1", "copy b app:2", "raft.user delete app"):
+        self.assertEqual(app.eval(call, 0, "memory", "usage", "app:1"), app.memory_usage("app:1"))
+        for words in ("get b", "memory usage b", "keys *", "flushdb", "publish b 1", "copy b app:2",
+                      "raft.user delete app"):
             with self.assertRaisesRegex(redis.ResponseError, "can't|not allowed"):
                 app.eval(call, 0, *words.split())
 

@@ -10,6 +10,7 @@ void library_open_patterns(lua_State *lua);
 void library_open_math(lua_State *lua);
 void library_open_msgpack(lua_State *lua);
 void library_open_redis(lua_State *lua);
+void library_open_struct(lua_State *lua);
 
 void library_seed_random(u32 seed);
 

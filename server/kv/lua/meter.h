@@ -11,7 +11,6 @@
 
 struct vm_string;
 struct vm_table;
-struct vm_value;
 
 /* Starts to charge for the instructions of the chunk on top of the stack. */
 void count_instructions_of_chunk(lua_State *lua);
@@ -44,6 +43,11 @@ void *meter_luaF_findupval(lua_State *lua, struct vm_value *local);
 int meter_lua_getstack(lua_State *lua, int level, lua_Debug *frame);
 void meter_luaO_chunkid(char *to, const char *source, size_t size);
 void meter_luaX_next(void *lexer);
+
+/* Error handlers; see unwind.c. */
+int meter_luaD_pcall(lua_State *lua, void (*body)(lua_State *lua, void *argument), void *argument,
+                     ptrdiff_t top, ptrdiff_t handler);
+void meter_call_handler(lua_State *lua, struct vm_value *handler, int results);
 
 /* cjson. Its buffers move into the sandbox, whose size keeps their int arithmetic from overflowing
  * (CVE-2022-24834). */

@@ -269,10 +269,33 @@ static i64 start_argument(const struct matcher *matcher)
     return offset < 0 ? 0 : (i64)u64_min((u64)offset, (u64)matcher->size);
 }
 
+/* As memmem, whose time on repetitive text depends on the C library. This charges each attempt. */
+static const char *find_bytes(const char *text, size_t text_size, const char *wanted, size_t size)
+{
+    if (size == 0)
+        return text;
+    for (size_t at = 0; at + size <= text_size; at++) {
+        const char *start = memchr(text + at, wanted[0], text_size - size - at + 1);
+        if (start == NULL)
+            break;
+        size_t same = 1;
+        while (same < size && start[same] == wanted[same])
+            same++;
+        if (same == size)
+            return start;
+        sandbox_charge(1 + same / 8);
+        at = (size_t)(start - text);
+    }
+    return NULL;
+}
+
 static bool search_plain(struct matcher *matcher, i64 from, size_t size)
 {
-    const char *found =
-        memmem(matcher->text + from, (size_t)(matcher->size - from), matcher->pattern, size);
+    const char *text = matcher->text + from;
+    size_t text_size = (size_t)(matcher->size - from);
+    const char *found = sandbox.level >= KV_LEVEL_LIBRARIES
+                            ? find_bytes(text, text_size, matcher->pattern, size)
+                            : memmem(text, text_size, matcher->pattern, size);
     matcher->start = found != NULL ? found - matcher->text : matcher->size;
     matcher->end = matcher->start + (i64)size;
     sandbox_charge((u64)(matcher->start - from) / 4);

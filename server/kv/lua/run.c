@@ -46,10 +46,15 @@ static int describe_error(lua_State *lua)
     return 1;
 }
 
-static void create_state(void)
+/* Each level has its own libraries, and so its own heap layout. */
+static void create_state(u32 level)
 {
     struct script_budget unlimited = {.steps = UINT64_MAX, .heap_bytes = SCRIPT_HEAP_MAX};
     sandbox.budget = &unlimited;
+    sandbox.level = level;
+    sandbox.used = 0;
+    for (u32 i = 0; i < SANDBOX_SCRIPT_IMAGES; i++)
+        sandbox.memory->images[i].heap_size = 0;
     lua_State *lua = lua_newstate(allocate, NULL);
     (void)lua_gc(lua, LUA_GCSTOP, 0);
     (void)lua_atpanic(lua, panic);
@@ -58,6 +63,8 @@ static void create_state(void)
     library_open_math(lua);
     library_open_msgpack(lua);
     library_open_redis(lua);
+    if (level >= KV_LEVEL_LIBRARIES)
+        library_open_struct(lua);
     lua_settop(lua, 0);
     lua_pushcfunction(lua, describe_error);
     ASSERT(sandbox.used < SANDBOX_LIBRARY_BYTES);
@@ -113,6 +120,13 @@ static bool compile(const struct kv_argument *source, struct buffer *reply)
     return false;
 }
 
+/* Using an image copies its heap and compares its source. */
+static u64 reuse_steps(const struct sandbox_image *image)
+{
+    u64 compared = sandbox.level >= KV_LEVEL_LIBRARIES ? image->source_size : 0;
+    return image->heap_size / 256 + compared / 128;
+}
+
 /* Leaves the compiled script on the stack. Which images exist differs between servers, so using one
  * costs exactly what compiling did, unless this entry has used it before. */
 static bool load(const struct script_call *call, struct buffer *reply)
@@ -122,7 +136,7 @@ static bool load(const struct script_call *call, struct buffer *reply)
     ASSERT(slot < SANDBOX_SCRIPT_IMAGES);
     struct sandbox_image *image = &sandbox.memory->images[slot];
     const struct kv_argument cached = {image->data + image->heap_size, image->source_size};
-    u64 steps = (budget->compiled >> slot & 1U) != 0 ? image->heap_size / 256 : image->steps;
+    u64 steps = (budget->compiled >> slot & 1U) != 0 ? reuse_steps(image) : image->steps;
     if (image->heap_size != 0 && image->heap_size <= budget->heap_bytes && steps <= budget->steps &&
         kv_argument_equals(&cached, &call->source)) {
         sandbox_charge(steps);
@@ -185,12 +199,12 @@ bool script_run(const struct script_call *call, struct buffer *reply)
     if (sandbox.memory == NULL)
         sandbox_map();
     locale_t locale = uselocale(sandbox.memory->locale); /* an embedding program may have its own */
-    if (sandbox.lua == NULL)
-        create_state();
-    sandbox.call = call;
-    sandbox.budget = call->budget;
     sandbox.inserting = NULL;
     sandbox.sealed = false;
+    if (sandbox.lua == NULL || sandbox.level != call->level)
+        create_state(call->level);
+    sandbox.call = call;
+    sandbox.budget = call->budget;
     sandbox.compiled = false;
     run_within_limits(reply);
     sandbox_trim();

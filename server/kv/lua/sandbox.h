@@ -40,6 +40,8 @@ struct sandbox_memory {
     locale_t locale; /* "C" */
 };
 
+struct vm_value;
+
 struct sandbox {
     struct sandbox_memory *memory;
     lua_State *lua;
@@ -48,10 +50,13 @@ struct sandbox {
     size_t writable;     /* at least `used` while a script runs; the rest is only reserved */
     struct script_budget *budget;
     const struct script_call *call;
+    u32 level; /* the feature level of `lua`, the libraries and the images */
     jmp_buf escape;
-    bool sealed;           /* the libraries' tables are read-only */
-    const void *inserting; /* the table that is getting a key; NULL: none */
-    u8 protocol;           /* redis.setresp */
+    jmp_buf *unwind;          /* of the innermost protected call */
+    struct vm_value *handler; /* the error handler to call there, on Lua's stack */
+    bool sealed;              /* the libraries' tables are read-only */
+    const void *inserting;    /* the table that is getting a key; NULL: none */
+    u8 protocol;              /* redis.setresp */
     bool compiled;
     u64 random;
 };

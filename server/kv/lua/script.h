@@ -3,13 +3,16 @@
  * The reply, the commands called and the budget consumed are a function of the call and of the
  * commands' replies. Nothing survives from one script to the next.
  *
- * Thread: any. */
+ * Thread: any with SCRIPT_STACK_BYTES of free stack. */
 #ifndef MAILRAFT_KV_LUA_SCRIPT_H
 #define MAILRAFT_KV_LUA_SCRIPT_H
 
 #include "server/kv/kv.h"
 
 enum { SCRIPT_SHA_SIZE = 40, SCRIPT_HEAP_MAX = 128 * 1024 * 1024 };
+
+/* No script needs more C stack, in any build; see unwind.c. */
+enum { SCRIPT_STACK_BYTES = 2 * 1024 * 1024 };
 
 enum script_limit { SCRIPT_WITHIN_LIMITS, SCRIPT_STEPS, SCRIPT_MEMORY, SCRIPT_REPLY };
 
@@ -40,7 +43,8 @@ struct script_call {
     const struct kv_argument *arguments; /* KEYS, then ARGV */
     u32 key_count;
     u32 count;
-    u32 seed; /* of math.random */
+    u32 seed;  /* of math.random */
+    u32 level; /* the feature level in effect */
     bool compile_only;
     struct script_budget *budget;
     /* Executes a command, given with its name. The reply is borrowed until the next call. It is

@@ -11,9 +11,17 @@
 static struct kv_origin origin = {
     .extended = true, .wall_us = 5000000, .script = {KIB, MIB, 1000000, 4 * MIB}};
 
+static u32 level = KV_LEVEL_LIBRARIES;
+
+static void use_default_limits(void)
+{
+    origin.script.steps = 5000000;
+    origin.script.memory_bytes = 64 * MIB;
+}
+
 static void next_entry(void)
 {
-    context.level = KV_LEVEL_QUOTAS;
+    context.level = level;
     context.id.index++;
     context.time_ns += NS_PER_MS;
 }
@@ -117,6 +125,9 @@ START_TEST(eval__slow_instructions_cost_more)
         "for i = 1, 8000 do cjson.encode(1e308) end",
         "local t, x = {}, {double = 1e308} for i = 1, 8000 do t[i] = x end return t",
         "local s = (' '):rep(6e4) .. 1 for i = 1, 40 do cjson.decode(s) end",
+        "local s = ('a'):rep(125) s:rep(8000):find(s .. 'b' .. s, 1, true)",
+        "local f = (' '):rep(1e4) for i = 1, 100 do struct.size(f) end",
+        "local s = ('a'):rep(1e5) for i = 1, 1000 do pcall(struct.unpack, 's', s) end",
     };
     struct machine *store = kv_create();
     struct buffer source = {0};
@@ -154,34 +165,119 @@ START_TEST(eval__misuse_is_an_ordinary_error)
 }
 END_TEST
 
+START_TEST(eval__reusing_a_compiled_script_pays_for_its_source)
+{
+    struct buffer source = {0};
+    struct buffer reply = {0};
+    buffer_append_format(&source, "%500000s", "return 1");
+    struct script_call call = {.source = {source.data, (u32)source.size}};
+    char sha[SCRIPT_SHA_SIZE];
+    script_sha(&call.source, sha);
+    call.sha = sha;
+    u64 steps[2];
+    for (u32 i = 0; i < 2; i++) {
+        struct script_budget budget = {.steps = MIB, .reply_bytes = KIB, .heap_bytes = MIB};
+        call.budget = &budget;
+        call.level = i == 0 ? KV_LEVEL_QUOTAS : KV_LEVEL_LIBRARIES;
+        ck_assert(script_run(&call, &reply));
+        u64 before = budget.steps;
+        ck_assert(script_run(&call, &reply));
+        steps[i] = before - budget.steps;
+    }
+    ck_assert_uint_lt(steps[0], 1000);
+    ck_assert_uint_gt(steps[1], source.size / 128);
+    buffer_deinit(&source);
+    buffer_deinit(&reply);
+}
+END_TEST
+
+/* Each leaf recurses as deeply as it can, and each nesting repeats it on as many C calls as it can.
+ * Returns a hash of the replies and costs. */
+static void *run_deepest_scripts(void *trace)
+{
+    static const char *const leaves[] = {"cjson.encode(cycle)",
+                                         "cjson.decode(json)",
+                                         "cmsgpack.unpack(packed)",
+                                         "text:find(pattern)",
+                                         "text:gsub(pattern, '')",
+                                         "('%d'):format(cycle)",
+                                         "redis.call('incrbyfloat', 'a', '1e4000x')"};
+    static const char *const nestings[] = {
+        "xpcall(leaf, leaf)", "xpcall(f, leaf)",
+        "xpcall(function() f = function() pcall(leaf) string.gsub('a', 'a', f) end f() end, type)",
+        "pcall(function() f = function() return xpcall(leaf, f) end return f() end)",
+        ("xpcall(function() f = function() local n = 0 table.sort({text:byte(1, 32)}, function() "
+         "n = n + 1 if n == 70 then pcall(leaf) f() end end) end f() end, type)")};
+    struct machine *store = kv_create();
+    struct buffer source = {0};
+    for (size_t i = 0; i < ARRAY_LENGTH(leaves) * ARRAY_LENGTH(nestings); i++) {
+        buffer_clear(&source);
+        buffer_append_format(
+            &source,
+            "local cycle, json, packed = {}, ('['):rep(1001), ('\\145'):rep(1001) cycle[1] = cycle "
+            "local text, pattern, calls = ('a'):rep(1100), ('a?'):rep(1100), 0 "
+            "local function leaf() calls = calls + 1 return %s end "
+            "local function f() return tostring(setmetatable({}, {__tostring = f})) end "
+            "local _, result = %s return calls .. ' ' .. tostring(result)%c",
+            leaves[i % ARRAY_LENGTH(leaves)], nestings[i / ARRAY_LENGTH(leaves)], '\0');
+        const char *reply = eval(store, (const char *)source.data);
+        ck_assert_msg(reply[0] == '$' && strtol(strchr(reply, '\n'), NULL, 10) > 20, "%s: %s",
+                      source.data, reply);
+        const struct kv_argument text = {(const u8 *)reply, (u32)strlen(reply)};
+        *(u64 *)trace = kv_hash(*(u64 *)trace + kv_of(store)->scripting.budget.steps, &text);
+    }
+    ck_assert_str_eq(eval(store, "local t = {} t[1] = t return t") + 500, "*1\r\n*1\r\n*1\r");
+    buffer_deinit(&source);
+    store->ops->destroy(store);
+    return NULL;
+}
+
+START_TEST(eval__failing_handlers_fit_the_stack)
+{
+    pthread_attr_t attributes;
+    pthread_t thread;
+    u64 trace = 0;
+    level = KV_LEVEL_QUOTAS;
+    origin.script.steps = 20000000;
+    origin.script.memory_bytes = 64 * MIB;
+    ck_assert_int_eq(pthread_attr_init(&attributes), 0);
+    ck_assert_int_eq(pthread_attr_setstacksize(&attributes, SCRIPT_STACK_BYTES), 0);
+    ck_assert_int_eq(pthread_create(&thread, &attributes, run_deepest_scripts, &trace), 0);
+    ck_assert_int_eq(pthread_join(thread, NULL), 0);
+    ck_assert_int_eq(pthread_attr_destroy(&attributes), 0);
+    /* Pins feature level 7: stock Lua's handling of errors gives this on an unlimited stack. */
+    ck_assert_uint_eq(trace, 4800176587847930234U);
+}
+END_TEST
+
 static void generate(struct rng *rng, struct buffer *source)
 {
     static const char *const statements[] = {
-        "c('set', k(), r(99))",
-        "c('set', k(), 1, 'px', r(90))",
-        "c('pexpireat', k(), 5000 + r(900))",
-        "c('append', k(), ('x'):rep(r(5000)))",
-        "c('setrange', k(), r(6000), 'y')",
-        "c('del', k())",
-        "c('incrbyfloat', k(), math.exp(r()) ^ r())",
-        "c('rename', k(), k())",
-        "c('persist', k())",
-        "c('select', r(0, 2))",
-        "c('move', k(), r(0, 2))",
-        "c('copy', k(), k(), 'db', r(0, 2))",
-        "c('raft.bind', k(), 2)",
-        "c(({'flushall', 'flushdb'})[r(9)] or 'time')",
+        "c('set', k(), r(99))", "c('set', k(), 1, 'px', r(90))",
+        "c('pexpireat', k(), 5000 + r(900))", "c('append', k(), ('x'):rep(r(5000)))",
+        "c('setrange', k(), r(6000), 'y')", "c('del', k())",
+        "c('incrbyfloat', k(), math.exp(r()) ^ r())", "c('rename', k(), k())", "c('persist', k())",
+        "c('select', r(0, 2))", "c('move', k(), r(0, 2))", "c('copy', k(), k(), 'db', r(0, 2))",
+        "c('raft.bind', k(), 2)", "c(({'flushall', 'flushdb'})[r(9)] or 'time')",
         "c('set', k(), cjson.encode{c('keys', '*'), c('scan', 0), c('randomkey'), c('pttl', k())})",
         "c('set', k(), cmsgpack.pack{[{}] = 1, [{}] = 2, [k] = 3, [c] = tostring({})})",
         "c('set', k(), ((c('get', k()) or ''):sub(1, 40):gsub('%d+', '<%0>')))",
         "c('set', k(), ('%.17g'):format(math.sin(r()) + math.log(r(99)) + bit.bxor(r(9), 5)))",
-        "for i = 1, r(60000) do end"};
+        "for i = 1, r(60000) do end",
+        /* from level 8 */
+        "c('set', k(), struct.pack('>Bc0!dI', 2, k(), r(), r(99)))",
+        "c('set', k(), c('memory', 'usage', k()) or 0)",
+        "c('set', k(), cjson.encode(c('scan', r(0, 2^16) * 2^30, 'match', 'k*')))",
+        "xpcall(function() c('incr', k()) error() end, function() c('incr', k()) assert(r(9) == 1) "
+        "end)",
+        "c('set', k(), select(2, xpcall(cjson.decode, function(e) return e:find(k(), 1, true) or "
+        "#e end)))"};
+    size_t count = ARRAY_LENGTH(statements) - (level < KV_LEVEL_LIBRARIES ? 5 : 0);
     buffer_clear(source);
     buffer_append_string(
         source, "local c, r = redis.pcall, math.random local function k() return 'k' .. r(9) end");
     for (u32 i = 0; i < 12; i++)
-        buffer_append_format(source, " %s",
-                             statements[rng_range(rng, 0, ARRAY_LENGTH(statements) - 1)]);
+        buffer_append_format(source, " %s", statements[rng_range(rng, 0, count - 1)]);
     buffer_append(source, "", 1);
 }
 
@@ -198,7 +294,8 @@ static void *apply_on_thread(void *argument)
     return NULL;
 }
 
-START_TEST(eval__replicas_with_different_histories_agree)
+/* Returns a hash of the digests and costs. */
+static u64 compare_replicas(void)
 {
     struct machine *store = kv_create();
     struct buffer source = {0};
@@ -248,14 +345,27 @@ START_TEST(eval__replicas_with_different_histories_agree)
         store->ops->destroy(replica.store);
     }
     ck_assert(undone > 50 && undone < 400);
-    /* Pins feature level 7. A build that gets another value would diverge from released ones. */
-    ck_assert_uint_eq(trace, 8834474531121327841U);
     buffer_deinit(&source);
     store->ops->destroy(store);
+    return trace;
+}
+
+/* Pins the feature level. A build that gets another value would diverge from released ones. */
+START_TEST(eval__replicas_with_different_histories_agree_at_level_7)
+{
+    level = KV_LEVEL_QUOTAS;
+    ck_assert_uint_eq(compare_replicas(), 8834474531121327841U);
 }
 END_TEST
 
-START_TEST(libraries__results_and_costs_are_pinned)
+START_TEST(eval__replicas_with_different_histories_agree_at_level_8)
+{
+    ck_assert_uint_eq(compare_replicas(), 5840313037562117835U);
+}
+END_TEST
+
+/* Returns a hash of the digests and costs. */
+static u64 drive_libraries(const char *driver)
 {
     struct machine *store = kv_create();
     struct buffer source = {0};
@@ -268,16 +378,129 @@ START_TEST(libraries__results_and_costs_are_pinned)
         buffer_append_string(&source, "local bytes = '");
         for (u32 i = 0; i < 200; i++)
             buffer_append_format(&source, "\\%u", (u32)rng_range(&rng, 0, 255));
-        buffer_append_string(&source, "' " SCRIPT_DRIVER);
+        buffer_append_string(&source, "' ");
+        buffer_append_string(&source, driver);
         buffer_append(&source, "", 1);
         finished += eval(store, (const char *)source.data)[0] != '-';
         trace =
             kv_hash_pair(trace + kv_of(store)->scripting.budget.steps, kv_of(store)->digest_sum);
     }
     ck_assert_uint_gt(finished, 700);
-    /* Pins feature level 7, as above. */
-    ck_assert_uint_eq(trace, 13388213059149142801U);
     buffer_deinit(&source);
+    store->ops->destroy(store);
+    return trace;
+}
+
+START_TEST(libraries__results_and_costs_are_pinned_at_level_7)
+{
+    level = KV_LEVEL_QUOTAS;
+    ck_assert_uint_eq(drive_libraries(SCRIPT_DRIVER), 13388213059149142801U);
+}
+END_TEST
+
+START_TEST(libraries__results_and_costs_are_pinned_at_level_8)
+{
+    ck_assert_uint_eq(drive_libraries(SCRIPT_DRIVER_WITH_HANDLERS), 15229983786617646497U);
+}
+END_TEST
+
+/* One thread's sandbox serves both levels, and has compiled each script at the other one. */
+START_TEST(eval__follows_the_level_of_its_entry)
+{
+    static const char *const cases[][3] = {
+        {"return rawget(_G, 'struct') and struct.size('!Bd') or 0", ":0", ":16"},
+        {"redis.call('set', 'a', 1) return redis.pcall('memory', 'usage', 'a') == "
+         "redis.call('raft.usage', 'a') and 1 or 0",
+         ":0", ":1"},
+        {"for i = 1, 1500 do redis.call('set', i, 1) end return #redis.call('scan', 0)[2]", ":1501",
+         ":1000"},
+        {"return tostring(redis.call)", "$20\r\nfunction: 0x00008258",
+         "$20\r\nfunction: 0x00008258"}};
+    struct machine *store = kv_create();
+    for (size_t i = 0; i < 4 * ARRAY_LENGTH(cases); i++) {
+        level = i % 2 == 0 ? KV_LEVEL_QUOTAS : KV_LEVEL_LIBRARIES;
+        ck_assert_str_eq(eval(store, cases[i / 4][0]), cases[i / 4][1 + i % 2]);
+    }
+    store->ops->destroy(store);
+}
+END_TEST
+
+#define FILL(prefix, count) \
+    "for i = 1, " count " do redis.call('set', '" prefix "' .. i, 1) end return 1"
+
+START_TEST(scan__deletes_more_keys_than_unpack_takes)
+{
+    static const char *const counts[] = {"10", "1000", "10000"};
+    struct machine *store = kv_create();
+    use_default_limits();
+    ck_assert_str_eq(eval(store, FILL("other:", "9000")), ":1");
+    for (size_t i = 0; i < ARRAY_LENGTH(counts); i++) {
+        char source[256];
+        (void)snprintf(
+            source, sizeof(source),
+            "local c, n = 0, 0 repeat local r = redis.call('scan', c, 'match', 'c:*', 'count', %s) "
+            "c = tonumber(r[1]) n = n + redis.call('del', unpack(r[2])) until c == 0 return n",
+            counts[i]);
+        ck_assert_str_eq(eval(store, FILL("c:", "9000")), ":1");
+        ck_assert_str_eq(eval(store, source), ":9000");
+    }
+    ck_assert_str_eq(eval(store, "return #redis.call('scan', 0, 'count', 9000)[2]"), ":9000");
+    store->ops->destroy(store);
+}
+END_TEST
+
+START_TEST(scan__continues_through_changes)
+{
+    static const char *const betweens[][2] = {
+        {"", ":3500"},
+        {"redis.call('set', 'new' .. c, 1)", ":3500"},
+        {"redis.call('scan', 0, 'match', 'k1*')", ":3500"},
+        {"assert(#redis.call('scan', c, 'match', 'none')[2] == 0)", ":3500"},
+        {"assert(#redis.call('scan', c, 'match', 'k*', 'type', 'hash')[2] == 0)", ":3500"},
+        {"redis.call('select', 1) redis.call('scan', c, 'match', 'k*') redis.call('select', 0)",
+         ":3500"},
+        {"redis.call('flushdb')", ":1000"}};
+    struct machine *store = kv_create();
+    use_default_limits();
+    ck_assert_str_eq(eval(store, FILL("k", "3500")), ":1");
+    for (size_t i = 0; i < ARRAY_LENGTH(betweens); i++) {
+        char source[512];
+        (void)snprintf(
+            source, sizeof(source),
+            "local c, n, seen = '0', 0, {} repeat local r = redis.call('scan', c, 'match', 'k*') "
+            "for _, k in ipairs(r[2]) do assert(not seen[k]) seen[k] = true n = n + 1 end "
+            "c = r[1] %s until c == '0' return n",
+            betweens[i][0]);
+        ck_assert_str_eq(eval(store, source), betweens[i][1]);
+    }
+    store->ops->destroy(store);
+}
+END_TEST
+
+START_TEST(scan__pages_are_equal_on_all_replicas)
+{
+    static const char page[] =
+        "local r = redis.call('scan', redis.call('get', 'cursor') or 0, 'match', 'k*') "
+        "redis.call('set', 'cursor', r[1]) redis.call('rpush', 'found', unpack(r[2])) return r[1] "
+        "+ 0";
+    struct machine *store = kv_create();
+    use_default_limits();
+    ck_assert_str_eq(eval(store, FILL("k", "2500")), ":1");
+    u64 trace = 0;
+    for (u32 i = 0; i < 3; i++) {
+        struct buffer state = {0};
+        store->ops->snapshot_begin(store);
+        struct machine *other = finish_snapshot(store, &state); /* with another seed */
+        ck_assert_int_eq(strcmp(eval(store, page), ":0") == 0, i == 2);
+        (void)apply(other, KV_EVAL, page, "0");
+        u64 steps = kv_of(store)->scripting.budget.steps;
+        ck_assert_uint_eq(kv_of(other)->scripting.budget.steps, steps);
+        ck_assert_uint_eq(other->ops->digest(other), store->ops->digest(store));
+        trace = kv_hash_pair(trace + steps, store->ops->digest(store));
+        other->ops->destroy(other);
+    }
+    ck_assert_str_eq(run(store, "llen found"), ":2500");
+    ck_assert_uint_eq(trace, 5587502521561603818U); /* pins feature level 8 */
     store->ops->destroy(store);
 }
 END_TEST
@@ -312,5 +535,11 @@ END_TEST
 
 UNIT_MAIN("kv_scripts", eval__runaway_scripts_are_stopped_and_undone,
           eval__slow_instructions_cost_more, eval__misuse_is_an_ordinary_error,
-          eval__replicas_with_different_histories_agree, libraries__results_and_costs_are_pinned,
-          cache__eval_does_not_evict_loaded_scripts, apply__older_levels_know_no_databases)
+          eval__reusing_a_compiled_script_pays_for_its_source, eval__failing_handlers_fit_the_stack,
+          eval__replicas_with_different_histories_agree_at_level_7,
+          eval__replicas_with_different_histories_agree_at_level_8,
+          libraries__results_and_costs_are_pinned_at_level_7,
+          libraries__results_and_costs_are_pinned_at_level_8, eval__follows_the_level_of_its_entry,
+          scan__deletes_more_keys_than_unpack_takes, scan__continues_through_changes,
+          scan__pages_are_equal_on_all_replicas, cache__eval_does_not_evict_loaded_scripts,
+          apply__older_levels_know_no_databases)
