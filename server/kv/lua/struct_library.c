@@ -204,7 +204,9 @@ static int unpack(lua_State *lua)
     int arguments = lua_gettop(lua);
     struct field field;
     luaL_argcheck(lua, at != 0, 3, "offset must be 1 or greater");
-    check_available(lua, size, --at, 0);
+    at--;
+    if (*format.at != '\0')
+        check_available(lua, size, at, 0);
     for (; next_field(&format, &field); at += field.size) {
         at += padding(&format, &field, at);
         check_available(lua, size, at, field.size);
@@ -224,7 +226,7 @@ static int unpack(lua_State *lua)
             lua_pushnumber(lua, unpack_number(&format, &field, data + at));
         }
     }
-    lua_pushnumber(lua, (double)(at + 1));
+    lua_pushnumber(lua, (double)(i64)(at + 1));
     return lua_gettop(lua) - arguments;
 }
 

@@ -50,7 +50,7 @@ int meter_luaD_pcall(lua_State *lua, void (*body)(lua_State *lua, void *argument
     return status;
 }
 
-/* Replaces the only luaD_call in Lua's ldebug.c: that of luaG_errormsg, which then throws. */
+/* Replaces the only luaD_call in Lua's debug module: that of luaG_errormsg, which then throws. */
 void meter_call_handler(lua_State *lua, struct vm_value *handler, int results)
 {
     (void)lua;

@@ -174,6 +174,7 @@ START_TEST(eval__reusing_a_compiled_script_pays_for_its_source)
     char sha[SCRIPT_SHA_SIZE];
     script_sha(&call.source, sha);
     call.sha = sha;
+    call.arguments = &call.source; /* none of them is used */
     u64 steps[2];
     for (u32 i = 0; i < 2; i++) {
         struct script_budget budget = {.steps = MIB, .reply_bytes = KIB, .heap_bytes = MIB};
@@ -268,10 +269,11 @@ static void generate(struct rng *rng, struct buffer *source)
         "c('set', k(), struct.pack('>Bc0!dI', 2, k(), r(), r(99)))",
         "c('set', k(), c('memory', 'usage', k()) or 0)",
         "c('set', k(), cjson.encode(c('scan', r(0, 2^16) * 2^30, 'match', 'k*')))",
-        "xpcall(function() c('incr', k()) error() end, function() c('incr', k()) assert(r(9) == 1) "
-        "end)",
-        "c('set', k(), select(2, xpcall(cjson.decode, function(e) return e:find(k(), 1, true) or "
-        "#e end)))"};
+        ("xpcall(function() c('incr', k()) error() end, function() c('incr', k()) assert(r(9) == "
+         "1) "
+         "end)"),
+        ("c('set', k(), select(2, xpcall(cjson.decode, function(e) return e:find(k(), 1, true) or "
+         "#e end)))")};
     size_t count = ARRAY_LENGTH(statements) - (level < KV_LEVEL_LIBRARIES ? 5 : 0);
     buffer_clear(source);
     buffer_append_string(
@@ -400,7 +402,7 @@ END_TEST
 
 START_TEST(libraries__results_and_costs_are_pinned_at_level_8)
 {
-    ck_assert_uint_eq(drive_libraries(SCRIPT_DRIVER_WITH_HANDLERS), 15229983786617646497U);
+    ck_assert_uint_eq(drive_libraries(SCRIPT_DRIVER_WITH_HANDLERS), 13310650465080606965U);
 }
 END_TEST
 
