@@ -29,6 +29,8 @@ u64 skewed_clock_true_ns(const struct skewed_clock *clock, u64 local_ns)
         return clock->true_ns;
     u64 wanted = local_ns - clock->local_ns;
     u64 rate = clock->rate_ppm;
+    if (rate == CLOCK_RATE_TRUE && wanted < UINT64_MAX / 2 && clock->true_ns < UINT64_MAX / 2)
+        return clock->true_ns + wanted; /* without the divisions */
     if (wanted / rate >= UINT64_MAX / CLOCK_RATE_TRUE - 1)
         return UINT64_MAX;
     u64 rounded_up = (wanted % rate * CLOCK_RATE_TRUE + rate - 1) / rate;

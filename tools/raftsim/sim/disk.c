@@ -130,20 +130,42 @@ static void change_put(struct inode *inode, struct change *change)
     inode->change_count++;
 }
 
-static void write_change(struct inode *inode, const u8 *bytes, u64 offset, u64 size)
+static bool pieces_are_zeros(const struct iovec *piece, u64 size)
 {
-    bool zeros = all_zeros(bytes, size);
+    for (; size > 0; piece++) {
+        u64 part = u64_min(size, piece->iov_len);
+        if (part > 0 && !all_zeros(piece->iov_base, part))
+            return false;
+        size -= part;
+    }
+    return true;
+}
+
+static void gather(u8 *to, const struct iovec *piece, u64 size)
+{
+    for (; size > 0; piece++) {
+        u64 part = u64_min(size, piece->iov_len);
+        if (part > 0)
+            to = mempcpy(to, piece->iov_base, part);
+        size -= part;
+    }
+}
+
+/* Writes the first `size` bytes of the pieces. */
+static void write_change(struct inode *inode, const struct iovec *pieces, u64 offset, u64 size)
+{
+    bool zeros = pieces_are_zeros(pieces, size);
     struct change *change = sim_alloc(sizeof(*change) + (zeros ? 0 : size));
     *change = (struct change){.offset = offset,
                               .size = size,
                               .file_size = u64_max(inode->seen.size, offset + size),
                               .zeros = zeros};
     if (!zeros)
-        memcpy(change->bytes, bytes, size);
+        gather(change->bytes, pieces, size);
     change_put(inode, change);
     if (change->file_size > inode->seen.size)
         image_resize(&inode->seen, change->file_size);
-    image_write(&inode->seen, offset, zeros ? NULL : bytes, size);
+    image_write(&inode->seen, offset, zeros ? NULL : change->bytes, size);
     inode->allocated = u64_max(inode->allocated, offset + size);
 }
 
@@ -293,19 +315,11 @@ static enum error_code sim_write_at(struct vfs_file *file, const struct iovec *p
         return error_set(error, ERROR_NO_SPACE, "write %s: no space left on device", handle->path);
     if (!disk_write_over(handle->inode, offset, size))
         return error_set(error, ERROR_IO, "write %s: input/output error", handle->path);
-    u8 *bytes = sim_alloc(size);
-    u64 at = 0;
-    for (int i = 0; i < count; i++) {
-        if (pieces[i].iov_len > 0)
-            memcpy(bytes + at, pieces[i].iov_base, pieces[i].iov_len);
-        at += pieces[i].iov_len;
-    }
     u64 written = size;
     if (disk->write_fails)
         written = rng_range(&disk->rng, 0, size / DISK_SECTOR_SIZE) * DISK_SECTOR_SIZE;
     if (written > 0)
-        write_change(handle->inode, bytes, offset, written);
-    sim_free(bytes);
+        write_change(handle->inode, pieces, offset, written);
     if (disk->write_fails)
         return error_set(error, ERROR_IO, "write %s: input/output error", handle->path);
     step(disk, DISK_WRITE, handle->path, size);

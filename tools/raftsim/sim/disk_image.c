@@ -6,7 +6,7 @@
 void image_deinit(struct image *image)
 {
     for (u32 i = 0; i < image->page_count; i++)
-        sim_free(image->pages[i]);
+        sim_free_sized(image->pages[i], DISK_PAGE_SIZE);
     sim_free(image->pages);
     *image = (struct image){0};
 }
@@ -15,7 +15,7 @@ void image_resize(struct image *image, u64 size)
 {
     u32 count = (u32)((size + DISK_PAGE_SIZE - 1) / DISK_PAGE_SIZE);
     for (u32 i = count; i < image->page_count; i++)
-        sim_free(image->pages[i]);
+        sim_free_sized(image->pages[i], DISK_PAGE_SIZE);
     if (count != image->page_count) {
         image->pages = sim_resize(image->pages, count * sizeof(*image->pages));
         for (u32 i = image->page_count; i < count; i++)
@@ -37,12 +37,12 @@ void image_write(struct image *image, u64 offset, const u8 *bytes, u64 size)
         u64 at = offset % DISK_PAGE_SIZE;
         u64 piece = u64_min(size, DISK_PAGE_SIZE - at);
         if (*page == NULL && bytes != NULL)
-            *page = sim_alloc_zero(1, DISK_PAGE_SIZE);
+            *page = piece == DISK_PAGE_SIZE ? sim_alloc(piece) : sim_alloc_zero(1, DISK_PAGE_SIZE);
         if (bytes != NULL) {
             memmove(*page + at, bytes, piece);
             bytes += piece;
         } else if (*page != NULL && piece == DISK_PAGE_SIZE) {
-            sim_free(*page);
+            sim_free_sized(*page, DISK_PAGE_SIZE);
             *page = NULL;
         } else if (*page != NULL) {
             memset(*page + at, 0, piece);

@@ -15,7 +15,7 @@ enum { SMALL_BYTES = 1024 * 1024 };
 struct header {
     struct memory_link link; /* next NULL: the world's own, in no ring */
     struct process *process;
-    u64 padding;
+    u64 size; /* with the header */
 };
 
 /* What malloc's failure leads to in production: the process ends there and then. */
@@ -28,11 +28,12 @@ static void count_allocation(void)
     UNREACHABLE();
 }
 
-static void *charge(struct header *header)
+static void *charge(struct header *header, size_t size)
 {
     struct world *world = world_current();
     struct process *process = world != NULL ? world->process : NULL;
     header->process = process;
+    header->size = sizeof(*header) + size;
     if (process == NULL) {
         header->link.next = NULL;
         return header + 1;
@@ -59,7 +60,7 @@ void *memory_alloc(size_t size)
 {
     ASSERT(size < SIZE_MAX - sizeof(struct header));
     count_allocation();
-    return charge(sim_alloc(sizeof(struct header) + size));
+    return charge(sim_alloc(sizeof(struct header) + size), size);
 }
 
 void *memory_alloc_zero(size_t count, size_t size)
@@ -71,7 +72,7 @@ void *memory_alloc_zero(size_t count, size_t size)
         return memset(memory_alloc(all), 0, all);
     count_allocation();
     struct header *header = sim_alloc_zero(1, sizeof(struct header) + all);
-    return charge(header);
+    return charge(header, all);
 }
 
 void *memory_resize(void *pointer, size_t size)
@@ -82,7 +83,7 @@ void *memory_resize(void *pointer, size_t size)
     count_allocation();
     struct header *header = (struct header *)pointer - 1;
     discharge(header);
-    return charge(sim_resize(header, sizeof(struct header) + size));
+    return charge(sim_resize(header, sizeof(struct header) + size), size);
 }
 
 void memory_free(void *pointer)
@@ -91,7 +92,7 @@ void memory_free(void *pointer)
         return;
     struct header *header = (struct header *)pointer - 1;
     discharge(header);
-    sim_free(header);
+    sim_free_sized(header, header->size);
 }
 
 void memory_trim(void)

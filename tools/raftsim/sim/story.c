@@ -153,17 +153,27 @@ static bool is_told(const struct story_event *event)
     return false;
 }
 
-void story_add(struct cluster *cluster, server_id server, const struct story_event *event)
+static struct story_event *next_slot(struct story *story, server_id server)
 {
-    struct story *story = &cluster->story;
-    struct story_event *kept = &story->events[server][story->counts[server]++ % STORY_EVENTS];
-    *kept = *event;
-    kept->time_ns = cluster->world.now_ns;
+    return &story->events[server][story->counts[server]++ % STORY_EVENTS];
+}
+
+/* Completes an event that is in its slot, and prints it if the story is wanted. */
+static void finish(struct cluster *cluster, server_id server, struct story_event *event)
+{
+    event->time_ns = cluster->world.now_ns;
     if (cluster->config.story == NULL || !is_told(event))
         return;
     char words[128];
     event_words(event, words, sizeof(words));
     tell(cluster, server, words);
+}
+
+void story_add(struct cluster *cluster, server_id server, const struct story_event *event)
+{
+    struct story_event *kept = next_slot(&cluster->story, server);
+    *kept = *event;
+    finish(cluster, server, kept);
 }
 
 static void trace_plain(struct cluster *cluster, server_id server, const char *key,
@@ -225,34 +235,34 @@ void cluster_say(struct cluster *cluster, const char *line)
         tell(cluster, SERVER_NONE, line);
 }
 
-static struct story_event event_of(enum story_kind kind, const struct message *message)
+static void describe(struct story_event *event, enum story_kind kind, const struct message *message)
 {
-    struct story_event event = {.kind = kind,
-                                .message = message->kind,
-                                .peer = kind == STORY_SENT ? message->to : message->from,
-                                .a = message->term};
+    *event = (struct story_event){.kind = kind,
+                                  .message = message->kind,
+                                  .peer = kind == STORY_SENT ? message->to : message->from,
+                                  .a = message->term};
     switch (message->kind) {
     case MESSAGE_APPEND_ENTRIES:
-        event.b = message->as.append_request.prev.index;
-        event.c = message->as.append_request.count;
+        event->b = message->as.append_request.prev.index;
+        event->c = message->as.append_request.count;
         break;
     case MESSAGE_APPEND_ENTRIES_REPLY:
-        event.b = (u64)message->as.append_reply.result;
-        event.c = message->as.append_reply.result == APPEND_ACCEPTED
-                      ? message->as.append_reply.match_index
-                      : message->as.append_reply.conflict.index;
+        event->b = (u64)message->as.append_reply.result;
+        event->c = message->as.append_reply.result == APPEND_ACCEPTED
+                       ? message->as.append_reply.match_index
+                       : message->as.append_reply.conflict.index;
         break;
     case MESSAGE_PRE_VOTE_REPLY:
     case MESSAGE_REQUEST_VOTE_REPLY:
-        event.b = message->as.vote_reply.granted;
+        event->b = message->as.vote_reply.granted;
         break;
     case MESSAGE_INSTALL_SNAPSHOT:
-        event.b = message->as.install_request.last.index;
-        event.c = message->as.install_request.offset;
+        event->b = message->as.install_request.last.index;
+        event->c = message->as.install_request.offset;
         break;
     case MESSAGE_INSTALL_SNAPSHOT_REPLY:
-        event.b = (u64)message->as.install_reply.result;
-        event.c = message->as.install_reply.next_offset;
+        event->b = (u64)message->as.install_reply.result;
+        event->c = message->as.install_reply.next_offset;
         break;
     case MESSAGE_NONE:
     case MESSAGE_PRE_VOTE:
@@ -264,19 +274,20 @@ static struct story_event event_of(enum story_kind kind, const struct message *m
     case MESSAGE_KIND_END:
         break;
     }
-    return event;
 }
 
 void story_message(struct cluster *cluster, server_id server, enum story_kind kind,
                    const struct message *message)
 {
-    struct story_event event = event_of(kind, message);
-    story_add(cluster, server, &event);
+    struct story_event *kept = next_slot(&cluster->story, server);
+    describe(kept, kind, message);
+    finish(cluster, server, kept);
 }
 
 void story_message_words(const struct message *message, char *text, size_t size)
 {
-    struct story_event event = event_of(STORY_SENT, message);
+    struct story_event event;
+    describe(&event, STORY_SENT, message);
     message_words(&event, text, size);
 }
 

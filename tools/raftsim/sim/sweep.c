@@ -3,7 +3,6 @@
 
 #include <errno.h>
 #include <inttypes.h>
-#include <malloc.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -89,9 +88,7 @@ static void tell(int pipe, const struct told *told)
 
 static _Noreturn void work(const struct sweep_options *options, u32 number, int pipe)
 {
-    /* Keep the heap between seeds instead of faulting it in again for each. */
-    (void)mallopt(M_TRIM_THRESHOLD, 256 * MIB);
-    (void)mallopt(M_MMAP_THRESHOLD, 16 * MIB);
+    sim_keep_memory();
     for (u64 seed = options->seed_first + number; seed <= options->seed_last;
          seed += options->jobs) {
         struct told told = {.seed = seed};

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 
 #include "common/memory_limit.h"
 
@@ -22,6 +23,15 @@ static _Noreturn void out_of_memory(void)
     exit(71);
 }
 
+/* The peak is much cheaper to read than the current size, and usually answers the question. */
+static bool is_resident_over(u64 limit_bytes, size_t more)
+{
+    struct rusage usage;
+    if (getrusage(RUSAGE_SELF, &usage) == 0 && (u64)usage.ru_maxrss * KIB + more <= limit_bytes)
+        return false;
+    return memory_resident_bytes() + more > limit_bytes;
+}
+
 /* Under a cgroup limit malloc succeeds and the kernel kills the process, so stop before that. */
 static void check_limit(size_t size)
 {
@@ -33,7 +43,7 @@ static void check_limit(size_t size)
     unchecked_bytes = 0;
     if (limit_bytes == 0)
         limit_bytes = memory_limit_bytes();
-    if (limit_bytes != 0 && memory_resident_bytes() + size > limit_bytes / 4 * 3)
+    if (limit_bytes != 0 && is_resident_over(limit_bytes / 4 * 3, size))
         out_of_memory();
 }
 
@@ -56,15 +66,20 @@ static bool is_cached(size_t size)
     return CACHED_BYTES_MAX > 0 && size <= (CLASSES - 1) * CLASS_BYTES;
 }
 
+static size_t class_bytes(size_t size)
+{
+    return is_cached(size) ? (size + CLASS_BYTES - 1) / CLASS_BYTES * CLASS_BYTES : size;
+}
+
 void *sim_alloc(size_t size)
 {
-    size += size == 0;
+    size = class_bytes(size == 0 ? 1 : size);
     if (is_cached(size)) {
-        size_t rank = (size + CLASS_BYTES - 1) / CLASS_BYTES;
+        size_t rank = size / CLASS_BYTES;
         void **block = cache.first[rank];
-        size = rank * CLASS_BYTES;
         if (block != NULL) {
             cache.first[rank] = *block;
+            __builtin_prefetch(*block, 1);
             cache.bytes -= size;
             return block;
         }
@@ -90,7 +105,7 @@ void *sim_alloc_zero(size_t count, size_t size)
 void *sim_resize(void *pointer, size_t size)
 {
     check_limit(size);
-    void *resized = realloc(pointer, size == 0 ? 1 : size);
+    void *resized = realloc(pointer, class_bytes(size == 0 ? 1 : size));
     if (resized == NULL)
         out_of_memory();
     return resized;
@@ -111,8 +126,13 @@ void *sim_grow(void *table, u64 *capacity, u64 index, size_t size)
 
 void sim_free(void *pointer)
 {
-    size_t size = malloc_usable_size(pointer) / CLASS_BYTES * CLASS_BYTES;
-    if (size == 0 || !is_cached(size) || cache.bytes + size > CACHED_BYTES_MAX) {
+    sim_free_sized(pointer, malloc_usable_size(pointer) / CLASS_BYTES * CLASS_BYTES);
+}
+
+void sim_free_sized(void *pointer, size_t size)
+{
+    size = class_bytes(size);
+    if (pointer == NULL || size == 0 || !is_cached(size) || cache.bytes + size > CACHED_BYTES_MAX) {
         free(pointer);
         return;
     }
@@ -131,6 +151,17 @@ static void empty_cache(void)
         }
     }
     cache.bytes = 0;
+}
+
+/* The stacks of ended coroutines, for any world of this thread. */
+static _Thread_local struct fiber_pool stacks;
+static _Thread_local bool keeps_stacks;
+
+void sim_keep_memory(void)
+{
+    keeps_stacks = true;
+    (void)mallopt(M_TRIM_THRESHOLD, 256 * MIB);
+    (void)mallopt(M_MMAP_THRESHOLD, 16 * MIB);
 }
 
 /* ---- the world ---- */
@@ -154,7 +185,8 @@ void world_deinit(struct world *world)
         world->free_coroutines = coroutine->next;
         sim_free(coroutine);
     }
-    fiber_pool_deinit(&world->stacks);
+    if (!keeps_stacks)
+        fiber_pool_deinit(&stacks);
     fiber_deinit_thread(&world->scheduler);
     sim_free(world->heap);
     empty_cache();
@@ -342,9 +374,9 @@ struct coroutine *coroutine_start(struct process *process, void (*run)(void *arg
                                     .timer_ns = TIME_NEVER,
                                     .run = run,
                                     .argument = argument};
-    if (!fiber_pool_reserve(&world->stacks))
+    if (!fiber_pool_reserve(&stacks))
         out_of_memory();
-    fiber_init(&coroutine->fiber, &world->stacks, coroutine_main, coroutine);
+    fiber_init(&coroutine->fiber, &stacks, coroutine_main, coroutine);
     coroutine->next = process->coroutines;
     if (coroutine->next != NULL)
         coroutine->next->previous = coroutine;
@@ -363,7 +395,7 @@ void coroutine_free(struct coroutine *coroutine)
         process->coroutines = coroutine->next;
     if (coroutine->next != NULL)
         coroutine->next->previous = coroutine->previous;
-    fiber_deinit(&coroutine->fiber, &world->stacks);
+    fiber_deinit(&coroutine->fiber, &stacks);
     coroutine->life = 0; /* pending timers are stale */
     coroutine->next = world->free_coroutines;
     world->free_coroutines = coroutine;

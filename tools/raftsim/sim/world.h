@@ -33,6 +33,11 @@ void *sim_resize(void *pointer, size_t size) __attribute__((returns_nonnull));
 /* Grows an array of `size`-byte elements until it includes `index`. New elements are zero. */
 void *sim_grow(void *table, u64 *capacity, u64 index, size_t size);
 void sim_free(void *pointer);
+/* The same, and faster. `size` is what was last asked for. */
+void sim_free_sized(void *pointer, size_t size);
+/* For a process that runs many worlds and then exits: keeps the heap and the stacks between them,
+ * instead of faulting them in again for each. */
+void sim_keep_memory(void);
 
 /* ---- clocks ---- */
 
@@ -162,7 +167,6 @@ struct world {
     struct coroutine *ready_last;
     struct coroutine *free_coroutines;
     struct fiber scheduler;
-    struct fiber_pool stacks;
     struct process *nobody;    /* threads that are started outside of any server */
     struct skewed_clock clock; /* the true one */
     /* Called when a process that had to end has ended, before it is freed. */
