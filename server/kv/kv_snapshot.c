@@ -269,6 +269,16 @@ static bool walk_table(struct kv *kv, const struct kv_table *table, struct piece
     return true;
 }
 
+/* The first table from `from` on that has places, or KV_TABLES. */
+static u32 next_table(const struct kv_tables *tables, u32 from)
+{
+    if (tables == &kv_no_tables)
+        return KV_TABLES;
+    while (from < KV_TABLES && kv_table_places(&tables->tables[from]) == 0)
+        from++;
+    return from;
+}
+
 static void walk(struct kv *kv, struct piece *piece)
 {
     struct kv_taking *taking = &kv->taking;
@@ -278,7 +288,7 @@ static void walk(struct kv *kv, struct piece *piece)
             tables = kv->databases[taking->database].tables;
         if (!walk_table(kv, &tables->tables[taking->table], piece))
             return;
-        taking->table = tables == &kv_no_tables ? KV_TABLES : taking->table + 1;
+        taking->table = next_table(tables, taking->table + 1);
         taking->place = 0;
         if (taking->table == KV_TABLES && taking->database < kv->database_last) {
             taking->database++;

@@ -186,17 +186,16 @@ static void body_to_wire(const struct message *message, mailraft_Message *wire)
     }
 }
 
-static mailraft_Message message_to_wire(const struct message *message)
+static void message_to_wire(const struct message *message, mailraft_Message *wire)
 {
-    mailraft_Message wire = {
+    *wire = (mailraft_Message){
         .kind = (mailraft_Kind)message->kind,
         .from = message->from,
         .to = message->to,
         .term = message->term,
         .call = message->call,
     };
-    body_to_wire(message, &wire);
-    return wire;
+    body_to_wire(message, wire);
 }
 
 void message_encode(const struct message *message, struct frame_head *head)
@@ -210,7 +209,8 @@ void message_encode_for(const struct message *message, u32 protocol_version,
     u32 version = frame_version_for(protocol_version);
     u32 prefix_size = frame_prefix_size(version);
     ASSERT(message->kind > MESSAGE_NONE && message->kind < MESSAGE_KIND_END);
-    mailraft_Message wire = message_to_wire(message);
+    mailraft_Message wire;
+    message_to_wire(message, &wire);
     pb_ostream_t stream = pb_ostream_from_buffer(head->bytes + prefix_size, FRAME_HEADER_MAX);
     bool encoded = message_fields_encode(&stream, &wire);
     ASSERT(encoded);
@@ -548,7 +548,8 @@ enum error_code message_loop_back(struct message *message, const u8 *payload, u3
                                   struct error *error)
 {
     const struct frame_parts parts = {.payload = payload, .payload_size = payload_size};
-    mailraft_Message wire = message_to_wire(message);
+    mailraft_Message wire;
+    message_to_wire(message, &wire);
     memset(message, 0, offsetof(struct message, spans));
     enum error_code code = message_from_wire(&wire, &parts, message, error);
     if (code == ERROR_NONE)

@@ -21,7 +21,7 @@
 static void commit_and_apply(struct server *server, struct leader_pending *lead)
 {
     u64 before = server->committed_seen;
-    if (lead != NULL)
+    if (lead != NULL && server->raft.commit_index < server->raft.log.last_index)
         (void)commit_advance(&server->raft, &lead->leadership);
     if (server->raft.commit_index != before)
         events_committed(&server->events);

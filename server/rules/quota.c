@@ -61,9 +61,10 @@ static struct quota wanted_quota(const struct raft *raft, const struct leadershi
     const struct configuration *members = &raft->configuration;
     struct quota wanted = quota_of(&raft->capacity);
     wanted.advisory = raft->usage.quota.advisory;
+    member_set voters = members->voters | members->voters_old;
     for (u32 p = 0; p < members->count; p++) {
         const struct progress *peer = &leadership->peers[p];
-        if (peer->id == raft->self || !configuration_is_voter(members, peer->id))
+        if (peer->id == raft->self || (voters >> p & 1) == 0)
             continue;
         const struct quota limit =
             peer->capacity_known ? quota_of(&peer->capacity) : raft->usage.quota;
