@@ -1,6 +1,7 @@
 /* meter.c - see meter.h. */
 #include "server/kv/lua/meter.h"
 
+#include <math.h>
 #include <stdarg.h>
 
 #include "server/kv/lua/real.h"
@@ -8,6 +9,7 @@
 enum {
     INSTRUCTIONS_PER_HOOK = 100,
     REGISTERS_PER_STEP = 40,
+    SUBNORMAL_FACTOR = 10,
     FORMAT_ITEM_MAX = 512 /* the buffer of string.format */
 };
 
@@ -108,11 +110,21 @@ static const struct vm_thread *thread_of(const lua_State *lua)
 
 /* ---- instructions ---- */
 
+/* Whether a register of the running function holds a subnormal number. CPUs multiply and divide
+ * those many times more slowly, and a loop that does so keeps one in a register. */
+static bool holds_subnormal(lua_State *lua)
+{
+    for (int i = lua_gettop(lua); i > 0; i--)
+        if (lua_type(lua, i) == LUA_TNUMBER && fpclassify(lua_tonumber(lua, i)) == FP_SUBNORMAL)
+            return true;
+    return false;
+}
+
 static void charge_instructions(lua_State *lua, lua_Debug *frame)
 {
-    (void)lua;
     (void)frame;
-    sandbox_charge(INSTRUCTIONS_PER_HOOK);
+    bool is_slow = sandbox.level >= KV_LEVEL_LIBRARIES && holds_subnormal(lua);
+    sandbox_charge(is_slow ? SUBNORMAL_FACTOR * INSTRUCTIONS_PER_HOOK : INSTRUCTIONS_PER_HOOK);
 }
 
 static u64 most_registers(const struct vm_prototype *function)

@@ -128,6 +128,7 @@ START_TEST(eval__slow_instructions_cost_more)
         "local s = ('a'):rep(125) s:rep(8000):find(s .. 'b' .. s, 1, true)",
         "local f = (' '):rep(1e4) for i = 1, 100 do struct.size(f) end",
         "local s = ('a'):rep(1e5) for i = 1, 1000 do pcall(struct.unpack, 's', s) end",
+        "local x = 1e-310 for i = 1, 1e5 do x = x * 1.0000001 end",
     };
     struct machine *store = kv_create();
     struct buffer source = {0};
@@ -402,7 +403,7 @@ END_TEST
 
 START_TEST(libraries__results_and_costs_are_pinned_at_level_8)
 {
-    ck_assert_uint_eq(drive_libraries(SCRIPT_DRIVER_WITH_HANDLERS), 13310650465080606965U);
+    ck_assert_uint_eq(drive_libraries(SCRIPT_DRIVER_WITH_HANDLERS), 505554046667099283U);
 }
 END_TEST
 
