@@ -149,11 +149,33 @@ UNIT_HELPER void cluster_make(u32 count, const struct mailraft_machine *machine)
         cluster[i] = cluster_create(i + 1, machine);
 }
 
+#define CLUSTER_AWAIT(condition)                                                                \
+    for (u64 until_ns = clock_monotonic_ns() + CLUSTER_PATIENCE_NS; !(condition); usleep(5000)) \
+        if (clock_monotonic_ns() > until_ns)                                                    \
+    ck_abort_msg("timed out: %s", #condition)
+
+static bool count_session(void *count, const struct mailraft_log_entry *entry)
+{
+    *(u32 *)count += strcmp(entry->type, "session") == 0;
+    return true;
+}
+
+static u32 sessions_in_log(u32 place)
+{
+    u32 count = 0;
+    (void)mailraft_log(cluster[place], 0, count_session, &count, NULL);
+    return count;
+}
+
+/* Waits until every start is registered. Before that, an election leaves the outcome of a write
+ * unknown. */
 UNIT_HELPER void cluster_begin(u32 count)
 {
     cluster_make(count, &cluster_machine);
     for (u32 i = 0; i < count; i++)
         cluster_start(i);
+    for (u32 i = 0; i < count; i++)
+        CLUSTER_AWAIT(sessions_in_log(i) >= count);
 }
 
 UNIT_HELPER void cluster_end(void)
@@ -175,11 +197,6 @@ UNIT_HELPER void cluster_do(u32 place, const char *command)
     ck_assert_msg(result == MAILRAFT_OK, "\"%s\" at server %u: %s: %s", command, place + 1,
                   mailraft_result_word(result), error.text);
 }
-
-#define CLUSTER_AWAIT(condition)                                                                \
-    for (u64 until_ns = clock_monotonic_ns() + CLUSTER_PATIENCE_NS; !(condition); usleep(5000)) \
-        if (clock_monotonic_ns() > until_ns)                                                    \
-    ck_abort_msg("timed out: %s", #condition)
 
 UNIT_HELPER struct mailraft_status cluster_status(u32 place)
 {
