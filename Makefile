@@ -86,10 +86,10 @@ UNIT_SOURCES  := $(wildcard test/unit/*/check_*.c)
 UNIT ?=
 select_unit    = $(or $(filter test/unit/$(1)/% %/$(1).c,$(UNIT_SOURCES)),$(error UNIT: no folder or suite is named $(1)))
 UNIT_SELECTED := $(if $(UNIT),$(foreach word,$(UNIT),$(call select_unit,$(word))),$(UNIT_SOURCES))
-# QUICK=yes omits the suites that enumerate faults or run long random sequences.
+# QUICK=yes omits the suites that enumerate faults or run long random sequences, unless UNIT names them.
 SLOW_SUITES   := check_sim_exhaustion check_sim_crash_points check_sim_cluster check_kv_snapshot check_kv_sessions \
 	check_kv_float check_linearizability check_snapshot_faults
-UNIT_TESTS    := $(filter-out $(if $(QUICK),$(SLOW_SUITES)) $(NO_THREADS_$(VARIANT)) $(if $(HTTP),,check_transport_http),$(basename $(notdir $(UNIT_SELECTED))))
+UNIT_TESTS    := $(filter-out $(if $(QUICK),$(filter-out $(UNIT),$(SLOW_SUITES))) $(NO_THREADS_$(VARIANT)) $(if $(HTTP),,check_transport_http),$(basename $(notdir $(UNIT_SELECTED))))
 TOOLS_C       := $(patsubst tools/%/main.c,%,$(wildcard tools/raft*/main.c))
 PYTHON_TOOLS  := raftbench raftcompare raftlab raftrecord raftstress
 INSTALLED_SCRIPTS := raftcluster $(PYTHON_TOOLS)
@@ -118,8 +118,8 @@ help: ## this list
 	@awk -F ':.*## ' '/^[a-z][a-z-]*:.*## /{printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 # ---- building ----
-# Rewritten only when the compiler or a flag changes, which then rebuilds everything.
-FLAGS := $(strip $(CC) $(COMPILE) $(LINK))
+# Rewritten only when the compiler, a flag or a library changes, which then rebuilds everything.
+FLAGS := $(strip $(CC) $(COMPILE) $(LINK) $(LIBS) $(WEB_LIBS) $(HTTP_LIBS))
 ifneq ($(FLAGS),$(strip $(file <$(B)/flags)))
 .PHONY: $(B)/flags
 endif
@@ -419,7 +419,9 @@ previous:
 	@test/build-release $(RELEASE) $(PREVIOUS)
 rolling: all previous ## a rolling upgrade from the last release, under load
 	@PREVIOUS_RAFTD=$(CURDIR)/$(PREVIOUS)/build/release/raftd test/run-process -j $(PROCESS_JOBS) $(B) test_rolling
-abi: library previous ## compare the binary interface of the libraries with the last release
+abi: library previous ## compare the binary interface of the libraries with the last release; no public name is removed
+	@! git log -p --format= -- test/compat/interface.txt | grep '^-[a-z]' || \
+	    { echo "abi: these lines were removed from test/compat/interface.txt" >&2; exit 1; }
 	@for library in $(LIBRARIES:%=lib%.so.0); do \
 	    test/compat/compare-abi $(PREVIOUS)/build/release/$$library $(PREVIOUS)/include \
 	        $(B)/$$library server/include || exit; \
@@ -542,12 +544,12 @@ lint: lint-structure ## formatting, static analysis and structure of the whole t
 	    --std=c11 -I. -I$(B)/proto $(CPPCHECK_OMITS) --enable=warning,portability --suppress=missingIncludeSystem
 	test/lint-new
 
-# The per-file linters are slow, so this gives them only the files with uncommitted changes.
-CHANGED = $(wildcard $(shell git status --porcelain --untracked-files=all --no-renames | cut -c4-))
+# The per-file linters are slow, so this gives them only the files with uncommitted changes; outside git, all.
+CHANGED = $(wildcard $(shell git status --porcelain --untracked-files=all --no-renames 2>/dev/null | cut -c4-))
 .PHONY: lint-quick lint-structure
 lint-quick: lint-structure
 	$(if $(filter %.c %.h,$(CHANGED)),clang-format --dry-run -Werror $(filter %.c %.h,$(CHANGED)))
-	$(if $(CHANGED),test/lint-new $(CHANGED))
+	$(if $(or $(CHANGED),$(if $(wildcard .git),,all)),test/lint-new $(CHANGED))
 lint-structure: all
 	@pyflakes3 $(PYTHON_FILES)
 	test/lint-tags

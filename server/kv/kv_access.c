@@ -16,30 +16,19 @@ static const struct kv_argument *scanned(const struct kv_argument *arguments, u3
 }
 
 /* What a command needs of the key at `position`. As in Redis, a write needs read access too if it
- * returns, compares or moves the value; so does every write that is not listed here. */
+ * returns, compares or moves the value; so does every write whose row has no flag for it. */
 static enum kv_scope scope_of(const struct kv_command_info *info,
                               const struct kv_argument *arguments, u32 count, u32 position)
 {
-    static const enum kv_command blind[] = {
-        KV_SET,      KV_SETEX,     KV_PSETEX,  KV_SETNX,    KV_MSET,    KV_MSETNX,
-        KV_APPEND,   KV_SETRANGE,  KV_DEL,     KV_UNLINK,   KV_EXPIRE,  KV_PEXPIRE,
-        KV_EXPIREAT, KV_PEXPIREAT, KV_PERSIST, KV_FLUSHALL, KV_FLUSHDB, KV_RAFT_BIND};
     if (!info->writes || (info->command == KV_COPY && position == 0))
         return KV_SCOPE_READ;
     if ((info->flags & KV_STORES) != 0)
         return position == 0 ? KV_SCOPE_WRITE : KV_SCOPE_READ;
-    if ((info->flags & KV_BLIND) != 0 || (position == 1 && (info->flags & KV_MOVES) != 0))
-        return KV_SCOPE_WRITE;
-    if (position == 1 &&
-        (info->command == KV_COPY || info->command == KV_RENAME || info->command == KV_RENAMENX))
-        return KV_SCOPE_WRITE;
     for (u32 i = 2; info->command == KV_SET && i < count; i++)
         if (kv_word_is(&arguments[i], "get"))
             return KV_SCOPE_KEYS;
-    for (size_t i = 0; i < ARRAY_LENGTH(blind); i++)
-        if (info->command == blind[i])
-            return KV_SCOPE_WRITE;
-    return KV_SCOPE_KEYS;
+    bool is_target = position == 1 && ((info->flags & KV_MOVES) != 0 || info->command == KV_COPY);
+    return is_target || (info->flags & KV_BLIND) != 0 ? KV_SCOPE_WRITE : KV_SCOPE_KEYS;
 }
 
 bool kv_access_to_keys(const struct kv_user *user, const struct kv_command_info *info,

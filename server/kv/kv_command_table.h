@@ -66,16 +66,16 @@ enum kv_cost {
 #define KV_COMMANDS(X) \
     X(GET, "get", 1, 1, FIRST, READ, 0, VALUE, 0, kv_execute_get, \
       "string", "key", "Returns the value of a key.") \
-    X(SET, "set", 2, -1, FIRST, WRITE, KV_GROWS, SET, 0, kv_execute_set, \
+    X(SET, "set", 2, -1, FIRST, WRITE, KV_GROWS | KV_BLIND, SET, 0, kv_execute_set, \
       "string", \
       "key value [NX|XX] [GET] [EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT " \
       "unix-time-milliseconds|KEEPTTL|SESSION id]", \
       "Sets the value of a key. With SESSION, the key is deleted when that session ends.") \
     X(MGET, "mget", 1, -1, EACH, READ, 0, VALUES, 0, kv_execute_mget, \
       "string", "key [key ...]", "Returns the values of several keys.") \
-    X(MSET, "mset", 2, -1, PAIRS, WRITE, KV_GROWS, SMALL, 0, kv_execute_mset, \
+    X(MSET, "mset", 2, -1, PAIRS, WRITE, KV_GROWS | KV_BLIND, SMALL, 0, kv_execute_mset, \
       "string", "key value [key value ...]", "Sets several keys atomically.") \
-    X(DEL, "del", 1, -1, EACH, WRITE, 0, SMALL, 0, kv_execute_del, \
+    X(DEL, "del", 1, -1, EACH, WRITE, KV_BLIND, SMALL, 0, kv_execute_del, \
       "generic", "key [key ...]", "Deletes keys and returns how many existed.") \
     X(EXISTS, "exists", 1, -1, EACH, READ, 0, SMALL, 0, kv_execute_exists, \
       "generic", "key [key ...]", "Returns how many of the keys exist.") \
@@ -87,7 +87,7 @@ enum kv_cost {
       "string", "key", "Decrements an integer by one.") \
     X(DECRBY, "decrby", 2, 2, FIRST, WRITE, KV_GROWS, SMALL, 0, kv_execute_decrby, \
       "string", "key decrement", "Decrements an integer by the given amount.") \
-    X(APPEND, "append", 2, 2, FIRST, WRITE, KV_GROWS, SMALL, 0, kv_execute_append, \
+    X(APPEND, "append", 2, 2, FIRST, WRITE, KV_GROWS | KV_BLIND, SMALL, 0, kv_execute_append, \
       "string", "key value", "Appends to a value and returns its new length.") \
     X(STRLEN, "strlen", 1, 1, FIRST, READ, 0, SMALL, 0, kv_execute_strlen, \
       "string", "key", "Returns the length of a value.") \
@@ -101,7 +101,8 @@ enum kv_cost {
     X(SCAN, "scan", 1, -1, NONE, READ, 0, SCAN, 0, kv_execute_scan, \
       "generic", "cursor [MATCH pattern] [COUNT count] [TYPE type]", \
       "Iterates over keys; returns the next cursor and a batch of keys.") \
-    X(FLUSHALL, "flushall", 0, -1, NONE, WRITE, KV_ALL_KEYS, SMALL, 0, kv_execute_flushall, \
+    X(FLUSHALL, "flushall", 0, -1, NONE, WRITE, KV_ALL_KEYS | KV_BLIND, SMALL, 0, \
+      kv_execute_flushall, \
       "server", "[ASYNC|SYNC]", "Deletes all keys of all databases.") \
     X(GETSET, "getset", 2, 2, FIRST, WRITE, KV_GROWS, VALUE, 4, kv_execute_getset, \
       "string", "key value", "Sets a key and returns its previous value.") \
@@ -109,9 +110,10 @@ enum kv_cost {
       "string", "key start end", "Returns a substring of a value.") \
     X(SUBSTR, "substr", 3, 3, FIRST, READ, 0, RANGE, 0, kv_execute_getrange, \
       "string", "key start end", "Returns a substring of a value; an alias of GETRANGE.") \
-    X(SETRANGE, "setrange", 3, 3, FIRST, WRITE, KV_GROWS, PADDED, 4, kv_execute_setrange, \
+    X(SETRANGE, "setrange", 3, 3, FIRST, WRITE, KV_GROWS | KV_BLIND, PADDED, 4, \
+      kv_execute_setrange, \
       "string", "key offset value", "Overwrites part of a value and returns its new length.") \
-    X(MSETNX, "msetnx", 2, -1, PAIRS, WRITE, KV_GROWS, SMALL, 4, kv_execute_msetnx, \
+    X(MSETNX, "msetnx", 2, -1, PAIRS, WRITE, KV_GROWS | KV_BLIND, SMALL, 4, kv_execute_msetnx, \
       "string", "key value [key value ...]", \
       "Sets several keys atomically if none of them exists.") \
     X(INCRBYFLOAT, "incrbyfloat", 2, 2, FIRST, WRITE, KV_GROWS, VALUE, 4, kv_execute_incrbyfloat, \
@@ -119,11 +121,12 @@ enum kv_cost {
     X(COPY, "copy", 2, -1, TWO, WRITE, KV_GROWS, VALUE, 4, kv_execute_copy, \
       "generic", "source destination [DB destination-db] [REPLACE]", \
       "Copies a value to another key.") \
-    X(RENAME, "rename", 2, 2, TWO, WRITE, KV_RENAMES, VALUE, 4, kv_execute_rename, \
+    X(RENAME, "rename", 2, 2, TWO, WRITE, KV_RENAMES | KV_MOVES, VALUE, 4, kv_execute_rename, \
       "generic", "key newkey", "Renames a key, overwriting the destination.") \
-    X(RENAMENX, "renamenx", 2, 2, TWO, WRITE, KV_RENAMES, VALUE, 4, kv_execute_renamenx, \
+    X(RENAMENX, "renamenx", 2, 2, TWO, WRITE, KV_RENAMES | KV_MOVES, VALUE, 4, \
+      kv_execute_renamenx, \
       "generic", "key newkey", "Renames a key if the destination does not exist.") \
-    X(UNLINK, "unlink", 1, -1, EACH, WRITE, 0, SMALL, 4, kv_execute_del, \
+    X(UNLINK, "unlink", 1, -1, EACH, WRITE, KV_BLIND, SMALL, 4, kv_execute_del, \
       "generic", "key [key ...]", "Deletes keys; an alias of DEL.") \
     X(TOUCH, "touch", 1, -1, EACH, READ, 0, SMALL, 0, kv_execute_exists, \
       "generic", "key [key ...]", "Returns how many of the keys exist; an alias of EXISTS.") \
@@ -134,17 +137,19 @@ enum kv_cost {
       "Returns all keys that match a pattern.") \
     X(RANDOMKEY, "randomkey", 0, 0, NONE, READ, KV_ALL_KEYS, NAME, 0, kv_execute_randomkey, \
       "generic", "", "Returns a random key.") \
-    X(EXPIRE, "expire", 2, -1, FIRST, WRITE, 0, SMALL, 4, kv_execute_expire, \
+    X(EXPIRE, "expire", 2, -1, FIRST, WRITE, KV_BLIND, SMALL, 4, kv_execute_expire, \
       "generic", "key seconds [NX|XX|GT|LT]", "Sets a key's time to live in seconds.") \
-    X(PEXPIRE, "pexpire", 2, -1, FIRST, WRITE, 0, SMALL, 4, kv_execute_pexpire, \
+    X(PEXPIRE, "pexpire", 2, -1, FIRST, WRITE, KV_BLIND, SMALL, 4, kv_execute_pexpire, \
       "generic", "key milliseconds [NX|XX|GT|LT]", "Sets a key's time to live in milliseconds.") \
-    X(EXPIREAT, "expireat", 2, -1, FIRST, WRITE, KV_CLOCK, SMALL, 4, kv_execute_expireat, \
+    X(EXPIREAT, "expireat", 2, -1, FIRST, WRITE, KV_CLOCK | KV_BLIND, SMALL, 4, \
+      kv_execute_expireat, \
       "generic", "key unix-time-seconds [NX|XX|GT|LT]", \
       "Sets a key's expiry time as a Unix time in seconds.") \
-    X(PEXPIREAT, "pexpireat", 2, -1, FIRST, WRITE, KV_CLOCK, SMALL, 4, kv_execute_pexpireat, \
+    X(PEXPIREAT, "pexpireat", 2, -1, FIRST, WRITE, KV_CLOCK | KV_BLIND, SMALL, 4, \
+      kv_execute_pexpireat, \
       "generic", "key unix-time-milliseconds [NX|XX|GT|LT]", \
       "Sets a key's expiry time as a Unix time in milliseconds.") \
-    X(PERSIST, "persist", 1, 1, FIRST, WRITE, 0, SMALL, 4, kv_execute_persist, \
+    X(PERSIST, "persist", 1, 1, FIRST, WRITE, KV_BLIND, SMALL, 4, kv_execute_persist, \
       "generic", "key", "Removes a key's expiry; returns 1 if it had one.") \
     X(TTL, "ttl", 1, 1, FIRST, READ, KV_CLOCK, SMALL, 0, kv_execute_ttl, \
       "generic", "key", \
@@ -158,11 +163,11 @@ enum kv_cost {
       "generic", "key", "Returns a key's expiry time as a Unix time in seconds.") \
     X(PEXPIRETIME, "pexpiretime", 1, 1, FIRST, READ, KV_CLOCK, SMALL, 0, kv_execute_pttl, \
       "generic", "key", "Returns a key's expiry time as a Unix time in milliseconds.") \
-    X(SETEX, "setex", 3, 3, FIRST, WRITE, KV_GROWS, SMALL, 4, kv_execute_setex, \
+    X(SETEX, "setex", 3, 3, FIRST, WRITE, KV_GROWS | KV_BLIND, SMALL, 4, kv_execute_setex, \
       "string", "key seconds value", "Sets a key with a time to live in seconds.") \
-    X(PSETEX, "psetex", 3, 3, FIRST, WRITE, KV_GROWS, SMALL, 4, kv_execute_psetex, \
+    X(PSETEX, "psetex", 3, 3, FIRST, WRITE, KV_GROWS | KV_BLIND, SMALL, 4, kv_execute_psetex, \
       "string", "key milliseconds value", "Sets a key with a time to live in milliseconds.") \
-    X(SETNX, "setnx", 2, 2, FIRST, WRITE, KV_GROWS, SMALL, 4, kv_execute_setnx, \
+    X(SETNX, "setnx", 2, 2, FIRST, WRITE, KV_GROWS | KV_BLIND, SMALL, 4, kv_execute_setnx, \
       "string", "key value", \
       "Sets a key if it does not exist; returns 1 if it was set, otherwise 0.") \
     X(GETEX, "getex", 1, -1, FIRST, WRITE, 0, VALUE, 4, kv_execute_getex, \
@@ -191,7 +196,8 @@ enum kv_cost {
     X(STATE, "raft.scan", 2, 2, NONE, READ, 0, CHUNK, 0, kv_execute_state, \
       "generic", "cursor prefix", \
       "Iterates over the keys with a prefix, with their values and revisions.") \
-    X(RAFT_BIND, "raft.bind", 2, 2, FIRST, WRITE, KV_SESSIONS, SMALL, 4, kv_execute_bind, \
+    X(RAFT_BIND, "raft.bind", 2, 2, FIRST, WRITE, KV_SESSIONS | KV_BLIND, SMALL, 4, \
+      kv_execute_bind, \
       "generic", "key session", \
       "Binds an existing key to a session, so that it is deleted when the session ends.") \
     X(RAFT_USER, "raft.user", 2, -1, NONE, ADMIN, KV_NO_MULTI, SMALL, 5, kv_execute_user, \
@@ -200,7 +206,8 @@ enum kv_cost {
     X(RAFT_MAXMEMORY, "raft.maxmemory", 1, 1, NONE, ADMIN, KV_NO_MULTI, SMALL, 7, \
       kv_execute_maxmemory, \
       "server", "bytes|AUTO", "Internal form of CONFIG SET maxmemory; use that instead.") \
-    X(FLUSHDB, "flushdb", 0, -1, NONE, WRITE, KV_ALL_KEYS, SMALL, 7, kv_execute_flushdb, \
+    X(FLUSHDB, "flushdb", 0, -1, NONE, WRITE, KV_ALL_KEYS | KV_BLIND, SMALL, 7, \
+      kv_execute_flushdb, \
       "server", "[ASYNC|SYNC]", "Deletes all keys of the selected database.") \
     X(MOVE, "move", 2, 2, FIRST, WRITE, 0, VALUE, 7, kv_execute_move, \
       "generic", "key db", "Moves a key to another database, unless it exists there.") \

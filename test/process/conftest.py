@@ -87,9 +87,17 @@ def is_expected(reason):
             or (re.search(PRIVILEGE_SKIPS, reason) and not is_privileged()))
 
 
-@pytest.hookimpl(hookwrapper=True)
-def pytest_runtest_makereport():
-    report = (yield).get_result()
+def fail_unexpected_skip(report):
     if report.skipped and not is_expected(report.longrepr[2]):
         report.outcome = "failed"
         report.longrepr = "unexpected skip: " + report.longrepr[2]
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport():
+    fail_unexpected_skip((yield).get_result())
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_make_collect_report():
+    fail_unexpected_skip((yield).get_result())

@@ -2,7 +2,8 @@
 
     PYTHONPATH=tools /usr/bin/python3 test/process/interface.py
 
-adds the names of the current build to test/compat/interface.txt. test_compat.py fails if a listed name is gone."""
+adds the names of the current build to test/compat/interface.txt. test_compat.py fails if a listed name is gone,
+or a new one is not listed."""
 import json
 import os
 import re
@@ -15,25 +16,33 @@ from lib.harness.patience import claim
 
 LIST = Path(TOP, "test", "compat", "interface.txt")
 TREE = Path(BUILD).parent.parent
-PROGRAMS = {
-    "raftd": "", "raftdump": "", "raftcheck": "", "raftpipe": "", "raftsim": "", "raftcluster": "", "raftbench": "",
-    "raftcompare": "", "raftrecord": "", "raftlab": "new grade play hint check",
-    "raftstress": "run play summary compare",
-    "raftctl": "status health why transfer member top web slowlog watch log snapshot backup fault trace servers"}
-ERROR_CODES = """BUSY CLUSTERDOWN COMPACTED DENIED ERR EXECABORT EXECUTED FORGOTTEN LOADING MOVED NOAUTH NOPERM NOPROTO
-    NOSESSION NOSPACE OOM TIMEOUT TRYAGAIN WRONGPASS WRONGTYPE""".split()
-SUBCOMMANDS = ("ACL", "CLIENT", "CLUSTER", "CONFIG", "LATENCY", "MEMORY", "PUBSUB", "SLOWLOG")
+PROGRAMS = "raftd raftdump raftcheck raftpipe raftsim raftcluster raftbench raftcompare raftrecord".split()
+# Where each of the other programs lists its commands.
+COMMANDS = {"raftctl": r"^  ([a-z][a-z-]+) +[a-z]", "raftlab": r"^    ([a-z]+)  +[a-z]",
+            "raftstress": r"^    ([a-z]+)  +[a-z]"}
+NOT_ERROR_CODES = "ACL HOST HTTP KEEPALIVE RESET RESP SIGINT SIGPIPE SIGQUIT TLS".split()
+SUBCOMMANDS = ("ACL", "CLIENT", "CLUSTER", "COMMAND", "CONFIG", "LATENCY", "MEMORY", "PUBSUB", "SCRIPT", "SLOWLOG")
+# Which fields appear depends on the state of the cluster, so new ones are added by hand or by this script.
+COMPLETE_KINDS = ("command", "error", "exit", "flag", "route", "setting")
+
+
+def flags_of(program, *words):
+    """Yields the flags, and returns the help text."""
+    path = Path(BUILD, program) if Path(BUILD, program).is_file() else TREE / "tools" / program
+    code, text = run(str(path), *words, "--help")
+    assert code == 0, text
+    for option in re.findall(r"^ {2,6}(-\S.*?)(?:  |$)", text, re.M):
+        for flag in re.findall(r"(?:^|, )(--?[a-zA-Z][\w-]*)", option):
+            yield " ".join(["flag", program, *words, flag])
+    return text
 
 
 def flags():
-    for program, commands in PROGRAMS.items():
-        path = Path(BUILD, program) if Path(BUILD, program).is_file() else TREE / "tools" / program
-        for words in [[]] + [[command] for command in commands.split()]:
-            code, text = run(str(path), *words, "--help")
-            assert code == 0, text
-            for option in re.findall(r"^ {2,6}(-\S.*?)(?:  |$)", text, re.M):
-                for flag in re.findall(r"(?:^|, )(--?[a-zA-Z][\w-]*)", option):
-                    yield " ".join(["flag", program, *words, flag])
+    for program in PROGRAMS:
+        yield from flags_of(program)
+    for program, pattern in COMMANDS.items():
+        for command in re.findall(pattern, (yield from flags_of(program)), re.M):
+            yield from flags_of(program, command)
 
 
 def fields(value, path):
@@ -59,6 +68,7 @@ def json_fields(label, *words):
 def server_names(server, http_port):
     client = server.client()
     yield from ("command " + name for name in client.command())
+    del client.response_callbacks["COMMAND"]
     for command in SUBCOMMANDS:
         for line in client.execute_command(command, "HELP"):
             yield from (f"command {command} {word}".lower() for word in re.findall(r"^[A-Z][A-Z-]+\b", line)
@@ -66,10 +76,8 @@ def server_names(server, http_port):
     yield from ("setting " + name for name in client.config_get("*"))
     yield from fields(client.info(), "info")
     yield from fields(client.info("raft"), "info")
-    for route in ("/livez", "/readyz", "/metrics"):
-        with urllib.request.urlopen(f"http://127.0.0.1:{http_port}{route}") as reply:
-            yield "route " + route
-            yield from ("metric " + name for name in re.findall(r"^# TYPE (.*)", reply.read().decode(), re.M))
+    with urllib.request.urlopen(f"http://127.0.0.1:{http_port}/metrics") as reply:
+        yield from ("metric " + name for name in re.findall(r"^# TYPE (.*)", reply.read().decode(), re.M))
 
 
 def cluster_names(directory):
@@ -97,9 +105,11 @@ def source_names():
         yield f"exit {word} {status}"
     for key in re.findall(r"^#?([a-z][a-z-]+) ", (TREE / "cluster.conf").read_text(), re.M):
         yield "setting " + key
+    for route in re.findall(r'{"(/\w+)", tell_', (TREE / "server/raftd/web.c").read_text()):
+        yield "route " + route
     for path in (TREE / "server").rglob("*.[ch]"):
         for code in re.findall(r'"-?([A-Z]{3,}) [a-zA-Z%][a-z ]', path.read_text()):
-            if code in ERROR_CODES:
+            if code not in NOT_ERROR_CODES:
                 yield "error " + code
 
 

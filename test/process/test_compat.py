@@ -79,7 +79,10 @@ class Interface(Case):
         listed = set(interface.LIST.read_text().splitlines())
         self.assertEqual({name.split()[0] for name in listed},
                          {"command", "error", "exit", "flag", "info", "json", "metric", "route", "setting"})
-        self.assertEqual(sorted(listed - interface.names(self.directory)), [])
+        found = interface.names(self.directory)
+        self.assertEqual(sorted(listed - found), [])
+        self.assertEqual(sorted(name for name in found - listed if name.split()[0] in interface.COMPLETE_KINDS), [],
+                         "run interface.py to list these names")
 
     def library(self, members):
         """A library with one public structure, and the folder of its header."""

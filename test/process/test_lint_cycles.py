@@ -1,14 +1,14 @@
 """test/lint-cycles, on a ring of small C files."""
 import os
-import pathlib
 import subprocess
+from pathlib import Path
 
 from cluster import TOP, Case, run
 
 
 class LintCycles(Case):
     def lint_ring(self, size, build=True):
-        folder = pathlib.Path(self.directory, "server")
+        folder = Path(self.directory, "server")
         folder.mkdir(exist_ok=True)
         for this in range(size):
             callee = f"f{(this + 1) % size}"
@@ -20,6 +20,17 @@ class LintCycles(Case):
     def test_six_files_pass_and_seven_fail(self):
         self.assertEqual(self.lint_ring(6)[0], 0)
         status, output = self.lint_ring(7)
+        self.assertEqual(status, 1)
+        self.assertIn("call cycle of 7 files", output)
+
+    def test_a_cycle_through_a_replacement_fails(self):
+        self.lint_ring(7)
+        Path(self.directory, "tools").mkdir()
+        for suffix in ".c", ".o":
+            Path(self.directory, "server", "0" + suffix).rename(Path(self.directory, "tools", "0" + suffix))
+        Path(self.directory, "server", "0.c").write_text("void f0(void) {}\n")
+        subprocess.run(["cc", "-c", "0.c"], cwd=Path(self.directory, "server"), check=True)
+        status, output = self.lint_ring(0, build=False)
         self.assertEqual(status, 1)
         self.assertIn("call cycle of 7 files", output)
 

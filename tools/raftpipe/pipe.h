@@ -75,10 +75,12 @@ struct pipe *pipe_of_vfs(struct vfs *vfs);
 void pipe_files_init(struct pipe *pipe);
 void pipe_files_deinit(struct pipe *pipe);
 
-/* ---- speak.c ---- */
+/* ---- output.c ---- */
 
 /* Writes a frame whose payload is in the pieces. Ends the process when nobody reads any more. */
 void pipe_say(struct pipe *pipe, char type, const struct iovec *pieces, int count);
+
+/* ---- speak.c ---- */
 
 void pipe_speak_init(struct pipe *pipe);
 void pipe_speak_deinit(struct pipe *pipe);
