@@ -255,7 +255,14 @@ static u64 cost_of(struct portion portion)
     return portion.members * (KV_VISIT_WORK + 2 * KV_UPDATE_WORK) + 2 * portion.bytes;
 }
 
-/* Removes the span's members or rebuilds the set from the others, whichever costs less. */
+/* A script also pays for what is written, so to keep a member costs it up to three times as much as
+ * to remove one. That is ignored if removal exceeds the work limit anyway. */
+static bool is_rebuilding_cheaper(struct portion kept, struct portion removed)
+{
+    return cost_of(kept) * (cost_of(removed) > KV_BUDGET_WORK_MAX ? 1 : 3) < cost_of(removed);
+}
+
+/* Removes the span's members, or rebuilds the set from the others. */
 static bool remove_span(const struct execution *execution, struct kv_handle *handle,
                         struct kv_span span)
 {
@@ -264,7 +271,7 @@ static bool remove_span(const struct execution *execution, struct kv_handle *han
     const struct portion kept = {kv_tree_count(index) - removed.members,
                                  kv_tree_bytes(index) - removed.bytes};
     bool rebuilds = execution->kv->now.level >= KV_LEVEL_LIBRARIES && kept.members > 0 &&
-                    cost_of(kept) < cost_of(removed);
+                    is_rebuilding_cheaper(kept, removed);
     const struct portion paid = rebuilds || kept.members == 0 ? kept : removed;
     if (!kv_zset_afford_changes(execution, paid.members, paid.bytes))
         return false;

@@ -428,6 +428,27 @@ START_TEST(eval__follows_the_level_of_its_entry)
 }
 END_TEST
 
+START_TEST(zremrange__costs_no_more_steps_than_at_level_7)
+{
+    static const char *const removals[] = {"redis.call('zremrangebyrank', 'z', 0, 510)",
+                                           "redis.call('zremrangebyrank', 'z', 0, 760)"};
+    for (size_t i = 0; i < ARRAY_LENGTH(removals); i++) {
+        u64 steps_left[2];
+        for (u32 newer = 0; newer < 2; newer++) {
+            struct machine *store = kv_create();
+            level = newer ? KV_LEVEL_LIBRARIES : KV_LEVEL_QUOTAS;
+            use_default_limits();
+            (void)eval(store,
+                       "for i = 1, 1000 do redis.call('zadd', 'z', i, ('x'):rep(999) .. i) end");
+            ck_assert_str_eq(eval(store, removals[i]), "_");
+            steps_left[newer] = kv_of(store)->scripting.budget.steps;
+            store->ops->destroy(store);
+        }
+        ck_assert_uint_ge(steps_left[1], steps_left[0]);
+    }
+}
+END_TEST
+
 #define FILL(prefix, count) \
     "for i = 1, " count " do redis.call('set', '" prefix "' .. i, 1) end return 1"
 
@@ -543,6 +564,6 @@ UNIT_MAIN("kv_scripts", eval__runaway_scripts_are_stopped_and_undone,
           eval__replicas_with_different_histories_agree_at_level_8,
           libraries__results_and_costs_are_pinned_at_level_7,
           libraries__results_and_costs_are_pinned_at_level_8, eval__follows_the_level_of_its_entry,
-          scan__deletes_more_keys_than_unpack_takes, scan__continues_through_changes,
-          scan__pages_are_equal_on_all_replicas, cache__eval_does_not_evict_loaded_scripts,
-          apply__older_levels_know_no_databases)
+          zremrange__costs_no_more_steps_than_at_level_7, scan__deletes_more_keys_than_unpack_takes,
+          scan__continues_through_changes, scan__pages_are_equal_on_all_replicas,
+          cache__eval_does_not_evict_loaded_scripts, apply__older_levels_know_no_databases)
