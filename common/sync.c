@@ -175,13 +175,16 @@ static void signals_to_block(sigset_t *set)
         sigdelset(set, faults[i]);
 }
 
-/* The default stack size would depend on RLIMIT_STACK and on the C library. */
+/* The default stack size depends on RLIMIT_STACK and on the C library, and may be too small. */
 static int create_thread(pthread_t *thread, struct thread_start_note *note)
 {
     pthread_attr_t attributes;
     int failed = pthread_attr_init(&attributes);
     ASSERT(!failed);
-    int refused = pthread_attr_setstacksize(&attributes, THREAD_STACK_BYTES);
+    size_t default_bytes = 0;
+    (void)pthread_attr_getstacksize(&attributes, &default_bytes);
+    int refused =
+        pthread_attr_setstacksize(&attributes, u64_max(default_bytes, THREAD_STACK_BYTES));
     if (!refused)
         refused = pthread_create(thread, &attributes, thread_main, note);
     (void)pthread_attr_destroy(&attributes);
