@@ -357,7 +357,7 @@ void replicate_read_put_off(struct raft *raft, struct progress *progress, u64 or
 /* ---- replies ---- */
 
 /* [Leaders 3, §5.3] "If successful: update nextIndex and matchIndex". */
-static void accepted(struct progress *progress, u64 match_index)
+static void accepted(struct progress *progress, u64 match_index, u64 call)
 {
     /* A heartbeat needs no room: only entries that found a place show that there is some again. */
     if (match_index > progress->match_index)
@@ -367,6 +367,9 @@ static void accepted(struct progress *progress, u64 match_index)
         return;
     progress->next_index = u64_max(progress->next_index, progress->match_index + 1);
     if (progress->mode == PROGRESS_PROBE) {
+        /* Otherwise each reply to a message from before the probe would resend the whole window. */
+        if (call < progress->first_call && progress->match_index + 1 < progress->next_index)
+            return;
         progress->mode = PROGRESS_PIPELINE;
         progress->next_index = progress->match_index + 1;
     }
@@ -434,7 +437,7 @@ void replicate_reply(struct raft *raft, struct progress *progress, const struct 
     case APPEND_ACCEPTED:
         /* Never more than we sent: whatever the peer says, it can hold no entry we do not. */
         if (answer->match_index <= raft->log.last_index)
-            accepted(progress, answer->match_index);
+            accepted(progress, answer->match_index, reply->call);
         progress->parted = progress->parting_call != 0 && reply->call >= progress->parting_call &&
                            answer->match_index >= progress->leaves_at;
         return;

@@ -269,6 +269,30 @@ START_TEST(replicate_read_done__what_cannot_be_read_waits_for_a_heartbeat_or_a_s
 }
 END_TEST
 
+START_TEST(replicate_reply__to_an_earlier_message_resends_nothing)
+{
+    lead_with_old_entries(4);
+    struct span records = some_records(1);
+    struct message earlier[2];
+    for (u32 i = 0; i < 2; i++) {
+        ck_assert_int_eq(verdict_for(2, T_BEGIN), REPLICATE_READ);
+        ck_assert(replicate_read_done(&raft, &leadership, peer(2), peer(2)->reading, 2 + i, 1,
+                                      &records, T_BEGIN, &earlier[i]));
+        message_release(&earlier[i]);
+    }
+    span_release(&records);
+    ck_assert_int_eq(verdict_for(2, T_BEGIN), REPLICATE_READ);
+    replicate_read_put_off(&raft, peer(2), peer(2)->reading);
+    accepts(&earlier[0], T_BEGIN);
+    ck_assert_uint_eq(peer(2)->match_index, 2);
+    nothing_to(2, T_BEGIN);
+    accepts(&earlier[1], T_BEGIN); /* nothing is in flight any more */
+    ck_assert_int_eq(peer(2)->mode, PROGRESS_PIPELINE);
+    ck_assert_uint_eq(peer(2)->next_index, 4);
+    release();
+}
+END_TEST
+
 START_TEST(replicate_read_put_off__asks_again_behind_the_next_heartbeat)
 {
     lead_with_old_entries(4);
@@ -536,6 +560,7 @@ END_TEST
 
 UNIT_MAIN("replication_trouble", no_space__one_message_with_entries_until_it_accepts,
           no_space__ends_when_new_entries_are_accepted,
+          replicate_reply__to_an_earlier_message_resends_nothing,
           no_space__of_a_call_from_before_the_turn_is_stale, set_back__lacks_what_it_acknowledged,
           set_back__another_term_where_it_had_acknowledged,
           set_back__not_by_messages_that_overtook_one_another, set_back__ends_with_a_new_connection,
