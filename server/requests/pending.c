@@ -149,7 +149,7 @@ enum transfer_result pending_take_order(struct raft *raft, struct leader_pending
     }
     if (request.kind != SERVE_TRANSFER && lead->awaits_room) {
         /* It must not overtake what its taker has sent before: all of that may be given back. */
-        *who = request.target;
+        *who = request.kind == SERVE_MEMBERS ? change.server : request.target;
         return request.kind == SERVE_MEMBERS ? MEMBER_WAIT : READMIT_WAIT;
     }
     struct serve_answer answer = ask(raft, lead, &request, now_ns);
