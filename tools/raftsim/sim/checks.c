@@ -530,8 +530,20 @@ static u64 snapshot_bytes_held(const struct server *leader)
     return bytes;
 }
 
+static u64 entries_held(const struct server *leader)
+{
+    u64 entries = 0;
+    for (u32 p = 0; leader->lead != NULL && p < leader->lead->leadership.count; p++) {
+        const struct progress *peer = &leader->lead->leadership.peers[p];
+        if (peer->id != leader->raft.self)
+            entries += u64_min(peer->match_index, leader->lead->leadership.first_index - 1);
+    }
+    return entries;
+}
+
 /* While nothing stands in the way, there is a leader and its entries are committed. The quorum may
- * need a snapshot first: a transfer counts while it comes further than any before. */
+ * first need a snapshot, or the entries of earlier terms: that counts while it comes further than
+ * before. */
 static void progress(struct cluster *cluster)
 {
     struct checks *checks = &cluster->checks;
@@ -544,11 +556,13 @@ static void progress(struct cluster *cluster)
             continue;
         const struct raft *raft = &server->server->raft;
         u64 held = snapshot_bytes_held(server->server);
-        if (held > checks->snapshot_bytes_max ||
+        u64 entries = entries_held(server->server);
+        if (held > checks->snapshot_bytes_max || entries > checks->entries_max ||
             (raft->commit_index > 0 &&
              log_term_at(&raft->log, raft->commit_index) == raft->current_term))
             checks->progress_ns = now;
         checks->snapshot_bytes_max = u64_max(checks->snapshot_bytes_max, held);
+        checks->entries_max = u64_max(checks->entries_max, entries);
     }
     u64 since = u64_max(checks->well_since_ns, checks->progress_ns);
     u64 bound = checks_progress_bound_ns(cluster);

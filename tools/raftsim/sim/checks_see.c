@@ -324,7 +324,7 @@ void checks_faults_changed(struct cluster *cluster)
     cluster_set repairing = 0;
     cluster_set with_log = 0; /* blank servers wait for the one that bootstraps */
     healthy_disturb(cluster);
-    checks->snapshot_bytes_max = 0;
+    checks->snapshot_bytes_max = checks->entries_max = 0;
     for (server_id id = 1; id <= cluster->count; id++) {
         const struct sim_server *server = &cluster->servers[id];
         /* A server that opens its storage is well, too. */

@@ -26,12 +26,25 @@ void healthy_disturb(struct cluster *cluster)
 
 /* Storage notices that a shortage is over only at its next attempt or measurement, up to a second
  * later. */
-static bool awaits_retry(const struct cluster *cluster)
+static bool awaits_retry(const struct server *server)
+{
+    return server != NULL && (server->storage->preparer.problem.code != ERROR_NONE ||
+                              server->disk_space.budget.log_bytes != 0);
+}
+
+static bool any_awaits_retry(const struct cluster *cluster)
 {
     for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1) {
-        const struct server *server = cluster->servers[cluster_set_first(rest)].server;
-        if (server != NULL && (server->storage->preparer.problem.code != ERROR_NONE ||
-                               server->disk_space.budget.log_bytes != 0))
+        if (awaits_retry(cluster->servers[cluster_set_first(rest)].server))
+            return true;
+    }
+    return false;
+}
+
+static bool will_run_out(const struct sim_server *server)
+{
+    for (u32 resource = 0; resource < RESOURCE_COUNT; resource++) {
+        if (server->shortages[resource].nth != 0)
             return true;
     }
     return false;
@@ -69,7 +82,8 @@ static bool follows_without_fault(const struct cluster *cluster, server_id id, s
     const struct sim_server *server = &cluster->servers[id];
     const struct judged *judged = &cluster->checks.servers[id];
     return sim_server_is_healthy(server) && !server->stray && !server->asked_to_stop &&
-           !judged->damaged && server->server->raft.leader == leader &&
+           !will_run_out(server) && !awaits_retry(server->server) && !judged->damaged &&
+           server->server->raft.leader == leader &&
            server->server->raft.log.last_index >=
                cluster->servers[leader].server->raft.log.base.index;
 }
@@ -93,7 +107,7 @@ static void admit(struct cluster *cluster, struct healthy *healthy)
 {
     u64 now_ns = cluster->world.now_ns;
     u64 grace_ns = cluster->config.election_timeout.max_ns + wait_limit_ns(cluster);
-    if (healthy->since_ns == 0 && (awaits_retry(cluster) || is_bulk_loading(cluster)))
+    if (healthy->since_ns == 0 && (any_awaits_retry(cluster) || is_bulk_loading(cluster)))
         healthy_disturb(cluster);
     if (!cluster->timers_on || now_ns < healthy->disturbed_ns + grace_ns ||
         cluster_is_changing(cluster))

@@ -81,8 +81,11 @@ static void change_vote(struct cluster *cluster, server_id id, bool votes)
         .op = CLIENT_TRANSFER,
         .change = {.kind = votes ? MEMBERSHIP_PROMOTE : MEMBERSHIP_DEMOTE, .server = id}};
     u64 deadline_ns = cluster->world.now_ns + checks_progress_bound_ns(cluster);
-    client_send(client, &request);
-    cluster_client_wait(cluster, client);
+    do { /* a leader may still be registering its own start */
+        client_send(client, &request);
+        cluster_client_wait(cluster, client);
+    } while (strncmp(client_answer(client)->text, "BUSY", 4) == 0 &&
+             keep_waiting(cluster, deadline_ns));
     while (client_answer(client)->kind == ANSWER_OK && keep_waiting(cluster, deadline_ns))
         if (settled_configuration(cluster) != NULL &&
             cluster_set_has(cluster_voters(cluster), id) == votes)
