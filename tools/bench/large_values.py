@@ -24,8 +24,9 @@ FREED_PER_ROUND_MIN = 1000  # elements; GARBAGE_EACH_TIDY in kv_machine.c allows
 WAIT_SECONDS = 600
 SEGMENT_MIB = 4
 # Snapshots are taken only on request, and the log is short enough to compact what a stopped follower lacks.
+# The servers share a disk, and none knows of the others' snapshots, so all use the log writer throughout.
 SETTINGS = [*clusters.SMALL_FILES, f"segment-bytes {SEGMENT_MIB}MiB", "snapshot-log-bytes 1048576MiB",
-            "trailing-entries 0"]
+            "trailing-entries 0", "background-sync 1us"]
 
 Row = dict[str, Any]
 
