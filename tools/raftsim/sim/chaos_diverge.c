@@ -68,28 +68,35 @@ static cluster_set kill_minority(struct cluster *cluster, server_id id)
     return killed;
 }
 
-static void demand_refusal(struct cluster *cluster, const struct client_request *request,
-                           const char *what)
+static u64 installs_of(const struct cluster *cluster, server_id id)
 {
-    struct client *client = cluster_client(cluster, "operator");
-    client_send(client, request);
-    cluster_client_wait(cluster, client);
-    if (client_answer(client)->kind == ANSWER_OK || client_answer(client)->kind == ANSWER_NIL)
-        cluster_fail(cluster, property, 0, "%s was accepted", what);
+    const struct server *server = cluster->servers[id].server;
+    return server != NULL ? server->snapshot.installed : 0;
 }
 
-static void try_to_use(struct cluster *cluster, server_id id)
+/* A server that falls behind the leader's log is sent a snapshot, which repairs it without an
+ * order. `installs` is the number that it had installed before it diverged. */
+static void try_to_use(struct cluster *cluster, server_id id, u64 installs)
 {
     const struct cluster_change alone = {.kind = MEMBERSHIP_SET, .voters = cluster_set_of(id)};
-    demand_refusal(cluster, &(struct client_request){.op = CLIENT_GET, .via = id, .key = "k1"},
-                   "a read on a quarantined server");
-    demand_refusal(cluster, &(struct client_request){.op = CLIENT_DEL, .via = id, .key = "k1"},
-                   "a write on a quarantined server");
-    cluster_run(cluster, NS_PER_S); /* a new leader learns the verdict */
-    demand_refusal(cluster, &(struct client_request){.op = CLIENT_TRANSFER, .target = id},
-                   "a transfer to a quarantined server");
-    demand_refusal(cluster, &(struct client_request){.op = CLIENT_TRANSFER, .change = alone},
-                   "a membership change that leaves only a quarantined voter");
+    const struct {
+        struct client_request request;
+        const char *what;
+    } attempts[] = {{{.op = CLIENT_GET, .via = id, .key = "k1"}, "a read on a quarantined server"},
+                    {{.op = CLIENT_DEL, .via = id, .key = "k1"}, "a write on a quarantined server"},
+                    {{.op = CLIENT_TRANSFER, .target = id}, "a transfer to a quarantined server"},
+                    {{.op = CLIENT_TRANSFER, .change = alone},
+                     "a membership change that leaves only a quarantined voter"}};
+    struct client *client = cluster_client(cluster, "operator");
+    for (size_t i = 0; i < ARRAY_LENGTH(attempts) && installs_of(cluster, id) == installs; i++) {
+        client_send(client, &attempts[i].request);
+        cluster_client_wait(cluster, client);
+        enum client_answer_kind kind = client_answer(client)->kind;
+        if ((kind == ANSWER_OK || kind == ANSWER_NIL) && installs_of(cluster, id) == installs)
+            cluster_fail(cluster, property, 0, "%s was accepted", attempts[i].what);
+        if (attempts[i].request.op == CLIENT_DEL)
+            cluster_run(cluster, NS_PER_S); /* a new leader learns the verdict */
+    }
 }
 
 /* One of the repair's steps lacks disk space or file descriptors, or the server restarts. */
@@ -126,6 +133,7 @@ void chaos_diverge(struct cluster *cluster)
         return;
     cluster_set killed = rng_chance(rng, 1, 3) ? kill_minority(cluster, id) : 0;
     u64 digest = cluster_digest(cluster, id);
+    u64 installs = installs_of(cluster, id);
     /* The checks of a new leader would report the extra key. */
     cluster_timers(cluster, id == cluster_leader(cluster));
     cluster_diverge(cluster, id);
@@ -143,7 +151,7 @@ void chaos_diverge(struct cluster *cluster)
     }
     for (u32 i = 0; i < 4; i++)
         admin_send_random(&cluster->servers[id], rng);
-    try_to_use(cluster, id);
+    try_to_use(cluster, id, installs);
     if (cluster->failed)
         return;
     if (rng_chance(rng, 1, 2)) {
