@@ -440,6 +440,8 @@ void checks_ran(struct cluster *cluster, struct sim_server *server)
         judged->current_term = raft->current_term;
         judged->voted_for = raft->voted_for;
         judged->forgiven = false;
+        if (raft->configuration.index > cluster->members.index)
+            checks_faults_changed(cluster); /* its voters may be needed to elect a leader */
     }
     /* New entries may be from the round that was in progress at the last look, if there was one. */
     u64 round_ns = skewed_clock_local_ns(&cluster->checks.fastest, timed_round_ns(server));
