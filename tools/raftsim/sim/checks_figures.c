@@ -28,14 +28,17 @@ void checks_delivered(struct cluster *cluster, struct sim_server *server, const 
                mail->kind == MAIL_ELECTION_TIMEOUT || mail->kind == MAIL_DISCONNECTED) {
         judged->heard_ns = 0; /* it may campaign for another reason than silence */
         judged->may_campaign = true;
+    } else if (mail->kind == MAIL_MET) {
+        judged->may_campaign = true; /* it saves the peer's identity in the middle of a round */
     }
 }
 
-/* Whether the server has read all that was delivered to it. */
+/* Whether the server has read all that was delivered to it, and has ended that round. A round that
+ * waits for the disk still decides by the mail that it began with. */
 static bool has_read_all(const struct sim_server *server)
 {
     const struct server *live = server->server;
-    bool all = mail_pile_is_empty(&live->mailbox.pile) &&
+    bool all = live->loop_time.began_ns == 0 && mail_pile_is_empty(&live->mailbox.pile) &&
                mail_pile_is_empty(&live->mailbox.backlog) && mail_pile_is_empty(&live->pile) &&
                (live->options.design != DESIGN_DISPATCH || dispatch_of(live)->waiting == 0);
     for (server_id source = 0; source <= server->cluster->count; source++)
