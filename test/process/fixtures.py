@@ -41,8 +41,8 @@ COLLECTION_WRITES = """RPUSH @list a b c d e f g h i j k l m; LPUSH @list z y; L
     ZRANGESTORE @zrange @zset 0 3; ZUNIONSTORE @zunion 2 @zset @set; ZINTERSTORE @zinter 2 @zset @zrange;
     ZDIFFSTORE @zdiff 2 @zset @zrange; ZREMRANGEBYRANK @zunion 0 0; ZREMRANGEBYSCORE @zset 5 6;
     ZADD @lex 0 a 0 b 0 c; ZREMRANGEBYLEX @lex - [a; XADD @stream * a 1; XADD @stream * b 2; XADD @stream * c 3;
-    XADD @stream 9999999999999-1 d 4; XDEL @stream 9999999999999-1; XTRIM @stream MAXLEN 2; MOVE @7 1; COPY @hash @hash DB 2;
-    SET @flushed 1; MOVE @flushed 3"""
+    XADD @stream 9999999999999-1 d 4; XDEL @stream 9999999999999-1; XTRIM @stream MAXLEN 2; MOVE @7 1;
+    COPY @hash @hash DB 2; SET @flushed 1; MOVE @flushed 3"""
 # Each stores something that a later level could change: replay must give what the earlier build gave.
 SCRIPTS = ["return tostring({}) .. tostring(pairs) .. math.random(1000000)",
            "return tostring((pcall(function() return struct.pack('B', 1) end)))",
