@@ -341,7 +341,7 @@ class Exhaustion(Case):
             for count in range(20):
                 client.set("fat:%d" % count, "x" * 4000000)
         server.kill()
-        code, text = run(*server.words(), prepare=limited({resource.RLIMIT_AS: 50000000}))
+        code, text = run(*server.words(), prepare=limited({resource.RLIMIT_AS: 70000000}))
         self.assertEqual(code, EX_OSERR, text)
         self.assertRegex(text.splitlines()[-1], "^out of memory: cannot allocate [0-9]+ bytes$")
         server.start()
