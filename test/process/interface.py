@@ -76,8 +76,12 @@ def server_names(server, http_port):
     yield from ("setting " + name for name in client.config_get("*"))
     yield from fields(client.info(), "info")
     yield from fields(client.info("raft"), "info")
-    with urllib.request.urlopen(f"http://127.0.0.1:{http_port}/metrics") as reply:
-        yield from ("metric " + name for name in re.findall(r"^# TYPE (.*)", reply.read().decode(), re.M))
+    for route in re.findall(r'{"(/\w+)", tell_', (TREE / "server/raftd/web.c").read_text()):
+        if route == "/leader" and server.info().get("raft_state") != "leader":
+            continue
+        with urllib.request.urlopen(f"http://127.0.0.1:{http_port}{route}") as reply:
+            yield "route " + route
+            yield from ("metric " + name for name in re.findall(r"^# TYPE (.*)", reply.read().decode(), re.M))
 
 
 def cluster_names(directory):
@@ -105,8 +109,6 @@ def source_names():
         yield f"exit {word} {status}"
     for key in re.findall(r"^#?([a-z][a-z-]+) ", (TREE / "cluster.conf").read_text(), re.M):
         yield "setting " + key
-    for route in re.findall(r'{"(/\w+)", tell_', (TREE / "server/raftd/web.c").read_text()):
-        yield "route " + route
     for path in (TREE / "server").rglob("*.[ch]"):
         for code in re.findall(r'"-?([A-Z]{3,}) [a-zA-Z%][a-z ]', path.read_text()):
             if code not in NOT_ERROR_CODES:

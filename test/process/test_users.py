@@ -8,6 +8,7 @@ import subprocess
 import redis
 
 from cluster import CALM, RAFTCLUSTER, RAFTCTL, RAFTDUMP, Case, run, wait_until
+from test_compat import newest_level
 
 PASSWORD = "a long # secret"
 
@@ -178,8 +179,8 @@ class Passwords(Case):
         with cluster[1].client() as client:
             client.acl_setuser("other", enabled=True, passwords=["+pw"], keys=["other:*"],
                                categories=["+@read", "+@write"])
-        wait_until("all know how", lambda: all(server.info().get("raft_feature_level", 0) >= 6
-                                               for server in cluster.servers))
+        wait_until("all know how", lambda: {server.info().get("raft_feature_level")
+                                            for server in cluster.servers} == {newest_level()})
         with cluster[2].client(username="app", password="pw") as app:
             session = app.execute_command("raft.session", "open", "ttl", 600000)
             app.set("app:lock", "me")
