@@ -284,7 +284,7 @@ expect value k "two words"
             self.assertTrue(re.search(sentence or "3 appends|2 appends", verdict.words), verdict)
 
     def test_what_a_server_may_hold_in_the_end(self):
-        """This process, in a server's place."""
+        """An idle process, in a server's place."""
         class Cluster:
             slow = 1
             servers = everybody = ()
@@ -293,10 +293,12 @@ expect value k "two words"
             def running(cls):
                 return [cls]
 
-            number, process = 1, subprocess.Popen(["sleep", "600"], stdout=subprocess.DEVNULL)
+            number, process = 1, subprocess.Popen(["cat"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
 
-        self.addCleanup(Cluster.process.wait)
-        self.addCleanup(Cluster.process.kill)
+        self.addCleanup(Cluster.process.communicate)
+        # While it starts, a program holds its libraries and locale files open.
+        Cluster.process.stdin.write(b"?")
+        self.assertEqual(Cluster.process.stdout.read(1), b"?")
         now = vitals.of(Cluster)
         self.assertEqual(now.threads, 1)
         self.assertEqual(checks.back_to_normal(Cluster, now, [], 0.1).state, "kept")
