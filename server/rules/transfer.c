@@ -15,9 +15,15 @@ enum {
     HAND_OVER_TRIPS = 4
 };
 
-const char transfer_words_no_room[] = "transferring leadership to it: the local disk is full";
 const char transfer_words_slow_disk[] =
     "transferring leadership to it: the local disk is stalled, or much slower than a majority's";
+
+const char *transfer_words_no_room(const struct raft *raft)
+{
+    return raft->shortage == SHORTAGE_DESCRIPTORS
+               ? "transferring leadership to it: this server is out of file descriptors"
+               : "transferring leadership to it: the local disk is full";
+}
 
 const char *transfer_words_parting(const struct raft *raft)
 {

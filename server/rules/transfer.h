@@ -72,7 +72,7 @@ enum transfer_result {
 /* What every design says of the server that a transfer was to go to, as a warning: that it was
  * given up with this result, or that it begins for want of room. */
 const char *transfer_words_given_up(enum transfer_result result);
-extern const char transfer_words_no_room[];
+const char *transfer_words_no_room(const struct raft *raft);
 extern const char transfer_words_slow_disk[];
 const char *transfer_words_parting(const struct raft *raft);
 /* Whether it means that this server still leads, and that the same order may do better soon. */

@@ -279,7 +279,7 @@ void lead_hand_over(struct server *server, struct leader_pending *lead, u64 now_
     if (transfer_without_room(raft, &lead->leadership, &lead->transfer, lead->short_of_room,
                               now_ns))
         REPORT(server->world.report, REPORT_WARN, "server", "server %u: %s", lead->transfer.target,
-               transfer_words_no_room);
+               transfer_words_no_room(raft));
     lead->short_of_room = false;
     if (transfer_from_slow_disk(raft, &lead->leadership, &lead->transfer, now_ns))
         REPORT(server->world.report, REPORT_WARN, "server", "server %u: %s", lead->transfer.target,

@@ -17,7 +17,7 @@ static bool hand_over(struct step *step, bool short_of_room)
     struct message message;
     struct step_hand_over news = {0};
     if (transfer_without_room(step->raft, step->leadership, transfer, short_of_room, step->now_ns))
-        step_tell(step, transfer->target, transfer_words_no_room, true);
+        step_tell(step, transfer->target, transfer_words_no_room(step->raft), true);
     if (transfer_from_slow_disk(step->raft, step->leadership, transfer, step->now_ns))
         step_tell(step, transfer->target, transfer_words_slow_disk, true);
     if (transfer_without_vote(step->raft, step->leadership, transfer, step->now_ns))

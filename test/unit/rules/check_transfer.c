@@ -327,6 +327,17 @@ START_TEST(transfer_without_room__nobody_has_any)
 }
 END_TEST
 
+START_TEST(transfer_words_no_room__names_what_is_lacking)
+{
+    raft_of(&raft, 3, 1, "1 1");
+    raft.shortage = SHORTAGE_SPACE;
+    ck_assert_ptr_nonnull(strstr(transfer_words_no_room(&raft), "disk is full"));
+    raft.shortage = SHORTAGE_DESCRIPTORS;
+    ck_assert_ptr_nonnull(strstr(transfer_words_no_room(&raft), "out of file descriptors"));
+    release();
+}
+END_TEST
+
 /* ---- transfer_conclude ---- */
 
 START_TEST(transfer_conclude__by_who_leads)
@@ -359,4 +370,5 @@ UNIT_MAIN("transfer", transfer_init__nothing_goes_on, transfer_choose__who_holds
           transfer_go_on__is_given_up_after_an_election_timeout_and_some_trips,
           transfer_without_room__when_the_disk_is_full_or_a_command_was_too_large,
           transfer_without_room__not_as_soon_as_it_leads, transfer_without_room__tries_and_rests,
-          transfer_without_room__nobody_has_any, transfer_conclude__by_who_leads)
+          transfer_without_room__nobody_has_any, transfer_words_no_room__names_what_is_lacking,
+          transfer_conclude__by_who_leads)
