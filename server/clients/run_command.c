@@ -78,6 +78,14 @@ static void answer(struct clients *clients, struct connection *connection)
     }
 }
 
+/* If the rejected command is a WATCH, the next EXEC aborts: it may already be in the pipeline. */
+static void fail_watch(struct connection *connection, const struct kv_command_info *rejected)
+{
+    mutex_lock(&connection->lock);
+    connection->watch_failed |= rejected != NULL && rejected->command == KV_WATCH;
+    mutex_unlock(&connection->lock);
+}
+
 static enum dispatched dispatch_listing(struct clients *clients, struct connection *connection,
                                         const struct kv_argument *pattern)
 {
@@ -120,6 +128,8 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
     clients->number = (u16)info->command;
     if (!good) {
         command_times_note_rejected(&clients->times, clients->number);
+        if (count != 0) /* as in Redis, a WATCH without keys changes nothing */
+            fail_watch(connection, info);
         answer(clients, connection);
         return DISPATCH_DONE;
     }
@@ -361,9 +371,7 @@ static bool confirm_login(struct clients *clients, struct connection *connection
             break;
         }
     }
-    mutex_lock(&connection->lock); /* no transaction may rely on a WATCH that has failed */
-    connection->watch_failed |= info != NULL && info->command == KV_WATCH;
-    mutex_unlock(&connection->lock);
+    fail_watch(connection, info);
     *result = dispatch_denied(clients, connection);
     return false;
 }

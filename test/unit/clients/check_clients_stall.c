@@ -54,6 +54,22 @@ START_TEST(stall__what_is_new_is_refused_and_what_needs_no_server_is_answered)
 }
 END_TEST
 
+START_TEST(stall__a_rejected_watch_aborts_the_next_exec)
+{
+    struct rig *rig = rig_create_usual();
+    int fd = dial(rig);
+    stall(rig, NS_PER_S);
+    ask(fd, "WATCH k\r\n", stalled);
+    go_on(rig);
+    ask(fd, "MULTI\r\nSET k 1\r\nEXEC\r\n",
+        "+OK\r\n+QUEUED\r\n-EXECABORT Transaction discarded because of previous errors.\r\n");
+    ask(fd, "WATCH\r\n", "-ERR wrong number of arguments for 'watch' command\r\n");
+    ask(fd, "MULTI\r\nSET k 1\r\nEXEC\r\n", "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
+    close(fd);
+    rig_destroy(rig);
+}
+END_TEST
+
 START_TEST(stall__what_is_under_way_is_given_up_in_time_and_in_order)
 {
     struct rig *rig = rig_create_usual();
@@ -171,7 +187,7 @@ START_TEST(stall__the_next_read_is_ordered_after_a_timed_out_write)
 END_TEST
 
 UNIT_MAIN("clients_stall", stall__the_next_read_is_ordered_after_a_timed_out_write,
-          stall__port_that_has_stopped_does_not_look,
+          stall__port_that_has_stopped_does_not_look, stall__a_rejected_watch_aborts_the_next_exec,
           stall__what_is_new_is_refused_and_what_needs_no_server_is_answered,
           stall__what_is_under_way_is_given_up_in_time_and_in_order,
           stall__late_answers_go_nowhere_while_others_wait,
