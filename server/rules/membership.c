@@ -106,6 +106,15 @@ static bool cannot_store(const struct leadership *leadership, const struct progr
            (progress->no_space || progress->match_index < leadership->first_index);
 }
 
+/* Whether the peer replies but cannot acknowledge a new entry soon. It needs a snapshot, which may
+ * take minutes and is not sent during a dispute over digests, or its disk has stalled. */
+static bool is_catching_up(const struct raft *raft, const struct progress *progress)
+{
+    return progress->match_index < raft->log.base.index ||
+           (progress->match_index < raft->commit_index &&
+            progress->sync_ns >= raft->election_timeout_ns_max);
+}
+
 static enum presence presence_of(const struct raft *raft, struct leadership *leadership,
                                  server_id id, u64 now_ns)
 {
@@ -117,7 +126,9 @@ static enum presence presence_of(const struct raft *raft, struct leadership *lea
         return ABSENT;
     if (cannot_store(leadership, progress))
         return DISK_FULL;
-    return progress_has_replied(leadership, progress) ? PRESENT : NOT_KNOWN_YET;
+    if (!progress_has_replied(leadership, progress) || is_catching_up(raft, progress))
+        return NOT_KNOWN_YET;
+    return PRESENT;
 }
 
 /* Whether the voters that a change leaves could go on now. Who is to catch up first counts as if it
@@ -159,7 +170,7 @@ static server_id leaves_only_diverged(const struct raft *raft, struct leadership
         if (progress != NULL && progress->digests.verdict == DIGEST_DIVERGED)
             diverged = id;
         else if (joins(configuration, p, change) ||
-                 presence_of(raft, leadership, id, now_ns) >= NOT_KNOWN_YET)
+                 presence_of(raft, leadership, id, now_ns) == PRESENT)
             return SERVER_NONE;
     }
     return diverged;
