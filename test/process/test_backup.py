@@ -248,6 +248,9 @@ class Backup(Case):
                 file.write(wrong)
             self.assertEqual(run(RAFTCTL, "backup", "--verify", path)[0], 65)
         self.assertEqual(run(RAFTCTL, "backup", "--verify", path + "x")[0], 66)
+        code, text = run(RAFTCTL, "backup", "--verify", path, "second.snap")
+        self.assertEqual(code, 64, text)
+        self.assertIn("second.snap: --verify takes one FILE", text)
 
     def test_backups_for_ever(self):
         """It goes on while there is no cluster, and has the next one when there is."""

@@ -346,6 +346,8 @@ static error_t parse_backup(int key, char *value, struct argp_state *state)
     }
     if (key == ARGP_KEY_NO_ARGS)
         argp_error(state, "FILE is missing: the backup destination");
+    if (key == ARGP_KEY_END && raftctl->verify && raftctl->where != NULL)
+        argp_error(state, "%s: --verify takes one FILE; run it once for each", raftctl->where);
     return parse_snapshot(key, value, state);
 }
 
