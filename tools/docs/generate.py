@@ -108,7 +108,8 @@ def settings() -> str:
             continue
         if lines := re.findall(r"^#?([a-z].*)", block, re.M):
             parts.append("### " + ", ".join(dict.fromkeys(line.split()[0] for line in lines)))
-            label = "Example" if re.search(r"^[a-z]", block, re.M) else "Default"
+            has_placeholder = any(line.split()[-1].isupper() and line.split()[-1].isalpha() for line in lines)
+            label = "Example" if has_placeholder or re.search(r"^[a-z]", block, re.M) else "Default"
             parts.append(f"{label}: " + ", ".join(f"`{line}`" for line in lines))
         comments = re.findall(r"^#(?: |$)(.*)", block, re.M)
         parts.append("\n".join(line if line.startswith("    ") else escape(line) for line in comments).strip())
