@@ -118,8 +118,7 @@ START_TEST(mailraft_listen__others_come_and_go)
     const u64 kinds = 1U << MAILRAFT_EVENT_CONNECTED | 1U << MAILRAFT_EVENT_DISCONNECTED;
     cluster_make(3, &cluster_machine);
     (void)listen_to(cluster[1], kinds); /* which ends with the server */
-    for (u32 i = 0; i < 3; i++)
-        cluster_start(i);
+    cluster_start_all();
     cluster_do(1, "a");
     (void)await(0, MAILRAFT_EVENT_CONNECTED, 1, 1);
     u32 connected = await(0, MAILRAFT_EVENT_CONNECTED, 3, 1);

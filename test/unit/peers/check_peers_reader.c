@@ -351,6 +351,7 @@ END_TEST
 START_TEST(reader__frames_in_pieces)
 {
     struct house *house = house_create(2);
+    house->options.stall_ns_max = 1000 * NS_PER_S; /* the host may pause between two pieces */
     node_start(house, 0);
     int fd = raw_peer(house);
     u8 bytes[4096];

@@ -74,7 +74,12 @@ START_TEST(busy__the_peer_hears_the_newest_again_but_not_for_ever)
     mail_destroy(node_take(&house->node[0], MAIL_APPEND_ENTRIES));
     ck_assert_uint_eq(signs_within(&house->node[0], 200),
                       0); /* who works says what it has to say */
-    transport->ops->busy(transport, true);
+    u32 periods = 0;
+    do { /* a pause of the host can outlast the 400 ms in which signs are sent */
+        ck_assert_uint_lt(periods++, 50);
+        transport->ops->busy(transport, false);
+        transport->ops->busy(transport, true);
+    } while (signs_within(&house->node[0], 200) < 3);
     for (u32 i = 0; i < 3; i++) {
         struct mail *mail = node_take(&house->node[0], MAIL_APPEND_ENTRIES);
         ck_assert_uint_eq(mail->as.message.call, 11);

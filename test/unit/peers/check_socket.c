@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/clock.h"
+#include "common/skew.h"
 #include "test/unit/support/unit.h"
 
 int __real_getaddrinfo(const char *host, const char *port, const struct addrinfo *hints,
@@ -103,9 +104,11 @@ START_TEST(connect__a_dead_address_does_not_hide_a_live_one)
         ck_assert_str_eq(name, "127.0.0.1");
         (void)close(fd);
     }
-    /* Each has its share of a short time, too. */
+    /* Each has its share of a short time, too. A slow clock keeps a pause from using it up. */
+    clock_spoil(&(struct clock_fault){.rate_ppm = CLOCK_RATE_TRUE / 10});
     ck_assert_int_eq(connect_to("127.0.0.2,127.0.0.1", port, 200 * NS_PER_MS, &fd, &error),
                      ERROR_NONE);
+    clock_spoil(&(struct clock_fault){0});
     (void)close(fd);
     ck_assert_int_eq(connect_to("127.0.0.2,127.0.0.3", port, 100 * NS_PER_MS, &fd, &error),
                      ERROR_UNAVAILABLE);

@@ -169,13 +169,18 @@ static u32 sessions_in_log(u32 place)
 
 /* Waits until every start is registered. Before that, an election leaves the outcome of a write
  * unknown. */
+UNIT_HELPER void cluster_start_all(void)
+{
+    for (u32 i = 0; i < cluster_count; i++)
+        cluster_start(i);
+    for (u32 i = 0; i < cluster_count; i++)
+        CLUSTER_AWAIT(sessions_in_log(i) >= cluster_count);
+}
+
 UNIT_HELPER void cluster_begin(u32 count)
 {
     cluster_make(count, &cluster_machine);
-    for (u32 i = 0; i < count; i++)
-        cluster_start(i);
-    for (u32 i = 0; i < count; i++)
-        CLUSTER_AWAIT(sessions_in_log(i) >= count);
+    cluster_start_all();
 }
 
 UNIT_HELPER void cluster_end(void)
