@@ -19,7 +19,7 @@ import redis
 
 from lib.harness import TOP, disk, launcher
 from lib.harness.launcher import die_with_parent
-from lib.harness.patience import free_ports
+from lib.harness.patience import claim, free_ports
 
 BUILD = os.path.abspath(os.environ.get("BUILD_DIR", "build/release"))
 RAFTD = os.path.join(BUILD, "raftd")
@@ -70,6 +70,14 @@ def wait_until(what, condition, seconds=None):
         if time.monotonic() > deadline:
             raise AssertionError("not so in time: " + what)
         time.sleep(0.02)
+
+
+def free_http_base(count):
+    """A port for http-base. Claims the ports of servers 1 to `count`, which follow it."""
+    while True:
+        first, = free_ports(1)
+        if all(claim(first + step) for step in range(1, count)):
+            return first - 1
 
 
 def run(*words, timeout=None, prepare=die_with_parent, **options):
@@ -186,14 +194,21 @@ class Cluster(launcher.Cluster):
     def __getitem__(self, number):
         return self.servers[number - 1]
 
-    def start(self):
+    def start(self, *options):
         self.init()
         for server in self.servers:
-            server.start()
-        self.wait_for_leader()
-        wait_until("all servers know it", lambda: all(server.info().get("raft_leader_id")
-                                                      for server in self.running()))
+            server.start(*options)
+        self.wait_until_joined()
         return self
+
+    def wait_until_joined(self):
+        """Waits until every running server knows the leader and has applied the entry that registers its start.
+        Until then a server may not listen or have a log, and an election leaves the outcome of its writes unknown."""
+        def has_joined(server):
+            info = server.info()
+            return info.get("raft_leader_id") and info["raft_session"]
+        self.wait_for_leader()
+        wait_until("all servers have joined", lambda: all(map(has_joined, self.running())))
 
     def add_server(self):
         """Another server, which stands in the configuration's file and is no member yet."""
@@ -230,8 +245,10 @@ class Cluster(launcher.Cluster):
         return wait_until("a leader", lambda: self.leader(among))
 
     def followers(self):
-        leader = self.wait_for_leader()
-        return [server for server in self.running() if server is not leader]
+        return self.others(self.wait_for_leader())
+
+    def others(self, one):
+        return [server for server in self.running() if server is not one]
 
     def wait_until_equal(self):
         """Waits until all running servers have applied and synced the same entries; returns their digests."""

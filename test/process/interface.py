@@ -11,8 +11,7 @@ import tempfile
 import urllib.request
 from pathlib import Path
 
-from cluster import BUILD, CALM, RAFTCTL, RAFTDUMP, TOP, Cluster, free_ports, run, wait_until
-from lib.harness.patience import claim
+from cluster import BUILD, CALM, RAFTCTL, RAFTDUMP, TOP, Cluster, free_http_base, run
 
 LIST = Path(TOP, "test", "compat", "interface.txt")
 TREE = Path(BUILD).parent.parent
@@ -85,23 +84,19 @@ def server_names(server, http_port):
 
 
 def cluster_names(directory):
-    ports = wait_until("three adjacent ports", lambda: adjacent(free_ports(1)[0]))
-    cluster = Cluster(directory, 3, CALM + "http-base 127.0.0.1:%d\n" % (ports[0] - 1))
+    base = free_http_base(3)
+    cluster = Cluster(directory, 3, CALM + "http-base 127.0.0.1:%d\n" % base)
     try:
         cluster.start().wait_for_leader().client().set("key", "value", ex=1000)
         cluster.wait_until_equal()
-        for server, port in zip(cluster.servers, ports):
-            yield from server_names(server, port)
+        for server in cluster.servers:
+            yield from server_names(server, base + server.number)
         for words in ("status -w json", "member list -w json", "why --json", "log --json 1"):
             yield from json_fields("raftctl " + words.split()[0], RAFTCTL, "-c", cluster.config, *words.split())
         run(RAFTCTL, "-c", cluster.config, "snapshot", "1")
     finally:
         cluster.end_all()
     yield from json_fields("raftdump", RAFTDUMP, "--json", "--entries", cluster[1].data)
-
-
-def adjacent(port):
-    return claim(port + 1) and claim(port + 2) and [port, port + 1, port + 2]
 
 
 def source_names():

@@ -11,7 +11,7 @@ import urllib.request
 
 import cluster
 import test_disk_full
-from cluster import CALM, RAFTCTL, Case, die_with_parent, free_ports, run, wait_until
+from cluster import CALM, RAFTCTL, Case, die_with_parent, free_http_base, free_ports, run, wait_until
 from test_divergence import lose_a_write
 from test_tls import Tls
 
@@ -85,7 +85,7 @@ class Watched:
 class Alerts(Watched, Case):
     def setUp(self):
         super().setUp()
-        base = free_ports(1)[0]
+        base = free_http_base(3)
         self.watch(self.cluster(3, CALM + "http-base 127.0.0.1:%d\n" % base), base)
 
     def test_a_server_dies_and_then_the_quorum(self):
@@ -161,7 +161,7 @@ class Alerts(Watched, Case):
 @unittest.skipIf(cluster.SLOW > 1, "the disk's library wants to be loaded first")
 class Certificates(Watched, Tls):
     def test_a_certificate_ends_soon(self):
-        base = free_ports(1)[0]
+        base = free_http_base(3)
         self.watch(self.prepare(3, "client-tls offer\nhttp-base 127.0.0.1:%d\n" % base), base)
         self.ends()
         self.sign(2, days=20)
@@ -175,7 +175,7 @@ class FullDisk(Watched, Case):
     cluster_on_small_disks = test_disk_full.DiskFull.cluster_on_small_disks
 
     def test_a_disk_is_full(self):
-        base = free_ports(1)[0]
+        base = free_http_base(3)
         servers = self.cluster_on_small_disks(
             16 * 1024 * 1024, settings=CALM + "http-base 127.0.0.1:%d\n" % base + test_disk_full.SETTINGS)
         self.watch(servers, base)

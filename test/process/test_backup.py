@@ -201,7 +201,7 @@ class Backup(Case):
 
     def test_backups_in_a_directory(self):
         """The newest stay; nothing new, nothing fetched; and each can be restored."""
-        cluster = self.cluster(settings=SMALL, cluster_id="a-shop").start()
+        cluster = self.cluster(settings=CALM + SMALL, cluster_id="a-shop").start()
         directory = self.path("backups")
         os.mkdir(directory)
         strange = os.path.join(directory, "a-shop-of-mine.snap")

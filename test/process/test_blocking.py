@@ -205,7 +205,8 @@ class OneServer(Blocking):
 class Failures(Blocking):
     def test_nothing_is_popped_for_a_client_that_left_during_an_outage(self):
         cluster = self.cluster(settings=PATIENT).start()
-        server, others = cluster.wait_for_leader(), cluster.followers()
+        server = cluster.wait_for_leader()
+        others = cluster.others(server)
         ask = Wire(self, server)
         ask("RPUSH jobs a b c d")
         *leavers, stays = (Wire(self, server) for _ in range(4))
@@ -228,7 +229,8 @@ class Failures(Blocking):
 
     def test_waiters_survive_a_leader_kill(self):
         cluster = self.cluster(settings=PATIENT).start()
-        leader, followers = cluster.wait_for_leader(), cluster.followers()
+        leader = cluster.wait_for_leader()
+        followers = cluster.others(leader)
         waiters = [self.block(server, "BLPOP k 0") for server in followers]
         reader = self.block(followers[0], "XREAD BLOCK 0 STREAMS s $")
         leader.kill()

@@ -66,7 +66,7 @@ class Databases(Case):
         wait_until("the date has passed", lambda: time.time() * 1000 > date)
         for server in cluster.servers:
             server.start()
-        cluster.wait_for_leader()
+        cluster.wait_until_joined()
         for server in cluster.servers:
             even, odd = server.client(db=0), server.client(db=1)
             wait_until("all keys expire", lambda: even.dbsize() + odd.dbsize() == 0)

@@ -137,7 +137,7 @@ class DiskFull(SmallDisks):
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
 
     def test_a_full_leader_hands_over(self):
-        cluster = self.cluster_on_small_disks(24 * MIB).start()
+        cluster = self.cluster_on_small_disks(24 * MIB, settings=SETTINGS + CALM).start()
         leader = cluster.wait_for_leader()
         filler = self.fill(leader)
         with leader.client() as client:

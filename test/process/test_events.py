@@ -17,7 +17,7 @@ SMALL = ("segment-bytes 1MiB\nmax-value-bytes 64KiB\nmax-key-bytes 1KiB\nclient-
 class Watch(Case):
     def setUp(self):
         super().setUp()
-        self.three = self.cluster().start()
+        self.three = self.cluster(settings=CALM).start()
 
     def watch(self, *words):
         """A raftctl watch that watches all three servers."""

@@ -7,12 +7,7 @@ from cluster import CALM, RAFTCTL, Case, run, wait_until
 
 class Faults(Case):
     def start(self, count=3, settings="", allowed=True):
-        cluster = self.cluster(count, settings)
-        cluster.init()
-        for server in cluster.servers:
-            server.start(*(["--allow-faults"] if allowed else []))
-        cluster.wait_for_leader()
-        return cluster
+        return self.cluster(count, settings).start(*(["--allow-faults"] if allowed else []))
 
     def fault(self, cluster, words, expected=0):
         code, text = run(RAFTCTL, "fault", "-c", cluster.config, *words.split())

@@ -3,6 +3,7 @@ import fcntl
 import os
 import re
 import signal
+import socket
 import subprocess
 import unittest
 import urllib.request
@@ -172,6 +173,11 @@ class Library(Case):
                     return answer.read()
             except OSError:
                 return None
+        def listens(port):
+            with socket.socket() as probe:
+                return probe.connect_ex(("127.0.0.1", port)) == 0
+
+        wait_until("all listen", lambda: all(map(listens, ports)))
         wait_until("it takes a value", lambda: ask(1, b"mail") is not None)
         self.assertEqual(ask(2), b"mail")
         servers[0].kill()

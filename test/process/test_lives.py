@@ -64,6 +64,7 @@ class Lives(Case):
             leader.kill()
             self.cluster_.wait_for_leader(self.cluster_.running())
             leader.start()
+        wait_until("server 1 listens", self.cluster_[1].info)
         with self.cluster_.servers[0].client() as client:
             self.assert_there_until(client, began, names, 4)
             wait_until("all end", lambda: client.dbsize() == 1)
@@ -83,7 +84,7 @@ class Lives(Case):
             server.kill()
         for server in self.cluster_.servers:
             server.start()
-        self.cluster_.wait_for_leader()
+        self.cluster_.wait_until_joined()
         with self.cluster_.servers[1].client() as client:
             self.assert_there_until(client, began, ["a"], 3)
             wait_until("it ends", lambda: client.exists("a") == 0)

@@ -18,7 +18,8 @@ class Writer(Case):
             for number in range(100):
                 client.set(f"key{number}", number)
         for server in servers.servers:
-            self.assertIn("log-writer", dict(server.thread_states()))
+            wait_until("the log writer runs", lambda: "log-writer" in dict(server.thread_states()))
+        for server in servers.servers:
             server.kill()
         for server in servers.servers:
             server.start()

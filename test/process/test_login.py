@@ -12,9 +12,7 @@ class Logins(Case):
         settings += (CALM if count > 1 else "") + ("requirepass %s\n" % password if password else "")
         cluster = self.cluster(count, settings)
         cluster.password = password
-        cluster.init()
-        for server in cluster.servers:
-            server.start("--allow-faults")
+        cluster.start("--allow-faults")
         wait_until("all are at level 7", lambda: all(
             server.info().get("raft_feature_level", 0) >= 7 for server in cluster.servers))
         self.leader = cluster.wait_for_leader()

@@ -82,7 +82,7 @@ class Order(Case):
     def test_while_a_transfer_comes_to_nothing(self):
         cluster = self.cluster().start()
         leader = cluster.wait_for_leader()
-        target, follower = cluster.followers()
+        target, follower = cluster.others(leader)
         pipelines = [Pipeline(server, "key%d" % server.number) for server in (leader, follower)]
         for _ in range(4):
             target.signal(19)  # SIGSTOP: it does not catch up, or does not take over
@@ -90,6 +90,7 @@ class Order(Case):
             target.signal(18)
             time.sleep(0.3)
         for pipeline in pipelines:
+            wait_until("the pipeline goes on", lambda: pipeline.trouble or len(pipeline.taken) > 2 * Pipeline.DEPTH)
             pipeline.end()
             self.check(cluster, pipeline)
 

@@ -337,9 +337,8 @@ class RaftPipe(unittest.TestCase):
         for number in range(60):
             net.commit(b"command %d" % number)
         net.run_until(lambda: all(s.position >= 60 for s in net.servers), "all to apply all")
+        net.run_until(lambda: all(s.saved and len(s.state) < 2000 for s in net.servers), "all to compact their state")
         for server in net.servers:
-            self.assertTrue(server.saved)
-            self.assertLess(len(server.state), 2000)
             server.kill()
         for server in net.servers:
             server.start()

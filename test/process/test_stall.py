@@ -70,11 +70,12 @@ class Stall(Case):
         writer.sendall(command("SET", "before", role))
         self.assertEqual(hear(writer), b"+OK\r\n")
         servers.wait_until_equal()
+        disturbed = server.disk.disturbed()
         self.stall(server)
         begun = time.monotonic()
         # Under way, and behind each something that shows whether its answer stays the only one.
         writer.sendall(command("SET", "during", role) + command("PING"))
-        time.sleep(0.1)
+        wait_until("the server waits for its disk", lambda: server.disk.disturbed() > disturbed)
         reader.sendall(command("GET", "before") + command("ECHO", "behind"))
         # It is seen while it lasts, and INFO has what was known.
         info = wait_until("INFO tells", lambda: (lambda i: i if i.get("raft_stalled_ms") else None)

@@ -32,6 +32,8 @@ class Status(Case):
         with servers.wait_for_leader().client() as client:
             for count in range(200):
                 client.set("key:%d" % count, "x" * 100)
+                if count % 16 == 0:  # a follower that lags syncs many entries at once
+                    servers.wait_until_equal()
         servers.wait_until_equal()  # a majority was enough so far
         for server in servers.servers:
             info = wait_until("it answers", server.info)
@@ -86,7 +88,7 @@ class Status(Case):
             self.assertIn(general, explained)
 
     def test_one_server_is_enough_to_ask_all(self):
-        servers = self.cluster().start()
+        servers = self.cluster(settings=CALM).start()
         for server in servers.servers:
             for host in ("127.0.0.1", "localhost"):
                 code, text = run(RAFTCTL, "status", "-s", "%s:%d" % (host, server.port), "-w", "json")

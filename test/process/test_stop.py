@@ -170,7 +170,8 @@ class Stop(Case):
             servers.wait_for_leader()
 
     def test_a_second_signal_ends_it_at_once(self):
-        servers = self.cluster(settings=CALM + "stop-timeout 10m\n").start()
+        # Without the grace period, a pause of IDLE_SECONDS in the client lets the server finish.
+        servers = self.cluster(settings=CALM + "stop-timeout 10m\nstop-grace 5m\n").start()
         server = servers.followers()[0]
         link = server.raw()
 

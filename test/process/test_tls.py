@@ -129,7 +129,7 @@ class Clients(Tls):
         self.assertRaises(redis.RedisError, self.client(
             server, patient=False, ssl_certfile=other.path("somebody.crt"),
             ssl_keyfile=other.path("somebody.key")).ping)
-        self.assertIn("was refused: its certificate is not accepted", server.log())
+        wait_until("it is logged", lambda: "was refused: its certificate is not accepted" in server.log())
 
     def test_new_certificates_without_a_lost_connection(self):
         server = self.prepare(days=20).start()[1]

@@ -53,8 +53,9 @@ class Secrets(Case):
         cluster = self.cluster(3, CALM + "cluster-secret one\n").start()
         stranger = cluster[3]
         for line in ("", "cluster-secret wrong\n"):
-            self.configure(cluster, stranger, line)
+            stranger.kill()
             told = len(stranger.log())
+            self.configure(cluster, stranger, line)
             wait_until("it says so", lambda: "wrong or missing secret (cluster-secret)" in stranger.log()[told:])
             wait_until("they say so", lambda: "authentication failed: wrong or missing secret" in
                        cluster[1].log())
@@ -181,6 +182,7 @@ class Passwords(Case):
                                categories=["+@read", "+@write"])
         wait_until("all know how", lambda: {server.info().get("raft_feature_level")
                                             for server in cluster.servers} == {newest_level()})
+        cluster.wait_until_equal()  # AUTH knows only the users that its own server has applied
         with cluster[2].client(username="app", password="pw") as app:
             session = app.execute_command("raft.session", "open", "ttl", 600000)
             app.set("app:lock", "me")
@@ -207,7 +209,7 @@ class Passwords(Case):
             server.kill()
         for server in cluster.servers:
             server.start()
-        cluster.wait_for_leader()
+        cluster.wait_until_joined()
         check(cluster[3])
         with cluster[1].client() as client:
             self.assertEqual(client.get("app:lock"), "me")
@@ -246,7 +248,7 @@ class Passwords(Case):
             server.kill()
         for server in cluster.servers:
             server.start()
-        cluster.wait_for_leader()
+        cluster.wait_until_joined()
         with cluster[2].client(username="app", password="pw") as app:
             self.assertEqual(app.acl_whoami(), "app")
         with open(backup, "rb") as file:

@@ -31,7 +31,8 @@ class WatchLiveness(Case):
 
     def test_watch_ends_on_an_isolated_leader(self):
         cluster = self.cluster().start()
-        self.assert_ends_without(cluster.wait_for_leader(), cluster.followers())
+        leader = cluster.wait_for_leader()
+        self.assert_ends_without(leader, cluster.others(leader))
 
     def test_watch_ends_on_an_isolated_learner(self):
         cluster = self.cluster().start()

@@ -15,7 +15,7 @@ import urllib.request
 
 import pytest
 
-from cluster import CALM, PATIENCE, Case, free_ports, run, wait_until
+from cluster import CALM, PATIENCE, Case, free_http_base, run, wait_until
 from test_bad_input import samples, throw
 from test_tls import first_bytes
 
@@ -43,7 +43,7 @@ def metrics(port):
 class Web(Case):
     def start(self, count=3, settings=""):
         """A cluster whose servers have `web`, the port of each."""
-        base = free_ports(1)[0]
+        base = free_http_base(count)
         servers = self.cluster(count, CALM + "http-base 127.0.0.1:%d\n" % base + settings)
         for server in servers.servers:
             server.web = base + server.number
@@ -143,7 +143,7 @@ class Web(Case):
         token = os.path.join(self.directory, "token")
         with open(token, "w") as file:
             file.write("open sesame\n")
-        base = free_ports(1)[0]
+        base = free_http_base(1)
         servers = self.cluster(1, "http-base 0.0.0.0:%d\n" % base)
         servers.init()
         code, text = run(*servers[1].words())

@@ -15,11 +15,7 @@ class Why(Case):
     def start(self, settings="", count=3, password=None):
         cluster = self.cluster(count, settings)
         cluster.password = password
-        cluster.init()
-        for server in cluster.servers:
-            server.start("--allow-faults")
-        cluster.wait_for_leader()
-        return cluster
+        return cluster.start("--allow-faults")
 
     def ask(self, cluster, *question):
         """What is said: a dictionary for each reason."""
@@ -42,7 +38,7 @@ class Why(Case):
         assert code == 0, text
 
     def test_all_is_well_and_then_a_follower_and_then_the_quorum_is_lost(self):
-        cluster = self.start()
+        cluster = self.start(CALM)
         leader = cluster.wait_for_leader()
         self.ask_until(cluster, (), "fine")
         self.ask_until(cluster, ("leader",), "leads", leader.number, "a quorum voted for it")
@@ -81,7 +77,7 @@ class Why(Case):
 
     def test_a_vote_that_is_refused(self):
         """One does not hear the leader, whom the other one hears."""
-        cluster = self.start()
+        cluster = self.start(CALM)
         leader = cluster.wait_for_leader()
         deaf, voter = cluster.followers()
         self.fault(cluster, "cut", str(leader.number), "to", str(deaf.number))
@@ -187,6 +183,7 @@ class Why(Case):
         cluster.init()
         for server in cluster.servers:
             server.start_on_faulty_disk()
+        cluster.wait_until_joined()
         victim = cluster.followers()[0]
         victim.disk.order(stalled=1)
         with cluster.wait_for_leader().client() as client:
