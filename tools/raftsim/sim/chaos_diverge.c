@@ -68,6 +68,44 @@ static cluster_set kill_minority(struct cluster *cluster, server_id id)
     return killed;
 }
 
+static bool have_all_applied(void *context)
+{
+    const struct cluster *cluster = context;
+    server_id leader = cluster_leader(cluster);
+    for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1) {
+        server_id id = cluster_set_first(rest);
+        if (leader == SERVER_NONE || !cluster_is_live(cluster, id) ||
+            cluster_applied_index(cluster, id) != cluster_last_index(cluster, leader))
+            return false;
+    }
+    return true;
+}
+
+/* Moves every member past the leader's checkpoint, so that detection may need the next one. */
+static bool write_everywhere(struct cluster *cluster)
+{
+    struct client *client = cluster_client(cluster, "operator");
+    client_send(client, &(struct client_request){.op = CLIENT_DEL, .key = "k1"});
+    cluster_client_wait(cluster, client);
+    return cluster_run_until(cluster, have_all_applied, cluster,
+                             cluster_now_ns(cluster) + 2 * NS_PER_S);
+}
+
+/* The guarantee for a healthy cluster. An election interrupts the comparison. */
+static void demand_timely_report(struct cluster *cluster, server_id id)
+{
+    enum { POLL_MS = 10 };
+    server_id leader = cluster_leader(cluster);
+    u64 deadline_ns = cluster_now_ns(cluster) + NS_PER_S;
+    while (!cluster->failed && cluster_verdict(cluster, id) != DIGEST_DIVERGED &&
+           cluster_leader(cluster) == leader) {
+        if (cluster_now_ns(cluster) >= deadline_ns)
+            cluster_fail(cluster, "divergence is reported in time", cluster_set_of(id),
+                         "server %u diverged a second ago and does not report it", id);
+        cluster_run(cluster, POLL_MS * NS_PER_MS);
+    }
+}
+
 static u64 installs_of(const struct cluster *cluster, server_id id)
 {
     const struct server *server = cluster->servers[id].server;
@@ -132,6 +170,8 @@ void chaos_diverge(struct cluster *cluster)
     if (cluster->config.feature != 0 && !cluster->servers[id].upgraded)
         return;
     cluster_set killed = rng_chance(rng, 1, 3) ? kill_minority(cluster, id) : 0;
+    if (killed == 0 && !write_everywhere(cluster))
+        return;
     u64 digest = cluster_digest(cluster, id);
     u64 installs = installs_of(cluster, id);
     /* The checks of a new leader would report the extra key. */
@@ -143,6 +183,8 @@ void chaos_diverge(struct cluster *cluster)
         chaos_await(cluster, id, is_disputed, property, "in dispute without a majority");
         admin_send_repair(&cluster->servers[id]);
         chaos_each(cluster, killed, cluster_restart);
+    } else {
+        demand_timely_report(cluster, id);
     }
     chaos_await(cluster, id, is_decided, property, "quarantined after it diverged");
     if (!is_quarantined(cluster, id)) {
