@@ -154,7 +154,9 @@ static void see(struct sim_server *server, const struct machine *machine,
     struct entry_id id = context->id;
     struct acknowledged *acknowledged = &server->cluster->checks.acknowledged;
     struct witness *witness = &server->witness;
-    if (server->cluster->failed)
+    /* A backup may be from before an earlier recovery, which has cleared the line. */
+    if (server->cluster->failed ||
+        (server->recovery == CLUSTER_RESTORE && id.index <= server->cluster->checks.base))
         return;
     if (id.index > acknowledged->last) {
         extend(server, context, command, size);

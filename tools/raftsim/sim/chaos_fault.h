@@ -72,6 +72,24 @@ void chaos_links_isolate(struct chaos_fault *fault, cluster_set group);
 /* Recomputes the fault's links from all active faults. */
 void chaos_links_update(const struct chaos_fault *fault);
 
+/* ---- chaos_backup.c ---- */
+
+struct chaos_backup {
+    struct cluster *cluster;
+    struct rng rng;
+    struct disk_copy *directory; /* NULL: no backup was taken */
+    u64 entry_count;             /* the oracle's at that time */
+    struct quota quota;          /* in force then */
+    u64 restores;                /* still to do */
+};
+
+/* In some seeds, schedules a backup within the run. It does not affect the servers. */
+void chaos_backup_init(struct chaos_backup *backup, struct cluster *cluster, u64 duration_ns);
+void chaos_backup_deinit(struct chaos_backup *backup);
+/* Replaces the cluster with a restore of the backup, if one is due; returns whether it did. Call
+ * after cluster_finish, and call that again afterwards. */
+bool chaos_backup_restore(struct chaos_backup *backup);
+
 /* ---- chaos_diverge.c ---- */
 
 /* In some seeds, demands that a corrupted state is detected and repaired. Call after

@@ -223,6 +223,31 @@ static void load_with_consumers(const struct chaos_options *options, struct clus
         consumers_start(cluster, options->duration_ns + NS_PER_S);
 }
 
+static void settle_and_check(const struct chaos_options *options, struct cluster *cluster)
+{
+    if (!cluster->failed)
+        healthy_probe(cluster, load_of(options));
+    if (!cluster->failed)
+        demand_progress(cluster);
+    cluster_finish(cluster);
+}
+
+/* Some runs end with one of these. */
+static void inject_last_fault(const struct chaos_options *options, struct cluster *cluster,
+                              struct chaos_backup *backup)
+{
+    bool restored = false;
+    while (chaos_backup_restore(backup)) {
+        restored = true;
+        workload_start(cluster, load_of(options), 2 * NS_PER_S);
+        cluster_run(cluster, 2 * NS_PER_S);
+        settle_and_check(options, cluster);
+    }
+    cluster->checks.healthy.enabled = false; /* these two expect errors */
+    if (!restored && !chaos_rollback(cluster))
+        chaos_diverge(cluster);
+}
+
 static void tell_failure(const struct chaos_options *options, const struct cluster *cluster,
                          const struct chaos_plan *plan)
 {
@@ -275,17 +300,13 @@ void chaos_run(const struct chaos_options *options, struct chaos_result *result)
     cluster->skips_search = options->seed % SEARCHED_ONE_IN != 0;
     if (chaos_plan_end_ns(&plan) > options->duration_ns) /* a trickle outlasts the long fault */
         cluster_load(cluster, 4, chaos_plan_end_ns(&plan) + 2 * NS_PER_S, 2, KEYS);
+    struct chaos_backup backup;
+    chaos_backup_init(&backup, cluster, options->duration_ns);
     chaos_carry_out(cluster, &plan);
-    if (!cluster->failed)
-        healthy_probe(cluster, load_of(options));
-    if (!cluster->failed)
-        demand_progress(cluster);
-    cluster_finish(cluster);
+    settle_and_check(options, cluster);
     if (options->look.see != NULL && options->look.time_ns == 0)
         see(&looking);
-    cluster->checks.healthy.enabled = false; /* these two expect errors */
-    if (!chaos_rollback(cluster))
-        chaos_diverge(cluster);
+    inject_last_fault(options, cluster, &backup);
     u64 told = cluster->checks.acknowledged.count + cluster->guest.read_count;
     *result = (struct chaos_result){
         .held = !cluster->failed,
@@ -297,6 +318,7 @@ void chaos_run(const struct chaos_options *options, struct chaos_result *result)
         .digest = cluster_guest_digest(cluster)};
     if (cluster->failed && options->complaints != NULL)
         tell_failure(options, cluster, &plan);
+    chaos_backup_deinit(&backup);
     cluster_destroy(cluster);
     chaos_plan_deinit(&plan);
 }

@@ -342,6 +342,8 @@ enum cluster_recovery {
     CLUSTER_FORCE_NEW /* the server is the only member */
 };
 
+/* Whether the server is healthy, has every committed entry on disk, and knows them committed. */
+bool cluster_has_everything(const struct cluster *cluster, server_id server);
 /* Destroys the cluster and starts a new one, on the newest build, from everything in this server's
  * directory. The checks allow no acknowledged write to be lost, so this does nothing and returns
  * false unless the server is a healthy voter with all committed entries, every directory is in its

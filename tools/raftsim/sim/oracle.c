@@ -132,6 +132,19 @@ void oracle_reply(struct sim_server *server, u32 id, const struct model_answer *
         healthy_error(server->cluster, &ledger->operations[id], text);
 }
 
+void oracle_rewind(struct cluster *cluster, u64 entry_count, const struct quota *quota)
+{
+    struct oracle *oracle = &cluster->checks.oracle;
+    struct model *model = &cluster->checks.acknowledged.model;
+    model_deinit(model);
+    model_deinit(&oracle->past);
+    oracle->past_count = 0;
+    oracle->entry_count = entry_count;
+    oracle->quota = *quota;
+    for (u64 i = 0; i < entry_count; i++)
+        (void)replay(oracle, &oracle->entries[i], model);
+}
+
 const char *oracle_verify(struct oracle *oracle, struct buffer *why)
 {
     struct ledger *ledger = &oracle->ledger;

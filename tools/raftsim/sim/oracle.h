@@ -45,6 +45,8 @@ void oracle_read(struct sim_server *server, const struct machine_context *contex
 /* A server replies to its client; `reply` as for ledger_reply, `text` for the failure message. */
 void oracle_reply(struct sim_server *server, u32 id, const struct model_answer *reply,
                   const char *text);
+/* A restore has lost all but the first `entry_count` entries; `quota` was in force after those. */
+void oracle_rewind(struct cluster *cluster, u64 entry_count, const struct quota *quota);
 /* Checks the order of all operations so far. Returns NULL, or the violated property with a
  * description in `why`. */
 const char *oracle_verify(struct oracle *oracle, struct buffer *why);

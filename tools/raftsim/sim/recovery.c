@@ -1,4 +1,6 @@
 /* recovery.c - raftd --restore and --force-new-cluster, on a simulated disk. */
+#include <inttypes.h>
+
 #include "common/clock.h"
 #include "server/library/salvage.h"
 #include "server/rules/bootstrap.h"
@@ -78,6 +80,12 @@ static enum error_code replace_directory(struct sim_server *server, struct salva
     const struct storage_options options = {.segment_bytes = server->options.segment_bytes};
     struct entry_id first = {head->last.term,
                              bootstrap_recovery_index(head->last.index, clock_wall_ns())};
+    /* Session IDs, revisions and fencing tokens are log indexes. */
+    if (first.index <= cluster->checks.committed_count)
+        return error_set(error, ERROR_MISMATCH,
+                         "the log continues after index %" PRIu64
+                         ", but the lost cluster issued numbers up to %" PRIu64,
+                         first.index, cluster->checks.committed_count);
     salvage->metadata =
         (struct metadata){.cluster_id = "sim",
                           .self = server->id,

@@ -96,7 +96,7 @@ void cluster_swap_disks(struct cluster *cluster, server_id a, server_id b)
     checks_faults_changed(cluster);
 }
 
-static bool has_everything(const struct cluster *cluster, server_id id)
+bool cluster_has_everything(const struct cluster *cluster, server_id id)
 {
     const struct checks *checks = &cluster->checks;
     const struct judged *judged = &checks->servers[id];
@@ -111,7 +111,7 @@ bool cluster_recover(struct cluster *cluster, server_id founder, enum cluster_re
     cluster_set all = cluster_all(cluster);
     cluster_set voters = cluster_voters(cluster);
     if (cluster_has_guest(cluster) || cluster_is_misplaced(cluster) ||
-        !cluster_set_has(voters, founder) || !has_everything(cluster, founder))
+        !cluster_set_has(voters, founder) || !cluster_has_everything(cluster, founder))
         return false;
     story_note(cluster, founder, how == CLUSTER_RESTORE ? "Restore" : "ForceNewCluster");
     for (server_id id = 1; id <= cluster->count; id++) {
