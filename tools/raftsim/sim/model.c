@@ -1,6 +1,9 @@
 /* model.c - the model's entry points, with sessions, users and transactions. See model.h. */
 #include "tools/raftsim/sim/model.h"
 
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
 #include "common/value.h"
 #include "server/kv/kv_origin.h"
 #include "server/kv/kv_transaction.h"
@@ -162,8 +165,57 @@ static bool is_script(const struct model_call *call, enum model_script script)
     return kv_argument_equals(&call->arguments[0], &source);
 }
 
+/* Stores the value after its big-endian size, and returns that size read as little-endian. */
+static struct model_answer eval_pack(struct model *model, const struct model_call *call)
+{
+    if (model->now.level < KV_LEVEL_LIBRARIES)
+        return model_error("ERR");
+    struct model_answer admitted = admit(model, KV_SET);
+    if (admitted.refused)
+        return admitted;
+    const struct kv_argument *value = &call->arguments[3];
+    u8 *packed = sim_alloc(2 + value->size);
+    packed[0] = (u8)(value->size >> 8);
+    packed[1] = (u8)value->size;
+    memcpy(packed + 2, value->data, value->size);
+    const struct kv_argument arguments[] = {call->arguments[2], {packed, 2 + value->size}};
+    (void)model_key_command(
+        model, &(const struct model_call){.code = KV_SET, .arguments = arguments, .count = 2});
+    i64 size = packed[0] + 256 * packed[1];
+    sim_free(packed);
+    return model_number(size);
+}
+
+/* The estimate itself is not specified, but it is at least the size of the value. */
+static struct model_answer eval_usage(struct model *model, const struct model_call *call)
+{
+    if (model->now.level < KV_LEVEL_LIBRARIES)
+        return model_error("ERR");
+    const struct model_item *item = model_item(model, &call->arguments[2]);
+    return model_number(item->value != NULL ? (i64)item->value_size : MODEL_NULL);
+}
+
+/* The last page: keys whose hash has its top bit set. Earlier levels ignore the cursor. */
+static struct model_answer eval_scan(struct model *model)
+{
+    i64 keys = 0;
+    for (u8 name[] = "api1"; name[3] <= '9'; name[3]++) {
+        const struct model_item *item = model_item(model, &(const struct kv_argument){name, 4});
+        bool is_on_page = XXH3_64bits(item->key, item->key_size) >> 63 != 0;
+        if (item->value != NULL && (is_on_page || model->now.level < KV_LEVEL_LIBRARIES))
+            keys = model_answer_add(keys, crc32c(0, item->key, item->key_size));
+    }
+    return model_number(model_answer_add(model_answer_add(0, crc32c(0, "0", 1)), keys));
+}
+
 static struct model_answer eval(struct model *model, const struct model_call *call)
 {
+    if (is_script(call, MODEL_SCRIPT_PACK))
+        return eval_pack(model, call);
+    if (is_script(call, MODEL_SCRIPT_USAGE))
+        return eval_usage(model, call);
+    if (is_script(call, MODEL_SCRIPT_SCAN))
+        return eval_scan(model);
     if (is_script(call, MODEL_SCRIPT_RUNAWAY) || is_script(call, MODEL_SCRIPT_RUNAWAY_LISTS))
         return model_error("ERR"); /* and its writes are undone */
     struct model_call inner = *call;

@@ -8,7 +8,10 @@ enum model_script {
     MODEL_SCRIPT_SWAP,
     MODEL_SCRIPT_TAKE,
     MODEL_SCRIPT_RUNAWAY,
-    MODEL_SCRIPT_RUNAWAY_LISTS
+    MODEL_SCRIPT_RUNAWAY_LISTS,
+    MODEL_SCRIPT_PACK,
+    MODEL_SCRIPT_USAGE,
+    MODEL_SCRIPT_SCAN
 };
 
 enum { MODEL_SCRIPT_STEPS = 10000 };
@@ -24,7 +27,13 @@ static inline struct kv_argument model_script_source(enum model_script script)
                                  "redis.call('move', KEYS[2], 1) while true do end",
         [MODEL_SCRIPT_RUNAWAY_LISTS] =
             "redis.call('rpop', KEYS[1]) redis.call('rpush', KEYS[2], 'x') "
-            "while true do end"};
+            "while true do end",
+        [MODEL_SCRIPT_PACK] = "redis.call('set', KEYS[1], struct.pack('>I2c0', #ARGV[1], ARGV[1])) "
+                              "return (struct.unpack('<I2', redis.call('get', KEYS[1])))",
+        [MODEL_SCRIPT_USAGE] = "local bytes = redis.call('memory', 'usage', KEYS[1]) "
+                               "return bytes and math.min(bytes, redis.call('strlen', KEYS[1]))",
+        /* The cursor is 2^45, the middle of its range. */
+        [MODEL_SCRIPT_SCAN] = "return redis.call('scan', '35184372088832', 'match', 'api[1-9]')"};
     return (struct kv_argument){(const u8 *)sources[script], (u32)strlen(sources[script])};
 }
 

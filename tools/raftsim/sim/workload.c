@@ -71,6 +71,12 @@ static const char *const rare_scripts[] = {
     "raft.maxmemory T;rpush log V;sadd set M;lpop log;raft.maxmemory auto",
 };
 
+/* Lua scripts whose result changes at KV_LEVEL_LIBRARIES. */
+static const char *const library_scripts[] = {
+    "eval @4 1 K V;eval @5 1 K;get K",
+    "set K V px T;eval @6 0;del L;eval @5 1 L;eval @6 0",
+};
+
 static const char open_script[] = "raft.session open ttl T";
 static const char *const users[CLIENTS] = {"", "ada", "bob"};
 
@@ -83,6 +89,7 @@ struct actor {
     u64 interval_ns; /* mean time per command */
     u64 due_ns;      /* earliest start of the next script */
     u64 padding_max; /* bytes added to values */
+    bool uses_libraries;
 
     const char *script; /* what remains of it */
     server_id via;
@@ -158,6 +165,8 @@ static void begin_script(struct actor *actor, struct cluster *cluster)
     struct rng *rng = &actor->rng;
     if (actor->reopen && rng_chance(rng, 1, 2))
         actor->script = open_script;
+    else if (actor->uses_libraries && rng_chance(rng, 1, 6))
+        actor->script = library_scripts[rng_range(rng, 0, ARRAY_LENGTH(library_scripts) - 1)];
     else if (rng_chance(rng, 1, 12))
         actor->script = rare_scripts[rng_range(rng, 0, ARRAY_LENGTH(rare_scripts) - 1)];
     else if (rng_chance(rng, 1, 3))
@@ -214,6 +223,9 @@ void workload_start(struct cluster *cluster, u64 per_second, u64 duration_ns)
     static const char *const names[CLIENTS] = {"api-1", "api-2", "api-3"};
     struct actor *actors = sim_alloc_zero(CLIENTS, sizeof(*actors));
     u64 padding_max = rng_chance(&cluster->load_rng, 1, 3) ? PADDING_MAX : 0;
+    /* Always in the upgrade from the only level that has scripts and lacks these features. */
+    bool uses_libraries = cluster->config.feature == KV_LEVEL_QUOTAS ||
+                          world_stream(&cluster->world, "libraries", 0) % 4 == 0;
     cluster_keep(cluster, actors);
     for (u32 i = 0; i < CLIENTS; i++) {
         struct actor *actor = &actors[i];
@@ -223,6 +235,7 @@ void workload_start(struct cluster *cluster, u64 per_second, u64 duration_ns)
                                 .until_ns = cluster->world.now_ns + duration_ns,
                                 .interval_ns = 1 + CLIENTS * NS_PER_S / u64_max(1, per_second),
                                 .padding_max = padding_max,
+                                .uses_libraries = uses_libraries,
                                 .script = "",
                                 .session = 1,
                                 .reopen = true,
