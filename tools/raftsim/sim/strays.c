@@ -28,6 +28,8 @@ bool cluster_is_misplaced(const struct cluster *cluster)
 
 bool cluster_may_stray(const struct cluster *cluster)
 {
+    if (cluster->config.servers == 1)
+        return false; /* the directory would be a whole cluster, and elect itself */
     for (server_id id = 1; id <= cluster->count; id++) {
         if (!cluster->servers[id].joined && cluster->servers[id].state != PROCESS_OFF)
             return false;
