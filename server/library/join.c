@@ -259,8 +259,10 @@ static enum error_code add(struct joining *joining, struct link *link, const cha
             rest();
     }
     if (code == ERROR_NONE && !found)
-        code = error_set(error, ERROR_UNAVAILABLE,
-                         "%s: another membership change is in progress: try again", link->name);
+        code = error_set(
+            error, ERROR_UNAVAILABLE,
+            "%s: another membership change is in progress, or a voter is catching up: try again",
+            link->name);
     buffer_deinit(&answer);
     return code;
 }

@@ -106,13 +106,15 @@ static bool cannot_store(const struct leadership *leadership, const struct progr
            (progress->no_space || progress->match_index < leadership->first_index);
 }
 
-/* Whether the peer replies but cannot acknowledge a new entry soon. It needs a snapshot, which may
- * take minutes and is not sent during a dispute over digests, or its disk has stalled. */
+/* Whether the peer replies but may be unable to acknowledge a new entry soon. A snapshot can take
+ * minutes. During a dispute over digests none is sent, so a peer that lags may never catch up. */
 static bool is_catching_up(const struct raft *raft, const struct progress *progress)
 {
-    return progress->match_index < raft->log.base.index ||
-           (progress->match_index < raft->commit_index &&
-            progress->sync_ns >= raft->election_timeout_ns_max);
+    if (progress->mode == PROGRESS_SNAPSHOT || progress->match_index < raft->log.base.index)
+        return true;
+    bool is_stalled = progress->sync_ns >= raft->election_timeout_ns_max;
+    return progress->match_index < raft->commit_index &&
+           (is_stalled || divergence_is_suspect(&raft->divergence));
 }
 
 static enum presence presence_of(const struct raft *raft, struct leadership *leadership,
