@@ -121,7 +121,7 @@ static struct file *file_of(int fd, u64 *size)
     if (file == NULL) {
         file = calloc(1, sizeof(*file));
         if (file == NULL)
-            abort();
+            return NULL; /* it has no unsynced writes, and gets none now */
         *file = (struct file){.next = files, .device = status.st_dev, .number = status.st_ino};
         file->last = &file->first;
         files = file;
@@ -151,13 +151,16 @@ static void forget(struct file *file, u64 offset)
     file->last = place;
 }
 
-static void keep(struct file *file, const struct iovec *pieces, int count, u64 offset, size_t size)
+/* Returns false if the process is out of memory. */
+static bool keep(struct file *file, const struct iovec *pieces, int count, u64 offset, size_t size)
 {
     struct piece *piece = malloc(sizeof(*piece));
     /* Aligned, as a file that passes the page cache by wants it. */
     u8 *data = piece == NULL ? NULL : aligned_alloc(4096, (size + 4095) / 4096 * 4096);
-    if (data == NULL)
-        abort();
+    if (data == NULL) {
+        free(piece);
+        return false;
+    }
     *piece = (struct piece){.serial = ++newest, .offset = offset, .size = size, .data = data};
     for (int i = 0; i < count; i++) {
         memcpy(data, pieces[i].iov_base, pieces[i].iov_len);
@@ -166,6 +169,25 @@ static void keep(struct file *file, const struct iovec *pieces, int count, u64 o
     *file->last = piece;
     file->last = &piece->next;
     control->unsynced += size;
+    return true;
+}
+
+/* Writes down what was there when `serial` was the newest. */
+static bool bring_down(struct file *file, int fd, u64 serial)
+{
+    while (file->first != NULL && file->first->serial <= serial) {
+        struct piece *piece = file->first;
+        struct iovec whole = {piece->data, piece->size};
+        if (next.pwritev(fd, &whole, 1, (off_t)piece->offset) != (ssize_t)piece->size)
+            return false;
+        control->unsynced -= piece->size;
+        file->first = piece->next;
+        free(piece->data);
+        free(piece);
+    }
+    if (file->first == NULL)
+        file->last = &file->first;
+    return true;
 }
 
 /* A new file may get the number of one that was removed, and has nothing of it. */
@@ -197,9 +219,15 @@ ssize_t pwritev(int fd, const struct iovec *pieces, int count, off_t offset)
     struct file *file = file_of(fd, &old_size);
     bool kept = file != NULL &&
                 (old_size >= (u64)offset + size || next.ftruncate(fd, offset + (off_t)size) == 0);
-    if (kept)
-        keep(file, pieces, count, (u64)offset, size);
+    bool failed = false;
+    if (kept && !keep(file, pieces, count, (u64)offset, size)) {
+        /* A memory limit must not affect the disk. Write through, after the earlier writes. */
+        kept = false;
+        failed = !bring_down(file, fd, newest);
+    }
     pthread_mutex_unlock(&lock);
+    if (failed)
+        return -1;
     return kept ? (ssize_t)size : next.pwritev(fd, pieces, count, offset);
 }
 
@@ -220,24 +248,6 @@ ssize_t pread(int fd, void *to, size_t size, off_t offset)
     }
     pthread_mutex_unlock(&lock);
     return got;
-}
-
-/* Writes down what was there when `serial` was the newest. */
-static bool bring_down(struct file *file, int fd, u64 serial)
-{
-    while (file->first != NULL && file->first->serial <= serial) {
-        struct piece *piece = file->first;
-        struct iovec whole = {piece->data, piece->size};
-        if (next.pwritev(fd, &whole, 1, (off_t)piece->offset) != (ssize_t)piece->size)
-            return false;
-        control->unsynced -= piece->size;
-        file->first = piece->next;
-        free(piece->data);
-        free(piece);
-    }
-    if (file->first == NULL)
-        file->last = &file->first;
-    return true;
 }
 
 /* Takes as long as a real one, and only then it is done: who is killed meanwhile has lost it. */
