@@ -9,6 +9,10 @@
 
 enum { UNANSWERED_MIN = 2 /* packets of the kernel's: one may just be on its way */ };
 
+/* Linux answers at most one window probe in 500 ms, by default. A live host can thus
+ * leave one unanswered, and the next one follows up to a second later. */
+enum { PROBED_SILENCE_MS_MIN = 2000 };
+
 static void set_option(int fd, int level, int name, u64 value)
 {
     int number = (int)value;
@@ -32,6 +36,8 @@ bool tcp_host_is_gone(int fd, u64 silence_ns)
     socklen_t size = sizeof(info);
     if (getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0)
         return false; /* what is wrong with it, the next call on it tells */
+    if (info.tcpi_probes > 0 && info.tcpi_last_ack_recv < PROBED_SILENCE_MS_MIN)
+        return false;
     return info.tcpi_last_ack_recv >= silence_ns / NS_PER_MS &&
            (info.tcpi_probes >= UNANSWERED_MIN || info.tcpi_retransmits >= UNANSWERED_MIN);
 }

@@ -2,6 +2,7 @@
  * a while (common/tcp.h). */
 #include <arpa/inet.h>
 #include <net/if.h>
+#include <netinet/tcp.h>
 #include <sched.h>
 #include <string.h>
 #include <sys/ioctl.h>
@@ -115,6 +116,11 @@ START_TEST(tcp_host_is_gone__by_a_host_that_died_with_its_window_closed)
     ck_assert(!is_gone_within(SILENCE));
     set_link(false);
     ck_assert(is_gone_within(20 * NS_PER_S));
+    /* A live host ignores some of the first probes too, so those must not suffice. */
+    struct tcp_info info;
+    socklen_t size = sizeof(info);
+    ck_assert_int_eq(getsockopt(ours, IPPROTO_TCP, TCP_INFO, &info, &size), 0);
+    ck_assert_uint_ge(info.tcpi_last_ack_recv, 2000);
 }
 END_TEST
 
