@@ -81,8 +81,10 @@ static void answer(struct clients *clients, struct connection *connection)
 /* If the rejected command is a WATCH, the next EXEC aborts: it may already be in the pipeline. */
 static void fail_watch(struct connection *connection, const struct kv_command_info *rejected)
 {
+    if (rejected == NULL || rejected->command != KV_WATCH)
+        return;
     mutex_lock(&connection->lock);
-    connection->watch_failed |= rejected != NULL && rejected->command == KV_WATCH;
+    connection->watch_failed = true;
     mutex_unlock(&connection->lock);
 }
 
