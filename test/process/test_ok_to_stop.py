@@ -1,10 +1,12 @@
 """The gates of a rolling operation: /readyz?voter, raftctl health --voter and raftctl ok-to-stop."""
 import http.client
 import shutil
+import unittest
 from types import SimpleNamespace
 from unittest import mock
 
 from cluster import CALM, PATIENCE, RAFTCTL, Case, free_ports, run, wait_until
+from lib.harness.patience import Stuck
 from stress.rolling import Rolling
 
 
@@ -82,3 +84,21 @@ class Gates(Case):
         rolling.restart.assert_not_called()
         self.one.start()
         wait_until("it proceeds", lambda: rolling.go_on() or rolling.restart.called)
+
+
+class CatchUp(unittest.TestCase):
+    def test_the_rolling_fault_lets_other_faults_run_while_a_server_lags(self):
+        one, other = servers = [mock.Mock(number=number, is_paused=False, disk=None, **{
+            "end.return_value": 0, "process.poll.return_value": None}) for number in (1, 2)]
+        infos = {1: {"raft_commit_index": "7", "raft_last_applied": "7"}, 2: {"raft_last_applied": "6"}}
+        rolling = Rolling(SimpleNamespace(servers=servers, ask=lambda: infos, leader=lambda: one, raftd=None,
+                                          slow=0), None)
+        rolling.left, rolling.count = [one, other], 0
+        rolling.go_on()
+        rolling.go_on()
+        self.assertEqual((one.start.call_count, other.start.call_count), (0, 1))
+        with self.assertRaisesRegex(Stuck, "server 2 did not catch up"):
+            rolling.end()
+        infos[2]["raft_last_applied"] = "7"
+        rolling.go_on()
+        one.start.assert_called_once()

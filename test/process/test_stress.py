@@ -151,6 +151,14 @@ expect value k "two words"
         self.assertRegex(text, r"every fault had an effect \| kept \| (9|\d\d) faults")
 
     @pytest.mark.nightly
+    def test_a_rolling_restart_ends_after_a_fault_that_takes_a_vote(self):
+        code, text = run(*self.words("--together", "2", "--nemesis", "rolling:all,wipe", "--rounds", "1",
+                                     "--interval", "1s", "--seed", "1"),
+                         env=self.environment, cwd=self.directory, timeout=3 * PATIENCE)
+        self.assertEqual(code, 0, text)
+        self.assertIn("3 restarts, one at a time", text)
+
+    @pytest.mark.nightly
     def test_each_nemesis_once_on_real_connections(self):
         self.check_each_nemesis("proxy")
 

@@ -11,7 +11,8 @@ class Rolling(Nemesis):
     """Rolling restart that waits for catch-up; with --other-build, an upgrade and rollback."""
     name = "rolling"
     targets = ("minority", "majority", "all")
-    layer = 0
+    layer = -1  # its end waits for catch-up and for spare votes, which any other fault can withhold
+    awaited = None  # the server restarted last, and the index that it must apply
 
     def begin(self, target):
         self.count = 0
@@ -27,8 +28,8 @@ class Rolling(Nemesis):
         return "rolling upgrade of %s" % numbers(self.left)
 
     def go_on(self):
-        """One at a time."""
-        if self.left and not self.objection(self.left[-1]):
+        """One at a time. Does not wait, because a concurrent fault may prevent the catch-up until it ends."""
+        if self.left and self.has_caught_up() and not self.objection(self.left[-1]):
             self.restart(self.left.pop(), self.cluster.raftd)
 
     def objection(self, server):
@@ -47,6 +48,7 @@ class Rolling(Nemesis):
             if not patience.is_left():
                 raise Stuck("server %d cannot be restarted: %s" % (server.number, objection))
         self.restart(server, raftd)
+        self.wait_for_catch_up()
 
     def restart(self, server, raftd):
         if server.process is None or server.is_paused or server not in self.cluster.servers or (
@@ -60,15 +62,24 @@ class Rolling(Nemesis):
         server.raftd = raftd
         server.start()
         self.count += 1
+        self.awaited = server, int(leader.get("raft_commit_index", 0))
+
+    def has_caught_up(self) -> bool:
+        if self.awaited:
+            server, index = self.awaited
+            if server.process is None or server.process.poll() is not None or index <= int(
+                    self.cluster.ask().get(server.number, {}).get("raft_last_applied", -1)):
+                self.awaited = None
+        return self.awaited is None
+
+    def wait_for_catch_up(self) -> None:
         patience = Patience(60 * self.cluster.slow)
-        while server.process.poll() is None:
-            info = self.cluster.ask().get(server.number, {})
-            if int(info.get("raft_last_applied", -1)) >= int(leader.get("raft_commit_index", 0)):
-                return
+        while not self.has_caught_up():
             if not patience.is_left():
-                raise Stuck("server %d did not catch up after a graceful restart" % server.number)
+                raise Stuck("server %d did not catch up after a graceful restart" % self.awaited[0].number)
 
     def end(self):
+        self.wait_for_catch_up()
         while self.left:
             self.restart_when_safe(self.left.pop(), self.cluster.raftd)
         for server in self.back:
