@@ -23,6 +23,7 @@ SCANS = {b"SCAN": 1, b"SSCAN": 1, b"HSCAN": 2, b"ZSCAN": 2}  # values per elemen
 READ_ALL = {b"list": [b"LRANGE", b"0", b"-1"], b"hash": [b"HGETALL"], b"set": [b"SMEMBERS"], b"string": [b"GET"],
             b"zset": [b"ZRANGE", b"0", b"-1", b"WITHSCORES"], b"stream": [b"XRANGE", b"-", b"+"], b"none": [b"EXISTS"]}
 SCAN_OF = {b"hash": b"HSCAN", b"set": b"SSCAN", b"zset": b"ZSCAN"}
+ID_TOO_SMALL = b"The ID specified in XADD is equal or smaller than the target stream top item"
 END = b"end of the run"
 BATCH_STEPS = 128  # a small run is one batch
 CYCLE_SEEDS = 200  # each cycle starts with two large runs, one per protocol
@@ -44,6 +45,9 @@ def comparable(words, reply):
     if words[0] == b"EVAL" and words[1] in (CALL, CALL_RESP3):
         words = words[3:]
     name, (kind, content) = words[0], reply
+    if name == b"XADD" and kind == "-" and any(word.endswith(b"-*") for word in words):
+        # When the sequence number is exhausted, Redis 7.0 picks the message from an `errno` that it has not set.
+        return kind, content.replace(b"Elements are too large to be stored", ID_TOO_SMALL)
     if kind == "-" or content is None:
         return reply
     if b"Z" in name[:2]:  # Redis keeps the sign of a zero score in only one of its encodings.
