@@ -43,13 +43,23 @@ static bool snapshot_frees_space(const struct server *server)
     return raft->snapshot.last.index < end && end <= raft->last_applied;
 }
 
-/* The limit is lifted when waiting cannot help: snapshots fail for another reason than space, or
- * the oldest entries cannot commit until later ones are stored, such as a new leader's. */
+/* Whether this server has refused an entry that no quorum has stored either. A server that merely
+ * falls behind keeps its free space for a snapshot. */
+static bool blocks_commit(const struct raft *raft)
+{
+    return raft->leader != raft->self && raft->refused_bytes != 0 &&
+           raft->heard_commit_index <= raft->log.last_index;
+}
+
+/* The limit is lifted when waiting cannot help: snapshots fail for another reason than space, the
+ * oldest entries cannot commit until later ones are stored, such as a new leader's, or no snapshot
+ * fits and the delete that would shrink it must follow an entry that was refused here. */
 static void limit_log(struct server *server, u64 now_ns)
 {
     struct server_disk_space *space = &server->disk_space;
     bool no_space = space->tight && snapshot_thread_no_space(&server->snapshot.thread);
-    bool idle = space->blocked && !server_snapshot_is_going_on(server) && !no_space;
+    bool idle = space->blocked &&
+                (no_space ? blocks_commit(&server->raft) : !server_snapshot_is_going_on(server));
     if (!idle)
         space->blocked_ns = 0;
     else if (space->blocked_ns == 0)
@@ -59,7 +69,7 @@ static void limit_log(struct server *server, u64 now_ns)
     bool waits = server->raft.refused_bytes != 0 || server->raft.room_bytes < ROOM_TO_LEAD ||
                  (server->lead != NULL && server->lead->awaits_room);
     bool stuck = idle && waits && now_ns >= space->blocked_ns + BLOCKED_NS_MAX;
-    bool lifted = stuck || (idle && cannot_snapshot);
+    bool lifted = stuck || (idle && cannot_snapshot && !no_space);
     if (space->measure_ns != 0) /* until then, the limit from storage_open applies */
         storage_limit_log(server->storage, lifted ? 0 : space->budget.log_bytes, no_space);
 }

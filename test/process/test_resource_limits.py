@@ -3,11 +3,14 @@ import os
 import pathlib
 import re
 import resource
+import signal
+import subprocess
 
 import pytest
 import redis
 
 from cluster import RAFTCTL, SLOW, limited, run, wait_until
+from lib.harness import resp
 from test_disk_full import MIB, SETTINGS, SmallDisks
 
 CAP = 160 * MIB
@@ -25,6 +28,11 @@ def memory(server, field):
 
 def value_of(key):
     return key.ljust(VALUE_BYTES, ".")
+
+
+def resize(servers, disk_bytes):
+    for server in servers:
+        subprocess.run(["mount", "-o", "remount,size=%d" % disk_bytes, server.data], check=True)
 
 
 class ResourceLimits(SmallDisks):
@@ -109,6 +117,33 @@ class ResourceLimits(SmallDisks):
                 client.script_load(value_of("return %d --" % number))
         self.assertTrue(client.script_flush())
         wait_until("writes resume", lambda: client.pipeline(False).set("a", 1).execute(False) == [True])
+
+    def test_followers_at_their_log_limit_store_the_entries_that_block_all_others(self):
+        cluster = self.cluster_on_small_disks(64 * MIB, settings=SETTINGS + "election-timeout 4s..5s\n").start()
+        leader, followers = cluster.wait_for_leader(), cluster.followers()
+        resize(followers, 12 * MIB)
+        client = leader.client()
+        wait_until("the quota falls", lambda: 0 < leader.info().get("raft_disk_quota_bytes", 0) < 4 * MIB)
+        cluster.wait_until_equal()
+        connections = [leader.raw() for _ in range(170)]
+        for connection in connections:  # a first command needs a quorum
+            self.addCleanup(connection.close)
+            connection.sendall(b"DBSIZE\r\n")
+            self.assertEqual(connection.recv(16), b":0\r\n")
+        last = leader.info()["raft_last_index"] + len(connections)
+        # The leader accepts them all before it learns that no follower can snapshot them.
+        for follower in followers:
+            follower.signal(signal.SIGSTOP)
+        for number, connection in enumerate(connections):
+            connection.sendall(resp.command(["SCRIPT", "LOAD", value_of("return %d --" % number)]))
+        wait_until("the leader has appended them", lambda: leader.info()["raft_last_index"] >= last)
+        for follower in followers:
+            follower.signal(signal.SIGCONT)
+        wait_until("they commit", lambda: leader.info()["raft_commit_index"] >= last)
+        wait_until("the scripts are flushed", lambda: client.pipeline(False).script_flush().execute(False) == [True])
+        wait_until("writes resume", lambda: client.pipeline(False).set("a", 1).execute(False) == [True])
+        resize(followers, 64 * MIB)  # one that the quorum did not need is still behind
+        self.assertEqual(len(set(cluster.wait_until_equal())), 1)
 
     def test_a_restored_cluster_derives_its_own_quotas(self):
         small = self.start(16 * MIB)
