@@ -3,6 +3,7 @@ its checks see what is wrong."""
 import contextlib
 import json
 import os
+import random
 import re
 import shutil
 import signal
@@ -150,13 +151,34 @@ expect value k "two words"
         self.assertEqual(code, 0, text)
         self.assertRegex(text, r"every fault had an effect \| kept \| (9|\d\d) faults")
 
-    @pytest.mark.nightly
-    def test_a_rolling_restart_ends_after_a_fault_that_takes_a_vote(self):
-        code, text = run(*self.words("--together", "2", "--nemesis", "rolling:all,wipe", "--rounds", "1",
-                                     "--interval", "1s", "--seed", "1"),
+    def check_together(self, names, *more):
+        code, text = run(*self.words("--together", "3", "--nemesis", names, "--rounds", "1", "--interval", "1s", *more),
                          env=self.environment, cwd=self.directory, timeout=3 * PATIENCE)
         self.assertEqual(code, 0, text)
-        self.assertIn("3 restarts, one at a time", text)
+        return text
+
+    @pytest.mark.nightly
+    def test_a_rolling_restart_ends_after_a_fault_that_takes_a_vote(self):
+        self.assertIn("3 restarts, one at a time", self.check_together("rolling:all,wipe", "--seed", "1"))
+
+    @pytest.mark.nightly
+    def test_no_fault_waits_for_a_stalled_disk(self):
+        self.check_together("disk:stalled,sink:all,flap")
+        self.check_together("disk:stalled,clock:all")
+
+    @pytest.mark.nightly
+    def test_no_fault_waits_for_a_vanished_host(self):
+        self.needs_hosts()
+        self.assertIn("links down of all", self.check_together("vanish:all,processor:all,clock:all",
+                                                               "--network", "netns", "--seed", "2"))
+
+    def test_a_round_of_concurrent_faults_omits_none(self):
+        names = nemeses.usual("inside", BUILD)
+        for seed in range(20):
+            plan, drawn = nemeses.Plan(names, random.Random(seed)), []
+            while len(drawn) < len(names):
+                drawn += plan.several(3)
+            self.assertCountEqual(drawn, names)
 
     @pytest.mark.nightly
     def test_each_nemesis_once_on_real_connections(self):

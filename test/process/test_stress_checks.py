@@ -18,7 +18,7 @@ from cluster import BUILD, PATIENCE, TOP, Case, run, wait_until
 
 from lib.harness import history, resp
 from lib.harness.patience import NotSetUp, Stuck
-from stress import attach, checks, directories, leases, nemesis, picture, recovery, servers, shortages, vitals
+from stress import attach, checks, directories, leases, picture, recovery, servers, shortages, vitals
 from stress.run import Fault, Run
 from stress.steps import Steps
 
@@ -69,6 +69,24 @@ class ServerChecks(WithServers):
         self.assert_verdict(attach.AttachedRun.digests(SimpleNamespace(cluster=cluster)), "BROKEN", "differ")
         self.assertEqual(checks.stop_all(cluster), [])
         self.assert_verdict(checks.logs_agree(cluster, BUILD), "BROKEN", r"entry \d+: server 1 has")
+
+    def test_a_server_that_dies_during_shutdown(self):
+        cluster = self.start("a")
+        cluster[1].stop()
+        self.assertEqual(cluster.ended, [])
+        cluster[1].start()
+        cluster.wait_for_leader(PATIENCE)
+        cluster[1].signal(signal.SIGSTOP)
+        cluster[1].stop(meanwhile=cluster[1].process.kill)
+        self.assertEqual(cluster.ended, ["server 1 exited with status -9 after SIGTERM"])
+
+    def test_a_server_that_was_paused_after_its_exit_restarts_unpaused(self):
+        cluster = self.start("a")
+        cluster[1].process.kill()
+        cluster[1].process.wait()
+        cluster[1].signal(signal.SIGSTOP)
+        cluster[1].start()
+        self.assertFalse(cluster[1].is_paused)
 
     def test_a_server_that_dies_or_complains(self):
         cluster = self.start("a")
@@ -227,8 +245,7 @@ class Verdicts(WithServers):
                                  ({"failure": KeyError("a bug")}, "unclear"),
                                  ({"failure": KeyError("a bug"), "heals": False}, "unclear"),
                                  ({"heals": False}, "BROKEN"),
-                                 ({"failure": Stuck("no leader")}, "BROKEN"),
-                                 ({"failure": nemesis.Wrong("status 3")}, "BROKEN")):
+                                 ({"failure": Stuck("no leader")}, "BROKEN")):
             self.assertEqual(self.played(**arguments).state(), state, arguments)
 
     def test_a_check_that_crashes_hides_no_violation(self):

@@ -24,10 +24,12 @@ class Vanish(OnNetwork):
     """Hosts that disappear silently through link or power failure."""
     name = "vanish"
     networks = ("netns",)
+    layer = 8
 
     def disturb(self, target):
-        victims = self.choose(target)
+        victims = self.victims = self.choose(target)
         for victim in victims:
+            victim.is_deaf = True
             self.cluster.network.unplug(victim)
         if self.dice.randrange(2):
             return "links down of %s (%s)" % (target, numbers(victims))
@@ -38,5 +40,7 @@ class Vanish(OnNetwork):
 
     def end(self):
         proof = super().end()
+        for victim in self.victims:
+            victim.is_deaf = False
         self.cluster.start_all()
         return proof

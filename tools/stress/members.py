@@ -15,7 +15,7 @@ class Members(Nemesis):
     REMOVED = 77  # the exit status of a server that is a member no more
 
     def begin(self, target):
-        self.target = target
+        self.target, self.asked = target, None
         self.old = self.choose_one(self.dice.choice(("leader", "one")))
         if target == "demote":
             self.ask("demote", self.old.number)
@@ -28,6 +28,9 @@ class Members(Nemesis):
 
     def ask(self, *words):
         """Lets raftctl say it to the cluster, and does not wait for it."""
+        if self.asked:  # its retries could undo the next change
+            self.asked.kill()
+            self.asked.wait()
         self.cluster.steps.add("member %s %s" % (words[0], " by ".join(map(str, words[1:3]))))
         to = [word for server in self.cluster.running() for word in ("-s", server.address)]
         self.asked = subprocess.Popen([self.cluster.raftctl, "member", *to, *map(str, words)],

@@ -32,28 +32,23 @@ class Plan:
         self.targets = {}
 
     def several(self, count):
-        """{name: target} of so many, if there are: one at a time of those that take the same."""
-        chosen = {}
-        for _ in range(len(self.wanted)):
-            name, target = self.next()
-            taken = {ALL[other].takes for other in chosen} - {None}
-            if name not in chosen and ALL[name].takes not in taken:
-                chosen[name] = target
-            if len(chosen) == count:
-                break
-        return chosen
-
-    def next(self):
-        """(name, target)"""
+        """{name: target} of up to so many. Those that conflict with them stay in the round, for the next call."""
         if not self.round:
             self.round = self.dice.sample(self.wanted, len(self.wanted))
-        name, _, target = self.round.pop()
-        if target:
-            return name, target
+        chosen = {}
+        for at in reversed(range(len(self.round))):
+            name, _, target = self.round[at]
+            taken = {ALL[other].takes for other in chosen} - {None}
+            if len(chosen) < count and name not in chosen and ALL[name].takes not in taken:
+                del self.round[at]
+                chosen[name] = target or self.next_target(name)
+        return chosen
+
+    def next_target(self, name):
         left = self.targets.setdefault(name, [])
         if not left:
             left.extend(self.dice.sample(ALL[name].targets, len(ALL[name].targets)))
-        return name, left.pop()
+        return left.pop()
 
 
 def check(name, network, build):

@@ -41,7 +41,9 @@ class Nemesis:
     targets = ("leader", "one", "minority", "majority", "all")
     networks = ("inside", "proxy", "netns")  # with which it can be done
     takes = None  # what only one fault at a time may have: the network's rules, or servers' memory
-    layer = 4  # of several faults the lowest begins first, and ends last
+    # Of several faults the lowest begins first and ends last. Those that make a server unresponsive are above 5,
+    # because the others need its cooperation to begin and to end.
+    layer = 4
     explains = ()  # patterns of lines at level error that servers may write because of it
 
     def __init__(self, cluster, dice):
@@ -128,7 +130,7 @@ class Crashes(Kill):
 class Pause(Nemesis):
     """SIGSTOP; SIGCONT when the fault ends."""
     name = "pause"
-    layer = 7
+    layer = 9
 
     def begin(self, target):
         self.victims = self.choose(target)
@@ -146,7 +148,7 @@ class Pause(Nemesis):
 class Stutter(Nemesis):
     """Repeated short pauses, as on an overloaded host."""
     name = "stutter"
-    layer = 5
+    layer = 9
     targets = ("leader", "one", "minority")
 
     def begin(self, target):
@@ -184,26 +186,21 @@ class Restart(Nemesis):
 
     def begin(self, target):
         victims = self.choose(target)
-        self.ended = {}
+        self.count = len(victims)
         for victim in victims:
-            process = victim.process
-            status = victim.end(signal.SIGTERM)
-            self.ended[victim.number] = 0 if victim.may_have_ended(process, status) else status
+            victim.stop()
             victim.start()
         return "graceful restart of %s (%s)" % (target, numbers(victims))
 
     def end(self):
-        wrong = {number: status for number, status in self.ended.items() if status != 0}
-        if wrong:
-            raise Wrong("non-zero exit status after SIGTERM: %s" % wrong)
-        return "%d processes exited cleanly" % len(self.ended)
+        return "%d processes restarted" % self.count if self.count else None
 
 
 class Disk(Nemesis):
     """Slow or stalled syncs, ENOSPC, and I/O errors that stop the server."""
     name = "disk"
     targets = ("slow", "stalled", "full", "failed")
-    layer = 2
+    layer = 7
     explains = (r"stopping: .*(No space left on device|Input/output error)",
                 r"storage msg=.*(No space left on device|Input/output error)",
                 log_events.EXIT_ON_STALLED_DISK)
@@ -215,6 +212,7 @@ class Disk(Nemesis):
         return None if disk.library(build) else "its preloaded library does not work with a sanitizer"
 
     def begin(self, target):
+        self.target = target
         whom = self.dice.choice(("leader", "one", "minority"))
         self.victims = [v for v in self.choose(whom) if v.disk]
         self.before = {victim: victim.disk.disturbed() for victim in self.victims}
@@ -224,21 +222,23 @@ class Disk(Nemesis):
         return "disk %s, of %s (%s)" % (target, whom, numbers(self.victims))
 
     def end(self):
-        calls = sum(victim.disk.disturbed() - before for victim, before in self.before.items())
         for victim in self.victims:
             victim.disk.order()
+        calls = sum(victim.disk.disturbed() - before for victim, before in self.before.items())
+        failing = [v for v in self.victims if self.target != "slow" and v.disk.disturbed() > self.before[v]]
+        # A victim that was paused exits only now, and must not stay down.
+        patience = Patience(2 * self.cluster.slow)
+        while self.target != "stalled" and any(v.process and v.process.poll() is None for v in failing):
+            if not patience.is_left():
+                break
         self.cluster.look_for_ends()
         ended = [victim for victim in self.victims if victim.process is None]
+        for victim in failing:
+            victim.failing = victim.process  # one that stands still has still to find out
         self.cluster.start_all()
         for victim in self.victims:
             victim.may_end_with.discard(disk.FAILED)
-            if victim.disk.disturbed() > self.before[victim]:
-                victim.failing = victim.process  # one that stands still has still to find out
         return "%d calls failed or waited, %d servers exited" % (calls, len(ended)) if calls else None
-
-
-class Wrong(Exception):
-    """A server did what it must not do."""
 
 
 # ---- the network ----

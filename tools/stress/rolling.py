@@ -1,10 +1,9 @@
 """Servers that are restarted as an operator does it, one when the other is back, also with another build."""
 import os
-import signal
 import subprocess
 
 from lib.harness.patience import Patience, Stuck
-from stress.nemesis import Nemesis, Wrong, numbers
+from stress.nemesis import Nemesis, numbers
 
 
 class Rolling(Nemesis):
@@ -55,10 +54,7 @@ class Rolling(Nemesis):
                 server.disk and server.disk.stands_still()):
             return  # another fault has it
         leader = self.cluster.ask().get((self.cluster.leader() or server).number, {})
-        process = server.process
-        status = server.end(signal.SIGTERM)
-        if status != 0 and not server.may_have_ended(process, status):
-            raise Wrong("server %d exited with status %d after SIGTERM" % (server.number, status))
+        server.stop()
         server.raftd = raftd
         server.start()
         self.count += 1

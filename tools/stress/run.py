@@ -12,7 +12,7 @@ import traceback
 
 from lib.harness import history, inputs, resp, scenario, start_module
 from lib.harness.patience import NotSetUp, Patience, Stuck
-from stress import checks, nemeses, nemesis, recovery, rolling, vitals, workloads
+from stress import checks, nemeses, recovery, rolling, vitals, workloads
 from stress.checks import BROKEN, KEPT, UNCLEAR, Verdict
 from stress.leases import Leases
 from stress.servers import BadSetting, Cluster
@@ -274,7 +274,7 @@ class Run:
                     fault.proof = one.end()
                 except NotSetUp as problem:
                     self.undecided.append(str(problem))
-                except (Stuck, nemesis.Wrong) as problem:
+                except Stuck as problem:
                     self.wrong.append(str(problem))  # the others must end all the same
                 fault.hit = one.hit
                 fault.ended_ns = history.now_ns()
@@ -385,7 +385,7 @@ class Run:
             part()
         except NotSetUp as problem:
             self.undecided.append(str(problem))
-        except (Stuck, nemesis.Wrong) as problem:
+        except Stuck as problem:
             (self.undecided if self.may_have_faults() else self.wrong).append(str(problem) + self.why())
         except (BadSetting, inputs.BadInput, scenario.Unplayable):
             raise

@@ -9,6 +9,7 @@ import re
 import signal
 import subprocess
 import time
+from typing import Callable
 
 from lib.harness import disk, launcher, resp
 from lib.harness.patience import ANSWER_SECONDS, NotSetUp, Patience, Stuck
@@ -96,6 +97,7 @@ class Server(launcher.Server):
     def start(self):
         """In a session of its own: what the terminal sends to the run is not meant for it."""
         self.faults = {"clocks": "", "messages": ""}
+        self.is_paused = False
         self.write_configuration()
         self.environment = self.disk.environment() if self.disk else {}
         with self.cluster.network.place(self):
@@ -109,7 +111,7 @@ class Server(launcher.Server):
             return
         faults = {**self.faults, what: words}
         patience = Patience(60)
-        while self.process.poll() is None:
+        while self.process.poll() is None and not (self.disk and self.disk.stands_still()):
             try:
                 with resp.Connection(self.address, ANSWER_SECONDS) as connection:
                     connection.ask("config", "set", "fault", " ".join(filter(None, faults.values())))
@@ -126,7 +128,8 @@ class Server(launcher.Server):
 
     def signal(self, number):
         self.is_paused = number == signal.SIGSTOP
-        super().signal(number)
+        if self.process.poll() is None:
+            super().signal(number)
 
     def wait_for_threads(self):
         """Until it has threads: what has only just been started ends at SIGTERM as any process does, and
@@ -139,6 +142,16 @@ class Server(launcher.Server):
     def end(self, number):
         """Signals, and returns the exit status (minus the signal's number if that has ended it)."""
         return self.cluster.end([self], number)[self.number]
+
+    def stop(self, meanwhile: Callable[[], object] = lambda: None) -> None:
+        """A graceful shutdown. An exit status that no fault explains is a violation."""
+        process = self.process
+        self.wait_for_threads()
+        self.signal(signal.SIGTERM)
+        meanwhile()
+        status = self.wait_for_end(signal.SIGTERM)
+        if status != 0 and not self.may_have_ended(process, status):
+            self.cluster.ended.append("server %d exited with status %d after SIGTERM" % (self.number, status))
 
     def wait_for_end(self, number):
         patience = Patience(60 * self.cluster.slow)

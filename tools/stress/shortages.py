@@ -7,7 +7,6 @@ import os
 import re
 import resource
 import shutil
-import signal
 import subprocess
 import sys
 
@@ -195,7 +194,7 @@ class Sink(Shortage):
         fcntl.fcntl(writer, fcntl.F_SETPIPE_SZ, 4096)
         self.readers[victim] = reader
         os.write(writer, b"\n" * 4096)
-        victim.end(signal.SIGTERM)
+        victim.stop()
         victim.sink = writer
         victim.start()
 
@@ -212,15 +211,13 @@ class Sink(Shortage):
                 with contextlib.suppress(BlockingIOError):
                     text += os.read(reader, 1 << 16)
             held += len(text.strip().splitlines())
-            runs = victim.process is not None and victim.process.poll() is None
-            if runs:
-                victim.signal(signal.SIGTERM)
             os.set_blocking(reader, True)
             with open(victim.log_path, "ab") as log, os.fdopen(reader, "rb") as rest:
-                log.write(text.lstrip(b"\n") + rest.read())
-            if runs:
-                victim.wait_for_end(signal.SIGTERM)
-                victim.start()
+                log.write(text.lstrip(b"\n"))
+                if victim.process is not None:
+                    victim.stop(meanwhile=lambda: log.write(rest.read()))
+                log.write(rest.read())
+            victim.start()
         return "%d lines were queued" % held if held else None
 
 
@@ -263,7 +260,7 @@ class Full(Nemesis):
         self.victims = self.choose(target)
         self.said, self.disks = {}, {}
         for victim in self.victims:
-            victim.end(signal.SIGTERM)
+            victim.stop()
             self.said[victim] = len(self.FULL.findall(victim.log_text()))
             self.move(victim, True)
             self.disks[victim], victim.disk = victim.disk, None  # the system's own errors are wanted
@@ -336,7 +333,7 @@ class Full(Nemesis):
                 if not patience.is_left():
                     raise Stuck("server %d did not resume after disk space was freed" % victim.number)
             said += len(self.FULL.findall(victim.log_text())) - self.said[victim]
-            victim.end(signal.SIGTERM)
+            victim.stop()
             self.move(victim, False)
             victim.disk = self.disks[victim]
             victim.start()
