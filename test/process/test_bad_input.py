@@ -118,7 +118,7 @@ class Failing(Case):
         with server.client() as client:
             client.set("key", SECRET)
         self.assertEqual(server.end(signal.SIGSEGV), -signal.SIGSEGV)
-        self.assertRegex(server.log(), r"raftd: terminated by SIGSEGV, backtrace:\n.*raftd\(\+0x")
+        self.assertRegex(server.log(), r"raftd: terminated by SIGSEGV, backtrace:\n(.*lib[at]san.*\n)?.*raftd\(\+0x")
         paths = glob.glob(os.path.join(self.directory, "core*"))
         if not paths:
             self.skipTest("this machine writes no core files")
