@@ -54,12 +54,11 @@ static bool blocks_commit(const struct raft *raft)
 /* The limit is lifted when waiting cannot help: snapshots fail for another reason than space, the
  * oldest entries cannot commit until later ones are stored, such as a new leader's, or no snapshot
  * fits and the delete that would shrink it must follow an entry that was refused here. */
-static void limit_log(struct server *server, u64 now_ns)
+static void limit_log(struct server *server, bool no_space, u64 now_ns)
 {
     struct server_disk_space *space = &server->disk_space;
-    bool no_space = space->tight && snapshot_thread_no_space(&server->snapshot.thread);
-    bool idle = space->blocked &&
-                (no_space ? blocks_commit(&server->raft) : !server_snapshot_is_going_on(server));
+    bool snapshotting = server_snapshot_is_going_on(server);
+    bool idle = space->blocked && (no_space ? blocks_commit(&server->raft) : !snapshotting);
     if (!idle)
         space->blocked_ns = 0;
     else if (space->blocked_ns == 0)
@@ -68,7 +67,7 @@ static void limit_log(struct server *server, u64 now_ns)
         server->machine->ops->snapshot_begin == NULL || server->snapshot.retry_ns != 0;
     bool waits = server->raft.refused_bytes != 0 || server->raft.room_bytes < ROOM_TO_LEAD ||
                  (server->lead != NULL && server->lead->awaits_room);
-    bool stuck = idle && waits && now_ns >= space->blocked_ns + BLOCKED_NS_MAX;
+    bool stuck = idle && waits && !snapshotting && now_ns >= space->blocked_ns + BLOCKED_NS_MAX;
     bool lifted = stuck || (idle && cannot_snapshot && !no_space);
     if (space->measure_ns != 0) /* until then, the limit from storage_open applies */
         storage_limit_log(server->storage, lifted ? 0 : space->budget.log_bytes, no_space);
@@ -88,7 +87,11 @@ static void relieve(struct server *server, u64 now_ns)
                              budget->free_bytes < budget->share_bytes);
     if (space->tight && !server_snapshot_is_going_on(server) && snapshot_frees_space(server))
         server->snapshot.wanted = true;
-    limit_log(server, now_ns);
+    bool no_space = space->tight && snapshot_thread_no_space(&server->snapshot.thread);
+    /* A segment beyond the limit is rationed from its start, or a burst would force another. */
+    if (no_space && log.disk_bytes > budget->log_bytes && server->raft.shortage == SHORTAGE_NONE)
+        server->raft.shortage = SHORTAGE_SPACE;
+    limit_log(server, no_space, now_ns);
 }
 
 void server_manage_disk_space(struct server *server)
