@@ -7,7 +7,7 @@ import sys
 import tempfile
 import unittest
 
-from cluster import BUILD
+from cluster import BUILD, SLOW
 
 RAFTCHECK = os.path.join(BUILD, "raftcheck")
 
@@ -133,7 +133,8 @@ class Raftcheck(unittest.TestCase):
             self.assertEqual(status, "2", text)
             self.assertIn("gave up at the limit of memory", text)
             self.assertIn(said, text)
-            self.assertLess(int(kib) / 1024, int(mib) + 16)
+            if SLOW == 1:  # a sanitizer needs memory of its own
+                self.assertLess(int(kib) / 1024, int(mib) + 16)
         self.assertEqual(raftcheck("--max-memory", "100", self.path)[0], 0)
 
     def test_says_how_far_it_is_on_a_terminal(self):

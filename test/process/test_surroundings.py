@@ -12,7 +12,7 @@ import unittest
 
 import redis
 
-from cluster import (BUILD, CALM, PATIENCE, RAFTCLUSTER, RAFTCTL, RAFTD, RAFTDUMP, TOP, Case,
+from cluster import (BUILD, CALM, PATIENCE, RAFTCLUSTER, RAFTCTL, RAFTD, RAFTDUMP, SLOW, TOP, Case,
                      die_with_parent, run, wait_until)
 from conftest import can_unshare
 
@@ -294,6 +294,8 @@ class Modes(Case):
 class Missing(Case):
     def test_a_server_needs_little(self):
         """No /dev, /proc, /tmp, and no environment: it is made, runs, and serves."""
+        if SLOW > 1:
+            self.skipTest("a sanitizer needs /proc")
         cluster = self.cluster(1, CALM)
         server = cluster[1]
         hide = ["/dev", "/proc"]
