@@ -88,6 +88,16 @@ class ServerChecks(WithServers):
         cluster[1].start()
         self.assertFalse(cluster[1].is_paused)
 
+    def test_a_fault_ordered_during_a_pause_is_sent_afterwards(self):
+        cluster = self.start("a")
+        cluster[1].spoil("clocks", "clock-jump=1h")
+        cluster[1].signal(signal.SIGSTOP)
+        cluster[1].spoil("clocks", "")
+        cluster[1].signal(signal.SIGCONT)
+        cluster[1].send_missed_faults()
+        with resp.Connection(cluster[1].address, PATIENCE) as connection:
+            self.assertLess(int(connection.ask("time")[0]), time.time() + 600)
+
     def test_a_server_that_dies_or_complains(self):
         cluster = self.start("a")
         self.assert_verdict(checks.no_complaint(cluster, []), "kept", "1 logs")

@@ -113,7 +113,7 @@ class AttachedServer(Server):
     def start(self):
         if self.made is None:
             raise Stuck("server %d exited and must be restarted externally" % self.number)
-        self.faults = {"clocks": "", "messages": ""}
+        self.faults, self.wanted = {"clocks": "", "messages": ""}, {}
         self.process = start_again(self.made, self.pid)
         self.pid = self.process.pid
         self.cluster.save()

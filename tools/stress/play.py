@@ -284,6 +284,7 @@ class Play(Run):
                 orders.update(ORDERS[words[2]])
             server.may_end_with.add(disk.FAILED)
             server.disk.order(**orders)
+            server.send_missed_faults()
 
     def end(self, words, number):
         self.note(words)
@@ -322,6 +323,7 @@ class Play(Run):
         self.note(words)
         for server in self.chosen(words[1]):
             server.signal(signal.SIGCONT)
+            server.send_missed_faults()
 
     def do_chaos(self, words):
         """All that a run does to a cluster by itself, for so long."""

@@ -71,6 +71,7 @@ class Server(launcher.Server):
         self.disk = disk.Disk(self.data + ".disk", cluster.disk_library) if cluster.disk_library else None
         self.raftd = cluster.first_raftd
         self.faults = {}  # what this process was told of its clocks, and of the messages that it sends
+        self.wanted = {}  # the same, including what it could not be told yet
         self.is_paused = False
         self.is_deaf = False  # it runs, and takes no new connection
         self.sink = None  # a descriptor for what it says, if not its log
@@ -96,7 +97,7 @@ class Server(launcher.Server):
 
     def start(self):
         """In a session of its own: what the terminal sends to the run is not meant for it."""
-        self.faults = {"clocks": "", "messages": ""}
+        self.faults, self.wanted = {"clocks": "", "messages": ""}, {}
         self.is_paused = False
         self.write_configuration()
         self.environment = self.disk.environment() if self.disk else {}
@@ -106,6 +107,7 @@ class Server(launcher.Server):
     def spoil(self, what, words):
         """Tells it what is wrong with its clocks, or with the messages that it sends, from now on. Its next
         process begins without faults; who stands still cannot be told."""
+        self.wanted[what] = words
         if self.process is None or self.is_paused or self.is_deaf or self.faults[what] == words or (
                 not takes_faults(self.raftd)):
             return
@@ -121,6 +123,12 @@ class Server(launcher.Server):
                 if not patience.is_left():
                     raise NotSetUp("server %d rejected \"%s\": %s" % (
                         self.number, words, error)) from None
+
+    def send_missed_faults(self) -> None:
+        """Sends the orders that were given while it was paused or its disk was stalled."""
+        for what, words in list(self.wanted.items()):
+            if self.faults[what] not in (words, None):
+                self.spoil(what, words)
 
     def spoilt_by_others(self):
         """Somebody else has told it something: nobody knows here what."""
@@ -147,10 +155,14 @@ class Server(launcher.Server):
         """A graceful shutdown. An exit status that no fault explains is a violation."""
         process = self.process
         self.wait_for_threads()
-        self.signal(signal.SIGTERM)
+        was_running = process.poll() is None
+        if was_running:
+            self.signal(signal.SIGTERM)
+        else:
+            self.cluster.note_end(self)
         meanwhile()
         status = self.wait_for_end(signal.SIGTERM)
-        if status != 0 and not self.may_have_ended(process, status):
+        if was_running and status != 0 and not self.may_have_ended(process, status):
             self.cluster.ended.append("server %d exited with status %d after SIGTERM" % (self.number, status))
 
     def wait_for_end(self, number):

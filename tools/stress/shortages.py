@@ -92,11 +92,12 @@ class Memory(Shortage):
             "asan", "tsan") else None
 
     def begin(self, target):
-        self.connections = []
+        self.connections, self.limited = [], []
         return super().begin(target)
 
     def take_away(self, victim):
         victim.may_end_with.add(self.OUT_OF_MEMORY)
+        self.limited.append(victim.process)  # another fault may restart the server without the limit
         with open("/proc/%d/status" % victim.process.pid, encoding="ascii", errors="replace") as status:
             has_kib = int(re.search(r"VmData:\s*(\d+) kB", status.read()).group(1))
         limit(victim, resource.RLIMIT_DATA, has_kib * 1024)
@@ -113,12 +114,12 @@ class Memory(Shortage):
 
     def end(self):
         patience = Patience(5)
-        while patience.is_left() and any(v.process and v.process.poll() is None for v in self.victims):
+        while patience.is_left() and any(process.poll() is None for process in self.limited):
             self.go_on()
         for connection in self.connections:
             connection.close()
         self.cluster.look_for_ends()
-        ended = [victim for victim in self.victims if victim.process is None]
+        ended = [process for process in self.limited if process.poll() == self.OUT_OF_MEMORY]
         for victim in self.victims:
             if victim.process is not None:
                 limit(victim, resource.RLIMIT_DATA, None)
