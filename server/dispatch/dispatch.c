@@ -279,6 +279,9 @@ static void run(struct server *server)
         if (!dispatch->flush_left || others_will_flush(dispatch))
             (void)condition_wait_until(&dispatch->changed, &dispatch->lock,
                                        sleep_until_ns(dispatch));
+        /* Mail may have postponed the deadline. The other designs run no round then, either. */
+        if (dispatch->unflushed == 0 && clock_monotonic_ns() < dispatch_next_deadline_ns(dispatch))
+            continue;
         tell_time(dispatch);
         /* Mail that is already at the door is read before anybody is given up. */
         if (others_will_flush(dispatch)) {

@@ -90,6 +90,12 @@ START_TEST(differ_run__schedules_that_once_differed)
     } found[] = {
         {3, 3, "the leader's commit travels with the entries that go out for the reply behind it",
          "campaign 2; deliver 2 1 0; deliver 1 2 0; set 2 3 20; deliver 2 1 0; deliver 1 2 0"},
+        {149, 3, "a postponed heartbeat leaves no wake-up that shifts the digest checkpoints",
+         "campaign 2; deliver 2 3 0; deliver 3 2 0; deliver 2 3 0; deliver 3 2 0; deliver 2 3 0; "
+         "transfer 2 0; deliver 3 2 0; deliver 2 3 0; deliver 3 2 0; deliver 2 3 0; "
+         "deliver 3 2 0; deliver 2 3 0; deliver 3 1 0; deliver 1 3 0; deliver 3 1 0; "
+         "deliver 1 3 0; deliver 3 1 0; deliver 1 3 0; deliver 3 1 0; wait 172; get-after 3 1; "
+         "deliver 1 3 0; wait 107; deliver 3 1 0; deliver 1 3 0; wait 135; set 3 3 23"},
         {3, 3, "a leader that is told to stop says no more",
          "campaign 3; deliver 3 1 0; deliver 1 3 0; deliver 3 1 0; incr 1 1; drop 1 3 0; "
          "deliver 1 3 0; stop 3"},
