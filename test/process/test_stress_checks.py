@@ -18,7 +18,7 @@ from cluster import BUILD, PATIENCE, TOP, Case, run, wait_until
 
 from lib.harness import history, resp
 from lib.harness.patience import NotSetUp, Stuck
-from stress import attach, checks, directories, leases, picture, recovery, servers, shortages, vitals
+from stress import attach, checks, directories, leases, nemesis, picture, recovery, servers, shortages, vitals
 from stress.run import Fault, Run
 from stress.steps import Steps
 
@@ -97,6 +97,18 @@ class ServerChecks(WithServers):
         cluster[1].send_missed_faults()
         with resp.Connection(cluster[1].address, PATIENCE) as connection:
             self.assertLess(int(connection.ask("time")[0]), time.time() + 600)
+
+    def test_a_server_that_ignores_failed_syncs(self):
+        for indexes, violations in ((5, 5, 6, 6), []), ((5, 6, 7, 8), ["server 1 ignored failed syncs of its log"]):
+            victim = mock.Mock(number=1, **{"disk.disturbed.return_value": 0})
+            fault = nemesis.Disk(SimpleNamespace(ended=[]), random.Random(1))
+            fault.choose = lambda _: [victim]
+            fault.begin("failed")
+            victim.disk.disturbed.return_value = 1
+            for index in indexes:
+                with mock.patch.object(resp, "info", return_value={"raft_durable_index": str(index)}):
+                    fault.go_on()
+            self.assertEqual(fault.cluster.ended, violations)
 
     def test_a_server_that_dies_or_complains(self):
         cluster = self.start("a")

@@ -9,7 +9,7 @@ import errno
 import signal
 import time
 
-from lib.harness import disk, log_events
+from lib.harness import disk, log_events, resp
 from lib.harness.patience import NotSetUp, Patience
 from stress.network import CUT, HELD, Rule
 
@@ -219,7 +219,20 @@ class Disk(Nemesis):
         for victim in self.victims:
             victim.may_end_with.add(disk.FAILED)  # where it stands still: when told to end
             victim.disk.order(**self.ORDERS[target])
+        self.durable = collections.defaultdict(set)  # by process: durable indexes seen since a sync failed
         return "disk %s, of %s (%s)" % (target, whom, numbers(self.victims))
+
+    def go_on(self) -> None:
+        """While every sync fails, the durable index may pass only the sync that was in flight at the start."""
+        for victim in self.victims if self.target == "failed" else ():
+            if victim.process is None or victim.disk.disturbed() == self.before[victim]:
+                continue
+            index = int(resp.info(victim.address, 0.2).get("raft_durable_index", 0))
+            seen = self.durable[victim.process]
+            if index > max(seen, default=0):
+                seen.add(index)
+                if len(seen) == 3:
+                    self.cluster.ended.append("server %d ignored failed syncs of its log" % victim.number)
 
     def end(self):
         for victim in self.victims:
