@@ -1,15 +1,18 @@
 """The members change while the cluster works, by the commands that a person would type."""
+import itertools
 import json
 import os
 import shutil
 import signal
 import socket
+import socketserver
 import threading
 import types
 
 import redis
 
 from cluster import CALM, PATIENCE, RAFTCTL, RAFTD, Case, Load, Server, free_ports, run, wait_until
+from lib.harness import resp
 from test_stop import CLIENTS, Talker
 
 REMOVED = 77
@@ -129,6 +132,34 @@ class Members(Case):
             talker.thread.join(PATIENCE)
             self.assertEqual((talker.thread.is_alive(), talker.wrong), (False, []))
         cluster.wait_until_equal()
+
+    def test_a_change_is_reported_as_done_if_the_leader_then_steps_down(self):
+        server = self.cluster(1, CALM).start().wait_for_leader()
+        wait_until("its log is committed", lambda: (info := server.info())["raft_commit_index"] ==
+                   info["raft_last_index"] and info["raft_feature_level"] > 2)
+        port, = free_ports(1)
+        with resp.Connection(server.address, PATIENCE) as connection:
+            leading = connection.ask("INFO", "raft").replace(b":%d" % server.port, b":%d" % port)
+        following = leading.replace(b"raft_state:leader", b"raft_state:follower")
+        replies = itertools.repeat(leading)
+
+        class SteppingDown(socketserver.StreamRequestHandler):
+            def handle(self):
+                nonlocal replies
+                while self.rfile.peek(1):
+                    if resp.read_value(self.rfile)[1][0][1] == b"RAFT.MEMBER":
+                        replies = itertools.chain([leading], itertools.repeat(following))
+                        self.wfile.write(b":2\r\n")
+                    else:
+                        info = next(replies)
+                        self.wfile.write(b"$%d\r\n%s\r\n" % (len(info), info))
+
+        with socketserver.ThreadingTCPServer(("127.0.0.1", port), SteppingDown) as mock:
+            threading.Thread(target=mock.serve_forever, daemon=True).start()
+            code, text = run(RAFTCTL, "member", "-s", "127.0.0.1:%d" % port, "demote", "1")
+            mock.shutdown()
+        self.assertEqual(code, 0, text)
+        self.assertIn("ID  VOTE", text)
 
     def test_any_server_takes_the_order(self):
         cluster = self.cluster(settings=CALM).start()

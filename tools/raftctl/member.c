@@ -143,11 +143,8 @@ static json_t *listed_json(const struct listed *listed)
                        {"becomes", json_text(listed->change != 0 ? listed->becomes : "")});
 }
 
-static enum error_code list(struct raftctl *raftctl, struct error *error)
+static void print_members(const struct raftctl *raftctl, const struct target *leader)
 {
-    const struct target *leader = ask_for_leader(raftctl);
-    if (leader == NULL)
-        return no_leader(raftctl, error);
     const char *at = leader->info;
     struct listed listed;
     if (raftctl->json) {
@@ -160,6 +157,14 @@ static enum error_code list(struct raftctl *raftctl, struct error *error)
         while (next_listed(leader, &at, &listed))
             print_listed(leader, &listed);
     }
+}
+
+static enum error_code list(struct raftctl *raftctl, struct error *error)
+{
+    const struct target *leader = ask_for_leader(raftctl);
+    if (leader == NULL)
+        return no_leader(raftctl, error);
+    print_members(raftctl, leader);
     return ERROR_NONE;
 }
 
@@ -261,8 +266,12 @@ static enum error_code follow(struct raftctl *raftctl, u64 change, struct error 
         progress_bar_end(&progress);
         if (ended_by == 0)
             ended_by = info_number(leader, "raft_last_index");
-        if (leader->commit >= ended_by)
-            return error->code;
+        if (leader->commit < ended_by)
+            continue;
+        /* From this reply: a leader that has lost its vote may be gone before the next. */
+        if (error->code == ERROR_NONE)
+            print_members(raftctl, leader);
+        return error->code;
     }
 }
 
@@ -374,6 +383,5 @@ enum error_code member_run(struct raftctl *raftctl, struct error *error)
                change);
         return code;
     }
-    code = follow(raftctl, change, error);
-    return code == ERROR_NONE ? list(raftctl, error) : code;
+    return follow(raftctl, change, error);
 }
