@@ -504,10 +504,11 @@ START_TEST(snapshot_list__orders_by_number)
     static const struct entry_id sorted[] = {{1, 9}, {2, 9}, {3, 10}, {4, 10}, {10, 10}, {9, 100}};
     struct memory_vfs *memory = memory_create();
     struct entry_id *ids;
-    struct error error;
+    struct error error = {0};
     struct snapshot_info info;
     size_t count = 1;
     ck_assert_int_eq(snapshot_list(&memory->vfs, &ids, &count, &error), ERROR_NONE);
+    ck_assert_int_eq(error.code, ERROR_NONE); /* a missing directory is no error */
     ck_assert_uint_eq(count, 0);
     memory_free(ids);
     u64 bytes, sum = 0;
