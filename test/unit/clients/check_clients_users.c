@@ -186,6 +186,23 @@ static void rig_knows_owners(struct rig *rig)
     "-" KV_LEVEL_ERROR ": '" name "' needs feature level 7 and the cluster is at level 6; " \
     "upgrade every server to this release\r\n"
 
+START_TEST(level__memory_usage_is_derived_from_a_get)
+{
+    struct rig *rig = rig_create_usual();
+    struct configuration configuration = rig->configuration;
+    configuration.index = 1;
+    configuration.feature = KV_LEVEL_OWNERS;
+    clients_follow_members(rig->clients, &configuration);
+    int fd = dial(rig);
+    char text[32];
+    (void)snprintf(text, sizeof(text), ":%llu\r\n", (unsigned long long)kv_memory_usage(26, 1));
+    ask(fd, "SET abcdefghijklmnopqrstuvwxyz v\r\n", "+OK\r\n");
+    ask(fd, "MEMORY USAGE abcdefghijklmnopqrstuvwxyz\r\n", text);
+    close(fd);
+    rig_destroy(rig);
+}
+END_TEST
+
 START_TEST(level__newer_commands_are_refused_before_the_log)
 {
     struct rig *rig = rig_create_usual();
@@ -367,6 +384,7 @@ START_TEST(access__which_addresses_are_this_machine)
 END_TEST
 
 UNIT_MAIN("clients_users", users__rights_and_keys, users__have_their_own_sessions,
+          level__memory_usage_is_derived_from_a_get,
           level__newer_commands_are_refused_before_the_log,
           users__sessions_are_for_who_may_touch_all_keys_at_first, users__transactions,
           users__connections_follow_changes, users__passwords_are_not_shown,

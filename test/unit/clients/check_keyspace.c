@@ -92,6 +92,7 @@ START_TEST(keyspace__what_was_before_is_not_told)
 {
     struct told told;
     told_begin(&told, MIB);
+    ask(told.fd, "DBSIZE\r\n", ":0\r\n"); /* a first command takes an extra round of the port */
     note(&told, KV_SET, "off");
     publish(&told);
     want(&told, "E$");

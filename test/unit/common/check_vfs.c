@@ -1,5 +1,7 @@
 /* check_vfs.c - what every file system does alike, on a disk and in memory; and the faulty one that
  * tests of storage stand on. */
+#include <sys/stat.h>
+
 #include "common/bytes.h"
 #include "test/unit/support/faulty_vfs.h"
 #include "test/unit/support/vfs_unit.h"
@@ -112,6 +114,13 @@ START_TEST(reserve__has_its_place_reads_as_zeros_and_keeps_what_is_written)
     u64 size;
     OK(vfs_size(file, &size, error));
     ck_assert_uint_eq(size, reserved ? SIZE : 0);
+    if (reserved && world.root != NULL) { /* the file is not sparse */
+        char path[4096];
+        struct stat status;
+        (void)snprintf(path, sizeof(path), "%s/a", world.root);
+        ck_assert_int_eq(stat(path, &status), 0);
+        ck_assert_int_ge(status.st_blocks * 512, SIZE);
+    }
     if (reserved) {
         u8 *back = malloc(SIZE + 1);
         struct iovec piece = {(u8[]){1, 2, 3}, 3};

@@ -107,6 +107,7 @@ START_TEST(append__does_not_change_a_snapshot)
         struct buffer state;
         buffer_init(&state);
         machine->ops->snapshot_begin(machine);
+        size = grow(machine, &rng, size, size + (u32)(seed % 2)); /* before the snapshot reads it */
         bool more = true;
         while (more) {
             more = machine->ops->snapshot_next(machine, 1 + rng_next(&rng) % 9000, &state);

@@ -126,6 +126,8 @@ START_TEST(add__refusals)
     struct membership_order wanted = joining(MEMBERSHIP_ADD, 0);
     wanted.server = 3;
     ck_assert_int_eq(order(wanted), MEMBER_ID_USED);
+    wanted.server = raft.configuration.highest_id = 4; /* of a server that was removed */
+    ck_assert_int_eq(order(wanted), MEMBER_ID_USED);
     wanted.server = 0;
     (void)snprintf(wanted.peer_address, sizeof(wanted.peer_address), "host:7002");
     ck_assert_int_eq(order(wanted), MEMBER_ADDRESS_TAKEN);
