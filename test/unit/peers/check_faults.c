@@ -123,6 +123,16 @@ static void order(struct node *node, const char *text)
     peers_spoil(node->peers, &faults);
 }
 
+/* The queue fills if its writer gets no CPU meanwhile. */
+static void send_when_there_is_room(struct house *house, u64 number)
+{
+    u64 deadline_ns = clock_monotonic_ns() + 20 * NS_PER_S;
+    while (!send_numbered(&house->node[0], 2, number, 100)) {
+        ck_assert_uint_lt(clock_monotonic_ns(), deadline_ns);
+        usleep(1000);
+    }
+}
+
 /* Sends the numbers from..to, and takes what comes: how many, and how often one came behind a
  * larger one. The last is sent again until it comes. */
 static u32 exchange(struct house *house, u64 count, u32 *overtaken)
@@ -130,9 +140,9 @@ static u32 exchange(struct house *house, u64 count, u32 *overtaken)
     u32 came = 0;
     u64 highest = 0;
     for (u64 n = 1; n <= count; n++)
-        ck_assert(send_numbered(&house->node[0], 2, n, 100));
+        send_when_there_is_room(house, n);
     order(&house->node[0], "");
-    ck_assert(send_numbered(&house->node[0], 2, count + 1, 100));
+    send_when_there_is_room(house, count + 1);
     *overtaken = 0;
     for (u64 n = 0; n != count + 1; came++) {
         n = take_numbered(&house->node[1], 100);
