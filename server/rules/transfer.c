@@ -290,10 +290,15 @@ enum transfer_verdict transfer_go_on(struct raft *raft, struct leadership *leade
     /* Whose connection ends before it was told will not take over. Once it was told it campaigns,
      * and may have ended the connection for that. */
     bool lost = progress == NULL || (progress->gone && transfer->told_ns == 0);
-    if (lost || now_ns >= transfer->deadline_ns) {
+    /* A new leader has no round trips to judge by, so it sets the longest deadline. A target that
+     * has not replied in this term must not hold up writes for all of it. */
+    bool silent = !lost && transfer->told_ns == 0 && progress->match_index == 0 &&
+                  progress_is_silent(raft, progress, leadership->awake_ns);
+    if (lost || silent || now_ns >= transfer->deadline_ns) {
         *who = transfer->target;
         *result = transfer->told_ns != 0            ? TRANSFER_FAILED
                   : now_ns >= transfer->deadline_ns ? TRANSFER_LAGS
+                  : silent                          ? TRANSFER_DOWN
                                                     : TRANSFER_GONE;
         transfer->target = SERVER_NONE;
         return TRANSFER_GIVEN_UP;

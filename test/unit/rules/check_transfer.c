@@ -98,6 +98,20 @@ START_TEST(transfer_choose__not_whose_connection_has_ended)
 }
 END_TEST
 
+START_TEST(transfer_go_on__gives_up_a_target_that_never_replied)
+{
+    lead_in_peace(3);
+    peer(2)->match_index = peer(2)->trip_ns = peer(3)->trip_ns = 0;
+    ck_assert_int_eq(begin(2, T_BEGIN), TRANSFER_BEGUN);
+    ck_assert_int_eq(go_on(T_BEGIN), TRANSFER_WAIT);
+    leadership.awake_ns = peer(2)->contact_ns + raft.election_timeout_ns_min;
+    ck_assert_uint_lt(leadership.awake_ns, transfer.deadline_ns);
+    ck_assert_int_eq(go_on(leadership.awake_ns), TRANSFER_GIVEN_UP);
+    ck_assert_int_eq(result, TRANSFER_DOWN);
+    release();
+}
+END_TEST
+
 /* ---- transfer_begin ---- */
 
 START_TEST(transfer_begin__says_why_not)
@@ -365,6 +379,7 @@ UNIT_MAIN("transfer", transfer_init__nothing_goes_on, transfer_choose__who_holds
           transfer_may_succeed_later__while_this_server_leads,
           transfer_go_on__tells_a_target_that_has_everything,
           transfer_go_on__first_the_target_catches_up,
+          transfer_go_on__gives_up_a_target_that_never_replied,
           transfer_go_on__tells_again_with_the_heartbeats,
           transfer_go_on__waits_for_who_was_told_and_is_behind_again,
           transfer_go_on__is_given_up_after_an_election_timeout_and_some_trips,
