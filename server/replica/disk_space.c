@@ -69,8 +69,12 @@ static void limit_log(struct server *server, bool no_space, u64 now_ns)
                  (server->lead != NULL && server->lead->awaits_room);
     bool stuck = idle && waits && !snapshotting && now_ns >= space->blocked_ns + BLOCKED_NS_MAX;
     bool lifted = stuck || (idle && cannot_snapshot && !no_space);
+    u64 limit = space->budget.log_bytes;
+    /* Writes may have used the deletes' reserve before the snapshot failed. */
+    if (no_space && server->raft.room_bytes < server->raft.room_bytes_min / 8 * 5)
+        limit += 2 * server->options.segment_bytes; /* it may be one over already */
     if (space->measure_ns != 0) /* until then, the limit from storage_open applies */
-        storage_limit_log(server->storage, lifted ? 0 : space->budget.log_bytes, no_space);
+        storage_limit_log(server->storage, lifted ? 0 : limit, no_space);
 }
 
 static void relieve(struct server *server, u64 now_ns)

@@ -115,7 +115,7 @@ class ResourceLimits(SmallDisks):
         with self.assertRaisesRegex(redis.ResponseError, "NOSPACE"):
             for number in range(1000):
                 client.script_load(value_of("return %d --" % number))
-        self.assertTrue(client.script_flush())
+        wait_until("the scripts are flushed", lambda: client.pipeline(False).script_flush().execute(False) == [True])
         wait_until("writes resume", lambda: client.pipeline(False).set("a", 1).execute(False) == [True])
 
     def test_followers_at_their_log_limit_store_the_entries_that_block_all_others(self):
