@@ -3,6 +3,7 @@
 
 #include "common/clock.h"
 #include "server/replica/snapshot.h"
+#include "server/rules/reserve.h"
 
 #define MEASURE_NS     NS_PER_S
 #define BLOCKED_NS_MAX (2 * NS_PER_S)
@@ -71,7 +72,7 @@ static void limit_log(struct server *server, bool no_space, u64 now_ns)
     bool lifted = stuck || (idle && cannot_snapshot && !no_space);
     u64 limit = space->budget.log_bytes;
     /* Writes may have used the deletes' reserve before the snapshot failed. */
-    if (no_space && server->raft.room_bytes < server->raft.room_bytes_min / 8 * 5)
+    if (no_space && server->raft.room_bytes < reserve_floor_bytes(&server->raft))
         limit += 2 * server->options.segment_bytes; /* it may be one over already */
     if (space->measure_ns != 0) /* until then, the limit from storage_open applies */
         storage_limit_log(server->storage, lifted ? 0 : limit, no_space);

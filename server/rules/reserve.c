@@ -13,13 +13,18 @@ bool reserve_is_in_use(const struct raft *raft, const struct leadership *leaders
     return in_use;
 }
 
+u64 reserve_floor_bytes(const struct raft *raft)
+{
+    return raft->room_bytes_min / 8 * 5;
+}
+
 static u64 bytes_needed(const struct raft *raft, u64 size, bool grows)
 {
     u64 reserve = raft->room_bytes_min;
     if (grows && quota_lacks_disk(&raft->usage.quota, raft->usage.used_bytes))
         return UINT64_MAX / 2; /* it would use log space only to be refused at apply */
     /* The last growing write may cross the threshold, so that the disk is then reported as full. */
-    return grows ? u64_max(reserve, size + reserve / 8 * 5)
+    return grows ? u64_max(reserve, size + reserve_floor_bytes(raft))
                  : size + u64_min(reserve / 2, ELECTION_BYTES_MAX);
 }
 

@@ -14,6 +14,9 @@
 /* Whether this server or any peer reports a shortage. If not, every entry is admitted. */
 bool reserve_is_in_use(const struct raft *raft, const struct leadership *leadership);
 
+/* The log space that growing writes leave for deletes and elections. */
+u64 reserve_floor_bytes(const struct raft *raft);
+
 /* Why a record of `size` bytes must not be appended; SHORTAGE_NONE if it may. */
 enum log_shortage reserve_check(const struct raft *raft, const struct leadership *leadership,
                                 u64 size, bool grows);

@@ -32,6 +32,11 @@ def see_mounts_alone():
     return subprocess.run(["mount", "--make-rprivate", "/"]).returncode == 0
 
 
+def resize(servers, disk_bytes):
+    for server in servers:
+        subprocess.run(["mount", "-o", "remount,size=%d" % disk_bytes, server.data], check=True)
+
+
 class SmallDisks(Case):
     def cluster_on_small_disks(self, size, snapshot_log_bytes="1GiB", settings=SETTINGS):
         if not see_mounts_alone():
@@ -53,14 +58,11 @@ class FirstStartWithoutSpace(SmallDisks):
     def test_the_same_command_succeeds_once_there_is_space(self):
         cluster = self.cluster_on_small_disks(16 * MIB)
         founder = cluster[1]
-
-        def resize(size):
-            subprocess.run(["mount", "-o", "remount,size=%d" % size, founder.data], check=True)
         for size in 4096, MIB // 2:
-            resize(size)
+            resize([founder], size)
             code, text = run(*founder.words("--auto-init"))
             self.assertEqual((code, "No space left" in text), (74, True), text)
-        resize(16 * MIB)
+        resize([founder], 16 * MIB)
         for server in cluster.servers:
             server.start("--auto-init")
         with cluster.wait_for_leader().client() as client:

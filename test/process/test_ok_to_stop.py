@@ -89,7 +89,7 @@ class Gates(Case):
 class CatchUp(unittest.TestCase):
     def test_the_rolling_fault_lets_other_faults_run_while_a_server_lags(self):
         one, other = servers = [mock.Mock(number=number, is_paused=False, disk=None, **{
-            "end.return_value": 0, "process.poll.return_value": None}) for number in (1, 2)]
+            "process.poll.return_value": None}) for number in (1, 2)]
         infos = {1: {"raft_commit_index": "7", "raft_last_applied": "7"}, 2: {"raft_last_applied": "6"}}
         rolling = Rolling(SimpleNamespace(servers=servers, ask=lambda: infos, leader=lambda: one, raftd=None,
                                           slow=0), None)

@@ -4,14 +4,13 @@ import pathlib
 import re
 import resource
 import signal
-import subprocess
 
 import pytest
 import redis
 
 from cluster import RAFTCTL, SLOW, limited, run, wait_until
 from lib.harness import resp
-from test_disk_full import MIB, SETTINGS, SmallDisks
+from test_disk_full import MIB, SETTINGS, SmallDisks, resize
 
 CAP = 160 * MIB
 VALUE_BYTES = 50000
@@ -28,11 +27,6 @@ def memory(server, field):
 
 def value_of(key):
     return key.ljust(VALUE_BYTES, ".")
-
-
-def resize(servers, disk_bytes):
-    for server in servers:
-        subprocess.run(["mount", "-o", "remount,size=%d" % disk_bytes, server.data], check=True)
 
 
 class ResourceLimits(SmallDisks):

@@ -186,13 +186,19 @@ static void rig_knows_owners(struct rig *rig)
     "-" KV_LEVEL_ERROR ": '" name "' needs feature level 7 and the cluster is at level 6; " \
     "upgrade every server to this release\r\n"
 
-START_TEST(level__memory_usage_is_derived_from_a_get)
+static struct rig *rig_at_level_6(void)
 {
     struct rig *rig = rig_create_usual();
     struct configuration configuration = rig->configuration;
     configuration.index = 1;
     configuration.feature = KV_LEVEL_OWNERS;
     clients_follow_members(rig->clients, &configuration);
+    return rig;
+}
+
+START_TEST(level__memory_usage_is_derived_from_a_get)
+{
+    struct rig *rig = rig_at_level_6();
     int fd = dial(rig);
     char text[32];
     (void)snprintf(text, sizeof(text), ":%llu\r\n", (unsigned long long)kv_memory_usage(26, 1));
@@ -205,11 +211,7 @@ END_TEST
 
 START_TEST(level__newer_commands_are_refused_before_the_log)
 {
-    struct rig *rig = rig_create_usual();
-    struct configuration configuration = rig->configuration;
-    configuration.index = 1;
-    configuration.feature = KV_LEVEL_OWNERS;
-    clients_follow_members(rig->clients, &configuration);
+    struct rig *rig = rig_at_level_6();
     int fd = dial(rig);
     ask(fd, "SET k v SESSION 1\r\n", NEEDS_UPGRADE("set"));
     ask(fd, "RAFT.DO 1 1 SET k v SESSION 1\r\n", NEEDS_UPGRADE("raft.do"));
