@@ -113,13 +113,14 @@ class ResourceLimits(SmallDisks):
         wait_until("writes resume", lambda: client.pipeline(False).set("a", 1).execute(False) == [True])
 
     def test_followers_at_their_log_limit_store_the_entries_that_block_all_others(self):
-        cluster = self.cluster_on_small_disks(64 * MIB, settings=SETTINGS + "election-timeout 4s..5s\n").start()
+        settings = SETTINGS.replace("64KiB", "128KiB") + "election-timeout 4s..5s\n"
+        cluster = self.cluster_on_small_disks(64 * MIB, settings=settings).start()
         leader, followers = cluster.wait_for_leader(), cluster.followers()
         resize(followers, 12 * MIB)
         client = leader.client()
         wait_until("the quota falls", lambda: 0 < leader.info().get("raft_disk_quota_bytes", 0) < 4 * MIB)
         cluster.wait_until_equal()
-        connections = [leader.raw() for _ in range(170)]
+        connections = [leader.raw() for _ in range(76)]
         for connection in connections:  # a first command needs a quorum
             self.addCleanup(connection.close)
             connection.sendall(b"DBSIZE\r\n")
@@ -129,7 +130,8 @@ class ResourceLimits(SmallDisks):
         for follower in followers:
             follower.signal(signal.SIGSTOP)
         for number, connection in enumerate(connections):
-            connection.sendall(resp.command(["SCRIPT", "LOAD", value_of("return %d --" % number)]))
+            # So large that a segment which refuses one still has the reserve for deletes.
+            connection.sendall(resp.command(["SCRIPT", "LOAD", ("return %d --" % number).ljust(110000, ".")]))
         wait_until("the leader has appended them", lambda: leader.info()["raft_last_index"] >= last)
         for follower in followers:
             follower.signal(signal.SIGCONT)
