@@ -12,7 +12,9 @@ enum {
     YOUNG_TIMEOUTS = 4,
     /* What an election timeout does not count: the target gets what it lacks and says so, is told,
      * asks for votes, and says that it leads. That makes three; one more is for what is lost. */
-    HAND_OVER_TRIPS = 4
+    HAND_OVER_TRIPS = 4,
+    /* A target does not reply while it syncs both copies of its vote. */
+    SILENT_TRIPS = 2
 };
 
 const char transfer_words_slow_disk[] =
@@ -37,6 +39,8 @@ const char *transfer_words_given_up(enum transfer_result result)
     switch ((int)result) {
     case TRANSFER_LAGS:
         return "leadership transfer aborted: the target did not catch up in time";
+    case TRANSFER_DOWN:
+        return "leadership transfer aborted: the target stopped replying";
     case TRANSFER_GONE:
         return "leadership transfer aborted: the target's connection closed";
     default:
@@ -183,17 +187,17 @@ static u64 quorum_sync_ns(const struct raft *raft, const struct leadership *lead
     return UINT64_MAX - trust_quorum_value(raft, speeds);
 }
 
-/* How long the messages of handing over to this peer take, the slower of it and a quorum. A reply
- * does not wait for the log writer, so a round trip includes no sync. The target needs four: the
- * batch in flight, the one behind it, and both copies of its vote. */
-static u64 way_ns(const struct raft *raft, const struct leadership *leadership, server_id target)
+/* An election timeout plus `trips` round trips and syncs, of this peer or a quorum, whichever is
+ * slower. A reply does not wait for the log writer, so a round trip includes no sync. The target
+ * needs four: the batch in flight, the one behind it, and both copies of its vote. */
+static u64 allowance_ns(const struct raft *raft, const struct leadership *leadership,
+                        const struct progress *progress, u64 trips)
 {
-    const struct progress *progress = find_peer(leadership, target);
-    ASSERT(progress != NULL);
     u64 trip_ns = u64_max(progress->trip_ns, leadership_trip_ns(raft, leadership));
     u64 sync_ns = u64_max(progress->sync_ns, quorum_sync_ns(raft, leadership));
     u64 limit_ns = raft->election_timeout_ns_max;
-    return HAND_OVER_TRIPS * u64_min(trip_ns + u64_min(sync_ns, limit_ns), limit_ns);
+    return raft->election_timeout_ns_min +
+           trips * u64_min(trip_ns + u64_min(sync_ns, limit_ns), limit_ns);
 }
 
 enum transfer_result transfer_begin(const struct raft *raft, const struct leadership *leadership,
@@ -213,7 +217,8 @@ enum transfer_result transfer_begin(const struct raft *raft, const struct leader
     if (result != TRANSFER_BEGUN)
         return result;
     transfer->target = *who;
-    transfer->deadline_ns = now_ns + raft->election_timeout_ns_min + way_ns(raft, leadership, *who);
+    transfer->deadline_ns =
+        now_ns + allowance_ns(raft, leadership, find_peer(leadership, *who), HAND_OVER_TRIPS);
     transfer->told_ns = 0;
     return TRANSFER_BEGUN;
 }
@@ -290,10 +295,10 @@ enum transfer_verdict transfer_go_on(struct raft *raft, struct leadership *leade
     /* Whose connection ends before it was told will not take over. Once it was told it campaigns,
      * and may have ended the connection for that. */
     bool lost = progress == NULL || (progress->gone && transfer->told_ns == 0);
-    /* A new leader has no round trips to judge by, so it sets the longest deadline. A target that
-     * has not replied in this term must not hold up writes for all of it. */
-    bool silent = !lost && transfer->told_ns == 0 && progress->match_index == 0 &&
-                  progress_is_silent(raft, progress, leadership->awake_ns);
+    /* The deadline suits a slow target. A dead one must not hold up writes for as long. */
+    bool silent =
+        !lost && leadership->awake_ns >=
+                     progress->contact_ns + allowance_ns(raft, leadership, progress, SILENT_TRIPS);
     if (lost || silent || now_ns >= transfer->deadline_ns) {
         *who = transfer->target;
         *result = transfer->told_ns != 0            ? TRANSFER_FAILED

@@ -103,8 +103,9 @@ START_TEST(transfer_go_on__gives_up_a_target_that_never_replied)
     lead_in_peace(3);
     peer(2)->match_index = peer(2)->trip_ns = peer(3)->trip_ns = 0;
     ck_assert_int_eq(begin(2, T_BEGIN), TRANSFER_BEGUN);
-    ck_assert_int_eq(go_on(T_BEGIN), TRANSFER_WAIT);
-    leadership.awake_ns = peer(2)->contact_ns + raft.election_timeout_ns_min;
+    leadership.awake_ns = peer(2)->contact_ns + raft.election_timeout_ns_min + 2 * T_MS;
+    ck_assert_int_eq(go_on(leadership.awake_ns), TRANSFER_WAIT); /* every peer may be far away */
+    peer(3)->trip_ns = T_MS;
     ck_assert_uint_lt(leadership.awake_ns, transfer.deadline_ns);
     ck_assert_int_eq(go_on(leadership.awake_ns), TRANSFER_GIVEN_UP);
     ck_assert_int_eq(result, TRANSFER_DOWN);

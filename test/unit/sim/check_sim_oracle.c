@@ -288,6 +288,20 @@ START_TEST(healthy__wait_that_began_during_a_fault)
 }
 END_TEST
 
+START_TEST(healthy__begins_after_a_transfer_to_a_slow_server)
+{
+    begin_healthy();
+    cluster_disk(cluster, 3, CLUSTER_DISK_SLOW, 250 * NS_PER_MS);
+    cluster_load(cluster, 100, 6 * NS_PER_S, 0, 0);
+    run_ms(2300);
+    client_send(cluster_client(cluster, "admin"),
+                &(struct client_request){.op = CLIENT_TRANSFER, .target = 3});
+    run_ms(4000);
+    assert_no_failure();
+    cluster_destroy(cluster);
+}
+END_TEST
+
 START_TEST(healthy__ends_with_a_fault)
 {
     begin_healthy();
@@ -337,5 +351,6 @@ UNIT_MAIN("sim_oracle", oracle__wrong_value, oracle__wrong_error_for_a_read,
           causes__read_without_a_round, causes__read_after_the_lease,
           causes__earlier_or_repeated_registration, healthy__error, healthy__long_wait,
           healthy__needs_only_a_quorum, healthy__wait_that_began_during_a_fault,
-          healthy__ends_with_a_fault, healthy_probe__changes_membership,
-          healthy_probe__abandoned_change, healthy_probe__no_healthy_period)
+          healthy__ends_with_a_fault, healthy__begins_after_a_transfer_to_a_slow_server,
+          healthy_probe__changes_membership, healthy_probe__abandoned_change,
+          healthy_probe__no_healthy_period)

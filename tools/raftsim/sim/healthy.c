@@ -62,6 +62,23 @@ static bool is_bulk_loading(const struct cluster *cluster)
     return false;
 }
 
+/* A transfer holds writes while a slow target catches up and votes, so the admin request lasts for
+ * as long as that target replies. */
+static bool is_transferring(const struct cluster *cluster)
+{
+    server_id id = cluster_leader(cluster);
+    const struct server *leader = id != SERVER_NONE ? cluster->servers[id].server : NULL;
+    if (leader == NULL || leader->lead == NULL)
+        return false;
+    const struct leadership *leadership = &leader->lead->leadership;
+    for (u32 position = 0; position < leadership->count; position++) {
+        const struct progress *peer = &leadership->peers[position];
+        if (peer->id == leader->lead->transfer.target)
+            return !progress_is_silent(&leader->raft, peer, leadership->awake_ns);
+    }
+    return false;
+}
+
 static cluster_set serving(const struct cluster *cluster)
 {
     cluster_set set = 0;
@@ -107,7 +124,8 @@ static void admit(struct cluster *cluster, struct healthy *healthy)
 {
     u64 now_ns = cluster->world.now_ns;
     u64 grace_ns = cluster->config.election_timeout.max_ns + wait_limit_ns(cluster);
-    if (healthy->since_ns == 0 && (any_awaits_retry(cluster) || is_bulk_loading(cluster)))
+    if (healthy->since_ns == 0 &&
+        (any_awaits_retry(cluster) || is_bulk_loading(cluster) || is_transferring(cluster)))
         healthy_disturb(cluster);
     if (!cluster->timers_on || now_ns < healthy->disturbed_ns + grace_ns ||
         cluster_is_changing(cluster))

@@ -124,10 +124,10 @@ static void transfer_to(struct cluster *cluster, server_id id, u64 load_per_seco
     cluster_run(cluster, LOAD_MS * NS_PER_MS);
     client_send(client, &(struct client_request){.op = CLIENT_TRANSFER, .target = id});
     cluster_client_wait(cluster, client);
-    if (strstr(client_answer(client)->text, "take over in time") != NULL)
+    const char *reply = client_answer(client)->text;
+    if (strstr(reply, "take over in time") != NULL || strstr(reply, "has not replied") != NULL)
         cluster_fail(cluster, "no aborted transfer while healthy", 0,
-                     "server %u did not take over; the reply to the request was \"%s\"", id,
-                     client_answer(client)->text);
+                     "server %u did not take over; the reply to the request was \"%s\"", id, reply);
     set_disks(cluster, CLUSTER_DISK_HEAL, 0);
 }
 
