@@ -44,12 +44,26 @@ static bool snapshot_frees_space(const struct server *server)
     return raft->snapshot.last.index < end && end <= raft->last_applied;
 }
 
-/* Whether this server has refused an entry that no quorum has stored either. A server that merely
- * falls behind keeps its free space for a snapshot. */
+/* A server that a quorum has left behind keeps its free space for a snapshot. */
+static bool is_left_behind(const struct raft *raft)
+{
+    return raft->leader != raft->self && raft->heard_commit_index > raft->log.last_index;
+}
+
+/* Whether this server has refused an entry that no quorum has stored either. */
 static bool blocks_commit(const struct raft *raft)
 {
-    return raft->leader != raft->self && raft->refused_bytes != 0 &&
-           raft->heard_commit_index <= raft->log.last_index;
+    return raft->leader != raft->self && raft->refused_bytes != 0 && !is_left_behind(raft);
+}
+
+/* Whether `condition` has been true for BLOCKED_NS_MAX. `*since_ns` is 0 while it is false. */
+static bool persists(bool condition, u64 *since_ns, u64 now_ns)
+{
+    if (!condition)
+        *since_ns = 0;
+    else if (*since_ns == 0)
+        *since_ns = now_ns;
+    return condition && now_ns >= *since_ns + BLOCKED_NS_MAX;
 }
 
 /* The limit is lifted when waiting cannot help: snapshots fail for another reason than space, the
@@ -60,19 +74,16 @@ static void limit_log(struct server *server, bool no_space, u64 now_ns)
     struct server_disk_space *space = &server->disk_space;
     bool snapshotting = server_snapshot_is_going_on(server);
     bool idle = space->blocked && (no_space ? blocks_commit(&server->raft) : !snapshotting);
-    if (!idle)
-        space->blocked_ns = 0;
-    else if (space->blocked_ns == 0)
-        space->blocked_ns = now_ns;
     bool cannot_snapshot =
         server->machine->ops->snapshot_begin == NULL || server->snapshot.retry_ns != 0;
     bool waits = server->raft.refused_bytes != 0 || server->raft.room_bytes < ROOM_TO_LEAD ||
                  (server->lead != NULL && server->lead->awaits_room);
-    bool stuck = idle && waits && !snapshotting && now_ns >= space->blocked_ns + BLOCKED_NS_MAX;
+    bool stuck = persists(idle, &space->blocked_ns, now_ns) && waits && !snapshotting;
     bool lifted = stuck || (idle && cannot_snapshot && !no_space);
     u64 limit = space->budget.log_bytes;
     /* Writes may have used the deletes' reserve before the snapshot failed. */
-    if (no_space && server->raft.room_bytes < reserve_floor_bytes(&server->raft))
+    bool lacks_reserve = no_space && server->raft.room_bytes < reserve_floor_bytes(&server->raft);
+    if (persists(lacks_reserve && !is_left_behind(&server->raft), &space->no_reserve_ns, now_ns))
         limit += 2 * server->options.segment_bytes; /* it may be one over already */
     if (space->measure_ns != 0) /* until then, the limit from storage_open applies */
         storage_limit_log(server->storage, lifted ? 0 : limit, no_space);

@@ -155,8 +155,9 @@ struct server_disk_space {
     u64 measure_ns;    /* when the next measurement is due */
     u64 snapshot_jobs; /* of the snapshot thread, at the last one */
     u64 blocked_ns; /* since when the log has been blocked with no snapshot in progress; 0: not */
-    bool tight;     /* compact early and keep no trailing entries */
-    bool blocked;   /* the next segment must wait for compaction: keep nothing for lagging peers */
+    u64 no_reserve_ns; /* since when deletes have lacked log space; 0: they do not */
+    bool tight;        /* compact early and keep no trailing entries */
+    bool blocked; /* the next segment must wait for compaction: keep nothing for lagging peers */
 };
 
 /* See repair.h. */
