@@ -64,7 +64,10 @@ bool dispatch_count_votes(struct dispatch *dispatch)
     struct server *server = dispatch->server;
     struct election *election = &dispatch->election;
     if (election_is_won(&server->raft)) {
-        dispatch_become(dispatch, RAFT_LEADER, "a quorum voted for it");
+        if (server->raft.room_bytes < ROOM_TO_LEAD) /* a leader must append an entry at once */
+            dispatch_become(dispatch, RAFT_FOLLOWER, "its log is full");
+        else
+            dispatch_become(dispatch, RAFT_LEADER, "a quorum voted for it");
         return true;
     }
     if (election_would_win(&server->raft, election)) {

@@ -81,8 +81,11 @@ enum raft_state candidate_run(struct server *server)
         if (!end_pile(server, &self))
             return leave(server, RAFT_STOPPED, "the disk failed, or it was removed");
         /* [Candidates 2, §5.2]; also when the votes come after a new pre-vote was begun. */
-        if (!raft->metadata_unsaved && election_is_won(raft))
+        if (!raft->metadata_unsaved && election_is_won(raft)) {
+            if (raft->room_bytes < ROOM_TO_LEAD) /* a leader must append an entry at once */
+                return leave(server, RAFT_FOLLOWER, "its log is full");
             return leave(server, RAFT_LEADER, "a quorum voted for it");
+        }
         if (election_is_lost(raft, &self.election))
             return leave(server, RAFT_FOLLOWER, "a quorum refused");
         if (election_would_win(raft, &self.election)) {

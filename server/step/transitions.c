@@ -82,7 +82,10 @@ void step_judge(struct step *step)
     /* Its own vote counts when it is on the disk, as anybody's does; and votes of this term count
      * also when they come after a new pre-vote was begun. */
     if (!raft->metadata_unsaved && election_is_won(raft)) {
-        step_become(step, RAFT_LEADER, "a quorum voted for it");
+        if (raft->room_bytes < ROOM_TO_LEAD) /* a leader must append an entry at once */
+            step_become(step, RAFT_FOLLOWER, "its log is full");
+        else
+            step_become(step, RAFT_LEADER, "a quorum voted for it");
         return;
     }
     if (election_would_win(raft, election)) {
