@@ -429,6 +429,17 @@ START_TEST(trust_unrecognised__ignores_a_report_about_a_copy)
 }
 END_TEST
 
+START_TEST(trust_unrecognised__ignores_an_echo_of_its_own_statement)
+{
+    struct message report = report_from(2, DISTRUST_TOLD);
+    raft.trust.own.readmitted = report.as.unrecognised.readmitted = 20;
+    ck_assert(!trust_unrecognised(&raft, &report));
+    report.as.unrecognised.why = DISTRUST_LOST_ENTRIES;
+    ck_assert(trust_unrecognised(&raft, &report));
+    release();
+}
+END_TEST
+
 START_TEST(trust_tell__a_non_member_reports_nothing)
 {
     struct message report;
@@ -472,5 +483,7 @@ UNIT_MAIN(
     trust_tell__until_it_knows, trust_unrecognised__minded_by_the_one_it_is_about,
     trust_unrecognised__needs_a_member_of_the_newer_configuration,
     trust_unrecognised__the_log_outranks_a_report_until_a_readmission,
-    trust_unrecognised__ignores_a_report_about_a_copy, trust_tell__a_non_member_reports_nothing,
+    trust_unrecognised__ignores_a_report_about_a_copy,
+    trust_unrecognised__ignores_an_echo_of_its_own_statement,
+    trust_tell__a_non_member_reports_nothing,
     trust_settle__the_committed_log_outranks_the_directory_met_first)
