@@ -200,6 +200,8 @@ void checks_lost(struct cluster *cluster, struct sim_server *server)
         judged->kept_terms = memcpy(sim_alloc(size), judged->terms, size);
     }
     judged->lost = true;
+    for (server_id id = 1; id <= cluster->count; id++)
+        judged->lost_index = u64_max(judged->lost_index, cluster->checks.servers[id].last_index);
     checks_forgive(cluster, server);
     checks_faults_changed(cluster);
 }
@@ -211,6 +213,11 @@ void checks_readmission(struct cluster *cluster, const struct sim_server *server
 {
     const struct raft *raft = &server->server->raft;
     u64 index = raft->trust.own.readmitted;
+    /* A readmission from before the rollback holds only until a peer reports that rollback. */
+    if (!judged->lost && raft->trust.own.non_voter && index != 0 && index <= judged->lost_index) {
+        judged->lost = true;
+        checks_faults_changed(cluster);
+    }
     if (index <= judged->readmitted)
         return;
     judged->readmitted = index;

@@ -145,6 +145,8 @@ void disk_wipe(struct disk *disk);
 struct disk_copy;
 struct disk_copy *disk_copy_take(const struct disk *disk);
 void disk_copy_put_back(struct disk *disk, const struct disk_copy *copy);
+/* The same for a device that was only moved: its unreadable pages stay unreadable. */
+void disk_copy_remount(struct disk *disk, const struct disk_copy *copy);
 void disk_copy_destroy(struct disk_copy *copy);
 /* No faults any more; stalled syncs and slow reads go on. */
 void disk_heal(struct disk *disk);

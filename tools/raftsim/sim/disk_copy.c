@@ -10,6 +10,8 @@ struct copied_file {
     char *path;
     bool is_directory;
     struct image image;
+    u64 unreadable[DISK_UNREADABLE_MAX];
+    u32 unreadable_count;
 };
 
 struct disk_copy {
@@ -24,6 +26,8 @@ struct disk_copy *disk_copy_take(const struct disk *disk)
         file->path = disk_copy_path(name->path);
         file->is_directory = name->inode->is_directory;
         image_copy(&file->image, &name->inode->seen);
+        memcpy(file->unreadable, name->inode->unreadable, sizeof(file->unreadable));
+        file->unreadable_count = name->inode->unreadable_count;
         file->next = copy->first;
         copy->first = file;
     }
@@ -44,7 +48,7 @@ void disk_copy_destroy(struct disk_copy *copy)
     sim_free(copy);
 }
 
-void disk_copy_put_back(struct disk *disk, const struct disk_copy *copy)
+static void install(struct disk *disk, const struct disk_copy *copy, bool same_device)
 {
     disk_wipe(disk);
     for (const struct copied_file *file = copy->first; file != NULL; file = file->next) {
@@ -52,7 +56,19 @@ void disk_copy_put_back(struct disk *disk, const struct disk_copy *copy)
         image_copy(&inode->seen, &file->image);
         image_copy(&inode->platter, &file->image);
         inode->allocated = file->image.size;
+        memcpy(inode->unreadable, file->unreadable, sizeof(inode->unreadable));
+        inode->unreadable_count = same_device ? file->unreadable_count : 0;
         disk_name_put(&disk->seen, file->path, inode);
         disk_name_put(&disk->platter, file->path, inode);
     }
+}
+
+void disk_copy_put_back(struct disk *disk, const struct disk_copy *copy)
+{
+    install(disk, copy, false);
+}
+
+void disk_copy_remount(struct disk *disk, const struct disk_copy *copy)
+{
+    install(disk, copy, true);
 }

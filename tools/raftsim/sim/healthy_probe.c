@@ -5,7 +5,7 @@
 #include "server/rules/trust.h"
 #include "tools/raftsim/sim/checks_see.h"
 
-enum { POLL_MS = 25, LOAD_MS = 500, SYNC_MS_MIN = 30, SYNC_MS_MAX = 60 };
+enum { POLL_MS = 25, LOAD_MS = 500, LOAD_PER_SECOND_MIN = 100, SYNC_MS_MIN = 30, SYNC_MS_MAX = 60 };
 
 /* The leader's configuration if no change is planned or in progress; else NULL. */
 static const struct configuration *settled_configuration(const struct cluster *cluster)
@@ -74,6 +74,19 @@ static bool keep_waiting(struct cluster *cluster, u64 deadline_ns)
     return !cluster->failed && cluster->world.now_ns < deadline_ns;
 }
 
+/* Broken connections make followers resend their writes, which can leave the leader with megabytes
+ * of duplicates. A follower that has to wait for each tiny segment is retried at heartbeats. */
+static u64 backlog_ns(const struct cluster *cluster)
+{
+    enum { HEARTBEATS_PER_SEGMENT = 4 };
+    server_id id = cluster_leader(cluster);
+    const struct server *leader = id != SERVER_NONE ? cluster->servers[id].server : NULL;
+    if (leader == NULL || leader->lead == NULL)
+        return 0;
+    u64 segments = leader->lead->leadership.uncommitted_bytes / leader->options.segment_bytes;
+    return segments * HEARTBEATS_PER_SEGMENT * leader->options.heartbeat_ns;
+}
+
 static void change_vote(struct cluster *cluster, server_id id, bool votes)
 {
     struct client *client = cluster_client(cluster, "probe");
@@ -120,7 +133,9 @@ static void transfer_to(struct cluster *cluster, server_id id, u64 load_per_seco
     struct client *client = cluster_client(cluster, "probe");
     set_disks(cluster, CLUSTER_DISK_SLOW,
               rng_range(&cluster->load_rng, SYNC_MS_MIN, SYNC_MS_MAX) * NS_PER_MS);
-    cluster_load(cluster, load_per_second, 2 * LOAD_MS * NS_PER_MS, 0, 0);
+    /* The deadline is based on measured syncs, and a light load may not cause one in time. */
+    cluster_load(cluster, u64_max(load_per_second, LOAD_PER_SECOND_MIN), 2 * LOAD_MS * NS_PER_MS, 0,
+                 0);
     cluster_run(cluster, LOAD_MS * NS_PER_MS);
     client_send(client, &(struct client_request){.op = CLIENT_TRANSFER, .target = id});
     cluster_client_wait(cluster, client);
@@ -135,11 +150,13 @@ void healthy_probe(struct cluster *cluster, u64 load_per_second)
 {
     struct healthy *healthy = &cluster->checks.healthy;
     u64 deadline_ns = cluster->world.now_ns + checks_time_to_settle_ns(cluster);
+    u64 longest_backlog_ns = 0;
     /* A server that lost its disk cannot be promoted, and the others' votes may all be needed. */
     while (!healthy_is_complete(cluster) || has_open_order(cluster) ||
            (cluster_lost(cluster) == 0 && settled_configuration(cluster) == NULL)) {
         reinitialise_refused(cluster);
-        if (keep_waiting(cluster, deadline_ns))
+        longest_backlog_ns = u64_max(longest_backlog_ns, backlog_ns(cluster));
+        if (keep_waiting(cluster, deadline_ns + longest_backlog_ns))
             continue;
         if (!healthy_is_complete(cluster))
             cluster_fail(cluster, "progress", 0,

@@ -76,7 +76,7 @@ bool cluster_own_disk(struct cluster *cluster, server_id id)
     cluster_kill(cluster, id);
     server->stray = false;
     server->unmounted = false;
-    disk_copy_put_back(&server->disk, server->own_disk);
+    disk_copy_remount(&server->disk, server->own_disk);
     story_note(cluster, id, "OwnDiskAgain");
     checks_faults_changed(cluster);
     return true;
@@ -88,8 +88,8 @@ void cluster_swap_disks(struct cluster *cluster, server_id a, server_id b)
     cluster_kill(cluster, b);
     struct disk_copy *of_a = disk_copy_take(&cluster->servers[a].disk);
     struct disk_copy *of_b = disk_copy_take(&cluster->servers[b].disk);
-    disk_copy_put_back(&cluster->servers[a].disk, of_b);
-    disk_copy_put_back(&cluster->servers[b].disk, of_a);
+    disk_copy_remount(&cluster->servers[a].disk, of_b);
+    disk_copy_remount(&cluster->servers[b].disk, of_a);
     disk_copy_destroy(of_a);
     disk_copy_destroy(of_b);
     cluster->servers[a].swapped = cluster->servers[b].swapped = !cluster->servers[a].swapped;
