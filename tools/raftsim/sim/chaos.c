@@ -1,4 +1,5 @@
 /* chaos.c - carries out a plan: begins and ends each fault through its family. */
+#include "server/storage/inside.h"
 #include "tools/raftsim/sim/chaos_fault.h"
 
 static const struct chaos_family *const families[] = {
@@ -17,6 +18,13 @@ static void begin(void *context)
     chaos_links_update(fault);
 }
 
+/* A background thread may have met the error before the server's loop learns of it. */
+static bool has_failed(const struct server *server)
+{
+    return server->failure.code != ERROR_NONE || atomic_load(&server->storage->has_failed) ||
+           atomic_load(&server->storage->preparer.has_failed);
+}
+
 /* A server that was asked to stop or whose disk has failed, and that still runs, would stop later.
  */
 static void revive(struct cluster *cluster, server_id id)
@@ -24,7 +32,7 @@ static void revive(struct cluster *cluster, server_id id)
     const struct sim_server *server = &cluster->servers[id];
     if (server->process == NULL || server->asked_to_stop ||
         server->stop_reason.code != ERROR_NONE ||
-        (server->server != NULL && server->server->failure.code != ERROR_NONE))
+        (server->server != NULL && has_failed(server->server)))
         cluster_restart(cluster, id);
 }
 
