@@ -126,8 +126,8 @@ bool trust_tell(struct raft *raft, server_id peer, u64 now_ns, struct message *m
 void trust_tell_again(struct raft *raft, server_id peer);
 
 /* An UNRECOGNISED has come. Returns whether it counts, and this server is what it is about and did
- * not know: from now on it may not vote (raft->trust.own.non_voter), which must be on disk before
- * it speaks. */
+ * not know: from now on it may not vote (raft->trust.own.non_voter), nor use an earlier
+ * readmission. That must be on disk before it speaks. */
 bool trust_unrecognised(struct raft *raft, const struct message *message);
 
 /* ---- clusters ---- */

@@ -200,8 +200,10 @@ void checks_lost(struct cluster *cluster, struct sim_server *server)
         judged->kept_terms = memcpy(sim_alloc(size), judged->terms, size);
     }
     judged->lost = true;
+    judged->lost_index = 0;
     for (server_id id = 1; id <= cluster->count; id++)
-        judged->lost_index = u64_max(judged->lost_index, cluster->checks.servers[id].last_index);
+        judged->lost_index =
+            u64_max(judged->lost_index, cluster->checks.servers[id].configuration_index);
     checks_forgive(cluster, server);
     checks_faults_changed(cluster);
 }
@@ -222,7 +224,7 @@ void checks_readmission(struct cluster *cluster, const struct sim_server *server
         return;
     judged->readmitted = index;
     judged->told = false;
-    if (!judged->lost)
+    if (!judged->lost || raft->trust.own.non_voter) /* a report has voided that readmission */
         return;
     bool holds = index <= raft->commit_index && index <= raft->log.last_index;
     u64 term = index >= raft->log.base.index && holds ? log_term_at(&raft->log, index) : 0;
