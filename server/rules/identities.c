@@ -89,8 +89,29 @@ static bool may_know_more(const struct raft *raft)
     return raft->configuration.incarnation == 0;
 }
 
+/* A server that restarts before it reaches its readmission needs a new one, which follows all that
+ * the earlier start may have promised. Returns the entry's index; 0: nobody needs one. */
+static u64 renew_readmission(struct raft *raft, struct leadership *leadership)
+{
+    for (u32 p = 0; raft->trust.distrusted != 0 && p < raft->configuration.count; p++) {
+        const struct member *member = &raft->configuration.members[p];
+        const struct known_peer *met = trust_known_peer(raft, member->id);
+        u64 index;
+        if (met != NULL &&
+            (met->distrust == DISTRUST_TOLD || met->distrust == DISTRUST_READMITTED) &&
+            member->readmission.entry.index > met->shown.readmitted &&
+            member->readmission.start_count < met->shown.start_count &&
+            identities_readmit(raft, leadership, member->id, &index) == TRANSFER_BEGUN)
+            return index;
+    }
+    return 0;
+}
+
 u64 identities_settle(struct raft *raft, struct leadership *leadership)
 {
+    u64 renewed = renew_readmission(raft, leadership);
+    if (renewed != 0)
+        return renewed;
     if (raft->configuration_complete || !reconfigure_may(raft, leadership))
         return 0;
     u32 level = raft->configuration.feature < FEATURE_NEWEST ? level_of_all(raft) : 0;
@@ -173,7 +194,7 @@ static enum transfer_result judge(const struct raft *raft, const struct leadersh
         return READMIT_NOT_MET;
     if (met->distrust == DISTRUST_NONE)
         return READMIT_RECOGNISED;
-    if (met->distrust == DISTRUST_READMITTED)
+    if (met->distrust == DISTRUST_READMITTED && trust_readmission_names(member, &met->shown))
         return READMIT_AGAIN;
     /* A copy goes on from where it was made. Only a start behind all that were seen tells the two
      * apart. */

@@ -30,7 +30,7 @@ struct identity {
     u64 starts[IDENTITY_STARTS]; /* starts[i]: random id of start start_count - i; 0: it had none */
     bool non_voter;              /* it knows that it is unrecognised */
     u64 readmitted; /* index of the newest entry that made it a voter again and that it has
-                       fulfilled, or that a peer has reported as void; 0: none */
+                       fulfilled; 0: none */
     u64 removed; /* index of the committed entry after which it was no member any more; 0: none */
     u64 incarnation; /* of the cluster that it belongs to; 0: of one made before there were any, or
                         none yet */

@@ -138,23 +138,6 @@ static struct known_peer *get_acquainted(struct raft *raft, server_id peer, u64 
     return met;
 }
 
-/* A readmission is saved before it is shown. A later start that lacks it runs on a copy made
- * earlier in the same run, which the start IDs cannot reveal. */
-static void note_forgotten_readmission(struct known_peer *met, const struct identity *shown)
-{
-    const struct identity *before = &met->shown;
-    if (shown->directory_id != before->directory_id || shown->start_count <= before->start_count ||
-        shown->readmitted >= before->readmitted)
-        return;
-    struct known_peer last_start = {0};
-    (void)remember(&last_start, before);
-    if (trust_judge(&last_start, shown) == DISTRUST_SET_BACK)
-        return; /* that verdict ends if the latest directory is put back */
-    (void)remember(met, before);
-    met->readmitted = u64_max(met->readmitted, before->readmitted);
-    met->lost_entries = true;
-}
-
 struct meeting trust_meet(struct raft *raft, server_id peer, const struct identity *shown)
 {
     struct meeting meeting = {.distrust = DISTRUST_NONE};
@@ -164,7 +147,6 @@ struct meeting trust_meet(struct raft *raft, server_id peer, const struct identi
     bool first = met->shown.start_count == 0;
     bool same_start =
         directory_before == shown->directory_id && met->shown.start_count == shown->start_count;
-    note_forgotten_readmission(met, shown);
     met->shown = *shown;
     meeting.distrust = met->distrust = judge(raft, met);
     /* Of a directory that lost entries the starts are believed all the same: it is told from one
@@ -261,17 +243,19 @@ static void believe_all(struct raft *raft)
     count_distrusted(trust);
 }
 
-/* Whether a committed entry has readmitted this very start of this directory, or one before it. */
-static bool is_readmitted(const struct identity *own, const struct member *member)
+bool trust_readmission_names(const struct member *member, const struct identity *identity)
 {
     const struct readmission *readmission = &member->readmission;
-    const struct known_peer named = {.directory_id = member->directory_id,
-                                     .start_count = readmission->start_count,
-                                     .start_id = readmission->start_id};
-    struct identity shown = *own;
-    shown.non_voter = false;
-    return readmission->entry.index > own->readmitted &&
-           trust_judge(&named, &shown) == DISTRUST_NONE;
+    return member->directory_id == identity->directory_id &&
+           readmission->start_count == identity->start_count &&
+           readmission->start_id == identity->starts[0];
+}
+
+/* Whether a committed entry has readmitted this very start of this directory. */
+static bool is_readmitted(const struct identity *own, const struct member *member)
+{
+    return member->readmission.entry.index > own->readmitted &&
+           trust_readmission_names(member, own);
 }
 
 static enum own_standing take_readmission(struct raft *raft, const struct readmission *readmission)
@@ -408,22 +392,13 @@ static const struct configuration *committed_configuration(const struct raft *ra
     return lineage_at(raft, u64_max(raft->commit_index, 1));
 }
 
-/* Entries were lost after this readmission, but the server has yet to reach it in its log. It must
- * not regain its vote there. */
-static bool voids_readmission(enum distrust why, u64 readmitted, const struct identity *identity)
-{
-    return why == DISTRUST_LOST_ENTRIES && readmitted > identity->readmitted;
-}
-
 bool trust_tell(struct raft *raft, server_id peer, u64 now_ns, struct message *message)
 {
     if (raft->trust.distrusted == 0)
         return false;
     struct known_peer *met = find(raft, peer);
     if (met == NULL || met->distrust == DISTRUST_NONE || met->distrust == DISTRUST_READMITTED ||
-        (met->told_ns != 0 && now_ns < met->told_ns + raft->heartbeat_ns))
-        return false;
-    if (met->knows && !voids_readmission(met->distrust, met->readmitted, &met->shown))
+        met->knows || (met->told_ns != 0 && now_ns < met->told_ns + raft->heartbeat_ns))
         return false;
     const struct configuration *committed = committed_configuration(raft);
     if (configuration_member(committed, raft->self) == NULL)
@@ -481,11 +456,8 @@ bool trust_unrecognised(struct raft *raft, const struct message *message)
     if (told->start_id != 0 && told->start_id != own->starts[0])
         return false; /* about a copy of this directory that was started equally often */
     /* One that was on its way for long is about an earlier start, perhaps of another directory. */
-    if (told->directory_id != own->directory_id || told->start_count != own->start_count)
-        return false;
-    if (voids_readmission(told->why, told->readmitted, own))
-        own->readmitted = told->readmitted;
-    else if (own->non_voter)
+    if (own->non_voter || told->directory_id != own->directory_id ||
+        told->start_count != own->start_count)
         return false;
     own->non_voter = true;
     return true;

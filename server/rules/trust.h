@@ -31,7 +31,9 @@
  * or has got no vote from the quorum that committed it; and who has the entry counts only the
  * directory and start that it names. Entries that the server had acknowledged and forgotten are in
  * the log before that entry, if they were committed. Every server sees from the log that it was
- * readmitted, and from what it says (`readmitted`) that it has come so far.
+ * readmitted, and from what it says (`readmitted`) that it has come so far. Only the named start
+ * can take a readmission: a later one may run on a copy from before it, and lack what was promised
+ * since. The leader appends a new readmission for such a start.
  *
  * What cannot be seen:
  * - A server that nobody who is alive ever met, or that was met only by servers that have lost
@@ -73,6 +75,9 @@ bool trust_knows_later(const struct raft *raft, server_id peer, u64 readmitted);
 /* The peer has said, with a vote or an acknowledgement, through which readmission it has come:
  * perhaps it counts from now on. */
 struct meeting trust_heard(struct raft *raft, server_id peer, u64 readmitted);
+
+/* Whether the member's newest readmission is for this start of this directory. */
+bool trust_readmission_names(const struct member *member, const struct identity *identity);
 
 /* The configuration is another one: judges everybody anew. */
 void trust_reconsider(struct raft *raft);
@@ -126,8 +131,8 @@ bool trust_tell(struct raft *raft, server_id peer, u64 now_ns, struct message *m
 void trust_tell_again(struct raft *raft, server_id peer);
 
 /* An UNRECOGNISED has come. Returns whether it counts, and this server is what it is about and did
- * not know: from now on it may not vote (raft->trust.own.non_voter), nor use an earlier
- * readmission. That must be on disk before it speaks. */
+ * not know: from now on it may not vote (raft->trust.own.non_voter), which must be on disk before
+ * it speaks. */
 bool trust_unrecognised(struct raft *raft, const struct message *message);
 
 /* ---- clusters ---- */

@@ -306,11 +306,25 @@ START_TEST(trust_settle__in_a_later_term_no_vote_is_lost)
     adopt_term(&raft, 5);
     raft.trust.own = (struct identity){
         .directory_id = 999, .start_count = 2, .starts = {999002, 999001}, .incarnation = 7};
-    struct configuration named = readmitting(999, 1, 999001);
+    struct configuration named = readmitting(999, 2, 999002);
     lineage_replace(&raft, &named, true);
     raft.commit_index = 2;
     ck_assert_int_eq(trust_settle(&raft), STANDING_READMITTED);
     ck_assert_uint_eq(raft.voted_for, SERVER_NONE);
+    release();
+}
+END_TEST
+
+START_TEST(trust_settle__a_later_start_does_not_take_a_readmission)
+{
+    raft_of(&raft, 3, 2, "1 3");
+    raft.trust.own = (struct identity){
+        .directory_id = 999, .start_count = 2, .starts = {999002, 999001}, .incarnation = 7};
+    struct configuration named = readmitting(999, 1, 999001);
+    lineage_replace(&raft, &named, true);
+    raft.commit_index = 2;
+    ck_assert_int_eq(trust_settle(&raft), STANDING_SAME);
+    ck_assert(!trust_may_vote(&raft));
     release();
 }
 END_TEST
@@ -425,5 +439,6 @@ UNIT_MAIN("identities", identities_register__each_start_once,
           identities_readmit__it_counts_when_it_has_shown_that_it_got_so_far,
           trust_settle__its_vote_is_spent_before_it_votes_again,
           trust_settle__in_a_later_term_no_vote_is_lost,
+          trust_settle__a_later_start_does_not_take_a_readmission,
           trust_settle__the_log_names_another_directory_or_start,
           trust__a_readmission_is_known_without_its_entry, kinship_judge__two_clusters_never_mix)

@@ -80,7 +80,6 @@ struct judged {
         owed;        /* what it knows that it had promised to hold, and lacks; {0, 0}: nothing */
     bool lost;       /* its disk was wiped or set back: nothing may count on it any more */
     u64 readmitted;  /* by which entry it was made a voter again last; 0: it never was */
-    u64 lost_index;  /* the newest configuration in any log when its disk was last lost */
     bool told;       /* at the last look it knew that it may not vote */
     u64 *kept_terms; /* lost: what it had synced before: what was counted then, was so */
     u64 kept_index;

@@ -200,10 +200,6 @@ void checks_lost(struct cluster *cluster, struct sim_server *server)
         judged->kept_terms = memcpy(sim_alloc(size), judged->terms, size);
     }
     judged->lost = true;
-    judged->lost_index = 0;
-    for (server_id id = 1; id <= cluster->count; id++)
-        judged->lost_index =
-            u64_max(judged->lost_index, cluster->checks.servers[id].configuration_index);
     checks_forgive(cluster, server);
     checks_faults_changed(cluster);
 }
@@ -215,16 +211,11 @@ void checks_readmission(struct cluster *cluster, const struct sim_server *server
 {
     const struct raft *raft = &server->server->raft;
     u64 index = raft->trust.own.readmitted;
-    /* A readmission from before the rollback holds only until a peer reports that rollback. */
-    if (!judged->lost && raft->trust.own.non_voter && index != 0 && index <= judged->lost_index) {
-        judged->lost = true;
-        checks_faults_changed(cluster);
-    }
     if (index <= judged->readmitted)
         return;
     judged->readmitted = index;
     judged->told = false;
-    if (!judged->lost || raft->trust.own.non_voter) /* a report has voided that readmission */
+    if (!judged->lost)
         return;
     bool holds = index <= raft->commit_index && index <= raft->log.last_index;
     u64 term = index >= raft->log.base.index && holds ? log_term_at(&raft->log, index) : 0;
