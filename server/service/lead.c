@@ -263,10 +263,12 @@ void lead_look_for_room(struct server *server, struct leader_pending *lead, u64 
     if (!lead->awaits_room)
         return;
     lead_begin_pile(server, lead);
-    if (pending_has_room_for_held(&server->raft, lead))
+    if (pending_has_room_for_held(&server->raft, lead)) {
         take_held(server, lead, now_ns);
-    else
-        lead->room_retry_ns = now_ns + PENDING_ROOM_RETRY_NS;
+        return;
+    }
+    lead->awaits_session &= raft_awaits_session(&server->raft); /* else only room is lacking */
+    lead->room_retry_ns = now_ns + PENDING_ROOM_RETRY_NS;
 }
 
 void lead_hand_over(struct server *server, struct leader_pending *lead, u64 now_ns)

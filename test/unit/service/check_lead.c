@@ -507,6 +507,20 @@ START_TEST(lead_stop__knows_no_leader_any_more)
 }
 END_TEST
 
+START_TEST(lead_look_for_room__sleeps_if_room_is_lacking_once_the_session_has_begun)
+{
+    begin_leading("1");
+    server->raft.uncommitted_bytes_max = 1; /* the leader's first entry exceeds it */
+    command_list_put(&lead.held, numbered(command_of('A', COMMAND_WRITE, 1, "x"), 1));
+    lead.awaits_room = lead.awaits_session = true;
+    ck_assert_uint_eq(pending_next_ns(&server->raft, &lead), 0);
+    lead_look_for_room(server, &lead, begun_ns);
+    ck_assert_uint_eq(lead.held.count, 1);
+    ck_assert_uint_ne(pending_next_ns(&server->raft, &lead), 0);
+    end_leading();
+}
+END_TEST
+
 START_TEST(lead_look_for_room__fails_commands_that_full_followers_block)
 {
     begin_leading("1");
@@ -531,7 +545,8 @@ START_TEST(lead_look_for_room__fails_commands_that_full_followers_block)
 }
 END_TEST
 
-UNIT_MAIN("lead", lead_look_for_room__fails_commands_that_full_followers_block,
+UNIT_MAIN("lead", lead_look_for_room__sleeps_if_room_is_lacking_once_the_session_has_begun,
+          lead_look_for_room__fails_commands_that_full_followers_block,
           lead_begin__appends_its_no_op_and_takes_who_waited,
           lead_end__writes_have_an_unknown_outcome_and_the_rest_waits,
           lead_end__what_others_forwarded_goes_back_to_them,
