@@ -71,6 +71,14 @@ static void begin_election(struct server *server, struct candidate *self)
     self->begins = true;
 }
 
+/* A leader must append an entry at once, and the disk may have filled during the election. */
+static enum raft_state become_leader(struct server *server)
+{
+    if (server->raft.room_bytes < ROOM_TO_LEAD)
+        return leave(server, RAFT_FOLLOWER, "its log is full");
+    return leave(server, RAFT_LEADER, "a quorum voted for it");
+}
+
 enum raft_state candidate_run(struct server *server)
 {
     struct raft *raft = &server->raft;
@@ -81,11 +89,8 @@ enum raft_state candidate_run(struct server *server)
         if (!end_pile(server, &self))
             return leave(server, RAFT_STOPPED, "the disk failed, or it was removed");
         /* [Candidates 2, §5.2]; also when the votes come after a new pre-vote was begun. */
-        if (!raft->metadata_unsaved && election_is_won(raft)) {
-            if (raft->room_bytes < ROOM_TO_LEAD) /* a leader must append an entry at once */
-                return leave(server, RAFT_FOLLOWER, "its log is full");
-            return leave(server, RAFT_LEADER, "a quorum voted for it");
-        }
+        if (!raft->metadata_unsaved && election_is_won(raft))
+            return become_leader(server);
         if (election_is_lost(raft, &self.election))
             return leave(server, RAFT_FOLLOWER, "a quorum refused");
         if (election_would_win(raft, &self.election)) {
