@@ -434,6 +434,7 @@ void checks_ran(struct cluster *cluster, struct sim_server *server)
     if (judged->recovering) {
         if (!judged->forgiven)
             remembers_its_promises(cluster, server, judged);
+        checks_readmission(cluster, server, judged);
         judged->recovering = false;
         judged->resetting = false;
         judged->damaged = judged->damaged_in_start;

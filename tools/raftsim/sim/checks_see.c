@@ -217,7 +217,9 @@ void checks_readmission(struct cluster *cluster, const struct sim_server *server
     judged->told = false;
     if (!judged->lost)
         return;
-    bool holds = index <= raft->commit_index && index <= raft->log.last_index;
+    /* It may have crashed just after saving this, and then has forgotten its commit index. */
+    u64 committed = judged->recovering ? cluster->checks.committed_count : raft->commit_index;
+    bool holds = index <= committed && index <= raft->log.last_index;
     u64 term = index >= raft->log.base.index && holds ? log_term_at(&raft->log, index) : 0;
     if (!holds || raft->current_term < term ||
         (raft->current_term == term && raft->voted_for == SERVER_NONE))
