@@ -217,10 +217,15 @@ void checks_readmission(struct cluster *cluster, const struct sim_server *server
     judged->told = false;
     if (!judged->lost)
         return;
-    /* It may have crashed just after saving this, and then has forgotten its commit index. */
-    u64 committed = judged->recovering ? cluster->checks.committed_count : raft->commit_index;
-    bool holds = index <= committed && index <= raft->log.last_index;
+    bool holds = index <= raft->commit_index && index <= raft->log.last_index;
     u64 term = index >= raft->log.base.index && holds ? log_term_at(&raft->log, index) : 0;
+    /* A crash just after saving it can cost the commit index, and the entry if it was not synced.
+     * That is safe, because a quorum without this server has the entry. */
+    if (judged->recovering && index > cluster->checks.base &&
+        index <= cluster->checks.committed_count) {
+        holds = true;
+        term = checks_committed(&cluster->checks, index)->term;
+    }
     if (!holds || raft->current_term < term ||
         (raft->current_term == term && raft->voted_for == SERVER_NONE))
         cluster_fail(cluster, "readmission is earned", cluster_set_of(server->id),
