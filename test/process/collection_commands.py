@@ -114,7 +114,8 @@ class Draw(random.Random):
     def scan(self):
         pattern = b"*%d" % self.randrange(100) if self.large else self.choice([b"*", b"e*", b"?", b"*[1-4]*", b"3"])
         options = self.some([b"MATCH", pattern]) + ([b"COUNT", self.choice([b"0", b"x"])] if self.chance(0.05) else [])
-        key = self.choice([b"missing", b"string0"]) if self.large else self.key()
+        # Any drawn key may hold more than one page in a large run, and cursors differ from Redis'.
+        key = b"never-written" if self.large else self.key()
         return [key, b"0" if self.chance(0.95) else b"x", b"COUNT", b"1000", *options]
 
     def score(self):
