@@ -397,6 +397,7 @@ class NotifiedAnywhere(Case):
         again = wait_until("it takes subscribers", lambda: self.try_listen(three[2]))
         three[1].start()
         three[3].start()
+        three.wait_until_joined()
         with three[2].client() as client:
             self.assertEqual(wait_until("it has caught up", lambda: client.get("k499")), "499")
         with three[1].client() as client:
