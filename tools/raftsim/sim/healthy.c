@@ -124,6 +124,8 @@ static void admit(struct cluster *cluster, struct healthy *healthy)
 {
     u64 now_ns = cluster->world.now_ns;
     u64 grace_ns = cluster->config.election_timeout.max_ns + wait_limit_ns(cluster);
+    if (any_awaits_retry(cluster))
+        healthy->shortage_ns = now_ns;
     if (healthy->since_ns == 0 &&
         (any_awaits_retry(cluster) || is_bulk_loading(cluster) || is_transferring(cluster)))
         healthy_disturb(cluster);
@@ -202,6 +204,23 @@ static bool may_be_dropped(struct cluster *cluster, const struct ledger_operatio
                    cluster_link(cluster, leader, operation->server)->forward_dropped_ns);
 }
 
+/* A new leader that rejects a resent write for lack of space cannot know whether an earlier leader
+ * appended it. The follower waits for its log to tell, until `forward-timeout`. */
+static bool is_left_open(const struct cluster *cluster, const struct client_connection *connection,
+                         const struct ledger_operation *operation)
+{
+    const struct server *server = cluster->servers[operation->server].server;
+    if (server == NULL || operation->execution != 0 ||
+        operation->invoked_ns > cluster->checks.healthy.shortage_ns)
+        return false;
+    for (const struct command *open = server->forwarding.open.first; open != NULL;
+         open = open->next) {
+        if (open->owner == connection->owner)
+            return true;
+    }
+    return false;
+}
+
 /* Looks at each connection's oldest command, since the others may have to wait for it. */
 static void check_waits(struct cluster *cluster, server_id id, u64 since_ns)
 {
@@ -214,7 +233,8 @@ static void check_waits(struct cluster *cluster, server_id id, u64 since_ns)
             continue;
         const struct ledger_operation *operation = &ledger->operations[oldest->operation];
         u64 waited_ns = now_ns - u64_max(operation->invoked_ns, connection->advanced_ns);
-        if (waited_ns > wait_limit_ns(cluster) && !may_be_dropped(cluster, operation))
+        if (waited_ns > wait_limit_ns(cluster) && !may_be_dropped(cluster, operation) &&
+            !is_left_open(cluster, connection, operation))
             cluster_fail(cluster, "no long wait while healthy", 0,
                          "a %s of client %s has waited " U64
                          " ms at server %u; the cluster has been healthy for " U64 " ms",

@@ -18,6 +18,7 @@ struct healthy {
     bool enabled;     /* by chaos; scenarios state their own expectations */
     bool pinned;      /* nothing ends the period */
     u64 disturbed_ns; /* the latest fault or admin request */
+    u64 shortage_ns;  /* when a server last may have lacked disk space */
     u64 since_ns;     /* start of the current period; 0: none */
     struct healthy_member {
         u64 serving_ns;   /* since when; 0: it is not */
