@@ -118,6 +118,8 @@ class DiskFull(SmallDisks):
                 client.eval("return redis.call('set', KEYS[1], ARGV[1])", 1, "another", "x" * 60000)
             self.assertEqual(client.eval_ro("return redis.call('exists', KEYS[1])", 1, "another"), 0)
             self.assertEqual(client.get("another"), None)
+            # Followers that batched more entries have a little more room than the leader.
+            self.assertEqual(client.delete("x" * 32000), 0)
         code, text = wait_until("raftctl tells", lambda: (lambda done: done if "writes are refused"
                                 in done[1] else None)(run(RAFTCTL, "status", "-c", cluster.config)))
         self.assertEqual(code, 69)
