@@ -450,9 +450,9 @@ bool trust_unrecognised(struct raft *raft, const struct message *message)
         return false;
     if (!is_from_member(raft, message) || log_refutes(raft, told))
         return false;
+    /* An echo of this server's own statement, which a readmission may have ended. */
     if (told->why == DISTRUST_TOLD)
-        return false; /* an echo of this server's own statement, which a readmission may have ended
-                       */
+        return false;
     if (told->start_id != 0 && told->start_id != own->starts[0])
         return false; /* about a copy of this directory that was started equally often */
     /* One that was on its way for long is about an earlier start, perhaps of another directory. */

@@ -315,17 +315,23 @@ START_TEST(trust_settle__in_a_later_term_no_vote_is_lost)
 }
 END_TEST
 
-START_TEST(trust_settle__a_later_start_does_not_take_a_readmission)
+/* The log readmits start 1 of directory 999, and this is another start of that directory. */
+static void assert_is_not_readmitted(struct identity own)
 {
     raft_of(&raft, 3, 2, "1 3");
-    raft.trust.own = (struct identity){
-        .directory_id = 999, .start_count = 2, .starts = {999002, 999001}, .incarnation = 7};
+    raft.trust.own = own;
     struct configuration named = readmitting(999, 1, 999001);
     lineage_replace(&raft, &named, true);
     raft.commit_index = 2;
     ck_assert_int_eq(trust_settle(&raft), STANDING_SAME);
     ck_assert(!trust_may_vote(&raft));
     release();
+}
+
+START_TEST(trust_settle__a_later_start_does_not_take_a_readmission)
+{
+    assert_is_not_readmitted((struct identity){
+        .directory_id = 999, .start_count = 2, .starts = {999002, 999001}, .incarnation = 7});
 }
 END_TEST
 
@@ -343,15 +349,8 @@ START_TEST(trust_settle__the_log_names_another_directory_or_start)
     ck_assert_int_eq(trust_settle(&raft), STANDING_SAME);
     release();
     /* A copy of the directory that was readmitted, which goes on from another start. */
-    raft_of(&raft, 3, 2, "1 3");
-    raft.trust.own =
-        (struct identity){.directory_id = 999, .start_count = 1, .starts = {777}, .incarnation = 7};
-    named = readmitting(999, 1, 999001);
-    lineage_replace(&raft, &named, true);
-    raft.commit_index = 2;
-    ck_assert_int_eq(trust_settle(&raft), STANDING_SAME);
-    ck_assert(!trust_may_vote(&raft));
-    release();
+    assert_is_not_readmitted((struct identity){
+        .directory_id = 999, .start_count = 1, .starts = {777}, .incarnation = 7});
 }
 END_TEST
 

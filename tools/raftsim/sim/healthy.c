@@ -124,10 +124,11 @@ static void admit(struct cluster *cluster, struct healthy *healthy)
 {
     u64 now_ns = cluster->world.now_ns;
     u64 grace_ns = cluster->config.election_timeout.max_ns + wait_limit_ns(cluster);
-    if (any_awaits_retry(cluster))
+    bool may_lack_space = any_awaits_retry(cluster);
+    if (may_lack_space)
         healthy->shortage_ns = now_ns;
     if (healthy->since_ns == 0 &&
-        (any_awaits_retry(cluster) || is_bulk_loading(cluster) || is_transferring(cluster)))
+        (may_lack_space || is_bulk_loading(cluster) || is_transferring(cluster)))
         healthy_disturb(cluster);
     if (!cluster->timers_on || now_ns < healthy->disturbed_ns + grace_ns ||
         cluster_is_changing(cluster))
