@@ -73,7 +73,7 @@ MICROHTTPD   := $(shell pkg-config --exists libmicrohttpd 2>/dev/null && echo ye
 WEB_SOURCES  := server/raftd/$(if $(MICROHTTPD),web,web_absent).c
 WEB_LIBS     := $(if $(MICROHTTPD),$(shell pkg-config --libs libmicrohttpd))
 SERVER_SOURCES := $(filter-out server/raftd/main.c $(HTTP_SOURCES) server/raftd/web%,$(wildcard server/*.c server/*/*.c server/*/*/*.c))
-SIM_SOURCES   := $(wildcard tools/raftsim/sim/*.c)
+SIM_SOURCES   := $(filter-out tools/raftsim/live/%,$(wildcard tools/raftsim/*/*.c))
 HISTORY_SOURCES := $(wildcard tools/lib/history/*.c)
 # Of raftpipe only what reads: the rest of it is a storage room of its own.
 FUZZ_SOURCES  := $(filter-out test/fuzz/libfuzzer.c,$(wildcard test/fuzz/*.c)) tools/raftpipe/input.c tools/raftpipe/json.c tools/raftpipe/state.c
@@ -565,7 +565,7 @@ lint-structure: all
 # Only what is shipped: gcc 12 does not see that the tests' and the simulator's allocations end the
 # program when they fail.
 analyze: $(B)/proto/raft.pb.h ## run gcc -fanalyzer on the server and tools, and clang's analyser in depth on new code
-	@printf '%s\n' $(filter-out test/% tools/raftsim/sim/% tools/lib/history/% tools/lib/scenario/% tools/bench/% tools/examples/%,$(C_SOURCES)) | xargs -P $(JOBS) -I FILE \
+	@printf '%s\n' $(filter-out test/% $(SIM_SOURCES) tools/lib/history/% tools/lib/scenario/% tools/bench/% tools/examples/%,$(C_SOURCES)) | xargs -P $(JOBS) -I FILE \
 	    $(CC) $(STANDARD) -O2 -fanalyzer -Werror $(INCLUDES) -c FILE -o /dev/null
 	@echo "gcc -fanalyzer: clean"
 	ANALYSER_NODES=225000 test/lint-new

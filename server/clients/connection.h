@@ -29,8 +29,8 @@
 #include "common/sync.h"
 #include "server/clients/ordering.h"
 #include "server/clients/output.h"
+#include "server/clients/push/subscribers.h"
 #include "server/clients/resp_parser.h"
-#include "server/clients/subscribers.h"
 #include "server/mail/command.h"
 #include "server/mail/status.h"
 

@@ -21,10 +21,10 @@
 #include "server/clients/connection.h"
 #include "server/clients/crowd.h"
 #include "server/clients/hosts.h"
-#include "server/clients/keyspace.h"
-#include "server/clients/raft_events.h"
-#include "server/clients/waiters.h"
-#include "server/clients/watch.h"
+#include "server/clients/push/keyspace.h"
+#include "server/clients/push/raft_events.h"
+#include "server/clients/push/waiters.h"
+#include "server/clients/push/watch.h"
 #include "server/kv/kv_origin.h"
 
 enum {

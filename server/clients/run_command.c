@@ -1,10 +1,10 @@
 /* run_command.c - what becomes of a parsed command: answered here, or sent to the server. */
 #include "common/clock.h"
 #include "common/memory.h"
-#include "server/clients/blocking.h"
 #include "server/clients/commands/status_text.h"
 #include "server/clients/key_listing.h"
 #include "server/clients/login.h"
+#include "server/clients/push/blocking.h"
 #include "server/clients/transaction.h"
 #include "server/mail/health.h"
 

@@ -1,6 +1,6 @@
 /* kv_command_table.h - the store's commands. One row defines a command for the client port, ACLs,
  * COMMAND, transactions, quotas and apply. To add one, append a row, write its handler in a
- * kv_execute_*.c file, and list it under its level in test/unit/kv/check_kv_levels.c.
+ * file of commands/, and list it under its level in test/unit/kv/check_kv_levels.c.
  *
  * Columns:
  *   NAME      KV_NAME is the opcode. It is the row's position and is stored in logs: only append.

@@ -9,7 +9,7 @@
 #include "common/credentials.h"
 #include "common/memory.h"
 #include "common/value.h"
-#include "server/clients/keyspace.h"
+#include "server/clients/push/keyspace.h"
 #include "server/rules/read_lease.h"
 
 static const char *const level_words[] = {"error", "warn", "info", "debug", NULL};

@@ -4,7 +4,7 @@
 
 #include "common/address.h"
 #include "common/text.h"
-#include "server/clients/keyspace.h"
+#include "server/clients/push/keyspace.h"
 #include "server/clients/written_users.h"
 #include "server/settings/settings.h"
 

@@ -1,6 +1,6 @@
 /* raftsim - plays scenarios and random chaos on simulated clusters of the shipped servers.
  *
- * Everything happens in virtual time and follows from one seed; see tools/raftsim/sim/README.md.
+ * Everything happens in virtual time and follows from one seed; see tools/raftsim/world/README.md.
  * Exit: 0 all held, 1 something failed, 64 wrong usage, 65 a scenario that cannot be read, 130
  * interrupted before anything failed. */
 #include <argp.h>
@@ -13,15 +13,15 @@
 #include "common/quantity.h"
 #include "server/include/mailraft.h"
 #include "tools/page/page.h"
+#include "tools/raftsim/clients/again.h"
+#include "tools/raftsim/differ/differential.h"
 #include "tools/raftsim/live/live.h"
+#include "tools/raftsim/play/scenario_play.h"
+#include "tools/raftsim/play/sweep.h"
 #include "tools/raftsim/predict.h"
-#include "tools/raftsim/sim/again.h"
-#include "tools/raftsim/sim/differential.h"
-#include "tools/raftsim/sim/guest.h"
-#include "tools/raftsim/sim/scenario_play.h"
-#include "tools/raftsim/sim/sweep.h"
-#include "tools/raftsim/sim/world.h"
 #include "tools/raftsim/why.h"
+#include "tools/raftsim/world/guest.h"
+#include "tools/raftsim/world/world.h"
 
 const char *argp_program_version = "mailraft " MAILRAFT_VERSION;
 

@@ -10,8 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "tools/raftsim/sim/predict.h"
-#include "tools/raftsim/sim/scenario_play.h"
+#include "tools/raftsim/play/scenario_play.h"
+#include "tools/raftsim/world/predict.h"
 
 enum { VALUES_MAX = 32 };
 

@@ -4,7 +4,7 @@
 #define MAILRAFT_TOOLS_RAFTSIM_WHY_H
 
 #include "tools/lib/explain/past.h"
-#include "tools/raftsim/sim/cluster.h"
+#include "tools/raftsim/world/cluster.h"
 
 /* Answers a question about the cluster as it is now; `past` holds its trace so far. */
 void why_answer(struct cluster *cluster, const struct past *past, const struct question *question,

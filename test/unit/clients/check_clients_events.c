@@ -1,4 +1,4 @@
-/* check_clients_events.c - tests of server/clients/raft_events.c: clients hear what happens to
+/* check_clients_events.c - tests of server/clients/push/raft_events.c: clients hear what happens to
  * their server. */
 #include "server/include/mailraft.h"
 #include "test/unit/support/clients_unit.h"

@@ -1,5 +1,6 @@
-/* check_clients_pubsub.c - tests of server/clients/push.c and pubsub_commands.c: what redis-server
- * does alike is compared with it (test/process/test_alike.py); here is what it cannot show. */
+/* check_clients_pubsub.c - tests of server/clients/push/push.c and pubsub_commands.c: what
+ * redis-server does alike is compared with it (test/process/test_alike.py); here is what it cannot
+ * show. */
 #include "test/unit/support/clients_unit.h"
 
 static u64 figure(int fd, const char *name)

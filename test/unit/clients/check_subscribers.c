@@ -1,5 +1,5 @@
-/* check_subscribers.c - tests of server/clients/subscribers.c. */
-#include "server/clients/subscribers.h"
+/* check_subscribers.c - tests of server/clients/push/subscribers.c. */
+#include "server/clients/push/subscribers.h"
 
 #include <stdio.h>
 

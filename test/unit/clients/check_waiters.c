@@ -1,5 +1,5 @@
-/* check_waiters.c - tests of server/clients/waiters.c. */
-#include "server/clients/waiters.h"
+/* check_waiters.c - tests of server/clients/push/waiters.c. */
+#include "server/clients/push/waiters.h"
 
 #include "common/rng.h"
 #include "test/unit/support/unit.h"

@@ -6,8 +6,8 @@
 #include "test/unit/support/unit.h"
 
 #include "common/crc32c.h"
-#include "tools/raftsim/sim/inside.h"
-#include "tools/raftsim/sim/sweep.h"
+#include "tools/raftsim/play/sweep.h"
+#include "tools/raftsim/world/inside.h"
 
 /* ---- the same run ---- */
 

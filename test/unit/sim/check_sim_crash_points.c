@@ -14,7 +14,7 @@
 
 #include <stdlib.h>
 
-#include "tools/raftsim/sim/scenario_play.h"
+#include "tools/raftsim/play/scenario_play.h"
 
 enum { POINTS_MAX = 400 };
 

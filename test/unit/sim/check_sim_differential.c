@@ -1,7 +1,7 @@
 /* check_sim_differential.c - the differential oracle: what it finds, and that it finds it. */
 #include "test/unit/support/unit.h"
 
-#include "tools/raftsim/sim/differential_inside.h"
+#include "tools/raftsim/differ/differential_inside.h"
 
 static struct differ_schedule schedule;
 static struct differ_result result;

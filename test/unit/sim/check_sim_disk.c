@@ -1,7 +1,7 @@
 /* check_sim_disk.c - what the simulated disk keeps and loses. */
 #include "test/unit/support/unit.h"
 
-#include "tools/raftsim/sim/disk.h"
+#include "tools/raftsim/world/disk.h"
 
 static struct world world;
 static struct disk disk;

@@ -6,7 +6,7 @@
  * afterwards. */
 #include "test/unit/support/unit.h"
 
-#include "tools/raftsim/sim/scenario_play.h"
+#include "tools/raftsim/play/scenario_play.h"
 
 /* Plays the text and fails the test with the text when it does not hold. Returns the steps. */
 static u64 play_text(const char *text)

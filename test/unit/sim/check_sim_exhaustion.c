@@ -8,7 +8,7 @@
  * server that has stopped is restarted for that. */
 #include "test/unit/support/unit.h"
 
-#include "tools/raftsim/sim/inside.h"
+#include "tools/raftsim/world/inside.h"
 
 /* Steps of a situation, of a second at most. */
 enum { EVENTS_MAX = 2000 };

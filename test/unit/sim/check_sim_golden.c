@@ -4,7 +4,7 @@
 #include "test/unit/support/unit.h"
 
 #include "common/bytes.h"
-#include "tools/raftsim/sim/scenario_play.h"
+#include "tools/raftsim/play/scenario_play.h"
 
 struct story {
     char *text;

@@ -1,10 +1,10 @@
 /* check_sim_guest.c - machines of somebody's own on simulated servers: a good one holds, and each
  * that breaks a rule is found out, by name. */
-#include "tools/raftsim/sim/guest.h"
+#include "tools/raftsim/world/guest.h"
 
 #include "server/machine/adapter.h"
 #include "test/unit/support/unit.h"
-#include "tools/raftsim/sim/inside.h"
+#include "tools/raftsim/world/inside.h"
 
 enum { LOAD = 200 };
 

@@ -1,7 +1,7 @@
 /* check_sim_ledger.c - small histories with valid and invalid witnesses. */
 #include "test/unit/support/unit.h"
 
-#include "tools/raftsim/sim/ledger.h"
+#include "tools/raftsim/checks/ledger.h"
 
 static struct ledger ledger;
 static const struct model_answer ok = {0};

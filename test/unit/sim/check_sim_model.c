@@ -6,8 +6,8 @@
 #include "common/rng.h"
 #include "common/value.h"
 #include "server/kv/kv_transaction.h"
-#include "tools/raftsim/sim/inside.h"
-#include "tools/raftsim/sim/model.h"
+#include "tools/raftsim/checks/model.h"
+#include "tools/raftsim/world/inside.h"
 
 static struct model model;
 static u8 command[256];

@@ -2,7 +2,7 @@
  * said when an expectation fails, and that the same scenario, design and seed give the same run. */
 #include "test/unit/support/scenario_unit.h"
 
-#include "tools/raftsim/sim/scenario_play.h"
+#include "tools/raftsim/play/scenario_play.h"
 
 struct taken {
     char *text;

@@ -1,13 +1,13 @@
 /* check_sim_predict.c - servers that take time: what is predicted follows from the table of costs.
  *
  * The tables here are simple enough to say what must come out. */
-#include "tools/raftsim/sim/predict.h"
+#include "tools/raftsim/world/predict.h"
 
 #include <string.h>
 #include <unistd.h>
 
 #include "test/unit/support/unit.h"
-#include "tools/raftsim/sim/processors.h"
+#include "tools/raftsim/world/processors.h"
 
 /* Nothing takes time. */
 static struct predict_options free_of_cost(void)

@@ -4,7 +4,7 @@
 #include "common/clock.h"
 #include "common/memory.h"
 #include "common/sync.h"
-#include "tools/raftsim/sim/world.h"
+#include "tools/raftsim/world/world.h"
 
 static struct world world;
 static struct skewed_clock clock_of_server;

@@ -5,8 +5,8 @@
 
 #include "test/unit/support/unit.h"
 
-#include "tools/raftsim/sim/checks_see.h"
-#include "tools/raftsim/sim/inside.h"
+#include "tools/raftsim/checks/checks_see.h"
+#include "tools/raftsim/world/inside.h"
 
 UNIT_HELPER struct cluster *cluster;
 

@@ -10,7 +10,7 @@
 #include "tools/lib/explain/json.h"
 #include "tools/page/site.h"
 #include "tools/raftsim/live/session.h"
-#include "tools/raftsim/sim/scene.h"
+#include "tools/raftsim/play/scene.h"
 #include "tools/raftsim/why.h"
 
 enum { SCENARIO_BYTES_MAX = 512 * 1024, SPARES = 2, SERVERS_SHOWN_MAX = 9 };

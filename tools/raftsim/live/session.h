@@ -10,7 +10,7 @@
 #define MAILRAFT_TOOLS_RAFTSIM_LIVE_SESSION_H
 
 #include "tools/lib/explain/past.h"
-#include "tools/raftsim/sim/scenario_play.h"
+#include "tools/raftsim/play/scenario_play.h"
 
 enum {
     SESSION_SERVERS_MAX = 12, /* spares included; more do not fit the ring */

@@ -1,0 +1,173 @@
+/* blocking.c - see blocking.h. */
+#include "server/clients/push/blocking.h"
+
+#include <poll.h>
+
+#include "common/memory.h"
+#include "common/value.h"
+#include "server/clients/push/blocked.h"
+
+#define PROMPT_MIN_NS (100 * NS_PER_MS)
+
+static const char closing_error[] = "UNBLOCKED the connection is closing; nothing was executed";
+
+/* ---- commands to the server ---- */
+
+static void submit(struct clients *clients, struct connection *connection, enum kv_command kind,
+                   const struct kv_argument *arguments, u32 count)
+{
+    const struct kv_command_info *info = kv_command_info(kind);
+    struct prepared prepared;
+    dispatch_row_ends(clients);
+    dispatch_prepare(clients, connection, connection->database, info, arguments, count, &prepared);
+    struct command *command = command_create(info->writes ? COMMAND_WRITE : COMMAND_READ,
+                                             dispatch_encode(clients, &prepared), &clients->sink);
+    command->record_room = info->writes;
+    command->arrived_ns = clients->now_ns;
+    command->may_redirect = connection->redirect;
+    command_list_put(&clients->commands, command);
+    connection_give_places(connection, command, SHAPE_BLOCKED, 0);
+    if (clients->commands.bytes > POST_BYTES || clients->commands.count >= POST_COUNT)
+        dispatch_post(clients);
+}
+
+static void submit_step(struct clients *clients, struct blocked *blocked)
+{
+    struct blocking_request request;
+    blocking_steps_request(&blocked->steps, &request);
+    submit(clients, blocked->connection, request.command, request.arguments, request.count);
+    blocked->active_ns = clients->now_ns;
+}
+
+/* Whether the command has taken longer than an election timeout. */
+static bool is_late(const struct clients *clients, const struct blocked *blocked)
+{
+    u64 elapsed_ns = clients->now_ns - blocked->received_ns;
+    if (elapsed_ns <= PROMPT_MIN_NS || clients->options.liveness == NULL)
+        return false;
+    struct server_status status;
+    status_take_stalled(clients->options.liveness, clients->now_ns, &status);
+    return elapsed_ns > status.raft_election_timeout_ms * NS_PER_MS;
+}
+
+/* The port does not watch a connection's input while earlier commands hold it up. */
+static bool has_closed_unnoticed(const struct connection *connection)
+{
+    struct pollfd socket = {.fd = connection->fd, .events = POLLRDHUP};
+    return poll(&socket, 1, 0) > 0;
+}
+
+/* A client that has closed only its sending side looks like one that has left. It is served if the
+ * first attempt is prompt. */
+static bool is_abandoned(const struct clients *clients, const struct blocked *blocked)
+{
+    const struct connection *connection = blocked->connection;
+    bool closed = connection->closing || connection->hung_up;
+    if (blocked->steps.waiter.has_waited)
+        return closed;
+    return is_late(clients, blocked) && (closed || has_closed_unnoticed(connection));
+}
+
+/* Submits the next step, unless permissions or the server's condition have changed since the
+ * command was accepted. Then `reply` says why. */
+static bool proceed(struct clients *clients, struct blocked *blocked, struct reply *reply)
+{
+    if (clients->stopping || drain_refuses(clients) || clients->stalled) {
+        enum command_failure why = clients->stalled ? COMMAND_STALLED : COMMAND_STOPPING;
+        failure_value(&(struct failure){.why = why}, reply->to);
+        return false;
+    }
+    if (!command_is_allowed(clients, blocked->connection, blocked->steps.info, NULL,
+                            blocked->steps.words, blocked->steps.count + 1, reply))
+        return false;
+    submit_step(clients, blocked);
+    return true;
+}
+
+/* ---- the beginning ---- */
+
+void blocking_begin(struct clients *clients, struct connection *connection,
+                    const struct kv_command_info *info, const struct kv_argument *arguments,
+                    u32 count, const struct blocking_form *form)
+{
+    struct blocked *blocked = memory_alloc(sizeof(*blocked));
+    *blocked = (struct blocked){.connection = connection,
+                                .received_ns = connection->heard_ns,
+                                .muted = connection->quiet || connection->quiet_this};
+    connection->blocked = blocked;
+    connection->blocked_memory =
+        sizeof(*blocked) + blocking_steps_begin(&blocked->steps, &clients->waiters,
+                                                connection->database, info, arguments, count, form,
+                                                clients->now_ns);
+    submit_step(clients, blocked);
+}
+
+/* ---- replies from the server ---- */
+
+void blocking_take_reply(struct clients *clients, struct connection *connection, const u8 *value,
+                         size_t size, struct reply *reply)
+{
+    struct blocked *blocked = connection->blocked;
+    if (blocked == NULL) /* the connection was closed in this round */
+        return;
+    if (size == 0 || !value_is_whole(value, size)) {
+        bool wrote = blocked->steps.step == STEP_EXECUTE && blocked->steps.info->writes;
+        failure_value(&(struct failure){.why = wrote ? COMMAND_UNKNOWN_OUTCOME : COMMAND_STALLED},
+                      reply->to);
+        blocked_finish(clients, blocked, reply->to, false);
+        return;
+    }
+    enum blocking_next next =
+        blocking_steps_take_reply(&blocked->steps, &clients->waiters, value, size, clients->now_ns);
+    if (next == BLOCKING_REPLY) {
+        reply_convert(reply->to, reply->protocol, value, size);
+        blocked_finish(clients, blocked, reply->to, value[0] != '-');
+    } else if (is_abandoned(clients, blocked)) {
+        reply_error(reply, "%s", closing_error);
+        blocked_finish(clients, blocked, reply->to, false);
+        connection_close_when_done(connection);
+    } else if (next == BLOCKING_SUBMIT && !proceed(clients, blocked, reply)) {
+        blocked_finish(clients, blocked, reply->to, false);
+    }
+}
+
+/* ---- the port's rounds ---- */
+
+static void resume(void *context, struct blocking_steps *steps, enum blocking_wake why)
+{
+    struct clients *clients = context;
+    struct blocked *blocked = CONTAINER_OF(steps, struct blocked, steps);
+    if (why == BLOCKING_STALE) {
+        blocked_fail_stale(clients, blocked->connection);
+        return;
+    }
+    bool expired = why == BLOCKING_EXPIRED;
+    struct reply reply = {&clients->reply, blocked->connection->protocol};
+    buffer_clear(reply.to);
+    if (expired && blocked->unblock_with_error) {
+        reply_error(&reply, "UNBLOCKED client unblocked via CLIENT UNBLOCK");
+    } else if (expired) {
+        reply_null_array(&reply);
+    } else if (is_abandoned(clients, blocked)) {
+        reply_error(&reply, "%s", closing_error);
+    } else if (proceed(clients, blocked, &reply)) {
+        return;
+    }
+    blocked_finish_idle(clients, blocked);
+}
+
+void blocking_work(struct clients *clients)
+{
+    struct waiters *waiters = &clients->waiters;
+    if (waiters->count == 0)
+        return;
+    waiters_deliver(waiters);
+    users_take(clients);
+    blocking_steps_round(waiters, clients->now_ns, stall_stale_from_ns(clients), resume, clients);
+}
+
+int blocking_timeout_ms(struct clients *clients)
+{
+    return blocking_steps_timeout_ms(&clients->waiters, clients->now_ns,
+                                     stall_stale_from_ns(clients));
+}

@@ -1,0 +1,177 @@
+/* blocking_steps.c - see blocking_steps.h. */
+#include "server/clients/push/blocking_steps.h"
+
+#include <string.h>
+
+#include "common/memory.h"
+#include "common/value.h"
+
+enum {
+    STREAM_ID_SIZE = 2 * VALUE_NUMBER_SIZE + 1,
+    STEPS_PER_ROUND = 1024,  /* then other clients get their turn */
+    CHECK_INTERVAL_MS = 1000 /* a new setting or member can move the time at which state is stale */
+};
+
+static struct kv_argument *keys_of(struct blocking_steps *steps)
+{
+    return &steps->words[1 + steps->form.first_key];
+}
+
+static struct kv_argument *unresolved_id(struct blocking_steps *steps)
+{
+    return &keys_of(steps)[steps->form.key_count + steps->resolved];
+}
+
+static enum blocking_step first_step(struct blocking_steps *steps)
+{
+    if (steps->form.type != KV_TYPE_STREAM)
+        return STEP_PROBE;
+    for (; steps->resolved < steps->form.key_count; steps->resolved++) {
+        if (kv_word_is(unresolved_id(steps), "$"))
+            return STEP_RESOLVE;
+    }
+    return STEP_EXECUTE;
+}
+
+static size_t room_for(const struct kv_argument *argument)
+{
+    return kv_word_is(argument, "$") ? STREAM_ID_SIZE : argument->size;
+}
+
+u64 blocking_steps_begin(struct blocking_steps *steps, struct waiters *waiters, u8 database,
+                         const struct kv_command_info *info, const struct kv_argument *arguments,
+                         u32 count, const struct blocking_form *form, u64 now_ns)
+{
+    size_t size = (count + 1) * sizeof(*arguments);
+    for (u32 i = 0; i < count; i++)
+        size += room_for(&arguments[i]);
+    *steps = (struct blocking_steps){
+        .info = info, .form = *form, .count = count, .words = memory_alloc(size)};
+    steps->words[0] = (struct kv_argument){(const u8 *)info->name, (u32)strlen(info->name)};
+    u8 *to = (u8 *)&steps->words[count + 1];
+    for (u32 i = 0; i < count; i++) {
+        if (arguments[i].size > 0)
+            memcpy(to, arguments[i].data, arguments[i].size);
+        steps->words[i + 1] = (struct kv_argument){to, arguments[i].size};
+        to += room_for(&arguments[i]);
+    }
+    const struct waiter_keys keys = {database, form->type, keys_of(steps), form->key_count};
+    u64 deadline_ns = form->timeout_ns == 0 ? UINT64_MAX : now_ns + form->timeout_ns;
+    steps->step = first_step(steps);
+    return size + waiters_add(waiters, &steps->waiter, &keys, deadline_ns);
+}
+
+void blocking_steps_end(struct blocking_steps *steps, struct waiters *waiters, bool served)
+{
+    waiters_remove(waiters, &steps->waiter, served);
+    memory_free(steps->words);
+}
+
+void blocking_steps_request(struct blocking_steps *steps, struct blocking_request *request)
+{
+    const struct kv_argument *keys = keys_of(steps);
+    if (steps->step == STEP_RESOLVE) {
+        *request = (struct blocking_request){.command = KV_XREVRANGE,
+                                             .arguments = request->storage,
+                                             .count = ARRAY_LENGTH(request->storage),
+                                             .storage = {keys[steps->resolved],
+                                                         {(const u8 *)"+", 1},
+                                                         {(const u8 *)"-", 1},
+                                                         {(const u8 *)"count", 5},
+                                                         {(const u8 *)"1", 1}}};
+    } else if (steps->step == STEP_PROBE) {
+        *request = (struct blocking_request){
+            .command = KV_EXISTS, .arguments = keys, .count = steps->form.key_count};
+    } else {
+        *request = (struct blocking_request){
+            .command = steps->info->command, .arguments = steps->words + 1, .count = steps->count};
+    }
+}
+
+/* ---- replies from the server ---- */
+
+/* Any later entry has a higher ID than the newest that exists, even if newer ones were deleted. */
+static bool take_newest_id(struct blocking_steps *steps, const u8 *value, size_t size)
+{
+    struct value id;
+    size_t at = value_read(value, size, &id);
+    if (id.kind == VALUE_ARRAY && id.count == 0) {
+        id = (struct value){.kind = VALUE_BYTES, .data = (const u8 *)"0-0", .size = 3};
+    } else if (id.kind == VALUE_ARRAY) {
+        at += value_read(value + at, size - at, &id); /* the head of the entry */
+        (void)value_read(value + at, size - at, &id);
+    }
+    if (id.kind != VALUE_BYTES || id.size == 0 || id.size > STREAM_ID_SIZE)
+        return false;
+    struct kv_argument *word = unresolved_id(steps);
+    u8 *bytes = (u8 *)steps->words;
+    memcpy(bytes + (word->data - bytes), id.data, id.size);
+    word->size = (u32)id.size;
+    steps->resolved++;
+    return true;
+}
+
+enum result { RESULT_NOTHING, RESULT_NEXT_STEP, RESULT_FINAL };
+
+static enum result advance(struct blocking_steps *steps, const u8 *value, size_t size)
+{
+    struct value head;
+    (void)value_read(value, size, &head);
+    if (steps->step == STEP_PROBE && head.kind == VALUE_INTEGER) {
+        if (head.data[0] == '0')
+            return RESULT_NOTHING;
+        steps->step = STEP_EXECUTE;
+        return RESULT_NEXT_STEP;
+    }
+    bool resolves = steps->step == STEP_RESOLVE;
+    if (resolves ? !take_newest_id(steps, value, size) : head.kind != VALUE_NULL)
+        return RESULT_FINAL;
+    steps->step = first_step(steps);
+    return resolves ? RESULT_NEXT_STEP : RESULT_NOTHING;
+}
+
+enum blocking_next blocking_steps_take_reply(struct blocking_steps *steps, struct waiters *waiters,
+                                             const u8 *value, size_t size, u64 now_ns)
+{
+    enum result result = advance(steps, value, size);
+    if (result == RESULT_FINAL)
+        return BLOCKING_REPLY;
+    if (result == RESULT_NOTHING)
+        waiters_park(waiters, &steps->waiter, now_ns);
+    else if (steps->waiter.has_waited)
+        waiters_continue(waiters, &steps->waiter); /* in order of arrival */
+    else
+        return BLOCKING_SUBMIT;
+    return BLOCKING_WAIT;
+}
+
+/* ---- rounds ---- */
+
+void blocking_steps_round(struct waiters *waiters, u64 now_ns, u64 stale_from_ns,
+                          void (*resume)(void *context, struct blocking_steps *steps,
+                                         enum blocking_wake why),
+                          void *context)
+{
+    for (u32 i = 0; i < STEPS_PER_ROUND; i++) {
+        bool expired;
+        struct waiter *waiter = waiters_take(waiters, now_ns, &expired);
+        if (waiter == NULL)
+            break;
+        resume(context, CONTAINER_OF(waiter, struct blocking_steps, waiter),
+               expired ? BLOCKING_EXPIRED : BLOCKING_DUE);
+    }
+    /* A server that applies nothing would never wake them. */
+    while (now_ns >= stale_from_ns && waiters->heap_count > 0)
+        resume(context, CONTAINER_OF(waiters->heap[0], struct blocking_steps, waiter),
+               BLOCKING_STALE);
+}
+
+int blocking_steps_timeout_ms(struct waiters *waiters, u64 now_ns, u64 stale_from_ns)
+{
+    if (waiters->count == 0)
+        return -1;
+    u64 due_ns = u64_min(waiters_due_ns(waiters), now_ns + CHECK_INTERVAL_MS * NS_PER_MS);
+    if (waiters->heap_count > 0)
+        due_ns = u64_min(due_ns, stale_from_ns);
+    return due_ns <= now_ns ? 0 : (int)((due_ns - now_ns) / NS_PER_MS) + 1;
+}

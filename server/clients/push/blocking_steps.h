@@ -1,0 +1,74 @@
+/* blocking_steps.h - the decisions of a blocking command, without connections or I/O.
+ *
+ * blocking.h describes the steps. The client port and the simulator both submit them, and pass each
+ * reply back. Times are on the server's monotonic clock.
+ *
+ * Thread: the port's. */
+#ifndef MAILRAFT_CLIENTS_BLOCKING_STEPS_H
+#define MAILRAFT_CLIENTS_BLOCKING_STEPS_H
+
+#include "server/clients/push/blocking_form.h"
+#include "server/clients/push/waiters.h"
+
+enum blocking_step {
+    STEP_RESOLVE, /* XREVRANGE, for the next `$` */
+    STEP_PROBE,   /* EXISTS */
+    STEP_EXECUTE  /* the client's command */
+};
+
+struct blocking_steps {
+    struct waiter waiter;
+    const struct kv_command_info *info;
+    struct blocking_form form;
+    enum blocking_step step; /* in flight, or next */
+    u32 resolved;            /* streams whose ID is known */
+    u32 count;               /* of arguments */
+    /* The name, then the arguments. Their bytes follow, with room for an ID in place of a `$`. */
+    struct kv_argument *words;
+};
+
+/* A step, as a command for the store. */
+struct blocking_request {
+    enum kv_command command;
+    const struct kv_argument *arguments; /* valid until the next reply is taken */
+    u32 count;
+    struct kv_argument storage[5];
+};
+
+/* Copies the command and queues its waiter; the first step must be submitted next. Returns the
+ * bytes that this may allocate. */
+u64 blocking_steps_begin(struct blocking_steps *steps, struct waiters *waiters, u8 database,
+                         const struct kv_command_info *info, const struct kv_argument *arguments,
+                         u32 count, const struct blocking_form *form, u64 now_ns);
+/* Ends the command in any state. `served`: its last step has succeeded. */
+void blocking_steps_end(struct blocking_steps *steps, struct waiters *waiters, bool served);
+
+/* The step to submit now. */
+void blocking_steps_request(struct blocking_steps *steps, struct blocking_request *request);
+
+enum blocking_next {
+    BLOCKING_REPLY,  /* pass the reply to the client, and end the command */
+    BLOCKING_SUBMIT, /* submit the next step */
+    BLOCKING_WAIT    /* blocking_steps_round resumes the command */
+};
+
+/* Takes the reply to the step in flight, which must be one whole value. */
+enum blocking_next blocking_steps_take_reply(struct blocking_steps *steps, struct waiters *waiters,
+                                             const u8 *value, size_t size, u64 now_ns);
+
+enum blocking_wake {
+    BLOCKING_DUE,     /* submit the next step, or end the command */
+    BLOCKING_EXPIRED, /* end it: its timeout has elapsed, or it was unblocked */
+    BLOCKING_STALE    /* end it with an error: this server applies nothing */
+};
+
+/* Resumes the commands that are due, after waiters_deliver. The server's state is stale from
+ * `stale_from_ns` on; UINT64_MAX: never. */
+void blocking_steps_round(struct waiters *waiters, u64 now_ns, u64 stale_from_ns,
+                          void (*resume)(void *context, struct blocking_steps *steps,
+                                         enum blocking_wake why),
+                          void *context);
+/* Time until the next round is due without a reply or a signal; -1: never. */
+int blocking_steps_timeout_ms(struct waiters *waiters, u64 now_ns, u64 stale_from_ns);
+
+#endif

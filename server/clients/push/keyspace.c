@@ -1,0 +1,308 @@
+/* keyspace.c - see keyspace.h. */
+#include "server/clients/push/keyspace.h"
+
+#include <inttypes.h>
+
+#include "common/clock.h"
+#include "server/clients/commands.h"
+
+enum { PACE_MS = 1 }; /* changes are looked for so often, while there are any */
+
+/* What a round of the port may take for this; then clients get their turn. */
+#define SLICE_NS (2 * NS_PER_MS)
+
+/* ---- classes ---- */
+
+/* By bit, in the order in which Redis shows them. */
+static const char class_letters[] = "g$lshzxetdnKEm";
+
+enum {
+    CLASS_GENERIC = 1 << 0,
+    CLASS_STRING = 1 << 1,
+    CLASS_LIST = 1 << 2,
+    CLASS_SET = 1 << 3,
+    CLASS_HASH = 1 << 4,
+    CLASS_ZSET = 1 << 5,
+    CLASS_EXPIRED = 1 << 6,
+    CLASS_STREAM = 1 << 8,
+    CLASS_ALL = (1 << 10) - 1, /* A */
+    CLASS_NEW = 1 << 10,
+    CLASS_KEYSPACE = 1 << 11, /* where they are told */
+    CLASS_KEYEVENT = 1 << 12
+};
+
+bool keyspace_classes_parse(const char *letters, u32 *classes)
+{
+    u32 found = 0;
+    for (; *letters != '\0'; letters++) {
+        const char *at = strchr(class_letters, *letters);
+        if (at == NULL && *letters != 'A')
+            return false;
+        found |= at == NULL ? (u32)CLASS_ALL : 1U << (at - class_letters);
+    }
+    *classes = found;
+    return true;
+}
+
+void keyspace_classes_format(u32 classes, struct buffer *to)
+{
+    if ((classes & CLASS_ALL) == CLASS_ALL) {
+        buffer_append(to, "A", 1);
+        classes &= ~(u32)CLASS_ALL;
+    }
+    for (u32 i = 0; class_letters[i] != '\0'; i++) {
+        if ((classes & 1U << i) != 0)
+            buffer_append(to, &class_letters[i], 1);
+    }
+}
+
+/* ---- events ---- */
+
+static void publish(struct clients *clients, const char *prefix, const struct kv_argument *name,
+                    const struct kv_argument *message)
+{
+    struct buffer *channel = &clients->keyspace.channel;
+    buffer_clear(channel);
+    buffer_append_format(channel, "__%s@%u__:", prefix, clients->keyspace.database);
+    buffer_append(channel, name->data, name->size);
+    const struct kv_argument to = {channel->data, (u32)channel->size};
+    (void)push_publish(clients, &to, message, false);
+}
+
+static void tell_named(struct clients *clients, u32 wanted, u32 class,
+                       const struct kv_argument *name, const struct kv_argument *key)
+{
+    if ((wanted & class) == 0)
+        return;
+    if ((wanted & CLASS_KEYSPACE) != 0)
+        publish(clients, "keyspace", key, name);
+    if ((wanted & CLASS_KEYEVENT) != 0)
+        publish(clients, "keyevent", name, key);
+}
+
+static void tell_event(struct clients *clients, u32 wanted, u32 class, const char *event,
+                       const struct kv_argument *key)
+{
+    const struct kv_argument name = {(const u8 *)event, (u32)strlen(event)};
+    tell_named(clients, wanted, class, &name, key);
+}
+
+static bool renames(const struct kv_change *change)
+{
+    return change->command == KV_RENAME || change->command == KV_RENAMENX ||
+           change->command == KV_MOVE;
+}
+
+static void tell_set(struct clients *clients, u32 wanted, const struct kv_change *change)
+{
+    static const char *const events[KV_COMMAND_END] = {
+        [KV_INCR] = "incrby",      [KV_INCRBY] = "incrby", [KV_DECR] = "incrby",
+        [KV_DECRBY] = "incrby",    [KV_APPEND] = "append", [KV_INCRBYFLOAT] = "incrbyfloat",
+        [KV_SETRANGE] = "setrange"};
+    /* In Redis a key that is copied or renamed to is removed first, so it always is a new one. */
+    if (change->is_new || renames(change) || change->command == KV_COPY)
+        tell_event(clients, wanted, CLASS_NEW, "new", &change->key);
+    if (renames(change)) {
+        clients->keyspace.renamed_database = change->database;
+        buffer_clear(&clients->keyspace.renamed);
+        buffer_append(&clients->keyspace.renamed, change->key.data, change->key.size);
+    } else if (change->command == KV_COPY) {
+        tell_event(clients, wanted, CLASS_GENERIC, "copy_to", &change->key);
+    } else if (change->kind == KV_CHANGE_MODIFIED) {
+        static const u32 classes[KV_TYPES] = {[KV_TYPE_LIST] = CLASS_LIST,
+                                              [KV_TYPE_HASH] = CLASS_HASH,
+                                              [KV_TYPE_SET] = CLASS_SET,
+                                              [KV_TYPE_ZSET] = CLASS_ZSET,
+                                              [KV_TYPE_STREAM] = CLASS_STREAM};
+        tell_named(clients, wanted, classes[change->type], &change->value, &change->key);
+    } else {
+        const char *event = events[change->command];
+        tell_event(clients, wanted, CLASS_STRING, event != NULL ? event : "set", &change->key);
+    }
+}
+
+/* The machine notes what a key is renamed to before it removes the old one. */
+static void tell_removed(struct clients *clients, u32 wanted, const struct kv_change *change)
+{
+    const struct buffer *renamed = &clients->keyspace.renamed;
+    if (!renames(change)) {
+        tell_event(clients, wanted, CLASS_GENERIC, "del", &change->key);
+        return;
+    }
+    const struct kv_argument to = {renamed->data, (u32)renamed->size};
+    bool moves = change->command == KV_MOVE;
+    tell_event(clients, wanted, CLASS_GENERIC, moves ? "move_from" : "rename_from", &change->key);
+    clients->keyspace.database = clients->keyspace.renamed_database;
+    tell_event(clients, wanted, CLASS_GENERIC, moves ? "move_to" : "rename_to", &to);
+}
+
+static void tell_change(struct clients *clients, const struct kv_change *change)
+{
+    u32 wanted = change->revision > clients->keyspace.from ? change->wanted : 0;
+    clients->keyspace.database = change->database;
+    switch (change->kind) {
+    case KV_CHANGE_SET:
+    case KV_CHANGE_MODIFIED:
+        tell_set(clients, wanted, change);
+        return;
+    case KV_CHANGE_REMOVED:
+        tell_removed(clients, wanted, change);
+        return;
+    case KV_CHANGE_ENDED:
+        tell_event(clients, wanted, CLASS_EXPIRED, "expired", &change->key);
+        return;
+    case KV_CHANGE_EXPIRES:
+        tell_event(clients, wanted, CLASS_GENERIC, "expire", &change->key);
+        return;
+    case KV_CHANGE_PERSISTS:
+        tell_event(clients, wanted, CLASS_GENERIC, "persist", &change->key);
+        return;
+    case KV_CHANGE_CLEARED:
+        return; /* nor does Redis tell of that */
+    }
+    UNREACHABLE();
+}
+
+/* ---- the history ---- */
+
+/* All changes through this revision are told, or nobody listened. */
+static void note_done(struct clients *clients, u64 through)
+{
+    struct keyspace *keyspace = &clients->keyspace;
+    keyspace->revision = u64_max(keyspace->revision, through);
+    if (keyspace->revision >= atomic_load(&clients->keyspace_until))
+        keyspace->on = false;
+}
+
+/* Finds the place to go on at; some may be forgotten by now. */
+static void find_place(struct clients *clients)
+{
+    struct keyspace *keyspace = &clients->keyspace;
+    u64 oldest = kv_history_oldest(clients->options.history);
+    if (keyspace->revision < oldest) {
+        if (keyspace->revision > 0)
+            REPORT_LIMITED(clients->report, &clients->slow, REPORT_WARN, "clients",
+                           "keyspace notifications skipped for revisions %" PRIu64 " to %" PRIu64
+                           ": the changes were compacted before delivery (watch-history-bytes) or "
+                           "arrived in a snapshot",
+                           keyspace->revision + 1, oldest);
+        keyspace->revision = oldest;
+    }
+    keyspace->placed =
+        kv_history_find(clients->options.history, keyspace->revision, &keyspace->mark);
+}
+
+/* Tells the next changes for as long as there is time. Returns whether that was all. */
+static bool tell_some(struct clients *clients, struct kv_reader *reader)
+{
+    u64 end_ns = clock_monotonic_ns() + SLICE_NS;
+    struct kv_change change;
+    while (kv_reader_next(reader, &change)) {
+        tell_change(clients, &change);
+        clients->keyspace.revision = change.revision;
+        if (clock_monotonic_ns() >= end_ns) /* one may take long: there may be many patterns */
+            return false;
+    }
+    return !reader->gone;
+}
+
+static void tell(struct clients *clients)
+{
+    struct keyspace *keyspace = &clients->keyspace;
+    struct kv_reader reader;
+    if (!keyspace->placed)
+        find_place(clients);
+    keyspace->more = !kv_reader_begin(&reader, clients->options.history, keyspace->mark) ||
+                     !tell_some(clients, &reader);
+    keyspace->mark = reader.mark;
+    keyspace->placed = keyspace->placed && !reader.gone;
+    if (!keyspace->more)
+        note_done(clients, reader.through);
+    kv_reader_end(&reader);
+}
+
+/* ---- what is wanted ---- */
+
+void clients_tell_keyspace(struct clients *clients, u32 classes)
+{
+    struct kv_history *history = clients->options.history;
+    if (history == NULL)
+        return;
+    bool were_any = atomic_load(&clients->keyspace_until) == UINT64_MAX;
+    u64 through = kv_history_through(history);
+    kv_history_mark_wanted(history, classes);
+    if (classes == 0 && were_any) {
+        atomic_store(&clients->keyspace_until, through);
+    } else if (classes != 0 && !were_any) {
+        atomic_store(&clients->keyspace_from, through);
+        atomic_store(&clients->keyspace_until, UINT64_MAX);
+    }
+    clients_wake(clients);
+}
+
+void keyspace_begin(struct clients *clients)
+{
+    buffer_init(&clients->keyspace.channel);
+    buffer_init(&clients->keyspace.renamed);
+    if (clients->options.history == NULL || clients->options.keyspace_classes == 0)
+        return;
+    kv_history_mark_wanted(clients->options.history, clients->options.keyspace_classes);
+    atomic_store(&clients->keyspace_from, clients->options.keyspace_from);
+    atomic_store(&clients->keyspace_until, UINT64_MAX);
+}
+
+void keyspace_end(struct clients *clients)
+{
+    buffer_deinit(&clients->keyspace.channel);
+    buffer_deinit(&clients->keyspace.renamed);
+}
+
+/* Whether there may be anything to tell. */
+static bool is_on(struct clients *clients)
+{
+    struct keyspace *keyspace = &clients->keyspace;
+    if (!keyspace->on && atomic_load(&clients->keyspace_until) > keyspace->revision) {
+        keyspace->on = keyspace->more = true;
+        keyspace->placed = false;
+        keyspace->from = atomic_load(&clients->keyspace_from);
+        keyspace->revision = u64_max(keyspace->revision, keyspace->from);
+    }
+    return keyspace->on;
+}
+
+static bool anybody_listens(const struct clients *clients)
+{
+    return subscribers_topics(&clients->subscribers, TOPIC_CHANNEL) > 0 ||
+           subscribers_topics(&clients->subscribers, TOPIC_PATTERN) > 0;
+}
+
+/* ---- the port's rounds ---- */
+
+void keyspace_work(struct clients *clients)
+{
+    struct keyspace *keyspace = &clients->keyspace;
+    if (!is_on(clients))
+        return;
+    u64 looked_before = keyspace->looked;
+    keyspace->looked = kv_history_through(clients->options.history);
+    if (!anybody_listens(clients)) {
+        note_done(clients, keyspace->looked);
+        keyspace->placed = keyspace->more = keyspace->awaits = false;
+    } else if (keyspace->more || keyspace->looked != looked_before) {
+        keyspace->awaits = false;
+        tell(clients);
+    } else if (!keyspace->awaits) {
+        /* Nothing has come for a while: from now on the port need not look. */
+        keyspace->awaits = kv_history_await(clients->options.history, keyspace->looked);
+    }
+}
+
+int keyspace_timeout_ms(const struct clients *clients)
+{
+    const struct keyspace *keyspace = &clients->keyspace;
+    if (!keyspace->on || !anybody_listens(clients))
+        return -1;
+    if (keyspace->more)
+        return 0;
+    return keyspace->awaits ? -1 : PACE_MS;
+}

@@ -1,0 +1,439 @@
+/* kv_execute_collections.c - see kv_execute_collections.h. */
+#include "server/kv/commands/kv_execute_collections.h"
+
+#include <inttypes.h>
+
+bool kv_passes(const struct execution *execution, const char *error)
+{
+    if (error != NULL)
+        value_error(execution->answer, "%s", error);
+    return error == NULL;
+}
+
+/* ---- keys ---- */
+
+bool kv_open(const struct execution *execution, u32 argument, enum kv_type type,
+             struct kv_handle *handle)
+{
+    struct kv *kv = execution->kv;
+    *handle = (struct kv_handle){
+        .kv = kv, .place = kv_place_of(execution, argument), .value = kv_scratch(execution, type)};
+    if (!kv_has_type(execution, handle->place.item, type))
+        return false;
+    if (handle->place.item != NULL)
+        handle->value = kv_item_collection(handle->place.item, &kv->forest);
+    return true;
+}
+
+struct kv_collection *kv_edit(struct kv_handle *handle)
+{
+    if (handle->editing)
+        return &handle->value;
+    handle->editing = true;
+    handle->size_before = kv_collection_size(&handle->value);
+    handle->in_place =
+        handle->place.item != NULL && kv_may_edit_in_place(handle->kv, handle->place.item);
+    if (!handle->in_place)
+        kv_collection_hold(&handle->value);
+    return &handle->value;
+}
+
+void kv_commit(struct kv_handle *handle, const char *event)
+{
+    struct kv *kv = handle->kv;
+    const struct kv_place *place = &handle->place;
+    if (!handle->editing)
+        return;
+    handle->editing = false;
+    bool stays = kv_collection_count(&handle->value) > 0 || handle->value.type == KV_TYPE_STREAM;
+    if (handle->in_place)
+        kv_update_collection(kv, place->item, &handle->value, handle->size_before, event);
+    else if (stays)
+        kv_put_collection(kv, place->key, place->hash, place->item, &handle->value,
+                          place->item != NULL ? kv_item_due(place->item) : 0, event);
+    else if (place->item != NULL)
+        kv_notify(handle, event);
+    if (!stays && place->item != NULL)
+        kv_remove(kv, place->item, place->hash);
+}
+
+void kv_notify(const struct kv_handle *handle, const char *event)
+{
+    handle->kv->journal.bytes += (u64)handle->place.key->size + KV_KEY_OVERHEAD;
+    kv_note_event(handle->kv, handle->place.key, handle->value.type, false, event);
+}
+
+void kv_overwrite(const struct execution *execution, u32 argument, struct kv_collection *value,
+                  const char *event)
+{
+    const struct kv_place place = kv_place_of(execution, argument);
+    if (kv_collection_count(value) > 0)
+        kv_put_collection(execution->kv, place.key, place.hash, place.item, value, 0, event);
+    else if (place.item != NULL)
+        kv_remove(execution->kv, place.item, place.hash);
+    *value = kv_scratch(execution, value->type);
+}
+
+void kv_reply_count(const struct execution *execution, enum kv_type type)
+{
+    struct kv_handle handle;
+    if (kv_open(execution, 0, type, &handle))
+        value_integer(execution->answer, (i64)kv_collection_count(&handle.value));
+}
+
+void kv_delete_entries(const struct execution *execution, enum kv_type type, const char *event)
+{
+    struct kv_handle handle;
+    i64 deleted = 0;
+    if (!kv_open(execution, 0, type, &handle))
+        return;
+    for (u32 i = 1; i < execution->count; i++) {
+        const struct kv_argument *key = &execution->arguments[i];
+        if (handle.editing || kv_tree_find(&handle.value.entries, key, NULL, NULL))
+            deleted += kv_collection_delete(kv_edit(&handle), key);
+    }
+    kv_commit(&handle, event);
+    value_integer(execution->answer, deleted);
+}
+
+/* ---- cost ---- */
+
+bool kv_afford(const struct execution *execution, u64 visits, u64 updates)
+{
+    struct kv_budget *budget = &execution->kv->budget;
+    u64 work = u64_min(visits, KV_BUDGET_WORK_MAX) * KV_VISIT_WORK +
+               u64_min(updates, KV_BUDGET_WORK_MAX) * KV_UPDATE_WORK;
+    if (work <= KV_BUDGET_WORK_MAX - budget->work) {
+        budget->work += work;
+        return true;
+    }
+    value_error(execution->answer,
+                "ERR not executed: a command or transaction may scan at most %d elements, or look "
+                "up or change %d; work on smaller ranges",
+                KV_BUDGET_WORK_MAX / KV_VISIT_WORK, KV_BUDGET_WORK_MAX / KV_UPDATE_WORK);
+    return false;
+}
+
+/* A single element is always within the command's limit: it was written in one piece. */
+bool kv_afford_reply(const struct execution *execution, u64 strings, u64 bytes)
+{
+    struct kv_budget *budget = &execution->kv->budget;
+    u64 size = budget->reply_bytes + bytes + u64_min(strings, UINT32_MAX) * VALUE_AROUND_SIZE;
+    if (size > execution->limit && (strings > 1 || budget->reply_bytes > 0)) {
+        bool writes = kv_command_info(execution->kv->executing)->writes;
+        value_error(execution->answer,
+                    "ERR not executed: the reply would have about %" PRIu64
+                    " bytes, and the limit is %u (%s); ask for fewer elements at a time",
+                    size, execution->limit, writes ? "max-value-bytes" : "max-answer-bytes");
+        return false;
+    }
+    if (size > budget->reply_room)
+        return kv_passes(execution, "ERR not executed: the replies of this transaction would "
+                                    "exceed max-answer-bytes");
+    budget->reply_bytes = size;
+    return true;
+}
+
+/* ---- replies ---- */
+
+void kv_write_key(struct buffer *to, const struct kv_entry *entry)
+{
+    value_bytes(to, entry->key.data, entry->key.size);
+}
+
+void kv_write_value(struct buffer *to, const struct kv_entry *entry)
+{
+    value_bytes(to, entry->value.data, entry->value.size);
+}
+
+void kv_write_both(struct buffer *to, const struct kv_entry *entry)
+{
+    kv_write_key(to, entry);
+    kv_write_value(to, entry);
+}
+
+struct kv_span kv_span_of(const struct kv_range *range, u64 count)
+{
+    i64 first = range->first < 0 ? range->first + (i64)count : range->first;
+    i64 last = range->last < 0 ? range->last + (i64)count : range->last;
+    first = first < 0 ? 0 : first;
+    last = last >= (i64)count ? (i64)count - 1 : last;
+    if (first > last)
+        return (struct kv_span){0};
+    return (struct kv_span){.first = (u64)first, .count = (u64)(last - first + 1)};
+}
+
+void kv_span_open(struct kv_span_cursor *cursor, const struct kv_tree *tree, struct kv_span span)
+{
+    kv_cursor_open(&cursor->entries, tree, span.backward ? span.first + span.count - 1 : span.first,
+                   span.backward);
+    cursor->left = span.count;
+}
+
+bool kv_span_next(struct kv_span_cursor *cursor, struct kv_entry *entry)
+{
+    if (cursor->left == 0)
+        return false;
+    cursor->left--;
+    return kv_cursor_next(&cursor->entries, entry);
+}
+
+/* An entry counts as one string, so that a single one is never refused. */
+static bool afford_formatted(const struct execution *execution, u64 entries, u64 bytes,
+                             const struct kv_format *format)
+{
+    u64 further_strings = format->strings > 1 ? entries * (format->strings - 1) : 0;
+    return kv_afford_reply(execution, entries, bytes + further_strings * VALUE_AROUND_SIZE);
+}
+
+bool kv_afford_span(const struct execution *execution, const struct kv_tree *tree,
+                    struct kv_span span, const struct kv_format *format)
+{
+    return afford_formatted(execution, span.count,
+                            kv_tree_range_bytes(tree, span.first, span.count), format);
+}
+
+void kv_write_span(struct buffer *to, const struct kv_tree *tree, struct kv_span span,
+                   const struct kv_format *format)
+{
+    struct kv_span_cursor cursor;
+    struct kv_entry entry;
+    if (to == NULL)
+        return;
+    if (format->head != NULL)
+        format->head(to, span.count);
+    for (kv_span_open(&cursor, tree, span); kv_span_next(&cursor, &entry);)
+        format->write(to, &entry);
+}
+
+bool kv_reply_span(const struct execution *execution, const struct kv_tree *tree,
+                   struct kv_span span, const struct kv_format *format)
+{
+    if (!kv_afford_span(execution, tree, span, format))
+        return false;
+    kv_write_span(execution->answer, tree, span, format);
+    return true;
+}
+
+/* ---- scans ---- */
+
+struct entry_scan {
+    struct kv_scan_options options;
+    u64 steps_left; /* of matching */
+    u64 seen;
+    u64 matches;
+};
+
+/* A cursor is the hash of the next entry, so it is valid on every server and after any change.
+ * Entries with the same hash are returned together. Returns the next cursor. */
+static u64 gather(const struct execution *execution, const struct kv_tree *tree,
+                  const struct kv_format *format, struct entry_scan *scan)
+{
+    struct buffer *gathered = &execution->kv->gathered;
+    const struct kv_argument *pattern = scan->options.match;
+    u64 bytes_max = u64_min(KV_SCAN_BYTES_MAX, execution->limit / 2);
+    u64 wanted = u64_min(scan->options.count, KV_SCAN_KEYS_MAX);
+    if (kv_tree_count(tree) <= KV_LEAF_ENTRIES_MAX) /* as Redis does for small values */
+        wanted = KV_LEAF_ENTRIES_MAX;
+    struct kv_cursor cursor;
+    struct kv_entry entry;
+    u64 previous = 0;
+    u64 bytes = 0;
+    kv_cursor_open(&cursor, tree, kv_tree_rank_of_hash(tree, scan->options.cursor), false);
+    for (; scan->steps_left > 0 && kv_cursor_next(&cursor, &entry); scan->seen++) {
+        u64 hash = kv_tree_hash(&entry.key);
+        bytes += (u64)entry.key.size + entry.value.size + format->strings * VALUE_AROUND_SIZE;
+        if (scan->seen > 0 && hash != previous &&
+            (scan->seen >= wanted || bytes > bytes_max || scan->steps_left < KV_SCAN_STEPS_MAX / 2))
+            return hash;
+        previous = hash;
+        tree->forest->work += entry.key.size;
+        if (pattern == NULL || kv_glob_match(pattern, &entry.key, &scan->steps_left)) {
+            format->write(gathered, &entry);
+            scan->matches++;
+        }
+    }
+    return 0;
+}
+
+void kv_reply_scan(const struct execution *execution, enum kv_type type,
+                   const struct kv_format *format)
+{
+    struct kv *kv = execution->kv;
+    struct kv_handle handle;
+    struct entry_scan scan = {.steps_left = KV_SCAN_STEPS_MAX};
+    const struct kv_argument *arguments = execution->arguments + 1;
+    if (!kv_passes(execution, kv_scan_options_parse(arguments, 1, &scan.options)) ||
+        !kv_open(execution, 0, type, &handle))
+        return;
+    if (handle.place.item != NULL &&
+        (!kv_passes(execution,
+                    kv_scan_options_parse(arguments, execution->count - 1, &scan.options)) ||
+         !kv_passes(execution, scan.options.has_type ? KV_SYNTAX_ERROR : NULL) ||
+         !kv_afford(execution, 0, 1)))
+        return;
+    buffer_clear(&kv->gathered);
+    u64 work_before = kv->forest.work;
+    u64 next = gather(execution, &handle.value.entries, format, &scan);
+    kv->forest.work += (KV_SCAN_STEPS_MAX - scan.steps_left) * KV_GLOB_WORK;
+    /* One call is bounded by itself, so it is charged afterwards. */
+    u64 work = kv->forest.work - work_before + kv->gathered.size;
+    kv->budget.work = u64_min(KV_BUDGET_WORK_MAX, kv->budget.work + work);
+    if (!kv_passes(execution, scan.steps_left == 0 ? KV_PATTERN_TAKES_TOO_LONG : NULL) ||
+        !kv_afford_reply(execution, 1, kv->gathered.size) || execution->answer == NULL)
+        return;
+    u8 digits[VALUE_NUMBER_SIZE];
+    value_array(execution->answer, 2);
+    value_bytes(execution->answer, digits, value_format_number((i64)next, digits));
+    value_array(execution->answer, scan.matches * format->strings);
+    buffer_append(execution->answer, kv->gathered.data, kv->gathered.size);
+}
+
+/* ---- random picks ---- */
+
+u64 kv_pick_seed(struct kv *kv)
+{
+    return kv_hash_pair(kv->now.id.index ^ kv->now.time_ns, kv->picks++);
+}
+
+/* A cell of the sparse array that kv_pick_distinct shuffles. */
+struct moved {
+    u64 position; /* plus 1; 0: the cell is unused */
+    u64 rank;
+};
+
+static struct moved *moved_at(struct moved *cells, u64 size, u64 position)
+{
+    u64 at = kv_hash_pair(position, 0) % size;
+    while (cells[at].position != 0 && cells[at].position != position + 1)
+        at = (at + 1) % size;
+    if (cells[at].position == 0)
+        cells[at] = (struct moved){position + 1, position};
+    return &cells[at];
+}
+
+/* The first steps of a Fisher-Yates shuffle of all ranks. */
+void kv_pick_distinct(u64 seed, u64 total, u64 count, u64 *ranks)
+{
+    ASSERT(count <= total);
+    u64 size = 3 * count + 1;
+    struct moved *cells = memory_alloc_zero(size, sizeof(*cells));
+    for (u64 i = 0; i < count; i++) {
+        struct moved *picked = moved_at(cells, size, i + kv_hash_pair(seed, i) % (total - i));
+        ranks[i] = picked->rank;
+        picked->rank = moved_at(cells, size, i)->rank;
+    }
+    memory_free(cells);
+}
+
+bool kv_reply_ranks(const struct execution *execution, const struct kv_tree *tree, const u64 *ranks,
+                    u64 count, const struct kv_format *format)
+{
+    struct kv_entry *entries = memory_alloc((count + 1) * sizeof(*entries));
+    u64 bytes = 0;
+    for (u64 i = 0; i < count; i++) {
+        entries[i] = kv_tree_at(tree, ranks[i]);
+        bytes += (u64)entries[i].key.size + entries[i].value.size;
+    }
+    bool fits = afford_formatted(execution, count, bytes, format);
+    if (fits && format->head != NULL)
+        format->head(execution->answer, count);
+    for (u64 i = 0; fits && i < count; i++)
+        format->write(execution->answer, &entries[i]);
+    memory_free(entries);
+    return fits;
+}
+
+/* A negative count allows repetitions. */
+static void reply_picks(const struct execution *execution, const struct kv_tree *tree, i64 wanted,
+                        const struct kv_format *format)
+{
+    u64 total = kv_tree_count(tree);
+    u64 count = wanted < 0 ? (u64)-wanted : (u64)wanted;
+    if (total == 0 || (wanted >= 0 && count >= total)) {
+        (void)kv_reply_span(execution, tree, (struct kv_span){.count = total}, format);
+        return;
+    }
+    if (!kv_afford(execution, 0, count))
+        return;
+    u64 seed = kv_pick_seed(execution->kv);
+    u64 *ranks = memory_alloc((count + 1) * sizeof(*ranks));
+    if (wanted >= 0)
+        kv_pick_distinct(seed, total, count, ranks);
+    for (u64 i = 0; wanted < 0 && i < count; i++)
+        ranks[i] = kv_hash_pair(seed, i) % total;
+    (void)kv_reply_ranks(execution, tree, ranks, count, format);
+    memory_free(ranks);
+}
+
+static const char *random_error(const struct execution *execution, const char *option, i64 *count)
+{
+    const struct kv_argument *arguments = execution->arguments;
+    if (option == NULL && execution->count > 2)
+        return KV_SYNTAX_ERROR;
+    if (!kv_number_parse(arguments[1].data, arguments[1].size, count))
+        return KV_NOT_AN_INTEGER;
+    if (*count == INT64_MIN)
+        return KV_OUT_OF_SIGNED_RANGE;
+    if (execution->count == 2)
+        return NULL;
+    if (execution->count > 3 || !kv_word_is(&arguments[2], option))
+        return KV_SYNTAX_ERROR;
+    return *count < -INT64_MAX / 2 || *count > INT64_MAX / 2 ? "ERR value is out of range" : NULL;
+}
+
+void kv_reply_random(const struct execution *execution, enum kv_type type, const char *option,
+                     const struct kv_format *plain, const struct kv_format *paired)
+{
+    struct kv_handle handle;
+    i64 count = 0;
+    if ((execution->count > 1 && !kv_passes(execution, random_error(execution, option, &count))) ||
+        !kv_open(execution, 0, type, &handle))
+        return;
+    const struct kv_tree *tree = &handle.value.entries;
+    u64 total = kv_tree_count(tree);
+    if (execution->count > 1)
+        reply_picks(execution, tree, count, execution->count == 3 ? paired : plain);
+    else if (total == 0)
+        value_null(execution->answer);
+    else
+        reply_picks(execution, tree, -1, &(struct kv_format){1, NULL, plain->write});
+}
+
+/* ---- arguments ---- */
+
+bool kv_parse_integer(const struct execution *execution, u32 argument, i64 *number)
+{
+    const struct kv_argument *text = &execution->arguments[argument];
+    return kv_passes(execution,
+                     kv_number_parse(text->data, text->size, number) ? NULL : KV_NOT_AN_INTEGER);
+}
+
+bool kv_parse_at_least(const struct execution *execution, u32 argument, i64 min, const char *error,
+                       u64 *number)
+{
+    const struct kv_argument *text = &execution->arguments[argument];
+    i64 parsed = 0;
+    bool valid = kv_number_parse(text->data, text->size, &parsed) && parsed >= min;
+    *number = (u64)parsed;
+    return kv_passes(execution, valid ? NULL : error);
+}
+
+bool kv_parse_timeout(const struct execution *execution, u32 argument)
+{
+    u64 ms;
+    u64 work;
+    if (!kv_afford_float(execution))
+        return false;
+    const char *error = kv_timeout_parse_counting(&execution->arguments[argument], &ms, &work);
+    execution->kv->forest.work += KV_UPDATE_WORK + work;
+    kv_charge_float(execution, work);
+    return kv_passes(execution, error);
+}
+
+bool kv_parse_multi_pop(const struct execution *execution, u32 argument, const char *front,
+                        const char *back, struct kv_multi_pop *pop)
+{
+    return kv_passes(execution, kv_multi_pop_parse(execution->arguments, execution->count, argument,
+                                                   front, back, pop));
+}

@@ -1,0 +1,37 @@
+/* kv_execute_zsets.h - what the handlers of sorted-set commands share.
+ *
+ * Thread: the state machine's. */
+#ifndef MAILRAFT_KV_EXECUTE_ZSETS_H
+#define MAILRAFT_KV_EXECUTE_ZSETS_H
+
+#include "server/kv/commands/kv_execute_collections.h"
+#include "server/kv/kv_score.h"
+
+/* Formats for entries of a sorted set's index. */
+extern const struct kv_format kv_zset_members;
+extern const struct kv_format kv_zset_members_with_scores;
+
+/* The member in an entry of the index. Its score is stored at entry->key.data. */
+static inline struct kv_argument kv_zset_member(const struct kv_entry *entry)
+{
+    return (struct kv_argument){entry->key.data + KV_SCORE_SIZE, entry->key.size - KV_SCORE_SIZE};
+}
+
+void kv_zset_write_score(struct buffer *to, double score);
+/* Appends the member and the score of an entry of the index. */
+void kv_zset_write_ranked(struct buffer *to, const struct kv_entry *entry);
+
+/* Whether the member exists in a sorted set, or in a set, where its score is 1. */
+bool kv_zset_find(const struct kv_collection *zset, const struct kv_argument *member,
+                  double *score);
+void kv_zset_put(struct kv_collection *zset, const struct kv_argument *member, double score);
+
+/* Parses a score, or with `is_bound` the end of a range, and pays for that. Replies with `error` if
+ * the text is no number. */
+bool kv_zset_parse_score(const struct execution *execution, const struct kv_argument *text,
+                         bool is_bound, const char *error, double *score);
+
+/* Reserves the cost of adding or removing so many members, with so many bytes in total. */
+bool kv_zset_afford_changes(const struct execution *execution, u64 members, u64 bytes);
+
+#endif

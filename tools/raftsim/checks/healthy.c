@@ -1,0 +1,287 @@
+/* healthy.c - see healthy.h. */
+#include "tools/raftsim/checks/healthy.h"
+
+#include <string.h>
+
+#include "server/storage/inside.h"
+#include "tools/raftsim/checks/checks_see.h"
+
+/* The longest acceptable wait: forwarding, queueing, replication and a new log segment. */
+static u64 wait_limit_ns(const struct cluster *cluster)
+{
+    const struct cluster_config *config = &cluster->config;
+    return config->election_timeout.max_ns + 10 * config->latency.max_ns +
+           20 * (config->disk_sync.max_ns + config->disk_read_ns);
+}
+
+void healthy_disturb(struct cluster *cluster)
+{
+    struct healthy *healthy = &cluster->checks.healthy;
+    if (healthy->pinned)
+        return;
+    healthy->disturbed_ns = cluster->world.now_ns;
+    healthy->since_ns = 0;
+    memset(healthy->members, 0, sizeof(healthy->members));
+}
+
+/* Storage notices that a shortage is over only at its next attempt or measurement, up to a second
+ * later. */
+static bool awaits_retry(const struct server *server)
+{
+    return server != NULL && (server->storage->preparer.problem.code != ERROR_NONE ||
+                              server->disk_space.budget.log_bytes != 0);
+}
+
+static bool any_awaits_retry(const struct cluster *cluster)
+{
+    for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1) {
+        if (awaits_retry(cluster->servers[cluster_set_first(rest)].server))
+            return true;
+    }
+    return false;
+}
+
+static bool will_run_out(const struct sim_server *server)
+{
+    for (u32 resource = 0; resource < RESOURCE_COUNT; resource++) {
+        if (server->shortages[resource].nth != 0)
+            return true;
+    }
+    return false;
+}
+
+/* Bulk load is a fault until its last value is sent, which an outage can delay. */
+static bool is_bulk_loading(const struct cluster *cluster)
+{
+    for (const struct client *client = cluster->clients; client != NULL; client = client->next) {
+        const struct asked *oldest =
+            client->flights != NULL ? client->flights->request : client->first;
+        if (oldest != NULL && oldest->op == CLIENT_SET && strcmp(client->name, "bulk") == 0)
+            return true;
+    }
+    return false;
+}
+
+/* A transfer holds writes while a slow target catches up and votes, so the admin request lasts for
+ * as long as that target replies. */
+static bool is_transferring(const struct cluster *cluster)
+{
+    server_id id = cluster_leader(cluster);
+    const struct server *leader = id != SERVER_NONE ? cluster->servers[id].server : NULL;
+    if (leader == NULL || leader->lead == NULL)
+        return false;
+    const struct leadership *leadership = &leader->lead->leadership;
+    for (u32 position = 0; position < leadership->count; position++) {
+        const struct progress *peer = &leadership->peers[position];
+        if (peer->id == leader->lead->transfer.target)
+            return !progress_is_silent(&leader->raft, peer, leadership->awake_ns);
+    }
+    return false;
+}
+
+static cluster_set serving(const struct cluster *cluster)
+{
+    cluster_set set = 0;
+    for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1) {
+        server_id id = cluster_set_first(rest);
+        set |= cluster->checks.healthy.members[id].serving_ns != 0 ? cluster_set_of(id) : 0;
+    }
+    return set;
+}
+
+bool healthy_is_complete(const struct cluster *cluster)
+{
+    return cluster->checks.healthy.since_ns != 0 && serving(cluster) == cluster->members.all;
+}
+
+static bool follows_without_fault(const struct cluster *cluster, server_id id, server_id leader)
+{
+    const struct sim_server *server = &cluster->servers[id];
+    const struct judged *judged = &cluster->checks.servers[id];
+    return sim_server_is_healthy(server) && !server->stray && !server->asked_to_stop &&
+           !will_run_out(server) && !awaits_retry(server->server) && !judged->damaged &&
+           server->server->raft.leader == leader &&
+           server->server->raft.log.last_index >=
+               cluster->servers[leader].server->raft.log.base.index;
+}
+
+/* A member that took long to reach its target may be far behind again, and gets a new one. */
+static bool has_caught_up(struct cluster *cluster, server_id id, server_id leader)
+{
+    struct healthy_member *member = &cluster->checks.healthy.members[id];
+    u64 last_index = cluster_last_index(cluster, leader);
+    if (member->target_index == 0 ||
+        cluster->world.now_ns > member->target_ns + wait_limit_ns(cluster)) {
+        member->target_index = last_index;
+        member->target_ns = cluster->world.now_ns;
+    }
+    return cluster->servers[id].server->raft.last_applied >=
+           u64_min(member->target_index, last_index);
+}
+
+/* Lets members begin to serve, and begins the period once they are a quorum. */
+static void admit(struct cluster *cluster, struct healthy *healthy)
+{
+    u64 now_ns = cluster->world.now_ns;
+    u64 grace_ns = cluster->config.election_timeout.max_ns + wait_limit_ns(cluster);
+    bool may_lack_space = any_awaits_retry(cluster);
+    if (may_lack_space)
+        healthy->shortage_ns = now_ns;
+    if (healthy->since_ns == 0 &&
+        (may_lack_space || is_bulk_loading(cluster) || is_transferring(cluster)))
+        healthy_disturb(cluster);
+    if (!cluster->timers_on || now_ns < healthy->disturbed_ns + grace_ns ||
+        cluster_is_changing(cluster))
+        return;
+    server_id leader = cluster_leader(cluster);
+    if (now_ns < cluster->checks.servers[leader].led_since_ns + grace_ns)
+        return;
+    cluster_set set = serving(cluster);
+    for (cluster_set rest = cluster->members.all & ~set; rest != 0; rest &= rest - 1) {
+        server_id id = cluster_set_first(rest);
+        if (follows_without_fault(cluster, id, leader) &&
+            !links_are_faulty(cluster, set | cluster_set_of(leader) | cluster_set_of(id)) &&
+            has_caught_up(cluster, id, leader)) {
+            set |= cluster_set_of(id);
+            healthy->members[id].serving_ns = now_ns;
+        }
+    }
+    if (healthy->since_ns == 0 && cluster_set_has(set, leader) &&
+        members_could_lead(cluster, set & ~cluster_lost(cluster)))
+        healthy->since_ns = now_ns;
+}
+
+/* From when on the commands at this server count; TIME_NEVER: they do not. */
+static u64 covered_since_ns(const struct healthy *healthy, server_id id)
+{
+    u64 serving_ns = healthy->members[id].serving_ns;
+    return healthy->since_ns != 0 && serving_ns != 0 ? u64_max(healthy->since_ns, serving_ns)
+                                                     : TIME_NEVER;
+}
+
+/* The rounds that the mail waiting for this server will take. */
+static u64 queued_rounds(const struct sim_server *server)
+{
+    const struct server *live = server->server;
+    u64 bytes = live->mailbox.peer_bytes + live->mailbox.client_bytes;
+    for (const struct mail *mail = live->mailbox.backlog.first; mail != NULL; mail = mail->next)
+        bytes += mail->size;
+    u64 rounds = bytes / live->options.round_bytes_max;
+    /* The dispatch design takes one message of a peer in each round. */
+    for (server_id peer = 1; peer <= server->cluster->count; peer++) {
+        u64 count = 0;
+        for (const struct mail *mail = server->readers[peer].first; mail != NULL; mail = mail->next)
+            count++;
+        rounds = u64_max(rounds, count);
+    }
+    return rounds;
+}
+
+/* With `background-sync 0` every round waits for a sync. If rounds are also small, the load can
+ * exceed what the disk syncs, and commands queue without limit. A server whose log has stopped
+ * growing is stalled, not overloaded. */
+static bool is_overloaded(const struct cluster *cluster)
+{
+    enum { ROUNDS_MAX = 4 }; /* a write passes the queue up to four times: see wait_limit_ns */
+    for (cluster_set rest = serving(cluster); rest != 0; rest &= rest - 1) {
+        const struct sim_server *server = &cluster->servers[cluster_set_first(rest)];
+        u64 idle_ns = cluster->world.now_ns - cluster->checks.servers[server->id].log_changed_ns;
+        if (server->server != NULL && server->server->options.background_sync_ns == 0 &&
+            idle_ns <= 2 * cluster->config.disk_sync.max_ns && queued_rounds(server) > ROUNDS_MAX)
+            return true;
+    }
+    return false;
+}
+
+/* A full send queue drops replies, and a simulated link, unlike TCP, drops frames without ending
+ * the connection. The follower cannot notice either, so the command waits for `forward-timeout`. */
+static bool may_be_dropped(struct cluster *cluster, const struct ledger_operation *operation)
+{
+    server_id leader = cluster_leader(cluster);
+    if (leader == SERVER_NONE || leader == operation->server)
+        return false;
+    return operation->invoked_ns <=
+           u64_max(cluster_link(cluster, operation->server, leader)->forward_dropped_ns,
+                   cluster_link(cluster, leader, operation->server)->forward_dropped_ns);
+}
+
+/* A new leader that rejects a resent write for lack of space cannot know whether an earlier leader
+ * appended it. The follower waits for its log to tell, until `forward-timeout`. */
+static bool is_left_open(const struct cluster *cluster, const struct client_connection *connection,
+                         const struct ledger_operation *operation)
+{
+    const struct server *server = cluster->servers[operation->server].server;
+    if (server == NULL || operation->execution != 0 ||
+        operation->invoked_ns > cluster->checks.healthy.shortage_ns)
+        return false;
+    for (const struct command *open = server->forwarding.open.first; open != NULL;
+         open = open->next) {
+        if (open->owner == connection->owner)
+            return true;
+    }
+    return false;
+}
+
+/* Looks at each connection's oldest command, since the others may have to wait for it. */
+static void check_waits(struct cluster *cluster, server_id id, u64 since_ns)
+{
+    const struct ledger *ledger = &cluster->checks.oracle.ledger;
+    u64 now_ns = cluster->world.now_ns;
+    for (const struct client *client = cluster->clients; client != NULL; client = client->next) {
+        const struct client_connection *connection = &client->connections[id];
+        const struct client_call *oldest = connection->calls;
+        if (oldest == NULL || oldest->operation == 0)
+            continue;
+        const struct ledger_operation *operation = &ledger->operations[oldest->operation];
+        u64 waited_ns = now_ns - u64_max(operation->invoked_ns, connection->advanced_ns);
+        if (waited_ns > wait_limit_ns(cluster) && !may_be_dropped(cluster, operation) &&
+            !is_left_open(cluster, connection, operation))
+            cluster_fail(cluster, "no long wait while healthy", 0,
+                         "a %s of client %s has waited " U64
+                         " ms at server %u; the cluster has been healthy for " U64 " ms",
+                         operation->writes ? "write" : "read", operation->client,
+                         waited_ns / NS_PER_MS, id, (now_ns - since_ns) / NS_PER_MS);
+    }
+}
+
+void healthy_tick(struct cluster *cluster)
+{
+    struct healthy *healthy = &cluster->checks.healthy;
+    u64 now_ns = cluster->world.now_ns;
+    if (healthy->enabled && !healthy_is_complete(cluster))
+        admit(cluster, healthy);
+    if (healthy->since_ns == 0)
+        return;
+    if (is_overloaded(cluster))
+        healthy->since_ns = now_ns;
+    for (cluster_set rest = serving(cluster); rest != 0; rest &= rest - 1) {
+        server_id id = cluster_set_first(rest);
+        u64 since_ns = covered_since_ns(healthy, id);
+        if (now_ns > since_ns && now_ns - since_ns > wait_limit_ns(cluster))
+            check_waits(cluster, id, since_ns);
+    }
+}
+
+/* A leader that is configured to keep less than a segment of log compacts without waiting for
+ * followers. They then install snapshots, which do not contain replies. */
+static bool is_caused_by_settings(const struct cluster *cluster, const char *text)
+{
+    server_id leader = cluster_leader(cluster);
+    if (leader == SERVER_NONE)
+        return false;
+    const struct server *server = cluster->servers[leader].server;
+    return strcmp(text, failure_words(COMMAND_ANSWER_LOST)) == 0 &&
+           server->options.snapshot_log_bytes < server->options.segment_bytes;
+}
+
+void healthy_error(struct cluster *cluster, const struct ledger_operation *operation,
+                   const char *text)
+{
+    if (operation->invoked_ns >= covered_since_ns(&cluster->checks.healthy, operation->server) &&
+        !is_caused_by_settings(cluster, text))
+        cluster_fail(cluster, "no error while healthy", 0,
+                     "server %u replies \"%s\" to client %s; the cluster has been healthy for " U64
+                     " ms",
+                     operation->server, text, operation->client,
+                     (cluster->world.now_ns - cluster->checks.healthy.since_ns) / NS_PER_MS);
+}

@@ -1,0 +1,44 @@
+/* healthy.h - while a quorum has no fault, its clients must see neither errors nor long waits.
+ *
+ * A member is *serving* once it has no fault, follows the leader and has caught up. A healthy
+ * period begins when the serving members are a quorum with the leader in it, their links have no
+ * fault, and the last change of faults or admin request is a grace period ago. The other members
+ * may have any fault. The next change or request ends the period; an election does not.
+ *
+ * An error counts if the command arrived at a serving member within the period. A wait counts for
+ * every command at such a member, also one that arrived during a fault. Both start afresh while a
+ * server that is configured to sync inline cannot keep up with the load. */
+#ifndef MAILRAFT_SIM_HEALTHY_H
+#define MAILRAFT_SIM_HEALTHY_H
+
+#include "tools/raftsim/checks/ledger.h"
+#include "tools/raftsim/world/cluster.h"
+
+struct healthy {
+    bool enabled;     /* by chaos; scenarios state their own expectations */
+    bool pinned;      /* nothing ends the period */
+    u64 disturbed_ns; /* the latest fault or admin request */
+    u64 shortage_ns;  /* when a server last may have lacked disk space */
+    u64 since_ns;     /* start of the current period; 0: none */
+    struct healthy_member {
+        u64 serving_ns;   /* since when; 0: it is not */
+        u64 target_index; /* it has caught up if it applies this in time; 0: not chosen yet */
+        u64 target_ns;    /* when that was chosen */
+    } members[CLUSTER_SERVERS_MAX + 1];
+};
+
+/* A fault begins or ends, or an admin request arrives. */
+void healthy_disturb(struct cluster *cluster);
+/* Called periodically: begins a period, or checks waiting times within one. */
+void healthy_tick(struct cluster *cluster);
+/* Whether a period has begun, and every member is serving. */
+bool healthy_is_complete(const struct cluster *cluster);
+/* The operation failed with an error that the model does not predict. */
+void healthy_error(struct cluster *cluster, const struct ledger_operation *operation,
+                   const char *text);
+
+/* Once all faults are healed: demands a healthy period, and completes membership changes or a
+ * transfer under load within it. Lets time pass. In healthy_probe.c. */
+void healthy_probe(struct cluster *cluster, u64 load_per_second);
+
+#endif

@@ -1,0 +1,186 @@
+/* healthy_probe.c - the fault-free phase at the end of a chaos run. See healthy.h. */
+#include <string.h>
+
+#include "server/rules/membership.h"
+#include "server/rules/trust.h"
+#include "tools/raftsim/checks/checks_see.h"
+
+enum { POLL_MS = 25, LOAD_MS = 500, LOAD_PER_SECOND_MIN = 100, SYNC_MS_MIN = 30, SYNC_MS_MAX = 60 };
+
+/* The leader's configuration if no change is planned or in progress; else NULL. */
+static const struct configuration *settled_configuration(const struct cluster *cluster)
+{
+    if (cluster_is_changing(cluster))
+        return NULL;
+    const struct configuration *configuration =
+        &cluster->servers[cluster_leader(cluster)].server->raft.configuration;
+    for (u32 i = 0; i < configuration->count; i++)
+        if (configuration->members[i].plan.change != 0)
+            return NULL;
+    return configuration;
+}
+
+/* Whether an operator still has a transfer or a membership change to send, or awaits a reply. */
+static bool has_open_order(const struct cluster *cluster)
+{
+    for (const struct client *client = cluster->clients; client != NULL; client = client->next) {
+        if ((client->first != NULL && client->first->op == CLIENT_TRANSFER) ||
+            (client->flights != NULL && client->flights->request->op == CLIENT_TRANSFER))
+            return true;
+    }
+    return false;
+}
+
+/* By the simulator's records: whether this directory's server was removed or has a newer one. */
+static bool has_left(struct cluster *cluster, u64 directory_id)
+{
+    for (server_id id = 1; id <= cluster->count; id++) {
+        u64 current = cluster->servers[id].disks;
+        for (u64 disk = 0; disk <= current; disk++) {
+            if (sim_directory_id(cluster, id, disk) == directory_id)
+                return disk < current || !cluster_set_has(cluster->members.all, id);
+        }
+    }
+    return false;
+}
+
+/* A server that joined through a member without an incarnation is refused once that member has
+ * left. The refusal tells the operator to start it on an empty directory. */
+static void reinitialise_refused(struct cluster *cluster)
+{
+    server_id leader = cluster_leader(cluster);
+    if (leader == SERVER_NONE)
+        return;
+    struct kin kin;
+    kin_take(&kin, &cluster->servers[leader].shown_configuration);
+    for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1) {
+        server_id id = cluster_set_first(rest);
+        const struct sim_server *server = &cluster->servers[id];
+        if (server->server != NULL && !server->stray &&
+            has_left(cluster, server->shown.joined_through) &&
+            cluster_last_index(cluster, id) == 0 &&
+            kinship_judge(&cluster->servers[leader].shown, &kin, id, &server->shown) ==
+                KIN_NOT_MET) {
+            cluster_wipe(cluster, id);
+            cluster_restart(cluster, id);
+        }
+    }
+}
+
+/* Lets a little time pass. Returns false after the deadline or a failure. */
+static bool keep_waiting(struct cluster *cluster, u64 deadline_ns)
+{
+    cluster_run(cluster, POLL_MS * NS_PER_MS);
+    return !cluster->failed && cluster->world.now_ns < deadline_ns;
+}
+
+/* Broken connections make followers resend their writes, which can leave the leader with megabytes
+ * of duplicates. A follower that has to wait for each tiny segment is retried at heartbeats. */
+static u64 backlog_ns(const struct cluster *cluster)
+{
+    enum { HEARTBEATS_PER_SEGMENT = 4 };
+    server_id id = cluster_leader(cluster);
+    const struct server *leader = id != SERVER_NONE ? cluster->servers[id].server : NULL;
+    if (leader == NULL || leader->lead == NULL)
+        return 0;
+    u64 segments = leader->lead->leadership.uncommitted_bytes / leader->options.segment_bytes;
+    return segments * HEARTBEATS_PER_SEGMENT * leader->options.heartbeat_ns;
+}
+
+static void change_vote(struct cluster *cluster, server_id id, bool votes)
+{
+    struct client *client = cluster_client(cluster, "probe");
+    const struct client_request request = {
+        .op = CLIENT_TRANSFER,
+        .change = {.kind = votes ? MEMBERSHIP_PROMOTE : MEMBERSHIP_DEMOTE, .server = id}};
+    u64 deadline_ns = cluster->world.now_ns + checks_progress_bound_ns(cluster);
+    do { /* a leader may still be registering its own start */
+        client_send(client, &request);
+        cluster_client_wait(cluster, client);
+    } while (strncmp(client_answer(client)->text, "BUSY", 4) == 0 &&
+             keep_waiting(cluster, deadline_ns));
+    while (client_answer(client)->kind == ANSWER_OK && keep_waiting(cluster, deadline_ns))
+        if (settled_configuration(cluster) != NULL &&
+            cluster_set_has(cluster_voters(cluster), id) == votes)
+            return;
+    cluster_fail(cluster, "membership changes complete while healthy", 0,
+                 "server %u was not %s; the reply to the request was \"%s\"", id,
+                 votes ? "promoted" : "demoted", client_answer(client)->text);
+}
+
+static void set_disks(struct cluster *cluster, enum cluster_disk_fault fault, u64 ns)
+{
+    for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1)
+        cluster_disk(cluster, cluster_set_first(rest), fault, ns);
+}
+
+/* With other settings a follower on a slow disk may fall behind, or need a snapshot. */
+static bool all_use_the_writer(const struct cluster *cluster)
+{
+    for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1) {
+        const struct server_options *options = &cluster->servers[cluster_set_first(rest)].options;
+        if (options->background_sync_ns == 0 ||
+            options->snapshot_log_bytes < options->segment_bytes)
+            return false;
+    }
+    return true;
+}
+
+/* Equally slow disks are no reason for the leader to abort a transfer. The election that follows
+ * waits for the disks, so it may take several attempts, and another server may win. */
+static void transfer_to(struct cluster *cluster, server_id id, u64 load_per_second)
+{
+    struct client *client = cluster_client(cluster, "probe");
+    set_disks(cluster, CLUSTER_DISK_SLOW,
+              rng_range(&cluster->load_rng, SYNC_MS_MIN, SYNC_MS_MAX) * NS_PER_MS);
+    /* The deadline is based on measured syncs, and a light load may not cause one in time. */
+    cluster_load(cluster, u64_max(load_per_second, LOAD_PER_SECOND_MIN), 2 * LOAD_MS * NS_PER_MS, 0,
+                 0);
+    cluster_run(cluster, LOAD_MS * NS_PER_MS);
+    client_send(client, &(struct client_request){.op = CLIENT_TRANSFER, .target = id});
+    cluster_client_wait(cluster, client);
+    const char *reply = client_answer(client)->text;
+    if (strstr(reply, "take over in time") != NULL || strstr(reply, "has not replied") != NULL)
+        cluster_fail(cluster, "no aborted transfer while healthy", 0,
+                     "server %u did not take over; the reply to the request was \"%s\"", id, reply);
+    set_disks(cluster, CLUSTER_DISK_HEAL, 0);
+}
+
+void healthy_probe(struct cluster *cluster, u64 load_per_second)
+{
+    struct healthy *healthy = &cluster->checks.healthy;
+    u64 deadline_ns = cluster->world.now_ns + checks_time_to_settle_ns(cluster);
+    u64 longest_backlog_ns = 0;
+    /* A server that lost its disk cannot be promoted, and the others' votes may all be needed. */
+    while (!healthy_is_complete(cluster) || has_open_order(cluster) ||
+           (cluster_lost(cluster) == 0 && settled_configuration(cluster) == NULL)) {
+        reinitialise_refused(cluster);
+        longest_backlog_ns = u64_max(longest_backlog_ns, backlog_ns(cluster));
+        if (keep_waiting(cluster, deadline_ns + longest_backlog_ns))
+            continue;
+        if (!healthy_is_complete(cluster))
+            cluster_fail(cluster, "progress", 0,
+                         "all faults are healed, but no healthy period begins");
+        else
+            cluster_fail(cluster, "membership changes complete while healthy", 0,
+                         "a change requested during the faults neither completes nor fails");
+        return;
+    }
+    const struct configuration *configuration = settled_configuration(cluster);
+    cluster_set followers = cluster_members_now(cluster) & ~cluster_leaders(cluster);
+    cluster_load(cluster, load_per_second, LOAD_MS * NS_PER_MS, 0, 0);
+    if (configuration == NULL || configuration->feature < FEATURE_MEMBERSHIP || followers == 0 ||
+        cluster_lost(cluster) != 0)
+        return;
+    server_id id = cluster_pick(&cluster->load_rng, followers);
+    if (cluster_set_has(cluster_voters(cluster), id) && all_use_the_writer(cluster) &&
+        rng_chance(&cluster->load_rng, 1, 2)) {
+        transfer_to(cluster, id, load_per_second);
+        return;
+    }
+    healthy->pinned = true;
+    if (cluster_set_has(cluster_voters(cluster), id))
+        change_vote(cluster, id, false);
+    change_vote(cluster, id, true);
+    healthy->pinned = false;
+}

@@ -1,0 +1,350 @@
+/* model.c - the model's entry points, with sessions, users and transactions. See model.h. */
+#include "tools/raftsim/checks/model.h"
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#include "common/value.h"
+#include "server/kv/kv_origin.h"
+#include "server/kv/kv_transaction.h"
+#include "tools/raftsim/checks/model_scripts.h"
+#include "tools/raftsim/checks/model_state.h"
+#include "tools/raftsim/world/world.h"
+
+/* A watched key as kv_transaction.h encodes it: index, existence, key size, key. */
+enum { WATCH_EXISTED = 8, WATCH_KEY_SIZE = 9, WATCH_KEY = 13 };
+
+/* ---- quotas ---- */
+
+/* Returns the error if a quota refuses this command, else OK. RENAME is missing because simulated
+ * clients never rename a key to a longer name. */
+static struct model_answer admit(const struct model *model, enum kv_command code)
+{
+    static const bool grows[KV_COMMAND_END] = {
+        [KV_SET] = true,     [KV_MSET] = true,      [KV_GETSET] = true,    [KV_APPEND] = true,
+        [KV_INCR] = true,    [KV_CAS] = true,       [KV_RAFT_CAS] = true,  [KV_LPUSH] = true,
+        [KV_RPUSH] = true,   [KV_RPOPLPUSH] = true, [KV_HSET] = true,      [KV_SADD] = true,
+        [KV_ZINCRBY] = true, [KV_XADD] = true,      [KV_BRPOPLPUSH] = true};
+    const struct quota *quota = &model->quota;
+    u64 limit = model->maxmemory != MAXMEMORY_AUTO ? model->maxmemory : quota->configured_bytes;
+    if (limit == MAXMEMORY_AUTO && !quota->advisory)
+        limit = quota->derived_bytes;
+    if (grows[code] && limit != 0 && model->used_bytes > limit)
+        return model_error("OOM");
+    if (grows[code] && !quota->advisory && quota->disk_bytes != 0 &&
+        model->used_bytes > quota->disk_bytes)
+        return model_error("NOSPACE");
+    return model_number(MODEL_OK);
+}
+
+static struct model_answer raft_maxmemory(struct model *model, const struct model_call *call)
+{
+    if (model->now.level < KV_LEVEL_QUOTAS)
+        return model_error("ERR");
+    bool automatic = kv_word_is(&call->arguments[0], "auto");
+    model->maxmemory = automatic ? MAXMEMORY_AUTO : model_argument(call, 0);
+    return model_number(MODEL_OK);
+}
+
+/* ---- sessions and users ---- */
+
+static struct model_answer open_session(struct model *model, const struct model_call *call)
+{
+    struct model_answer answer = model_number((i64)model->now.id.index);
+    if (!model_knows_user(model, call->user, &answer))
+        return answer;
+    u64 ttl_ns = model_argument(call, 2) * NS_PER_MS;
+    model->sessions = sim_grow(model->sessions, &model->session_capacity, model->session_count,
+                               sizeof(*model->sessions));
+    model->sessions[model->session_count++] =
+        (struct model_session){.id = model->now.id.index,
+                               .owner = call->user,
+                               .ttl_ns = ttl_ns,
+                               .end_ns = model->now.time_ns + ttl_ns};
+    return answer;
+}
+
+static struct model_answer raft_session(struct model *model, const struct model_call *call)
+{
+    if (kv_word_is(&call->arguments[0], "open"))
+        return open_session(model, call);
+    struct model_answer answer = model_number(MODEL_OK);
+    struct model_session *session =
+        model_use_session(model, call->user, model_argument(call, 1), &answer);
+    if (session != NULL && kv_word_is(&call->arguments[0], "close"))
+        model_end_session(model, session);
+    else if (session != NULL && call->count == 4)
+        session->acknowledged = u64_max(session->acknowledged, model_argument(call, 3));
+    return answer;
+}
+
+static struct model_answer raft_do(struct model *model, const struct model_call *call)
+{
+    struct model_answer error = model_error("ERR");
+    struct model_call inner = *call;
+    inner.code = kv_command_find(call->arguments[2].data, call->arguments[2].size)->command;
+    inner.arguments += 3;
+    inner.count -= 3;
+    if (model_is_too_new(model, inner.code))
+        return error;
+    struct model_session *session =
+        model_use_session(model, call->user, model_argument(call, 0), &error);
+    u64 sequence = model_argument(call, 1);
+    if (session == NULL)
+        return error;
+    if (sequence <= session->acknowledged)
+        return model_error("FORGOTTEN");
+    session->replies =
+        sim_grow(session->replies, &session->reply_capacity, sequence, sizeof(*session->replies));
+    struct model_reply *reply = &session->replies[sequence];
+    if (reply->executed)
+        return reply->answer;
+    error = admit(model, inner.code);
+    if (error.refused)
+        return error;
+    *reply = (struct model_reply){true, model_key_command(model, &inner)};
+    return reply->answer;
+}
+
+static struct model_answer raft_user(struct model *model, const struct model_call *call)
+{
+    if (model->now.level < KV_LEVEL_USERS)
+        return model_error("ERR");
+    u32 user = crc32c(0, call->arguments[1].data, call->arguments[1].size);
+    u32 *slot = model_user(model, user);
+    if (kv_word_is(&call->arguments[0], "set")) {
+        slot = slot != NULL ? slot : model_user(model, 0);
+        ASSERT(slot != NULL);
+        *slot = user;
+        model->has_users = true;
+        return model_number(MODEL_OK);
+    }
+    if (slot == NULL)
+        return model_number(0);
+    *slot = 0;
+    for (u32 i = 0; i < model->session_count; i++)
+        if (model->sessions[i].owner == user)
+            model->sessions[i].end_ns = 0;
+    return model_number(1);
+}
+
+/* ---- commands and transactions ---- */
+
+static struct model_answer watch(struct model *model, const struct model_call *call)
+{
+    u32 crc = 0;
+    for (u32 i = 0; i < call->count; i++) {
+        const struct kv_argument *key = &call->arguments[i];
+        u8 head[WATCH_KEY];
+        store_u64(head, model->now.id.index);
+        head[WATCH_EXISTED] = model_item(model, key)->value != NULL;
+        store_u32(head + WATCH_KEY_SIZE, key->size);
+        crc = crc32c(crc32c(crc, head, sizeof(head)), key->data, key->size);
+    }
+    return model_number(crc);
+}
+
+static bool watched_key_changed(struct model *model, const u8 *at, const u8 *end)
+{
+    while (at < end) {
+        const struct kv_argument key = {at + WATCH_KEY, load_u32(at + WATCH_KEY_SIZE)};
+        model_reserve(model);
+        const struct model_item *item = model_item(model, &key);
+        u64 removed = u64_max(item->removed, model->removed[model_group(item)]);
+        u64 modified = item->value != NULL ? item->modified : u64_max(model->cleared, removed);
+        if (modified > load_u64(at))
+            return true;
+        at += WATCH_KEY + key.size;
+    }
+    return false;
+}
+
+static bool is_script(const struct model_call *call, enum model_script script)
+{
+    const struct kv_argument source = model_script_source(script);
+    return kv_argument_equals(&call->arguments[0], &source);
+}
+
+/* Stores the value after its big-endian size, and returns that size read as little-endian. */
+static struct model_answer eval_pack(struct model *model, const struct model_call *call)
+{
+    if (model->now.level < KV_LEVEL_LIBRARIES)
+        return model_error("ERR");
+    struct model_answer admitted = admit(model, KV_SET);
+    if (admitted.refused)
+        return admitted;
+    const struct kv_argument *value = &call->arguments[3];
+    u8 *packed = sim_alloc(2 + value->size);
+    packed[0] = (u8)(value->size >> 8);
+    packed[1] = (u8)value->size;
+    memcpy(packed + 2, value->data, value->size);
+    const struct kv_argument arguments[] = {call->arguments[2], {packed, 2 + value->size}};
+    (void)model_key_command(
+        model, &(const struct model_call){.code = KV_SET, .arguments = arguments, .count = 2});
+    i64 size = packed[0] + 256 * packed[1];
+    sim_free(packed);
+    return model_number(size);
+}
+
+/* The estimate itself is not specified, but it is at least the size of the value. */
+static struct model_answer eval_usage(struct model *model, const struct model_call *call)
+{
+    if (model->now.level < KV_LEVEL_LIBRARIES)
+        return model_error("ERR");
+    const struct model_item *item = model_item(model, &call->arguments[2]);
+    return model_number(item->value != NULL ? (i64)item->value_size : MODEL_NULL);
+}
+
+/* The last page: keys whose hash has its top bit set. Earlier levels ignore the cursor. */
+static struct model_answer eval_scan(struct model *model)
+{
+    i64 keys = 0;
+    for (u8 name[] = "api1"; name[3] <= '9'; name[3]++) {
+        const struct model_item *item = model_item(model, &(const struct kv_argument){name, 4});
+        bool is_on_page = XXH3_64bits(item->key, item->key_size) >> 63 != 0;
+        if (item->value != NULL && (is_on_page || model->now.level < KV_LEVEL_LIBRARIES))
+            keys = model_answer_add(keys, crc32c(0, item->key, item->key_size));
+    }
+    return model_number(model_answer_add(model_answer_add(0, crc32c(0, "0", 1)), keys));
+}
+
+static struct model_answer eval(struct model *model, const struct model_call *call)
+{
+    if (is_script(call, MODEL_SCRIPT_PACK))
+        return eval_pack(model, call);
+    if (is_script(call, MODEL_SCRIPT_USAGE))
+        return eval_usage(model, call);
+    if (is_script(call, MODEL_SCRIPT_SCAN))
+        return eval_scan(model);
+    if (is_script(call, MODEL_SCRIPT_RUNAWAY) || is_script(call, MODEL_SCRIPT_RUNAWAY_LISTS))
+        return model_error("ERR"); /* and its writes are undone */
+    struct model_call inner = *call;
+    inner.code = is_script(call, MODEL_SCRIPT_SWAP) ? KV_GETSET : KV_GETDEL;
+    inner.arguments += 2;
+    inner.count -= 2;
+    struct model_answer admitted = admit(model, inner.code);
+    return admitted.refused ? admitted : model_key_command(model, &inner);
+}
+
+static struct model_answer execute(struct model *model, const u8 *command, size_t size)
+{
+    struct kv_argument arguments[MODEL_ARGUMENTS_MAX];
+    struct model_call call = {.arguments = arguments, .value_bytes_max = load_u32(command + 4)};
+    int count = kv_command_decode(command, size, &call.code, arguments, MODEL_ARGUMENTS_MAX);
+    ASSERT(count >= 0);
+    const struct kv_argument user = kv_command_user(command);
+    call.count = (u32)count;
+    call.wall_us = kv_origin_of(command).wall_us;
+    call.user = user.size > 0 ? crc32c(0, user.data, user.size) : 0;
+    model_reserve(model);
+    if (model->now.level < KV_LEVEL_LIVES && call.code > KV_FLUSHALL &&
+        (call.code == KV_WATCH || kv_command_info(call.code)->writes))
+        return model_error("ERR");
+    if (call.code == KV_EVAL)
+        return eval(model, &call);
+    if (call.code == KV_WATCH)
+        return watch(model, &call);
+    if (call.code == KV_RAFT_SESSION)
+        return raft_session(model, &call);
+    if (call.code == KV_RAFT_DO)
+        return raft_do(model, &call);
+    if (call.code == KV_RAFT_USER)
+        return raft_user(model, &call);
+    if (call.code == KV_RAFT_MAXMEMORY)
+        return raft_maxmemory(model, &call);
+    return model_key_command(model, &call);
+}
+
+struct model_answer model_apply(struct model *model, const u8 *command, size_t size)
+{
+    if (command[0] == KV_EXTENDED && model->now.level < KV_LEVEL_QUOTAS)
+        return model_error("ERR");
+    if (!kv_transaction_is(command, size)) {
+        struct model_answer admitted = admit(model, kv_opcode_of(command));
+        return admitted.refused ? admitted : execute(model, command, size);
+    }
+    if (model->now.level < KV_LEVEL_LIVES)
+        return model_error("ERR");
+    size_t at = kv_transaction_first(command, size);
+    struct kv_argument part;
+    for (size_t next = at; kv_transaction_next(command, size, &next, &part);) {
+        if (model_is_too_new(model, kv_opcode_of(part.data)))
+            return model_error("ERR");
+        struct model_answer admitted = admit(model, kv_opcode_of(part.data));
+        if (admitted.refused)
+            return admitted;
+    }
+    if (watched_key_changed(model, command + KV_TRANSACTION_HEAD_SIZE, command + at))
+        return model_number(MODEL_ABORTED);
+    i64 all = 0;
+    while (kv_transaction_next(command, size, &at, &part))
+        all = model_answer_add(all, execute(model, part.data, part.size).number);
+    return model_number(all);
+}
+
+struct model_answer model_read(struct model *model, const struct machine_context *context,
+                               const u8 *command, size_t size)
+{
+    model->now = *context;
+    return execute(model, command, size);
+}
+
+/* ---- servers' replies ---- */
+
+static i64 fingerprint(const u8 **at, const u8 *end, bool unordered);
+
+/* Consumes the elements of a set or a map, in any order, or of a list of pairs. */
+static i64 fingerprint_of_group(const u8 **at, const u8 *end, u8 type, u64 values)
+{
+    i64 all = 0;
+    for (u64 i = 0; i < values; i += type == '~' ? 1 : 2) {
+        i64 element = fingerprint(at, end, false);
+        if (type != '~')
+            element = model_answer_add(model_answer_add(0, element), fingerprint(at, end, false));
+        all = type == VALUE_TYPE_PAIRS ? model_answer_add(all, element) : all + element;
+    }
+    return all;
+}
+
+/* Consumes one value with all its elements. */
+static i64 fingerprint(const u8 **at, const u8 *end, bool unordered)
+{
+    struct value value;
+    u8 type = *at < end ? **at : 0;
+    *at += value_read(*at, (size_t)(end - *at), &value);
+    const struct kv_argument text = {value.data, (u32)value.size};
+    i64 number = 0;
+    switch (value.kind) {
+    case VALUE_WORD:
+        return kv_word_is(&text, "ok") ? MODEL_OK : INT64_MIN;
+    case VALUE_NULL:
+        return type == '*' ? MODEL_ABORTED : MODEL_NULL;
+    case VALUE_INTEGER:
+        return model_parse(&text, &number) ? number : INT64_MIN;
+    case VALUE_BYTES:
+        return crc32c(0, text.data, text.size);
+    case VALUE_ERROR: {
+        const u8 *space = memchr(text.data, ' ', text.size);
+        return crc32c(0, text.data, space != NULL ? (size_t)(space - text.data) : text.size);
+    }
+    case VALUE_ARRAY:
+        for (u64 i = 0; i < value.count; i++) {
+            i64 element = fingerprint(at, end, unordered);
+            number = unordered ? number + element : model_answer_add(number, element);
+        }
+        return number;
+    case VALUE_OTHER:
+        return type == ',' ? crc32c(0, text.data, text.size)
+                           : fingerprint_of_group(at, end, type, value.count);
+    case VALUE_NONE:
+        break;
+    }
+    return INT64_MIN;
+}
+
+struct model_answer model_answer_of(const u8 *reply, size_t size, bool unordered)
+{
+    const u8 *at = reply;
+    return (struct model_answer){size > 0 && reply[0] == '-',
+                                 fingerprint(&at, reply + size, unordered)};
+}

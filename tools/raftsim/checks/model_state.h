@@ -1,0 +1,71 @@
+/* model_state.h - the model's keys, sessions and replies, for the files that model commands. */
+#ifndef MAILRAFT_SIM_MODEL_STATE_H
+#define MAILRAFT_SIM_MODEL_STATE_H
+
+#include "common/crc32c.h"
+#include "tools/raftsim/checks/model.h"
+
+enum { MODEL_ARGUMENTS_MAX = 12, MODEL_OK = 0, MODEL_NULL = -1, MODEL_ABORTED = -2 };
+
+struct model_call {
+    enum kv_command code;
+    const struct kv_argument *arguments;
+    u32 count;
+    u32 value_bytes_max;
+    u32 user;    /* checksum of the name; 0: unrestricted */
+    u64 wall_us; /* of the origin server */
+};
+
+static inline struct model_answer model_number(i64 number)
+{
+    return (struct model_answer){.number = number};
+}
+
+static inline struct model_answer model_error(const char *code)
+{
+    return (struct model_answer){.refused = true, .number = crc32c(0, code, strlen(code))};
+}
+
+/* Accepts only the canonical decimal form. */
+bool model_parse(const struct kv_argument *text, i64 *number);
+/* The argument at `position`, which must be a number. */
+u64 model_argument(const struct model_call *call, u32 position);
+
+/* Makes space for the keys of one command, so that items do not move while it runs. */
+void model_reserve(struct model *model);
+/* The key's item; its value is NULL if the key is absent. */
+struct model_item *model_item(struct model *model, const struct kv_argument *key);
+u32 model_group(const struct model_item *item);
+/* Keeps the first `offset` bytes of the value and writes `data` after them. Keeps the expiry. */
+void model_write(struct model *model, struct model_item *item, u32 offset,
+                 const struct kv_argument *data);
+/* Makes an absent key an empty collection. */
+void model_create(struct model *model, struct model_item *item, enum kv_type type);
+/* Gives a changed value its revision, and notes the change for watchers. */
+void model_touch(struct model *model, struct model_item *item);
+/* Gives `target` the value of another key. Keeps the expiry. */
+void model_copy(struct model *model, struct model_item *target, const struct model_item *source);
+void model_set_expiry(struct model *model, struct model_item *item, u64 end_ns, u64 session);
+/* Returns whether the key existed. */
+bool model_remove(struct model *model, struct model_item *item);
+void model_clear(struct model *model);
+
+struct model_session *model_session(struct model *model, u64 id);
+/* The slot with this user, or NULL. */
+u32 *model_user(struct model *model, u32 user);
+/* Whether the caller still exists; sets `*error` if not. */
+bool model_knows_user(struct model *model, u32 user, struct model_answer *error);
+/* Renews and returns the session if the caller may use it; else sets `*error` and returns NULL. */
+struct model_session *model_use_session(struct model *model, u32 user, u64 id,
+                                        struct model_answer *error);
+/* Also removes the keys bound to the session. */
+void model_end_session(struct model *model, struct model_session *session);
+
+/* Executes a command on keys: model_commands.c. */
+struct model_answer model_key_command(struct model *model, const struct model_call *call);
+/* Executes a command on a collection: model_collections.c. */
+struct model_answer model_collection_command(struct model *model, const struct model_call *call);
+/* Whether it is such a command, and the feature level does not allow it yet. */
+bool model_is_too_new(const struct model *model, enum kv_command code);
+
+#endif

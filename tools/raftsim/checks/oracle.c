@@ -1,0 +1,170 @@
+/* oracle.c - see oracle.h. */
+#include "tools/raftsim/checks/oracle.h"
+
+#include "tools/raftsim/checks/checks_see.h"
+
+static const struct {
+    const char *property;
+    const char *text;
+} violations[] = {
+    [LEDGER_WRONG_REPLY] = {"linearizability", "got a reply that no execution explains"},
+    [LEDGER_EXECUTED_TWICE] = {"applied once", "was executed twice"},
+    [LEDGER_REJECTED_AND_EXECUTED] = {"definite errors", "was both rejected and executed"},
+    [LEDGER_REAL_TIME_ORDER] = {"linearizability", "had completed before it arrived"},
+    [LEDGER_CONNECTION_ORDER] = {"connection order", "precedes it on the same connection"},
+};
+
+enum { DESCRIPTION_SIZE = 160 };
+
+static const char *describe(const struct ledger *ledger, u32 id, char text[DESCRIPTION_SIZE])
+{
+    const struct ledger_operation *operation = &ledger->operations[id];
+    (void)snprintf(text, DESCRIPTION_SIZE, "%s %u (client %s, server %u, " U64 ".%06" PRIu64 " s)",
+                   operation->writes ? "write" : "read", id, operation->client, operation->server,
+                   operation->invoked_ns / NS_PER_S, operation->invoked_ns % NS_PER_S / NS_PER_US);
+    return text;
+}
+
+static void report(struct sim_server *server, enum ledger_verdict verdict, u32 id,
+                   const char *reply)
+{
+    if (verdict == LEDGER_VALID)
+        return;
+    const struct ledger *ledger = &server->cluster->checks.oracle.ledger;
+    char text[DESCRIPTION_SIZE];
+    cluster_fail(server->cluster, violations[verdict].property,
+                 cluster_set_of(server->id) | cluster_set_of(ledger->operations[id].server),
+                 "%s %s%s%s", describe(ledger, id, text), violations[verdict].text,
+                 reply[0] != '\0' ? ": " : "", reply);
+}
+
+/* Returns 0 for a command that no simulated client sent, such as a checker's own read. */
+static u32 operation_of(const struct oracle *oracle, const u8 *command, size_t size)
+{
+    u32 id = size >= KV_ENCODING_HEADER_SIZE ? load_u32(command + 4) - ORACLE_LIMIT_BASE : 0;
+    return id <= oracle->ledger.count ? id : 0;
+}
+
+static struct model_answer replay(const struct oracle *oracle, const struct oracle_entry *entry,
+                                  struct model *model)
+{
+    model->quota = entry->quota;
+    model_pass_time(model, &entry->context);
+    if (entry->size == 0)
+        return (struct model_answer){0};
+    return model_apply(model, oracle->commands + entry->offset, entry->size);
+}
+
+struct model_answer oracle_apply(struct sim_server *server, const struct machine_context *context,
+                                 const u8 *command, size_t size)
+{
+    struct oracle *oracle = &server->cluster->checks.oracle;
+    struct model *model = &server->cluster->checks.acknowledged.model;
+    oracle->entries = sim_grow(oracle->entries, &oracle->entry_capacity, oracle->entry_count,
+                               sizeof(*oracle->entries));
+    struct oracle_entry *entry = &oracle->entries[oracle->entry_count++];
+    *entry = (struct oracle_entry){*context, oracle->quota, oracle->commands_size, size, 0};
+    oracle->commands_size += size;
+    oracle->commands =
+        sim_grow(oracle->commands, &oracle->commands_capacity, oracle->commands_size, 1);
+    if (size > 0)
+        memcpy(oracle->commands + entry->offset, command, size);
+    struct model_answer answer = replay(oracle, entry, model);
+    entry->changes = model->changes;
+    u32 id = operation_of(oracle, command, size);
+    if (id != 0)
+        report(server, ledger_execute(&oracle->ledger, id, context->id.index, answer), id, "");
+    return answer;
+}
+
+/* Callers ask about recent indexes, so the search starts at the end. */
+static u64 entries_through(const struct oracle *oracle, u64 index)
+{
+    u64 count = oracle->entry_count;
+    while (count > 0 && oracle->entries[count - 1].context.id.index > index)
+        count--;
+    return count;
+}
+
+u64 oracle_changes(const struct oracle *oracle, u64 index)
+{
+    u64 count = entries_through(oracle, index);
+    return count > 0 ? oracle->entries[count - 1].changes : 0;
+}
+
+static struct model *model_at(struct checks *checks, u64 index)
+{
+    struct oracle *oracle = &checks->oracle;
+    u64 count = entries_through(oracle, index);
+    if (count == oracle->entry_count)
+        return &checks->acknowledged.model;
+    if (count < oracle->past_count) {
+        model_deinit(&oracle->past);
+        oracle->past_count = 0;
+    }
+    while (oracle->past_count < count)
+        (void)replay(oracle, &oracle->entries[oracle->past_count++], &oracle->past);
+    return &oracle->past;
+}
+
+void oracle_read(struct sim_server *server, const struct machine_context *context,
+                 const u8 *command, size_t size, bool refused)
+{
+    struct checks *checks = &server->cluster->checks;
+    struct ledger *ledger = &checks->oracle.ledger;
+    u32 id = operation_of(&checks->oracle, command, size);
+    if (id == 0)
+        return;
+    causes_read(server, ledger->operations[id].invoked_ns);
+    struct model_answer expected =
+        model_read(model_at(checks, context->id.index), context, command, size);
+    if (refused && !expected.refused) /* the ledger would take it for a definite error */
+        report(server, LEDGER_WRONG_REPLY, id, "an error from the state machine");
+    report(server, ledger_execute(ledger, id, context->id.index, expected), id, "");
+}
+
+void oracle_reply(struct sim_server *server, u32 id, const struct model_answer *reply,
+                  const char *text)
+{
+    struct ledger *ledger = &server->cluster->checks.oracle.ledger;
+    report(server, ledger_reply(ledger, id, reply), id, text);
+    if (ledger->operations[id].outcome != LEDGER_COMPLETED)
+        healthy_error(server->cluster, &ledger->operations[id], text);
+}
+
+void oracle_rewind(struct cluster *cluster, u64 entry_count, const struct quota *quota)
+{
+    struct oracle *oracle = &cluster->checks.oracle;
+    struct model *model = &cluster->checks.acknowledged.model;
+    model_deinit(model);
+    model_deinit(&oracle->past);
+    oracle->past_count = 0;
+    oracle->entry_count = entry_count;
+    oracle->quota = *quota;
+    for (u64 i = 0; i < entry_count; i++)
+        (void)replay(oracle, &oracle->entries[i], model);
+}
+
+const char *oracle_verify(struct oracle *oracle, struct buffer *why)
+{
+    struct ledger *ledger = &oracle->ledger;
+    u32 earlier = 0;
+    u32 later = 0;
+    enum ledger_verdict verdict = ledger_verify(ledger, &earlier, &later);
+    if (verdict == LEDGER_VALID)
+        return NULL;
+    char texts[2][DESCRIPTION_SIZE];
+    buffer_append_format(why, "%s took effect at index " U64 ", but %s at index " U64 " %s\n",
+                         describe(ledger, later, texts[0]), ledger->operations[later].index,
+                         describe(ledger, earlier, texts[1]), ledger->operations[earlier].index,
+                         violations[verdict].text);
+    return violations[verdict].property;
+}
+
+void oracle_deinit(struct oracle *oracle)
+{
+    ledger_deinit(&oracle->ledger);
+    model_deinit(&oracle->past);
+    sim_free(oracle->entries);
+    sim_free(oracle->commands);
+}

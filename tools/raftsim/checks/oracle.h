@@ -1,0 +1,56 @@
+/* oracle.h - connects a running cluster to the model and the ledger.
+ *
+ * Every encoded command carries a size limit. Simulated clients add the operation's ID to a limit
+ * that they never reach, so an operation is recognised wherever it is executed, without help from
+ * the servers. A guest's commands are opaque; guest.h checks those. */
+#ifndef MAILRAFT_SIM_ORACLE_H
+#define MAILRAFT_SIM_ORACLE_H
+
+#include "tools/raftsim/checks/ledger.h"
+
+struct cluster;
+struct sim_server;
+
+enum { ORACLE_LIMIT_BASE = 1024 * 1024 };
+
+/* An entry that the model has applied. */
+struct oracle_entry {
+    struct machine_context context;
+    struct quota quota; /* in force */
+    u64 offset;         /* of its command in oracle.commands */
+    u64 size;           /* 0: no command */
+    u64 changes;        /* model.changes after the entry */
+};
+
+struct oracle {
+    struct ledger ledger;
+    struct oracle_entry *entries; /* by rising index */
+    u64 entry_count, entry_capacity;
+    struct quota quota; /* from the latest quota entry */
+    u64 quota_index;
+    u8 *commands;
+    u64 commands_size, commands_capacity;
+    struct model past; /* replayed on demand, for reads at a leader that has been succeeded */
+    u64 past_count;    /* entries applied to it */
+};
+
+void oracle_deinit(struct oracle *oracle);
+
+/* The first server applies an entry; `size` is 0 without a command. Returns the model's reply. */
+struct model_answer oracle_apply(struct sim_server *server, const struct machine_context *context,
+                                 const u8 *command, size_t size);
+/* A server has executed a read; `refused` if its state machine replied with an error. */
+void oracle_read(struct sim_server *server, const struct machine_context *context,
+                 const u8 *command, size_t size, bool refused);
+/* A server replies to its client; `reply` as for ledger_reply, `text` for the failure message. */
+void oracle_reply(struct sim_server *server, u32 id, const struct model_answer *reply,
+                  const char *text);
+/* A restore has lost all but the first `entry_count` entries; `quota` was in force after those. */
+void oracle_rewind(struct cluster *cluster, u64 entry_count, const struct quota *quota);
+/* Checks the order of all operations so far. Returns NULL, or the violated property with a
+ * description in `why`. */
+const char *oracle_verify(struct oracle *oracle, struct buffer *why);
+/* The model's `changes` after all entries through `index`. */
+u64 oracle_changes(const struct oracle *oracle, u64 index);
+
+#endif

@@ -1,0 +1,249 @@
+/* workload.c - clients that use transactions, sessions, locks, revisions, expiry, users and
+ * collections.
+ *
+ * Each client runs short scripts on one connection without waiting for replies. Commands leave in
+ * bursts or about a round trip apart, so that a fault can fall between any two of them. The oracle
+ * predicts every reply, including errors, so a script need not succeed. */
+#include <stdlib.h>
+
+#include "common/value.h"
+#include "tools/raftsim/world/inside.h"
+
+enum { CLIENTS = 3, KEYS = 4, MEMBERS = 12, PIPELINE = 8, PADDING_MAX = 1500, SEQUENCE_MAX = 500 };
+
+/* Commands are separated by ';'. Capital letters are placeholders:
+ *   K, L  two keys     V  a unique value      T  a TTL or size    R  the last revision read
+ *   S     the session  O  another's session   U  a user
+ *   N     the next sequence number            P  a recent one, to retry or acknowledge
+ *   M     a field or member
+ *   D     a date in the near future           @n  the Lua script n of model_scripts.h */
+static const char *const scripts[] = {
+    "set K V;get K",
+    "set K V;get K;get L;mget K L;exists K L",
+    "set L V;watch K;get K;exec set K V,incr counter",
+    "incr counter;watch counter K;get counter;get K;exec incr counter,raft.get K",
+    "watch K;pttl K;exec del K",
+    "raft.get K;raft.cas K R V;raft.get K;raft.cas K R V",
+    "del K;raft.cas K 0 V",
+    "set K V nx px T;pexpire K T;pttl K",
+    "expire K 1;watch K L;persist L;exec getset K V,incr K",
+    "set K V xx;rename K L;mget K L",
+    "raft.do S N incr counter;raft.do S P incr counter;get counter",
+    "raft.do S P getset K V;raft.do S N set K V px T;raft.session keepalive S",
+    "raft.do S N getdel K;raft.session keepalive S acked P",
+    "set K V nx session S;raft.get K;watch K;get K;exec del K",
+    "raft.do S N set K V nx session S;raft.do S P set K V nx session S;pttl K",
+    "set K V nx;raft.bind K S;pttl K",
+    "exec set K V nx,raft.bind K S;get K",
+    "eval @0 1 K V;eval @1 1 L;mget K L",
+    "watch K L;eval @2 2 K L;pttl L;exec raft.get K,raft.get L",
+    "set K V pxat D;pttl K;get K",
+    /* The keys job and twin6751 are in the same group of server/kv/kv_removals.h. */
+    "watch job;set twin6751 V;del twin6751;exec set job V,del job",
+    "watch job;set job V;eval @1 1 job;exec incr counter",
+};
+
+/* Appends to a list that is read whole, a reliable queue, and the other types. Values grow to
+ * several nodes, so that snapshots and undone scripts share some with later writes. */
+static const char *const collection_scripts[] = {
+    "rpush log V;rpush log V;lrange log 0 -1",
+    "raft.do S N rpush log V;raft.do S P rpush log V;llen log",
+    "watch log;llen log;exec rpush log V,lrange log 0 -1",
+    "lpush jobs V;lpush jobs V;rpoplpush jobs busy;lrange jobs 0 -1",
+    "raft.do S N rpoplpush jobs busy;raft.do S P rpoplpush jobs busy;rpop busy",
+    "lpush jobs V;eval @3 2 jobs log;exec lpop jobs,llen busy",
+    "hset hash M V;hset hash M V;hdel hash M;hgetall hash",
+    "sadd set M;sadd set M;srem set M;smembers set",
+    "zincrby zset T M;zincrby zset T M;zrem zset M;zrange zset 0 -1 withscores",
+    "zincrby zset 1 M;zincrby zset 1 M;zpopmin zset;llen zset;llen K",
+    "xadd stream maxlen 20 * f V;raft.do S N xadd stream maxlen 20 * f V;xrange stream - +",
+};
+
+/* These end sessions or block writes, and so run less often. */
+static const char *const rare_scripts[] = {
+    "raft.session close S;mget K L",
+    "raft.bind K O;raft.session keepalive O",
+    "raft.user set U on",
+    "raft.maxmemory T;set K V;raft.do S N incr counter;raft.maxmemory auto",
+    "raft.maxmemory T;exec del K,set L V;del L;raft.maxmemory auto",
+    "raft.user delete U;mget K L",
+    "pexpire hash T;rename busy jobs;raft.bind zset S;del log",
+    "raft.maxmemory T;rpush log V;sadd set M;lpop log;raft.maxmemory auto",
+};
+
+/* Lua scripts whose result changes at KV_LEVEL_LIBRARIES. */
+static const char *const library_scripts[] = {
+    "eval @4 1 K V;eval @5 1 K;get K",
+    "set K V px T;eval @6 0;del L;eval @5 1 L;eval @6 0",
+};
+
+static const char open_script[] = "raft.session open ttl T";
+static const char *const users[CLIENTS] = {"", "ada", "bob"};
+
+struct actor {
+    struct actor *neighbour;
+    struct client *client;
+    struct rng rng;
+    const char *user;
+    u64 until_ns;
+    u64 interval_ns; /* mean time per command */
+    u64 due_ns;      /* earliest start of the next script */
+    u64 padding_max; /* bytes added to values */
+    bool uses_libraries;
+
+    const char *script; /* what remains of it */
+    server_id via;
+    u64 gap_ns; /* between its commands, at most */
+    u64 keys[2];
+
+    u64 session;  /* the latest that it opened; 1, which is no session, at first */
+    bool reopen;  /* the session has ended */
+    u64 sequence; /* the highest used in the session */
+    u64 revision;
+};
+
+static char *put_number(char *to, u64 number)
+{
+    return to + value_format_number((i64)number, (u8 *)to);
+}
+
+static char *expand(struct actor *actor, char letter, char *to)
+{
+    struct rng *rng = &actor->rng;
+    switch (letter) {
+    case 'K':
+    case 'L':
+        return put_number(stpcpy(to, "api"), actor->keys[letter == 'L']);
+    case 'V': {
+        size_t padding = rng_range(rng, 0, actor->padding_max);
+        memset(to, 'v', padding);
+        return put_number(to + padding, rng_next(rng) >> 24);
+    }
+    case 'M':
+        return put_number(stpcpy(to, "m"), rng_range(rng, 1, MEMBERS));
+    case 'T':
+        return put_number(to, rng_range(rng, 1, 2000));
+    case 'D': {
+        u64 date_ns = SIM_WALL_BEGIN_NS + NS_PER_S + actor->client->cluster->world.now_ns;
+        return put_number(to, date_ns / NS_PER_MS + rng_range(rng, 1, 500));
+    }
+    case 'R':
+        return put_number(to, actor->revision);
+    case 'S':
+        return put_number(to, actor->session);
+    case 'O':
+        return put_number(to, actor->neighbour->session);
+    case 'N':
+        actor->sequence = u64_min(actor->sequence + 1, SEQUENCE_MAX);
+        return put_number(to, actor->sequence);
+    case 'P':
+        return put_number(to, actor->sequence - rng_range(rng, 0, u64_min(2, actor->sequence - 1)));
+    case 'U':
+        return stpcpy(to, actor->user[0] != '\0' ? actor->user : actor->neighbour->user);
+    default:
+        *to = letter;
+        return to + 1;
+    }
+}
+
+static void send_command(struct actor *actor)
+{
+    char line[2 * PADDING_MAX]; /* a command has one value at most */
+    char *to = line;
+    while (*actor->script != '\0' && *actor->script != ';')
+        to = expand(actor, *actor->script++, to);
+    *to = '\0';
+    actor->script += *actor->script == ';';
+    actor->due_ns += actor->interval_ns;
+    const struct client_request request = {
+        .op = CLIENT_COMMAND, .via = actor->via, .key = line, .value = actor->user};
+    client_send(actor->client, &request);
+}
+
+static void begin_script(struct actor *actor, struct cluster *cluster)
+{
+    struct rng *rng = &actor->rng;
+    if (actor->reopen && rng_chance(rng, 1, 2))
+        actor->script = open_script;
+    else if (actor->uses_libraries && rng_chance(rng, 1, 6))
+        actor->script = library_scripts[rng_range(rng, 0, ARRAY_LENGTH(library_scripts) - 1)];
+    else if (rng_chance(rng, 1, 12))
+        actor->script = rare_scripts[rng_range(rng, 0, ARRAY_LENGTH(rare_scripts) - 1)];
+    else if (rng_chance(rng, 1, 3))
+        actor->script = collection_scripts[rng_range(rng, 0, ARRAY_LENGTH(collection_scripts) - 1)];
+    else
+        actor->script = scripts[rng_range(rng, 0, ARRAY_LENGTH(scripts) - 1)];
+    if (client_is_idle(actor->client))
+        actor->via = cluster_pick(rng, cluster_members_now(cluster));
+    actor->gap_ns = rng_range(rng, 0, 2) *
+                    (2 * cluster->config.latency.max_ns + cluster->config.disk_sync.max_ns);
+    actor->keys[0] = rng_range(rng, 1, KEYS);
+    actor->keys[1] = rng_range(rng, 1, KEYS);
+    actor->due_ns = cluster->world.now_ns;
+}
+
+static void act(void *object, u64 argument)
+{
+    (void)argument;
+    struct actor *actor = object;
+    struct cluster *cluster = actor->client->cluster;
+    u64 now_ns = cluster->world.now_ns;
+    if (now_ns >= actor->until_ns)
+        return;
+    if (*actor->script == '\0' && actor->client->first == NULL)
+        begin_script(actor, cluster);
+    if (*actor->script != '\0')
+        send_command(actor);
+    u64 next_ns = *actor->script != '\0' ? now_ns + rng_range(&actor->rng, 0, actor->gap_ns)
+                                         : u64_max(actor->due_ns, now_ns + actor->interval_ns);
+    world_at(&cluster->world, next_ns, act, actor, 0);
+}
+
+static void observe(void *observer, const struct flight *flight)
+{
+    struct actor *actor = observer;
+    const struct client_answer *answer = &flight->incoming;
+    enum kv_command code = flight->request->code;
+    if (answer->kind == ANSWER_ERROR && strncmp(answer->text, "NOSESSION", 9) == 0)
+        actor->reopen = true;
+    if (answer->kind != ANSWER_OK)
+        return;
+    if (code == KV_RAFT_SESSION && flight->reply.number > 0) {
+        actor->session = (u64)flight->reply.number;
+        actor->sequence = 1;
+        actor->reopen = false;
+    } else if (code == KV_RAFT_GET) {
+        const char *colon = memrchr(flight->incoming_value, ':', flight->incoming_size);
+        actor->revision = colon != NULL ? strtoull(colon + 1, NULL, 10) : 0;
+    }
+}
+
+void workload_start(struct cluster *cluster, u64 per_second, u64 duration_ns)
+{
+    static const char *const names[CLIENTS] = {"api-1", "api-2", "api-3"};
+    struct actor *actors = sim_alloc_zero(CLIENTS, sizeof(*actors));
+    u64 padding_max = rng_chance(&cluster->load_rng, 1, 3) ? PADDING_MAX : 0;
+    /* Always in the upgrade from the only level that has scripts and lacks these features. */
+    bool uses_libraries = cluster->config.feature == KV_LEVEL_QUOTAS ||
+                          world_stream(&cluster->world, "libraries", 0) % 4 == 0;
+    cluster_keep(cluster, actors);
+    for (u32 i = 0; i < CLIENTS; i++) {
+        struct actor *actor = &actors[i];
+        *actor = (struct actor){.neighbour = &actors[(i + 1) % CLIENTS],
+                                .client = cluster_client(cluster, names[i]),
+                                .user = users[i],
+                                .until_ns = cluster->world.now_ns + duration_ns,
+                                .interval_ns = 1 + CLIENTS * NS_PER_S / u64_max(1, per_second),
+                                .padding_max = padding_max,
+                                .uses_libraries = uses_libraries,
+                                .script = "",
+                                .session = 1,
+                                .reopen = true,
+                                .sequence = 1};
+        rng_init(&actor->rng, world_stream(&cluster->world, "workload", i));
+        actor->client->observe = observe;
+        actor->client->observer = actor;
+        client_pipeline(actor->client, PIPELINE);
+        world_at(&cluster->world, cluster->world.now_ns, act, actor, 0);
+    }
+}

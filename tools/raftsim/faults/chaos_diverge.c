@@ -1,0 +1,206 @@
+/* chaos_diverge.c - corrupts one voter's state in whatever cluster the faults have left behind. */
+#include "server/rules/membership.h"
+#include "tools/raftsim/faults/chaos_fault.h"
+#include "tools/raftsim/faults/diverge.h"
+
+static const char property[] = "divergence is repaired";
+
+static bool is_disputed(struct cluster *cluster, server_id id)
+{
+    return cluster_verdict(cluster, id) == DIGEST_DISPUTED;
+}
+
+static bool is_quarantined(struct cluster *cluster, server_id id)
+{
+    server_id leader = cluster_leader(cluster);
+    return cluster_verdict(cluster, id) == DIGEST_DIVERGED && leader != SERVER_NONE && leader != id;
+}
+
+/* Servers in dispute send no snapshots, so a voter that needs one never reports a digest. Without a
+ * majority of other intact voters only a restore settles the dispute. */
+static bool is_undecidable(struct cluster *cluster, server_id id)
+{
+    server_id leader = cluster_leader(cluster);
+    if (leader == SERVER_NONE || !is_disputed(cluster, leader) || !is_disputed(cluster, id))
+        return false;
+    cluster_set voters = cluster_voters(cluster);
+    u64 base = cluster->servers[leader].server->raft.log.base.index;
+    u32 witnesses = 0;
+    for (cluster_set rest = voters & ~cluster_set_of(id); rest != 0; rest &= rest - 1) {
+        server_id voter = cluster_set_first(rest);
+        witnesses += !cluster_is_live(cluster, voter) || cluster_last_index(cluster, voter) >= base;
+    }
+    return witnesses * 2 <= cluster_set_count(voters);
+}
+
+static bool is_decided(struct cluster *cluster, server_id id)
+{
+    return is_quarantined(cluster, id) || is_undecidable(cluster, id);
+}
+
+static bool is_repaired(struct cluster *cluster, server_id id)
+{
+    server_id leader = cluster_leader(cluster);
+    return cluster_is_live(cluster, id) && cluster_verdict(cluster, id) < DIGEST_DISPUTED &&
+           leader != SERVER_NONE && cluster_digest(cluster, id) == cluster_digest(cluster, leader);
+}
+
+/* Repeats the order, as an operator would after a failed repair. */
+static bool is_repaired_on_request(struct cluster *cluster, server_id id)
+{
+    admin_send_repair(&cluster->servers[id]);
+    return is_repaired(cluster, id);
+}
+
+/* Kills so many voters that the rest is a bare majority, which `id` then splits. */
+static cluster_set kill_minority(struct cluster *cluster, server_id id)
+{
+    cluster_set voters = cluster_voters(cluster);
+    cluster_set spared = cluster_set_of(id) | cluster_leaders(cluster);
+    cluster_set killed = 0;
+    while ((cluster_set_count(killed) + 1) * 2 < cluster_set_count(voters))
+        killed |= cluster_set_of(cluster_pick(&cluster->fault_rng, voters & ~spared & ~killed));
+    chaos_each(cluster, killed, cluster_kill);
+    /* Their last digests count until the log moves on. */
+    client_send(cluster_client(cluster, "operator"),
+                &(struct client_request){.op = CLIENT_DEL, .key = "k1"});
+    cluster_run(cluster, 2 * NS_PER_S);
+    return killed;
+}
+
+static bool have_all_applied(void *context)
+{
+    const struct cluster *cluster = context;
+    server_id leader = cluster_leader(cluster);
+    for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1) {
+        server_id id = cluster_set_first(rest);
+        if (leader == SERVER_NONE || !cluster_is_live(cluster, id) ||
+            cluster_applied_index(cluster, id) != cluster_last_index(cluster, leader))
+            return false;
+    }
+    return true;
+}
+
+/* Moves every member past the leader's checkpoint, so that detection may need the next one. */
+static bool write_everywhere(struct cluster *cluster)
+{
+    struct client *client = cluster_client(cluster, "operator");
+    client_send(client, &(struct client_request){.op = CLIENT_DEL, .key = "k1"});
+    cluster_client_wait(cluster, client);
+    return cluster_run_until(cluster, have_all_applied, cluster,
+                             cluster_now_ns(cluster) + 2 * NS_PER_S);
+}
+
+/* The guarantee for a healthy cluster. An election interrupts the comparison. */
+static void demand_timely_report(struct cluster *cluster, server_id id)
+{
+    enum { POLL_MS = 10 };
+    server_id leader = cluster_leader(cluster);
+    u64 deadline_ns = cluster_now_ns(cluster) + NS_PER_S;
+    while (!cluster->failed && cluster_verdict(cluster, id) != DIGEST_DIVERGED &&
+           cluster_leader(cluster) == leader) {
+        if (cluster_now_ns(cluster) >= deadline_ns)
+            cluster_fail(cluster, "divergence is reported in time", cluster_set_of(id),
+                         "server %u diverged a second ago and does not report it", id);
+        cluster_run(cluster, POLL_MS * NS_PER_MS);
+    }
+}
+
+static u64 installs_of(const struct cluster *cluster, server_id id)
+{
+    const struct server *server = cluster->servers[id].server;
+    return server != NULL ? server->snapshot.installed : 0;
+}
+
+/* A server that falls behind the leader's log is sent a snapshot, which repairs it without an
+ * order. `installs` is the number that it had installed before it diverged. */
+static void try_to_use(struct cluster *cluster, server_id id, u64 installs)
+{
+    const struct cluster_change alone = {.kind = MEMBERSHIP_SET, .voters = cluster_set_of(id)};
+    const struct {
+        struct client_request request;
+        const char *what;
+    } attempts[] = {{{.op = CLIENT_GET, .via = id, .key = "k1"}, "a read on a quarantined server"},
+                    {{.op = CLIENT_DEL, .via = id, .key = "k1"}, "a write on a quarantined server"},
+                    {{.op = CLIENT_TRANSFER, .target = id}, "a transfer to a quarantined server"},
+                    {{.op = CLIENT_TRANSFER, .change = alone},
+                     "a membership change that leaves only a quarantined voter"}};
+    struct client *client = cluster_client(cluster, "operator");
+    for (size_t i = 0; i < ARRAY_LENGTH(attempts) && installs_of(cluster, id) == installs; i++) {
+        client_send(client, &attempts[i].request);
+        cluster_client_wait(cluster, client);
+        enum client_answer_kind kind = client_answer(client)->kind;
+        if ((kind == ANSWER_OK || kind == ANSWER_NIL) && installs_of(cluster, id) == installs)
+            cluster_fail(cluster, property, 0, "%s was accepted", attempts[i].what);
+        if (attempts[i].request.op == CLIENT_DEL)
+            cluster_run(cluster, NS_PER_S); /* a new leader learns the verdict */
+    }
+}
+
+/* One of the repair's steps lacks disk space or file descriptors, or the server restarts. */
+static void disturb_repair(struct cluster *cluster, server_id id)
+{
+    struct rng *rng = &cluster->fault_rng;
+    u64 dice = rng_range(rng, 0, 3);
+    if (rng_chance(rng, 1, 2)) {
+        cluster_repair(cluster, id);
+        cluster_run(cluster, rng_range(rng, 0, 40 * NS_PER_MS));
+    }
+    if (dice == 0)
+        cluster_restart(cluster, id);
+    else if (dice == 1)
+        cluster_exhaust(cluster, id, CLUSTER_DESCRIPTORS, rng_range(rng, 1, 8), false);
+    else
+        cluster_disk(cluster, id, CLUSTER_DISK_WRITE_ENOSPC, 0);
+    admin_send_repair(&cluster->servers[id]);
+    cluster_run(cluster, NS_PER_S);
+    shortages_end(&cluster->servers[id]);
+    cluster_disk(cluster, id, CLUSTER_DISK_HEAL, 0);
+    if (cluster_process(cluster, id) != PROCESS_RUNNING)
+        cluster_restart(cluster, id);
+}
+
+void chaos_diverge(struct cluster *cluster)
+{
+    struct rng *rng = &cluster->fault_rng;
+    if (cluster->failed || cluster_has_guest(cluster) || cluster_lost(cluster) != 0 ||
+        cluster_fewest_voters(cluster) < 3 || !rng_chance(rng, 1, 5))
+        return;
+    server_id id = cluster_pick(rng, cluster_voters(cluster));
+    if (cluster->config.feature != 0 && !cluster->servers[id].upgraded)
+        return;
+    cluster_set killed = rng_chance(rng, 1, 3) ? kill_minority(cluster, id) : 0;
+    if (killed == 0 && !write_everywhere(cluster))
+        return;
+    u64 digest = cluster_digest(cluster, id);
+    u64 installs = installs_of(cluster, id);
+    /* The checks of a new leader would report the extra key. */
+    cluster_timers(cluster, id == cluster_leader(cluster));
+    cluster_diverge(cluster, id);
+    if (cluster_digest(cluster, id) == digest) /* a quota refused the write */
+        return;
+    if (killed != 0) {
+        chaos_await(cluster, id, is_disputed, property, "in dispute without a majority");
+        admin_send_repair(&cluster->servers[id]);
+        chaos_each(cluster, killed, cluster_restart);
+    } else {
+        demand_timely_report(cluster, id);
+    }
+    chaos_await(cluster, id, is_decided, property, "quarantined after it diverged");
+    if (!is_quarantined(cluster, id)) {
+        cluster_run(cluster, NS_PER_S); /* the checks report a snapshot of the corrupt state */
+        return;
+    }
+    for (u32 i = 0; i < 4; i++)
+        admin_send_random(&cluster->servers[id], rng);
+    try_to_use(cluster, id, installs);
+    if (cluster->failed)
+        return;
+    if (rng_chance(rng, 1, 2)) {
+        disturb_repair(cluster, id);
+        chaos_await(cluster, id, is_repaired_on_request, property, "repaired");
+        return;
+    }
+    cluster_repair(cluster, id);
+    chaos_await(cluster, id, is_repaired, property, "repaired");
+}
