@@ -340,11 +340,4 @@ START_TEST(end__commands_left_are_answered)
 }
 END_TEST
 
-UNIT_MAIN("clients", create__says_what_is_wrong_with_the_address, machine__resp2,
-          machine__refused_commands_are_not_posted, machine__large_value,
-          machine__full_mailbox_answers_busy, order__answers_have_the_order_of_the_commands,
-          order__write_waits_for_reads, order__long_pipeline_of_reads_and_writes,
-          input__every_split_gives_the_same_answers, input__byte_by_byte,
-          input__protocol_errors_end_the_connection, input__half_closed_client_gets_its_answers,
-          end__answers_to_closed_connections_are_dropped, end__quit_waits_for_answers,
-          end__stop_lets_answers_out, end__commands_left_are_answered)
+UNIT_MAIN("clients")

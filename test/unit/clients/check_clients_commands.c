@@ -366,8 +366,4 @@ START_TEST(settings__config)
 }
 END_TEST
 
-UNIT_MAIN("clients_commands", local__connection_commands, local__client, local__client_reply,
-          local__hello, local__command, cluster__slots_of_keys, cluster__redirect,
-          cluster__one_shard_whose_master_is_the_leader, status__info_and_raft_status,
-          transfer__to_whom, member__orders, backup__which_bytes_of_which_snapshot,
-          settings__config)
+UNIT_MAIN("clients_commands")

@@ -424,10 +424,4 @@ START_TEST(output__three_hundred_thousand_gets_sent_whole)
 }
 END_TEST
 
-UNIT_MAIN("clients_costs", patience__half_a_command_is_hung_up_on,
-          patience__a_trickle_is_hung_up_on, patience__who_gets_on_stays,
-          patience__unread_answers_and_more_commands_end, patience__who_reads_late_stays,
-          patience__who_waits_for_the_server_stays, tuned__a_host_that_is_gone_is_noticed,
-          memory__nothing_is_charged_at_rest, memory__half_commands_are_charged_as_they_come,
-          memory__the_largest_go_first, memory__late_readers_share_it,
-          output__three_hundred_thousand_gets_sent_whole)
+UNIT_MAIN("clients_costs")

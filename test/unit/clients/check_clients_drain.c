@@ -142,6 +142,4 @@ START_TEST(clients_drain__ends_at_its_deadline)
 }
 END_TEST
 
-UNIT_MAIN("clients_drain", clients_drain__answers_what_is_under_way,
-          clients_drain__refuses_all_that_needs_the_server, clients_drain__admits_nobody,
-          clients_drain__without_clients_at_once, clients_drain__ends_at_its_deadline)
+UNIT_MAIN("clients_drain")

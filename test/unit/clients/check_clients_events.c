@@ -97,5 +97,4 @@ START_TEST(events__none_is_missing_without_a_word)
 }
 END_TEST
 
-UNIT_MAIN("clients_events", events__each_hears_the_kinds_that_it_wants,
-          events__a_state_has_its_word, events__none_is_missing_without_a_word)
+UNIT_MAIN("clients_events")

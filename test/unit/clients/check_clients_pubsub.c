@@ -116,7 +116,4 @@ START_TEST(subscribe__is_charged_and_given_back)
 }
 END_TEST
 
-UNIT_MAIN("clients_pubsub", publish__waits_for_the_commands_before_it,
-          publish__what_others_have_published_is_heard,
-          push__a_slow_subscriber_is_hung_up_on_and_nobody_waits,
-          subscribe__is_charged_and_given_back)
+UNIT_MAIN("clients_pubsub")

@@ -286,7 +286,4 @@ START_TEST(memory__usage)
 }
 END_TEST
 
-UNIT_MAIN("clients_slow", times__calls_failures_and_refusals, times__only_when_asked_for,
-          times__wait_for_the_server, times__histogram_sums_up, slowlog__words_and_client,
-          slowlog__many_words_are_cut, slowlog__has_a_bound, slowlog__takes_few_at_once,
-          memory__usage)
+UNIT_MAIN("clients_slow")

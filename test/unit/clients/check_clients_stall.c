@@ -186,9 +186,4 @@ START_TEST(stall__the_next_read_is_ordered_after_a_timed_out_write)
 }
 END_TEST
 
-UNIT_MAIN("clients_stall", stall__the_next_read_is_ordered_after_a_timed_out_write,
-          stall__port_that_has_stopped_does_not_look, stall__a_rejected_watch_aborts_the_next_exec,
-          stall__what_is_new_is_refused_and_what_needs_no_server_is_answered,
-          stall__what_is_under_way_is_given_up_in_time_and_in_order,
-          stall__late_answers_go_nowhere_while_others_wait,
-          stall__server_that_takes_nothing_is_a_stalled_one)
+UNIT_MAIN("clients_stall")

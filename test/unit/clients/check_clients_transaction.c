@@ -299,10 +299,4 @@ START_TEST(watch__no_more_keys_than_a_transaction_should_carry)
 }
 END_TEST
 
-UNIT_MAIN("clients_transaction", watch__a_change_fails_the_transaction,
-          watch__is_forgotten_by_what_ends_it, watch__that_failed_fails_the_transaction,
-          watch__no_more_keys_than_a_transaction_should_carry, exec__sends_one_write_for_all,
-          exec__within_a_pipeline, exec__is_not_heard_where_nothing_is,
-          discard__nothing_is_left_of_what_was_queued, queue__one_that_is_refused_spoils_all,
-          queue__errors_of_single_commands_come_with_the_answer,
-          queue__holds_what_one_command_may_have, queue__is_charged_to_its_client)
+UNIT_MAIN("clients_transaction")

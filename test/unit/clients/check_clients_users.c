@@ -385,11 +385,4 @@ START_TEST(access__which_addresses_are_this_machine)
 }
 END_TEST
 
-UNIT_MAIN("clients_users", users__rights_and_keys, users__have_their_own_sessions,
-          level__memory_usage_is_derived_from_a_get,
-          level__newer_commands_are_refused_before_the_log,
-          users__sessions_are_for_who_may_touch_all_keys_at_first, users__transactions,
-          users__connections_follow_changes, users__passwords_are_not_shown,
-          users__default_may_get_a_password, password__nothing_goes_without_it,
-          password__nobody_may_stay_without_it, password__hello,
-          password__strangers_hold_little_memory, access__which_addresses_are_this_machine)
+UNIT_MAIN("clients_users")

@@ -310,5 +310,4 @@ START_TEST(connection__an_answer_while_the_port_looks_calls_it_again)
 }
 END_TEST
 
-UNIT_MAIN("connection", connection__nobody_waits_for_nothing_whatever_the_order,
-          connection__an_answer_while_the_port_looks_calls_it_again)
+UNIT_MAIN("connection")

@@ -57,5 +57,4 @@ START_TEST(look__leaves_the_operators_policy_alone)
 }
 END_TEST
 
-UNIT_MAIN("crowd", look__follows_the_number_of_active_connections, look__silence_ends_a_crowd,
-          look__leaves_the_operators_policy_alone)
+UNIT_MAIN("crowd")

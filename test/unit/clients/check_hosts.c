@@ -50,4 +50,4 @@ START_TEST(enter__without_a_bound_nothing_is_counted)
 }
 END_TEST
 
-UNIT_MAIN("hosts", enter__each_host_has_a_bound, enter__without_a_bound_nothing_is_counted)
+UNIT_MAIN("hosts")

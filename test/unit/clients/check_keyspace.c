@@ -138,5 +138,4 @@ START_TEST(keyspace__goes_on_behind_what_was_forgotten)
 }
 END_TEST
 
-UNIT_MAIN("keyspace", classes__are_shown_as_they_can_be_set, keyspace__what_was_before_is_not_told,
-          keyspace__goes_on_behind_what_was_forgotten)
+UNIT_MAIN("keyspace")

@@ -103,5 +103,4 @@ START_TEST(output__what_is_sent_is_given_back)
 }
 END_TEST
 
-UNIT_MAIN("output", output__what_goes_in_comes_out, output__costs_little_more_than_it_holds,
-          output__what_is_sent_is_given_back)
+UNIT_MAIN("output")

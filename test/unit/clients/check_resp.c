@@ -364,10 +364,4 @@ START_TEST(reply__both_protocols)
 }
 END_TEST
 
-UNIT_MAIN("resp", parse__array_of_bulk_strings, parse__empty_commands_are_skipped,
-          parse__pipelined_commands, parse__inline_words_and_quotes,
-          parse__inline_unbalanced_quotes, parse__inline_line_too_long, parse__malformed_lengths,
-          parse__huge_announcement_is_refused_before_it_comes,
-          parse__memory_follows_the_bytes_and_not_the_announcement, parse__announced,
-          parse__every_split_gives_the_same_commands, parse__byte_by_byte, parse__many_arguments,
-          reply_convert__resp2, reply_convert__pairs_and_nested_null_arrays, reply__both_protocols)
+UNIT_MAIN("resp")

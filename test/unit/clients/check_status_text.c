@@ -99,6 +99,4 @@ START_TEST(status_find__by_its_key)
 }
 END_TEST
 
-UNIT_MAIN("status_text", status_write__only_the_parts_that_are_there,
-          status_write__each_kind_in_its_form, status_write__a_line_for_each_row_of_a_list,
-          status_size__is_what_is_shown, status_find__by_its_key)
+UNIT_MAIN("status_text")

@@ -154,6 +154,4 @@ START_TEST(subscribers_publish__a_pattern_that_takes_too_long_is_given_up)
 }
 END_TEST
 
-UNIT_MAIN("subscribers", subscribers_publish__channels_first_and_each_in_order,
-          subscribers__many_that_come_and_go,
-          subscribers_publish__a_pattern_that_takes_too_long_is_given_up)
+UNIT_MAIN("subscribers")

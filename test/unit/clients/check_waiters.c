@@ -270,6 +270,4 @@ START_TEST(model__no_waiter_is_left_beside_an_element)
 }
 END_TEST
 
-UNIT_MAIN("waiters", signal__wakes_the_head_of_that_queue, remove__a_backlog_wakes_more_and_more,
-          signal__wakes_all_stream_readers, take__never_expires_an_attempt_in_flight,
-          model__no_waiter_is_left_beside_an_element)
+UNIT_MAIN("waiters")

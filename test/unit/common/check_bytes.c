@@ -210,10 +210,4 @@ START_TEST(chunk_take__more_pieces_than_references_made_at_a_time)
 }
 END_TEST
 
-UNIT_MAIN("bytes", chunk_take__neighbours_until_the_block_is_full,
-          chunk_take__more_pieces_than_references_made_at_a_time,
-          block_create_copy__holds_the_bytes, block_release__last_of_many_threads_frees,
-          span_of__holds_a_reference, span_of__whole_block_and_its_end,
-          buffer_append__grows_and_keeps, buffer_reserve__leaves_the_size,
-          buffer_append_format__short_and_long, buffer_drop_front__moves_the_rest_down,
-          store__little_endian_at_any_alignment)
+UNIT_MAIN("bytes")

@@ -249,7 +249,4 @@ START_TEST(caller_connect__nobody_there)
 }
 END_TEST
 
-UNIT_MAIN("caller", caller_say_who__an_error_alone_is_an_answer, caller_put__is_a_command,
-          caller_secure_if_told__calls_again, caller_take__each_kind, caller_take__in_pieces,
-          caller_take__other_protocols, caller_wait__a_last_answer_before_the_end,
-          caller_wait__silence, caller_connect__nobody_there)
+UNIT_MAIN("caller")

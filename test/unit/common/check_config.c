@@ -409,8 +409,4 @@ START_TEST(split_words__in_place)
 }
 END_TEST
 
-UNIT_MAIN("config", init__defaults, parse__all_types, parse__nothing_is_the_defaults,
-          parse__each_refusal_says_where_and_what, parse__bounds_of_lines_and_words,
-          parse__required_keys, parse__any_bytes_are_taken_or_refused, load__files_and_what_is_none,
-          set__running_and_not, nearest__slips_and_other_words, format__is_read_back,
-          word_value__name_and_rest, split_words__in_place)
+UNIT_MAIN("config")

@@ -42,5 +42,4 @@ START_TEST(config_edit__a_new_key_stands_at_the_end)
 }
 END_TEST
 
-UNIT_MAIN("config_edit", config_edit__the_value_alone, config_edit__several_lines_become_one,
-          config_edit__a_new_key_stands_at_the_end)
+UNIT_MAIN("config_edit")

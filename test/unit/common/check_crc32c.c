@@ -61,5 +61,4 @@ START_TEST(crc32c__every_flipped_bit_shows)
 }
 END_TEST
 
-UNIT_MAIN("crc32c", crc32c__published_values, crc32c__table_and_instruction_agree,
-          crc32c__goes_on_from_what_came_before, crc32c__every_flipped_bit_shows)
+UNIT_MAIN("crc32c")

@@ -65,5 +65,4 @@ START_TEST(find__says_what_is_wrong_but_not_the_password)
 }
 END_TEST
 
-UNIT_MAIN("credentials", find__environment_then_file_then_configuration,
-          find__says_what_is_wrong_but_not_the_password)
+UNIT_MAIN("credentials")

@@ -163,10 +163,7 @@ START_TEST(memory_alloc__ends_with_a_sentence)
     ck_assert_ptr_nonnull(strstr(said, "out of memory"));
 }
 END_TEST
-#define WITHOUT_SANITIZER_TESTS , memory_alloc__ends_with_a_sentence
-#else /* the sanitizers' own allocators end a program in their own way */
-#define WITHOUT_SANITIZER_TESTS
-#endif
+#endif /* the sanitizers' own allocators end a program in their own way */
 
 START_TEST(memory__nothing_is_something)
 {
@@ -186,8 +183,4 @@ START_TEST(memory__nothing_is_something)
 }
 END_TEST
 
-UNIT_MAIN("error", set__code_and_text, forgive__only_what_is_put_up_with,
-          set_errno__says_the_reason, add__puts_clauses_in_front,
-          set__is_one_line_whatever_it_quotes, set__long_texts_are_cut,
-          word__and_exit_code_of_every_code, assert__says_where_and_aborts,
-          memory__nothing_is_something WITHOUT_SANITIZER_TESTS)
+UNIT_MAIN("error")

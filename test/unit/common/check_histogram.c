@@ -126,7 +126,4 @@ START_TEST(move__as_if_all_had_been_added_to_one)
 }
 END_TEST
 
-UNIT_MAIN("histogram", move__as_if_all_had_been_added_to_one, quantile__nothing,
-          quantile__a_single_one_is_exact, quantile__error_at_every_magnitude,
-          quantile__against_the_sorted_list, quantile__beyond_the_end,
-          recent__forgets_after_a_minute, recent__a_slot_is_used_again)
+UNIT_MAIN("histogram")

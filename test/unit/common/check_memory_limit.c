@@ -43,4 +43,4 @@ START_TEST(cgroups__the_smallest_ancestor_counts)
 }
 END_TEST
 
-UNIT_MAIN("memory_limit", cgroups__the_smallest_ancestor_counts)
+UNIT_MAIN("memory_limit")

@@ -194,7 +194,4 @@ START_TEST(thread__a_descriptor_that_takes_nothing)
 }
 END_TEST
 
-UNIT_MAIN("outlet", put__never_waits_and_counts_what_is_missing,
-          put__a_line_behind_a_gap_waits_for_the_gap_to_be_said,
-          put__a_line_that_is_too_long_is_dropped, close__leaves_a_thread_that_is_held_up,
-          thread__a_descriptor_that_does_not_block, thread__a_descriptor_that_takes_nothing)
+UNIT_MAIN("outlet")

@@ -72,4 +72,4 @@ START_TEST(note__only_at_a_terminal)
 }
 END_TEST
 
-UNIT_MAIN("progress_bar", format__rate_and_time_to_go, note__only_at_a_terminal)
+UNIT_MAIN("progress_bar")

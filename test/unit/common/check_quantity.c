@@ -210,6 +210,4 @@ START_TEST(format__is_read_back)
 }
 END_TEST
 
-UNIT_MAIN("quantity", parse_u64__all_digits_and_no_overflow, parse_bytes__units,
-          parse_duration__units, parse_duration_range__both_ends, percent__there_and_back,
-          factor__there_and_back, format__largest_whole_unit, format__is_read_back)
+UNIT_MAIN("quantity")

@@ -230,9 +230,4 @@ START_TEST(say_limited__counts_what_it_leaves_out)
 }
 END_TEST
 
-UNIT_MAIN("report", report__levels_for_the_journal, escape__each_kind_of_byte,
-          utf8_length__refuses_what_unicode_refuses, level_parse__words_and_others,
-          say__logfmt_splits_pairs, say__json_splits_pairs,
-          say__forged_and_repeated_names_stay_in_the_sentence, say__text_cannot_break_the_line,
-          say__long_messages_are_cut, say__level_and_server_may_leave_things_out,
-          init_stderr__writes_there, say_limited__counts_what_it_leaves_out)
+UNIT_MAIN("report")

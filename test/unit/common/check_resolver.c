@@ -113,5 +113,4 @@ START_TEST(ask__woken_while_it_waits)
 }
 END_TEST
 
-UNIT_MAIN("resolver", ask__numbers_need_no_wait, ask__what_is_no_address,
-          ask__a_slow_name_is_asked_once, ask__woken_while_it_waits)
+UNIT_MAIN("resolver")

@@ -92,6 +92,4 @@ START_TEST(entropy__differs)
 }
 END_TEST
 
-UNIT_MAIN("rng", next__published_streams, init__same_seed_same_numbers,
-          range__meets_both_ends_and_nothing_else, range__unbiased_where_the_remainder_is_large,
-          chance__never_always_and_between, entropy__differs)
+UNIT_MAIN("rng")

@@ -79,5 +79,4 @@ START_TEST(digest__text_and_back)
 }
 END_TEST
 
-UNIT_MAIN("sha256", sha256__published_values, sha256__pieces_are_the_whole, hmac__published_values,
-          digest__text_and_back)
+UNIT_MAIN("sha256")

@@ -202,10 +202,7 @@ START_TEST(thread_start__says_when_there_can_be_none)
     ck_assert_int_eq(WEXITSTATUS(status), 0);
 }
 END_TEST
-#define WITHOUT_SANITIZER_TESTS , thread_start__says_when_there_can_be_none
-#else /* the sanitizers need more room than that themselves */
-#define WITHOUT_SANITIZER_TESTS
-#endif
+#endif /* the sanitizers need more room than that themselves */
 
 /* Runs `misuse` in a child, and expects it to abort. */
 static void expect_abort(void (*misuse)(struct shared *shared))
@@ -335,9 +332,4 @@ START_TEST(clock_spoil__waits_go_by_it)
 }
 END_TEST
 
-UNIT_MAIN("sync", mutex_lock__excludes, condition_broadcast__wakes_all,
-          condition_wait_until__woken_before_the_deadline, condition_wait_until__deadline_passes,
-          thread_start__named_and_signals_blocked, mutex__misuse_is_caught, clock__never_goes_back,
-          clock_thread__runs_while_the_thread_does, clock_spoil__goes_at_the_rate_and_never_back,
-          clock_spoil__sets_the_wall_clock_alone,
-          clock_spoil__waits_go_by_it WITHOUT_SANITIZER_TESTS)
+UNIT_MAIN("sync")

@@ -124,7 +124,4 @@ START_TEST(tcp_host_is_gone__by_a_host_that_died_with_its_window_closed)
 }
 END_TEST
 
-UNIT_MAIN("tcp", tcp_host_is_gone__not_where_nothing_is_asked,
-          tcp_host_is_gone__not_by_a_host_that_takes_nothing_in,
-          tcp_host_is_gone__by_a_host_that_acknowledges_nothing,
-          tcp_host_is_gone__by_a_host_that_died_with_its_window_closed)
+UNIT_MAIN("tcp")

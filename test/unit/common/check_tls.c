@@ -197,5 +197,4 @@ START_TEST(tls_create__files)
 }
 END_TEST
 
-UNIT_MAIN("tls", tls_stream__bytes_both_ways, tls_name__of_the_certificate,
-          tls_shake_hands__only_with_whom_the_own_authority_has_signed, tls_create__files)
+UNIT_MAIN("tls")

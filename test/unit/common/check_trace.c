@@ -132,5 +132,4 @@ START_TEST(file__what_cannot_be_opened_or_written)
 }
 END_TEST
 
-UNIT_MAIN("trace", line__all_kinds_of_values, line__begins_anew_after_one_was_left,
-          file__lines_of_many_threads_stay_whole, file__what_cannot_be_opened_or_written)
+UNIT_MAIN("trace")

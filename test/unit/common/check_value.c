@@ -105,6 +105,4 @@ START_TEST(value__nobody_waits)
 }
 END_TEST
 
-UNIT_MAIN("value", value_read__gives_back_what_was_made, value_error__is_one_line_and_bounded,
-          value__stands_as_other_versions_expect, value_is_whole__neither_less_nor_more,
-          value__nobody_waits)
+UNIT_MAIN("value")

@@ -360,9 +360,4 @@ START_TEST(faulty__tears_breaks_and_comes_late)
 }
 END_TEST
 
-UNIT_MAIN_TIMES(KINDS, "vfs", open__each_mode, write_at__many_pieces_come_back,
-                stream__whole_units_and_what_is_not_come_back,
-                reserve__has_its_place_reads_as_zeros_and_keeps_what_is_written,
-                truncate__shorter_and_longer, rename__replaces, directories__make_list_remove,
-                lock__one_holder, remove__an_open_file_stays_readable,
-                faulty__fails_each_call_in_turn, faulty__tears_breaks_and_comes_late)
+UNIT_MAIN_TIMES(KINDS, "vfs")

@@ -112,5 +112,4 @@ START_TEST(threads__each_has_its_files_and_all_share_one)
 }
 END_TEST
 
-UNIT_MAIN("vfs_memory", write_at__is_full_at_its_bound, rename__of_directories,
-          threads__each_has_its_files_and_all_share_one)
+UNIT_MAIN("vfs_memory")

@@ -80,5 +80,4 @@ START_TEST(lock__one_holder_of_two_servers)
 }
 END_TEST
 
-UNIT_MAIN("vfs_posix", posix_create__needs_a_directory, reserve__takes_its_place_on_the_disk,
-          write_at__no_space_is_told_apart, lock__one_holder_of_two_servers)
+UNIT_MAIN("vfs_posix")

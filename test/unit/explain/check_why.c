@@ -335,9 +335,4 @@ START_TEST(audit__more_acknowledged_than_matched)
 }
 END_TEST
 
-UNIT_MAIN("why", explain__slowness_is_no_complaint, audit__wrong_commits,
-          audit__more_acknowledged_than_matched, question_parse__as_people_ask,
-          question_parse__what_is_none, explain__all_is_well, explain__no_quorum,
-          explain__an_election_that_nobody_wins, explain__every_reason_for_a_vote,
-          explain__an_entry, explain__a_server_that_lags, explain__a_refusal,
-          reasons_json__one_object)
+UNIT_MAIN("why")

@@ -129,8 +129,4 @@ START_TEST(format_json__one_line_an_operation)
 }
 END_TEST
 
-UNIT_MAIN("history", history_text__equal_bytes_are_one_text, history_text__large_ones_fit,
-          history_add__an_operation_may_be_completed_later,
-          format_text__bytes_that_are_no_text_get_a_character_each,
-          format_text__characters_that_stand_for_bytes_are_taken_apart,
-          format_operation__reads_like_a_sentence, format_json__one_line_an_operation)
+UNIT_MAIN("history")

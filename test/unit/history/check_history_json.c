@@ -220,8 +220,4 @@ START_TEST(history_json_read__errors_name_file_and_line)
 }
 END_TEST
 
-UNIT_MAIN("history_json", history_json_parse__all_operations_and_back,
-          history_json_parse__numbers_and_nulls_count_as_values,
-          history_json_parse__any_bytes_survive, history_json_parse__says_what_is_wrong,
-          history_json_read__lines_of_any_length, history_json_read__ends_when_its_reader_says_so,
-          history_json_read__errors_name_file_and_line)
+UNIT_MAIN("history_json")

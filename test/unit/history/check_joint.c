@@ -274,6 +274,4 @@ START_TEST(linearizability_check__many_transactions_are_settled)
 }
 END_TEST
 
-UNIT_MAIN("joint", linearizability_check__transactions_as_every_order_says,
-          linearizability_check__a_transaction_that_was_seen_in_halves,
-          linearizability_check__many_transactions_are_settled)
+UNIT_MAIN("joint")

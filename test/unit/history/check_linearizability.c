@@ -505,25 +505,4 @@ START_TEST(linearizability_check__gives_up_at_each_limit)
 }
 END_TEST
 
-UNIT_MAIN("linearizability", linearizability_check__nothing_and_reads_of_nothing,
-          linearizability_check__a_read_sees_the_last_write,
-          linearizability_check__concurrent_operations_take_either_order,
-          linearizability_check__what_one_client_saw_no_other_may_unsee,
-          linearizability_check__equal_times_are_concurrent,
-          linearizability_check__an_unknown_write_may_take_effect_late_once_or_never,
-          linearizability_check__an_unknown_operation_of_each_kind,
-          linearizability_check__unknown_ones_build_on_each_other,
-          linearizability_check__a_failed_write_is_never_seen,
-          linearizability_check__cas_loses_no_update, linearizability_check__incr_counts_each_once,
-          linearizability_check__append_keeps_order_and_length,
-          linearizability_check__long_values_are_compared_whole,
-          linearizability_check__del_says_what_was_there,
-          linearizability_check__unread_writes_still_count,
-          linearizability_check__writes_of_nothing_are_seen,
-          linearizability_check__keys_are_judged_apart,
-          linearizability_check__shows_the_smallest_part,
-          linearizability_check__names_one_wrong_read_of_many_appends,
-          linearizability_check__names_what_was_under_way,
-          linearizability_check__names_a_read_of_what_is_deleted,
-          linearizability_check__shows_few_lines_of_what_it_cannot_shrink,
-          linearizability_check__gives_up_at_each_limit)
+UNIT_MAIN("linearizability")

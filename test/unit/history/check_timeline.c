@@ -62,4 +62,4 @@ START_TEST(timeline_show__who_and_when)
 }
 END_TEST
 
-UNIT_MAIN("timeline", timeline_show__overlap_is_concurrency, timeline_show__who_and_when)
+UNIT_MAIN("timeline")

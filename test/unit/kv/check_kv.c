@@ -423,11 +423,4 @@ START_TEST(kv_apply__random_bytes_leave_machines_equal)
 }
 END_TEST
 
-UNIT_MAIN("kv", get__value_or_null, set__options, mget_mset__in_order_last_wins,
-          del_exists__count_keys, incr__numbers_as_redis_has_them, incr__overflow_changes_nothing,
-          append_strlen__grow_up_to_the_limit, append__limit_travels_with_the_command,
-          getdel__value_and_gone, cas__swaps_only_what_is_expected, flushall__empties_all_tables,
-          kv_apply__keys_and_values_are_any_bytes,
-          kv_apply__bytes_that_are_no_command_have_an_answer, kv_read__never_writes,
-          kv_digest__depends_on_contents_alone, kv_apply__random_commands_agree_with_a_model,
-          kv_apply__random_bytes_leave_machines_equal)
+UNIT_MAIN("kv")

@@ -235,7 +235,4 @@ START_TEST(set_seed__a_cursor_of_other_tables_begins_anew)
 }
 END_TEST
 
-UNIT_MAIN("kv_batch", apply_batch__does_what_single_commands_do,
-          apply_batch__ends_when_it_has_cost_enough, hint__is_made_of_any_bytes,
-          set_seed__changes_no_digest_and_no_state, set_seed__is_taken_once_there_are_no_keys,
-          set_seed__a_cursor_of_other_tables_begins_anew)
+UNIT_MAIN("kv_batch")

@@ -676,17 +676,4 @@ START_TEST(lrem__pays_for_each_match_of_a_run)
 }
 END_TEST
 
-UNIT_MAIN("kv_collections", zremrange__pays_for_the_smaller_part,
-          zremrange__rebuilds_what_plain_removal_leaves, lrem__pays_for_each_match_of_a_run,
-          snapshot__is_unaffected_by_writes_and_replicas_agree,
-          digest__depends_on_content_and_type_only,
-          script__that_is_aborted_restores_every_collection,
-          script__pays_for_the_elements_that_it_scans, wrong_type__changes_nothing,
-          quota__counts_elements_and_lets_queues_drain, del__frees_a_large_value_in_parts,
-          limits__refuse_before_any_change, limits__allow_one_element_of_any_size_but_not_two,
-          transaction__shares_its_limits, transaction__limits_the_bytes_that_sorted_sets_copy,
-          transaction__pays_for_replies_that_are_refused, transaction__limits_its_extreme_floats,
-          transaction__has_no_float_limit_at_earlier_levels,
-          script__pays_for_a_range_that_is_refused, script__pays_for_parsing_a_timeout,
-          scan__returns_each_lasting_member_once, picks__are_distinct_and_uniform,
-          ready__reports_every_way_that_a_list_appears, is_key__finds_the_keys_of_each_layout)
+UNIT_MAIN("kv_collections")

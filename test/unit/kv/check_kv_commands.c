@@ -399,10 +399,4 @@ START_TEST(kv_command_decode__random_damage)
 }
 END_TEST
 
-UNIT_MAIN("kv_commands", kv_command_find__in_any_case, kv_command_find__other_words_are_no_commands,
-          kv_command_check__number_of_arguments, kv_command_check__options,
-          kv_command_check__what_is_to_be_done_in_a_session, kv_command_check__sizes,
-          kv_command_check__more_arguments_than_the_encoding_counts,
-          kv_number_parse__as_redis_reads_them, kv_command_encode__layout,
-          kv_command_decode__refuses_what_is_no_command,
-          kv_command_decode__stores_no_more_than_the_capacity, kv_command_decode__random_damage)
+UNIT_MAIN("kv_commands")

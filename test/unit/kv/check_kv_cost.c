@@ -224,6 +224,4 @@ START_TEST(scan__gives_up_a_pattern_that_takes_too_long)
 }
 END_TEST
 
-UNIT_MAIN("kv_cost", append__in_any_pieces_is_as_if_set_at_once, append__does_not_change_a_snapshot,
-          append__costs_what_is_appended, mget__of_too_much_is_refused_and_not_built,
-          exists__counts_each_key, scan__gives_up_a_pattern_that_takes_too_long)
+UNIT_MAIN("kv_cost")

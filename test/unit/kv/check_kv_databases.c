@@ -95,5 +95,4 @@ START_TEST(dates__that_are_overdue_expire_in_order_over_several_ticks)
 }
 END_TEST
 
-UNIT_MAIN("kv_databases", unused__databases_take_no_memory_and_no_snapshot_bytes,
-          dates__that_are_overdue_expire_in_order_over_several_ticks)
+UNIT_MAIN("kv_databases")

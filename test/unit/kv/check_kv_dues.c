@@ -115,5 +115,4 @@ START_TEST(kv_dues__memory_comes_and_goes_in_pieces)
 }
 END_TEST
 
-UNIT_MAIN("kv_dues", kv_dues__first_is_first_whatever_happens,
-          kv_dues__memory_comes_and_goes_in_pieces)
+UNIT_MAIN("kv_dues")

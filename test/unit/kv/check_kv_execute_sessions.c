@@ -465,13 +465,4 @@ START_TEST(raft_bind__random_commands_and_snapshots)
 }
 END_TEST
 
-UNIT_MAIN("kv_execute_sessions", raft_bind__keys_go_with_their_session,
-          raft_bind__session_closed_and_all_flushed, raft_bind__no_more_than_end_with_one_entry,
-          raft_bind__random_commands_and_snapshots, raft_do__first_answer_again,
-          raft_do__acknowledged_and_forgotten, raft_do__refused_and_not_counted,
-          raft_session__ends_when_it_is_not_used, raft_session__closed_or_never_there,
-          raft_session__syntax, raft_session__list_in_pages,
-          pass_time__ends_what_is_due_in_helpings, raft_do__due_and_not_yet_ended,
-          raft_session__nothing_while_there_are_older_servers, raft_do__answer_too_large_to_be_kept,
-          raft_do__kept_whether_or_not_anybody_waits, raft_do__first_answer_behind_a_snapshot,
-          kv_command_time__within_raft_do, kv_command_time__within_raft_do_without_a_time)
+UNIT_MAIN("kv_execute_sessions")

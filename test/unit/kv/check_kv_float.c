@@ -204,12 +204,6 @@ START_TEST(kv_float_add__random_numbers_as_the_processor_adds)
 }
 END_TEST
 
-UNIT_MAIN("kv_float", kv_float_add__as_redis_answers, kv_float_is_number__what_redis_takes,
-          kv_float_add__says_what_it_cost, kv_float_add__random_numbers_as_the_processor_adds)
-
-#else
-
-UNIT_MAIN("kv_float", kv_float_add__as_redis_answers, kv_float_is_number__what_redis_takes,
-          kv_float_add__says_what_it_cost)
-
 #endif
+
+UNIT_MAIN("kv_float")

@@ -174,7 +174,4 @@ START_TEST(replace__frees_the_old_one_bit_by_bit)
 }
 END_TEST
 
-UNIT_MAIN("kv_garbage", flushall__frees_nothing_much_by_itself_and_all_in_the_end,
-          del__one_key_is_freed_at_once, del__many_keys_of_one_call_are_freed_by_later_commands,
-          mset__replaced_large_values_are_freed_one_by_one,
-          garbage__never_more_than_there_were_keys, replace__frees_the_old_one_bit_by_bit)
+UNIT_MAIN("kv_garbage")

@@ -281,8 +281,4 @@ START_TEST(machine__notes_when_keys_end_if_that_is_wanted)
 }
 END_TEST
 
-UNIT_MAIN("kv_history", kv_history__is_seen_once_it_is_published,
-          kv_history__forgets_the_oldest_and_knows_it,
-          kv_history__shares_large_values_and_lets_them_go, kv_history__readers_beside_the_writer,
-          machine__notes_all_changes_and_nothing_else,
-          machine__notes_when_keys_end_if_that_is_wanted)
+UNIT_MAIN("kv_history")

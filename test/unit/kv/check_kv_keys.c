@@ -155,7 +155,4 @@ START_TEST(copy__large_values_go_on_apart)
 }
 END_TEST
 
-UNIT_MAIN("kv_keys", copy__only_to_a_free_key_or_in_its_place, rename__moves_the_value,
-          unlink_touch_type__count_and_tell, keys__those_that_match,
-          keys__refuses_what_would_take_long, randomkey__any_of_them,
-          copy__large_values_go_on_apart)
+UNIT_MAIN("kv_keys")

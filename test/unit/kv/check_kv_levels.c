@@ -75,5 +75,4 @@ START_TEST(apply__refuses_every_command_below_its_level)
 }
 END_TEST
 
-UNIT_MAIN("kv_levels", table__each_level_has_exactly_its_commands,
-          apply__refuses_every_command_below_its_level)
+UNIT_MAIN("kv_levels")

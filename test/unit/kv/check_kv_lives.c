@@ -502,10 +502,4 @@ START_TEST(kv_was_removed__of_each_kind)
 }
 END_TEST
 
-UNIT_MAIN("kv_lives", set__with_a_time, setex_setnx_getex, expire__with_conditions,
-          expire__who_keeps_it, ttl__beyond_what_a_clock_can_say,
-          kv_command_time__nothing_in_the_log_is_by_the_wall_clock,
-          lives_end__so_many_with_each_entry_in_order, lives_end__more_when_only_time_passes,
-          lives__nothing_before_all_servers_know, snapshot__has_the_times_of_its_begin,
-          expire__a_value_that_grows, flushall__nothing_is_due_any_more,
-          lives__a_machine_that_was_restored_stays_equal, kv_was_removed__of_each_kind)
+UNIT_MAIN("kv_lives")

@@ -132,6 +132,4 @@ START_TEST(set_session__below_its_level_acts_as_on_older_servers)
 }
 END_TEST
 
-UNIT_MAIN("kv_locks", watch__sees_expiry_changes_from_level_7,
-          set_session__the_loser_does_not_take_the_key, set_session__errors_leave_the_key_alone,
-          set_session__below_its_level_acts_as_on_older_servers)
+UNIT_MAIN("kv_locks")

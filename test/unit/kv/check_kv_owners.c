@@ -298,10 +298,4 @@ START_TEST(hint__finds_the_key_behind_the_user)
 }
 END_TEST
 
-UNIT_MAIN("kv_owners", session__is_its_owners, session__administrators_may_use_all,
-          session__of_nobody_is_for_who_may_touch_all_keys, list__ones_own,
-          delete__ends_the_users_sessions, delete__leaves_it_to_time_to_take_them_away,
-          session__not_for_who_was_deleted_meanwhile,
-          session__nothing_by_name_before_all_servers_know, owner__is_in_a_snapshot,
-          digest__tells_owners_apart, decode_owners__believes_nothing, encode__with_a_user,
-          hint__finds_the_key_behind_the_user)
+UNIT_MAIN("kv_owners")

@@ -251,11 +251,4 @@ START_TEST(session__frees_the_memory_of_evicted_replies)
 }
 END_TEST
 
-UNIT_MAIN("kv_quota", quota__refuses_growth_only,
-          maxmemory__command_overrides_configuration_overrides_derived,
-          derived_quota__only_warns_after_an_upgrade,
-          random_entries__keep_the_accounts_and_grow_only_if_declared,
-          transaction__padding_counts_against_its_budget,
-          transaction__random_keys_count_against_the_reply_limit,
-          snapshot__holds_users_sessions_and_replies_at_their_limits,
-          session__frees_the_memory_of_evicted_replies)
+UNIT_MAIN("kv_quota")

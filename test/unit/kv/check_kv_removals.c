@@ -195,7 +195,4 @@ START_TEST(sections__refuse_a_malformed_record)
 }
 END_TEST
 
-UNIT_MAIN("kv_removals", watch__sees_only_its_own_key, watch__keeps_the_groups_of_earlier_levels,
-          watch__falls_back_to_the_groups_when_the_record_is_full,
-          watch__ignores_a_script_that_is_undone, search__of_many_keys_stops_scanning,
-          sections__refuse_a_malformed_record)
+UNIT_MAIN("kv_removals")

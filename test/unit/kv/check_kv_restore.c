@@ -328,9 +328,4 @@ START_TEST(destroy__on_another_thread)
 }
 END_TEST
 
-UNIT_MAIN("kv_restore", restore__in_pieces_of_any_size, restore__cut_at_every_two_bytes,
-          restore__every_truncation_is_told, restore__every_flipped_bit_is_told,
-          restore__random_damage_never_gives_another_state, restore__a_key_twice_is_no_state,
-          restore__a_state_of_before, restore__once_wrong_stays_wrong,
-          destroy__in_the_middle_of_a_restore, restore__goes_on_like_the_one_it_came_from,
-          scan__across_snapshot_and_restore, destroy__on_another_thread)
+UNIT_MAIN("kv_restore")

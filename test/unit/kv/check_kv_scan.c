@@ -266,6 +266,4 @@ START_TEST(scan__one_table_with_more_than_a_call_gathers)
 }
 END_TEST
 
-UNIT_MAIN("kv_scan", scan__one_table_with_more_than_a_call_gathers,
-          scan__brings_all_that_stays_exactly_once, scan__count_is_about_what_one_call_looks_at,
-          scan__match_and_type, kv_glob_match__as_redis_matches, kv_glob_match__many_stars_end_soon)
+UNIT_MAIN("kv_scan")

@@ -557,13 +557,4 @@ START_TEST(apply__older_levels_know_no_databases)
 }
 END_TEST
 
-UNIT_MAIN("kv_scripts", eval__runaway_scripts_are_stopped_and_undone,
-          eval__slow_instructions_cost_more, eval__misuse_is_an_ordinary_error,
-          eval__reusing_a_compiled_script_pays_for_its_source, eval__failing_handlers_fit_the_stack,
-          eval__replicas_with_different_histories_agree_at_level_7,
-          eval__replicas_with_different_histories_agree_at_level_8,
-          libraries__results_and_costs_are_pinned_at_level_7,
-          libraries__results_and_costs_are_pinned_at_level_8, eval__follows_the_level_of_its_entry,
-          zremrange__costs_no_more_steps_than_at_level_7, scan__deletes_more_keys_than_unpack_takes,
-          scan__continues_through_changes, scan__pages_are_equal_on_all_replicas,
-          cache__eval_does_not_evict_loaded_scripts, apply__older_levels_know_no_databases)
+UNIT_MAIN("kv_scripts")

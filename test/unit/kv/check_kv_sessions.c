@@ -505,12 +505,4 @@ START_TEST(kv_sessions__random_steps_agree_with_a_model)
 }
 END_TEST
 
-UNIT_MAIN("kv_sessions", kv_sessions_find__by_number, kv_sessions_open__behind_all_there_are,
-          kv_sessions_open__no_more_than_there_may_be, kv_sessions_first_due__by_time_then_number,
-          kv_sessions_keep__in_any_order,
-          kv_sessions_keep__too_large_is_remembered_without_its_answer,
-          kv_sessions_keep__lowest_serials_are_forgotten_first,
-          kv_sessions_keep__who_keeps_most_forgets_first,
-          kv_sessions_keep__words_of_an_error_do_not_count, kv_sessions_keep__long_errors_are_cut,
-          kv_sessions_decode__what_was_encoded, kv_sessions_decode__damage,
-          kv_sessions__random_steps_agree_with_a_model)
+UNIT_MAIN("kv_sessions")

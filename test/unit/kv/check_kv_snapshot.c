@@ -439,9 +439,4 @@ START_TEST(destroy__in_the_middle_of_a_snapshot)
 }
 END_TEST
 
-UNIT_MAIN("kv_snapshot", snapshot__of_nothing, snapshot__later_changes_are_not_in_it,
-          snapshot_next__looks_at_a_bounded_number_of_keys,
-          snapshot__keys_removed_around_the_cursor, snapshot__a_table_that_grows_meanwhile,
-          snapshot__every_table_changes_while_it_is_taken, snapshot__values_larger_than_a_piece,
-          snapshot__flushed_twice, snapshot__random_commands_meanwhile,
-          snapshot_end__in_the_middle_and_begin_again, destroy__in_the_middle_of_a_snapshot)
+UNIT_MAIN("kv_snapshot")

@@ -78,7 +78,4 @@ START_TEST(xadd__shares_field_names_by_position)
 }
 END_TEST
 
-UNIT_MAIN("kv_streams", xadd__shares_field_names_by_position,
-          kv_stream_id_store__keeps_value_and_order,
-          kv_stream_entry_is_valid__rejects_malformed_entries,
-          xadd__ids_rise_although_clocks_differ, commands__ranges_trimming_and_reading)
+UNIT_MAIN("kv_streams")

@@ -140,5 +140,4 @@ START_TEST(kv_table_reserve__nothing_moves_up_to_there)
 }
 END_TEST
 
-UNIT_MAIN("kv_table", kv_table__finds_what_is_in_it, kv_table__does_not_grow_by_changes_alone,
-          kv_table_reserve__nothing_moves_up_to_there)
+UNIT_MAIN("kv_table")

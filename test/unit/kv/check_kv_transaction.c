@@ -323,12 +323,4 @@ START_TEST(watch__bytes_about_it_that_are_wrong_change_nothing)
 }
 END_TEST
 
-UNIT_MAIN("kv_transaction", watch__fails_when_a_key_has_changed, watch__each_key_from_its_own_time,
-          watch__bytes_about_it_that_are_wrong_change_nothing,
-          transaction__its_commands_in_order_and_their_answers,
-          transaction__one_that_fails_does_not_stop_the_others,
-          transaction__all_it_writes_has_one_revision, transaction__not_before_all_servers_know_it,
-          transaction__bytes_that_are_none_change_nothing,
-          transaction__no_more_commands_than_it_may_have,
-          transaction__answers_no_more_than_it_may_and_then_does_nothing,
-          transaction__a_single_value_may_always_be_answered)
+UNIT_MAIN("kv_transaction")

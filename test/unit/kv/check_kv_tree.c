@@ -287,8 +287,4 @@ START_TEST(restore__refuses_repeated_unordered_and_malformed_entries)
 }
 END_TEST
 
-UNIT_MAIN("kv_tree", tree__by_position_matches_an_array, tree__by_key_matches_an_array,
-          tree__by_hash_matches_an_array, digest__depends_on_the_order_of_a_list,
-          rank_of_hash__is_not_confused_by_an_empty_key, insert__into_a_shared_tree_copies_one_path,
-          free__large_entries_are_freed_a_few_at_a_time,
-          restore__refuses_repeated_unordered_and_malformed_entries)
+UNIT_MAIN("kv_tree")

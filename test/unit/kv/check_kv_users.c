@@ -231,7 +231,4 @@ START_TEST(password__equal_ones_do_not_look_equal)
 }
 END_TEST
 
-UNIT_MAIN("kv_users", change__each_word, change__refused_words, patterns__what_they_hold_for,
-          raft_user__changes_what_is_shown, raft_user__nothing_before_all_servers_know,
-          raft_user__is_in_a_snapshot, decode__believes_nothing,
-          password__equal_ones_do_not_look_equal)
+UNIT_MAIN("kv_users")

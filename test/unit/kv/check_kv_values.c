@@ -181,8 +181,4 @@ START_TEST(kv_apply__newer_commands_wait_for_the_level)
 }
 END_TEST
 
-UNIT_MAIN("kv_values", getset__the_old_value, msetnx__all_or_none,
-          getrange__ends_as_redis_counts_them, setrange__errors_and_nothing_to_write,
-          setrange__random_parts_agree_with_a_model, incrbyfloat__sums_and_errors,
-          raft_cas__only_over_the_revision_that_was_seen,
-          kv_apply__newer_commands_wait_for_the_level)
+UNIT_MAIN("kv_values")

@@ -238,11 +238,4 @@ START_TEST(hand_over_answer__of_any_size)
 }
 END_TEST
 
-UNIT_MAIN("hand_over", hand_over_say__another_one_leads_and_that_is_all,
-          hand_over_say__waits_for_the_answer,
-          hand_over_say__who_never_led_has_nothing_to_hand_over,
-          hand_over_say__what_came_to_nothing_is_tried_again, hand_over_say__not_for_ever,
-          hand_over_say__no_answer_until_the_deadline,
-          hand_over_say__an_answer_to_an_earlier_order_is_none,
-          hand_over_say__a_server_that_takes_no_mail_is_not_waited_for,
-          hand_over_answer__of_any_size)
+UNIT_MAIN("hand_over")

@@ -420,13 +420,4 @@ START_TEST(mailraft_add__and_remove_change_the_members)
 }
 END_TEST
 
-UNIT_MAIN("library", mailraft_start__goes_on_where_it_stopped,
-          mailraft_stop__answers_all_who_wait_and_may_be_called_by_many,
-          mailraft_create__says_what_is_wrong, mailraft_start__may_fail_and_be_tried_again,
-          mailraft_options__without_a_directory_all_is_in_memory,
-          mailraft_do__is_refused_within_a_machine,
-          mailraft_do__is_refused_where_an_answer_is_heard,
-          mailraft_do__does_not_call_refused_what_was_executed,
-          mailraft_submit__keeps_the_order_of_a_thread, mailraft_set__reaches_a_server_that_runs,
-          mailraft_snapshot__is_what_the_next_start_begins_with,
-          mailraft_add__and_remove_change_the_members)
+UNIT_MAIN("library")

@@ -66,5 +66,4 @@ START_TEST(divergence__stops_the_server_on_request_until_it_is_repaired)
 }
 END_TEST
 
-UNIT_MAIN("library_divergence", divergence__is_only_reported_by_default,
-          divergence__stops_the_server_on_request_until_it_is_repaired)
+UNIT_MAIN("library_divergence")

@@ -130,5 +130,4 @@ START_TEST(mailraft_listen__others_come_and_go)
 }
 END_TEST
 
-UNIT_MAIN("library_events", mailraft_event_word__there_and_back,
-          mailraft_listen__a_life_from_start_to_stop_and_again, mailraft_listen__others_come_and_go)
+UNIT_MAIN("library_events")

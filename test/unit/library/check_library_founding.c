@@ -109,6 +109,4 @@ START_TEST(start__replays_scripts_although_the_caller_has_a_small_stack)
 }
 END_TEST
 
-UNIT_MAIN("library_founding", auto__bootstraps_in_every_design_and_survives_a_restart,
-          restore__on_every_server_in_memory,
-          start__replays_scripts_although_the_caller_has_a_small_stack)
+UNIT_MAIN("library_founding")

@@ -220,9 +220,4 @@ START_TEST(fork__the_child_gets_errors_and_the_parent_continues)
 }
 END_TEST
 
-UNIT_MAIN_TIMES(3, "library_host", create__rejects_incomplete_options,
-                calls__reject_null_and_bad_addresses, submit__works_inside_a_callback,
-                do__returns_when_a_stalled_server_has_a_full_mailbox,
-                disk_error__completes_every_request_without_a_signal,
-                stop__drains_a_follower_and_does_not_call_ended, say_stderr__survives_a_closed_pipe,
-                fork__the_child_gets_errors_and_the_parent_continues)
+UNIT_MAIN_TIMES(3, "library_host")

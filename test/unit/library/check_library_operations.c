@@ -207,10 +207,4 @@ START_TEST(apply__sees_the_commit_index_while_catching_up)
 }
 END_TEST
 
-UNIT_MAIN_TIMES(3, "library_operations",
-                backup__from_a_follower_restores_every_acknowledged_command,
-                backup__leaves_no_file_when_it_fails, readmit__restores_the_vote_of_a_wiped_server,
-                replace__swaps_a_dead_server_for_a_new_one,
-                log__reads_across_chunks_and_reports_compaction,
-                status__shows_initialized_joined_and_snapshotting,
-                apply__sees_the_commit_index_while_catching_up)
+UNIT_MAIN_TIMES(3, "library_operations")

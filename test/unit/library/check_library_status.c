@@ -230,8 +230,4 @@ START_TEST(mailraft_barrier__by_way_of_a_snapshot)
 }
 END_TEST
 
-UNIT_MAIN("library_status", mailraft_status__of_one_that_does_not_run,
-          mailraft_status__of_a_leader_and_who_follows, mailraft_status__of_one_that_has_stalled,
-          mailraft_health__of_one_that_runs_or_does_not, mailraft_health__of_one_that_has_stalled,
-          mailraft_barrier__this_machine_has_seen_what_others_have_done,
-          mailraft_barrier__by_way_of_a_snapshot)
+UNIT_MAIN("library_status")

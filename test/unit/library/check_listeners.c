@@ -250,8 +250,4 @@ START_TEST(listeners_remove__it_is_not_called_any_more)
 }
 END_TEST
 
-UNIT_MAIN("listeners", listeners_tell__each_hears_what_it_wants_in_order,
-          listeners_tell__a_slow_one_loses_and_hears_how_many,
-          listeners_tell__what_was_lost_is_told_in_its_place,
-          listeners_remove__also_from_within_its_own_call,
-          listeners_remove__it_is_not_called_any_more)
+UNIT_MAIN("listeners")

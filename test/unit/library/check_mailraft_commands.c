@@ -104,6 +104,4 @@ START_TEST(mailraft_command_apply__others_change_nothing)
 }
 END_TEST
 
-UNIT_MAIN("mailraft_commands", mailraft_command_make__needs_room_for_all_of_it,
-          mailraft_command_name__of_what_has_one, mailraft_command_apply__by_name,
-          mailraft_command_apply__others_change_nothing)
+UNIT_MAIN("mailraft_commands")

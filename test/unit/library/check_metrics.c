@@ -92,5 +92,4 @@ START_TEST(metrics_write__of_a_server_that_has_said_nothing)
 }
 END_TEST
 
-UNIT_MAIN("metrics", metrics_write__names_have_units, metrics_write__labels_are_quoted,
-          metrics_write__of_a_server_that_has_said_nothing)
+UNIT_MAIN("metrics")

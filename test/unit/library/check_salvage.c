@@ -288,7 +288,4 @@ START_TEST(salvage_read__refuses_what_it_cannot_take)
 }
 END_TEST
 
-UNIT_MAIN("salvage", salvage_read__every_entry_counts,
-          salvage_read__a_write_that_comes_twice_counts_once,
-          salvage_read__a_snapshot_and_what_is_behind_it,
-          salvage_read__names_what_speaks_against_it, salvage_read__refuses_what_it_cannot_take)
+UNIT_MAIN("salvage")

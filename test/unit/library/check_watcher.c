@@ -225,11 +225,4 @@ START_TEST(watcher__does_not_blame_the_disk_for_a_snapshot_load)
 }
 END_TEST
 
-UNIT_MAIN("watcher", watch_look__rest_and_work_are_no_stall,
-          watch_look__disk_is_said_with_longer_and_longer_pauses,
-          watch_look__slow_disk_is_not_said_all_day,
-          watch_look__slow_sync_0_says_nothing_of_the_disk,
-          watch_look__work_is_told_apart_from_the_disk,
-          watch_look__what_it_slept_through_does_not_count,
-          watcher__tells_when_a_stall_begins_and_when_it_is_over,
-          watcher__does_not_blame_the_disk_for_a_snapshot_load)
+UNIT_MAIN("watcher")

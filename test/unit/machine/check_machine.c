@@ -73,5 +73,4 @@ START_TEST(machine_destroy_bit_by_bit__of_a_simple_one)
 }
 END_TEST
 
-UNIT_MAIN("machine", machine_destroy_bit_by_bit__leaves_nothing_to_do_at_once,
-          machine_destroy_bit_by_bit__of_a_simple_one)
+UNIT_MAIN("machine")

@@ -324,12 +324,4 @@ START_TEST(command_member_order__says_what_the_body_was_made_of)
 }
 END_TEST
 
-UNIT_MAIN("command", command_member_order__says_what_the_body_was_made_of,
-          command_create__takes_the_body_and_zeroes_the_rest,
-          command_add__many_in_few_blocks_that_go_with_the_last,
-          command_answer__reaches_the_sink_once, command_redirect__names_the_leader,
-          command_fail__reaches_the_sink_as_numbers_or_as_a_value,
-          command_tell_status__to_who_only_wants_an_answer,
-          command_list_take__is_first_in_first_out, command_list_merge__keeps_the_order_of_arrival,
-          command_list_move__joins_in_order_whichever_is_empty,
-          command_list_fail__answers_all_and_leaves_it_empty)
+UNIT_MAIN("command")

@@ -52,5 +52,4 @@ START_TEST(failure_value__of_an_order_names_the_server)
 }
 END_TEST
 
-UNIT_MAIN("failure", failure_value__says_whether_anything_was_executed,
-          failure_value__of_an_order_names_the_server)
+UNIT_MAIN("failure")

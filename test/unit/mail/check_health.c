@@ -220,10 +220,4 @@ START_TEST(health_judge__divergence_fails_only_a_quarantined_server)
 }
 END_TEST
 
-UNIT_MAIN("health", health_judge__all_is_well, health_judge__a_stall_is_the_disks_or_the_threads,
-          health_judge__the_disk_was_slow_or_has_lost_something,
-          health_judge__why_there_is_no_leader, health_judge__trailing_counts_by_time,
-          health_judge__room_and_clock, health_judge__who_is_recognised,
-          health_judge__the_certificate, health_judge__the_members_and_the_file,
-          health_judge__of_which_nothing_is_known,
-          health_judge__divergence_fails_only_a_quarantined_server)
+UNIT_MAIN("health")

@@ -38,5 +38,4 @@ START_TEST(limits_arguments__wide_commands_wait_for_all_members)
 }
 END_TEST
 
-UNIT_MAIN("limits", limits_learn__the_smallest_of_each_holds,
-          limits_arguments__wide_commands_wait_for_all_members)
+UNIT_MAIN("limits")

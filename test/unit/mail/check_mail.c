@@ -265,10 +265,4 @@ START_TEST(message_release__gives_back_all_spans)
 }
 END_TEST
 
-UNIT_MAIN("mail", mail_create__zeroes_the_body, mail_destroy__gives_back_what_is_inside,
-          mail_destroy__fails_commands_as_stopping, mail_is_message__exactly_for_those_of_peers,
-          mail_weigh__counts_the_message_and_what_it_holds,
-          mail_kind_word__is_known_and_different_for_all, mail_pile_take__oldest_first,
-          mail_pile_put_back__is_the_oldest_again,
-          mail_pile_move__joins_in_order_whichever_is_empty, message_kind_word__is_known_for_all,
-          message_is_reply__agrees_with_the_word, message_release__gives_back_all_spans)
+UNIT_MAIN("mail")

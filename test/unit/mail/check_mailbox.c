@@ -461,15 +461,4 @@ START_TEST(mailbox_close__wakes_a_sleeping_reader)
 }
 END_TEST
 
-UNIT_MAIN("mailbox", mailbox_post__keeps_the_order, mailbox_try_post__budgets_are_apart,
-          mailbox_try_post__one_message_always_fits_into_an_empty_budget,
-          mailbox_collect__a_deadline_that_has_passed_still_brings_the_mail,
-          mailbox_collect__waits_until_the_deadline, mailbox_collect__far_deadline_has_not_passed,
-          mailbox_collect__does_not_wait_while_mail_is_left_on_the_pile,
-          mailbox_collect__much_mail_comes_in_batches,
-          mailbox_collect__a_batch_is_one_message_at_least,
-          mailbox_close__refuses_mail_and_keeps_what_is_inside,
-          mailbox_deinit__destroys_what_is_left,
-          mailbox_collect__many_posters_lose_nothing_and_keep_their_order,
-          mailbox_close__lets_waiting_posters_go, mailbox_post__wakes_a_sleeping_reader,
-          mailbox_close__wakes_a_sleeping_reader)
+UNIT_MAIN("mailbox")

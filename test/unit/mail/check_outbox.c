@@ -176,9 +176,4 @@ START_TEST(outbox_send_all__leaves_what_is_staged_meanwhile)
 }
 END_TEST
 
-UNIT_MAIN("outbox", outbox_put__takes_over_the_spans,
-          outbox_send_early__sends_nothing_that_waits_for_the_disk,
-          outbox_send_all__early_ones_first_each_in_order,
-          outbox_send_all__tells_of_unsent_forwards_only,
-          outbox_send_all__without_a_listener_forwards_are_dropped,
-          outbox_send_all__leaves_what_is_staged_meanwhile)
+UNIT_MAIN("outbox")

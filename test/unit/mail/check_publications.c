@@ -205,8 +205,4 @@ START_TEST(peers_publish__not_to_a_server_from_before)
 }
 END_TEST
 
-UNIT_MAIN("publications", publications__wait_in_order_and_within_their_bound,
-          publication_decode__what_was_encoded, publication_decode__every_damage,
-          peers_publish__arrives_among_the_messages,
-          peers_publish__no_more_than_a_part_of_the_queue,
-          peers_publish__not_to_a_server_from_before)
+UNIT_MAIN("publications")

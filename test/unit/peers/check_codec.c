@@ -259,8 +259,4 @@ START_TEST(hello_decode__impossible_contents)
 }
 END_TEST
 
-UNIT_MAIN("codec", message_encode__every_kind_comes_back, message_encode__extreme_numbers_come_back,
-          message_encode__heartbeat_before_the_first_entry, message_encode__payloads_of_all_sizes,
-          message_encode__payload_is_protobuf_field_15,
-          message_encode_for__the_first_protocol_version, hello_encode__comes_back,
-          hello_decode__every_damage, hello_decode__impossible_contents)
+UNIT_MAIN("codec")

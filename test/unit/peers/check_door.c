@@ -200,6 +200,4 @@ START_TEST(door_call__is_interrupted)
 }
 END_TEST
 
-UNIT_MAIN("door", door_open__the_transport_cannot, door_accept__in_order_with_names,
-          door_close__ends_who_was_not_accepted, door_call__who_calls_whom,
-          door_call__is_interrupted)
+UNIT_MAIN("door")

@@ -205,7 +205,4 @@ START_TEST(peers_spoil__damage_ends_the_connection_and_no_more)
 }
 END_TEST
 
-UNIT_MAIN("faults", faults_parse__reads_what_faults_format_writes, faults_parse__says_what_is_wrong,
-          fault_draw__follows_the_chances, fault_draw__keeps_the_order_but_of_those_overtaken,
-          peers_spoil__does_what_it_is_told, peers_spoil__holds_messages_back,
-          peers_spoil__damage_ends_the_connection_and_no_more)
+UNIT_MAIN("faults")

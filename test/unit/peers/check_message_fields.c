@@ -139,6 +139,4 @@ START_TEST(message_fields_decode__damaged_and_truncated_input)
 }
 END_TEST
 
-UNIT_MAIN("message_fields", message_fields_encode__same_bytes_as_pb_encode,
-          message_fields_decode__single_and_merged_messages,
-          message_fields_decode__damaged_and_truncated_input)
+UNIT_MAIN("message_fields")

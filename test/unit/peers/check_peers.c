@@ -68,5 +68,4 @@ START_TEST(peers_create__address_of_no_form)
 }
 END_TEST
 
-UNIT_MAIN("peers", PEERS_STORY, peers_create__address_in_use, peers_create__no_descriptor,
-          peers_create__address_of_no_form)
+UNIT_MAIN("peers")

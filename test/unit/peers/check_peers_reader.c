@@ -420,11 +420,4 @@ START_TEST(reader__newer_life_ends_the_older_one)
 }
 END_TEST
 
-UNIT_MAIN("peers_reader", handshake__every_refusal_says_why,
-          handshake__garbage_is_closed_and_others_unharmed, handshake__slow_loris,
-          handshake__hello_in_single_bytes, handshake__who_has_come_is_told_before_anything_it_says,
-          reader__one_flipped_bit_in_the_length_is_seen_at_once,
-          reader__a_frame_that_does_not_go_on_ends_the_connection,
-          handshake__with_a_server_from_before, handshake__limits_are_told_and_the_smaller_holds,
-          reader__bad_frames_end_the_connection, reader__frames_in_pieces,
-          reader__newer_connection_takes_the_place, reader__newer_life_ends_the_older_one)
+UNIT_MAIN("peers_reader")

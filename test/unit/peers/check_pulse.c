@@ -215,7 +215,4 @@ START_TEST(reader__a_large_frame_that_comes_slowly_is_a_sign_of_life)
 }
 END_TEST
 
-UNIT_MAIN("pulse", pulse_beat__tells_the_newest_again_without_its_entries,
-          busy__the_peer_hears_the_newest_again_but_not_for_ever, pulse__follows_the_settings,
-          pulse__a_shorter_interval_wakes_the_writer,
-          reader__a_large_frame_that_comes_slowly_is_a_sign_of_life)
+UNIT_MAIN("pulse")

@@ -70,4 +70,4 @@ START_TEST(hello__has_room_for_all_of_it)
 }
 END_TEST
 
-UNIT_MAIN("secret", proof__of_one_hello_to_one_challenge, hello__has_room_for_all_of_it)
+UNIT_MAIN("secret")

@@ -153,5 +153,4 @@ START_TEST(listen__at_all_addresses_of_a_name)
 }
 END_TEST
 
-UNIT_MAIN("socket", connect__a_dead_address_does_not_hide_a_live_one,
-          listen__at_all_addresses_of_a_name)
+UNIT_MAIN("socket")

@@ -140,6 +140,4 @@ START_TEST(http_listen__says_what_is_wrong)
 }
 END_TEST
 
-UNIT_MAIN("transport_http", PEERS_STORY, SERVERS_STORY, http__others_are_told_what_this_is,
-          http__who_answers_otherwise_is_named, http_answer__one_port_for_everything,
-          http_listen__says_what_is_wrong)
+UNIT_MAIN("transport_http")

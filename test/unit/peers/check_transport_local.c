@@ -69,5 +69,4 @@ START_TEST(local_listen__address_in_use)
 }
 END_TEST
 
-UNIT_MAIN("transport_local", PEERS_STORY, SERVERS_STORY, local_cut__one_way,
-          local_cut__from_everybody, local_listen__address_in_use)
+UNIT_MAIN("transport_local")

@@ -2,4 +2,4 @@
  * ports is in check_peers.c. */
 #include "test/unit/support/servers_story.h"
 
-UNIT_MAIN("transport_tcp", SERVERS_STORY)
+UNIT_MAIN("transport_tcp")

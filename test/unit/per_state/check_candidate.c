@@ -338,17 +338,4 @@ START_TEST(candidate_run__who_waits_for_a_leader_is_told_in_time)
 }
 END_TEST
 
-UNIT_MAIN("candidate", candidate_run__a_quorum_votes_for_it,
-          candidate_run__leadership_that_was_handed_over_needs_no_pre_vote,
-          candidate_run__a_refusal_is_not_the_end, candidate_run__the_same_vote_twice_is_one,
-          candidate_run__a_newer_term_begins,
-          candidate_run__another_ones_vote_request_of_a_newer_term,
-          candidate_run__there_is_a_leader, candidate_run__there_is_a_leader_that_sends_a_snapshot,
-          candidate_run__a_quorum_refuses, candidate_run__the_others_do_not_recognise_it,
-          candidate_run__time_is_up, candidate_run__time_begins_when_the_requests_are_out,
-          candidate_run__time_begins_anew_when_the_pre_vote_is_won,
-          candidate_run__time_is_not_up_before_all_mail_is_read,
-          candidate_run__an_election_is_ordered, candidate_run__the_election_timer_is_fired,
-          candidate_run__is_told_to_stop, candidate_run__stops_when_its_vote_cannot_be_saved,
-          candidate_run__answers_the_others, candidate_run__whose_connection_is_new_is_asked_again,
-          candidate_run__who_waits_for_a_leader_is_told_in_time)
+UNIT_MAIN("candidate")

@@ -352,18 +352,4 @@ START_TEST(follower_run__who_waits_is_not_told_before_the_mail_is_read)
 }
 END_TEST
 
-UNIT_MAIN("follower", follower_run__a_candidate_when_no_leader_was_heard,
-          follower_run__no_candidate_before_all_mail_is_read,
-          follower_run__waits_anew_when_the_leader_is_heard,
-          follower_run__waits_anew_when_its_vote_is_given,
-          follower_run__does_not_wait_for_a_leader_whose_connection_has_ended,
-          follower_run__another_ones_connection_is_of_no_concern,
-          follower_run__a_shorter_timeout_counts_at_once, follower_run__not_who_may_not_campaign,
-          follower_run__not_while_a_test_holds_the_timers, follower_run__leadership_is_handed_over,
-          follower_run__only_the_leader_hands_over, follower_run__an_election_is_ordered,
-          follower_run__the_election_timer_is_fired, follower_run__a_newer_term_begins,
-          follower_run__no_newer_term_of_a_candidate_while_a_leader_is_heard,
-          follower_run__a_stale_request_is_refused, follower_run__is_told_to_stop,
-          follower_run__stops_when_the_disk_fails, follower_run__stops_when_two_lead_in_one_term,
-          follower_run__who_waits_for_a_leader_is_told_in_time,
-          follower_run__who_waits_is_not_told_before_the_mail_is_read)
+UNIT_MAIN("follower")

@@ -285,11 +285,4 @@ START_TEST(leader_run__refuses_what_is_stale_or_not_its_to_give)
 }
 END_TEST
 
-UNIT_MAIN("leader", leader_run__says_at_once_that_it_leads, leader_run__commits_and_answers,
-          leader_run__a_newer_term_begins, leader_run__a_follower_knows_a_newer_term,
-          leader_run__a_candidate_does_not_depose_it, leader_run__no_contact_with_a_quorum,
-          leader_run__an_answer_is_contact, leader_run__is_not_given_up_before_all_mail_is_read,
-          leader_run__the_others_do_not_recognise_it, leader_run__is_told_to_stop,
-          leader_run__stops_when_the_disk_fails, leader_run__stops_when_two_lead_in_one_term,
-          leader_run__takes_no_notice_of_what_is_over,
-          leader_run__refuses_what_is_stale_or_not_its_to_give)
+UNIT_MAIN("leader")

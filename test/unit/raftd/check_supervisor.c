@@ -170,6 +170,4 @@ START_TEST(supervisor__nobody_wants_to_know)
 }
 END_TEST
 
-UNIT_MAIN("supervisor", supervisor__says_that_it_is_ready_and_how_it_is,
-          supervisor__stopped_before_it_was_ready, supervisor__the_watchdog,
-          supervisor__a_watchdog_for_another_process, supervisor__nobody_wants_to_know)
+UNIT_MAIN("supervisor")

@@ -153,8 +153,4 @@ START_TEST(server_redirect__names_the_leader_and_is_flushed)
 }
 END_TEST
 
-UNIT_MAIN("answers", server_flush_answers__each_sink_once_in_the_order_of_first_answers,
-          server_flush_answers__more_sinks_than_are_noted_lose_nothing,
-          server_answer__sinks_of_forwarded_commands_are_not_noted,
-          server_answer__small_ones_go_together_when_the_pile_ends,
-          server_fail__says_why_and_is_flushed, server_redirect__names_the_leader_and_is_flushed)
+UNIT_MAIN("answers")

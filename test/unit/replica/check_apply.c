@@ -410,21 +410,4 @@ START_TEST(server_answer_reads__a_crowd_of_large_ones_is_answered_in_batches)
 }
 END_TEST
 
-UNIT_MAIN("apply", server_apply__a_command_is_applied_and_its_writer_answered,
-          server_apply__nobody_waits_and_no_answer_is_made,
-          server_apply__entries_of_raft_itself_do_not_reach_the_machine,
-          server_apply__counts_toward_the_next_snapshot,
-          server_apply_committed__applies_each_entry_once_and_no_uncommitted_one,
-          server_apply_committed__what_comes_again_is_not_executed_again,
-          server_apply_committed__each_writer_gets_the_answer_to_its_own_entry,
-          server_apply_committed__answers_of_a_row_of_commands,
-          server_apply_committed__much_is_applied_in_batches,
-          server_apply_committed__a_batch_counts_what_the_machine_touches,
-          server_apply_committed__a_follower_does_more_when_entries_pile_up,
-          server_apply_committed__a_quarantined_leader_withholds_results,
-          server_apply_committed__is_traced_entry_by_entry,
-          server_read__is_answered_from_the_machine, server_apply__large_scratch_does_not_stay,
-          server_answer_reads__only_when_confirmed,
-          server_answer_reads__only_when_what_they_must_see_is_applied,
-          server_answer_reads__in_the_order_in_which_they_came,
-          server_answer_reads__a_crowd_of_large_ones_is_answered_in_batches)
+UNIT_MAIN("apply")

@@ -73,6 +73,4 @@ START_TEST(barrier_settle__nobody_waits_for_ever)
 }
 END_TEST
 
-UNIT_MAIN("barrier", barrier_is__a_read_without_a_question,
-          barrier_hold__is_answered_when_as_much_is_applied,
-          barrier_hold__what_is_no_index_is_the_answer, barrier_settle__nobody_waits_for_ever)
+UNIT_MAIN("barrier")

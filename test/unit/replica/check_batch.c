@@ -37,5 +37,4 @@ START_TEST(work_batch__is_over_when_its_time_is)
 }
 END_TEST
 
-UNIT_MAIN("batch", work_batch__is_over_with_the_command_that_fills_it,
-          work_batch__is_over_when_its_time_is)
+UNIT_MAIN("batch")

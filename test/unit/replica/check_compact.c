@@ -304,17 +304,4 @@ START_TEST(server_compact__trailing_entries_yield_to_disk_space)
 }
 END_TEST
 
-UNIT_MAIN("compact", server_compact__trailing_entries_yield_to_disk_space,
-          server_compact__nothing_is_forgotten_without_a_snapshot,
-          server_compact__what_the_snapshot_stands_for_goes_from_log_and_disk,
-          server_compact__trailing_entries_stay,
-          server_compact__a_leader_keeps_what_a_peer_is_about_to_be_sent,
-          server_compact__a_log_that_is_too_large_waits_for_nobody,
-          server_snapshot_limits__go_by_the_snapshots_size_when_that_is_large,
-          server_snapshot__has_the_time_of_its_last_entry,
-          server_snapshot_remove_old__the_newest_and_one_to_spare_stay,
-          server_snapshot_remove_old__what_a_peer_is_being_sent_stays,
-          server_snapshot_remove_old__what_is_pinned_stays,
-          server_snapshot_remove_old__not_for_ever,
-          server_snapshot_remove_old__waits_while_one_is_taken,
-          server_snapshot_taken__one_that_failed_is_due_again)
+UNIT_MAIN("compact")

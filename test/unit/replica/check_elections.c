@@ -141,9 +141,4 @@ START_TEST(elections_time_is_up__when_all_mail_from_before_was_read)
 }
 END_TEST
 
-UNIT_MAIN("elections", elections_tell__only_those_who_follow_it_are_told,
-          elections_note_timer__logs_each_draw_but_only_a_leaders_last,
-          elections_answer__says_who_got_a_vote_and_why, elections_answer__is_kept,
-          elections_count__says_each_answer_once_and_none_of_an_earlier_try,
-          elections_take_settings__the_earlier_deadline_holds,
-          elections_time_is_up__when_all_mail_from_before_was_read)
+UNIT_MAIN("elections")

@@ -268,7 +268,4 @@ START_TEST(fetcher_order__gives_the_file_whatever_was_read_ahead)
 }
 END_TEST
 
-UNIT_MAIN("fetch", fetcher_order__gives_the_file_whatever_was_read_ahead,
-          fetcher_order_backup__gives_the_file_piece_by_piece,
-          fetcher_order_backup__refuses_a_snapshot_that_is_not_there,
-          fetcher_order_backup__bounds_what_waits, fetcher_deinit__answers_what_is_left)
+UNIT_MAIN("fetch")

@@ -246,13 +246,4 @@ START_TEST(server_flush__nothing_at_all_when_the_disk_had_failed_before)
 }
 END_TEST
 
-UNIT_MAIN("flush", server_flush__early_messages_go_before_the_sync_all_others_after_it,
-          server_flush__nothing_goes_before_a_new_term_is_on_disk,
-          server_flush__what_a_quorum_holds_is_answered_before_the_sync,
-          server_flush__what_its_own_sync_completes_is_answered_after_it,
-          server_flush__answers_to_other_servers_leave_in_the_same_flush,
-          server_flush__a_commit_is_traced_once, server_flush__reads_are_answered_by_a_leader,
-          server_flush__lets_go_of_old_entries_and_looks_for_room,
-          server_flush__nothing_follows_a_failing_sync,
-          server_flush__nothing_at_all_when_the_term_cannot_be_saved,
-          server_flush__nothing_at_all_when_the_disk_had_failed_before)
+UNIT_MAIN("flush")

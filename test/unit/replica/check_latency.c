@@ -53,5 +53,4 @@ START_TEST(latency_begin_apply__one_in_sixteen)
 }
 END_TEST
 
-UNIT_MAIN("latency", latency_look__one_entry_at_a_time_is_followed,
-          latency_begin_apply__one_in_sixteen)
+UNIT_MAIN("latency")

@@ -424,16 +424,4 @@ START_TEST(server_load__a_program_that_has_changed_harms_nothing)
 }
 END_TEST
 
-UNIT_MAIN("load", server_load__what_is_committed_is_applied_and_the_rest_waits,
-          server_load__entries_of_raft_itself_do_not_reach_the_machine,
-          server_load__commands_are_applied_in_rows, server_load__the_configuration_is_in_force,
-          server_load__is_bound_by_what_it_cannot_remember,
-          server_load__the_last_entry_has_its_time,
-          server_load__an_entry_that_is_not_known_is_refused, server_load__term_and_vote,
-          server_load__another_servers_directory_is_refused, server_load__shows_who_it_is,
-          server_load__no_life_repeats_the_calls_of_another,
-          server_load__the_timeouts_do_not_depend_on_the_start_id,
-          server_load__the_machine_is_made_of_snapshot_and_log,
-          server_load__a_compacted_log_goes_on_behind_the_snapshot,
-          server_load__a_damaged_snapshot_leaves_nothing_behind,
-          server_load__a_program_that_has_changed_harms_nothing)
+UNIT_MAIN("load")

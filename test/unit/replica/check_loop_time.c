@@ -190,7 +190,4 @@ START_TEST(reset__in_a_round)
 }
 END_TEST
 
-UNIT_MAIN("times", end__takes_the_disk_off, begin__a_round_that_goes_on_goes_on,
-          pause__another_thread_goes_on, end__short_parts_count_wholly_and_cost_no_look,
-          begin__a_look_serves_for_a_while, begin__more_threads_than_are_remembered,
-          end__nobody_works_longer_than_it_took, end__waiting_is_no_round, reset__in_a_round)
+UNIT_MAIN("times")

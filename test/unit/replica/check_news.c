@@ -218,9 +218,4 @@ START_TEST(news_open_mail__connections_come_and_go)
 }
 END_TEST
 
-UNIT_MAIN("news", news_begin__that_it_runs_is_all_that_is_new,
-          news_look__a_change_is_told_with_the_value_before,
-          news_look__a_late_heartbeat_is_told_twice,
-          news_look__a_silent_peer_is_told_once_each_time, news_look__members_and_their_changes,
-          news_look__snapshots, news_look__a_disk_that_is_slow_or_full,
-          news_open_mail__connections_come_and_go)
+UNIT_MAIN("news")

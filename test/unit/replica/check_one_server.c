@@ -554,19 +554,4 @@ START_TEST(snapshots__that_cannot_be_taken_down_are_lost_and_asked_for_again)
 }
 END_TEST
 
-UNIT_MAIN("one_server", entries__are_acknowledged_when_they_are_on_disk,
-          entries__that_are_not_on_disk_are_not_acknowledged,
-          entries__a_conflict_is_said_and_repaired, votes__are_on_disk_before_they_are_given,
-          votes__are_asked_for_again_over_a_new_connection, leader__answers_what_a_quorum_holds,
-          garbage__is_freed_without_further_mail,
-          leader__lets_reads_wait_for_room_for_their_answers,
-          leader__that_is_deposed_gives_back_reads_without_room,
-          leader__that_is_deposed_does_not_know_the_outcome,
-          leader__that_is_told_to_stop_leaves_nobody_waiting,
-          leader__whose_disk_fails_answers_nothing_as_done, leader__feeds_a_peer_from_its_disk,
-          leader__hands_leadership_over_by_order, leader__that_refuses_an_order_says_why,
-          dispatch__a_flush_left_to_who_has_gone_is_done,
-          settings__of_the_timers_reach_the_transport, follower__parks_forwards_and_redirects,
-          follower__tries_again_what_could_not_be_sent,
-          follower__does_not_know_what_became_of_a_lost_forward,
-          snapshots__that_cannot_be_taken_down_are_lost_and_asked_for_again)
+UNIT_MAIN("one_server")

@@ -101,7 +101,4 @@ START_TEST(snapshot_pace__the_log_does_not_outgrow_it)
 }
 END_TEST
 
-UNIT_MAIN("pace", snapshot_pace__a_log_that_rests_needs_no_rest,
-          snapshot_pace__while_entries_are_applied_each_piece_is_followed_by_a_rest,
-          snapshot_pace__a_slow_log_gives_it_time, snapshot_pace__a_large_one_ends_in_time,
-          snapshot_pace__the_log_does_not_outgrow_it)
+UNIT_MAIN("pace")

@@ -270,19 +270,4 @@ START_TEST(server_room__is_nothing_when_more_waits_than_fits)
 }
 END_TEST
 
-UNIT_MAIN("persist", server_save__with_nothing_new_does_not_touch_the_disk,
-          server_save__term_and_vote_come_before_the_log,
-          server_save__a_term_alone_leaves_the_log_alone,
-          server_save__all_entries_are_one_batch_with_one_sync,
-          server_save__a_truncated_tail_is_replaced, server_save__a_batch_tells_what_is_committed,
-          server_save__a_failing_write_of_the_term_stops_it,
-          server_save__a_failing_sync_of_the_term_stops_it,
-          server_save__a_failing_write_of_the_log_stops_it,
-          server_save__a_failing_sync_of_the_log_stops_it,
-          server_save__a_disk_that_has_failed_elsewhere_stops_it,
-          server_disk_failed__says_what_was_tried_and_why_it_failed,
-          server_save__the_promise_is_forgotten_when_the_log_is_whole_again,
-          server_save__the_promise_is_forgotten_without_new_entries,
-          server_save__a_promise_that_cannot_be_forgotten_stops_it,
-          server_room__is_less_by_what_waits_to_be_saved,
-          server_room__is_nothing_when_more_waits_than_fits)
+UNIT_MAIN("persist")

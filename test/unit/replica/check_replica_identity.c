@@ -238,14 +238,4 @@ START_TEST(identity_save_own__a_removed_server_is_stopped_by_who_runs_it)
 }
 END_TEST
 
-UNIT_MAIN("replica_identity", identity_save_own__a_removed_server_is_stopped_by_who_runs_it,
-          identity_handle_hello__who_is_met_is_remembered_across_starts,
-          identity_handle_hello__who_comes_back_is_recognised_again,
-          identity_handle_hello__a_disk_that_fails_stops_the_server,
-          identity_handle_vote__of_one_that_is_recognised_costs_nothing,
-          identity_handle_acknowledgement__who_lost_entries_is_named_once,
-          identity_handle_unrecognised__is_saved_before_anything_else,
-          identity_settle__nothing_new_is_not_shown_again,
-          identity_join__is_ignored_by_who_belongs_to_a_cluster,
-          identity_join__a_blank_one_belongs_to_the_first_cluster_that_it_meets,
-          identity_join__through_a_member_of_an_older_cluster)
+UNIT_MAIN("replica_identity")

@@ -291,14 +291,4 @@ START_TEST(reload__an_error_after_freeing_stops_the_server)
 }
 END_TEST
 
-UNIT_MAIN("replica_install", reload__loads_only_after_the_file_is_durable,
-          reload__a_corrupt_transfer_keeps_the_state, reload__an_unreadable_file_is_requested_again,
-          reload__an_error_after_freeing_stops_the_server,
-          server_take_piece__each_reply_says_which_byte_is_wanted_next,
-          server_take_snapshot_news__the_snapshot_takes_the_place_of_log_and_machine,
-          server_take_snapshot_news__a_power_cut_behind_it_finds_the_new_state,
-          server_take_snapshot_news__a_log_that_goes_on_behind_it_stays,
-          server_take_snapshot_news__a_leader_needs_nobodys_snapshot,
-          server_take_snapshot_news__a_damaged_file_is_wanted_from_its_beginning,
-          server_take_snapshot_news__a_disk_that_cannot_begin_the_log_anew_stops_it,
-          server_write_piece__a_machine_without_snapshots_takes_none)
+UNIT_MAIN("replica_install")

@@ -216,12 +216,4 @@ START_TEST(server_next_mail__ends_what_was_read_and_all_that_is_left_in_it)
 }
 END_TEST
 
-UNIT_MAIN("round", server_begin_round__a_round_is_measured_and_told,
-          server_pause_round__the_round_goes_on,
-          server_collect__waits_until_the_deadline_and_no_longer,
-          server_collect__mail_ends_the_wait,
-          server_collect__no_deadline_counts_before_all_mail_is_read,
-          server_collect__does_not_wait_while_mail_is_left_on_the_pile,
-          server_collect__does_not_wait_while_something_is_to_be_applied,
-          server_open_mail__commands_are_numbered_once, server_open_mail__a_message_is_traced_once,
-          server_next_mail__ends_what_was_read_and_all_that_is_left_in_it)
+UNIT_MAIN("round")

@@ -222,6 +222,4 @@ START_TEST(snapshots_put__the_server_is_woken_when_the_rest_is_over)
 }
 END_TEST
 
-UNIT_MAIN("snapshots", snapshots_remove_old__leaves_what_a_slow_peer_is_fed_from,
-          snapshots_begin__its_news_say_which_one_they_are_of,
-          snapshots_put__the_server_is_woken_when_the_rest_is_over)
+UNIT_MAIN("snapshots")

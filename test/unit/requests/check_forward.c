@@ -583,18 +583,4 @@ START_TEST(forward_unpack__malformed_bytes_are_refused_whole)
 }
 END_TEST
 
-UNIT_MAIN("forward", forwarding_next__writes_and_reads_in_messages_of_their_own,
-          forwarding_next__bytes_of_a_message_exactly_and_one_less,
-          forwarding_replied__in_any_order, forwarding_replied__a_call_that_nobody_waits_for,
-          forwarding_replied__not_the_leader_so_all_may_be_tried_again,
-          forwarding_replied__answers_in_several_messages,
-          forwarding_replied__malformed_answers_leave_nobody_waiting,
-          forwarding_replied__reads_without_an_answer_are_tried_again,
-          forwarding_take_back__in_order, forwarding_unsent__may_be_tried_again,
-          forwarding_expire__at_the_deadline_and_not_before,
-          forwarding_lost__what_was_never_in_a_message_may_be_tried_again,
-          forward_unpack__gives_what_was_put_in,
-          forward_unpack__one_reply_when_all_are_answered_whatever_the_order,
-          forward_unpack__redirects_have_nowhere_to_go, forward_unpack__as_many_replies_as_it_takes,
-          forward_unpack__an_answer_larger_than_any_reply_is_an_error,
-          forward_unpack__malformed_bytes_are_refused_whole)
+UNIT_MAIN("forward")

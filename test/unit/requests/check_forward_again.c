@@ -290,13 +290,4 @@ START_TEST(forward_unpack__an_oversized_reply_is_left_to_the_own_log)
 }
 END_TEST
 
-UNIT_MAIN("forward_again", forward_unpack__an_oversized_reply_is_left_to_the_own_log,
-          forwarding_lost__what_was_open_goes_again_in_order,
-          forwarding_lost__writes_go_again_under_their_serials,
-          forwarding_replied__what_the_leader_cannot_answer_waits_for_the_own_log,
-          forwarding_replied__the_own_log_was_first,
-          forwarding_replied__a_read_waits_for_the_writes_of_its_connection,
-          forwarding_retry_deferred__a_lost_read_does_not_hold_up_another_connection,
-          forwarding_unsent__later_reads_are_retried_with_an_earlier_one,
-          forwarding_unsent__a_write_after_an_unsent_retry_may_be_executed,
-          ordering_submit__marks_the_reads_that_follow_a_marked_read)
+UNIT_MAIN("forward_again")

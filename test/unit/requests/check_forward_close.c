@@ -181,8 +181,4 @@ START_TEST(forwarding_outlives_term__not_for_long_and_not_with_a_dead_leader)
 }
 END_TEST
 
-UNIT_MAIN("forward_close", forwarding_outlives_term__a_leader_that_hands_over_answers_yet,
-          forwarding_outlives_term__not_for_long_and_not_with_a_dead_leader,
-          forwarding_close__waits_until_all_is_answered,
-          forwarding_close__an_answer_that_is_lost_is_not_waited_for_long,
-          forwarding_close__not_when_the_leader_is_gone)
+UNIT_MAIN("forward_close")

@@ -105,7 +105,4 @@ START_TEST(parked_expired__gives_those_whose_time_is_over_one_by_one)
 }
 END_TEST
 
-UNIT_MAIN("parked", parked_put__in_the_order_in_which_they_came,
-          parked_put__who_comes_back_gets_his_old_place, parked_until_ns__nobody_waits,
-          parked_until_ns__goes_by_who_waits_longest,
-          parked_expired__gives_those_whose_time_is_over_one_by_one)
+UNIT_MAIN("parked")

@@ -385,14 +385,4 @@ START_TEST(command_give_back__only_what_was_not_answered)
 }
 END_TEST
 
-UNIT_MAIN("leading", pending_take_order__waits_in_the_lead, pending_take_order__to_itself_is_done,
-          pending_begin__a_transfer_does_not_outlive_its_leadership,
-          pending_take_write__is_held_during_a_transfer,
-          pending_take_write__no_more_is_held_than_may_be_uncommitted,
-          pending_take_write__tells_that_there_is_no_room,
-          pending_take_write__is_refused_while_a_quorum_lacks_disks,
-          pending_take_write__waits_for_the_next_segment,
-          pending_next_held__gives_a_pile_and_holds_the_rest,
-          pending_take_read__waits_behind_the_clients_own_write,
-          pending_next_ns__the_transfer_counts, pending_held_for_others__takes_out_only_those,
-          command_give_back__only_what_was_not_answered)
+UNIT_MAIN("leading")

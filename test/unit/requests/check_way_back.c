@@ -168,7 +168,4 @@ START_TEST(ways_back_next__the_servers_take_turns)
 }
 END_TEST
 
-UNIT_MAIN("way_back", ways_back_open__until_there_is_no_room,
-          ways_back_open__others_are_not_held_up, ways_back_open__asks_once_in_a_batch,
-          ways_back_open__a_transport_that_knows_no_bound,
-          ways_back_next__in_their_order_when_there_is_room, ways_back_next__the_servers_take_turns)
+UNIT_MAIN("way_back")

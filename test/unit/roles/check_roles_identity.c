@@ -122,10 +122,4 @@ START_TEST(identity_notify__no_more_often_than_heartbeats)
 }
 END_TEST
 
-UNIT_MAIN("roles_identity", identity_take_hello__another_directory_is_told_and_its_log_is_not_known,
-          identity_take_hello__of_a_server_that_does_not_lead,
-          identity_take_acknowledgement__who_may_not_vote_does_not_count,
-          identity_take_acknowledgement__what_was_said_before_a_readmission_is_over,
-          identity_take_acknowledgement__who_lost_entries_does_not_count,
-          identity_take_vote__changes_nothing_of_who_counts,
-          identity_notify__no_more_often_than_heartbeats)
+UNIT_MAIN("roles_identity")

@@ -195,11 +195,4 @@ START_TEST(replicate_peer_connected__what_was_on_its_way_is_sent_again)
 }
 END_TEST
 
-UNIT_MAIN("roles_replicate", replicate_to_peers__entries_leave_before_the_own_disk_has_them,
-          replicate_to_peers__what_memory_has_no_more_is_ordered_from_the_disk,
-          replicate_to_peers__a_piece_of_a_snapshot_is_ordered_by_its_name,
-          replicate_take_entries__those_that_are_waited_for,
-          replicate_take_piece__what_is_put_off_is_asked_for_again,
-          replicate_take_reply__counts_toward_the_commit,
-          replicate_take_install_reply__leads_back_to_entries,
-          replicate_peer_connected__what_was_on_its_way_is_sent_again)
+UNIT_MAIN("roles_replicate")

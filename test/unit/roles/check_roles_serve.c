@@ -182,12 +182,4 @@ START_TEST(serve_take_refusal__only_the_leader_itself_can_say_that_it_does_not_l
 }
 END_TEST
 
-UNIT_MAIN("roles_serve", serve_client__a_write_is_told_the_index_of_its_entry,
-          serve_client__a_read_of_a_new_leader_waits_for_its_first_entry,
-          serve_client__a_read_waits_for_the_readers_own_write_alone,
-          serve_client__reads_share_the_next_round, serve_client__a_transfer_to_itself_is_done,
-          serve_client__a_transfer_begins_or_says_why_not,
-          serve_client__voters_do_not_change_during_a_transfer,
-          serve_settle__says_who_the_servers_are_but_not_during_a_transfer,
-          serve_next_ns__the_next_heartbeat_or_at_once_to_tell_the_target,
-          serve_take_refusal__only_the_leader_itself_can_say_that_it_does_not_lead)
+UNIT_MAIN("roles_serve")

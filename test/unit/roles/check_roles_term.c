@@ -62,7 +62,4 @@ START_TEST(term_refuse__a_copy_of_what_was_taken_is_not_called_unexecuted)
 }
 END_TEST
 
-UNIT_MAIN("roles_term", term_check__a_stale_request_is_refused_and_a_stale_reply_dropped,
-          term_check__a_newer_term_is_the_callers_to_adopt,
-          term_check__who_hears_a_leader_refuses_candidates,
-          term_refuse__a_copy_of_what_was_taken_is_not_called_unexecuted)
+UNIT_MAIN("roles_term")

@@ -147,9 +147,4 @@ START_TEST(votes_count__is_news_once)
 }
 END_TEST
 
-UNIT_MAIN("roles_votes", votes_answer__a_vote_waits_for_the_disk,
-          votes_answer__a_refusal_is_answered_and_gives_nothing_away,
-          votes_answer__a_pre_vote_gives_none_away, votes_begin_campaign__asks_whether_it_would_win,
-          votes_begin_campaign__leadership_that_was_handed_over_is_sought_at_once,
-          votes_begin_election__votes_for_itself_and_asks_the_others,
-          votes_request_again__only_who_has_not_answered, votes_count__is_news_once)
+UNIT_MAIN("roles_votes")

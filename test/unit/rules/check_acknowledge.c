@@ -82,7 +82,4 @@ START_TEST(acknowledge_limit__a_snapshot_is_done_only_when_its_entries_are_durab
 }
 END_TEST
 
-UNIT_MAIN("acknowledge", acknowledge_more__follows_the_durable_index_up_to_what_matched,
-          acknowledge_more__a_late_request_does_not_cancel_it,
-          acknowledge_more__nothing_is_owed_to_an_earlier_leader,
-          acknowledge_limit__a_snapshot_is_done_only_when_its_entries_are_durable)
+UNIT_MAIN("acknowledge")

@@ -305,18 +305,4 @@ START_TEST(append_entries__new_entries_show_the_leaders_clock)
 }
 END_TEST
 
-UNIT_MAIN("append", append_entries__older_term_is_refused,
-          append_entries__missing_prev_is_a_conflict_at_the_end,
-          append_entries__other_term_at_prev_names_that_term_and_its_first_index,
-          append_entries__a_conflict_still_recognises_the_leader,
-          append_entries__conflict_truncates_from_there,
-          append_entries__entries_that_match_are_left_alone,
-          append_entries__entries_in_the_snapshot_count_as_matching,
-          append_entries__overlap_appends_only_what_is_new,
-          append_entries__a_conflict_with_a_committed_entry_is_a_bug_and_changes_nothing,
-          append_entries__a_second_leader_of_the_term_is_a_bug, append_entries__appends_behind_prev,
-          append_entries__says_that_the_disk_is_full,
-          append_entries__no_room_is_no_conflict_and_changes_nothing,
-          append_entries__known_entries_need_no_room, append_entries__commit_follows_the_leader,
-          append_entries__commit_stops_at_the_verified_prefix, append_entries__commit_never_falls,
-          append_entries__figure_7, append_entries__new_entries_show_the_leaders_clock)
+UNIT_MAIN("append")

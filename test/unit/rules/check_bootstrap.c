@@ -128,8 +128,4 @@ START_TEST(configuration_use_id__keeps_skipped_ids_from_level_7_on)
 }
 END_TEST
 
-UNIT_MAIN("bootstrap", bootstrap_roll_call__needs_every_server_alive,
-          bootstrap_roll_call__needs_permission_the_lowest_id_and_equal_members,
-          bootstrap_must_yield__only_before_any_leader_or_entry,
-          bootstrap_recovery_index__jumps_even_if_the_clock_is_behind,
-          configuration_use_id__keeps_skipped_ids_from_level_7_on)
+UNIT_MAIN("bootstrap")

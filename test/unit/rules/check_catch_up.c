@@ -98,7 +98,4 @@ START_TEST(catch_up_is_hopeless__when_rounds_get_no_shorter)
 }
 END_TEST
 
-UNIT_MAIN("catch_up", catch_up_look__a_round_ends_where_the_log_did_when_it_began,
-          catch_up_is_ready__when_a_round_takes_less_than_an_election_timeout,
-          catch_up_is_ready__only_who_is_there_and_whole,
-          catch_up_is_hopeless__when_rounds_get_no_shorter)
+UNIT_MAIN("catch_up")

@@ -60,6 +60,4 @@ START_TEST(clock_rate_note__another_leader_has_another_clock)
 }
 END_TEST
 
-UNIT_MAIN("clock_rate", clock_rate_note__the_quickest_entries_tell,
-          clock_rate_note__a_pause_is_no_difference,
-          clock_rate_note__another_leader_has_another_clock)
+UNIT_MAIN("clock_rate")

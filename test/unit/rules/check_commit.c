@@ -360,14 +360,4 @@ START_TEST(reads_index__sees_the_readers_own_writes)
 }
 END_TEST
 
-UNIT_MAIN("commit", commit_advance__what_a_quorum_holds,
-          commit_advance__this_server_counts_by_its_disk,
-          commit_advance__never_by_counting_an_older_term, commit_advance__never_falls,
-          commit_advance__alone, commit_advance__only_voters_count,
-          commit_advance__a_change_needs_both_majorities, commit_advance__figure_8_d,
-          commit_advance__figure_8_e, reads_begin__asks_for_a_round_that_is_yet_to_begin,
-          reads_confirmed_round__what_a_quorum_has_answered,
-          reads_confirmed_round__alone_nobody_is_asked,
-          reads_confirmed_round__a_late_answer_confirms_nothing_newer,
-          reads_index__at_least_the_first_entry_of_the_term,
-          reads_index__sees_the_readers_own_writes)
+UNIT_MAIN("commit")

@@ -299,10 +299,4 @@ START_TEST(configuration_map_set__by_id)
 }
 END_TEST
 
-UNIT_MAIN("configuration", configuration_encode__changes,
-          configuration_remove__moves_the_sets_with_the_members, configuration_map_set__by_id,
-          configuration_add__keeps_the_order, configuration_add__moves_the_sets_with_the_members,
-          configuration_add__refuses, configuration_is_voter__of_either_set, quorum__is_a_majority,
-          quorum__during_a_change_needs_both_sets, quorum__ignores_who_does_not_vote,
-          quorum_value__is_the_best_that_a_quorum_has, configuration_encode__is_read_back,
-          configuration_encode__identities, configuration_decode__refuses_each_cut_and_more)
+UNIT_MAIN("configuration")

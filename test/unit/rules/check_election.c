@@ -567,31 +567,4 @@ START_TEST(election_tell__the_same_words_for_all_designs)
 }
 END_TEST
 
-UNIT_MAIN("election", election_begin__without_a_place_in_the_newest_set,
-          election_tell__the_same_words_for_all_designs,
-          election_answer_pre_vote__yes_when_it_would_get_the_vote,
-          election_answer_pre_vote__no_when_the_term_is_not_new,
-          election_answer_pre_vote__no_when_a_leader_is_heard,
-          election_answer_pre_vote__no_when_its_log_is_behind,
-          election_answer_vote__first_come_first_served,
-          election_answer_vote__repeated_request_gets_the_same_answer,
-          election_answer_vote__a_new_term_a_new_vote,
-          election_answer_vote__a_candidate_has_voted_for_itself,
-          election_answer_vote__only_for_a_log_that_is_up_to_date,
-          election_answer_vote__empty_logs_are_equal,
-          election_begin__next_term_and_own_vote_both_unsaved,
-          election_begin_pre_vote__changes_nothing,
-          election_request__carries_the_last_entry_and_the_right_term,
-          election_is_won__with_a_majority_and_not_before,
-          election_is_won__an_even_cluster_needs_more_than_half,
-          election_is_won__one_server_needs_nobody_else,
-          election_is_won__a_change_needs_both_majorities,
-          election_count__repeated_votes_count_once, election_count__only_members_and_voters,
-          election_count__a_yes_to_the_pre_vote_is_no_vote,
-          election_count__votes_of_this_term_count_whenever_they_come,
-          election_count__what_was_granted_to_an_earlier_pre_vote_counts_for_a_while,
-          election_count__a_refusal_of_an_earlier_try_says_nothing,
-          election_timeout_ns__its_range_grows_with_elections_in_vain,
-          election_is_lost__when_a_quorum_can_no_longer_be_reached,
-          election_is_lost__one_refusing_majority_of_a_change_is_enough,
-          election_is_lost__a_vote_once_given_stays)
+UNIT_MAIN("election")

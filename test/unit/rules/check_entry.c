@@ -193,10 +193,4 @@ START_TEST(entry_type_word__names_all_that_are_known)
 }
 END_TEST
 
-UNIT_MAIN("entry", record_encode__is_read_back, record_encode__layout_is_as_documented,
-          record_encode__payload_may_lie_in_place, record_encode__without_payload,
-          record_decode__every_flipped_bit_is_found, record_decode__every_cut_is_found,
-          record_decode__padding_that_is_not_zero_is_refused,
-          record_decode__size_out_of_bounds_is_refused, record_peek__agrees_with_decode,
-          records_check__takes_a_run, records_check__refuses_what_is_no_run,
-          entry_type_word__names_all_that_are_known)
+UNIT_MAIN("entry")

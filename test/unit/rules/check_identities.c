@@ -427,17 +427,4 @@ START_TEST(kinship_judge__two_clusters_never_mix)
 }
 END_TEST
 
-UNIT_MAIN("identities", identities_register__each_start_once,
-          identities_register__not_before_all_builds_know_sessions,
-          identities_settle__goes_up_as_far_as_all_know,
-          identities_settle__nothing_new_before_all_have_shown_that_they_know_it,
-          identities_settle__waits_for_an_entry_of_its_own_term,
-          identities_settle__names_who_was_in_the_cluster_and_not_who_is_not_believed,
-          identities_settle__no_incarnation_before_all_directories_are_known,
-          identities_readmit__refusals,
-          identities_readmit__it_counts_when_it_has_shown_that_it_got_so_far,
-          trust_settle__its_vote_is_spent_before_it_votes_again,
-          trust_settle__in_a_later_term_no_vote_is_lost,
-          trust_settle__a_later_start_does_not_take_a_readmission,
-          trust_settle__the_log_names_another_directory_or_start,
-          trust__a_readmission_is_known_without_its_entry, kinship_judge__two_clusters_never_mix)
+UNIT_MAIN("identities")

@@ -305,12 +305,4 @@ START_TEST(log_compact__forgets_the_front_and_nothing_else)
 }
 END_TEST
 
-UNIT_MAIN("install", raft_refuse__a_stale_snapshot, install_snapshot__takes_piece_after_piece,
-          install_snapshot__pushes_back,
-          install_snapshot__another_file_begins_anew_and_the_same_goes_on,
-          install_snapshot__what_is_known_is_done, install_snapshot__a_second_leader_is_a_bug,
-          snapshot_install__keeps_the_log_that_holds_its_last_entry,
-          snapshot_install__of_what_is_committed_and_not_yet_applied,
-          snapshot_install__replaces_any_other_log,
-          append_entries__another_term_at_the_base_contradicts_what_is_committed,
-          log_compact__forgets_the_front_and_nothing_else)
+UNIT_MAIN("install")

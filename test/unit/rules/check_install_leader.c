@@ -567,20 +567,4 @@ START_TEST(replicate_read_done__entries_that_the_log_has_forgotten_are_not_sent)
 }
 END_TEST
 
-UNIT_MAIN("install_leader", replicate__sends_the_snapshot_for_entries_that_are_gone,
-          replicate__pieces_follow_one_another_up_to_the_window,
-          replicate__pieces_at_once_are_counted, install_reply__a_lost_piece_leads_back_once,
-          install_reply__all_pieces_lost, install_reply__pieces_in_the_wrong_order_and_doubled,
-          install_reply__a_peer_that_begins_anew, replicate__goes_on_where_the_peer_says,
-          install_reply__round_trips_above_the_heartbeat,
-          install_read_done__only_the_order_that_is_waited_for,
-          replicate__new_snapshots_within_a_round_trip,
-          install_reply__of_the_snapshot_before_is_not_of_the_newest,
-          replicate__a_busy_peer_is_left_alone_until_the_next_heartbeat,
-          install_read_done__sends_nothing_once_a_dispute_has_begun,
-          install_read_done__begins_with_the_newest_when_the_file_is_gone,
-          install_reply__a_file_refused_whole_is_not_sent_again,
-          install_reply__an_older_file_refused_whole_makes_room_for_the_newest,
-          install_read_done__a_file_that_cannot_be_read_is_to_be_taken_anew,
-          replicate__rounds_travel_with_snapshots,
-          replicate_read_done__entries_that_the_log_has_forgotten_are_not_sent)
+UNIT_MAIN("install_leader")

@@ -206,8 +206,4 @@ START_TEST(lineage_at__each_one_until_it_is_applied)
 }
 END_TEST
 
-UNIT_MAIN("lineage", lineage_replace__votes_keep_their_voters,
-          lineage_at__each_one_until_it_is_applied, lineage_take__the_newest_in_the_log_is_in_force,
-          lineage_truncate__each_one_before_comes_into_force_again,
-          lineage_take__two_leaders_may_draw_two_incarnations,
-          lineage_check__refuses_what_this_version_does_not_know, lineage_replace__a_snapshots)
+UNIT_MAIN("lineage")

@@ -540,17 +540,4 @@ START_TEST(log__random_changes_agree_with_an_array)
 }
 END_TEST
 
-UNIT_MAIN("log", log_last__of_an_empty_log_is_its_base, log_term_at__of_every_entry,
-          log_first_index_of_term_at__is_where_its_run_begins,
-          log_last_index_of_term_at_most__is_where_later_terms_begin,
-          log_append__fills_in_index_and_encodes, log_append_record__takes_a_reference,
-          log_append_in_place__where_the_payload_stands,
-          log_append_in_place__a_second_time_it_is_copied, log_append_in_place__keeps_no_gaps,
-          log_append__larger_than_a_chunk, log_restore_entry__is_known_but_not_in_memory,
-          log_truncate__removes_the_entry_and_all_behind_it, log_truncate__past_the_end_is_a_no_op,
-          log_truncate__of_what_was_not_yet_saved_keeps_the_rest,
-          log_truncate__all_that_is_in_memory, log_truncate__bytes_on_their_way_never_change,
-          log_evict__only_what_is_saved_and_wanted_no_more, log_evict__stops_at_the_bound,
-          log_time_at__is_known_of_the_last_entry, log_slice__neighbours_become_one_span,
-          log_slice__bytes_exactly_and_one_less, log_slice__no_more_spans_than_there_is_room_for,
-          log_slice__nothing_past_the_end_or_behind_memory, log__random_changes_agree_with_an_array)
+UNIT_MAIN("log")

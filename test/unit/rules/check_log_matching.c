@@ -329,5 +329,4 @@ START_TEST(log_matching__whatever_the_network_does)
 }
 END_TEST
 
-UNIT_MAIN("log_matching", conflict__is_found_in_as_many_messages_as_terms,
-          log_matching__whatever_the_network_does)
+UNIT_MAIN("log_matching")

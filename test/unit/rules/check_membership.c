@@ -353,11 +353,4 @@ START_TEST(remove__refused_if_the_remaining_voters_lack_disk_space)
 }
 END_TEST
 
-UNIT_MAIN("membership", add__a_learner_first_and_a_voter_when_it_has_caught_up,
-          add__asked_again_gets_the_same_id, add__refusals,
-          begin__waits_for_an_entry_of_its_own_term, remove__one_that_could_not_be_spared,
-          remove__before_it_is_known_who_answers, replace__takes_the_place_in_one_joint_change,
-          remove__who_is_waited_for_ends_the_change, set__all_at_once,
-          settle__who_never_catches_up_stays_a_learner, settle__another_leader_goes_on,
-          transfer_without_vote__hands_over_when_the_new_set_is_committed,
-          remove__refused_if_the_remaining_voters_lack_disk_space)
+UNIT_MAIN("membership")

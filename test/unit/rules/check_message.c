@@ -41,5 +41,4 @@ START_TEST(message_release__gives_back_every_span)
 }
 END_TEST
 
-UNIT_MAIN("message", message_kind_word__each_kind_has_its_own, message_is_reply__as_the_words_say,
-          message_release__gives_back_every_span)
+UNIT_MAIN("message")

@@ -78,5 +78,4 @@ START_TEST(quota__is_not_logged_before_its_level)
 }
 END_TEST
 
-UNIT_MAIN("quota", quota__follows_the_smallest_voter, disk_quota__follows_a_live_quorum,
-          quota__is_not_logged_before_its_level)
+UNIT_MAIN("quota")

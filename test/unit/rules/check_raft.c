@@ -350,19 +350,4 @@ START_TEST(raft_hear_leader__votes_of_its_term_come_too_late)
 }
 END_TEST
 
-UNIT_MAIN("raft", raft_hear_leader__votes_of_its_term_come_too_late,
-          raft_may_campaign__a_voter_of_before_until_the_newest_is_committed,
-          check_term__who_was_removed_deposes_nobody_by_its_answers,
-          check_term__a_newer_term_is_adopted_by_anybody, check_term__the_same_term_goes_on,
-          check_term__an_older_term_is_stale, check_term__a_pre_vote_never_raises_a_term,
-          check_term__a_yes_to_a_pre_vote_never_raises_a_term,
-          check_term__a_no_to_a_pre_vote_tells_the_voters_term,
-          check_term__answers_to_forwarded_commands_count_in_any_term,
-          check_term__who_hears_a_leader_ignores_candidates,
-          check_term__but_not_when_leadership_was_handed_over,
-          adopt_term__frees_the_vote_and_forgets_the_leader,
-          raft_hears_leader__within_the_minimal_election_timeout,
-          raft_message__requests_take_new_calls_and_replies_echo_them,
-          raft_refuse__every_request_with_a_reply_gets_a_no_in_our_term,
-          raft_may_campaign__voters_of_a_configuration, raft_may_campaign__not_without_room,
-          raft_is_full__with_less_than_is_wanted, raft_state_word__names_each)
+UNIT_MAIN("raft")

@@ -214,10 +214,4 @@ START_TEST(reads__a_refusal_of_an_earlier_term_confirms_nothing)
 }
 END_TEST
 
-UNIT_MAIN("read_lease", read_lease__counts_from_before_the_question,
-          read_lease__counts_from_the_first_message_of_a_round, read_lease__needs_a_quorum,
-          read_lease__ends_when_leadership_is_handed_over,
-          read_lease__who_has_promised_votes_for_nobody_else,
-          read_lease__who_has_promised_does_not_vote_for_itself,
-          read_lease__no_promise_is_longer_than_a_start_remembers,
-          read_lease__lowered_during_a_round, reads__a_refusal_of_an_earlier_term_confirms_nothing)
+UNIT_MAIN("read_lease")

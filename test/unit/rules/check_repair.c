@@ -123,8 +123,4 @@ START_TEST(replicate_reply__a_peer_that_is_repairing_holds_less)
 }
 END_TEST
 
-UNIT_MAIN("repair", compaction_index__keeps_what_is_trailing_and_what_peers_are_fed,
-          compaction_evict__keeps_a_tail_and_what_live_peers_lack,
-          promised__binds_the_vote_and_forbids_to_campaign,
-          promised__ends_when_the_log_is_as_good_again,
-          replicate_reply__a_peer_that_is_repairing_holds_less)
+UNIT_MAIN("repair")

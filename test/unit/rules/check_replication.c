@@ -474,25 +474,4 @@ START_TEST(replicate_reply__a_refused_term_moves_nothing)
 }
 END_TEST
 
-UNIT_MAIN(
-    "replication", leadership_begin__next_index_behind_the_log_and_match_index_0,
-    leadership_begin__appends_a_no_op_of_its_term, leadership_begin__without_a_no_op_when_told_so,
-    leadership_begin__counts_what_is_not_committed,
-    leadership_append__in_the_current_term_behind_the_last,
-    leadership_has_room__exactly_and_one_over, replicate__says_at_once_that_it_leads,
-    replicate__probes_one_at_a_time_and_again_each_heartbeat,
-    replicate_reply__acceptance_opens_the_pipeline, replicate__pipelines_without_waiting,
-    replicate__one_message_holds_message_bytes_max, replicate__window_in_bytes_exactly_and_one_less,
-    replicate__window_in_messages_exactly_and_one_over,
-    replicate_reply__one_acceptance_covers_what_went_before,
-    replicate__heartbeat_when_nothing_was_sent_for_so_long,
-    replicate__heartbeat_brings_entries_along, leadership_begin_round__once_however_many_reads,
-    leadership_begin_round__waits_for_the_one_that_is_going_on, replicate__entries_serve_as_a_round,
-    replicate__a_round_goes_to_a_peer_that_is_probed,
-    replicate_reply__a_shorter_log_is_met_at_its_end,
-    replicate_reply__a_term_we_have_too_is_met_at_its_last_entry,
-    replicate_reply__a_term_we_lack_is_skipped_whole, replicate_reply__each_refusal_moves_back,
-    replicate_reply__a_refusal_never_moves_match_index,
-    replicate_reply__refusals_from_before_the_turn_are_stale,
-    replicate_reply__acceptance_beyond_our_log_is_no_acceptance,
-    replicate_reply__a_refused_term_moves_nothing)
+UNIT_MAIN("replication")

@@ -558,25 +558,4 @@ START_TEST(leadership_has_quorum__of_both_sets_during_a_change)
 }
 END_TEST
 
-UNIT_MAIN("replication_trouble", no_space__one_message_with_entries_until_it_accepts,
-          no_space__ends_when_new_entries_are_accepted,
-          replicate_reply__to_an_earlier_message_resends_nothing,
-          no_space__of_a_call_from_before_the_turn_is_stale, set_back__lacks_what_it_acknowledged,
-          set_back__another_term_where_it_had_acknowledged,
-          set_back__not_by_messages_that_overtook_one_another, set_back__ends_with_a_new_connection,
-          replicate__asks_the_disk_once_and_beats_on,
-          replicate_read_done__sends_what_was_read_and_goes_on,
-          replicate__limits_entries_from_disk_and_from_memory,
-          replicate_read_done__what_cannot_be_read_waits_for_a_heartbeat_or_a_snapshot,
-          replicate_read_put_off__asks_again_behind_the_next_heartbeat,
-          replicate_read_done__of_an_earlier_leadership, replicate_read_done__no_longer_wanted,
-          replicate_connected__goes_back_to_what_is_known,
-          replicate_connected__keeps_its_guess_when_nothing_is_known,
-          leadership_next_heartbeat_ns__the_earliest_of_the_peers,
-          leadership_has_quorum__for_an_election_timeout_from_the_start,
-          leadership_has_quorum__as_long_as_enough_answer,
-          leadership_has_quorum__any_answer_of_this_term_shows_life,
-          leadership_note_poll__answers_from_before_a_sleep_are_old,
-          leadership_note_poll__less_than_an_election_timeout_is_no_sleep,
-          leadership_trip_ns__as_long_as_a_quorum_takes, leadership_has_quorum__alone_for_ever,
-          leadership_has_quorum__of_both_sets_during_a_change)
+UNIT_MAIN("replication_trouble")

@@ -149,9 +149,4 @@ START_TEST(commit_advance__a_leader_without_a_vote_does_not_count_itself)
 }
 END_TEST
 
-UNIT_MAIN("roster", leadership_follow_members__by_id, leavers__hear_of_it_when_it_is_committed,
-          leavers__are_forgotten_when_they_are_not_heard,
-          leadership_hear_candidate__who_was_removed_and_does_not_know,
-          leadership_begin_peers__knows_who_is_about_to_leave,
-          leadership_begin_peers__serves_who_has_left_lately,
-          commit_advance__a_leader_without_a_vote_does_not_count_itself)
+UNIT_MAIN("roster")

@@ -180,13 +180,4 @@ START_TEST(sessions_digest__tells_tables_apart)
 }
 END_TEST
 
-UNIT_MAIN("sessions", sessions_admit__each_serial_once_and_none_behind_a_later_one,
-          sessions_admit__sessions_do_not_know_each_other,
-          sessions_admit__who_names_no_session_is_always_executed,
-          sessions_admit__nothing_of_a_session_that_is_not_in_force,
-          sessions_take_back__a_command_that_is_executed_later,
-          sessions_register__a_member_has_one_session_and_it_is_the_newest,
-          sessions_register__a_full_table_forgets_who_has_left_the_oldest_first,
-          sessions_register__a_payload_that_cannot_be_read_changes_nothing,
-          sessions_decode__what_was_encoded, sessions_decode__refuses_what_is_no_table,
-          sessions_digest__tells_tables_apart)
+UNIT_MAIN("sessions")

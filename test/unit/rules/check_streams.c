@@ -461,11 +461,4 @@ START_TEST(stream__where_nothing_is_lost_nothing_is_given_up)
 }
 END_TEST
 
-UNIT_MAIN("streams", streams_take__serials_rise, streams_take__behind_a_gap_until_it_begins_again,
-          streams_take__what_is_refused_while_another_is_about_to_lead,
-          streams_take__a_new_attempt_that_counts_on_what_was_given_back,
-          streams_take__reads_behind_a_write, streams_take__another_start_and_another_directory,
-          streams_take__of_a_build_that_numbers_no_attempts,
-          streams_know__of_the_leadership_that_is_over,
-          stream__whatever_happens_writes_are_appended_once_and_in_order,
-          stream__where_nothing_is_lost_nothing_is_given_up)
+UNIT_MAIN("streams")

@@ -220,10 +220,4 @@ START_TEST(ticks__a_date_needs_the_clocks_of_a_majority)
 }
 END_TEST
 
-UNIT_MAIN("ticks", ticks__a_date_needs_the_clocks_of_a_majority,
-          leadership_time__goes_on_from_the_last_entry, leadership_time__falls_with_a_truncation,
-          ticks__none_while_nothing_is_due, ticks__when_something_is_due,
-          ticks__each_second_while_something_is_to_come,
-          ticks_before_transfer__logs_the_time_if_something_expires, ticks__one_at_a_time,
-          ticks__again_while_more_is_due, ticks__with_a_pause_between_small_lives,
-          ticks__none_without_room)
+UNIT_MAIN("ticks")

@@ -373,18 +373,4 @@ START_TEST(transfer_conclude__by_who_leads)
 }
 END_TEST
 
-UNIT_MAIN("transfer", transfer_init__nothing_goes_on, transfer_choose__who_holds_most,
-          transfer_choose__not_whose_connection_has_ended, transfer_choose__nobody_who_could_not,
-          transfer_begin__says_why_not,
-          transfer_begin__not_to_a_peer_behind_the_log_during_a_dispute,
-          transfer_may_succeed_later__while_this_server_leads,
-          transfer_go_on__tells_a_target_that_has_everything,
-          transfer_go_on__first_the_target_catches_up,
-          transfer_go_on__gives_up_a_target_that_never_replied,
-          transfer_go_on__tells_again_with_the_heartbeats,
-          transfer_go_on__waits_for_who_was_told_and_is_behind_again,
-          transfer_go_on__is_given_up_after_an_election_timeout_and_some_trips,
-          transfer_without_room__when_the_disk_is_full_or_a_command_was_too_large,
-          transfer_without_room__not_as_soon_as_it_leads, transfer_without_room__tries_and_rests,
-          transfer_without_room__nobody_has_any, transfer_words_no_room__names_what_is_lacking,
-          transfer_conclude__by_who_leads)
+UNIT_MAIN("transfer")

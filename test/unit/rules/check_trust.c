@@ -469,21 +469,4 @@ START_TEST(trust_settle__the_committed_log_outranks_the_directory_met_first)
 }
 END_TEST
 
-UNIT_MAIN(
-    "trust", trust_judge__the_same_directory_and_its_later_starts, trust_judge__another_directory,
-    trust_judge__an_older_copy, trust_judge__starts_without_ids_are_compared_by_number,
-    trust_judge__what_was_lost_or_told_stays_so, trust_meet__who_is_new_is_believed_and_remembered,
-    trust_meet__who_is_wiped_does_not_count_until_its_own_is_back,
-    trust_meet__a_full_table_forgets_who_is_no_member,
-    trust_meet__the_log_knows_who_nobody_here_has_met, trust_lost__is_remembered_and_told_is_not,
-    trust_quorum__who_is_distrusted_is_one_who_never_answers,
-    election__no_vote_from_or_for_who_is_not_recognised,
-    election__who_is_not_recognised_neither_votes_nor_campaigns,
-    commit_advance__not_by_who_is_not_recognised, replicate_anew__finds_another_log_and_fills_it,
-    trust_tell__until_it_knows, trust_unrecognised__minded_by_the_one_it_is_about,
-    trust_unrecognised__needs_a_member_of_the_newer_configuration,
-    trust_unrecognised__the_log_outranks_a_report_until_a_readmission,
-    trust_unrecognised__ignores_a_report_about_a_copy,
-    trust_unrecognised__ignores_an_echo_of_its_own_statement,
-    trust_tell__a_non_member_reports_nothing,
-    trust_settle__the_committed_log_outranks_the_directory_met_first)
+UNIT_MAIN("trust")

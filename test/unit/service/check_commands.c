@@ -73,6 +73,4 @@ START_TEST(commands_take__a_server_that_has_stopped_refuses)
 }
 END_TEST
 
-UNIT_MAIN("commands", commands_take__a_follower_forwards, commands_take__a_candidate_lets_them_wait,
-          commands_take__a_leader_appends_the_write,
-          commands_take__a_server_that_has_stopped_refuses)
+UNIT_MAIN("commands")

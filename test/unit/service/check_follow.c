@@ -377,22 +377,4 @@ START_TEST(follow_forward__nothing_while_it_is_about_to_take_over)
 }
 END_TEST
 
-UNIT_MAIN("follow", follow_forward__nothing_while_it_is_about_to_take_over,
-          follow_take_entries__the_reply_waits_for_the_disk,
-          follow_take_entries__more_than_the_disk_takes_is_refused,
-          follow_take_entries__a_second_leader_breaks_the_protocol,
-          follow_take_command__writes_and_reads_of_a_pile_go_to_the_leader,
-          follow_take_command__who_asks_for_redirects_is_sent_to_the_leader,
-          follow_take_command__what_asks_this_very_server_is_answered,
-          follow_take_command__a_change_of_the_members_goes_to_the_leader,
-          follow_take_command__waits_for_a_leader_to_be_known,
-          follow_forward__who_waited_goes_before_who_came_later,
-          follow_forward__a_leader_lost_within_the_pile_gets_nothing,
-          follow_forward__who_gets_no_answer_in_time_is_told_so,
-          follow_take_forward_reply__the_answer_goes_to_its_client,
-          follow_take_forward_reply__a_leader_that_stepped_down_is_forgotten,
-          follow_take_forward_reply__a_leader_that_goes_on_to_lead_is_not,
-          follow_take_forward_reply__another_ones_refusal_says_nothing_of_the_leader,
-          follow_take_forward_reply__a_call_that_nobody_waits_for_changes_nothing,
-          follow_forwarding_lost__writes_have_an_unknown_outcome_and_reads_go_again,
-          follow_forward_unsent__has_had_no_effect)
+UNIT_MAIN("follow")

@@ -107,9 +107,4 @@ START_TEST(hold_expire__an_order_ends_with_what_became_of_it)
 }
 END_TEST
 
-UNIT_MAIN("hold", hold_command__reads_and_writes_are_parked,
-          hold_command__whoever_asks_for_redirects_waits_too,
-          hold_command__what_asks_this_very_server_is_answered,
-          hold_command__an_order_is_for_a_leader_alone, hold_expire__nobody_waits,
-          hold_expire__who_has_waited_too_long_is_told_and_the_next_one_counts,
-          hold_expire__an_order_ends_with_what_became_of_it)
+UNIT_MAIN("hold")

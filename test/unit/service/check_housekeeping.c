@@ -152,10 +152,4 @@ START_TEST(housekeeping__what_has_no_term_is_for_the_state)
 }
 END_TEST
 
-UNIT_MAIN("housekeeping", housekeeping__mail_of_this_term_is_for_the_state,
-          housekeeping__a_newer_term_is_adopted_and_not_yet_saved,
-          housekeeping__what_is_stale_is_refused_and_replies_are_dropped,
-          housekeeping__nobody_is_disturbed_who_hears_a_leader,
-          housekeeping__who_is_not_recognised_is_told,
-          housekeeping__a_new_connection_is_told_anew_and_is_for_the_state,
-          housekeeping__a_blank_directory_joins, housekeeping__what_has_no_term_is_for_the_state)
+UNIT_MAIN("housekeeping")

@@ -545,26 +545,4 @@ START_TEST(lead_look_for_room__fails_commands_that_full_followers_block)
 }
 END_TEST
 
-UNIT_MAIN("lead", lead_look_for_room__sleeps_if_room_is_lacking_once_the_session_has_begun,
-          lead_look_for_room__fails_commands_that_full_followers_block,
-          lead_begin__appends_its_no_op_and_takes_who_waited,
-          lead_end__writes_have_an_unknown_outcome_and_the_rest_waits,
-          lead_end__what_others_forwarded_goes_back_to_them,
-          lead_begin_pile__asks_the_disk_for_room,
-          lead_take__a_write_is_appended_and_a_refused_one_answered,
-          lead_take__an_order_that_cannot_be_is_answered_at_once,
-          lead_take__a_readmission_that_cannot_be_is_answered_at_once,
-          lead_take_forward__is_appended_once_and_answered_in_one_message,
-          lead_take_forward__a_broken_stream_is_refused_before_any_sync,
-          lead_take_forward__bytes_that_are_no_commands_are_refused_and_said,
-          lead_replicate__tells_everybody_before_its_own_sync,
-          lead_replicate__tells_of_what_this_piles_replies_have_committed,
-          lead_take_entries__what_was_read_for_a_peer_is_sent_to_it,
-          lead_take_entries__what_cannot_be_read_now_is_put_off,
-          lead_take_entries__what_is_gone_calls_for_a_snapshot,
-          lead_take_append_reply__counts_toward_the_commit,
-          lead_take_append_reply__who_says_that_it_may_not_vote_does_not_count,
-          lead_hand_over__gives_back_what_is_others_and_then_tells_the_target,
-          lead_hand_over__given_up_it_goes_on_with_what_was_held,
-          lead_hand_over__begins_by_itself_when_the_disk_is_full,
-          lead_hand_over__looks_for_room_again, lead_stop__knows_no_leader_any_more)
+UNIT_MAIN("lead")

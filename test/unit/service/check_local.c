@@ -173,10 +173,4 @@ START_TEST(server_answer_local__a_backup_keeps_the_snapshot_for_a_while)
 }
 END_TEST
 
-UNIT_MAIN("local", server_answer_local__a_setting_reaches_the_rules_at_once,
-          server_answer_local__a_setting_that_cannot_be_changes_nothing,
-          server_answer_local__a_server_may_take_no_settings, server_answer_local__status_of_now,
-          server_answer_local__statistics_begin_anew,
-          server_answer_local__a_machine_without_snapshots_says_so,
-          server_answer_local__who_asks_for_a_snapshot_waits_for_it,
-          server_answer_local__a_backup_keeps_the_snapshot_for_a_while)
+UNIT_MAIN("local")

@@ -521,13 +521,4 @@ START_TEST(server_note_status__leaves_a_copy_when_somebody_looks)
 }
 END_TEST
 
-UNIT_MAIN("status", server_take_status__of_a_follower, server_take_status__for_how_long_it_trails,
-          server_take_status__masks_control_characters_in_addresses,
-          server_take_status__of_a_leader,
-          server_take_status__of_a_peer_that_gets_a_snapshot_and_of_a_transfer,
-          server_take_status__while_the_log_is_repaired,
-          server_take_status__while_and_after_a_snapshot_is_taken,
-          server_take_status__of_a_snapshot_that_comes_in,
-          server_take_status__of_servers_that_are_not_recognised,
-          server_take_status__durations_are_counted_in_us, readme__explains_each_key_and_no_other,
-          server_note_status__leaves_a_copy_when_somebody_looks)
+UNIT_MAIN("status")

@@ -139,5 +139,4 @@ START_TEST(rewrite__a_link_stays_one)
 }
 END_TEST
 
-UNIT_MAIN("rewrite", rewrite__what_was_set_and_nothing_else,
-          rewrite__a_file_that_cannot_be_read_stays, rewrite__a_link_stays_one)
+UNIT_MAIN("rewrite")

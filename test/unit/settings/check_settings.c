@@ -507,9 +507,4 @@ START_TEST(config_check__changes_nothing)
 }
 END_TEST
 
-UNIT_MAIN("settings", cluster_secret__has_no_blanks, shipped_file__loads,
-          shipped_file__shows_every_key_and_the_real_defaults, load__values_reach_the_rooms,
-          load__each_refusal_says_where_and_what, load__members_and_names_that_clash,
-          load__no_such_file, set__changes_the_options_and_nothing_else,
-          set__refused_values_leave_all_as_it_was, dial__lines_of_the_file_and_one_text_at_run_time,
-          config_check__changes_nothing, set__several_at_once)
+UNIT_MAIN("settings")

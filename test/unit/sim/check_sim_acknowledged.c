@@ -387,21 +387,4 @@ START_TEST(judge__what_came_in_a_snapshot_counts)
 }
 END_TEST
 
-UNIT_MAIN("sim_acknowledged", judge__what_is_not_applied_is_not_acknowledged,
-          judge__two_clients_do_not_share_a_write, judge__an_answer_is_that_of_its_write,
-          judge__an_answer_in_time_is_not_complained_of,
-          judge__another_entry_is_not_applied_in_its_place,
-          judge__another_entry_is_not_applied_even_if_nobody_was_told,
-          judge__no_entry_is_applied_twice,
-          judge__no_command_is_applied_more_often_than_it_was_sent,
-          history__what_concerns_many_keys_is_judged_for_each,
-          history__a_transaction_is_whole_or_not_at_all,
-          judge__the_writes_of_a_connection_are_applied_in_order,
-          judge__writes_in_order_are_not_complained_of,
-          judge__a_read_is_not_answered_before_the_write_that_it_follows,
-          judge__what_nobody_sent_is_not_applied, judge__no_entry_is_left_out,
-          judge__a_leader_holds_what_was_acknowledged,
-          judge__an_old_leader_is_not_asked_for_later_terms,
-          judge__a_leader_s_log_ends_behind_what_was_acknowledged,
-          judge__at_the_end_machines_hold_what_was_acknowledged,
-          judge__at_the_end_machines_hold_nothing_else, judge__what_came_in_a_snapshot_counts)
+UNIT_MAIN("sim_acknowledged")

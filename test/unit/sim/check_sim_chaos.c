@@ -110,7 +110,4 @@ START_TEST(chaos_members__keeps_the_voters_while_one_is_corrupt_and_no_spare_is_
 }
 END_TEST
 
-UNIT_MAIN("sim_chaos", chaos_plan_init__draws_every_kind_in_varying_subsets,
-          chaos_plan_init__a_shorter_plan_is_a_prefix,
-          chaos_carry_out__overlapping_faults_heal_separately,
-          chaos_members__keeps_the_voters_while_one_is_corrupt_and_no_spare_is_left)
+UNIT_MAIN("sim_chaos")

@@ -534,24 +534,4 @@ START_TEST(judge__nothing_waits_at_rest)
 }
 END_TEST
 
-UNIT_MAIN("sim_checks", judge__a_healthy_cluster_is_not_complained_of, judge__election_safety,
-          judge__leader_append_only, judge__log_matching, judge__leader_completeness,
-          judge__state_machine_safety_of_logs, judge__state_machine_safety_of_machines,
-          judge__a_committed_entry_is_never_removed, judge__terms_never_fall,
-          judge__one_vote_a_term, judge__commit_never_falls, judge__commit_needs_a_quorum,
-          judge__a_vote_is_spoken_after_it_is_saved, judge__a_term_is_spoken_after_it_is_saved,
-          judge__a_server_that_forgets_to_mark_its_vote_is_caught_by_its_disk,
-          judge__an_acknowledged_entry_is_on_disk, judge__a_log_survives_a_crash,
-          judge__a_wiped_disk_is_no_broken_promise, judge__an_entry_on_a_lost_disk_is_on_none,
-          judge__who_knows_that_it_may_not_vote_stands_back, judge__a_vote_survives_a_crash,
-          judge__a_write_is_acknowledged_after_it_is_applied, judge__entries_are_applied_in_order,
-          judge__commands_are_applied_once, judge__no_acknowledged_write_is_lost,
-          judge__a_cut_off_leader_steps_down, judge__a_quorum_that_is_well_has_a_leader,
-          judge__without_a_quorum_no_leader_is_demanded, judge__a_stale_read_is_not_linearizable,
-          judge__a_server_that_stops_leaves_no_memory_behind, judge__time_passes,
-          judge__a_damaged_frame_must_be_refused, judge__who_hears_a_leader_does_not_campaign,
-          judge__who_hears_none_or_is_told_to_may_campaign,
-          judge__an_entry_of_a_later_term_than_its_server,
-          judge__uncommitted_bytes_are_those_behind_the_commit_index,
-          judge__counters_are_what_they_count, judge__reads_that_wait_for_room_are_counted,
-          judge__nothing_waits_at_rest)
+UNIT_MAIN("sim_checks")

@@ -371,14 +371,4 @@ START_TEST(founded_auto__survives_a_crash_at_every_write)
 }
 END_TEST
 
-UNIT_MAIN("sim_cluster", founded_auto__survives_a_crash_at_every_write,
-          chaos_run__twice_in_one_process_is_the_same_run,
-          chaos_run__in_another_process_is_the_same_run, chaos_run__other_seeds_are_other_runs,
-          client__each_kind_of_answer, cluster_crash_at_write__every_write_and_sync,
-          cluster_hold__delivers_to_a_later_life, cluster_kill__is_heard_and_a_crash_is_not,
-          cluster_partition__one_way_and_back,
-          cluster_clock_rate__a_fast_clock_only_campaigns_sooner,
-          sweep_replay_line__says_what_is_left_out,
-          chaos_run__leaving_out_all_faults_leaves_a_quiet_run,
-          chaos_run__damage_during_a_start_is_met_at_the_next_one,
-          cluster_may_stray__not_while_a_directory_is_blank, sweep_run__runs_each_seed_once)
+UNIT_MAIN("sim_cluster")

@@ -198,10 +198,4 @@ START_TEST(at_every_change__while_the_members_change)
 }
 END_TEST
 
-UNIT_MAIN("sim_crash_points", at_every_change__while_the_members_change,
-          at_every_change__while_a_snapshot_is_taken,
-          at_every_change__while_snapshots_follow_one_another,
-          at_every_change__while_a_snapshot_is_installed,
-          at_every_change__of_a_start_behind_a_snapshot,
-          at_every_change__while_a_damaged_log_is_repaired,
-          at_every_change__while_a_damaged_snapshot_is_replaced)
+UNIT_MAIN("sim_crash_points")

@@ -365,9 +365,4 @@ START_TEST(differ_sweep__refuses_what_is_no_schedule)
 }
 END_TEST
 
-UNIT_MAIN("sim_differential", differ_parse__reads_what_differ_print_writes,
-          differ_parse__says_what_is_no_event, differ_run__finds_no_difference,
-          differ_run__schedules_that_once_differed, differ_run__same_seed_same_story,
-          differ_run__plays_what_it_has_drawn, differ_run__sees_what_differs,
-          differ_run__order_within_a_rest_is_no_difference, differ_sweep__tells_a_short_schedule,
-          differ_sweep__refuses_what_is_no_schedule)
+UNIT_MAIN("sim_differential")

@@ -515,16 +515,4 @@ START_TEST(disk__slow_reads_end_when_it_is_healed)
 }
 END_TEST
 
-UNIT_MAIN("sim_disk", disk__a_sync_waits_for_what_is_on_its_way,
-          disk__a_slow_read_brings_what_was_there_at_its_first_or_last_instant,
-          disk__slow_reads_end_when_it_is_healed, disk__reads_what_was_written,
-          disk_power_cut__what_was_synced_stays,
-          disk_power_cut__unsynced_writes_are_torn_at_sectors, disk_power_cut__sizes_and_bytes_part,
-          disk_process_ended__a_killed_process_loses_nothing,
-          disk_power_cut__names_are_durable_once_the_directory_is_synced,
-          disk_power_cut__a_rename_is_atomic, disk_power_cut__what_lies_in_a_lost_directory_is_lost,
-          disk__a_failed_sync_is_not_made_good_by_another,
-          disk__a_full_disk_takes_what_needs_no_new_space, disk__crashes_at_the_nth_write_or_sync,
-          disk__zeros_cost_no_memory, disk__the_lock_ends_with_the_process,
-          disk_flip__damages_cache_and_platter,
-          disk__a_sync_takes_its_time_and_a_stalled_one_waits_for_healing)
+UNIT_MAIN("sim_disk")

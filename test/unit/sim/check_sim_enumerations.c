@@ -160,7 +160,4 @@ START_TEST(power_cut__at_every_write_of_a_start)
 }
 END_TEST
 
-UNIT_MAIN("sim_enumerations", cuts__every_server_and_link_of_three,
-          cuts__every_server_and_link_of_five, power_cut__at_every_write_of_a_leader,
-          power_cut__at_every_write_of_a_follower, power_cut__at_every_write_of_an_election,
-          power_cut__at_every_write_of_a_start)
+UNIT_MAIN("sim_enumerations")

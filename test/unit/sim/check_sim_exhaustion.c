@@ -255,5 +255,4 @@ START_TEST(descriptors__no_more)
 }
 END_TEST
 
-UNIT_MAIN("sim_exhaustion", memory__each_allocation, threads__each_once, threads__no_more,
-          descriptors__each_once, descriptors__no_more)
+UNIT_MAIN("sim_exhaustion")

@@ -88,4 +88,4 @@ START_TEST(golden__figure_8)
 }
 END_TEST
 
-UNIT_MAIN("sim_golden", golden__figure_7, golden__figure_8)
+UNIT_MAIN("sim_golden")

@@ -136,8 +136,4 @@ START_TEST(ledger_execute__write_only_once)
 }
 END_TEST
 
-UNIT_MAIN("sim_ledger", ledger_verify__real_time_order, ledger_verify__connection_order,
-          ledger_verify__timed_out_write, ledger_verify__chooses_among_retries,
-          ledger_verify__ignores_retries_that_do_not_explain_the_reply,
-          ledger_reply__needs_an_execution, ledger_reply__definite_error_excludes_execution,
-          ledger_execute__write_only_once)
+UNIT_MAIN("sim_ledger")

@@ -173,5 +173,4 @@ START_TEST(model_apply__as_the_machine_does)
 }
 END_TEST
 
-UNIT_MAIN("sim_model", model_apply__answers, model_apply__refuses_what_cannot_be,
-          model_apply__as_the_machine_does)
+UNIT_MAIN("sim_model")

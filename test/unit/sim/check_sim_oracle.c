@@ -344,13 +344,4 @@ START_TEST(healthy_probe__no_healthy_period)
 }
 END_TEST
 
-UNIT_MAIN("sim_oracle", oracle__wrong_value, oracle__wrong_error_for_a_read,
-          oracle__stale_read_without_the_search, oracle__read_overtakes_read,
-          oracle__execution_after_a_definite_error, clients__exec_uses_the_watched_keys,
-          oracle__predicts_oom, workload__agrees_with_the_model, subscriber__missing_change,
-          causes__read_without_a_round, causes__read_after_the_lease,
-          causes__earlier_or_repeated_registration, healthy__error, healthy__long_wait,
-          healthy__needs_only_a_quorum, healthy__wait_that_began_during_a_fault,
-          healthy__ends_with_a_fault, healthy__begins_after_a_transfer_to_a_slow_server,
-          healthy_probe__changes_membership, healthy_probe__abandoned_change,
-          healthy_probe__no_healthy_period)
+UNIT_MAIN("sim_oracle")

@@ -321,15 +321,4 @@ START_TEST(scenario_play_file__exit_codes)
 }
 END_TEST
 
-UNIT_MAIN("sim_play", scenario_play__same_seed_gives_the_same_trace,
-          scenario_play__another_seed_gives_another_trace,
-          scenario_play__tells_the_story_of_its_statements, time__passes_as_it_is_told,
-          time__at_and_after_do_not_wait, time__until_ends_as_soon_as_it_holds,
-          servers__words_are_looked_up_when_they_are_met,
-          servers__who_was_not_named_in_a_partition_is_one_more_part,
-          expectations__fail_with_what_is, expectations__not_is_the_contrary,
-          expectations__since_the_last_one_that_held, clients__wait_for_their_answer,
-          clients__no_answer_in_time_is_an_answer, clients__async_ones_queue_behind_themselves,
-          head__logs_and_terms_are_there_at_the_start, head__options_are_checked,
-          scenario_play_file__plays_each_seed_and_design,
-          scenario_play_file__command_line_beats_the_head, scenario_play_file__exit_codes)
+UNIT_MAIN("sim_play")

@@ -238,9 +238,4 @@ START_TEST(predict__a_narrow_link_is_felt)
 }
 END_TEST
 
-UNIT_MAIN("sim_predict", processors__work_waits_for_a_free_one, processors__who_has_one_keeps_it,
-          worker__does_one_thing_after_the_other, costs__a_file_says_some_and_leaves_the_rest,
-          predict__the_same_again, predict__one_client_waits_for_a_round_trip_and_a_sync,
-          predict__no_more_than_a_thread_can_do, predict__a_machine_is_shared,
-          predict__a_small_window_is_felt_on_a_long_way, predict__so_many_are_due,
-          predict__a_narrow_link_is_felt)
+UNIT_MAIN("sim_predict")

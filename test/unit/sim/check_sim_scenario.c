@@ -321,8 +321,4 @@ START_TEST(time__until_waits_for_an_expectation)
 }
 END_TEST
 
-UNIT_MAIN("sim_scenario", head__is_optional_with_defaults, head__takes_every_setting,
-          head__takes_every_design, head__mistakes, words__lists_of_servers,
-          words__mistakes_in_lists, words__texts_in_quotes, words__times,
-          time__at_and_after_hold_a_step, time__repeat_holds_lines,
-          time__until_waits_for_an_expectation)
+UNIT_MAIN("sim_scenario")

@@ -536,8 +536,4 @@ START_TEST(supported__names_what_is_missing)
 }
 END_TEST
 
-UNIT_MAIN("sim_scenario_steps", faults__of_the_network, faults__of_links, faults__of_servers,
-          faults__of_disks_and_clocks, faults__mistakes, work__commands,
-          work__leadership_members_and_snapshots, work__mistakes, expectations__of_servers,
-          expectations__of_answers_and_values, expectations__of_logs_and_messages,
-          expectations__mistakes, supported__names_what_is_missing)
+UNIT_MAIN("sim_scenario_steps")

@@ -432,15 +432,4 @@ START_TEST(world_stream__streams_are_unlike)
 }
 END_TEST
 
-UNIT_MAIN("sim_world", world_at__events_happen_in_order_of_time_and_making,
-          world_at__a_past_time_is_now, world_at__a_thousand_events_stay_sorted,
-          coroutine_sleep__others_run_meanwhile, coroutine_wait__ends_at_the_deadline,
-          coroutine_wait__a_deadline_that_is_past_ends_at_once, skewed_clock__rates,
-          process_clock_changed__deadlines_follow_the_clock,
-          process_end__drops_coroutines_and_memory, process_end__from_within_does_not_return,
-          process_pause__nothing_runs_until_it_resumes, mutex_lock__waits_for_a_holder_that_sleeps,
-          condition_signal__wakes_one, condition_broadcast__wakes_all,
-          condition_wait_until__gives_up_at_the_deadline, thread_join__waits_for_the_end,
-          thread_join__from_outside_lets_time_pass,
-          memory__is_charged_to_the_process_in_whose_name_it_is_taken,
-          world_stream__streams_are_unlike)
+UNIT_MAIN("sim_world")

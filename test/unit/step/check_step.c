@@ -411,18 +411,4 @@ START_TEST(step__one_server_alone)
 }
 END_TEST
 
-UNIT_MAIN("step", step__every_event_in_every_state_and_twice_the_same,
-          step__requests_are_answered_by_all_but_the_stopped,
-          step__an_acceptance_waits_for_its_store, step__nothing_overtakes_a_message_that_waits,
-          step__a_message_waits_for_no_later_store,
-          step__what_a_later_store_replaces_is_not_durable,
-          step__the_same_entry_again_is_not_durable_by_its_first_store,
-          step__a_vote_waits_for_its_store, step__term_and_vote_are_stored_before_entries,
-          step__from_timeout_to_leadership,
-          step__votes_do_not_make_a_leader_before_its_own_is_saved,
-          step__a_lost_connection_shortens_the_wait,
-          step__leadership_is_taken_over_without_a_pre_vote, step__leadership_is_handed_over,
-          step__a_leader_without_a_quorum_steps_down, step__a_second_leader_of_the_term_halts,
-          step__append_answers_an_index, step__read_answers_a_round_and_an_index,
-          step__only_a_leader_answers, step__a_round_begins_without_what_is_applied,
-          step__one_server_alone)
+UNIT_MAIN("step")

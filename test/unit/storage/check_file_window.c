@@ -139,7 +139,4 @@ START_TEST(window_get__a_file_that_has_become_shorter)
 }
 END_TEST
 
-UNIT_MAIN("window", window_get__forwards_and_back,
-          window_get__the_neighbours_of_a_bad_place_can_be_read,
-          window_get__a_bad_place_is_met_seldom, window_get__lenient_fills_in_what_cannot_be_read,
-          window_get__lenient_has_an_end, window_get__a_file_that_has_become_shorter)
+UNIT_MAIN("window")

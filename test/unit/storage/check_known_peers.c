@@ -330,12 +330,4 @@ START_TEST(known_peers_open__a_slot_that_cannot_be_read)
 }
 END_TEST
 
-UNIT_MAIN("known_peers", known_peers_open__what_it_gives_survives_a_power_cut,
-          known_peers_open__power_cut_leaves_old_or_new,
-          known_peers_open__writes_nothing_that_is_there,
-          known_peers_open__a_slot_that_cannot_be_read, known_peers_save__comes_back,
-          known_peers_save__readmissions_are_of_version_2,
-          known_peers_open__makes_the_file_that_an_older_program_did_not,
-          known_peers_open__survives_damage_to_either_slot,
-          known_peers_open__with_both_damaged_says_that_nothing_is_known,
-          known_peers_open__refuses_a_later_format, known_peers_save__power_cut_leaves_old_or_new)
+UNIT_MAIN("known_peers")

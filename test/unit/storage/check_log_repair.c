@@ -190,8 +190,4 @@ START_TEST(rebuild__nothing_is_left)
 }
 END_TEST
 
-UNIT_MAIN("rebuild", rebuild__a_whole_log, rebuild__a_lost_batch_makes_uncertain_what_it_replaced,
-          rebuild__a_batch_lost_without_a_trace_leaves_what_was_committed,
-          rebuild__an_end_behind_the_damage_does_not_cure_it, rebuild__a_beginning_cures_everything,
-          rebuild__the_oldest_segments_are_gone, rebuild__a_lost_batch_behind_a_gap_cures_nothing,
-          rebuild__nothing_is_left)
+UNIT_MAIN("rebuild")

@@ -347,14 +347,4 @@ START_TEST(metadata_save__power_cut_leaves_old_or_new)
 }
 END_TEST
 
-UNIT_MAIN("metadata", metadata_slot_encode__who_was_removed_has_a_version_of_its_own,
-          metadata_cluster_id_valid__by_length_and_messages,
-          metadata_slot_encode__is_read_back_and_laid_out_as_documented,
-          metadata_slot_decode__reads_what_format_version_1_had,
-          metadata_slot_encode__says_who_it_is_in_version_3_alone,
-          metadata_slot_decode__finds_every_flipped_bit,
-          metadata_save__writes_both_slots_a_sync_each,
-          metadata_open__survives_damage_to_either_slot,
-          metadata_open__refuses_when_both_slots_are_damaged,
-          metadata_open__a_slot_that_cannot_be_read, metadata_open__takes_the_newer_slot,
-          metadata_save__power_cut_leaves_old_or_new)
+UNIT_MAIN("metadata")

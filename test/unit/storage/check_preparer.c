@@ -78,5 +78,4 @@ START_TEST(preparer_run__who_is_short_of_a_segment_waits_for_one_removal)
 }
 END_TEST
 
-UNIT_MAIN("preparer", preparer_run__removes_what_is_to_go_and_makes_a_spare,
-          preparer_run__who_is_short_of_a_segment_waits_for_one_removal)
+UNIT_MAIN("preparer")

@@ -110,6 +110,4 @@ START_TEST(remove_file__what_is_missing_is_gone_for_good)
 }
 END_TEST
 
-UNIT_MAIN("remove_file", remove_file__after_a_power_cut_it_is_whole_or_gone,
-          remove_file__gives_back_a_piece_and_syncs, remove_file__a_small_one_goes_at_once,
-          remove_file__what_is_missing_is_gone_for_good)
+UNIT_MAIN("remove_file")

@@ -255,10 +255,4 @@ START_TEST(scan_skip__goes_on_behind_damage)
 }
 END_TEST
 
-UNIT_MAIN("segment", segment_path__is_parsed_back, segment_size_for__keeps_bounds,
-          segment_header__is_read_back_and_every_flip_found,
-          batch_header__is_read_back_and_every_flip_found, batch_total_size__and_capacity_agree,
-          blank_count_add__counts_whole_sectors_however_they_come,
-          log_index_find__in_an_empty_index, log_index_find__after_truncations,
-          log_index_add__begins_a_row_each_64_kib_and_each_segment,
-          scan_skip__goes_on_behind_damage)
+UNIT_MAIN("segment")

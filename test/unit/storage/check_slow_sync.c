@@ -84,5 +84,4 @@ START_TEST(note__never_when_told_so)
 }
 END_TEST
 
-UNIT_MAIN("slow_sync", note__only_what_takes_longer, note__one_line_in_ten_seconds,
-          note__never_when_told_so)
+UNIT_MAIN("slow_sync")

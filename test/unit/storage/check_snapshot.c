@@ -573,18 +573,4 @@ START_TEST(snapshot_remove__is_for_good)
 }
 END_TEST
 
-UNIT_MAIN("snapshot", snapshot_path__is_parsed_back, snapshot_writer__what_it_writes_is_loaded,
-          snapshot_writer__writes_what_the_format_says,
-          snapshot_writer__without_sessions_it_is_of_the_first_version,
-          snapshot_writer__replaces_one_of_the_same_name_and_what_was_left,
-          snapshot_writer_abandon__leaves_nothing,
-          snapshot_writer_finish__fails_when_a_write_or_sync_had_failed,
-          snapshot_load__asks_the_taker, snapshot_load__refuses_one_under_another_name,
-          damage__every_flipped_bit_is_found_and_placed, damage__every_byte_set_to_another_is_found,
-          damage__truncated_anywhere_is_found, damage__bytes_behind_the_end_are_found,
-          damage__whole_blocks_that_change_places_are_found,
-          damage__another_head_makes_another_checksum, damage__is_told_from_another_version,
-          head__its_version_is_that_of_the_configuration,
-          snapshot_scan_all__names_every_damage_and_reads_on, snapshot_scan_all__survives_any_bytes,
-          snapshot_list__orders_by_number, snapshot_list__passes_over_what_is_foreign,
-          snapshot_remove__is_for_good)
+UNIT_MAIN("snapshot")

@@ -582,15 +582,4 @@ START_TEST(snapshot_read_at__of_one_that_is_being_removed)
 }
 END_TEST
 
-UNIT_MAIN("snapshot_faults", measure__every_sync_of_written_and_received,
-          snapshot_read_at__gives_pieces_and_nothing_behind_the_end,
-          snapshot_receiver__gets_the_same_file, snapshot_receiver__goes_on_where_it_stopped,
-          snapshot_receiver_add__takes_no_more_than_was_announced,
-          snapshot_receiver__is_superseded_by_a_newer_one,
-          snapshot_receiver_finish__takes_only_what_was_announced_and_whole,
-          snapshot_writer__every_call_fails, snapshot_receiver__every_call_fails,
-          snapshot_load__every_call_fails, snapshot_load__what_cannot_be_read_is_damaged,
-          snapshot_writer__power_cut_leaves_all_or_nothing,
-          snapshot_receiver__power_cut_leaves_all_or_nothing,
-          snapshot_writer__syncs_the_directory_above_that_another_life_made,
-          snapshot_read_at__of_one_that_is_being_removed)
+UNIT_MAIN("snapshot_faults")

@@ -117,5 +117,4 @@ START_TEST(put__does_not_wait_when_nobody_reads_any_more)
 }
 END_TEST
 
-UNIT_MAIN("snapshot_stream", read_at__across_pieces_and_at_the_end, end__whoever_wants_more_fails,
-          put__waits_for_the_reader, put__does_not_wait_when_nobody_reads_any_more)
+UNIT_MAIN("snapshot_stream")

@@ -570,21 +570,4 @@ START_TEST(storage_timing__counts_every_wait)
 }
 END_TEST
 
-UNIT_MAIN("storage", storage_init__makes_a_log_with_entry_1, storage_init__refuses_what_is_in_use,
-          storage_open__refuses_an_empty_directory_and_leaves_it_empty,
-          storage_open__refuses_a_directory_in_use, storage_open__counts_starts,
-          storage_open__remembers_the_ids_of_the_last_starts,
-          storage_open__fills_in_recovery_before_the_first_entry,
-          storage_append__is_one_write_and_one_sync,
-          storage_append__changes_nothing_that_was_synced,
-          storage_append__of_many_sizes_is_read_back, storage_append__takes_records_in_many_spans,
-          storage_append__of_large_records, storage_append__on_a_real_disk,
-          storage_append__that_begins_earlier_truncates, storage_append__truncations_at_random,
-          storage_append__exactly_fits_and_one_byte_more,
-          storage_append__of_a_record_too_large_for_any_segment,
-          storage_append__on_a_full_disk_waits_for_room,
-          storage_reset__just_after_a_full_disk_gets_space,
-          storage_room__counts_no_spare_that_was_taken,
-          storage_append__of_several_segments_is_all_or_nothing_on_a_full_disk,
-          storage_append__after_a_failure_everything_fails, storage_status__counts,
-          storage_timing__counts_every_wait)
+UNIT_MAIN("storage")

@@ -365,16 +365,4 @@ START_TEST(storage_open__removes_unfinished_snapshots)
 }
 END_TEST
 
-UNIT_MAIN("storage_base", storage_reset__begins_the_log_anew,
-          storage_reset__removes_the_segments_before, storage_compact__removes_whole_segments_only,
-          storage_compact__of_everything_keeps_the_last_batch,
-          storage_compact__while_the_log_leaves_its_segment,
-          storage_compact__fails_and_is_tried_again,
-          storage_open__the_log_holds_the_snapshots_last_entry,
-          storage_open__a_snapshot_whose_name_was_not_synced,
-          storage_open__the_log_ends_before_the_snapshot,
-          storage_open__the_log_has_another_entry_there,
-          storage_open__the_log_begins_behind_every_snapshot,
-          storage_open__the_newest_snapshot_is_damaged, storage_open__every_snapshot_is_damaged,
-          storage_open__the_machine_refuses_the_snapshot,
-          storage_open__removes_unfinished_snapshots)
+UNIT_MAIN("storage_base")

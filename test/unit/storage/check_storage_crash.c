@@ -170,7 +170,4 @@ START_TEST(power_cut__while_a_torn_tail_is_cut)
 }
 END_TEST
 
-UNIT_MAIN("storage_crash", power_cut__keeps_any_subset_of_sectors,
-          power_cut__keeps_any_subset_of_sectors_of_zeros, power_cut__keeps_any_subset_of_pages,
-          power_cut__keeps_any_first_part, power_cut__keeps_any_last_part,
-          power_cut__while_a_torn_tail_is_cut)
+UNIT_MAIN("storage_crash")

@@ -555,14 +555,4 @@ START_TEST(damage__of_what_was_never_synced_stays_the_same_damage)
 }
 END_TEST
 
-UNIT_MAIN("storage_damage", damage__of_any_byte_of_a_batch_leaves_what_is_before,
-          damage__of_header_and_trailer_leaves_what_was_committed,
-          damage__of_a_batch_that_was_replaced, damage__of_two_batches,
-          damage__a_batch_of_zeros_in_the_middle_is_lost_not_torn,
-          damage__before_a_torn_tail_survives_power_cuts, damage__that_grows,
-          damage__of_any_byte_of_a_segment_header, damage__bits_in_unused_space_are_wiped_and_said,
-          damage__of_any_range_of_bytes, damage__pages_that_cannot_be_read,
-          damage__a_blank_page_that_cannot_be_read_is_left, damage__between_segments,
-          damage__of_a_foreign_segment_is_refused, damage__on_a_full_disk_continues_in_the_spare,
-          damage__of_a_spare_costs_one_segment_for_all_restarts,
-          damage__of_what_was_never_synced_stays_the_same_damage, damage__power_cut_while_it_is_cut)
+UNIT_MAIN("storage_damage")

@@ -315,7 +315,4 @@ START_TEST(init__cut_short_anywhere_is_refused_or_whole)
 }
 END_TEST
 
-UNIT_MAIN("storage_life", life__power_cut_at_every_change, life__every_change_fails_once,
-          life__every_change_fails_from_one_on, life__killed_at_every_change_then_power_cut,
-          life__killed_while_a_segment_is_made, check__says_that_no_segment_can_be_made,
-          open__every_read_fails, init__cut_short_anywhere_is_refused_or_whole)
+UNIT_MAIN("storage_life")

@@ -464,9 +464,4 @@ START_TEST(init_discard__is_completed_after_a_power_cut)
 }
 END_TEST
 
-UNIT_MAIN("storage_restore", init_discard__is_completed_after_a_power_cut,
-          storage_restore__begins_with_the_snapshots_state,
-          storage_restore__the_log_goes_on_behind_the_snapshot, storage_restore__founds_a_cluster,
-          storage_restore__refuses_damage_and_another_file,
-          storage_restore__touches_no_directory_that_is_used, storage_restore__every_call_fails,
-          storage_restore__power_cut_leaves_all_or_nothing)
+UNIT_MAIN("storage_restore")

@@ -349,16 +349,4 @@ START_TEST(peers_destroy__at_any_moment)
 }
 END_TEST
 
-#define PEERS_STORY                                                                         \
-    peers__messages_arrive_in_order, peers__messages_of_all_sizes,                          \
-        peers__small_messages_never_overtake_large_ones,                                    \
-        peers__unknown_or_absent_receiver_is_a_definite_loss, peers__too_large_for_a_frame, \
-        peers__reconnect_after_a_restart, peers__called_where_the_operator_says,            \
-        peers__slow_reader_never_blocks_the_sender, peers__room_for_answers,                \
-        peers__answers_go_beyond_the_queue, peers__room_when_the_connection_ends,           \
-        peers__destroyed_while_a_queue_is_full, peers__two_servers_of_different_clusters,   \
-        peers__who_is_added_is_called_and_who_has_moved_is_found,                           \
-        peers__a_server_of_the_same_cluster_is_answered_without_being_a_member,             \
-        peers_destroy__at_any_moment
-
 #endif

@@ -306,8 +306,4 @@ START_TEST(servers__one_that_comes_back_without_its_directory)
 }
 END_TEST
 
-#define SERVERS_STORY                                                                         \
-    servers__many_commands_through_a_small_window, servers__a_snapshot_for_one_that_was_away, \
-        servers__one_that_comes_back_without_its_directory
-
 #endif
