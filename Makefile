@@ -81,7 +81,7 @@ FUZZ_TARGETS  := $(shell sed -n 's/^    X(\([a-z_]*\)).*/fuzz_\1/p' test/fuzz/fu
 # A simulated server has no thread of its own: there is nothing in it for the thread sanitizer. The
 # suites without threads that use the real world are found by their symbols, below.
 NO_THREADS_tsan := check_sim_%
-UNIT_SOURCES  := $(wildcard test/unit/*/check_*.c)
+UNIT_SOURCES  := $(wildcard test/unit/*/check_*.c test/unit/*/*/check_*.c)
 # A word of UNIT is a folder of test/unit or the name of a suite.
 UNIT ?=
 select_unit    = $(or $(filter test/unit/$(1)/% %/$(1).c,$(UNIT_SOURCES)),$(error UNIT: no folder or suite is named $(1)))
@@ -303,8 +303,8 @@ $(addprefix $(B)/,$(FUZZ_TARGETS)): $(B)/%: $(B)/test/%.o $(FUZZ_PARTS)
 	$(Q)$(CC) $(LINK) -fsanitize=fuzzer $(call GROUP,$^) $(LIBS) -ljansson -o $@
 
 # The table of the step machine is written by the machine, linked with nothing but its own rooms.
-MACHINE_SOURCES := $(COMMON_SOURCES) $(WORLD_SOURCES) $(wildcard server/rules/*.c server/roles/*.c) \
-	server/mail/mail.c server/mail/command.c server/mail/outbox.c $(wildcard server/step/*.c)
+MACHINE_SOURCES := $(COMMON_SOURCES) $(WORLD_SOURCES) $(wildcard server/rules/*.c) \
+	server/mail/mail.c server/mail/command.c $(wildcard server/step/*.c)
 $(B)/libmachine.a: $(call object,$(MACHINE_SOURCES))
 $(B)/step_table: $(B)/test/unit/step/step_table.o $(B)/libmachine.a
 	$(Q)$(CC) $(LINK) $^ $(CHECK_LIBS) -o $@
@@ -449,7 +449,7 @@ coverage: ## report the simulator's coverage of the rules, designs and storage
 
 .PHONY: sim-coverage
 COVERAGE_SEEDS ?= 1000
-$(foreach module,rules roles requests service replica,build/simcov/server/$(module)/%.o): \
+$(foreach module,rules replica,build/simcov/server/$(module)/%.o): \
 	private COMPILE += -O0 --coverage -fprofile-update=single $(QUIET_coverage)
 build/simcov/raftsim: private LINK += --coverage
 sim-coverage: ## list the branches of the consensus code that chaos never takes; fail below 90%

@@ -3,12 +3,12 @@
 
 #include "common/clock.h"
 #include "common/memory.h"
+#include "server/replica/commands/follow.h"
+#include "server/replica/commands/lead.h"
 #include "server/replica/elections.h"
 #include "server/replica/flush.h"
 #include "server/replica/persist.h"
 #include "server/replica/round.h"
-#include "server/service/follow.h"
-#include "server/service/lead.h"
 
 enum {
     /* The flush is left to the next handler at most this often: however many threads come and go,

@@ -3,18 +3,18 @@
  * Each case reads like a row of a table whose columns are the states; read it beside the three
  * loops of per_state/, each of which is a column. */
 #include "server/dispatch/dispatch.h"
-#include "server/replica/answers.h"
+#include "server/replica/commands/answers.h"
+#include "server/replica/commands/commands.h"
+#include "server/replica/commands/follow.h"
+#include "server/replica/commands/lead.h"
 #include "server/replica/elections.h"
+#include "server/replica/housekeeping.h"
 #include "server/replica/identity.h"
-#include "server/replica/install.h"
 #include "server/replica/replica.h"
-#include "server/roles/replicate.h"
-#include "server/roles/term.h"
-#include "server/roles/votes.h"
-#include "server/service/commands.h"
-#include "server/service/follow.h"
-#include "server/service/housekeeping.h"
-#include "server/service/lead.h"
+#include "server/replica/snapshots/install.h"
+#include "server/rules/replicate.h"
+#include "server/rules/term.h"
+#include "server/rules/votes.h"
 
 static bool hears_leader(const struct dispatch *dispatch)
 {

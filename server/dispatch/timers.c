@@ -3,12 +3,12 @@
  * Timers are deadlines that the handler moves and this file reads. They call back on the thread
  * that runs the server, under its lock. */
 #include "server/dispatch/dispatch.h"
+#include "server/replica/commands/follow.h"
+#include "server/replica/commands/hold.h"
+#include "server/replica/commands/parked.h"
+#include "server/replica/commands/pending.h"
 #include "server/replica/elections.h"
 #include "server/replica/round.h"
-#include "server/requests/parked.h"
-#include "server/requests/pending.h"
-#include "server/service/follow.h"
-#include "server/service/hold.h"
 
 /* [Followers 2, §5.2] and [Candidates 4, §5.2] */
 static void election_timeout(struct dispatch *dispatch)

@@ -4,11 +4,11 @@
  * and from the counting of votes. Whoever calls must know what the state that ends leaves behind:
  * that is why all of it is ended here, and all of the next one begun. */
 #include "server/dispatch/dispatch.h"
+#include "server/replica/commands/follow.h"
+#include "server/replica/commands/lead.h"
 #include "server/replica/elections.h"
 #include "server/replica/replica.h"
-#include "server/roles/votes.h"
-#include "server/service/follow.h"
-#include "server/service/lead.h"
+#include "server/rules/votes.h"
 
 static void end_state(struct dispatch *dispatch, enum raft_state next)
 {

@@ -126,7 +126,7 @@ enum mailraft_result mailraft_read(struct mailraft *server, const void *question
     return ask_machine(server, COMMAND_READ, question, size, answer, error);
 }
 
-/* An empty question: see server/replica/barrier.h. */
+/* An empty question: see server/replica/commands/barrier.h. */
 enum mailraft_result mailraft_barrier(struct mailraft *server, struct mailraft_error *error)
 {
     if (misuse_server(server, error))

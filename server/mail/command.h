@@ -24,7 +24,7 @@ enum command_class {
     COMMAND_READ,             /* linearizable, answered from the machine after a confirming round */
     COMMAND_STATUS,           /* the answer is what this server knows of itself: status.h */
     COMMAND_SETTING,          /* run-time settings; body is "key\0value\0" for each, and then
-                                 "who\0", where that is known: service/local.c */
+                                 "who\0", where that is known: replica/commands/local.c */
     COMMAND_RESET_STATISTICS, /* durations are measured anew; the answer is OK */
     COMMAND_SNAPSHOT,         /* this server is to take a snapshot; the answer is its last index */
     COMMAND_REPAIR,  /* this server is to replace its diverged state; OK means that it has begun */

@@ -1,9 +1,9 @@
 /* status.h - what a server knows of itself, as plain data.
  *
- * The server's thread fills it (service/status.h). Whoever shows it goes by the tables below: INFO
- * and RAFT.STATUS print "key:value" lines (clients/commands/status_text.h), raftctl finds in them
- * what type a key has. A field is written once, here; what each key means is in docs/info.md.
- * Keys never change their meaning; new ones are added.
+ * The server's thread fills it (replica/reporting/status.h). Whoever shows it goes by the tables
+ * below: INFO and RAFT.STATUS print "key:value" lines (clients/commands/status_text.h), raftctl
+ * finds in them what type a key has. A field is written once, here; what each key means is in
+ * docs/info.md. Keys never change their meaning; new ones are added.
  *
  * A status may be copied as bytes, the first status_size() of them: it owns nothing, and the words
  * in it are constants of the program. Thread: one at a time a status. */

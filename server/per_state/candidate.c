@@ -8,16 +8,16 @@
  * Lives here: who refused in this try, and the deadline. */
 #include "common/clock.h"
 #include "server/per_state/per_state.h"
+#include "server/replica/commands/commands.h"
+#include "server/replica/commands/hold.h"
+#include "server/replica/commands/parked.h"
 #include "server/replica/elections.h"
 #include "server/replica/flush.h"
 #include "server/replica/identity.h"
 #include "server/replica/replica.h"
 #include "server/replica/round.h"
-#include "server/requests/parked.h"
-#include "server/roles/term.h"
-#include "server/roles/votes.h"
-#include "server/service/commands.h"
-#include "server/service/hold.h"
+#include "server/rules/term.h"
+#include "server/rules/votes.h"
 
 struct candidate {
     struct election election;

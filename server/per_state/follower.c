@@ -9,17 +9,17 @@
  * to a leader that has handed over outlive its term. */
 #include "common/clock.h"
 #include "server/per_state/per_state.h"
+#include "server/replica/commands/commands.h"
+#include "server/replica/commands/follow.h"
+#include "server/replica/commands/hold.h"
+#include "server/replica/commands/parked.h"
 #include "server/replica/elections.h"
 #include "server/replica/flush.h"
 #include "server/replica/identity.h"
-#include "server/replica/install.h"
 #include "server/replica/replica.h"
 #include "server/replica/round.h"
-#include "server/requests/parked.h"
-#include "server/roles/term.h"
-#include "server/service/commands.h"
-#include "server/service/follow.h"
-#include "server/service/hold.h"
+#include "server/replica/snapshots/install.h"
+#include "server/rules/term.h"
 
 /* ---- entering and leaving ---- */
 

@@ -8,16 +8,16 @@
  * wait (lead.h). */
 #include "common/clock.h"
 #include "server/per_state/per_state.h"
+#include "server/replica/commands/commands.h"
+#include "server/replica/commands/lead.h"
+#include "server/replica/commands/pending.h"
 #include "server/replica/elections.h"
 #include "server/replica/flush.h"
 #include "server/replica/identity.h"
 #include "server/replica/replica.h"
 #include "server/replica/round.h"
-#include "server/requests/pending.h"
-#include "server/roles/replicate.h"
-#include "server/roles/term.h"
-#include "server/service/commands.h"
-#include "server/service/lead.h"
+#include "server/rules/replicate.h"
+#include "server/rules/term.h"
 
 static enum raft_state leave(struct server *server, struct leader_pending *lead,
                              enum raft_state next, const char *why)

@@ -1,8 +1,8 @@
 /* per_state.c - the loop around the loops. */
 #include "server/per_state/per_state.h"
 
+#include "server/replica/housekeeping.h"
 #include "server/replica/round.h"
-#include "server/service/housekeeping.h"
 
 static void run(struct server *server)
 {

@@ -2,14 +2,14 @@
 #include "server/replica/apply.h"
 
 #include "common/value.h"
-#include "server/replica/answers.h"
-#include "server/replica/barrier.h"
 #include "server/replica/batch.h"
-#include "server/replica/events.h"
-#include "server/replica/own_writes.h"
+#include "server/replica/commands/answers.h"
+#include "server/replica/commands/barrier.h"
+#include "server/replica/commands/own_writes.h"
+#include "server/replica/commands/pending.h"
+#include "server/replica/reporting/events.h"
 #include "server/replica/round.h"
-#include "server/replica/snapshot.h"
-#include "server/requests/pending.h"
+#include "server/replica/snapshots/snapshot.h"
 #include "server/rules/lineage.h"
 
 enum {

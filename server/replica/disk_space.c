@@ -2,7 +2,7 @@
 #include "server/replica/disk_space.h"
 
 #include "common/clock.h"
-#include "server/replica/snapshot.h"
+#include "server/replica/snapshots/snapshot.h"
 #include "server/rules/reserve.h"
 
 #define MEASURE_NS     NS_PER_S

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 
 #include "common/clock.h"
-#include "server/roles/votes.h"
+#include "server/rules/votes.h"
 
 enum { ELECTION_NEWS_SIZE = 256 };
 

@@ -1,5 +1,5 @@
 /* elections.h - the election timer, and what is said of elections to those who follow the log with
- * -v. Who gets votes, and asks for them: server/roles/votes.h.
+ * -v. Who gets votes, and asks for them: server/rules/votes.h.
  *
  * Thread: the one that runs the server's rules. Never blocks. */
 #ifndef MAILRAFT_REPLICA_ELECTIONS_H

@@ -6,16 +6,16 @@
  * while the log writer syncs (persist.h). */
 #include "server/replica/flush.h"
 
-#include "server/replica/answers.h"
 #include "server/replica/apply.h"
-#include "server/replica/compact.h"
+#include "server/replica/commands/answers.h"
 #include "server/replica/disk_space.h"
-#include "server/replica/events.h"
 #include "server/replica/identity.h"
-#include "server/replica/news.h"
 #include "server/replica/persist.h"
-#include "server/replica/repair.h"
-#include "server/replica/snapshot.h"
+#include "server/replica/reporting/events.h"
+#include "server/replica/reporting/news.h"
+#include "server/replica/snapshots/compact.h"
+#include "server/replica/snapshots/repair.h"
+#include "server/replica/snapshots/snapshot.h"
 #include "server/rules/acknowledge.h"
 
 static void commit_and_apply(struct server *server, struct leader_pending *lead)

@@ -5,7 +5,7 @@
 
 #include "server/replica/persist.h"
 #include "server/replica/replica.h"
-#include "server/roles/identity.h"
+#include "server/rules/peer_identity.h"
 #include "server/rules/trust.h"
 
 /* ---- this server itself ---- */

@@ -6,8 +6,8 @@
 #include "server/replica/apply.h"
 #include "server/replica/founding.h"
 #include "server/replica/identity.h"
-#include "server/replica/repair.h"
-#include "server/replica/snapshot.h"
+#include "server/replica/snapshots/repair.h"
+#include "server/replica/snapshots/snapshot.h"
 #include "server/rules/lineage.h"
 #include "server/rules/read_lease.h"
 

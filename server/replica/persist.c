@@ -3,7 +3,7 @@
 
 #include "common/clock.h"
 #include "common/memory.h"
-#include "server/replica/events.h"
+#include "server/replica/reporting/events.h"
 
 bool server_disk_failed(struct server *server, const char *what)
 {

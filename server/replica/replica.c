@@ -1,11 +1,11 @@
 /* replica.c - see replica.h. */
 #include "server/replica/replica.h"
-#include "server/replica/news.h"
+#include "server/replica/reporting/news.h"
 
 #include <inttypes.h>
 
 #include "common/clock.h"
-#include "server/replica/events.h"
+#include "server/replica/reporting/events.h"
 
 static const char *const design_words[] = {
 #define X(name, word) [name] = (word),

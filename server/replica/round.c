@@ -1,11 +1,11 @@
 /* round.c - see round.h. */
 #include "server/replica/round.h"
-#include "server/replica/news.h"
+#include "server/replica/reporting/news.h"
 
 #include "common/clock.h"
 #include "server/replica/elections.h"
-#include "server/replica/events.h"
-#include "server/replica/loop_time.h"
+#include "server/replica/reporting/events.h"
+#include "server/replica/reporting/loop_time.h"
 
 static struct loop_time_clocks clocks_at(const struct server *server, u64 now_ns)
 {

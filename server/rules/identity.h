@@ -70,6 +70,12 @@ enum distrust {
 /* "it has another data directory than before". Never NULL. */
 const char *distrust_words(enum distrust distrust);
 
+/* What a peer has shown of itself. */
+struct met {
+    server_id peer;
+    struct identity identity;
+};
+
 /* What is remembered of another server. */
 struct known_peer {
     server_id id;

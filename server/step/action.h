@@ -8,10 +8,10 @@
 #define MAILRAFT_STEP_ACTION_H
 
 #include "server/mail/mail.h"
-#include "server/mail/outbox.h"
-#include "server/roles/serve.h"
 #include "server/rules/election.h"
 #include "server/rules/install.h"
+#include "server/rules/outbox.h"
+#include "server/rules/serve.h"
 #include "server/rules/transfer.h"
 #include "server/rules/trust.h"
 

@@ -1,5 +1,5 @@
 /* alike.c - events that mean the same in every state: who the others are, snapshots, the disk. */
-#include "server/roles/identity.h"
+#include "server/rules/peer_identity.h"
 #include "server/step/inside.h"
 
 static struct leadership *leadership_of(struct step *step)

@@ -3,9 +3,9 @@
  *
  * Trusted: no leader is known. In the first phase, the pre-vote, nothing has changed yet: the term
  * and the vote are those of before. In the second this server has voted for itself. */
-#include "server/roles/identity.h"
-#include "server/roles/term.h"
-#include "server/roles/votes.h"
+#include "server/rules/peer_identity.h"
+#include "server/rules/term.h"
+#include "server/rules/votes.h"
 #include "server/step/inside.h"
 
 static void vote_resp(struct step *step, const struct message *reply)

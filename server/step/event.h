@@ -9,8 +9,8 @@
 #define MAILRAFT_STEP_EVENT_H
 
 #include "server/mail/mail.h"
-#include "server/roles/serve.h"
 #include "server/rules/install.h"
+#include "server/rules/serve.h"
 
 /* X(NAME, word, what it tells). The words are those of the generated table. */
 #define STEP_EVENTS(X)                                                                       \

@@ -3,7 +3,7 @@
  *
  * Trusted: raft->leader, once it is set, is the leader of current_term. A message is of the current
  * term here: step.c has looked at that. */
-#include "server/roles/term.h"
+#include "server/rules/term.h"
 #include "server/step/inside.h"
 
 /* [Followers 2, §5.2] */

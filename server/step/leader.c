@@ -3,9 +3,9 @@
  *
  * Trusted: this server is the only leader of current_term, which is on its disk; its log only
  * grows. */
-#include "server/roles/identity.h"
-#include "server/roles/replicate.h"
-#include "server/roles/term.h"
+#include "server/rules/peer_identity.h"
+#include "server/rules/replicate.h"
+#include "server/rules/term.h"
 #include "server/step/inside.h"
 
 /* Thesis §3.10: what the transfer demands now, if one goes on. Returns whether it was given up:

@@ -4,8 +4,8 @@
  * the end of the call that wrote it, and may leave when that store is synced: whatever it promises
  * was in one of the stores up to there. After ON_WRITING it leaves at once, and promises only what
  * is durable. */
-#include "server/roles/votes.h"
 #include "server/rules/acknowledge.h"
+#include "server/rules/votes.h"
 #include "server/step/inside.h"
 
 struct step_action *step_do(struct step *step, enum step_action_kind kind)

@@ -24,8 +24,8 @@
 #ifndef MAILRAFT_STEP_STEP_H
 #define MAILRAFT_STEP_STEP_H
 
-#include "server/mail/outbox.h"
 #include "server/rules/election.h"
+#include "server/rules/outbox.h"
 #include "server/step/action.h"
 #include "server/step/event.h"
 

@@ -1,5 +1,5 @@
 /* transitions.c - what ends with a state, and what begins with one. */
-#include "server/roles/votes.h"
+#include "server/rules/votes.h"
 #include "server/step/inside.h"
 
 static void tell_transition(struct step *step, const char *why)

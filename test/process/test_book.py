@@ -47,7 +47,7 @@ class Book(Case):
     def test_stale_references_fail_the_build(self):
         mistakes = {"@function gone": "00-preface.md:3: server/ has no function gone()",
                     "See `renamed()`.": "has no function renamed()",
-                    '@quote server/roles/README.md "Nowhere"': "there is no heading 'Nowhere'",
+                    '@quote server/rules/README.md "Nowhere"': "there is no heading 'Nowhere'",
                     "@loops": "cannot understand '@loops'",
                     "@run README.md": "the scenario fails",
                     "[file](gone.c)": "gone.c leads to no file",

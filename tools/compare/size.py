@@ -9,7 +9,7 @@ from compare.page import Code, Lines, Ref
 from compare.source import calls_in
 
 # What the designs do alike, beside the rules.
-SHARED_ROOMS = tuple("server/%s/" % room for room in ("requests", "replica", "service"))
+SHARED_ROOMS = ("server/replica/",)
 
 
 def measure_functions(source, paths):

@@ -36,7 +36,7 @@ Exercise = collections.namedtuple("Exercise", "planted designs hints")
 
 
 def unit(name, points, about):
-    path, = glob.glob("test/unit/*/%s.c" % name, root_dir=ROOT) or ["test/unit/%s.c" % name]
+    path, = glob.glob("test/unit/**/%s.c" % name, root_dir=ROOT, recursive=True) or ["test/unit/%s.c" % name]
     return Test("unit", name, path, points, about)
 
 

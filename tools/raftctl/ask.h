@@ -1,7 +1,7 @@
 /* ask.h - one question to all servers of a cluster at once, and what they answered.
  *
  * INFO raft goes to every client port; the slowest server is waited for, at most a timeout. What
- * the keys of the answer mean is said in server/service/status.c. */
+ * the keys of the answer mean is said in server/replica/reporting/status.c. */
 #ifndef MAILRAFT_TOOLS_RAFTCTL_ASK_H
 #define MAILRAFT_TOOLS_RAFTCTL_ASK_H
 

@@ -9,8 +9,8 @@
 
 #include "server/rules/election.h"
 
-/* A line, or its tail. It comes straight from server/replica/events.c, so it is searched rather
- * than parsed, which would take longer than the run itself. */
+/* A line, or its tail. It comes straight from server/replica/reporting/events.c, so it is searched
+ * rather than parsed, which would take longer than the run itself. */
 struct line {
     const char *text;
     size_t size;

@@ -132,8 +132,8 @@ static bool explain_not_notified(const struct cluster *cluster, const struct aud
         reasons_add(reasons, REASON_OMITTED, by,
                     "it refused server %u its vote %u times as unrecognised, but never told it so",
                     id, peer->refused[id])
-            ->rule =
-            "server/roles/identity.h: a server that has lost data is told that it may not vote";
+            ->rule = "server/rules/peer_identity.h: a server that has lost data is told that it "
+                     "may not vote";
         return true;
     }
     return false;

@@ -211,7 +211,7 @@ void command_run_health(struct call *call)
     call->shape = SHAPE_HEALTH;
 }
 
-/* A read with an empty body: see replica/barrier.h. */
+/* A read with an empty body: see replica/commands/barrier.h. */
 void command_run_barrier(struct call *call)
 {
     call->outcome = CALL_READ;

@@ -1,14 +1,14 @@
 /* carry_out.c - what becomes of actions. */
 #include "common/memory.h"
-#include "server/replica/compact.h"
+#include "server/replica/commands/follow.h"
+#include "server/replica/commands/lead.h"
 #include "server/replica/elections.h"
-#include "server/replica/events.h"
 #include "server/replica/identity.h"
-#include "server/replica/install.h"
 #include "server/replica/persist.h"
 #include "server/replica/replica.h"
-#include "server/service/follow.h"
-#include "server/service/lead.h"
+#include "server/replica/reporting/events.h"
+#include "server/replica/snapshots/compact.h"
+#include "server/replica/snapshots/install.h"
 #include "server/step/node/node.h"
 
 static void send_staged(struct step_node *node, struct step_send *send)

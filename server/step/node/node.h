@@ -7,7 +7,7 @@
  * log writer takes the batch, the machine hears ON_WRITING instead, and ON_PERSISTED in a later
  * pile.
  *
- * Clients wait here, in the lists that the other designs use (server/requests/, server/service/):
+ * Clients wait here, in the lists that the other designs use (server/replica/commands/):
  * what a leader's Raft is asked for them, the machine is told as an event.
  *
  * Thread: the server's. */

@@ -3,8 +3,8 @@
 #include "server/replica/apply.h"
 
 #include "server/kv/kv.h"
-#include "server/replica/answers.h"
 #include "server/replica/batch.h"
+#include "server/replica/commands/answers.h"
 #include "test/unit/support/server_unit.h"
 
 enum { LARGE = 2 * 1024 * 1024 };

@@ -1,7 +1,7 @@
 /* check_elections.c - the election timer, and what is said of elections. */
 #include "server/replica/elections.h"
 
-#include "server/roles/votes.h"
+#include "server/rules/votes.h"
 #include "test/unit/support/server_unit.h"
 
 static struct election election;

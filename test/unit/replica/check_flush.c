@@ -2,7 +2,7 @@
  * the disk was told, and what others heard, in one order. */
 #include "test/unit/support/server_unit.h"
 
-#include "server/requests/pending.h"
+#include "server/replica/commands/pending.h"
 
 #define METADATA "write metadata, sync metadata, write metadata, sync metadata"
 

@@ -4,7 +4,7 @@
 #include "server/rules/streams.h"
 
 #include "common/rng.h"
-#include "server/requests/forward.h"
+#include "server/replica/commands/forward.h"
 #include "test/unit/support/rules_unit.h"
 
 /* ---- what a leader takes ---- */

@@ -3,7 +3,7 @@
 #include "test/unit/support/judge_unit.h"
 
 #include "server/kv/kv_history.h"
-#include "server/requests/pending.h"
+#include "server/replica/commands/pending.h"
 
 static void run_ms(u64 ms)
 {

@@ -1,4 +1,4 @@
-/* roles_unit.h - what server/roles/ stages, as a literal picture.
+/* roles_unit.h - what server/rules/ stages, as a literal picture.
  *
  *     lead(3, "1 1", 2);
  *     ...
@@ -9,7 +9,7 @@
 #ifndef MAILRAFT_TEST_UNIT_ROLES_UNIT_H
 #define MAILRAFT_TEST_UNIT_ROLES_UNIT_H
 
-#include "server/mail/outbox.h"
+#include "server/rules/outbox.h"
 #include "test/unit/support/leader_unit.h"
 
 UNIT_HELPER struct outbox outbox;

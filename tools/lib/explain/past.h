@@ -1,4 +1,4 @@
-/* past.h - answers to "why" that need the event traces (server/replica/events.h).
+/* past.h - answers to "why" that need the event traces (server/replica/reporting/events.h).
  *
  * A server knows only its latest answer to each candidate, and forgets even that when it restarts.
  * Traces keep the rest. They are reduced here to a few facts about each term. Terms put the facts

@@ -2,7 +2,7 @@
 #include "tools/raftsim/faults/diverge.h"
 
 #include "server/kv/kv.h"
-#include "server/replica/repair.h"
+#include "server/replica/snapshots/repair.h"
 #include "tools/raftsim/world/inside.h"
 
 void cluster_diverge(struct cluster *cluster, server_id id)

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/crc32c.h"
-#include "server/requests/forward_format.h"
+#include "server/replica/commands/forward_format.h"
 #include "server/rules/entry.h"
 #include "tools/raftsim/world/inside.h"
 

@@ -6,7 +6,7 @@
 #include "server/clients/commands/status_text.h"
 #include "server/mail/health.h"
 #include "server/peers/faults.h"
-#include "server/service/status.h"
+#include "server/replica/reporting/status.h"
 #include "tools/raftsim/world/inside.h"
 
 enum { STALL_MS = 500 }; /* as the watcher of a real server has it */

@@ -1,0 +1,87 @@
+/* answers.c - see answers.h. */
+#include "server/replica/commands/answers.h"
+
+enum {
+    GATHERED_ANSWER_MAX = 4 * 1024, /* a larger one goes to its sink alone, and is copied less */
+    GATHERED_BYTES_MAX = 64 * 1024
+};
+
+static void give_gathered(struct server *server)
+{
+    struct gathered_answers *gathered = &server->gathered;
+    if (gathered->commands.first == NULL)
+        return;
+    struct command_sink *sink = gathered->commands.first->sink;
+    sink->ops->answer_all(sink, &gathered->commands, gathered->bytes.data);
+    ASSERT(gathered->commands.first == NULL);
+    buffer_clear(&gathered->bytes);
+}
+
+static void gather(struct server *server, struct command *command, const u8 *answer, size_t size)
+{
+    struct gathered_answers *gathered = &server->gathered;
+    const struct command *first = gathered->commands.first;
+    if ((first != NULL && first->sink != command->sink) ||
+        gathered->bytes.size >= GATHERED_BYTES_MAX)
+        give_gathered(server);
+    command->answer_size = (u32)size;
+    command_list_put(&gathered->commands, command);
+    buffer_append(&gathered->bytes, answer, size);
+}
+
+void server_flush_answers(struct server *server)
+{
+    give_gathered(server);
+    for (u32 i = 0; i < server->sink_count; i++)
+        server->sinks[i]->ops->flush(server->sinks[i]);
+    server->sink_count = 0;
+}
+
+static void note_sink(struct server *server, const struct command *command)
+{
+    /* A forwarded command's sink ends with its last answer, and has nothing to flush. */
+    if (command->forwarded)
+        return;
+    for (u32 i = 0; i < server->sink_count; i++) {
+        if (server->sinks[i] == command->sink)
+            return;
+    }
+    if (server->sink_count == SERVER_SINKS_MAX)
+        server_flush_answers(server);
+    server->sinks[server->sink_count++] = command->sink;
+}
+
+void server_answer(struct server *server, struct command *command, const u8 *answer, size_t size)
+{
+    note_sink(server, command);
+    if (command->sink->ops->answer_all != NULL && size <= GATHERED_ANSWER_MAX)
+        gather(server, command, answer, size);
+    else
+        command_answer(command, answer, size);
+}
+
+void server_fail(struct server *server, struct command *command, enum command_failure failure)
+{
+    note_sink(server, command);
+    command_fail(command, failure);
+}
+
+void server_fail_order(struct server *server, struct command *command, enum transfer_result result,
+                       server_id about)
+{
+    note_sink(server, command);
+    command_fail_order(command, result, about);
+}
+
+void server_tell_status(struct server *server, struct command *command,
+                        const struct server_status *status)
+{
+    note_sink(server, command);
+    command_tell_status(command, status);
+}
+
+void server_redirect(struct server *server, struct command *command)
+{
+    note_sink(server, command);
+    command_redirect(command, server->raft.leader);
+}

@@ -1,0 +1,54 @@
+/* barrier.c - see barrier.h. */
+#include "server/replica/commands/barrier.h"
+
+#include "common/clock.h"
+#include "common/value.h"
+#include "server/replica/commands/answers.h"
+
+bool barrier_is(const struct command *command)
+{
+    return command->class == COMMAND_READ && command->body.size == 0;
+}
+
+void barrier_hold(struct server *server, struct command *command, const u8 *answer, size_t size)
+{
+    struct value value;
+    u64 index = 0;
+    bool known = value_read(answer, size, &value) == size && value.kind == VALUE_INTEGER;
+    for (size_t i = 0; known && i < value.size; i++)
+        index = index * 10 + (u64)(value.data[i] - '0');
+    if (!known) { /* a leader of an older version takes it for a question */
+        server_answer(server, command, answer, size);
+        return;
+    }
+    command->wait_index = index;
+    command_list_put(&server->barriers, command);
+}
+
+void barrier_settle(struct server *server)
+{
+    if (server->barriers.first == NULL)
+        return;
+    struct command_list waiting = server->barriers;
+    struct command *command;
+    u64 now_ns = clock_monotonic_ns();
+    server->barriers = (struct command_list){0};
+    while ((command = command_list_take(&waiting)) != NULL) {
+        if (command->wait_index <= server->raft.last_applied) {
+            buffer_clear(&server->answer);
+            value_integer(&server->answer, (i64)server->raft.last_applied);
+            server_answer(server, command, server->answer.data, server->answer.size);
+        } else if (now_ns >= command->arrived_ns + server->options.forward_timeout_ns) {
+            server_fail(server, command, COMMAND_BEHIND);
+        } else {
+            command_list_put(&server->barriers, command);
+        }
+    }
+}
+
+void barrier_end(struct server *server)
+{
+    struct command *command;
+    while ((command = command_list_take(&server->barriers)) != NULL)
+        server_fail(server, command, COMMAND_STOPPING);
+}

@@ -1,0 +1,132 @@
+/* follow.c - see follow.h. */
+#include "server/replica/commands/follow.h"
+
+#include "server/replica/commands/answers.h"
+#include "server/replica/commands/barrier.h"
+#include "server/replica/commands/hold.h"
+#include "server/replica/commands/own_writes.h"
+#include "server/replica/identity.h"
+#include "server/replica/persist.h"
+#include "server/rules/serve.h"
+
+bool follow_take_entries(struct server *server, const struct message *request, u64 now_ns,
+                         const char **why)
+{
+    struct message reply;
+    if (!append_entries(&server->raft, request, server_room(server), now_ns, &reply, why))
+        return false;
+    outbox_put(&server->outbox, &reply);
+    return true;
+}
+
+static void outcome_answer(void *context, struct command *command, const u8 *answer, size_t size)
+{
+    if (barrier_is(command))
+        barrier_hold(context, command, answer, size);
+    else
+        server_answer(context, command, answer, size);
+}
+
+static void outcome_fail(void *context, struct command *command, enum command_failure failure)
+{
+    server_fail(context, command, failure);
+}
+
+static struct forwarding_outcome outcome_of(struct server *server)
+{
+    return (struct forwarding_outcome){outcome_answer, outcome_fail, server, &server->parked};
+}
+
+void follow_take_command(struct server *server, struct forwarding *forwarding,
+                         struct command *command)
+{
+    bool concluded = command->class == COMMAND_TRANSFER && !hold_waits_for_leader(server, command);
+    if (command_is_local(command) || concluded || server->raft.leader == SERVER_NONE)
+        hold_command(server, command);
+    else if (own_writes_end_passed(server, command))
+        return;
+    else if (command->may_redirect && !command->again)
+        server_redirect(server, command);
+    else
+        forwarding_put(forwarding, command);
+}
+
+void follow_take_forward_reply(struct server *server, struct forwarding *forwarding,
+                               const struct message *reply)
+{
+    struct forwarding_outcome outcome = outcome_of(server);
+    if (forwarding_replied(forwarding, reply, &outcome))
+        serve_take_refusal(&server->raft, reply);
+}
+
+/* What this server's log was to tell of, and a snapshot has passed over. */
+static void end_passed(struct server *server, struct forwarding *forwarding)
+{
+    struct command *first;
+    while ((first = forwarding->open.first) != NULL && own_writes_is_passed(server, first)) {
+        first = command_list_take(&forwarding->open);
+        if (!own_writes_end_passed(server, first))
+            UNREACHABLE();
+    }
+}
+
+void follow_forward(struct server *server, struct forwarding *forwarding, u64 now_ns)
+{
+    if (forwarding_has_outlived(forwarding, now_ns))
+        follow_forwarding_lost(server, forwarding);
+    end_passed(server, forwarding);
+    forwarding_retry_deferred(forwarding, &server->raft, now_ns, &server->parked);
+    bool holds = forwarding_awaits_session(forwarding, &server->raft, now_ns) ||
+                 server->raft.leader == SERVER_NONE || forwarding_is_closed(forwarding);
+    if (!holds && server->parked.first != NULL) {
+        struct command_list waiting = server->parked;
+        server->parked = (struct command_list){0};
+        forwarding_take_back(forwarding, &waiting); /* they came later, and go later */
+        struct command *command;
+        while ((command = command_list_take(&waiting)) != NULL)
+            follow_take_command(server, forwarding, command);
+    }
+    struct forwarding_outcome outcome = outcome_of(server);
+    forwarding_expire(forwarding, now_ns, &outcome);
+    if (holds) {
+        /* It was known when they came, and later mail of the same pile has said otherwise; or it
+         * takes nothing any more. */
+        forwarding_take_back(forwarding, &server->parked);
+        return;
+    }
+    struct message message;
+    while (forwarding_next(forwarding, &server->raft, server->options.message_bytes_max,
+                           now_ns + server->options.forward_timeout_ns, &message))
+        outbox_put(&server->outbox, &message);
+}
+
+void follow_end(struct server *server, struct forwarding *forwarding, enum raft_state next,
+                u64 now_ns)
+{
+    if (next != RAFT_FOLLOWER || !forwarding_outlives_term(forwarding, &server->raft, now_ns))
+        follow_forwarding_lost(server, forwarding);
+}
+
+void follow_forwarding_lost(struct server *server, struct forwarding *forwarding)
+{
+    struct forwarding_outcome outcome = outcome_of(server);
+    forwarding_lost(forwarding, &outcome);
+}
+
+void follow_note_mail(struct server *server, const struct mail *mail)
+{
+    struct forwarding *forwarding = &server->forwarding;
+    if (mail->kind == MAIL_MET && mail->as.met.peer == server->raft.leader)
+        forwarding->reconnected = mail->as.met.peer;
+    if (!mail_is_message(mail) || mail->as.message.from != forwarding->reconnected)
+        return;
+    if (forwarding->first != NULL && forwarding->reconnected == server->raft.leader)
+        follow_forwarding_lost(server, forwarding);
+    forwarding->reconnected = SERVER_NONE;
+}
+
+void follow_forward_unsent(struct server *server, struct forwarding *forwarding, u64 call)
+{
+    struct forwarding_outcome outcome = outcome_of(server);
+    forwarding_unsent(forwarding, call, &outcome);
+}

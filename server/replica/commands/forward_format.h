@@ -1,0 +1,25 @@
+/* forward_format.h - how commands and answers lie in a FORWARD and its replies, little-endian, one
+ * after another:
+ *
+ *   command: u8 class (1 write, 2 read, 3 order), u8 flags, u16 zero, u32 size, body
+ *   answer:  u32 size, value; or the size ANSWER_OPEN alone */
+#ifndef MAILRAFT_REPLICA_FORWARD_FORMAT_H
+#define MAILRAFT_REPLICA_FORWARD_FORMAT_H
+
+#include "common/types.h"
+
+enum {
+    COMMAND_HEADER_SIZE = 8,
+    ANSWER_HEADER_SIZE = 4,
+    CLASS_WRITE = 1,
+    CLASS_READ = 2,
+    CLASS_ORDER = 3,
+    FLAG_AFTER_WRITE = 1, /* a read: its client has a write under way, which it must see */
+    FLAG_AGAIN = 2        /* a write with a session: another leader may have taken it before */
+};
+
+/* The leader knows no answer to this write, which has a session: it is in the log already, or may
+ * be. The taker finds the answer in its own log. */
+#define ANSWER_OPEN UINT32_MAX
+
+#endif

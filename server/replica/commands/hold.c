@@ -1,0 +1,35 @@
+/* hold.c - see hold.h. */
+#include "server/replica/commands/hold.h"
+
+#include "server/replica/commands/answers.h"
+#include "server/replica/commands/local.h"
+#include "server/replica/commands/parked.h"
+#include "server/replica/commands/transfer.h"
+
+bool hold_waits_for_leader(const struct server *server, const struct command *order)
+{
+    return command_goes_once(order) && server->raft.configuration.feature >= FEATURE_MEMBERSHIP;
+}
+
+void hold_command(struct server *server, struct command *command)
+{
+    if (command_is_local(command))
+        server_answer_local(server, NULL, command);
+    else if (command->class == COMMAND_TRANSFER && !hold_waits_for_leader(server, command))
+        server_conclude_order(server, command);
+    else
+        parked_put(&server->parked, command);
+}
+
+u64 hold_expire(struct server *server, u64 now_ns)
+{
+    u64 wait_ns = server->options.leader_wait_ns;
+    struct command *command;
+    while ((command = parked_expired(&server->parked, wait_ns, now_ns)) != NULL) {
+        if (command->class == COMMAND_TRANSFER)
+            server_conclude_order(server, command);
+        else
+            server_fail(server, command, COMMAND_NO_LEADER);
+    }
+    return parked_until_ns(&server->parked, wait_ns);
+}

@@ -1,0 +1,341 @@
+/* lead.c - see lead.h. */
+#include "server/replica/commands/lead.h"
+
+#include "common/clock.h"
+#include "server/replica/batch.h"
+#include "server/replica/commands/answers.h"
+#include "server/replica/commands/local.h"
+#include "server/replica/commands/own_writes.h"
+#include "server/replica/commands/parked.h"
+#include "server/replica/commands/pending.h"
+#include "server/replica/commands/transfer.h"
+#include "server/replica/identity.h"
+#include "server/replica/persist.h"
+#include "server/replica/replica.h"
+#include "server/replica/reporting/events.h"
+#include "server/replica/snapshots/snapshot.h"
+#include "server/rules/replicate.h"
+
+void lead_begin(struct server *server, struct leader_pending *lead, u64 now_ns)
+{
+    pending_begin(&server->raft, lead, now_ns);
+    if (server->raft.no_op_at_start)
+        events_appended(&server->events, server->raft.log.last_index);
+    lead_take_parked(server, lead, now_ns);
+}
+
+void lead_take_parked(struct server *server, struct leader_pending *lead, u64 now_ns)
+{
+    lead_begin_pile(server, lead);
+    server->lead = lead;
+    lead->can_grow = server->machine->ops->can_grow;
+    struct command *command;
+    struct command_list waiting = server->parked;
+    server->parked = (struct command_list){0};
+    while ((command = command_list_take(&waiting)) != NULL)
+        lead_take(server, lead, command, now_ns);
+}
+
+/* They go on to whoever leads next: what came from other servers by way of those. Of one's own,
+ * what is left in the list is in the order in which it was taken. */
+static void pass_on_others(struct server *server, struct command_list *commands)
+{
+    struct command_list own = {0};
+    struct command *command;
+    while ((command = command_list_take(commands)) != NULL) {
+        if (!command->forwarded) {
+            parked_put(&own, command); /* reads that were held are out of arrival order */
+            continue;
+        }
+        streams_give_back(&server->raft.streams, command->taker, command->serial);
+        command_give_back(command);
+    }
+    *commands = own;
+}
+
+void lead_end(struct server *server, struct leader_pending *lead)
+{
+    server->lead = NULL;
+    struct command_list again = {0};
+    struct command *command;
+    while ((command = command_list_take(&lead->writes)) != NULL) {
+        if (command->forwarded || command->class != COMMAND_WRITE || command->session == 0) {
+            server_fail(server, command, COMMAND_UNKNOWN_OUTCOME); /* its taker goes on with it */
+            continue;
+        }
+        command->again = true;
+        command_list_put(&again, command);
+    }
+    command_list_merge(&server->parked, &again);
+    pass_on_others(server, &lead->reads);
+    pass_on_others(server, &lead->held); /* what was held has not been executed */
+    command_list_merge(&server->parked, &lead->reads);
+    command_list_merge(&server->parked, &lead->held);
+    /* Whoever ordered a transfer is told when the next leader is known. */
+    if (lead->order != NULL)
+        parked_put(&server->parked, lead->order);
+    lead->order = NULL;
+}
+
+void lead_begin_pile(struct server *server, struct leader_pending *lead)
+{
+    lead->room_bytes = server_room(server);
+    lead->room_soon_bytes = storage_room_soon(server->storage);
+}
+
+/* Whoever is asked in place of the rules notes by itself what it appends. */
+static void note_appended(struct server *server, const struct leader_pending *lead, u64 index)
+{
+    if (lead->ask == NULL)
+        events_appended(&server->events, index);
+}
+
+static void take_write(struct server *server, struct leader_pending *lead, struct command *command)
+{
+    enum command_failure why;
+    if (own_writes_end_passed(server, command))
+        return;
+    switch (pending_take_write(&server->raft, lead, command, &why)) {
+    case PENDING_APPENDED:
+        note_appended(server, lead, command->wait_index);
+        return;
+    case PENDING_HELD:
+        return;
+    case PENDING_REFUSED:
+        server_fail(server, command, why);
+        return;
+    }
+}
+
+static void take_order(struct server *server, struct leader_pending *lead, struct command *command,
+                       u64 now_ns)
+{
+    server_id who;
+    if (command->wait_index != 0) {
+        /* An order of an earlier leadership: it is this server again that leads. */
+        server_answer_order(server, command, TRANSFER_FAILED, (server_id)command->wait_index);
+        return;
+    }
+    u64 last_index = server->raft.log.last_index;
+    enum transfer_result result = pending_take_order(&server->raft, lead, command, now_ns, &who);
+    if (result != TRANSFER_BEGUN)
+        server_answer_order(server, command, result, who);
+    else if (server->raft.log.last_index != last_index)
+        note_appended(server, lead, server->raft.log.last_index);
+}
+
+void lead_take(struct server *server, struct leader_pending *lead, struct command *command,
+               u64 now_ns)
+{
+    switch (command->class) {
+    case COMMAND_WRITE:
+        take_write(server, lead, command);
+        return;
+    case COMMAND_READ:
+        pending_take_read(&server->raft, lead, command, now_ns);
+        return;
+    case COMMAND_STATUS:
+    case COMMAND_SETTING:
+    case COMMAND_RESET_STATISTICS:
+    case COMMAND_SNAPSHOT:
+    case COMMAND_REPAIR:
+    case COMMAND_BACKUP:
+        server_answer_local(server, lead, command);
+        return;
+    case COMMAND_TRANSFER:
+        take_order(server, lead, command, now_ns);
+        return;
+    }
+}
+
+void lead_take_forward(struct server *server, struct leader_pending *lead,
+                       const struct message *request, u64 now_ns)
+{
+    struct message refusal;
+    bool sound = forward_is_sound(request);
+    enum stream_verdict verdict =
+        sound ? pending_takes_forward(&server->raft, lead, request) : STREAM_REFUSED;
+    if (!sound)
+        REPORT(server->world.report, REPORT_WARN, "server",
+               "server %u: it forwarded commands that cannot be decoded", request->from);
+    if (verdict == STREAM_REFUSED) {
+        pending_refuse_forward(&server->raft, lead, request, &refusal);
+        outbox_put_early(&server->outbox, &refusal);
+    }
+    if (verdict != STREAM_TAKEN)
+        return;
+    struct command_list commands = {0};
+    bool unpacked = forward_unpack(&server->raft, request, now_ns, server->options.answer_bytes_max,
+                                   &server->outbox, &commands);
+    ASSERT(unpacked);
+    struct command *command;
+    while ((command = command_list_take(&commands)) != NULL)
+        lead_take(server, lead, command, now_ns);
+}
+
+void lead_take_entries(struct server *server, struct leader_pending *lead,
+                       const struct entries_read *read, u64 now_ns)
+{
+    server_snapshot_note_read(server, &lead->leadership, read);
+    replicate_take_entries(&server->raft, &lead->leadership, read, now_ns, &server->outbox);
+}
+
+/* What was held is taken as if it came now, up to what has to be held again. */
+static void take_held(struct server *server, struct leader_pending *lead, u64 now_ns)
+{
+    struct command_list held;
+    struct command *command;
+    u64 bytes = 0;
+    pending_take_held(lead, &held);
+    while ((command = pending_next_held(&server->raft, lead, &held, &bytes)) != NULL)
+        lead_take(server, lead, command, now_ns);
+    lead->room_retry_ns = now_ns;
+}
+
+void lead_give_back_held(struct server *server, struct leader_pending *lead)
+{
+    struct command_list others = {0};
+    struct command *command;
+    pending_held_for_others(&server->raft, lead, &others);
+    while ((command = command_list_take(&others)) != NULL)
+        command_give_back(command);
+}
+
+void lead_give_up_transfer(struct server *server, struct leader_pending *lead,
+                           enum transfer_result result, server_id who, u64 now_ns)
+{
+    REPORT(server->world.report, REPORT_WARN, "server", "server %u: %s", who,
+           transfer_words_given_up(result));
+    struct command *order = lead->order;
+    lead->order = NULL;
+    if (order != NULL)
+        server_answer_order(server, order, result, who);
+    take_held(server, lead, now_ns);
+}
+
+/* Forwarded commands stay: they time out on the server that forwarded them. */
+static void fail_overdue(struct server *server, struct command_list *commands,
+                         enum command_failure why, u64 now_ns)
+{
+    struct command_list waiting = *commands;
+    struct command *command;
+    *commands = (struct command_list){0};
+    while ((command = command_list_take(&waiting)) != NULL) {
+        if (command->forwarded || now_ns < command->arrived_ns + server->options.forward_timeout_ns)
+            command_list_put(commands, command);
+        else
+            server_fail(server, command, why);
+    }
+}
+
+/* Reads are served in order, so one that waits for an uncommitted write would block all others. */
+static void fail_dependent_reads(struct server *server, struct leader_pending *lead,
+                                 enum command_failure why)
+{
+    u64 read_index = reads_index(&server->raft, &lead->leadership, false);
+    struct command_list waiting = lead->reads;
+    struct command *read;
+    lead->reads = (struct command_list){0};
+    while ((read = command_list_take(&waiting)) != NULL) {
+        if (read->wait_index <= read_index)
+            command_list_put(&lead->reads, read);
+        else
+            server_fail(server, read, why);
+    }
+}
+
+/* Followers with full disks answer heartbeats, so the leader stays although nothing commits. */
+static void fail_blocked(struct server *server, struct leader_pending *lead, u64 now_ns)
+{
+    enum command_failure why;
+    if (!leadership_lacks_disks(&server->raft, &lead->leadership) ||
+        !pending_lacks_space(&server->raft, lead, 0, false, &why))
+        return;
+    fail_overdue(server, &lead->writes, COMMAND_UNKNOWN_OUTCOME, now_ns);
+    fail_dependent_reads(server, lead, why);
+    fail_overdue(server, &lead->reads, why, now_ns);
+    fail_overdue(server, &lead->held, why, now_ns);
+}
+
+void lead_look_for_room(struct server *server, struct leader_pending *lead, u64 now_ns)
+{
+    fail_blocked(server, lead, now_ns);
+    if (!lead->awaits_room)
+        return;
+    lead_begin_pile(server, lead);
+    if (pending_has_room_for_held(&server->raft, lead)) {
+        take_held(server, lead, now_ns);
+        return;
+    }
+    lead->awaits_session &= raft_awaits_session(&server->raft); /* else only room is lacking */
+    lead->room_retry_ns = now_ns + PENDING_ROOM_RETRY_NS;
+}
+
+void lead_hand_over(struct server *server, struct leader_pending *lead, u64 now_ns)
+{
+    struct raft *raft = &server->raft;
+    struct message message;
+    enum transfer_result result;
+    server_id who;
+    lead_look_for_room(server, lead, now_ns);
+    if (transfer_without_room(raft, &lead->leadership, &lead->transfer, lead->short_of_room,
+                              now_ns))
+        REPORT(server->world.report, REPORT_WARN, "server", "server %u: %s", lead->transfer.target,
+               transfer_words_no_room(raft));
+    lead->short_of_room = false;
+    if (transfer_from_slow_disk(raft, &lead->leadership, &lead->transfer, now_ns))
+        REPORT(server->world.report, REPORT_WARN, "server", "server %u: %s", lead->transfer.target,
+               transfer_words_slow_disk);
+    if (transfer_without_vote(raft, &lead->leadership, &lead->transfer, now_ns))
+        REPORT(server->world.report, REPORT_INFO, "server", "server %u: %s", lead->transfer.target,
+               transfer_words_parting(raft));
+    switch (
+        transfer_go_on(raft, &lead->leadership, &lead->transfer, now_ns, &message, &result, &who)) {
+    case TRANSFER_WAIT:
+        return;
+    case TRANSFER_SEND:
+        lead_give_back_held(server, lead);
+        outbox_put_early(&server->outbox, &message);
+        return;
+    case TRANSFER_GIVEN_UP:
+        lead_give_up_transfer(server, lead, result, who, now_ns);
+        return;
+    }
+}
+
+bool lead_must_hand_over(const struct server *server, const struct leader_pending *lead, u64 now_ns)
+{
+    return transfer_next_ns(&server->raft, &lead->leadership, &lead->transfer) <= now_ns;
+}
+
+void lead_replicate(struct server *server, struct leader_pending *lead, u64 now_ns)
+{
+    struct raft *raft = &server->raft;
+    /* What goes out now tells of what this pile's replies have committed. */
+    (void)commit_advance(raft, &lead->leadership);
+    u64 index = serve_settle(raft, &lead->leadership, &lead->transfer, now_ns);
+    if (index != 0)
+        events_appended(&server->events, index);
+    struct fetch_orders orders;
+    replicate_to_peers(raft, &lead->leadership, now_ns, &server->outbox, &orders);
+    for (u32 i = 0; i < orders.count; i++) {
+        if (!fetcher_order(&server->fetcher, &orders.items[i]))
+            replicate_put_off(raft, &lead->leadership, &orders.items[i]);
+    }
+}
+
+void lead_take_append_reply(struct server *server, struct leader_pending *lead,
+                            const struct message *reply, u64 now_ns)
+{
+    struct progress *progress =
+        replicate_take_reply(&server->raft, &lead->leadership, reply, now_ns);
+    if (progress != NULL)
+        identity_handle_acknowledgement(server, progress, &reply->as.append_reply);
+}
+
+void lead_stop(struct server *server, struct leader_pending *lead)
+{
+    server->raft.leader = SERVER_NONE;
+    server->raft.leader_heard_ns = 0;
+    lead_end(server, lead);
+}

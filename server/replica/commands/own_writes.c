@@ -1,0 +1,53 @@
+/* own_writes.c - see own_writes.h. */
+#include "server/replica/commands/own_writes.h"
+
+#include "server/replica/commands/answers.h"
+#include "server/replica/commands/pending.h"
+
+struct command *own_writes_take_writer(struct server *server, struct leader_pending *lead,
+                                       struct entry_id id, u64 serial)
+{
+    struct command *writer = lead != NULL ? pending_writer_of(lead, id.index) : NULL;
+    if (writer != NULL || serial == 0)
+        return writer;
+    if (lead != NULL) /* what it has appended itself it finds by the index */
+        return id.term != server->raft.current_term ? pending_take_executed(lead, serial) : NULL;
+    writer = forwarding_take_executed(&server->forwarding, serial);
+    return writer != NULL ? writer : command_list_take_write(&server->parked, serial);
+}
+
+/* Serials deduplicate only within a session, so a write that a leader may already have taken must
+ * never be retried in another. */
+static bool session_has_ended(const struct raft *raft, const struct command *command)
+{
+    return command->again && command->session != raft_own_session(raft);
+}
+
+bool own_writes_is_passed(const struct server *server, const struct command *command)
+{
+    return raft_has_passed(&server->raft, command->serial) ||
+           session_has_ended(&server->raft, command);
+}
+
+bool own_writes_end_passed(struct server *server, struct command *command)
+{
+    if (command->class != COMMAND_WRITE || command->forwarded)
+        return false;
+    if (!own_writes_is_passed(server, command))
+        return false;
+    bool ended = session_has_ended(&server->raft, command);
+    bool skipped = !ended && command->serial <= server->skipped_serial;
+    server->answers_lost += skipped;
+    /* What was executed has been answered; this one was refused, and its taker was not told. */
+    command->again = ended;
+    server_fail(server, command, skipped ? COMMAND_ANSWER_LOST : COMMAND_BUSY);
+    return true;
+}
+
+void own_writes_note_skipped(struct server *server)
+{
+    const struct session *session = sessions_of(&server->raft.sessions, server->raft.self);
+    forwarding_note_session(&server->forwarding, &server->raft);
+    if (raft_own_session(&server->raft) != 0)
+        server->skipped_serial = session->last;
+}

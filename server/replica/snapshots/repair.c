@@ -1,0 +1,136 @@
+/* repair.c - see repair.h. */
+#include "server/replica/snapshots/repair.h"
+
+#include <inttypes.h>
+
+#include "server/replica/snapshots/snapshot.h"
+#include "server/storage/diverged.h"
+
+enum error_code repair_load(struct server *server, struct error *error)
+{
+    struct divergence *divergence = &server->raft.divergence;
+    enum diverged_mark mark;
+    enum error_code code = diverged_load_mark(server->world.vfs, &mark, error);
+    divergence->own.version = server->machine->ops->digest_version;
+    divergence->own.verdict = mark == MARK_DIVERGED   ? DIGEST_DIVERGED
+                              : mark == MARK_DISPUTED ? DIGEST_DISPUTED
+                                                      : DIGEST_UNVERIFIED;
+    divergence->keeps_serving = server->world.serves_when_diverged;
+    server->repair.logged = divergence->own.verdict;
+    if (code == ERROR_NONE && mark != MARK_NONE)
+        REPORT(server->world.report, REPORT_WARN, "server",
+               "this server's state was %s before the restart, and remains so until its digest "
+               "matches a majority's",
+               mark == MARK_DIVERGED ? "diverged" : "disputed");
+    return code;
+}
+
+const char *repair_begin(struct server *server)
+{
+    struct server_repair *repair = &server->repair;
+    enum digest_verdict verdict = server->raft.divergence.own.verdict;
+    if (verdict == DIGEST_DISPUTED)
+        return "no majority agrees on a state; start all servers, or restore from a backup";
+    if (verdict != DIGEST_DIVERGED)
+        return "this server's state has not diverged; there is nothing to repair";
+    if (server->machine->ops->snapshot_begin == NULL)
+        return "the state machine has no snapshots; restart this server to replay its log";
+    if (server->state == RAFT_LEADER)
+        return "a leader cannot be repaired; transfer leadership first";
+    if (repair->phase != REPAIR_NONE && repair->phase != REPAIR_FAILED)
+        return NULL;
+    repair->phase = REPAIR_SAVING;
+    repair->index = server->raft.last_applied;
+    repair->failures = server->snapshot.failed;
+    server->raft.snapshot_unusable = true; /* even one of the same index may predate the fault */
+    REPORT(server->world.report, REPORT_WARN, "server",
+           "repair started: keeping the diverged state as snapshots/*.diverged");
+    return NULL;
+}
+
+static enum diverged_mark mark_of(enum digest_verdict verdict)
+{
+    if (verdict == DIGEST_DIVERGED)
+        return MARK_DIVERGED;
+    return verdict == DIGEST_DISPUTED ? MARK_DISPUTED : MARK_NONE;
+}
+
+static void record_verdict(struct server *server)
+{
+    struct report *report = server->world.report;
+    const struct digest_report *own = &server->raft.divergence.own;
+    enum digest_verdict before = server->repair.logged;
+    bool diverged = own->verdict == DIGEST_DIVERGED;
+    server->repair.logged = own->verdict;
+    liveness_outdate_status(&server->liveness);
+    if (own->verdict >= DIGEST_DISPUTED)
+        REPORT(report, REPORT_ERROR, "server", "%s (digest %016" PRIx64 " at index %" PRIu64 ")",
+               diverged ? "this server's state has diverged from the majority; see raftctl repair"
+                        : "state digests differ and no majority agrees; sending no snapshots",
+               own->sample.digest, own->sample.index);
+    else if (before != DIGEST_UNVERIFIED)
+        REPORT(report, REPORT_WARN, "server", "this server's state matches the majority again");
+    struct error error = {0};
+    if (mark_of(own->verdict) != mark_of(before) &&
+        diverged_save_mark(server->world.vfs, mark_of(own->verdict), &error) != ERROR_NONE)
+        REPORT(report, REPORT_WARN, "server", "cannot store the divergence verdict: %s",
+               error.text);
+}
+
+static void fail(struct server *server, const char *why)
+{
+    server->repair.phase = REPAIR_FAILED;
+    REPORT(server->world.report, REPORT_ERROR, "server", "repair failed: %s", why);
+}
+
+static void advance(struct server *server)
+{
+    struct server_repair *repair = &server->repair;
+    struct snapshot_thread *thread = &server->snapshot.thread;
+    const struct raft *raft = &server->raft;
+    enum error_code kept = atomic_load(&thread->kept);
+    /* A local snapshot that ended later could replace the leader's file of the same index. */
+    bool is_busy = server_snapshot_is_going_on(server) || kept == ERROR_BUSY;
+    switch (repair->phase) {
+    case REPAIR_SAVING:
+        if (server->snapshot.failed != repair->failures) {
+            fail(server, "cannot take a snapshot of the diverged state");
+        } else if (raft->snapshot.last.index < repair->index || raft->snapshot_unusable) {
+            server->snapshot.wanted |= !is_busy;
+        } else if (!is_busy) {
+            snapshot_thread_keep(thread, &raft->snapshot);
+            repair->phase = REPAIR_COPYING;
+        }
+        return;
+    case REPAIR_COPYING:
+        if (!is_busy && kept == ERROR_NONE)
+            repair->phase = REPAIR_RECEIVING;
+        else if (!is_busy)
+            fail(server, "cannot keep a copy of the diverged state");
+        return;
+    case REPAIR_RECEIVING:
+        if (!raft->divergence.own.wants_snapshot) /* it is installed */
+            repair->phase = REPAIR_NONE;
+        else if (server->state == RAFT_LEADER)
+            fail(server, "this server became the leader");
+        else if (snapshot_thread_no_space(thread))
+            fail(server, "no disk space for the leader's snapshot");
+        return;
+    case REPAIR_NONE:
+    case REPAIR_FAILED:
+        return;
+    }
+}
+
+void repair_work(struct server *server)
+{
+    struct divergence *divergence = &server->raft.divergence;
+    if (divergence->own.verdict != server->repair.logged)
+        record_verdict(server);
+    if (divergence->own.verdict == DIGEST_DIVERGED)
+        advance(server);
+    else
+        server->repair.phase = REPAIR_NONE;
+    divergence->own.wants_snapshot = server->repair.phase == REPAIR_RECEIVING;
+    divergence->cannot_snapshot = server->snapshot.retry_ns != 0;
+}

@@ -1,0 +1,281 @@
+/* snapshot.c - see snapshot.h. */
+#include "server/replica/snapshots/snapshot.h"
+
+#include "common/clock.h"
+#include "common/value.h"
+#include "server/replica/commands/answers.h"
+#include "server/rules/lineage.h"
+
+enum {
+    RETRY_NS = 1000 * 1000 * 1000, /* after a snapshot that could not be written */
+    SLICES_A_PILE = 8              /* handed over at once, when the log grows fast */
+};
+
+/* Whoever makes a backup is expected to ask for the next piece within this time. */
+#define PINNED_NS (30 * NS_PER_S)
+/* Covers the removal of old files, which other threads do after a snapshot. */
+#define DISK_BUSY_NS (2 * NS_PER_S)
+
+void server_snapshot_init(struct server *server, struct mail_slot *slot)
+{
+    struct server_snapshot *self = &server->snapshot;
+    buffer_init(&self->slice);
+    snapshot_thread_init(&self->thread, server->world.vfs, slot, server->world.report);
+}
+
+void server_snapshot_deinit(struct server *server)
+{
+    struct server_snapshot *self = &server->snapshot;
+    struct command *command;
+    snapshot_thread_deinit(&self->thread);
+    while ((command = command_list_take(&self->waiting)) != NULL)
+        server_fail(server, command, COMMAND_STOPPING);
+    if (self->going_on)
+        server->machine->ops->snapshot_end(server->machine);
+    self->going_on = false;
+    buffer_deinit(&self->slice);
+}
+
+void server_snapshot_note(struct server *server, u64 bytes)
+{
+    server->snapshot.log_bytes += bytes;
+}
+
+void server_snapshot_note_read(struct server *server, struct leadership *leadership,
+                               const struct entries_read *read)
+{
+    const struct progress *progress = leadership_peer(leadership, read->peer);
+    if (progress == NULL || !replicate_awaits(progress, read->order))
+        return;
+    if (read->count == 0 && !read->put_off && server->raft.snapshot.last.index < read->first)
+        server->snapshot.wanted = true;
+}
+
+/* ---- taking ---- */
+
+bool server_snapshot_is_going_on(const struct server *server)
+{
+    return server->snapshot.going_on || server->snapshot.ending;
+}
+
+static bool can_take(const struct server *server)
+{
+    return server->machine->ops->snapshot_begin != NULL;
+}
+
+/* Whether a snapshot taken now would be worth more than the one that is there. */
+static bool has_news(const struct raft *raft)
+{
+    return raft->last_applied != raft->snapshot.last.index || raft->snapshot_unusable;
+}
+
+/* Of entries applied since the last snapshot, so that another is worth its while. */
+static u64 enough_log(const struct server *server)
+{
+    return u64_max(server->options.snapshot_log_bytes,
+                   server->raft.snapshot.size / 100 * server->options.snapshot_ratio_percent);
+}
+
+static bool is_due(struct server *server)
+{
+    const struct server_snapshot *self = &server->snapshot;
+    const struct raft *raft = &server->raft;
+    if (server_snapshot_is_going_on(server) || !can_take(server) || !has_news(raft))
+        return false;
+    if (raft->divergence.own.wants_snapshot)
+        return false;        /* it could replace the leader's file of the same index */
+    if (self->retry_ns != 0) /* the last one failed, whatever has made it due */
+        return clock_monotonic_ns() >= self->retry_ns;
+    u64 enough = enough_log(server);
+    if (!self->wanted && !raft->snapshot_unusable && self->log_bytes < enough)
+        return false;
+    /* A disk that spoils one snapshot may spoil the next as soon as it is taken. */
+    return self->wanted || self->log_bytes >= enough || self->taken_ns == 0 ||
+           clock_monotonic_ns() >= self->taken_ns + RETRY_NS;
+}
+
+static void begin(struct server *server)
+{
+    struct server_snapshot *self = &server->snapshot;
+    const struct raft *raft = &server->raft;
+    struct snapshot_head head = {
+        .last = {log_term_at(&raft->log, raft->last_applied), raft->last_applied},
+        .time_ns = log_time_at(&raft->log, raft->last_applied),
+        .configuration = *lineage_at(raft, raft->last_applied),
+        .sessions = raft->sessions,
+    };
+    memcpy(head.cluster_id, server->metadata.cluster_id, sizeof(head.cluster_id));
+    self->index = head.last.index;
+    self->awaited = self->wanted;
+    self->wanted = false;
+    self->retry_ns = 0;
+    self->log_bytes = 0;
+    self->order = raft_order(&server->raft);
+    if (!snapshot_thread_begin(&self->thread, self->order, &head)) {
+        server_snapshot_taken(server, self->order, false);
+        server_flush_answers(server); /* this pile's have gone out already */
+        return;
+    }
+    server->machine->ops->snapshot_begin(server->machine);
+    self->going_on = true;
+    self->begun_ns = clock_monotonic_ns();
+    snapshot_pace_begin(&self->pace, raft->snapshot.size, enough_log(server));
+}
+
+/* Whether the next slice can be handed over. If not, SNAPSHOT_PROGRESS will wake this thread. */
+static bool has_room(struct server *server)
+{
+    return snapshot_thread_take_room(&server->snapshot.thread) >= SNAPSHOT_SLICE_BYTES;
+}
+
+static void hand_over_slice(struct server *server)
+{
+    struct server_snapshot *self = &server->snapshot;
+    const struct machine_ops *ops = server->machine->ops;
+    buffer_clear(&self->slice);
+    bool more = ops->snapshot_next(server->machine, SNAPSHOT_SLICE_BYTES, &self->slice);
+    /* Even when this piece is empty: what comes back wakes this thread for the next. */
+    bool is_awaited = self->awaited || self->waiting.first != NULL;
+    u64 rest_ns = snapshot_pace_hand_over(&self->pace, self->slice.size, is_awaited,
+                                          self->log_bytes, clock_monotonic_ns());
+    if (more || self->slice.size > 0)
+        snapshot_thread_put(&self->thread, self->slice.data, self->slice.size, rest_ns);
+    if (more)
+        return;
+    ops->snapshot_end(server->machine);
+    self->going_on = false;
+    self->ending = true;
+    snapshot_thread_end(&self->thread);
+}
+
+/* One slice, and more only if the log would outgrow the snapshot. */
+static void hand_over_what_is_due(struct server *server)
+{
+    struct server_snapshot *self = &server->snapshot;
+    if (!snapshot_pace_is_due(&self->pace, self->log_bytes, clock_monotonic_ns()))
+        return; /* SNAPSHOT_PROGRESS comes when the rest is over */
+    for (u32 slices = 0; slices < SLICES_A_PILE && self->going_on && has_room(server); slices++) {
+        if (slices > 0 && !snapshot_pace_lags(&self->pace, self->log_bytes))
+            return;
+        hand_over_slice(server);
+    }
+}
+
+void server_snapshot_note_disk_busy(struct server *server)
+{
+    server->snapshot.disk_busy_until_ns = clock_monotonic_ns() + DISK_BUSY_NS;
+}
+
+void server_snapshot_work(struct server *server)
+{
+    if (is_due(server))
+        begin(server);
+    if (server_snapshot_is_going_on(server))
+        server_snapshot_note_disk_busy(server);
+    /* Entries may be applied before they are durable here. A snapshot must not overtake the log. */
+    if (server->snapshot.going_on && server->snapshot.index <= server->raft.log.durable_index)
+        hand_over_what_is_due(server);
+    const struct machine_ops *ops = server->machine->ops;
+    server->snapshot.tidy_left = ops->tidy != NULL && ops->tidy(server->machine);
+}
+
+void server_snapshot_answer_waiting(struct server *server)
+{
+    struct command *command;
+    while ((command = command_list_take(&server->snapshot.waiting)) != NULL) {
+        buffer_clear(&server->answer);
+        value_integer(&server->answer, (i64)server->raft.snapshot.last.index);
+        server_answer(server, command, server->answer.data, server->answer.size);
+    }
+}
+
+void server_snapshot_abandon(struct server *server)
+{
+    struct server_snapshot *self = &server->snapshot;
+    if (!self->going_on)
+        return;
+    server->machine->ops->snapshot_end(server->machine);
+    snapshot_thread_give_up(&self->thread);
+    self->going_on = false;
+    self->order = 0;
+}
+
+void server_snapshot_taken(struct server *server, u64 order, bool success)
+{
+    struct server_snapshot *self = &server->snapshot;
+    if (order != self->order)
+        return;
+    self->order = 0;
+    self->ending = false;
+    if (success) {
+        self->taken++;
+        self->took_ns = clock_monotonic_ns() - self->begun_ns;
+        self->taken_ns = self->begun_ns + self->took_ns;
+        self->remove_due = true;
+        server->disk_space.measure_ns = u64_min(server->disk_space.measure_ns, self->begun_ns);
+        server_snapshot_answer_waiting(server);
+        return;
+    }
+    if (self->going_on) {
+        server->machine->ops->snapshot_end(server->machine);
+        snapshot_thread_give_up(&self->thread);
+    }
+    self->going_on = false;
+    self->failed++;
+    self->log_bytes = u64_max(self->log_bytes, enough_log(server)); /* still in no snapshot */
+    self->retry_ns = clock_monotonic_ns() + RETRY_NS;
+    struct command *command;
+    while ((command = command_list_take(&self->waiting)) != NULL)
+        server_fail(server, command, COMMAND_NO_SNAPSHOT);
+}
+
+void server_snapshot_ask(struct server *server, struct command *command)
+{
+    struct server_snapshot *self = &server->snapshot;
+    if (!can_take(server)) {
+        server_fail(server, command, COMMAND_NO_SNAPSHOT);
+        return;
+    }
+    command_list_put(&self->waiting, command);
+    if (server_snapshot_is_going_on(server))
+        return;
+    if (!has_news(&server->raft)) {
+        server_snapshot_answer_waiting(server);
+        return;
+    }
+    /* Who asks does so now: perhaps what was in the way has been removed. */
+    self->wanted = true;
+    self->retry_ns = 0;
+}
+
+void server_snapshot_pin(struct server *server, struct command *command)
+{
+    struct server_snapshot *self = &server->snapshot;
+    struct backup_order order = command_backup_order(command);
+    struct entry_id last = order.last;
+    bool is_complete = order.offset + u64_min(order.bytes_max, MIB) >= order.size;
+    if (last.index != 0 && server->raft.divergence.own.verdict == DIGEST_DIVERGED) {
+        server_fail(server, command, COMMAND_DIVERGED);
+        return;
+    }
+    if (last.index != 0) {
+        self->pinned = last;
+        self->pinned_until_ns = clock_monotonic_ns() + (is_complete ? NS_PER_S : PINNED_NS);
+    }
+    fetcher_order_backup(&server->fetcher, command);
+}
+
+/* ---- figures ---- */
+
+const struct snapshot_syncs *server_snapshot_syncs(struct server *server)
+{
+    struct server_snapshot *self = &server->snapshot;
+    snapshot_thread_fetch_syncs(&self->thread, &self->syncs);
+    return &self->syncs;
+}
+
+void server_snapshot_reset_syncs(struct server *server)
+{
+    (void)server_snapshot_syncs(server);
+    server->snapshot.syncs = (struct snapshot_syncs){0};
+}

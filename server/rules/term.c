@@ -1,0 +1,24 @@
+/* term.c - see term.h. */
+#include "server/rules/term.h"
+
+void term_refuse(struct raft *raft, const struct message *request, struct outbox *outbox)
+{
+    /* A reply of an older term answers a question that nobody asks any more; and TIMEOUT_NOW has no
+     * reply. */
+    if (message_is_reply(request->kind) || request->kind == MESSAGE_TIMEOUT_NOW)
+        return;
+    struct message refusal;
+    if (raft_knows_forward(raft, request))
+        return; /* it was executed, or may be */
+    raft_refuse(raft, request, &refusal);
+    outbox_put(outbox, &refusal);
+}
+
+enum term_verdict term_check(struct raft *raft, const struct message *message, bool hears_leader,
+                             struct outbox *outbox)
+{
+    enum term_verdict verdict = check_term(raft, message, hears_leader);
+    if (verdict == TERM_STALE || verdict == TERM_IGNORE)
+        term_refuse(raft, message, outbox);
+    return verdict;
+}

@@ -1,0 +1,69 @@
+/* votes.c - see votes.h. */
+#include "server/rules/votes.h"
+
+bool votes_answer(struct raft *raft, const struct message *request, bool hears_leader,
+                  struct outbox *outbox, struct election_news *news)
+{
+    struct message reply;
+    const char *why;
+    bool pre_vote = request->kind == MESSAGE_PRE_VOTE;
+    if (pre_vote)
+        election_answer_pre_vote(raft, request, hears_leader, &reply, &why);
+    else
+        election_answer_vote(raft, request, hears_leader, &reply, &why);
+    bool granted = reply.as.vote_reply.granted;
+    *news = (struct election_news){.kind = NEWS_VOTE_GIVEN,
+                                   .pre_vote = pre_vote,
+                                   .granted = granted,
+                                   .peer = request->from,
+                                   .term = request->term,
+                                   .why = why};
+    outbox_put(outbox, &reply);
+    return granted && !pre_vote;
+}
+
+static void request_votes(struct raft *raft, const struct election *election, struct outbox *outbox)
+{
+    const struct configuration *configuration = &raft->configuration;
+    for (u32 position = 0; position < configuration->count; position++)
+        votes_request_again(raft, election, configuration->members[position].id, outbox);
+}
+
+void votes_begin_campaign(struct raft *raft, struct election *election, bool skip_pre_vote,
+                          u64 now_ns, struct outbox *outbox)
+{
+    raft->leader = SERVER_NONE;
+    raft->leader_heard_ns = 0;
+    if (skip_pre_vote)
+        election_begin(raft, election, true);
+    else
+        election_begin_pre_vote(raft, election, now_ns);
+    request_votes(raft, election, outbox);
+}
+
+void votes_begin_election(struct raft *raft, struct election *election, struct outbox *outbox)
+{
+    election_begin(raft, election, false);
+    request_votes(raft, election, outbox);
+}
+
+void votes_request_again(struct raft *raft, const struct election *election, server_id peer,
+                         struct outbox *outbox)
+{
+    if (!election_asks(raft, election, peer))
+        return;
+    struct message request;
+    election_request(raft, election, peer, &request);
+    outbox_put(outbox, &request);
+}
+
+bool votes_count(struct raft *raft, struct election *election, const struct message *reply,
+                 struct election_news *news)
+{
+    member_set before = election_heard(raft, reply);
+    election_count(raft, election, reply);
+    if (election_heard(raft, reply) == before)
+        return false; /* nobody waits for it any more */
+    *news = election_counted(raft, election, reply);
+    return true;
+}

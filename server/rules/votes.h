@@ -1,0 +1,33 @@
+/* votes.h - from the rules of elections (election.h) to the outbox: votes are given, asked for and
+ * counted.
+ *
+ * Thread: the one that runs the server's rules. Never blocks. */
+#ifndef MAILRAFT_RULES_VOTES_H
+#define MAILRAFT_RULES_VOTES_H
+
+#include "server/rules/election.h"
+#include "server/rules/outbox.h"
+
+/* [RequestVote, §5.2, §5.4] Answers a PRE_VOTE or a REQUEST_VOTE of the current term, and fills the
+ * news of it. Returns whether a vote was given away (a pre-vote gives none). */
+bool votes_answer(struct raft *raft, const struct message *request, bool hears_leader,
+                  struct outbox *outbox, struct election_news *news);
+
+/* [Candidates 1, §5.2] Begins to campaign: with a pre-vote, or, when leadership was handed over or
+ * an operator has ordered it (`skip_pre_vote`), with the election itself. */
+void votes_begin_campaign(struct raft *raft, struct election *election, bool skip_pre_vote,
+                          u64 now_ns, struct outbox *outbox);
+
+/* The pre-vote was won: term + 1, own vote, and the requests for the others'. */
+void votes_begin_election(struct raft *raft, struct election *election, struct outbox *outbox);
+
+/* A peer can be reached now: it gets the request that went nowhere before, unless it has answered,
+ * or is not asked at all. */
+void votes_request_again(struct raft *raft, const struct election *election, server_id peer,
+                         struct outbox *outbox);
+
+/* election_count. Returns whether somebody waited for it, and then fills the news. */
+bool votes_count(struct raft *raft, struct election *election, const struct message *reply,
+                 struct election_news *news);
+
+#endif
