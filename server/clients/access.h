@@ -38,7 +38,7 @@ struct access {
     bool guarded;                /* commands have to be looked at */
     bool is_open;                /* whoever connects is let in without a password */
     const struct kv_user *first; /* whom clients are who say nothing; NULL: nobody */
-    bool knows_owners; /* all servers know whose a client's session is (KV_LEVEL_OWNERS): as of the
+    bool knows_owners; /* all servers know whose a client's session is (FEATURE_OWNERS): as of the
                         * last command about one */
 };
 

@@ -36,10 +36,10 @@ static bool needs_extended_header(struct clients *clients, const struct kv_comma
 {
     if (!kv_command_needs_origin(info, arguments, count))
         return false;
-    if (clients->configuration.feature < KV_LEVEL_QUOTAS)
+    if (clients->configuration.feature < FEATURE_QUOTAS)
         dispatch_take_members(clients);
-    return clients->configuration.feature >= KV_LEVEL_QUOTAS ||
-           kv_command_level(info, arguments, count) >= KV_LEVEL_QUOTAS;
+    return clients->configuration.feature >= FEATURE_QUOTAS ||
+           kv_command_level(info, arguments, count) >= FEATURE_QUOTAS;
 }
 
 void dispatch_prepare(struct clients *clients, const struct connection *connection, u8 database,

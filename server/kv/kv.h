@@ -20,6 +20,7 @@
 #ifndef MAILRAFT_MACHINE_KV_H
 #define MAILRAFT_MACHINE_KV_H
 
+#include "common/feature.h"
 #include "server/kv/kv_command_table.h"
 #include "server/machine/machine.h"
 
@@ -32,13 +33,6 @@ enum kv_command {
 };
 
 enum {
-    /* The level (machine_context) from which on keys have revisions and may end with time, and
-     * commands behind KV_FLUSHALL do something. */
-    KV_LEVEL_LIVES = 4,
-    KV_LEVEL_USERS = 5,                 /* the same of KV_RAFT_USER */
-    KV_LEVEL_OWNERS = 6,                /* the same of commands that name who gives them */
-    KV_LEVEL_QUOTAS = 7,                /* quotas, SET with SESSION, WATCH of expiry changes */
-    KV_LEVEL_LIBRARIES = 8,             /* what more client libraries need: docs/formats.md */
     KV_ARGUMENTS_MAX = 1024 * 1024 - 1, /* of one command, behind its name: Redis' bound */
     KV_DATABASES = 16,
     /* KEYS looks at all keys in one go, some milliseconds for so many, or not at all. */

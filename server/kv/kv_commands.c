@@ -122,8 +122,8 @@ u32 kv_command_level(const struct kv_command_info *info, const struct kv_argumen
     struct kv_copy_options copy;
     if (info->command == KV_COPY && count > 2 &&
         kv_copy_options_parse(arguments, count, &copy) == NULL && copy.needs_databases)
-        return KV_LEVEL_QUOTAS;
-    return is_session_set(info, arguments, count) ? KV_LEVEL_QUOTAS : info->level;
+        return FEATURE_QUOTAS;
+    return is_session_set(info, arguments, count) ? FEATURE_QUOTAS : info->level;
 }
 
 bool kv_command_is_script(const struct kv_command_info *info, const struct kv_argument *arguments,
@@ -510,9 +510,8 @@ int kv_command_decode(const u8 *data, size_t size, enum kv_command *command,
 u32 kv_encoding_level(const u8 *data)
 {
     if (data[0] == KV_EXTENDED)
-        return (u32)u64_max(KV_LEVEL_QUOTAS, infos[kv_opcode_of(data)].level);
-    return data[0] == KV_SET && kv_command_names_user(data) ? KV_LEVEL_QUOTAS
-                                                            : infos[data[0]].level;
+        return (u32)u64_max(FEATURE_QUOTAS, infos[kv_opcode_of(data)].level);
+    return data[0] == KV_SET && kv_command_names_user(data) ? FEATURE_QUOTAS : infos[data[0]].level;
 }
 
 bool kv_decode(struct kv *kv, const u8 *data, size_t size, enum kv_command *command, u32 *count)

@@ -201,7 +201,7 @@ static void begin_entry(struct kv *kv, const struct machine_context *context)
     kv->now = *context;
     kv->budget = KV_BUDGET_UNUSED;
     kv->picks = 0;
-    if (context->level < KV_LEVEL_QUOTAS)
+    if (context->level < FEATURE_QUOTAS)
         kv->quota.logged.advisory = true;
 }
 

@@ -1,4 +1,4 @@
-/* kv_origin.h - the extended command encoding, from KV_LEVEL_QUOTAS on.
+/* kv_origin.h - the extended command encoding, from FEATURE_QUOTAS on.
  *
  * It carries what apply must know about the connection and server that a command came from.
  * Commands that need none of it keep the short header of kv.h. Little-endian:

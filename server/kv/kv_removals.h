@@ -1,7 +1,7 @@
 /* kv_removals.h - which keys were removed, and by which entry.
  *
  * WATCH needs this to notice that a missing key was created and removed again. The most recent
- * removals are recorded by the hash of their name. An older one, and any before KV_LEVEL_LIBRARIES,
+ * removals are recorded by the hash of their name. An older one, and any before FEATURE_LIBRARIES,
  * counts as a removal of every key in its group. So a search never misses a removal, and finds a
  * false one only if it reaches back further than the record.
  *

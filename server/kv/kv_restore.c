@@ -88,14 +88,14 @@ static bool read_head(struct kv *kv, const u8 *data)
     return true;
 }
 
-/* Reads revision and due time of a record, which there are from level KV_LEVEL_LIVES on: the key is
+/* Reads revision and due time of a record, which there are from level FEATURE_LIVES on: the key is
  * written as it was by its entry then. */
 static bool read_life(struct kv *kv, const u8 *data, u64 *due_ms)
 {
     *due_ms = 0;
     if (!kv->restoring.with_lives)
         return true;
-    kv->now.level = KV_LEVEL_LIVES;
+    kv->now.level = FEATURE_LIVES;
     kv->now.id.index = load_u64(data + KV_RECORD_SIZES_SIZE);
     if (kv->now.id.index < KV_REVISION_OLD)
         return false;
@@ -232,9 +232,9 @@ bool kv_restore_end(struct machine *machine)
     bool right = !restoring->failed && restoring->head_read && restoring->pending.size == 0 &&
                  restoring->entries_left == 0 && kv->count == restoring->count &&
                  kv->digest_sum == restoring->digest_sum;
-    u32 level = restoring->with_lives ? KV_LEVEL_LIVES : 0;
+    u32 level = restoring->with_lives ? FEATURE_LIVES : 0;
     if (restoring->with_quota)
-        level = KV_LEVEL_QUOTAS;
+        level = FEATURE_QUOTAS;
     else
         kv->quota.logged.advisory = true;
     buffer_deinit(&restoring->pending);

@@ -9,7 +9,7 @@
 
 enum { CALL_STEPS = 30, ARGUMENT_STEPS = 8, BYTES_PER_STEP = 16 };
 
-/* Commands that the client port handles, as of KV_LEVEL_QUOTAS. */
+/* Commands that the client port handles, as of FEATURE_QUOTAS. */
 static bool is_port_command(const struct kv_argument *name)
 {
     static const char *const names[] = {
@@ -158,7 +158,7 @@ static const char *run_command(struct kv_script_caller *caller, const struct kv_
     const struct kv_command_info *info = kv_command_find_nested(&words[0]);
     if (info != NULL && info->level <= level)
         return run_store_command(caller, info, words + 1, count - 1);
-    if (level >= KV_LEVEL_LIBRARIES && count >= 2 && kv_word_is(&words[0], "memory") &&
+    if (level >= FEATURE_LIBRARIES && count >= 2 && kv_word_is(&words[0], "memory") &&
         kv_word_is(&words[1], "usage"))
         return run_memory_usage(caller, words, count);
     return run_port_command(caller, words, count);

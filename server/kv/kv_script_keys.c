@@ -3,7 +3,7 @@
  * The position of a key in the tables differs between servers. So each of these commands visits the
  * whole database, and orders the keys that it returns by their names.
  *
- * Before KV_LEVEL_LIBRARIES, SCAN returns every match, with cursor 0. From then on it returns pages
+ * Before FEATURE_LIBRARIES, SCAN returns every match, with cursor 0. From then on it returns pages
  * in the order of an unseeded hash of the names, and the cursor is the hash of the next key. The
  * script keeps the remaining matches, so that a loop visits the database only once. */
 #include <stdlib.h>
@@ -165,7 +165,7 @@ void kv_script_list_keys(struct execution *execution, enum kv_command command,
     }
     struct buffer found = {0};
     u64 cursor = 0;
-    if (command == KV_SCAN && kv->now.level >= KV_LEVEL_LIBRARIES) {
+    if (command == KV_SCAN && kv->now.level >= FEATURE_LIBRARIES) {
         if (!continues(kv, &options, scan))
             begin_scan(kv, &options, scan);
         cursor = take_page(kv, &options, scan, &found);

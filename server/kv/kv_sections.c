@@ -9,10 +9,10 @@
  *   2 clients' sessions: kv_sessions.h
  *   3 users: kv_users.h
  *   4 whose the sessions are: kv_sessions.h
- *   5 quotas, always present from KV_LEVEL_QUOTAS on: u64 maxmemory, struct quota (common/quota.h)
+ *   5 quotas, always present from FEATURE_QUOTAS on: u64 maxmemory, struct quota (common/quota.h)
  *   6 for each database, u64 index of its last FLUSHDB
  *   7 the script cache: kv_scripts.h
- *   8 recent removals, from KV_LEVEL_LIBRARIES on, oldest first: u64 name, u64 index
+ *   8 recent removals, from FEATURE_LIBRARIES on, oldest first: u64 name, u64 index
  *
  * A kind that is not known makes the state one that cannot be read: it would be lost. */
 #include "server/kv/kv_snapshot.h"
@@ -157,7 +157,7 @@ static bool read_users(struct kv *kv, const u8 *data, size_t size)
 static void write_quota(const struct kv *kv, struct buffer *to)
 {
     u8 bytes[8 + QUOTA_SIZE];
-    if (kv->now.level < KV_LEVEL_QUOTAS)
+    if (kv->now.level < FEATURE_QUOTAS)
         return;
     store_u64(bytes, kv->quota.maxmemory);
     quota_encode(&kv->quota.logged, bytes + 8);

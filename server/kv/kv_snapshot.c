@@ -14,7 +14,7 @@
  * many records, no key is there twice, the digests of what was read have that sum, the sections are
  * as they should be, and nothing follows.
  *
- * From KV_LEVEL_QUOTAS on, KV_RECORD_RETIMED in the size of a key means that one more u64 precedes
+ * From FEATURE_QUOTAS on, KV_RECORD_RETIMED in the size of a key means that one more u64 precedes
  * the key: kv_life.retimed. KV_RECORD_TAGGED means that two bytes follow that: the database, and
  * the type of the value, which is 0 for a string. Without them both are 0.
  *
@@ -22,7 +22,7 @@
  * metadata. The entries follow the record in their order (kv_collection.h), each as u32 size of the
  * key, u32 size of the value, key, value. A sorted set's index is rebuilt from them.
  *
- * Until the machine has met an entry of level KV_LEVEL_LIVES, it writes what older servers read:
+ * Until the machine has met an entry of level FEATURE_LIVES, it writes what older servers read:
  *    0  u8[8] "kvstate1"
  *    8  number of keys, sum of digests, as above
  *   24  records: size of the key, size of the value, key, value
@@ -322,7 +322,7 @@ void kv_snapshot_begin(struct machine *machine)
     struct kv *kv = kv_of(machine);
     ASSERT(!kv->taking.active);
     kv->epoch = (kv->epoch + 1) & KV_EPOCH_MASK;
-    kv->taking = (struct kv_taking){.active = true, .with_lives = kv->now.level >= KV_LEVEL_LIVES};
+    kv->taking = (struct kv_taking){.active = true, .with_lives = kv->now.level >= FEATURE_LIVES};
     write_state_head(kv, &kv->taking.head);
 }
 

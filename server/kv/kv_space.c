@@ -215,7 +215,7 @@ static void note_written(struct kv *kv, const struct kv_item *old, struct kv_ite
     item->epoch = kv->epoch & KV_EPOCH_MASK;
     if (item->lives)
         kv_item_life(item)->retimed = 0;
-    item->revision = kv->now.level < KV_LEVEL_LIVES ? KV_REVISION_OLD : kv->now.id.index;
+    item->revision = kv->now.level < FEATURE_LIVES ? KV_REVISION_OLD : kv->now.id.index;
     u64 revision_part = (item->revision - KV_REVISION_OLD) * REVISION_FACTOR;
     item->digest = kv_hash_pair(key_hash, value_hash + revision_part) +
                    digest_of_due(key_hash, kv_item_due(item));
@@ -256,7 +256,7 @@ void kv_set_due(struct kv *kv, u64 hash, struct kv_item *item, u64 due_ms)
     if (kv_item_due(item) == 0 && due_ms == 0)
         return;
     kv_note_due(kv, &key, due_ms != 0);
-    kv_set_life(kv, hash, item, due_ms, kv->now.level >= KV_LEVEL_QUOTAS ? kv->now.id.index : 0);
+    kv_set_life(kv, hash, item, due_ms, kv->now.level >= FEATURE_QUOTAS ? kv->now.id.index : 0);
 }
 
 void kv_set_life(struct kv *kv, u64 hash, struct kv_item *item, u64 due_ms, u64 retimed)
@@ -483,9 +483,9 @@ static void record_removal(struct kv *kv, const struct kv_item *item)
 void kv_remove(struct kv *kv, struct kv_item *item, u64 hash)
 {
     save_for_undo(kv, item);
-    if (kv->now.level >= KV_LEVEL_LIBRARIES)
+    if (kv->now.level >= FEATURE_LIBRARIES)
         record_removal(kv, item);
-    else if (kv->now.level >= KV_LEVEL_LIVES)
+    else if (kv->now.level >= FEATURE_LIVES)
         *kv_removal_of(kv, item) = kv->now.id.index;
     if (kv->history != NULL)
         note_change(kv, kv->executing == KV_NONE ? KV_CHANGE_ENDED : KV_CHANGE_REMOVED, item,
@@ -552,7 +552,7 @@ void kv_clear(struct kv *kv)
         for (u8 i = 0; i <= kv->database_last; i++)
             if (kv->databases[i].count > 0)
                 clear_database(kv, i, 0);
-        if (kv->now.level >= KV_LEVEL_LIVES)
+        if (kv->now.level >= FEATURE_LIVES)
             kv->cleared = kv->now.id.index;
     }
     if (!kv->journal.active) /* otherwise the old tables may come back */

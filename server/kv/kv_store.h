@@ -130,7 +130,7 @@ struct kv_budget {
 /* A snapshot that is being taken. */
 struct kv_taking {
     bool active;
-    bool with_lives;      /* in the form of level KV_LEVEL_LIVES */
+    bool with_lives;      /* in the form of level FEATURE_LIVES */
     struct buffer head;   /* all that is not of a key, as of begin */
     u64 head_taken;       /* bytes of it that went out */
     struct kv_items kept; /* as of begin, changed or removed since: these go out first */
@@ -146,8 +146,8 @@ struct kv_taking {
 /* A state that is being put into an empty machine. */
 struct kv_restoring {
     bool head_read;
-    bool with_lives; /* it has the form of level KV_LEVEL_LIVES */
-    bool with_quota; /* and of KV_LEVEL_QUOTAS */
+    bool with_lives; /* it has the form of level FEATURE_LIVES */
+    bool with_quota; /* and of FEATURE_QUOTAS */
     bool failed;
     u64 count; /* what its head says */
     u64 digest_sum;
@@ -176,7 +176,7 @@ struct kv {
     u8 database_last; /* no later database has ever had a key */
     u64 count;        /* keys in all tables */
     u64 digest_sum;   /* of all items' digests */
-    u64 cleared; /* index of the last FLUSHALL that removed a key; 0: none since KV_LEVEL_LIVES */
+    u64 cleared; /* index of the last FLUSHALL that removed a key; 0: none since FEATURE_LIVES */
     struct kv_removals removals;
     u32 epoch; /* number of snapshots begun */
     struct kv_taking taking;
@@ -299,7 +299,7 @@ void kv_clear(struct kv *kv);
 /* The same of the selected database. */
 void kv_clear_selected(struct kv *kv);
 /* Whether an entry after this index may have removed the key from the selected database. Entries
- * before KV_LEVEL_LIVES do not count. */
+ * before FEATURE_LIVES do not count. */
 bool kv_was_removed(const struct kv *kv, struct kv_removal_search *search,
                     const struct kv_argument *key, u64 index);
 
@@ -506,10 +506,10 @@ u32 kv_encoding_level(const u8 *data);
 bool kv_decode(struct kv *kv, const u8 *data, size_t size, enum kv_command *command, u32 *count);
 /* Whether all servers know what that level brought; if not, the answer says so. */
 bool kv_knows(const struct kv *kv, u32 level, struct buffer *answer);
-/* The same of KV_LEVEL_LIVES. */
+/* The same of FEATURE_LIVES. */
 static inline bool kv_knows_newer(const struct kv *kv, struct buffer *answer)
 {
-    return kv_knows(kv, KV_LEVEL_LIVES, answer);
+    return kv_knows(kv, FEATURE_LIVES, answer);
 }
 
 /* Ends keys that are due by the time of kv->now, in their order, and so many at most. */

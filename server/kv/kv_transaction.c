@@ -238,7 +238,7 @@ static bool begin(struct transaction *transaction, const u8 *data, size_t size)
     size_t first = kv_transaction_first(data, size);
     size_t at = KV_TRANSACTION_HEAD_SIZE;
     *transaction =
-        (struct transaction){.data = data, .size = size, .first = first, .level = KV_LEVEL_LIVES};
+        (struct transaction){.data = data, .size = size, .first = first, .level = FEATURE_LIVES};
     while (next_watched(data, first, &at, &watched))
         continue;
     if (at != first || first != KV_TRANSACTION_HEAD_SIZE + (size_t)load_u32(data + 8))
@@ -308,7 +308,7 @@ static u64 bytes_of_padded(struct kv *kv, u32 limit, const struct kv_argument *a
 {
     u64 offset;
     u64 size = bytes_of_values(kv, arguments, 1);
-    if (kv->now.level < KV_LEVEL_QUOTAS || arguments[2].size == 0 ||
+    if (kv->now.level < FEATURE_QUOTAS || arguments[2].size == 0 ||
         kv_offset_parse(&arguments[1], &offset) != NULL || offset > limit)
         return size;
     return u64_max(size, offset);
@@ -319,7 +319,7 @@ static u64 bytes_of_set(struct kv *kv, const struct kv_argument *arguments, u32 
     struct kv_set_options set;
     /* To an older server SESSION is a syntax error, which costs nothing. */
     bool valid = kv_set_options_parse(arguments + 2, count - 2, &set) == NULL &&
-                 (set.session == 0 || kv->now.level >= KV_LEVEL_QUOTAS);
+                 (set.session == 0 || kv->now.level >= FEATURE_QUOTAS);
     return valid && set.get ? bytes_of_values(kv, arguments, 1) : 0;
 }
 

@@ -13,7 +13,7 @@
  *
  * Encoding, in the place of a command's (kv.h), little-endian:
  *   u8 KV_TRANSACTION, u8[3] 0, u32 the largest answer in bytes, u32 size of what follows about
- *   watched keys; for each of them: u64 index, u8 whether it existed (from KV_LEVEL_QUOTAS on,
+ *   watched keys; for each of them: u64 index, u8 whether it existed (from FEATURE_QUOTAS on,
  *   plus twice its database), u32 size, the key;
  *   then for each command, in order: u32 size, and so many bytes:
  *     its encoding; or u8 KV_ANSWERED and a value: it has been answered already, without the

@@ -254,7 +254,7 @@ u32 kv_user_word_level(const struct kv_argument *word)
 {
     bool is_new = word->data[0] == '%' || word->data[0] == '&' || has_no_effect(word) ||
                   is_word(word, "allchannels") || is_word(word, "resetchannels");
-    return is_new ? KV_LEVEL_QUOTAS : KV_LEVEL_USERS;
+    return is_new ? FEATURE_QUOTAS : FEATURE_USERS;
 }
 
 bool kv_user_repeats_password(const struct kv_user *user, const struct kv_argument *word)

@@ -42,7 +42,7 @@ enum {
 /* What a user may do; as bits. Commands about the connection itself need none. */
 enum kv_right { KV_MAY_READ = 1, KV_MAY_WRITE = 2, KV_MAY_ADMIN = 4, KV_MAY_ALL = 7 };
 
-/* What a pattern grants, or a command needs. All but the first need KV_LEVEL_QUOTAS. */
+/* What a pattern grants, or a command needs. All but the first need FEATURE_QUOTAS. */
 enum kv_scope {
     KV_SCOPE_KEYS,    /* ~pattern: reading and writing */
     KV_SCOPE_READ,    /* %R~pattern */

@@ -38,28 +38,10 @@
 
 #include "common/bytes.h"
 #include "common/error.h"
+#include "common/feature.h"
 #include "common/types.h"
 
 enum { ADDRESS_SIZE = 128 }; /* "host:port" with its NUL */
-
-/* Feature levels; never reuse. */
-enum {
-    FEATURE_NONE = 0,     /* noop, command, and entry 1 of version 1 */
-    FEATURE_IDENTITY = 1, /* configurations of version 2, also behind entry 1; commands of more than
-                           * 65,535 arguments (server/mail/limits.h) */
-    FEATURE_MEMBERSHIP = 2, /* the members change: configurations of version 3 */
-    FEATURE_SESSIONS = 3,   /* a server's starts are registered, writes name their session, and a
-                             * snapshot holds the sessions (sessions.h) */
-    FEATURE_LIVES = 4,      /* the machine's keys end with time, and have revisions: its newer
-                             * commands, and the form of its state (kv/kv.h) */
-    FEATURE_USERS = 5,      /* the machine knows users: its command for them, and a section of its
-                             * state (kv/kv_users.h) */
-    FEATURE_OWNERS = 6,     /* clients' sessions belong to users: the machine's commands for them
-                             * say who gives them, and a section of its state whose they are */
-    FEATURE_QUOTAS = 7,     /* docs/formats.md lists what this level and the next change */
-    FEATURE_LIBRARIES = 8,  /* release 0.2.0 */
-    FEATURE_NEWEST = FEATURE_LIBRARIES
-};
 
 typedef u32 member_set; /* bit p: members[p] */
 

@@ -65,7 +65,7 @@ static void run(const u8 *data, size_t size)
 {
     struct replicas replicas = {.leader = kv_create(),
                                 .follower = kv_create(),
-                                .now = {.id = {1, 1}, .level = KV_LEVEL_LIBRARIES}};
+                                .now = {.id = {1, 1}, .level = FEATURE_LIBRARIES}};
     struct kv_argument words[WORDS_MAX];
     u32 count = 0;
     begin_snapshot(&replicas);

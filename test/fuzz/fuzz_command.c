@@ -116,7 +116,7 @@ static void run_command(struct machines *machines, u8 steer, const u8 *data, siz
 static void run(const u8 *data, size_t size)
 {
     struct machines machines = {
-        .mine = kv_create(), .other = kv_create(), .now = {.id = {1, 0}, .level = KV_LEVEL_OWNERS}};
+        .mine = kv_create(), .other = kv_create(), .now = {.id = {1, 0}, .level = FEATURE_OWNERS}};
     buffer_init(&machines.state);
     buffer_init(&machines.answer);
     while (size >= HEAD_SIZE) {

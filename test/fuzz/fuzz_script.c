@@ -43,8 +43,8 @@ static void run_at_level(const u8 *data, size_t size, u32 level)
 
 static void run(const u8 *data, size_t size)
 {
-    run_at_level(data, size, KV_LEVEL_QUOTAS);
-    run_at_level(data, size, KV_LEVEL_LIBRARIES);
+    run_at_level(data, size, FEATURE_QUOTAS);
+    run_at_level(data, size, FEATURE_LIBRARIES);
 }
 
 const struct fuzz_target fuzz_script = {

@@ -13,7 +13,7 @@ from fixtures import FIXTURES, LEVEL_EXPIRY, LEVEL_USERS, contents, fixture_clus
 
 
 def newest_level():
-    header = Path(TOP, "server", "rules", "configuration.h").read_text()
+    header = Path(TOP, "common", "feature.h").read_text()
     return max(map(int, re.findall(r"FEATURE_\w+ = (\d+)", header)))
 
 

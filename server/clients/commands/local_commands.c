@@ -57,7 +57,7 @@ void command_run_select(struct call *call)
         return;
     }
     if (database != 0 &&
-        !dispatch_check_level(call->clients, "select", KV_LEVEL_QUOTAS, call->reply.to))
+        !dispatch_check_level(call->clients, "select", FEATURE_QUOTAS, call->reply.to))
         return;
     if (connection->transaction != NULL)
         connection->transaction->database = database;

@@ -133,7 +133,7 @@ void command_run_publish(struct call *call)
 /* An older server would deliver the message to the plain channel of the same name. */
 void command_run_spublish(struct call *call)
 {
-    if (dispatch_check_level(call->clients, "spublish", KV_LEVEL_QUOTAS, call->reply.to))
+    if (dispatch_check_level(call->clients, "spublish", FEATURE_QUOTAS, call->reply.to))
         publish(call, true);
 }
 

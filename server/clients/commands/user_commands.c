@@ -112,7 +112,7 @@ bool command_is_allowed(struct clients *clients, const struct connection *connec
         return true;
     if (info != NULL && kv_command_uses_session(info, arguments + 1, count - 1)) {
         dispatch_take_members(clients);
-        clients->access.knows_owners = clients->configuration.feature >= KV_LEVEL_OWNERS;
+        clients->access.knows_owners = clients->configuration.feature >= FEATURE_OWNERS;
     }
     enum access_answer answer =
         info != NULL
@@ -301,7 +301,7 @@ static bool translate(struct call *call, struct translation *to, const struct kv
         (void)argument_text(word, shown, sizeof(shown));
     const char *error = is_password ? translate_password(to, word) : put_word(to, word);
     if (error == NULL)
-        return kv_user_word_level(word) == KV_LEVEL_USERS ||
+        return kv_user_word_level(word) == FEATURE_USERS ||
                dispatch_check_level(call->clients, shown, kv_user_word_level(word), call->reply.to);
     reply_error(&call->reply, "ERR Error in ACL SETUSER modifier '%s': %s", shown, error);
     return false;
@@ -342,7 +342,7 @@ static void set_user(struct call *call)
         return;
     }
     dispatch_take_members(clients);
-    struct translation to = {.repeats = clients->configuration.feature >= KV_LEVEL_QUOTAS};
+    struct translation to = {.repeats = clients->configuration.feature >= FEATURE_QUOTAS};
     const struct kv_user *before = kv_users_find(clients->access.users, name);
     if (before != NULL)
         to.user = *before;
@@ -406,7 +406,7 @@ void users_seed(struct clients *clients)
         return;
     clients->seed_ns = clients->now_ns + SEED_AGAIN_MS * NS_PER_MS;
     dispatch_take_members(clients);
-    if (clients->configuration.feature < KV_LEVEL_USERS)
+    if (clients->configuration.feature < FEATURE_USERS)
         return;
     char text[KV_PASSWORD_TEXT_SIZE + 2] = "#";
     kv_password_format(&kv_users_find(clients->access.users, &default_name)->passwords[0],

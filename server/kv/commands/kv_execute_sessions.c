@@ -46,7 +46,7 @@ static bool knows_user(const struct kv *kv, struct buffer *answer)
 {
     if (kv->user.size == 0)
         return true;
-    if (!kv_knows(kv, KV_LEVEL_OWNERS, answer))
+    if (!kv_knows(kv, FEATURE_OWNERS, answer))
         return false;
     if (kv->users == NULL || kv_users_find(kv->users, &kv->user) != NULL)
         return true;

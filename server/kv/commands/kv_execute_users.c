@@ -39,7 +39,7 @@ static const char *change(struct kv *kv, const struct kv_argument *arguments, u3
     for (u32 i = 1; i < count; i++) {
         if (kv->now.level < kv_user_word_level(&arguments[i]))
             return "a rule needs a newer feature level; upgrade every server to this release";
-        if (kv->now.level >= KV_LEVEL_QUOTAS && kv_user_repeats_password(&user, &arguments[i]))
+        if (kv->now.level >= FEATURE_QUOTAS && kv_user_repeats_password(&user, &arguments[i]))
             continue;
         const char *error = kv_user_change(&user, &arguments[i]);
         if (error != NULL)

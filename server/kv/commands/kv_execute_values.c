@@ -73,7 +73,7 @@ void kv_execute_strlen(struct execution *execution)
 static bool check_session(const struct execution *execution, u64 number, const struct kv_item *item,
                           bool sets)
 {
-    if (!kv_knows(execution->kv, KV_LEVEL_QUOTAS, execution->answer))
+    if (!kv_knows(execution->kv, FEATURE_QUOTAS, execution->answer))
         return false;
     const struct kv_session *session = kv_session_use(execution->kv, number, 0, execution->answer);
     return session != NULL && (!sets || kv_session_can_bind(session, item, execution->answer));

@@ -293,7 +293,7 @@ static bool search_plain(struct matcher *matcher, i64 from, size_t size)
 {
     const char *text = matcher->text + from;
     size_t text_size = (size_t)(matcher->size - from);
-    const char *found = sandbox.level >= KV_LEVEL_LIBRARIES
+    const char *found = sandbox.level >= FEATURE_LIBRARIES
                             ? find_bytes(text, text_size, matcher->pattern, size)
                             : memmem(text, text_size, matcher->pattern, size);
     matcher->start = found != NULL ? found - matcher->text : matcher->size;

@@ -178,7 +178,7 @@ END_TEST
 static void rig_knows_owners(struct rig *rig)
 {
     struct configuration configuration = rig->configuration;
-    configuration.feature = KV_LEVEL_OWNERS;
+    configuration.feature = FEATURE_OWNERS;
     clients_follow_members(rig->clients, &configuration);
 }
 
@@ -191,7 +191,7 @@ static struct rig *rig_at_level_6(void)
     struct rig *rig = rig_create_usual();
     struct configuration configuration = rig->configuration;
     configuration.index = 1;
-    configuration.feature = KV_LEVEL_OWNERS;
+    configuration.feature = FEATURE_OWNERS;
     clients_follow_members(rig->clients, &configuration);
     return rig;
 }

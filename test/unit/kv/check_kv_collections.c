@@ -20,7 +20,7 @@ static struct buffer reply;
 
 static void begin(void)
 {
-    context.level = KV_LEVEL_LIBRARIES;
+    context.level = FEATURE_LIBRARIES;
     sizes = (struct kv_limits){KIB, MIB, MIB};
     leader = kv_create();
     follower = kv_create();
@@ -466,7 +466,7 @@ END_TEST
 START_TEST(transaction__has_no_float_limit_at_earlier_levels)
 {
     begin();
-    context.level = KV_LEVEL_QUOTAS - 1;
+    context.level = FEATURE_QUOTAS - 1;
     const struct kv_argument arguments[] = {{(const u8 *)"k", 1}, {(const u8 *)"1e-4900", 7}};
     for (u32 i = 0; i < 400; i++)
         kv_transaction_add_of(&queued, &sizes, &origin.user, KV_INCRBYFLOAT, arguments, 2);
@@ -640,7 +640,7 @@ START_TEST(zremrange__rebuilds_what_plain_removal_leaves)
         u64 sizes_used[2];
         for (u32 rebuilds = 0; rebuilds < 2; rebuilds++) {
             begin();
-            context.level = rebuilds ? KV_LEVEL_LIBRARIES : KV_LEVEL_QUOTAS;
+            context.level = rebuilds ? FEATURE_LIBRARIES : FEATURE_QUOTAS;
             context.id.index = 1;
             fill_scores(3);
             ck_assert_str_eq(call("zadd z 5000 %0600d", 0), ":1");

@@ -42,7 +42,7 @@ START_TEST(unused__databases_take_no_memory_and_no_snapshot_bytes)
     struct machine *store = kv_create();
     struct buffer before = {0};
     struct buffer after = {0};
-    context.level = KV_LEVEL_LIBRARIES;
+    context.level = FEATURE_LIBRARIES;
     ck_assert_uint_eq(allocated_databases(store), 0);
     apply_in(store, 15, "set k v");
     take_state(store, MIB, &before);
@@ -76,7 +76,7 @@ START_TEST(dates__that_are_overdue_expire_in_order_over_several_ticks)
 {
     enum { KEYS = 2 * KV_END_EACH_TICK + 500, FIRST_DATE = 5000 };
     struct machine *store = kv_create();
-    context.level = KV_LEVEL_LIBRARIES;
+    context.level = FEATURE_LIBRARIES;
     for (u32 i = 0; i <= KEYS; i++) {
         char text[64];
         (void)snprintf(text, sizeof(text), "set k%u v pxat %u", i, FIRST_DATE + i);

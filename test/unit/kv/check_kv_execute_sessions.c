@@ -22,7 +22,7 @@ static const char *tell(struct machine *machine, u64 time_ms, const char *text)
 
 static struct machine *create(void)
 {
-    context = (struct machine_context){.id = {1, 1}, .level = KV_LEVEL_LIVES};
+    context = (struct machine_context){.id = {1, 1}, .level = FEATURE_LIVES};
     return kv_create();
 }
 
@@ -198,7 +198,7 @@ START_TEST(raft_session__nothing_while_there_are_older_servers)
 {
     struct machine *machine = create();
     u64 empty = machine->ops->digest(machine);
-    context.level = KV_LEVEL_LIVES - 1;
+    context.level = FEATURE_LIVES - 1;
     ck_assert_int_eq(tell(machine, 1, "raft.session open")[0], '-');
     ck_assert_int_eq(tell(machine, 1, "raft.do 2 1 incr a")[0], '-');
     ck_assert_uint_eq(machine->ops->digest(machine), empty);

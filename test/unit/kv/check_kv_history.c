@@ -219,8 +219,7 @@ static void apply(struct machine *machine, u64 index, const char *line)
     const struct kv_command_info *info = kv_command_find(words[0].data, words[0].size);
     u8 command[512];
     kv_command_encode(&limits, info->command, words + 1, count - 1, command);
-    const struct machine_context context = {
-        .id = {1, index}, .time_ns = 1, .level = KV_LEVEL_LIVES};
+    const struct machine_context context = {.id = {1, index}, .time_ns = 1, .level = FEATURE_LIVES};
     machine->ops->apply(machine, &context, command, kv_command_size(words + 1, count - 1), NULL);
 }
 

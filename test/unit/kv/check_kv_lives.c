@@ -233,7 +233,7 @@ START_TEST(lives__nothing_before_all_servers_know)
         "setnx b 1",    "getex a px 1",    "persist a",   "psetex a 1 2",
     };
     struct machine *machine = kv_create();
-    context.level = KV_LEVEL_LIVES - 1;
+    context.level = FEATURE_LIVES - 1;
     run(machine, "set a 1");
     u64 digest = machine->ops->digest(machine);
     for (u32 i = 0; i < ARRAY_LENGTH(commands); i++) {
@@ -243,7 +243,7 @@ START_TEST(lives__nothing_before_all_servers_know)
     }
     ck_assert_str_eq(run(machine, "ttl a"), ":-1");
     ck_assert_uint_eq(machine->ops->due_ns(machine), 0);
-    context.level = KV_LEVEL_LIVES;
+    context.level = FEATURE_LIVES;
     ck_assert_str_eq(run(machine, "ttl a"), ":-1");
     machine->ops->destroy(machine);
 }

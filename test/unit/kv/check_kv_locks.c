@@ -51,7 +51,7 @@ START_TEST(watch__sees_expiry_changes_from_level_7)
 {
     for (u32 i = 0; i < 4 * ARRAY_LENGTH(changes); i++) {
         bool upgraded = i % 2 != 0;
-        open_store(upgraded ? KV_LEVEL_QUOTAS : KV_LEVEL_OWNERS);
+        open_store(upgraded ? FEATURE_QUOTAS : FEATURE_OWNERS);
         expect("raft.session open", ":2");
         expect(changes[i / 4].before, "");
         struct buffer watched = watch_k();
@@ -68,7 +68,7 @@ END_TEST
 
 START_TEST(set_session__the_loser_does_not_take_the_key)
 {
-    open_store(KV_LEVEL_QUOTAS);
+    open_store(FEATURE_QUOTAS);
     expect("raft.session open ttl 1000", ":2");
     expect("raft.session open", ":3");
     expect("set lock a nx session 2", "+OK");
@@ -86,7 +86,7 @@ END_TEST
 
 START_TEST(set_session__errors_leave_the_key_alone)
 {
-    open_store(KV_LEVEL_QUOTAS);
+    open_store(FEATURE_QUOTAS);
     ck_assert_str_eq(run_as(store, "ann", "raft.session open"), ":1");
     ck_assert_str_eq(run_as(store, "bob", "set k v session 1"),
                      "-NOPERM session 1 is not this user's");
@@ -114,7 +114,7 @@ START_TEST(set_session__below_its_level_acts_as_on_older_servers)
     const struct buffer nothing = {0};
     struct buffer commands = {0};
     struct buffer entry = {0};
-    open_store(KV_LEVEL_OWNERS);
+    open_store(FEATURE_OWNERS);
     expect("raft.session open", ":2");
     expect("set k v session 2", "-ERR");
     expect("set a 1; set k v session 2", "*2 +OK -ERR");

@@ -8,7 +8,7 @@
 
 static struct machine *create(void)
 {
-    context = (struct machine_context){.id = {1, 1}, .time_ns = 1, .level = KV_LEVEL_OWNERS};
+    context = (struct machine_context){.id = {1, 1}, .time_ns = 1, .level = FEATURE_OWNERS};
     return kv_create();
 }
 
@@ -165,7 +165,7 @@ START_TEST(session__nothing_by_name_before_all_servers_know)
 {
     struct machine *machine = create_with_users();
     u64 digest = machine->ops->digest(machine);
-    context.level = KV_LEVEL_OWNERS - 1;
+    context.level = FEATURE_OWNERS - 1;
     TOLD(machine,
          {"ann", "raft.session open", "-ERR not all servers of this cluster know this command yet"},
          {"ann", "raft.do 5 1 incr a",

@@ -98,7 +98,7 @@ START_TEST(quota__refuses_growth_only)
 {
     for (u32 disk = 0; disk < 2; disk++) {
         const char *error = disk ? "-NOSPACE" : "-OOM";
-        open_store(KV_LEVEL_QUOTAS);
+        open_store(FEATURE_QUOTAS);
         log_quota((struct quota){.disk_bytes = disk ? 100 : 0, .derived_bytes = disk ? 0 : 100});
         expect("raft.session open", ":2");
         expect("raft.do 2 1 incr a", ":1");
@@ -124,7 +124,7 @@ END_TEST
 
 START_TEST(maxmemory__command_overrides_configuration_overrides_derived)
 {
-    open_store(KV_LEVEL_QUOTAS);
+    open_store(FEATURE_QUOTAS);
     expect("set a 1", "+OK");
     log_quota((struct quota){.derived_bytes = 1, .configured_bytes = MAXMEMORY_UNLIMITED});
     expect("set a 1", "+OK");
@@ -145,11 +145,11 @@ END_TEST
 START_TEST(derived_quota__only_warns_after_an_upgrade)
 {
     for (u32 reload = 0; reload < 2; reload++) {
-        open_store(KV_LEVEL_OWNERS);
+        open_store(FEATURE_OWNERS);
         expect("set a 1", "+OK");
         if (reload)
             reload_store(7);
-        context.level = KV_LEVEL_QUOTAS;
+        context.level = FEATURE_QUOTAS;
         struct quota quota = store->ops->usage(store).quota;
         quota.derived_bytes = 1;
         quota.disk_bytes = 1;
@@ -171,7 +171,7 @@ START_TEST(random_entries__keep_the_accounts_and_grow_only_if_declared)
     struct buffer entry = {0};
     u32 grew = 0;
     rng_init(&rng, 1);
-    open_store(KV_LEVEL_QUOTAS);
+    open_store(FEATURE_QUOTAS);
     expect("raft.session open ttl 15000", ":2");
     for (u32 i = 0; i < 40000; i++) {
         u64 before = used();
@@ -194,12 +194,12 @@ END_TEST
 
 START_TEST(transaction__padding_counts_against_its_budget)
 {
-    for (u32 level = KV_LEVEL_OWNERS; level <= KV_LEVEL_QUOTAS; level++) {
+    for (u32 level = FEATURE_OWNERS; level <= FEATURE_QUOTAS; level++) {
         open_store(level);
         struct buffer entry = encode("setrange a 60 x; setrange b 60 x; setrange c 60 x");
         store_u32(entry.data + 4, 3 * 128 + 130); /* three small replies and two values */
         (void)apply(store, &context, &entry);
-        expect("dbsize", level == KV_LEVEL_QUOTAS ? ":2" : ":3");
+        expect("dbsize", level == FEATURE_QUOTAS ? ":2" : ":3");
         buffer_deinit(&entry);
         close_store();
     }
@@ -208,7 +208,7 @@ END_TEST
 
 START_TEST(transaction__random_keys_count_against_the_reply_limit)
 {
-    open_store(KV_LEVEL_QUOTAS);
+    open_store(FEATURE_QUOTAS);
     expect("set a-long-key v", "+OK");
     struct buffer entry = encode("randomkey; randomkey");
     store_u32(entry.data + 4, 20);
@@ -220,7 +220,7 @@ END_TEST
 
 START_TEST(snapshot__holds_users_sessions_and_replies_at_their_limits)
 {
-    open_store(KV_LEVEL_QUOTAS);
+    open_store(FEATURE_QUOTAS);
     expect("set a 1", "+OK");
     struct kv_users *users = largest_users();
     kv_give_users(store, users);
@@ -238,7 +238,7 @@ END_TEST
 
 START_TEST(session__frees_the_memory_of_evicted_replies)
 {
-    open_store(KV_LEVEL_QUOTAS);
+    open_store(FEATURE_QUOTAS);
     expect("raft.session open", ":2");
     struct kv_session *session = kv_of(store)->sessions.slots[0].session;
     for (u32 serial = 1; serial <= 16; serial++)

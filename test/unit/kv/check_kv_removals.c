@@ -99,7 +99,7 @@ START_TEST(watch__sees_only_its_own_key)
                  {"set job 1", "del job", true},         {"set job 1 px 1", "get a", true},
                  {"set job 1", "rename job a", true},    {"set job 1", "flushall", true}};
     for (u32 i = 0; i < ARRAY_LENGTH(cases); i++) {
-        begin(KV_LEVEL_LIBRARIES);
+        begin(FEATURE_LIBRARIES);
         change("set job 1; del job");
         watch("job");
         change(cases[i].first);
@@ -115,12 +115,12 @@ END_TEST
 START_TEST(watch__keeps_the_groups_of_earlier_levels)
 {
     for (u32 own = 0; own < 2; own++) {
-        begin(KV_LEVEL_QUOTAS);
+        begin(FEATURE_QUOTAS);
         watch("job");
         change(own ? "set job 1; del job" : "set " TWIN " 1; del " TWIN);
         expect_abort(true);
         ck_assert_ptr_null(kv_of(store)->removals.recent); /* older servers lack the section */
-        context.level = KV_LEVEL_LIBRARIES;
+        context.level = FEATURE_LIBRARIES;
         remove_others(1);
         expect_abort(true);
         end();
@@ -131,7 +131,7 @@ END_TEST
 START_TEST(watch__falls_back_to_the_groups_when_the_record_is_full)
 {
     for (u32 own = 0; own < 2; own++) {
-        begin(KV_LEVEL_LIBRARIES);
+        begin(FEATURE_LIBRARIES);
         remove_others(100);
         watch("job");
         change(own ? "set job 1; del job" : "set " TWIN " 1; del " TWIN);
@@ -146,7 +146,7 @@ END_TEST
 
 START_TEST(watch__ignores_a_script_that_is_undone)
 {
-    begin(KV_LEVEL_LIBRARIES);
+    begin(FEATURE_LIBRARIES);
     watch("job");
     ck_assert_ptr_nonnull(
         strstr(eval("redis.call('set', 'job', 1) redis.call('del', 'job') while true do end"),
@@ -187,7 +187,7 @@ START_TEST(sections__refuse_a_malformed_record)
     } cases[] = {{32, 5, true}, {32, 4, false}, {31, 5, false}, {0, 5, false}};
     for (u32 i = 0; i < ARRAY_LENGTH(cases); i++) {
         const u8 section[40] = {8, [4] = (u8)cases[i].size, [16] = 5, [32] = cases[i].second_index};
-        begin(KV_LEVEL_LIBRARIES);
+        begin(FEATURE_LIBRARIES);
         ck_assert_int_eq(kv_sections_read(kv_of(store), section, 8 + cases[i].size),
                          cases[i].valid);
         end();

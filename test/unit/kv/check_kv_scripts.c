@@ -11,7 +11,7 @@
 static struct kv_origin origin = {
     .extended = true, .wall_us = 5000000, .script = {KIB, MIB, 1000000, 4 * MIB}};
 
-static u32 level = KV_LEVEL_LIBRARIES;
+static u32 level = FEATURE_LIBRARIES;
 
 static void use_default_limits(void)
 {
@@ -180,7 +180,7 @@ START_TEST(eval__reusing_a_compiled_script_pays_for_its_source)
     for (u32 i = 0; i < 2; i++) {
         struct script_budget budget = {.steps = MIB, .reply_bytes = KIB, .heap_bytes = MIB};
         call.budget = &budget;
-        call.level = i == 0 ? KV_LEVEL_QUOTAS : KV_LEVEL_LIBRARIES;
+        call.level = i == 0 ? FEATURE_QUOTAS : FEATURE_LIBRARIES;
         ck_assert(script_run(&call, &reply));
         u64 before = budget.steps;
         ck_assert(script_run(&call, &reply));
@@ -239,7 +239,7 @@ START_TEST(eval__failing_handlers_fit_the_stack)
     pthread_attr_t attributes;
     pthread_t thread;
     u64 trace = 0;
-    level = KV_LEVEL_QUOTAS;
+    level = FEATURE_QUOTAS;
     origin.script.steps = 20000000;
     origin.script.memory_bytes = 64 * MIB;
     ck_assert_int_eq(pthread_attr_init(&attributes), 0);
@@ -275,7 +275,7 @@ static void generate(struct rng *rng, struct buffer *source)
          "end)"),
         ("c('set', k(), select(2, xpcall(cjson.decode, function(e) return e:find(k(), 1, true) or "
          "#e end)))")};
-    size_t count = ARRAY_LENGTH(statements) - (level < KV_LEVEL_LIBRARIES ? 5 : 0);
+    size_t count = ARRAY_LENGTH(statements) - (level < FEATURE_LIBRARIES ? 5 : 0);
     buffer_clear(source);
     buffer_append_string(
         source, "local c, r = redis.pcall, math.random local function k() return 'k' .. r(9) end");
@@ -356,7 +356,7 @@ static u64 compare_replicas(void)
 /* Pins the feature level. A build that gets another value would diverge from released ones. */
 START_TEST(eval__replicas_with_different_histories_agree_at_level_7)
 {
-    level = KV_LEVEL_QUOTAS;
+    level = FEATURE_QUOTAS;
     ck_assert_uint_eq(compare_replicas(), 8834474531121327841U);
 }
 END_TEST
@@ -396,7 +396,7 @@ static u64 drive_libraries(const char *driver)
 
 START_TEST(libraries__results_and_costs_are_pinned_at_level_7)
 {
-    level = KV_LEVEL_QUOTAS;
+    level = FEATURE_QUOTAS;
     ck_assert_uint_eq(drive_libraries(SCRIPT_DRIVER), 13388213059149142801U);
 }
 END_TEST
@@ -421,7 +421,7 @@ START_TEST(eval__follows_the_level_of_its_entry)
          "$20\r\nfunction: 0x00008258"}};
     struct machine *store = kv_create();
     for (size_t i = 0; i < 4 * ARRAY_LENGTH(cases); i++) {
-        level = i % 2 == 0 ? KV_LEVEL_QUOTAS : KV_LEVEL_LIBRARIES;
+        level = i % 2 == 0 ? FEATURE_QUOTAS : FEATURE_LIBRARIES;
         ck_assert_str_eq(eval(store, cases[i / 4][0]), cases[i / 4][1 + i % 2]);
     }
     store->ops->destroy(store);
@@ -436,7 +436,7 @@ START_TEST(zremrange__costs_no_more_steps_than_at_level_7)
         u64 steps_left[2];
         for (u32 newer = 0; newer < 2; newer++) {
             struct machine *store = kv_create();
-            level = newer ? KV_LEVEL_LIBRARIES : KV_LEVEL_QUOTAS;
+            level = newer ? FEATURE_LIBRARIES : FEATURE_QUOTAS;
             use_default_limits();
             (void)eval(store,
                        "for i = 1, 1000 do redis.call('zadd', 'z', i, ('x'):rep(999) .. i) end");
@@ -549,7 +549,7 @@ END_TEST
 START_TEST(apply__older_levels_know_no_databases)
 {
     struct machine *store = kv_create();
-    context.level = KV_LEVEL_OWNERS;
+    context.level = FEATURE_OWNERS;
     ck_assert_str_eq(apply(store, KV_SET, "a", "1"), "-" KV_LEVEL_ERROR);
     ck_assert_str_eq(run(store, "set a 1"), "+OK");
     ck_assert_str_eq(run(store, "copy a b db 1 db 0"), "-ERR DB index is out of range");

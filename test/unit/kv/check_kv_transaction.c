@@ -31,7 +31,7 @@ START_TEST(transaction__all_it_writes_has_one_revision)
 {
     struct machine *machine = kv_create();
     struct machine_context when = {
-        .id = {.index = 17, .term = 3}, .time_ns = 5, .level = KV_LEVEL_LIVES};
+        .id = {.index = 17, .term = 3}, .time_ns = 5, .level = FEATURE_LIVES};
     struct buffer encoded = encode("set a 1; set b 1; incr a");
     (void)apply(machine, &when, &encoded);
     buffer_deinit(&encoded);
@@ -49,7 +49,7 @@ START_TEST(transaction__not_before_all_servers_know_it)
 {
     struct machine *machine = kv_create();
     struct machine_context before = {
-        .id = {.index = 17, .term = 3}, .time_ns = 5, .level = KV_LEVEL_LIVES - 1};
+        .id = {.index = 17, .term = 3}, .time_ns = 5, .level = FEATURE_LIVES - 1};
     struct buffer encoded = encode("set a 1");
     ck_assert_str_eq(apply(machine, &before, &encoded),
                      "-ERR not all servers of this cluster know this command yet");
@@ -192,7 +192,7 @@ END_TEST
 static struct machine_context at(u64 index)
 {
     return (struct machine_context){
-        .id = {.index = index, .term = 1}, .time_ns = index, .level = KV_LEVEL_LIVES};
+        .id = {.index = index, .term = 1}, .time_ns = index, .level = FEATURE_LIVES};
 }
 
 /* Executes one command as the entry with that index. */

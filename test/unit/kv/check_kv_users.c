@@ -14,7 +14,7 @@ static struct kv_argument argument(const char *text)
 
 static struct machine *create(void)
 {
-    context = (struct machine_context){.id = {1, 1}, .time_ns = 1, .level = KV_LEVEL_USERS};
+    context = (struct machine_context){.id = {1, 1}, .time_ns = 1, .level = FEATURE_USERS};
     return kv_create();
 }
 
@@ -151,7 +151,7 @@ START_TEST(raft_user__nothing_before_all_servers_know)
 {
     struct machine *machine = create();
     u64 digest = machine->ops->digest(machine);
-    context.level = KV_LEVEL_USERS - 1;
+    context.level = FEATURE_USERS - 1;
     ck_assert_str_eq(tell(machine, "raft.user set bob on"),
                      "-ERR not all servers of this cluster know this command yet");
     ck_assert_uint_eq(machine->ops->digest(machine), digest);

@@ -111,7 +111,7 @@ END_TEST
 static i64 run_at(struct machine *machine, u64 index, enum kv_command command, const char *revision,
                   const char *value)
 {
-    const struct machine_context now = {.id = {1, index}, .time_ns = 1, .level = KV_LEVEL_LIVES};
+    const struct machine_context now = {.id = {1, index}, .time_ns = 1, .level = FEATURE_LIVES};
     const struct kv_argument arguments[3] = {{(const u8 *)"a", 1},
                                              {(const u8 *)revision, (u32)strlen(revision)},
                                              {(const u8 *)value, (u32)strlen(value)}};
@@ -154,7 +154,7 @@ END_TEST
 START_TEST(kv_apply__newer_commands_wait_for_the_level)
 {
     static const struct machine_context before = {
-        .id = {1, 1}, .time_ns = 1, .level = KV_LEVEL_LIVES - 1};
+        .id = {1, 1}, .time_ns = 1, .level = FEATURE_LIVES - 1};
     struct kv_argument words[8];
     for (size_t i = 0; i < ARRAY_LENGTH(words); i++)
         words[i] = (struct kv_argument){(const u8 *)"a1234567" + i, 1};

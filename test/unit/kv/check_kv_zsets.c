@@ -75,7 +75,7 @@ START_TEST(cost__a_refused_command_changes_nothing)
         ck_assert_ptr_nonnull(strstr(run_extended(machine, costly[i]), "-ERR not executed"));
         ck_assert_uint_eq(machine->ops->digest(machine), digest);
     }
-    context.level = KV_LEVEL_QUOTAS; /* from the next level on, it pays for the one that remains */
+    context.level = FEATURE_QUOTAS; /* from the next level on, it pays for the one that remains */
     ck_assert_ptr_nonnull(strstr(run_extended(machine, "zremrangebyrank z 1 -1"), "-ERR not exec"));
     ck_assert_uint_eq(machine->ops->digest(machine), digest);
     ck_assert_str_eq(run_extended(machine, "zintercard 2 z z limit 10"), ":10");

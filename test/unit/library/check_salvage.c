@@ -125,7 +125,7 @@ static void must_hold(const struct salvage *salvage, const char *value)
     buffer_init(&answer);
     size_t size = kv_command_size(&key, 1);
     kv_command_encode(&limits, KV_GET, &key, 1, buffer_reserve(&command, size));
-    const struct machine_context context = {.level = KV_LEVEL_LIVES};
+    const struct machine_context context = {.level = FEATURE_LIVES};
     salvage->machine->ops->read(salvage->machine, &context, command.data, size, &answer);
     int length = snprintf(expected, sizeof(expected), "$%zu\r\n%s\r\n", strlen(value), value);
     ck_assert_uint_eq(answer.size, (size_t)length);

@@ -48,7 +48,7 @@ START_TEST(judge__a_lease_that_ends_early)
     struct machine *machine = leader->server->machine;
     const struct machine_context later = {.id = log_last(&leader->server->raft.log),
                                           .time_ns = UINT64_MAX / 2,
-                                          .level = KV_LEVEL_LIVES};
+                                          .level = FEATURE_LIVES};
     struct process *before = process_enter(&cluster->world, leader->process);
     leader->witness.inner->pass_time(machine, &later);
     model_pass_time(&cluster->checks.acknowledged.model, &later); /* or the oracle fails first */

@@ -39,7 +39,7 @@ static struct model_answer admit(const struct model *model, enum kv_command code
 
 static struct model_answer raft_maxmemory(struct model *model, const struct model_call *call)
 {
-    if (model->now.level < KV_LEVEL_QUOTAS)
+    if (model->now.level < FEATURE_QUOTAS)
         return model_error("ERR");
     bool automatic = kv_word_is(&call->arguments[0], "auto");
     model->maxmemory = automatic ? MAXMEMORY_AUTO : model_argument(call, 0);
@@ -108,7 +108,7 @@ static struct model_answer raft_do(struct model *model, const struct model_call 
 
 static struct model_answer raft_user(struct model *model, const struct model_call *call)
 {
-    if (model->now.level < KV_LEVEL_USERS)
+    if (model->now.level < FEATURE_USERS)
         return model_error("ERR");
     u32 user = crc32c(0, call->arguments[1].data, call->arguments[1].size);
     u32 *slot = model_user(model, user);
@@ -168,7 +168,7 @@ static bool is_script(const struct model_call *call, enum model_script script)
 /* Stores the value after its big-endian size, and returns that size read as little-endian. */
 static struct model_answer eval_pack(struct model *model, const struct model_call *call)
 {
-    if (model->now.level < KV_LEVEL_LIBRARIES)
+    if (model->now.level < FEATURE_LIBRARIES)
         return model_error("ERR");
     struct model_answer admitted = admit(model, KV_SET);
     if (admitted.refused)
@@ -189,7 +189,7 @@ static struct model_answer eval_pack(struct model *model, const struct model_cal
 /* The estimate itself is not specified, but it is at least the size of the value. */
 static struct model_answer eval_usage(struct model *model, const struct model_call *call)
 {
-    if (model->now.level < KV_LEVEL_LIBRARIES)
+    if (model->now.level < FEATURE_LIBRARIES)
         return model_error("ERR");
     const struct model_item *item = model_item(model, &call->arguments[2]);
     return model_number(item->value != NULL ? (i64)item->value_size : MODEL_NULL);
@@ -202,7 +202,7 @@ static struct model_answer eval_scan(struct model *model)
     for (u8 name[] = "api1"; name[3] <= '9'; name[3]++) {
         const struct model_item *item = model_item(model, &(const struct kv_argument){name, 4});
         bool is_on_page = XXH3_64bits(item->key, item->key_size) >> 63 != 0;
-        if (item->value != NULL && (is_on_page || model->now.level < KV_LEVEL_LIBRARIES))
+        if (item->value != NULL && (is_on_page || model->now.level < FEATURE_LIBRARIES))
             keys = model_answer_add(keys, crc32c(0, item->key, item->key_size));
     }
     return model_number(model_answer_add(model_answer_add(0, crc32c(0, "0", 1)), keys));
@@ -237,7 +237,7 @@ static struct model_answer execute(struct model *model, const u8 *command, size_
     call.wall_us = kv_origin_of(command).wall_us;
     call.user = user.size > 0 ? crc32c(0, user.data, user.size) : 0;
     model_reserve(model);
-    if (model->now.level < KV_LEVEL_LIVES && call.code > KV_FLUSHALL &&
+    if (model->now.level < FEATURE_LIVES && call.code > KV_FLUSHALL &&
         (call.code == KV_WATCH || kv_command_info(call.code)->writes))
         return model_error("ERR");
     if (call.code == KV_EVAL)
@@ -257,13 +257,13 @@ static struct model_answer execute(struct model *model, const u8 *command, size_
 
 struct model_answer model_apply(struct model *model, const u8 *command, size_t size)
 {
-    if (command[0] == KV_EXTENDED && model->now.level < KV_LEVEL_QUOTAS)
+    if (command[0] == KV_EXTENDED && model->now.level < FEATURE_QUOTAS)
         return model_error("ERR");
     if (!kv_transaction_is(command, size)) {
         struct model_answer admitted = admit(model, kv_opcode_of(command));
         return admitted.refused ? admitted : execute(model, command, size);
     }
-    if (model->now.level < KV_LEVEL_LIVES)
+    if (model->now.level < FEATURE_LIVES)
         return model_error("ERR");
     size_t at = kv_transaction_first(command, size);
     struct kv_argument part;

@@ -61,7 +61,7 @@ struct model {
     u64 maxmemory;      /* set by RAFT.MAXMEMORY */
     struct quota quota; /* logged by the leader; the caller sets it */
 
-    /* Before KV_LEVEL_LIBRARIES, a removal aborts a WATCH on any missing key of its group. Later
+    /* Before FEATURE_LIBRARIES, a removal aborts a WATCH on any missing key of its group. Later
      * ones do so only after 16,384 more (server/kv/kv_removals.h), which no simulated WATCH sees.
      */
     u64 removed[MODEL_KEY_GROUPS]; /* index of the latest removal */

@@ -333,7 +333,7 @@ static const struct {
 
 bool model_is_too_new(const struct model *model, enum kv_command code)
 {
-    return commands[code].execute != NULL && model->now.level < KV_LEVEL_QUOTAS;
+    return commands[code].execute != NULL && model->now.level < FEATURE_QUOTAS;
 }
 
 struct model_answer model_collection_command(struct model *model, const struct model_call *call)

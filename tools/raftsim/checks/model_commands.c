@@ -29,7 +29,7 @@ static void replace(struct model *model, struct model_item *item, const struct k
 static void change_expiry(struct model *model, struct model_item *item, u64 end_ns, u64 session)
 {
     model_set_expiry(model, item, end_ns, session);
-    if (model->now.level >= KV_LEVEL_QUOTAS)
+    if (model->now.level >= FEATURE_QUOTAS)
         item->modified = model->now.id.index;
 }
 
@@ -85,11 +85,11 @@ static struct model_answer set(struct model *model, const struct model_call *cal
             wanted = (item->value == NULL) == kv_word_is(option, "nx");
         }
     }
-    if (end_ns != 0 && model->now.level < KV_LEVEL_LIVES)
+    if (end_ns != 0 && model->now.level < FEATURE_LIVES)
         return model_error("ERR");
     if (session != 0) {
         struct model_answer error = model_error("ERR");
-        if (model->now.level < KV_LEVEL_QUOTAS ||
+        if (model->now.level < FEATURE_QUOTAS ||
             model_use_session(model, call->user, session, &error) == NULL)
             return error;
     }

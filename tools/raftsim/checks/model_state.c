@@ -116,7 +116,7 @@ static void store(struct model *model, struct model_item *item, u32 offset,
 
 void model_touch(struct model *model, struct model_item *item)
 {
-    item->revision = model->now.level >= KV_LEVEL_LIVES ? model->now.id.index : 1;
+    item->revision = model->now.level >= FEATURE_LIVES ? model->now.id.index : 1;
     item->modified = item->revision;
     note_change(model, item);
 }
@@ -163,7 +163,7 @@ bool model_remove(struct model *model, struct model_item *item)
         return false;
     drop_value(model, item);
     item->removed = model->now.id.index;
-    if (model->now.level < KV_LEVEL_LIBRARIES)
+    if (model->now.level < FEATURE_LIBRARIES)
         model->removed[model_group(item)] = model->now.id.index;
     note_change(model, item);
     return true;
@@ -193,7 +193,7 @@ u32 *model_user(struct model *model, u32 user)
 
 bool model_knows_user(struct model *model, u32 user, struct model_answer *error)
 {
-    bool supported = model->now.level >= KV_LEVEL_OWNERS;
+    bool supported = model->now.level >= FEATURE_OWNERS;
     if (user == 0 || (supported && (!model->has_users || model_user(model, user) != NULL)))
         return true;
     *error = model_error(supported ? "NOPERM" : "ERR");

@@ -71,7 +71,7 @@ static const char *const rare_scripts[] = {
     "raft.maxmemory T;rpush log V;sadd set M;lpop log;raft.maxmemory auto",
 };
 
-/* Lua scripts whose result changes at KV_LEVEL_LIBRARIES. */
+/* Lua scripts whose result changes at FEATURE_LIBRARIES. */
 static const char *const library_scripts[] = {
     "eval @4 1 K V;eval @5 1 K;get K",
     "set K V px T;eval @6 0;del L;eval @5 1 L;eval @6 0",
@@ -224,7 +224,7 @@ void workload_start(struct cluster *cluster, u64 per_second, u64 duration_ns)
     struct actor *actors = sim_alloc_zero(CLIENTS, sizeof(*actors));
     u64 padding_max = rng_chance(&cluster->load_rng, 1, 3) ? PADDING_MAX : 0;
     /* Always in the upgrade from the only level that has scripts and lacks these features. */
-    bool uses_libraries = cluster->config.feature == KV_LEVEL_QUOTAS ||
+    bool uses_libraries = cluster->config.feature == FEATURE_QUOTAS ||
                           world_stream(&cluster->world, "libraries", 0) % 4 == 0;
     cluster_keep(cluster, actors);
     for (u32 i = 0; i < CLIENTS; i++) {
