@@ -40,8 +40,10 @@ static bool snapshot_frees_space(const struct server *server)
         raft->snapshot.size > 2 * raft->usage.used_bytes + budget->free_bytes &&
         raft->last_applied > raft->snapshot.last.index)
         return true;
+    /* A snapshot that ends with the segment may have been taken while that was the newest one. */
     u64 end = storage_oldest_segment_end(server->storage);
-    return raft->snapshot.last.index < end && end <= raft->last_applied;
+    return raft->snapshot.last.index <= end && end <= raft->last_applied &&
+           raft->snapshot.last.index < raft->last_applied;
 }
 
 /* A server that a quorum has left behind keeps its free space for a snapshot. */
