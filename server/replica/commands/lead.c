@@ -213,7 +213,7 @@ void lead_give_up_transfer(struct server *server, struct leader_pending *lead,
     take_held(server, lead, now_ns);
 }
 
-/* Forwarded commands stay: they time out on the server that forwarded them. */
+/* Forwarded writes stay, in the order of their stream: they time out where they came from. */
 static void fail_overdue(struct server *server, struct command_list *commands,
                          enum command_failure why, u64 now_ns)
 {
@@ -221,7 +221,8 @@ static void fail_overdue(struct server *server, struct command_list *commands,
     struct command *command;
     *commands = (struct command_list){0};
     while ((command = command_list_take(&waiting)) != NULL) {
-        if (command->forwarded || now_ns < command->arrived_ns + server->options.forward_timeout_ns)
+        if ((command->forwarded && commands != &server->lead->reads) ||
+            now_ns < command->arrived_ns + server->options.forward_timeout_ns)
             command_list_put(commands, command);
         else
             server_fail(server, command, why);
@@ -257,9 +258,23 @@ static void fail_blocked(struct server *server, struct leader_pending *lead, u64
     fail_overdue(server, &lead->held, why, now_ns);
 }
 
+/* Heartbeats keep a leader in place even if nothing commits, so every command has a deadline. It is
+ * compared with the time of the previous check: after a pause, the replies are read first. */
+static void time_out_commands(struct server *server, struct leader_pending *lead, u64 now_ns)
+{
+    u64 checked_ns = lead->deadlines_checked_ns;
+    if (now_ns < checked_ns + server->raft.heartbeat_ns)
+        return;
+    lead->deadlines_checked_ns = now_ns;
+    fail_overdue(server, &lead->writes, COMMAND_UNKNOWN_OUTCOME, checked_ns);
+    fail_overdue(server, &lead->reads, COMMAND_UNKNOWN_OUTCOME, checked_ns);
+    fail_overdue(server, &lead->held, COMMAND_UNKNOWN_OUTCOME, checked_ns);
+}
+
 void lead_look_for_room(struct server *server, struct leader_pending *lead, u64 now_ns)
 {
     fail_blocked(server, lead, now_ns);
+    time_out_commands(server, lead, now_ns);
     if (!lead->awaits_room)
         return;
     lead_begin_pile(server, lead);

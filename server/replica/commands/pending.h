@@ -39,6 +39,7 @@ struct leader_pending {
                                * on) */
     bool awaits_session;      /* the same for the session of this start */
     u64 room_retry_ns;        /* when to look for it again */
+    u64 deadlines_checked_ns; /* when overdue commands were last looked for; 0: never */
     bool short_of_room;       /* a write found no room since the last look */
 };
 

@@ -545,4 +545,25 @@ START_TEST(lead_look_for_room__fails_commands_that_full_followers_block)
 }
 END_TEST
 
+START_TEST(lead_look_for_room__times_out_commands_that_nothing_commits)
+{
+    begin_leading("1");
+    struct command *write = numbered(command_of('A', COMMAND_WRITE, 1, "x"), 1);
+    struct command *read = command_of('A', COMMAND_READ, 2, "y");
+    write->arrived_ns = read->arrived_ns = begun_ns;
+    take(write);
+    take(read);
+    server->options.forward_timeout_ns = NS_PER_S;
+    server->raft.heartbeat_ns = NS_PER_MS;
+    u64 late_ns = begun_ns + 10 * NS_PER_S;
+    lead_look_for_room(server, &lead, late_ns); /* after a pause, replies may be waiting */
+    ck_assert_uint_eq(lead.writes.count + lead.reads.count, 2);
+    lead_look_for_room(server, &lead, late_ns + server->raft.heartbeat_ns);
+    ck_assert_uint_eq(lead.writes.count + lead.reads.count, 0);
+    ck_assert_ptr_nonnull(strstr(tape, "A1:-TIMEOUT"));
+    ck_assert_ptr_nonnull(strstr(tape, "A2:-TIMEOUT"));
+    end_leading();
+}
+END_TEST
+
 UNIT_MAIN("lead")
