@@ -168,6 +168,8 @@ void election_count(struct raft *raft, struct election *election, const struct m
         /* What was refused before may be granted now: an earlier try's refusal says nothing. */
         if (pre_vote == election->pre_vote && reply->call >= election->first_call)
             ballot->refused |= bit;
+    } else if (!trust_counts(raft, reply->from)) {
+        return; /* or it would count once the original directory has returned */
     } else if (pre_vote) {
         if (ballot->pre_votes_ns != 0 && reply->call >= ballot->pre_votes_call)
             ballot->pre_votes |= bit;

@@ -485,6 +485,8 @@ void replicate_anew(struct raft *raft, struct progress *progress)
 {
     progress->catch_up = (struct catch_up){0};
     progress->match_index = 0;
+    progress->round_acked = 0;
+    progress->leased_until_ns = 0;
     progress->lost_acked = false;
     progress->no_space = false;
     progress->reading = 0;

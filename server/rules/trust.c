@@ -138,6 +138,20 @@ static struct known_peer *get_acquainted(struct raft *raft, server_id peer, u64 
     return met;
 }
 
+/* A server shows only readmissions that are committed. One that this server's log lacks replaces
+ * whatever was known of the peer before. Returns whether there was one. */
+static bool believe_later_readmission(const struct raft *raft, struct known_peer *met)
+{
+    const struct member *member = configuration_member(&raft->configuration, met->id);
+    u64 logged = member != NULL ? member->readmission.entry.index : 0;
+    if (met->shown.readmitted <= u64_max(logged, met->readmitted))
+        return false;
+    (void)remember(met, &met->shown);
+    met->lost_entries = false;
+    met->readmitted = met->shown.readmitted;
+    return true;
+}
+
 struct meeting trust_meet(struct raft *raft, server_id peer, const struct identity *shown)
 {
     struct meeting meeting = {.distrust = DISTRUST_NONE};
@@ -148,12 +162,13 @@ struct meeting trust_meet(struct raft *raft, server_id peer, const struct identi
     bool same_start =
         directory_before == shown->directory_id && met->shown.start_count == shown->start_count;
     met->shown = *shown;
+    meeting.remember = believe_later_readmission(raft, met);
     meeting.distrust = met->distrust = judge(raft, met);
     /* Of a directory that lost entries the starts are believed all the same: it is told from one
      * that is put back in its place. */
     if (meeting.distrust != DISTRUST_OTHER_DIRECTORY && meeting.distrust != DISTRUST_SET_BACK &&
         !is_superseded(met, configuration_member(&raft->configuration, peer)))
-        meeting.remember = remember(met, shown);
+        meeting.remember |= remember(met, shown);
     met->knows = shown->non_voter;
     met->told_ns = 0;
     met->changed = false;
@@ -218,10 +233,12 @@ struct meeting trust_heard(struct raft *raft, server_id peer, u64 readmitted)
     met->shown.readmitted = readmitted;
     met->shown.non_voter = met->knows = false; /* whatever it was told before is over */
     enum distrust before = met->distrust;
+    bool believed = believe_later_readmission(raft, met);
     met->distrust = judge(raft, met);
     count_distrusted(&raft->trust);
     bool changed = met->distrust != before;
-    return (struct meeting){.distrust = met->distrust, .changed = changed, .anew = changed};
+    return (struct meeting){
+        .distrust = met->distrust, .remember = believed, .changed = changed, .anew = changed};
 }
 
 /* What a committed entry says of the others needs no memory of one's own any more. */
@@ -297,6 +314,9 @@ enum own_standing trust_settle(struct raft *raft)
     }
     const struct member *member = configuration_member(configuration, raft->self);
     if (member != NULL && own->directory_id != 0 && member->directory_id != 0) {
+        /* Saved ahead of the log, the vote would survive a crash that the entries do not. */
+        if (is_readmitted(own, member) && raft->log.durable_index < member->readmission.entry.index)
+            return STANDING_SAME;
         if (is_readmitted(own, member))
             return take_readmission(raft, &member->readmission);
         if (member->directory_id != own->directory_id && !own->non_voter &&

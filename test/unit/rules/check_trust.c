@@ -469,4 +469,53 @@ START_TEST(trust_settle__the_committed_log_outranks_the_directory_met_first)
 }
 END_TEST
 
+/* ---- directories that come and go ---- */
+
+START_TEST(election_count__a_substitute_does_not_vote_for_the_original)
+{
+    raft_of(&raft, 3, 1, "1 1");
+    struct election election;
+    (void)meet(2, start_of(7, 100, 1));
+    election_begin(&raft, &election, false);
+    ck_assert_int_eq(meet(2, start_of(8, 200, 1)).distrust, DISTRUST_OTHER_DIRECTORY);
+    struct message vote = {.kind = MESSAGE_REQUEST_VOTE_REPLY,
+                           .from = 2,
+                           .call = election.first_call,
+                           .as.vote_reply.granted = true};
+    election_count(&raft, &election, &vote);
+    ck_assert_int_eq(meet(2, start_of(7, 100, 2)).distrust, DISTRUST_NONE);
+    ck_assert(!election_is_won(&raft));
+    election_count(&raft, &election, &vote);
+    ck_assert(election_is_won(&raft));
+    release();
+}
+END_TEST
+
+START_TEST(replicate_anew__forgets_read_rounds_and_leases)
+{
+    lead(3, "1", 2);
+    peer(2)->round_acked = 5;
+    peer(2)->leased_until_ns = UINT64_MAX;
+    ck_assert_uint_eq(reads_confirmed_round(&raft, &leadership), 5);
+    replicate_anew(&raft, peer(2));
+    ck_assert_uint_eq(reads_confirmed_round(&raft, &leadership), 0);
+    ck_assert_uint_eq(peer(2)->leased_until_ns, 0);
+    release();
+}
+END_TEST
+
+START_TEST(trust_meet__a_readmission_that_the_log_lacks_replaces_the_old_directory)
+{
+    raft_of(&raft, 3, 1, "1 1");
+    (void)meet(2, start_of(7, 100, 1));
+    struct identity readmitted = start_of(8, 200, 2);
+    readmitted.readmitted = 9;
+    struct meeting meeting = meet(2, readmitted);
+    ck_assert(meeting.distrust == DISTRUST_NONE && meeting.remember && meeting.anew);
+    ck_assert_int_eq(meet(2, start_of(7, 100, 2)).distrust, DISTRUST_OTHER_DIRECTORY);
+    ck_assert_int_eq(meet(2, start_of(8, 200, 1)).distrust, DISTRUST_SET_BACK);
+    release();
+}
+END_TEST
+
 UNIT_MAIN("trust")
