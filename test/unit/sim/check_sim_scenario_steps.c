@@ -483,11 +483,11 @@ END_TEST
 
 START_TEST(expectations__mistakes)
 {
-    refuses("expect rain",
-            "t.scn:1: \"rain\" cannot be expected, expected leader, state, term, "
-            "answer, value, committed, commit, log, log-bytes, members, learners, "
-            "snapshot, said, stopped, "
-            "unrecognised, diverged, disputed, agree, linearizable, messages or bytes");
+    refuses("expect rain", "t.scn:1: \"rain\" cannot be expected, expected leader, state, term, "
+                           "answer, value, committed, commit, log, log-bytes, members, learners, "
+                           "snapshot, said, stopped, "
+                           "unrecognised, diverged, disputed, agree, linearizable, available, "
+                           "replied, messages or bytes");
     refuses("not crash 1", "t.scn:1: \"crash\" is out of place, expected \"expect\"");
     refuses("expect leader", "t.scn:1: the line ends too early, expected servers");
     refuses("expect state 1 king",

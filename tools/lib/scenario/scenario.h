@@ -209,6 +209,8 @@ struct scenario_command {
     X(DISPUTED, "disputed")         \
     X(AGREE, "agree")               \
     X(LINEARIZABLE, "linearizable") \
+    X(AVAILABLE, "available")       \
+    X(REPLIED, "replied")           \
     X(MESSAGES, "messages")         \
     X(BYTES, "bytes")
 

@@ -218,6 +218,8 @@ bool parse_expectation(struct line_reader *reader, struct expectation *expectati
         [EXPECT_DISPUTED] = {"disputed", parse_who},
         [EXPECT_AGREE] = {"agree", parse_nothing},
         [EXPECT_LINEARIZABLE] = {"linearizable", parse_nothing},
+        [EXPECT_AVAILABLE] = {"available", parse_nothing},
+        [EXPECT_REPLIED] = {"replied", parse_nothing},
         [EXPECT_MESSAGES] = {"messages", parse_messages},
         [EXPECT_BYTES] = {"bytes", parse_messages},
     };
@@ -231,6 +233,7 @@ bool parse_expectation(struct line_reader *reader, struct expectation *expectati
         reader,
         "\"%s\" cannot be expected, expected leader, state, term, answer, "
         "value, committed, commit, log, log-bytes, members, learners, snapshot, said, stopped, "
-        "unrecognised, diverged, disputed, agree, linearizable, messages or bytes",
+        "unrecognised, diverged, disputed, agree, linearizable, available, replied, messages or "
+        "bytes",
         line_peek(reader));
 }

@@ -73,7 +73,7 @@
  *               | "stopped" , servers , [ quoted ]
  *               | "unrecognised" , servers , [ "on" , servers ]
  *               | ( "diverged" | "disputed" ) , servers
- *               | "agree" | "linearizable"
+ *               | "agree" | "linearizable" | "available" | "replied"
  *               | ( "messages" | "bytes" ) , arrow , kind , comparison ;
  *   comparison  = ( ">=" | "<=" | "=" | "<" | ">" ) , number ;
  *
@@ -96,7 +96,7 @@
  *
  * Where words follow one another without "," in this grammar, no blank stands between them.
  * In `at` and `after` nothing may stand that lets time pass: elect, chaos, `expect value` through
- * the leader, `expect linearizable`. */
+ * the leader, `expect linearizable`, `expect available`, `expect replied`. */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -380,6 +380,8 @@ static bool parse_timed(struct parser *parser, struct statement *statement)
         return false;
     const struct expectation *expectation = &inner->expectation;
     bool waits = inner->kind == STATEMENT_ELECT || inner->kind == STATEMENT_CHAOS ||
+                 (inner->kind == STATEMENT_EXPECT &&
+                  (expectation->kind == EXPECT_AVAILABLE || expectation->kind == EXPECT_REPLIED)) ||
                  (inner->kind == STATEMENT_EXPECT && expectation->kind == EXPECT_VALUE &&
                   server_list_is_empty(&expectation->who));
     return !waits ||

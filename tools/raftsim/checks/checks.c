@@ -131,10 +131,8 @@ static void machines_agree(struct cluster *cluster, const struct sim_server *ser
     if (server->corrupted)
         return;
     diverge_check(cluster, server->id);
-    const struct machine *machine = server->server->machine;
-    u64 digest = machine->ops->digest(machine) ^ sessions_digest(&server->server->raft.sessions);
+    u64 digest = checks_state_digest(server);
     u64 *known = checks_digest(&cluster->checks, index);
-    digest += digest == 0; /* 0 means that none was seen */
     if (*known != 0 && *known != digest)
         cluster_fail(cluster, "state machine safety", cluster_set_of(server->id),
                      "server %u has applied all through entry " U64

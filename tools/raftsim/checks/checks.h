@@ -11,6 +11,7 @@
 #include "server/rules/message.h"
 #include "server/rules/raft.h"
 #include "tools/raftsim/checks/acknowledged.h"
+#include "tools/raftsim/checks/bounded_commands.h"
 #include "tools/raftsim/checks/causes.h"
 #include "tools/raftsim/checks/healthy.h"
 #include "tools/raftsim/checks/oracle.h"
@@ -69,6 +70,7 @@ struct judged {
     bool recovering;       /* it has been started, and not yet looked at */
     bool forgiven;         /* its disk was wiped: it may have forgotten */
     bool damaged;          /* its disk was: it may lack entries as long as it knows that it does */
+    bool ever_damaged;     /* at any time in this run */
     bool damaged_in_start; /* the same, when it may have read that already */
     bool resetting;        /* a snapshot has overtaken its log, and the disk may not know yet that
                               the log begins anew: without the file it would be the one before */
@@ -109,8 +111,10 @@ struct checks {
     struct oracle oracle;
     struct causes causes[CLUSTER_SERVERS_MAX + 1];
     struct healthy healthy;
-    u64 well_since_ns; /* nothing stands in the way of a leader since then; TIME_NEVER: it does */
-    u64 progress_ns;   /* when there last was a leader with an entry of its own committed */
+    struct bounded_commands bounded[CLUSTER_SERVERS_MAX + 1];
+    u32 known_disputes; /* availability checks that ended with AVAILABILITY_KNOWN_DISPUTE */
+    u64 well_since_ns;  /* nothing stands in the way of a leader since then; TIME_NEVER: it does */
+    u64 progress_ns;    /* when there last was a leader with an entry of its own committed */
     u64 snapshot_bytes_max; /* the furthest that snapshot transfers have come since well_since_ns */
     u64 entries_max;        /* the same of the followers' logs, summed */
     bool liveness_off;

@@ -111,6 +111,13 @@ u32 checks_record_crc(const struct sim_server *server, u64 index, bool *known)
     return load_u32(entry.payload - RECORD_HEADER_SIZE);
 }
 
+u64 checks_state_digest(const struct sim_server *server)
+{
+    const struct machine *machine = server->server->machine;
+    u64 digest = machine->ops->digest(machine) ^ sessions_digest(&server->server->raft.sessions);
+    return digest + (digest == 0);
+}
+
 /* ---- promises ---- */
 
 void checks_note_saved(const struct sim_server *server, struct judged *judged)
@@ -176,7 +183,7 @@ void checks_forgive(struct cluster *cluster, struct sim_server *server)
 void checks_damaged(struct cluster *cluster, struct sim_server *server)
 {
     struct judged *judged = &cluster->checks.servers[server->id];
-    judged->damaged = true;
+    judged->damaged = judged->ever_damaged = true;
     judged->damaged_in_start = judged->recovering;
 }
 

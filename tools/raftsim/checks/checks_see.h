@@ -27,6 +27,9 @@ void checks_set_log(const struct checks *checks, struct judged *judged, const st
 /* The checksum of the record at `index`, if the server has it in memory. */
 u32 checks_record_crc(const struct sim_server *server, u64 index, bool *known);
 
+/* Of a live server's machine and sessions, as `digests` holds it. Never 0. */
+u64 checks_state_digest(const struct sim_server *server);
+
 /* Looks whether the metadata in memory is what is on the platter, and notes it if so. */
 void checks_note_saved(const struct sim_server *server, struct judged *judged);
 

@@ -297,6 +297,7 @@ static struct command *command_of(struct sim_server *server, struct client_call 
     command->owner = connection->owner;
     command->slot = call->serial;
     command->arrived_ns = skewed_clock_local_ns(&server->clock, cluster->world.now_ns);
+    call->submitted_ns = command->arrived_ns;
     return command;
 }
 

@@ -36,15 +36,19 @@ bool network_is_faulty(const struct cluster *cluster)
     return links_are_faulty(cluster, everybody(cluster));
 }
 
+bool link_is_faulty(const struct link *link)
+{
+    return link->cut || link->stalled || link->loss_ppm != 0 || link->duplicate_ppm != 0 ||
+           link->reorder_ppm != 0 || link->corrupt_ppm != 0 || link->full_ppm != 0 ||
+           link->malformed_ppm != 0 || link->held_kinds != 0 ||
+           link->latency.max_ns > link->cluster->config.latency.max_ns;
+}
+
 bool links_are_faulty(const struct cluster *cluster, cluster_set among)
 {
-    const struct cluster_range *usual = &cluster->config.latency;
     FOR_LINKS(cluster, link, among, among)
     {
-        if (link->cut || link->stalled || link->loss_ppm != 0 || link->duplicate_ppm != 0 ||
-            link->reorder_ppm != 0 || link->corrupt_ppm != 0 || link->full_ppm != 0 ||
-            link->malformed_ppm != 0 || link->held_kinds != 0 ||
-            link->latency.max_ns > usual->max_ns)
+        if (link_is_faulty(link))
             return true;
     }
     return false;

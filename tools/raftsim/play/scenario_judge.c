@@ -4,6 +4,8 @@
  * whether it holds or not: with `not expect` the contrary is told. */
 #include <inttypes.h>
 
+#include "tools/raftsim/checks/availability.h"
+#include "tools/raftsim/checks/bounded_commands.h"
 #include "tools/raftsim/faults/diverge.h"
 #include "tools/raftsim/play/scenario_player.h"
 
@@ -228,7 +230,8 @@ static bool judge_value_on(struct player *player, const struct expectation *expe
 
 bool player_must_read(const struct expectation *expectation)
 {
-    return expectation->kind == EXPECT_VALUE && server_list_is_empty(&expectation->who);
+    return expectation->kind == EXPECT_AVAILABLE || expectation->kind == EXPECT_REPLIED ||
+           (expectation->kind == EXPECT_VALUE && server_list_is_empty(&expectation->who));
 }
 
 static bool reader_is_idle(void *context)
@@ -239,6 +242,8 @@ static bool reader_is_idle(void *context)
 bool player_reads(struct player *player, const struct expectation *expectation, u64 deadline_ns,
                   struct buffer *why)
 {
+    if (expectation->kind != EXPECT_VALUE)
+        return player_holds(player, expectation, why);
     struct client_request request = {.op = CLIENT_GET, .key = expectation->key};
     u64 patience_ns = cluster_now_ns(player->cluster) + 2 * CLIENT_TIMEOUT_MS * NS_PER_MS;
     client_send(player->reader, &request);
@@ -413,6 +418,13 @@ static bool judge_members(struct player *player, const struct expectation *expec
     return false;
 }
 
+static bool judge_available(struct player *player, struct buffer *why)
+{
+    enum availability result = availability_check(player->cluster);
+    buffer_append_string(why, availability_text(result));
+    return result == AVAILABILITY_SERVED;
+}
+
 static bool judge(struct player *player, const struct expectation *expectation, struct buffer *why)
 {
     switch (expectation->kind) {
@@ -449,6 +461,11 @@ static bool judge(struct player *player, const struct expectation *expectation, 
         return cluster_agrees(player->cluster, why);
     case EXPECT_LINEARIZABLE:
         return cluster_is_linearizable(player->cluster, why);
+    case EXPECT_AVAILABLE:
+        return judge_available(player, why);
+    case EXPECT_REPLIED:
+        buffer_append_string(why, "every command has its reply");
+        return bounded_commands_await(player->cluster);
     case EXPECT_MESSAGES:
     case EXPECT_BYTES:
         return judge_messages(player, expectation, why);

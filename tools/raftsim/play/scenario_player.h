@@ -47,7 +47,7 @@ void player_act(struct player *player, const struct statement *statement, bool w
 bool player_holds(struct player *player, const struct expectation *expectation, struct buffer *why);
 /* Whether judging it needs a command, so that time passes. */
 bool player_must_read(const struct expectation *expectation);
-/* Judges `value` through the leader; time passes, at most until `deadline_ns`. */
+/* Judges such an expectation. A read of `value` ends by `deadline_ns`. */
 bool player_reads(struct player *player, const struct expectation *expectation, u64 deadline_ns,
                   struct buffer *why);
 /* An expectation held: what is counted since the last one is counted from now. */

@@ -230,9 +230,10 @@ struct client_call {
     u64 serial; /* of the client's command */
     server_id to;
     u64 incarnation;
-    bool alone;     /* the client had nothing else in flight */
-    u64 connection; /* that it arrived on */
-    u32 operation;  /* its ID in the ledger; 0: none */
+    bool alone;       /* the client had nothing else in flight */
+    u64 connection;   /* that it arrived on */
+    u64 submitted_ns; /* by the server's clock, once it is no longer held */
+    u32 operation;    /* its ID in the ledger; 0: none */
     struct asked *request;
 };
 
@@ -420,6 +421,7 @@ bool sim_server_is_live(const struct sim_server *server);
 bool shortages_last(const struct sim_server *server);
 /* Whether any link has a fault. */
 bool network_is_faulty(const struct cluster *cluster);
+bool link_is_faulty(const struct link *link);
 bool links_are_faulty(const struct cluster *cluster, cluster_set among);
 /* When the round began that appended last; that is now, where nothing takes time. */
 u64 timed_round_ns(const struct sim_server *server);

@@ -1,0 +1,227 @@
+/* availability.c - see availability.h. */
+#include "tools/raftsim/checks/availability.h"
+
+#include <string.h>
+
+#include "tools/raftsim/checks/checks_see.h"
+
+enum { RETRY_MS = 50 };
+
+/* ---- the majority ---- */
+
+/* A state that cannot be compared with an intact server's counts as corrupt. */
+static bool has_corrupt_state(const struct cluster *cluster, const struct sim_server *server)
+{
+    const struct checks *checks = &cluster->checks;
+    if (!server->corrupted)
+        return false;
+    if (server->server == NULL || server->server->snapshot.state_freed)
+        return true;
+    u64 slot = checks_slot(checks, server->server->raft.last_applied);
+    return slot >= checks->digest_capacity || checks->digests[slot] != checks_state_digest(server);
+}
+
+/* Whether a configuration that may be in force names another directory for this server, or a
+ * readmission that the server has yet to complete. */
+static bool is_excluded_by_log(const struct cluster *cluster, const struct sim_server *server)
+{
+    if (server->server == NULL)
+        return false;
+    const struct identity *own = &server->server->raft.trust.own;
+    for (server_id id = 1; id <= cluster->count; id++) {
+        const struct server *holder = cluster->servers[id].server;
+        if (holder == NULL || cluster->servers[id].stray ||
+            holder->raft.configuration.index < cluster->members.index)
+            continue;
+        const struct member *member = configuration_member(&holder->raft.configuration, server->id);
+        if (member != NULL && member->directory_id != 0 &&
+            (member->directory_id != own->directory_id ||
+             member->readmission.entry.index > own->readmitted))
+            return true;
+    }
+    return false;
+}
+
+static bool is_intact(const struct cluster *cluster, server_id id)
+{
+    const struct sim_server *server = &cluster->servers[id];
+    const struct judged *judged = &cluster->checks.servers[id];
+    bool repairing = judged->damaged || (judged->ever_damaged && judged->owed.index != 0);
+    return server->state == PROCESS_RUNNING && !server->asked_to_stop &&
+           sim_host_is_healthy(server) && server->disk.size == 0 && !server->stray &&
+           !server->swapped && !judged->lost && !judged->forgiven && !repairing &&
+           !has_corrupt_state(cluster, server) && !is_excluded_by_log(cluster, server);
+}
+
+/* Uninitialised servers wait for the one that bootstraps the cluster. */
+static bool could_serve(const struct cluster *cluster, cluster_set set)
+{
+    bool has_log = false;
+    for (cluster_set rest = set; rest != 0; rest &= rest - 1)
+        has_log = has_log || cluster->checks.servers[cluster_set_first(rest)].last_index > 0;
+    return has_log && members_could_lead(cluster, set);
+}
+
+/* One end of each faulty link has to go. */
+static cluster_set connected_majority(const struct cluster *cluster, cluster_set set)
+{
+    if (!could_serve(cluster, set))
+        return 0;
+    FOR_LINKS(cluster, link, set, set)
+    {
+        if (!link_is_faulty(link))
+            continue;
+        cluster_set found = connected_majority(cluster, set & ~cluster_set_of(link->to));
+        return found != 0 ? found : connected_majority(cluster, set & ~cluster_set_of(link->from));
+    }
+    return set;
+}
+
+cluster_set availability_intact(const struct cluster *cluster)
+{
+    cluster_set intact = 0;
+    for (server_id id = 1; id <= cluster->count; id++)
+        intact |= is_intact(cluster, id) ? cluster_set_of(id) : 0;
+    return intact;
+}
+
+cluster_set availability_majority(const struct cluster *cluster)
+{
+    return cluster->timers_on ? connected_majority(cluster, availability_intact(cluster)) : 0;
+}
+
+/* ---- the known fault ---- */
+
+static bool needs_snapshot(const struct cluster *cluster, server_id id, const struct log *leaders)
+{
+    return cluster_log_term(cluster, id, leaders->base.index) != leaders->base.term;
+}
+
+static bool is_blocked_by_dispute(const struct cluster *cluster, cluster_set majority)
+{
+    server_id id = cluster_leader(cluster);
+    if (id == SERVER_NONE)
+        return false;
+    const struct raft *leader = &cluster->servers[id].server->raft;
+    if (leader->divergence.own.verdict != DIGEST_DISPUTED)
+        return false;
+    cluster_set following = 0;
+    for (cluster_set rest = majority; rest != 0; rest &= rest - 1) {
+        server_id member = cluster_set_first(rest);
+        following |= needs_snapshot(cluster, member, &leader->log) ? 0 : cluster_set_of(member);
+    }
+    return !members_could_lead(cluster, following);
+}
+
+/* ---- the probe ---- */
+
+static bool succeeds(struct client *client, enum client_op op, server_id via)
+{
+    struct cluster *cluster = client->cluster;
+    const struct guest *guest = cluster->config.guest;
+    char value[24];
+    (void)snprintf(value, sizeof(value), U64, client->serial);
+    struct client_request request = {.op = op, .via = via, .key = "available"};
+    if (guest != NULL) {
+        request.op = op == CLIENT_GET && guest_answers_questions(guest) ? CLIENT_GET : CLIENT_DO;
+        request.drawn = client->serial + 1;
+    } else if (op == CLIENT_SET) {
+        request.value = value;
+    }
+    client_send(client, &request);
+    cluster_client_wait(cluster, client);
+    enum client_answer_kind kind = client_answer(client)->kind;
+    return !cluster->failed && (kind == ANSWER_OK || kind == ANSWER_NIL);
+}
+
+/* Above the memory quota only deletes are accepted. The oracle checks what the read returns. */
+static bool serves(struct client *client, server_id id)
+{
+    bool wrote =
+        succeeds(client, CLIENT_SET, id) ||
+        (strncmp(client_answer(client)->text, "OOM", 3) == 0 && succeeds(client, CLIENT_DEL, id));
+    return wrote && succeeds(client, CLIENT_GET, id);
+}
+
+/* Probes the voters that have not served yet, and adds those that do to `*served`. Returns one that
+ * keeps the check from passing, or SERVER_NONE. A leader outside the majority may reach only a part
+ * of it, and is not replaced while it has a quorum. */
+static server_id probe(struct client *client, cluster_set majority, cluster_set *served)
+{
+    struct cluster *cluster = client->cluster;
+    server_id failing = SERVER_NONE;
+    for (cluster_set rest = majority & cluster_voters(cluster) & ~*served; rest != 0;
+         rest &= rest - 1) {
+        server_id id = cluster_set_first(rest);
+        if (serves(client, id))
+            *served |= cluster_set_of(id);
+        else
+            failing = id;
+    }
+    bool led_from_outside = (cluster_leaders(cluster) & ~majority) != 0;
+    return led_from_outside && (*served & majority) != 0 ? SERVER_NONE : failing;
+}
+
+static void fail(struct client *client, cluster_set majority, server_id failing, u64 since_ns)
+{
+    struct cluster *cluster = client->cluster;
+    char servers[4 * CLUSTER_SERVERS_MAX] = "";
+    size_t used = 0;
+    for (cluster_set rest = majority; rest != 0; rest &= rest - 1)
+        used += (size_t)snprintf(servers + used, sizeof(servers) - used, "%s%u",
+                                 used == 0 ? "" : ",", cluster_set_first(rest));
+    cluster_fail(cluster, "an intact majority serves", majority,
+                 "servers %s have been intact and connected for " U64
+                 " ms, but server %u does not serve: %s",
+                 servers, (cluster->world.now_ns - since_ns) / NS_PER_MS, failing,
+                 client_answer(client)->text);
+}
+
+enum availability availability_check(struct cluster *cluster)
+{
+    cluster_set majority = 0;
+    cluster_set served = 0;
+    u64 since_ns = 0;     /* the majority has been this one */
+    u64 unblocked_ns = 0; /* when no dispute blocked it last */
+    for (; !cluster->failed; cluster_run(cluster, RETRY_MS * NS_PER_MS)) {
+        cluster_set current = availability_majority(cluster);
+        if (current == 0)
+            return AVAILABILITY_NO_MAJORITY;
+        if (current != majority)
+            since_ns = unblocked_ns = cluster->world.now_ns;
+        majority = current;
+        struct client *client = cluster_client(cluster, "availability");
+        client->unrecorded = true; /* the history expands FLUSHALL to the load's keys only */
+        server_id failing = probe(client, majority, &served);
+        if (failing == SERVER_NONE)
+            return AVAILABILITY_SERVED;
+        u64 now_ns = cluster->world.now_ns;
+        if (cluster->failed || availability_majority(cluster) != majority)
+            continue;
+        if (!is_blocked_by_dispute(cluster, majority))
+            unblocked_ns = now_ns;
+        if (now_ns > unblocked_ns + checks_progress_bound_ns(cluster)) {
+            cluster->checks.known_disputes++;
+            cluster_say(cluster, availability_text(AVAILABILITY_KNOWN_DISPUTE));
+            return AVAILABILITY_KNOWN_DISPUTE;
+        }
+        if (now_ns > since_ns + checks_time_to_settle_ns(cluster))
+            fail(client, majority, failing, since_ns);
+    }
+    return AVAILABILITY_FAILED;
+}
+
+const char *availability_text(enum availability result)
+{
+    switch (result) {
+    case AVAILABILITY_SERVED:
+        return "an intact majority serves";
+    case AVAILABILITY_NO_MAJORITY:
+        return "there is no intact, connected majority";
+    case AVAILABILITY_KNOWN_DISPUTE:
+        return "known fault: a dispute withholds a snapshot that the majority needs";
+    case AVAILABILITY_FAILED:
+        return "an invariant is violated";
+    }
+    UNREACHABLE();
+}
