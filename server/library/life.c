@@ -184,6 +184,7 @@ static enum error_code open_server(struct mailraft *server, struct error *error)
                                  .address_crc = bootstrap_address_crc(server->self),
                                  .initial_members = &server->settings.values.configuration,
                                  .initial_context = &server->settings.values};
+    world.confirms_bootstrap = server->options.founding == MAILRAFT_FOUND;
     if (server->options.machine == NULL && server->settings.values.users != NULL)
         world.initial_state = making_initial_users;
     if (server->options.trace != NULL) {

@@ -143,7 +143,7 @@ static void choose(struct raftd *raftd)
     options->progress = show_progress;
     options->context = raftd;
     if (arguments->auto_init)
-        options->founding = MAILRAFT_AUTO;
+        options->founding = arguments->standalone ? MAILRAFT_FOUND : MAILRAFT_AUTO;
     else if (arguments->bootstrap)
         options->founding = MAILRAFT_FOUND;
     if (arguments->init)

@@ -100,13 +100,13 @@ static void bootstrap(struct server *server)
         finish_bootstrap(server);
 }
 
-/* Saves the identity of the next start. The running server never shows it. */
+/* Saves the identity of the next start, without showing it to peers. */
 static bool save_for_next_start(struct server *server, const struct identity *next)
 {
     const struct raft *raft = &server->raft;
     return storage_save_own(server->storage, next, raft->current_term, raft->voted_for,
                             &server->failure) == ERROR_NONE ||
-           server_disk_failed(server, "save that this server leaves its cluster");
+           server_disk_failed(server, "save which cluster this server belongs to");
 }
 
 static void yield(struct server *server, const struct introduction *to)
@@ -129,10 +129,9 @@ static enum error_code refuse_superseded(const struct server *server, struct err
 {
     return error_set(error, ERROR_MISMATCH,
                      "this server bootstrapped alone, but an existing cluster lists it as a member "
-                     "with another data directory. Move %s away, and either put the original back, "
-                     "or list all members in the configuration, start with --auto-init and run "
-                     "raftctl member readmit %" PRIu32,
-                     server->world.vfs->root, server->raft.self);
+                     "with another data directory. The data in %s is intact: keep it, and see "
+                     "\"A single server refuses to start\" in backup-recovery.md",
+                     server->world.vfs->root);
 }
 
 static void stop_superseded(struct server *server)
@@ -163,9 +162,23 @@ void founding_meet(struct server *server, const struct introduction *from, u64 n
     }
 }
 
+static void confirm_bootstrap(struct server *server)
+{
+    struct origin *origin = &server->raft.trust.own.origin;
+    if (origin->superseded)
+        REPORT(server->world.report, REPORT_WARN, "server",
+               "another cluster had stopped this server by listing it as a member: resuming as a "
+               "cluster of its own");
+    origin->automatic = false;
+    origin->superseded = false;
+    (void)save_for_next_start(server, &server->raft.trust.own);
+}
+
 enum error_code founding_recover(struct server *server, struct error *error)
 {
     const struct raft *raft = &server->raft;
+    if (server->world.confirms_bootstrap && bootstrap_is_unconfirmed(raft))
+        confirm_bootstrap(server);
     if (raft->trust.own.origin.superseded)
         return refuse_superseded(server, error);
     if (raft->trust.own.blank && raft->configuration.index != 0)

@@ -11,7 +11,7 @@
  * message of its old incarnation survives; after yielding, server->must_reopen is set. */
 void founding_meet(struct server *server, const struct introduction *from, u64 now_ns);
 
-/* At start: completes a bootstrap that a crash interrupted, and refuses a superseded directory.
+/* At start: completes a bootstrap that a crash interrupted, and confirms or refuses a lone one.
  * Errors: ERROR_MISMATCH, ERROR_IO. */
 WARN_UNUSED enum error_code founding_recover(struct server *server, struct error *error);
 

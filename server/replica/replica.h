@@ -110,6 +110,7 @@ struct server_world {
     bool serves_when_diverged; /* only raise the alarm (rules/divergence.h) */
     /* The members with which a blank server may bootstrap. Borrowed. NULL: it never does. */
     const struct configuration *initial_members;
+    bool confirms_bootstrap; /* a cluster that this server created alone is meant to exist */
     /* Puts a new cluster's initial state into an empty machine. NULL: it starts empty. */
     void (*initial_state)(const void *context, struct machine *machine,
                           const struct machine_context *entry);

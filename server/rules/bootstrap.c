@@ -74,12 +74,17 @@ bool bootstrap_must_yield(const struct raft *raft, const struct introduction *fr
     return other->origin.provisional_index > own->origin.provisional_index;
 }
 
+bool bootstrap_is_unconfirmed(const struct raft *raft)
+{
+    return raft->trust.own.origin.automatic && raft->configuration.index == 1 &&
+           raft->configuration.count == 1;
+}
+
 bool bootstrap_is_superseded(const struct raft *raft, const struct introduction *from)
 {
     const struct identity *own = &raft->trust.own;
     /* Older builds do not send the directory, but they dial only their members. */
     bool is_named = from->named_directory != 0 || from->identity.feature < FEATURE_QUOTAS;
-    return own->origin.automatic && raft->configuration.index == 1 &&
-           raft->configuration.count == 1 && !from->identity.blank &&
+    return bootstrap_is_unconfirmed(raft) && !from->identity.blank &&
            from->identity.incarnation != own->incarnation && is_named;
 }

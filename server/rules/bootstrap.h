@@ -13,7 +13,9 @@
  * does not bind a directory: its candidate may yield, and would strand it.
  *
  * A lone server that bootstrapped by itself may be the wiped founder of a cluster that has grown.
- * It stops permanently when a peer's log names another directory for it.
+ * It stops, and refuses to start again, when a peer's log names another directory for it. That does
+ * not apply once a start has confirmed the bootstrap. A standalone raftd confirms it at every
+ * start: all of them share one name, ID and address, so a peer that lists these proves nothing.
  *
  * Thread: as raft.h. */
 #ifndef MAILRAFT_RULES_BOOTSTRAP_H
@@ -48,6 +50,9 @@ bool bootstrap_is_provisional(const struct raft *raft);
 
 /* Whether this server is to discard its restored state and join the peer's incarnation. */
 bool bootstrap_must_yield(const struct raft *raft, const struct introduction *from);
+
+/* Whether this server bootstrapped alone without being told to, and its cluster has not changed. */
+bool bootstrap_is_unconfirmed(const struct raft *raft);
 
 /* Whether this lone server must stop because it belongs in the peer's cluster. */
 bool bootstrap_is_superseded(const struct raft *raft, const struct introduction *from);

@@ -8,6 +8,7 @@ enum cluster_founding {
     CLUSTER_FOUNDED_NOW,    /* server 1 founds it, and all others are blank */
     CLUSTER_FOUNDED_BEFORE, /* as CLUSTER_FOUNDED, by a program that knew of no incarnations */
     CLUSTER_FOUNDED_AUTO,   /* all are blank and may bootstrap, as with raftd --auto-init */
+    CLUSTER_FOUNDED_STANDALONE, /* as CLUSTER_FOUNDED_AUTO, but each start confirms the bootstrap */
 };
 
 /* What befalls bytes that were written. */

@@ -11,7 +11,7 @@
  *               | "design" , ( "per-state" | "dispatch" | "step" | "mixed" | "all" )
  *               | "seed" , number | "seeds" , number , ".." , number
  *               | "election-timeout" , times | "heartbeat" , time
- *               | "founded" , ( "now" | "before" | "auto" ) | "feature" , number
+ *               | "founded" , ( "now" | "before" | "auto" | "standalone" ) | "feature" , number
  *               | "latency" , times | "disk-sync" , times
  *               | "option" , text , text
  *               | "log" , server , terms | "term" , server , number ;
@@ -264,14 +264,19 @@ enum head_result { HEAD_NONE, HEAD_DONE, HEAD_FAILED };
 static bool head_founded(struct parser *parser)
 {
     struct line_reader *reader = &parser->reader;
+    if (line_accept(reader, "standalone")) {
+        reader->scenario->founding = CLUSTER_FOUNDED_STANDALONE;
+        return reader->scenario->servers == 1 ||
+               line_fail(reader, "a standalone server is alone, expected cluster 1 before this");
+    }
     if (line_accept(reader, "auto")) {
         reader->scenario->founding = CLUSTER_FOUNDED_AUTO;
-        return reader->scenario->servers > 1 ||
-               line_fail(reader, "a single server has no one to wait for, expected founded now");
+        return true;
     }
     bool now = line_accept(reader, "now");
     if (!now && !line_accept(reader, "before"))
-        return line_fail(reader, "\"%s\", expected founded now, before or auto", line_peek(reader));
+        return line_fail(reader, "\"%s\", expected founded now, before, auto or standalone",
+                         line_peek(reader));
     reader->scenario->founding = now ? CLUSTER_FOUNDED_NOW : CLUSTER_FOUNDED_BEFORE;
     return true;
 }

@@ -404,9 +404,10 @@ void checks_init(struct cluster *cluster)
         struct judged *judged = &checks->servers[id];
         const struct cluster_initial *initial = &cluster->config.initial[id];
         /* What a disk is made with is on it before anybody runs: entry 1 at least, unless blank. */
-        bool blank = id > cluster->config.servers ||
-                     cluster->config.founding == CLUSTER_FOUNDED_AUTO ||
-                     (cluster->config.founding == CLUSTER_FOUNDED_NOW && id != 1);
+        bool blank =
+            id > cluster->config.servers ||
+            (cluster->config.founding == CLUSTER_FOUNDED_AUTO && cluster->config.servers > 1) ||
+            (cluster->config.founding == CLUSTER_FOUNDED_NOW && id != 1);
         judged->last_index = judged->durable_index = blank ? 0 : u64_max(1, initial->log_count);
         judged->terms = sim_grow(NULL, &judged->term_capacity, u64_max(1, judged->last_index),
                                  sizeof(*judged->terms));

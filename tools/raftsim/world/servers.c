@@ -141,8 +141,9 @@ static enum error_code init_disk(struct sim_server *server, struct error *error)
     if (server->stray)
         return make_stray(server, &options, &identity, &configuration, error);
     found(cluster, &configuration);
-    identity.origin.automatic = cluster->config.founding == CLUSTER_FOUNDED_AUTO;
-    bool blank = identity.origin.automatic || server->disks > 0 ||
+    identity.origin.automatic = cluster->config.founding == CLUSTER_FOUNDED_AUTO ||
+                                cluster->config.founding == CLUSTER_FOUNDED_STANDALONE;
+    bool blank = (identity.origin.automatic && cluster->config.servers > 1) || server->disks > 0 ||
                  server->id > cluster->config.servers ||
                  (cluster->config.founding == CLUSTER_FOUNDED_NOW && server->id != 1);
     enum error_code code =
@@ -211,6 +212,7 @@ static void run_server(struct sim_server *server)
     members_configuration((cluster_set_of(cluster->config.servers) << 1) - 2,
                           &server->initial_members);
     world.initial_members = &server->initial_members;
+    world.confirms_bootstrap = cluster->config.founding == CLUSTER_FOUNDED_STANDALONE;
     admin_attach(server, &world);
     struct server *made = NULL;
     struct machine *machine = acknowledged_watch(server, guest_machine(server));
