@@ -89,7 +89,10 @@ static void store_value(const struct config_key *key, void *values, const union 
     case CONFIG_U64:
     case CONFIG_BYTES:
     case CONFIG_DURATION:
-        memcpy(field, &value->number, sizeof(value->number));
+        if (key->size == sizeof(u32))
+            memcpy(field, &(u32){(u32)value->number}, sizeof(u32));
+        else
+            memcpy(field, &value->number, sizeof(value->number));
         return;
     case CONFIG_DURATION_RANGE:
         memcpy(field, &value->range, sizeof(value->range));
@@ -140,20 +143,65 @@ static enum error_code set_value(const struct config_key *key, void *values, con
     return ERROR_NONE;
 }
 
+/* The words of all lines of a key, without the key. */
+static enum error_code set_lines(const struct config_key *key, void *values, const char *text,
+                                 struct error *error)
+{
+    struct config_line line = {.file = "", .count = 1};
+    char name[NAME_SIZE];
+    char copy[CONFIG_LINE_SIZE];
+    size_t count = 0;
+    if (strlen(text) >= sizeof(copy))
+        return error_set(error, ERROR_CONFIG, "%s: longer than %d bytes", key->name,
+                         CONFIG_LINE_SIZE - 1);
+    (void)snprintf(name, sizeof(name), "%s", key->name);
+    (void)snprintf(copy, sizeof(copy), "%s", text);
+    line.words[0] = name;
+    enum error_code code =
+        config_split_words(copy, line.words + 1, CONFIG_WORDS_MAX - 1, &count, error);
+    line.count += count;
+    if (code == ERROR_NONE)
+        code = key->syntax->parse((u8 *)values + key->offset, &line, error);
+    if (code == ERROR_NONE)
+        return code;
+    error->code = ERROR_CONFIG;
+    return error_add(error, "%s", key->name);
+}
+
 /* ---- the table ---- */
+
+static bool field_fits(const struct config_key *key)
+{
+    switch (key->type) {
+    case CONFIG_U64:
+    case CONFIG_BYTES:
+    case CONFIG_DURATION:
+        return key->size == sizeof(u64) ||
+               (key->size == sizeof(u32) && bound_of(key) <= UINT32_MAX);
+    case CONFIG_DURATION_RANGE:
+        return key->size == sizeof(struct quantity_range);
+    case CONFIG_BOOL:
+        return key->size == sizeof(bool);
+    case CONFIG_WORD:
+        return key->size == sizeof(u32);
+    case CONFIG_STRING:
+        return key->size == sizeof(char *);
+    case CONFIG_LINE:
+        return key->syntax != NULL;
+    }
+    UNREACHABLE();
+}
 
 static bool key_is_sound(const struct config_table *table, const struct config_key *key)
 {
     size_t size = strlen(key->name);
-    if (size == 0 || size >= NAME_SIZE || key->help == NULL)
+    if (size == 0 || size >= NAME_SIZE || !field_fits(key))
         return false;
     if (config_find(table, key->name) != key) /* the name stands twice */
         return false;
     if ((key->type == CONFIG_WORD) != (key->words != NULL))
         return false;
-    if (key->type == CONFIG_LINE)
-        return key->fallback == NULL && table->take_line != NULL;
-    return (key->flags & CONFIG_REPEATED) == 0;
+    return key->type == CONFIG_LINE || (key->flags & CONFIG_REPEATED) == 0;
 }
 
 void config_init(const struct config_table *table, void *values)
@@ -162,8 +210,12 @@ void config_init(const struct config_table *table, void *values)
     for (size_t i = 0; i < table->count; i++) {
         const struct config_key *key = &table->keys[i];
         ASSERT(key_is_sound(table, key));
-        if (key->type == CONFIG_LINE)
+        if (key->type == CONFIG_LINE) {
+            struct error error;
+            ASSERT(key->fallback == NULL ||
+                   set_lines(key, values, key->fallback, &error) == ERROR_NONE);
             continue;
+        }
         union value value;
         ASSERT(key->fallback != NULL);
         /* What must be given has no default, so what stands for one may be out of bounds. */
@@ -276,31 +328,6 @@ static enum error_code refuse_key(const struct config_table *table, const char *
     return error_set(error, ERROR_CONFIG, "unknown key \"%.64s\"", name);
 }
 
-/* The words of all lines of a key, without the key. */
-static enum error_code set_lines(const struct config_table *table, const struct config_key *key,
-                                 void *values, const char *text, struct error *error)
-{
-    struct config_line line = {.file = "", .count = 1};
-    char name[NAME_SIZE];
-    char copy[CONFIG_LINE_SIZE];
-    size_t count = 0;
-    if (strlen(text) >= sizeof(copy))
-        return error_set(error, ERROR_CONFIG, "%s: longer than %d bytes", key->name,
-                         CONFIG_LINE_SIZE - 1);
-    (void)snprintf(name, sizeof(name), "%s", key->name);
-    (void)snprintf(copy, sizeof(copy), "%s", text);
-    line.words[0] = name;
-    enum error_code code =
-        config_split_words(copy, line.words + 1, CONFIG_WORDS_MAX - 1, &count, error);
-    line.count += count;
-    if (code == ERROR_NONE)
-        code = table->take_line(values, key, &line, error);
-    if (code == ERROR_NONE)
-        return code;
-    error->code = ERROR_CONFIG;
-    return error_add(error, "%s", key->name);
-}
-
 enum error_code config_set(const struct config_table *table, void *values, const char *name,
                            const char *text, bool running, struct error *error)
 {
@@ -314,7 +341,7 @@ enum error_code config_set(const struct config_table *table, void *values, const
         return error_set(error, ERROR_CONFIG, "%s: cannot be changed while the server runs",
                          key->name);
     if (key->type == CONFIG_LINE)
-        return set_lines(table, key, values, text, error);
+        return set_lines(key, values, text, error);
     return set_value(key, values, text, error);
 }
 
@@ -339,7 +366,7 @@ static enum error_code take_words(struct reader *reader, const struct config_lin
                          key->name, *seen);
     *seen = line->number;
     if (key->type == CONFIG_LINE) {
-        if (table->take_line(reader->values, key, line, error) == ERROR_NONE)
+        if (key->syntax->parse((u8 *)reader->values + key->offset, line, error) == ERROR_NONE)
             return ERROR_NONE;
         error->code = ERROR_CONFIG;
         return error_add(error, "%s", key->name);
@@ -472,27 +499,35 @@ enum error_code config_load(const struct config_table *table, void *values, cons
 
 /* ---- one value: field to text ---- */
 
+static u64 number_in(const struct config_key *key, const u8 *field)
+{
+    u32 narrow;
+    u64 wide;
+    if (key->size == sizeof(narrow)) {
+        memcpy(&narrow, field, sizeof(narrow));
+        return narrow;
+    }
+    memcpy(&wide, field, sizeof(wide));
+    return wide;
+}
+
 void config_format(const struct config_key *key, const void *values, struct buffer *text)
 {
     const u8 *field = (const u8 *)values + key->offset;
     char formatted[QUANTITY_TEXT_SIZE];
-    u64 number;
     struct quantity_range range;
     bool yes;
     u32 word;
     char *string;
     switch (key->type) {
     case CONFIG_U64:
-        memcpy(&number, field, sizeof(number));
-        buffer_append_format(text, "%llu", (unsigned long long)number);
+        buffer_append_format(text, "%llu", (unsigned long long)number_in(key, field));
         return;
     case CONFIG_BYTES:
-        memcpy(&number, field, sizeof(number));
-        buffer_append_string(text, quantity_format_bytes(number, formatted));
+        buffer_append_string(text, quantity_format_bytes(number_in(key, field), formatted));
         return;
     case CONFIG_DURATION:
-        memcpy(&number, field, sizeof(number));
-        buffer_append_string(text, quantity_format_duration(number, formatted));
+        buffer_append_string(text, quantity_format_duration(number_in(key, field), formatted));
         return;
     case CONFIG_DURATION_RANGE:
         memcpy(&range, field, sizeof(range));
@@ -512,6 +547,8 @@ void config_format(const struct config_key *key, const void *values, struct buff
             buffer_append_string(text, string);
         return;
     case CONFIG_LINE:
+        if (key->syntax->format != NULL)
+            key->syntax->format(field, text);
         return;
     }
     UNREACHABLE();

@@ -29,14 +29,14 @@ enum {
 
 /* The type of a value, and of the caller's field for it. */
 enum config_type {
-    CONFIG_U64,            /* u64 */
-    CONFIG_BYTES,          /* u64: bytes */
+    CONFIG_U64,            /* u64 or u32 */
+    CONFIG_BYTES,          /* u64 or u32: bytes */
     CONFIG_DURATION,       /* u64: nanoseconds */
     CONFIG_DURATION_RANGE, /* struct quantity_range: nanoseconds */
     CONFIG_BOOL,           /* bool: yes, true, on; no, false, off */
     CONFIG_WORD,           /* u32: which one of `words`, from 0 */
     CONFIG_STRING,         /* char *, owned; freed by config_deinit */
-    CONFIG_LINE            /* no field: the words go to the table's take_line. With CONFIG_RUNTIME
+    CONFIG_LINE            /* any type: the key's `syntax` parses the words. With CONFIG_RUNTIME
                               config_set takes the words of all its lines in one text */
 };
 
@@ -47,19 +47,7 @@ enum {
     CONFIG_SECRET = 1 << 3    /* the value is shown nowhere, in no error either */
 };
 
-struct config_key {
-    const char *name; /* lower case, at most 63 bytes; found in either case */
-    enum config_type type;
-    unsigned flags;
-    size_t offset;            /* of the field in the caller's struct */
-    u64 min;                  /* inclusive; both ends of a range; bytes of a string */
-    u64 max;                  /* inclusive; 0: no bound */
-    const char *fallback;     /* the default, as one would write it; NULL for CONFIG_LINE */
-    const char *const *words; /* CONFIG_WORD: what it may be, NULL-terminated; else NULL */
-    const char *help;         /* one sentence for people */
-};
-
-/* One line of a file, while take_line runs. */
+/* One line of a file, while it is parsed. */
 struct config_line {
     const char *file;
     u32 number;                    /* from 1; 0: from config_set, in place of all lines before */
@@ -67,6 +55,29 @@ struct config_line {
     char *words[CONFIG_WORDS_MAX]; /* words[0] is the key */
     bool has_separator;            /* it was written "key = value" */
 };
+
+/* How a key of type CONFIG_LINE is parsed and printed. */
+struct config_syntax {
+    /* The caller prefixes an error with "file:line: key: ". */
+    enum error_code (*parse)(void *field, const struct config_line *line, struct error *error);
+    void (*format)(const void *field, struct buffer *text); /* NULL: the value cannot be shown */
+};
+
+struct config_key {
+    const char *name; /* lower case, at most 63 bytes; found in either case */
+    enum config_type type;
+    unsigned flags;
+    size_t offset; /* of the field in the caller's struct: see CONFIG_FIELD */
+    size_t size;
+    u64 min;                            /* inclusive; both ends of a range; bytes of a string */
+    u64 max;                            /* inclusive; 0: no bound */
+    const char *fallback;               /* the default, as text; optional for CONFIG_LINE */
+    const char *const *words;           /* CONFIG_WORD: what it may be, NULL-terminated */
+    const struct config_syntax *syntax; /* CONFIG_LINE */
+};
+
+#define CONFIG_FIELD(type, field) \
+    .offset = offsetof(type, field), .size = sizeof(((type *)0)->field)
 
 /* A key that people know from other programs, and what to write in its place. */
 struct config_hint {
@@ -77,15 +88,11 @@ struct config_hint {
 struct config_table {
     const struct config_key *keys;
     size_t count;
-    /* Handles a line of type CONFIG_LINE. An error needs no place: "file:line: key: " is put in
-     * front. May be NULL when there is no such key. */
-    enum error_code (*take_line)(void *values, const struct config_key *key,
-                                 const struct config_line *line, struct error *error);
     const struct config_hint *hints; /* ends with a NULL name; may be NULL */
 };
 
 /* Fills every field with its default; the fields may hold anything before. ASSERTs that the table
- * is sound (names, defaults within their bounds), so that any test that calls this checks it. */
+ * is sound (names, field sizes, defaults within their bounds). */
 void config_init(const struct config_table *table, void *values);
 /* Frees the strings. */
 void config_deinit(const struct config_table *table, void *values);
@@ -118,8 +125,8 @@ const struct config_key *config_find(const struct config_table *table, const cha
 /* The key whose name is most like `name`, or NULL when none is much like it. */
 const struct config_key *config_nearest(const struct config_table *table, const char *name);
 
-/* Appends the key's value in the form that config_set takes; nothing for CONFIG_LINE, and for
- * CONFIG_SECRET. */
+/* Appends the key's value in the form that config_set takes; nothing for CONFIG_SECRET, or
+ * for a syntax without `format`. */
 void config_format(const struct config_key *key, const void *values, struct buffer *text);
 /* Appends what the key's value may be: "a duration from 1ms to 1h, such as 250ms". */
 void config_describe(const struct config_key *key, struct buffer *text);

@@ -11,7 +11,8 @@
 /* As long as the server itself may take, and a little more: then its thread has stalled. */
 static u64 deadline_of(const struct settings_values *values)
 {
-    return clock_monotonic_ns() + values->leader_wait + values->forward_timeout + NS_PER_S;
+    return clock_monotonic_ns() + values->server.leader_wait_ns +
+           values->server.forward_timeout_ns + NS_PER_S;
 }
 
 static u64 deadline(struct mailraft *server)
@@ -27,7 +28,7 @@ static enum mailraft_result admit(struct mailraft *server, size_t size, u64 *dea
                                   struct mailraft_error *error)
 {
     mutex_lock(&server->settings.lock);
-    u64 size_max = server->settings.values.client_input_bytes;
+    u64 size_max = server->settings.values.clients.input_bytes_max;
     *deadline_ns = deadline_of(&server->settings.values);
     mutex_unlock(&server->settings.lock);
     if (size > size_max)

@@ -108,7 +108,8 @@ static enum error_code found_with_state(struct making *making, const struct meta
                                         struct snapshot_head *head, struct machine *machine,
                                         struct error *error)
 {
-    struct storage_options options = {.segment_bytes = making->settings->values.segment_bytes};
+    struct storage_options options = {.segment_bytes =
+                                          making->settings->values.server.segment_bytes};
     const struct snapshot_giver giver = {give_state, machine};
     memcpy(head->cluster_id, identity->cluster_id, CLUSTER_ID_SIZE);
     enum error_code code = open_new_directory(making, error);
@@ -153,7 +154,7 @@ static enum error_code bootstrap(struct making *making, struct error *error)
     const struct settings_values *values = &making->settings->values;
     struct metadata identity = new_identity(making);
     struct configuration configuration = new_configuration(&values->configuration, &identity);
-    struct storage_options options = {.segment_bytes = values->segment_bytes,
+    struct storage_options options = {.segment_bytes = values->server.segment_bytes,
                                       .founded_ns = clock_wall_ns()};
     enum error_code code = open_new_directory(making, error);
     if (code == ERROR_NONE && values->users != NULL)
@@ -180,7 +181,7 @@ static enum error_code init(struct making *making, struct error *error)
             "the configuration has one server, so there is no cluster to join: list the "
             "other members, or use MAILRAFT_FOUND (--bootstrap)");
     struct metadata identity = new_identity(making);
-    struct storage_options options = {.segment_bytes = values->segment_bytes};
+    struct storage_options options = {.segment_bytes = values->server.segment_bytes};
     enum error_code code = open_new_directory(making, error);
     if (code == ERROR_NONE)
         code = storage_init(making->vfs, &options, &identity, NULL, error);
@@ -254,7 +255,7 @@ static enum error_code restore_from(struct making *making, struct vfs *from, con
     const struct settings_values *values = &making->settings->values;
     struct metadata identity = new_identity(making);
     struct configuration configuration = new_configuration(&values->configuration, &identity);
-    struct storage_options options = {.segment_bytes = values->segment_bytes};
+    struct storage_options options = {.segment_bytes = values->server.segment_bytes};
     struct snapshot_info info;
     enum error_code code = try_snapshot(making->empty, from, name, &info, error);
     if (code != ERROR_NONE)
@@ -490,8 +491,9 @@ static enum error_code force_new_cluster(struct making *making, struct error *er
     if (code == ERROR_NONE)
         code = vfs_posix_create(making->from, &from, error);
     if (code == ERROR_NONE)
-        code = salvage_read(&salvage, making->empty, from, making->settings->values.segment_bytes,
-                            making->settings->report, error);
+        code = salvage_read(&salvage, making->empty, from,
+                            making->settings->values.server.segment_bytes, making->settings->report,
+                            error);
     if (code == ERROR_NONE)
         code = making_check_owner(making, &salvage.metadata, error);
     if (code == ERROR_NONE) {

@@ -42,7 +42,7 @@ static void take_room(const struct mailraft *server, const struct server_status 
     if (server->data == NULL || status->raft_stalled_ms > 0 || statvfs(server->data, &space) != 0)
         return;
     world->free_bytes = (u64)space.f_bavail * space.f_frsize;
-    world->log_file_bytes = server->settings.values.segment_bytes;
+    world->log_file_bytes = server->settings.values.server.segment_bytes;
 }
 
 void server_judge(void *context, const struct server_status *status, struct health *health)

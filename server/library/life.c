@@ -501,7 +501,7 @@ static void drain(struct mailraft *server, bool removed)
     mutex_lock(&server->settings.lock);
     u64 patience_ns = server->settings.values.stop_timeout;
     u64 grace_ns = u64_min(server->settings.values.stop_grace, patience_ns / 2);
-    u64 attempts_ns = 3 * server->settings.values.election_timeout.high;
+    u64 attempts_ns = 3 * server->settings.values.server.election_timeout_ns_max;
     mutex_unlock(&server->settings.lock);
     bool alone = atomic_load(&server->members) == 1 || patience_ns == 0;
     struct mail_slot *slot = server_slot(server->server);

@@ -141,7 +141,7 @@ enum mailraft_result mailraft_status(struct mailraft *server, struct mailraft_st
         server_release(server);
     }
     mutex_lock(&server->settings.lock);
-    found.heartbeat_ns = server->settings.values.heartbeat;
+    found.heartbeat_ns = server->settings.values.server.heartbeat_ns;
     mutex_unlock(&server->settings.lock);
     memcpy(status, &found, u64_min(status->size, sizeof(found)));
     return runs ? error_say(error, MAILRAFT_OK, "%s", "")

@@ -14,8 +14,14 @@
 
 enum { SECRET_SIZE_ADVISED = 16 }; /* bytes */
 
-/* The values, one field a key, in the order of the table. */
+/* What the rows of settings_table.c point at. */
 struct settings_values {
+    /* The modules' own options. settings_*_options add the fields that no row sets. */
+    struct server_options server;
+    struct peers_options peers;
+    struct clients_options clients;
+
+    /* Settings that the library reads, or from which options are derived. */
     char *cluster_id;
     struct configuration configuration; /* the `server` lines */
     server_id
@@ -25,55 +31,16 @@ struct settings_values {
     char *sentinel_name;
     char *cluster_secret_file;
     char *requirepass_file;
-    struct dials dials;          /* the `dial` lines */
-    struct peer_secrets secrets; /* `cluster-secret` */
-    struct faults faults;        /* `fault`: a bad network on purpose */
-    bool faults_allowed;         /* by the command line */
-    bool no_clients;             /* `server` lines need no client= */
-    struct quantity_range election_timeout;
-    u64 heartbeat;
-    u64 read_lease;
-    u64 leader_wait;
-    u64 forward_timeout;
+    struct dials dials;   /* the `dial` lines */
+    struct faults faults; /* `fault`: a bad network on purpose */
+    bool faults_allowed;  /* by the command line */
+    bool no_clients;      /* `server` lines need no client= */
     u64 stop_timeout;
     u64 stop_grace;
-    u64 message_bytes;
-    u64 message_entries;
-    u64 window_bytes;
-    u64 round_bytes;
-    u64 uncommitted_bytes;
-    u64 log_memory_bytes;
-    u64 segment_bytes;
-    u64 snapshot_log_bytes;
-    u64 snapshot_ratio;
-    u64 trailing_entries;
-    u64 slow_sync;
-    u64 background_sync;
-    u64 peer_mail_bytes;
-    u64 client_mail_bytes;
-    u64 peer_queue_bytes;
-    struct quantity_range reconnect;
-    u64 handshake_timeout;
-    u64 max_clients;
-    u64 max_host_clients;
-    u64 max_key_bytes;
-    u64 max_value_bytes;
     u64 max_answer_bytes;
-    u64 script_max_steps;
-    u64 script_max_memory;
-    u64 client_input_bytes;
-    u64 client_output_bytes;
-    u64 maxmemory; /* common/quota.h */
-    u64 clients_memory_bytes;
-    u64 client_stall_timeout;
     u64 watch_history_bytes;
-    u32 keyspace_classes; /* `notify-keyspace-events` */
-    i64 slow_us;          /* `slowlog-log-slower-than`; -1: no command is slow */
-    u64 slow_log_length;
-    bool redirect;
     bool admin_port;
-    bool is_insecure;  /* `insecure` */
-    bool is_protected; /* `protected-mode` */
+    bool is_insecure; /* `insecure` */
     char *requirepass;
     struct kv_users *users; /* the `user` lines (clients/written_users.h); NULL: none */
     char *tls_cert_file;    /* "": none, as the two below */
@@ -83,9 +50,6 @@ struct settings_values {
     char exposed_address[ADDRESS_SIZE]; /* the peer port, if other hosts can reach it; else "" */
     bool has_short_secret;
     bool file_has_secrets;
-    u32 client_tls; /* enum tls_mode, as the one below */
-    u32 peer_tls;
-    bool tls_auth_clients;
     char *http_base;
     char *http_bind;
     char *http_token_file;
@@ -108,11 +72,16 @@ struct settings {
     struct clients *clients;       /* hear keyspace notifications; the same */
 };
 
-/* For the table of keys: takes the words of one line into `values` (struct settings_values). */
-enum error_code settings_take_line(void *values, const struct config_key *key,
-                                   const struct config_line *line, struct error *error);
-
 const struct config_table *settings_table(void);
+
+/* For programs that run a server without a configuration file: the simulator, raftpipe, tests. */
+
+/* Whether the key sets a field of struct server_options. Its offset is then valid in that too. */
+bool settings_is_server_option(const struct config_key *key);
+/* The default of every such key. Fields that no key sets are 0. Allocates nothing. */
+struct server_options settings_server_defaults(void);
+/* Copies the fields of the keys that can change at run time. */
+void settings_copy_runtime(struct server_options *to, const struct server_options *from);
 
 void settings_init(struct settings *settings);
 void settings_deinit(struct settings *settings);
@@ -143,10 +112,6 @@ settings_compare(struct settings *settings, const char *path, const char *given,
                  void (*differs)(void *context, const struct config_key *key, const char *now,
                                  const char *wanted),
                  void *context, struct error *error);
-
-/* Whether `file` has another secret for this key than holds now. Thread: any. */
-bool settings_secret_differs(struct settings *settings, const struct settings_values *file,
-                             const struct config_key *key);
 
 /* The value of one key as text, cut to `size`. Errors: ERROR_CONFIG (there is none). Thread: any.
  */

@@ -13,14 +13,15 @@ static enum error_code check_tls(const struct settings_values *values, struct er
     if (has_certificate != (values->tls_key_file[0] != '\0'))
         return error_set(error, ERROR_CONFIG,
                          "tls-cert-file and tls-key-file must be set together");
-    if (values->client_tls != TLS_OFF && !has_certificate)
+    if (values->clients.tls_mode != TLS_OFF && !has_certificate)
         return error_set(error, ERROR_CONFIG,
                          "client-tls needs a certificate: tls-cert-file and tls-key-file");
-    if (values->peer_tls != TLS_OFF && (!has_certificate || values->tls_ca_cert_file[0] == '\0'))
+    if (values->peers.tls_mode != TLS_OFF &&
+        (!has_certificate || values->tls_ca_cert_file[0] == '\0'))
         return error_set(error, ERROR_CONFIG,
                          "peer-tls needs tls-cert-file, tls-key-file and tls-ca-cert-file for "
                          "mutual authentication");
-    if (values->tls_auth_clients && values->tls_ca_cert_file[0] == '\0' &&
+    if (values->clients.tls_clients_show && values->tls_ca_cert_file[0] == '\0' &&
         values->tls_client_ca_cert_file[0] == '\0')
         return error_set(error, ERROR_CONFIG,
                          "tls-auth-clients needs tls-ca-cert-file to verify client certificates");
@@ -29,8 +30,8 @@ static enum error_code check_tls(const struct settings_values *values, struct er
 
 static enum error_code check_exposure(const struct settings_values *values, struct error *error)
 {
-    if (values->exposed_address[0] == '\0' || values->is_insecure || values->secrets.count > 0 ||
-        values->peer_tls == TLS_REQUIRE)
+    if (values->exposed_address[0] == '\0' || values->is_insecure ||
+        values->peers.secrets.count > 0 || values->peers.tls_mode == TLS_REQUIRE)
         return ERROR_NONE;
     return error_set(error, ERROR_CONFIG,
                      "other hosts can reach the peer port %s and could act as any server: set "
@@ -40,35 +41,37 @@ static enum error_code check_exposure(const struct settings_values *values, stru
 
 enum error_code settings_check_fit(const struct settings_values *values, struct error *error)
 {
-    if (values->heartbeat * 2 > values->election_timeout.low)
+    if (values->server.heartbeat_ns * 2 > values->server.election_timeout_ns_min)
         return error_set(error, ERROR_CONFIG,
                          "heartbeat must be at most half of the shortest election-timeout, or "
                          "followers time out on a healthy leader");
-    if (values->client_input_bytes < values->max_value_bytes + values->max_key_bytes + KIB)
+    if (values->clients.input_bytes_max <
+        values->clients.limits.value_bytes_max + values->clients.limits.key_bytes_max + KIB)
         return error_set(error, ERROR_CONFIG,
                          "client-input-bytes must hold max-value-bytes and max-key-bytes together "
                          "and 1KiB more, or the largest values could not be sent");
-    if (values->clients_memory_bytes / 2 < values->client_input_bytes ||
-        values->clients_memory_bytes / 2 < values->client_output_bytes)
+    if (values->clients.memory_bytes_max / 2 < values->clients.input_bytes_max ||
+        values->clients.memory_bytes_max / 2 < values->clients.output_bytes_max)
         return error_set(error, ERROR_CONFIG,
                          "clients-memory-bytes must be at least twice client-input-bytes and twice "
                          "client-output-bytes, or one client could exhaust it");
-    if (values->keyspace_classes != 0 && values->watch_history_bytes == 0)
+    if (values->clients.keyspace_classes != 0 && values->watch_history_bytes == 0)
         return error_set(error, ERROR_CONFIG,
                          "notify-keyspace-events needs watch-history-bytes above 0");
     if (check_tls(values, error) != ERROR_NONE || check_exposure(values, error) != ERROR_NONE)
         return error->code;
-    u64 record = values->client_input_bytes + 64 * KIB;
-    if (values->segment_bytes < record)
+    u64 record = values->clients.input_bytes_max + 64 * KIB;
+    if (values->server.segment_bytes < record)
         return error_set(error, ERROR_CONFIG,
                          "segment-bytes must exceed client-input-bytes by 64KiB, or the largest "
                          "command would not fit into a log segment");
     /* The bound on frames follows from client-input-bytes and is fixed while the server runs. */
-    if (values->message_bytes > values->client_input_bytes)
+    if (values->server.message_bytes_max > values->clients.input_bytes_max)
         return error_set(error, ERROR_CONFIG,
                          "message-bytes must be at most client-input-bytes, or peers would refuse "
                          "the largest messages");
-    if (values->peer_queue_bytes < values->window_bytes + values->message_bytes)
+    if (values->peers.queue_bytes_max <
+        values->server.window_bytes_max + values->server.message_bytes_max)
         return error_set(error, ERROR_CONFIG,
                          "peer-queue-bytes must be at least window-bytes and message-bytes "
                          "together, or messages that the window allows would be dropped");
@@ -102,7 +105,7 @@ void settings_warn_of_secrets(const struct settings_values *values, const char *
                "cluster-secret is shorter than %d bytes and can be guessed from one handshake; "
                "generate one with openssl rand -hex 32",
                SECRET_SIZE_ADVISED);
-    if (values->secrets.is_optional)
+    if (values->peers.secrets.is_optional)
         REPORT(report, REPORT_WARN, "raftd",
                "cluster-secret also admits peers without a secret; remove the empty one once "
                "every server has the new one");

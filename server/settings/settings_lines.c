@@ -1,10 +1,12 @@
-/* settings_lines.c - what takes several words: keys of cluster.conf, and a change of settings. */
+/* settings_lines.c - see settings_lines.h. */
+#include "server/settings/settings_lines.h"
+
 #include <stdio.h>
 #include <string.h>
 
 #include "common/address.h"
 #include "common/text.h"
-#include "server/clients/push/keyspace.h"
+#include "server/clients/push/keyspace_classes.h"
 #include "server/clients/written_users.h"
 #include "server/settings/settings.h"
 
@@ -36,9 +38,9 @@ static enum error_code check_address(const struct configuration *configuration, 
 }
 
 /* `server 1 127.0.0.1:7001 client=127.0.0.1:6001` */
-static enum error_code take_server(struct settings_values *values, const struct config_line *line,
-                                   struct error *error)
+static enum error_code take_server(void *field, const struct config_line *line, struct error *error)
 {
+    struct settings_values *values = field;
     static const char form[] = "expected: server NUMBER HOST:PORT client=HOST:PORT";
     u64 id;
     bool peers_alone = values->no_clients && line->count == 3;
@@ -70,6 +72,8 @@ static enum error_code take_server(struct settings_values *values, const struct 
     return configuration_add(&values->configuration, (server_id)id, peer, client, error);
 }
 
+const struct config_syntax settings_server_syntax = {take_server, NULL};
+
 static enum error_code take_dial(struct dials *dials, const char *number, const char *address,
                                  struct error *error)
 {
@@ -95,13 +99,13 @@ static enum error_code take_dial(struct dials *dials, const char *number, const 
 }
 
 /* `dial 3 10.0.0.3:7003`; several pairs may stand in one line, and `dial ""` names nobody. */
-static enum error_code take_dials(struct settings_values *values, const struct config_line *line,
-                                  struct error *error)
+static enum error_code take_dials(void *field, const struct config_line *line, struct error *error)
 {
+    struct dials *dials = field;
     bool none =
         line->count == 1 ? line->number == 0 : line->words[1][0] == '\0' && line->count == 2;
     if (line->number == 0)
-        values->dials = (struct dials){0};
+        *dials = (struct dials){0};
     if (none)
         return ERROR_NONE;
     if (line->count % 2 == 0 || line->count == 1)
@@ -110,16 +114,26 @@ static enum error_code take_dials(struct settings_values *values, const struct c
         /* CONFIG REWRITE writes it unquoted. Files that 0.1.0 wrote must still load. */
         if (line->number == 0 && !text_is_plain_word(line->words[i + 1]))
             return error_set(error, ERROR_CONFIG, "an address " TEXT_PLAIN_WORD_RULE);
-        if (take_dial(&values->dials, line->words[i], line->words[i + 1], error) != ERROR_NONE)
+        if (take_dial(dials, line->words[i], line->words[i + 1], error) != ERROR_NONE)
             return error->code;
     }
     return ERROR_NONE;
 }
 
-/* `3 cut 2 delay=5ms..20ms`: all there are; "" heals. */
-static enum error_code take_faults(struct settings_values *values, const struct config_line *line,
-                                   struct error *error)
+static void format_dials(const void *field, struct buffer *text)
 {
+    const struct dials *dials = field;
+    for (u32 i = 0; i < dials->count; i++)
+        buffer_append_format(text, "%s%u %s", i == 0 ? "" : " ", dials->dial[i].id,
+                             dials->dial[i].address);
+}
+
+const struct config_syntax settings_dial_syntax = {take_dials, format_dials};
+
+/* `3 cut 2 delay=5ms..20ms`: all there are; "" heals. */
+static enum error_code take_faults(void *field, const struct config_line *line, struct error *error)
+{
+    struct settings_values *values = field;
     bool none = line->count == 1 || (line->count == 2 && line->words[1][0] == '\0');
     if (line->number != 0 && !none)
         return error_set(error, ERROR_CONFIG,
@@ -130,47 +144,85 @@ static enum error_code take_faults(struct settings_values *values, const struct 
     return faults_parse(line->words + 1, none ? 0 : line->count - 1, &values->faults, error);
 }
 
-/* `notify-keyspace-events KEA` */
-static enum error_code take_keyspace_classes(struct settings_values *values,
-                                             const struct config_line *line, struct error *error)
+static void format_faults(const void *field, struct buffer *text)
 {
-    if (line->count > 2 ||
-        !keyspace_classes_parse(line->count == 2 ? line->words[1] : "", &values->keyspace_classes))
+    faults_format(&((const struct settings_values *)field)->faults, text);
+}
+
+const struct config_syntax settings_fault_syntax = {take_faults, format_faults};
+
+/* `notify-keyspace-events KEA` */
+static enum error_code take_keyspace_classes(void *field, const struct config_line *line,
+                                             struct error *error)
+{
+    if (line->count > 2 || !keyspace_classes_parse(line->count == 2 ? line->words[1] : "", field))
         return error_set(error, ERROR_CONFIG, "%s", KEYSPACE_LETTERS_ERROR);
     return ERROR_NONE;
 }
 
-/* `slowlog-log-slower-than 10000` */
-static enum error_code take_maxmemory(struct settings_values *values,
-                                      const struct config_line *line, struct error *error)
+static void format_keyspace_classes(const void *field, struct buffer *text)
 {
-    if (line->count != 2 || !maxmemory_parse(line->words[1], &values->maxmemory))
+    keyspace_classes_format(*(const u32 *)field, text);
+}
+
+const struct config_syntax settings_keyspace_syntax = {take_keyspace_classes,
+                                                       format_keyspace_classes};
+
+static enum error_code take_maxmemory(void *field, const struct config_line *line,
+                                      struct error *error)
+{
+    if (line->count != 2 || !maxmemory_parse(line->words[1], field))
         return error_set(error, ERROR_CONFIG, MAXMEMORY_SYNTAX);
     return ERROR_NONE;
 }
 
-static enum error_code take_policy(const struct config_line *line, struct error *error)
+static void format_maxmemory(const void *field, struct buffer *text)
 {
+    maxmemory_format(*(const u64 *)field, text);
+}
+
+const struct config_syntax settings_maxmemory_syntax = {take_maxmemory, format_maxmemory};
+
+static enum error_code take_policy(void *field, const struct config_line *line, struct error *error)
+{
+    (void)field;
     if (line->count != 2 || strcasecmp(line->words[1], "noeviction") != 0)
         return error_set(error, ERROR_CONFIG, MAXMEMORY_NO_EVICTION);
     return ERROR_NONE;
 }
 
-static enum error_code take_slow(struct settings_values *values, const struct config_line *line,
-                                 struct error *error)
+static void format_policy(const void *field, struct buffer *text)
 {
+    (void)field;
+    buffer_append_string(text, "noeviction");
+}
+
+const struct config_syntax settings_policy_syntax = {take_policy, format_policy};
+
+/* `slowlog-log-slower-than 10000` */
+static enum error_code take_slow(void *field, const struct config_line *line, struct error *error)
+{
+    i64 *us = field;
     const char *word = line->count == 2 ? line->words[1] : "";
-    if (!kv_number_parse((const u8 *)word, strlen(word), &values->slow_us) || values->slow_us < -1)
+    if (!kv_number_parse((const u8 *)word, strlen(word), us) || *us < -1)
         return error_set(error, ERROR_CONFIG,
                          "slowlog-log-slower-than takes a number of microseconds, or -1");
     return ERROR_NONE;
 }
 
+static void format_slow(const void *field, struct buffer *text)
+{
+    buffer_append_format(text, "%lld", (long long)*(const i64 *)field);
+}
+
+const struct config_syntax settings_slow_syntax = {take_slow, format_slow};
+
 /* `cluster-secret NEW [OLD]`. What was given is never said. */
-static enum error_code take_secrets(struct settings_values *values, const struct config_line *line,
+static enum error_code take_secrets(void *field, const struct config_line *line,
                                     struct error *error)
 {
-    values->secrets = (struct peer_secrets){0};
+    struct settings_values *values = field;
+    values->peers.secrets = (struct peer_secrets){0};
     values->has_short_secret = false;
     bool is_good = line->count == 2 || line->count == 3;
     for (size_t i = 1; i < line->count; i++) {
@@ -186,8 +238,8 @@ static enum error_code take_secrets(struct settings_values *values, const struct
         values->has_short_secret |= size > 0 && size < SECRET_SIZE_ADVISED;
     }
     for (size_t i = 1; i < line->count && is_good; i++)
-        is_good = peer_secrets_add(&values->secrets, line->words[i]);
-    if (is_good && values->secrets.count == 0)
+        is_good = peer_secrets_add(&values->peers.secrets, line->words[i]);
+    if (is_good && values->peers.secrets.count == 0)
         return error_set(error, ERROR_CONFIG,
                          "the secret is empty; give one (openssl rand -hex 32) or remove the line");
     return is_good ? ERROR_NONE
@@ -196,49 +248,12 @@ static enum error_code take_secrets(struct settings_values *values, const struct
                                "accepted secret");
 }
 
-enum error_code settings_take_line(void *context, const struct config_key *key,
-                                   const struct config_line *line, struct error *error)
+const struct config_syntax settings_secret_syntax = {take_secrets, NULL};
+
+static enum error_code take_user(void *field, const struct config_line *line, struct error *error)
 {
-    struct settings_values *values = context;
-    if (strcmp(key->name, "dial") == 0)
-        return take_dials(values, line, error);
-    if (strcmp(key->name, "fault") == 0)
-        return take_faults(values, line, error);
-    if (strcmp(key->name, "notify-keyspace-events") == 0)
-        return take_keyspace_classes(values, line, error);
-    if (strcmp(key->name, "maxmemory") == 0)
-        return take_maxmemory(values, line, error);
-    if (strcmp(key->name, "maxmemory-policy") == 0)
-        return take_policy(line, error);
-    if (strcmp(key->name, "slowlog-log-slower-than") == 0)
-        return take_slow(values, line, error);
-    if (strcmp(key->name, "cluster-secret") == 0)
-        return take_secrets(values, line, error);
-    if (strcmp(key->name, "user") == 0)
-        return written_users_add(&values->users, line, error);
-    return take_server(values, line, error);
+    struct settings_values *values = field;
+    return written_users_add(&values->users, line, error);
 }
 
-bool settings_secret_differs(struct settings *settings, const struct settings_values *file,
-                             const struct config_key *key)
-{
-    bool differs = false;
-    mutex_lock(&settings->lock);
-    const struct settings_values *now = &settings->values;
-    if (strcmp(key->name, "requirepass") == 0)
-        differs = strcmp(now->requirepass, file->requirepass) != 0;
-    else if (strcmp(key->name, "cluster-secret") == 0)
-        differs = !peer_secrets_are_equal(&now->secrets, &file->secrets);
-    else if (strcmp(key->name, "user") == 0)
-        differs = (now->users != NULL ? now->users->digest : 0) !=
-                  (file->users != NULL ? file->users->digest : 0);
-    mutex_unlock(&settings->lock);
-    return differs;
-}
-
-void settings_change(struct buffer *change, const char *key, const char *value, const char *who)
-{
-    buffer_append(change, key, strlen(key) + 1);
-    buffer_append(change, value, strlen(value) + 1);
-    buffer_append(change, who, strlen(who) + 1);
-}
+const struct config_syntax settings_user_syntax = {take_user, NULL};

@@ -17,7 +17,7 @@ static enum error_code parse_file(struct settings_values *values, const char *pa
             settings_table(), values, path, (const char *)text.data, text.size, error);
     buffer_deinit(&text);
     values->file_has_secrets =
-        values->secrets.count > 0 || values->requirepass[0] != '\0' || values->users != NULL;
+        values->peers.secrets.count > 0 || values->requirepass[0] != '\0' || values->users != NULL;
     for (u32 p = 0; p < values->configuration.count; p++)
         values->replaceable[p] = values->configuration.members[p].id;
     return code;
@@ -43,7 +43,7 @@ static enum error_code read_secret(struct settings_values *values, const char *k
         code = config_split_words(secret, line.words + 1, CONFIG_WORDS_MAX - 1, &line.count, error);
         line.count++;
         if (code == ERROR_NONE)
-            code = settings_take_line(values, found, &line, error);
+            code = found->syntax->parse((u8 *)values + found->offset, &line, error);
     }
     if (code == ERROR_NONE)
         return code;
@@ -62,7 +62,7 @@ static enum error_code complete(struct settings *settings, struct error *error)
         return error_forgive(error, code, ERROR_CONFIG);
     if (code == ERROR_NONE)
         code = read_secret(values, "cluster-secret", values->cluster_secret_file,
-                           values->secrets.count > 0, error);
+                           values->peers.secrets.count > 0, error);
     settings->written = values->configuration;
     for (u32 p = 0; p < values->configuration.count; p++) {
         struct member *member = &values->configuration.members[p];
@@ -76,14 +76,15 @@ enum error_code settings_load_all(struct settings *settings, const char *path, c
                                   struct error *error)
 {
     struct settings_values *values = &settings->values;
-    u64 default_memory = values->clients_memory_bytes;
-    values->clients_memory_bytes = 0;
+    u64 default_memory = values->clients.memory_bytes_max;
+    values->clients.memory_bytes_max = 0;
     enum error_code code = path != NULL ? parse_file(values, path, given, error) : ERROR_NONE;
     if (code == ERROR_NONE && given != NULL)
         code = config_parse_more(settings_table(), values, "config", given, strlen(given), error);
-    if (values->clients_memory_bytes == 0)
-        values->clients_memory_bytes = u64_max(
-            default_memory, 2 * u64_max(values->client_input_bytes, values->client_output_bytes));
+    if (values->clients.memory_bytes_max == 0)
+        values->clients.memory_bytes_max =
+            u64_max(default_memory,
+                    2 * u64_max(values->clients.input_bytes_max, values->clients.output_bytes_max));
     if (code != ERROR_NONE)
         return code;
     code = complete(settings, error);

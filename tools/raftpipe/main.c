@@ -37,6 +37,7 @@
 #include "server/include/mailraft.h"
 #include "server/replica/replica.h"
 #include "server/server.h"
+#include "server/settings/settings.h"
 #include "server/storage/snapshot.h"
 #include "tools/raftpipe/input.h"
 #include "tools/raftpipe/json.h"
@@ -220,6 +221,25 @@ static void obey(struct pipe *pipe, const struct pipe_frame *frame, const struct
 
 /* ---- life ---- */
 
+/* The parent process owns the disk, the snapshots and flow control. */
+static struct server_options options_of(const struct arguments *arguments)
+{
+    struct server_options own = settings_server_defaults();
+    own.design = arguments->design;
+    own.election_timeout_ns_min = arguments->election_timeout.low;
+    own.election_timeout_ns_max = arguments->election_timeout.high;
+    own.heartbeat_ns = arguments->heartbeat_ns;
+    own.leader_wait_ns = 0;
+    own.forward_timeout_ns = NS_PER_S;
+    own.answer_bytes_max = MIB;
+    own.log_memory_bytes_max = 16 * MIB;
+    own.round_bytes_max = own.uncommitted_bytes_max = own.client_mail_bytes_max = UINT64_MAX / 4;
+    own.snapshot_log_bytes = own.snapshot_ratio_percent = own.trailing_entries = 0;
+    own.slow_sync_ns = own.background_sync_ns = 0;
+    own.seed = rng_entropy();
+    return own;
+}
+
 static void begin(struct pipe *pipe, const struct arguments *arguments,
                   const struct pipe_frame *frame, const struct pipe_order *order)
 {
@@ -237,24 +257,7 @@ static void begin(struct pipe *pipe, const struct arguments *arguments,
             refuse(frame, error.text);
     }
     pipe->configuration.index = 1;
-    struct server_options server_options = {
-        .design = arguments->design,
-        .election_timeout_ns_min = arguments->election_timeout.low,
-        .election_timeout_ns_max = arguments->election_timeout.high,
-        .heartbeat_ns = arguments->heartbeat_ns,
-        .leader_wait_ns = 0,
-        .forward_timeout_ns = NS_PER_S,
-        .message_bytes_max = MIB,
-        .answer_bytes_max = MIB,
-        .window_bytes_max = 8 * MIB,
-        .round_bytes_max = UINT64_MAX / 4,
-        .uncommitted_bytes_max = UINT64_MAX / 4,
-        .log_memory_bytes_max = 16 * MIB,
-        .peer_mail_bytes_max = 64 * MIB,
-        .client_mail_bytes_max = UINT64_MAX / 4,
-        .segment_bytes = 64 * MIB,
-        .seed = rng_entropy(),
-    };
+    const struct server_options server_options = options_of(arguments);
     struct server_world world = {
         .vfs = &pipe->files, .report = &pipe->report, .trace = &pipe->trace};
     struct error error = {0};

@@ -11,51 +11,6 @@ enum { PACE_MS = 1 }; /* changes are looked for so often, while there are any */
 /* What a round of the port may take for this; then clients get their turn. */
 #define SLICE_NS (2 * NS_PER_MS)
 
-/* ---- classes ---- */
-
-/* By bit, in the order in which Redis shows them. */
-static const char class_letters[] = "g$lshzxetdnKEm";
-
-enum {
-    CLASS_GENERIC = 1 << 0,
-    CLASS_STRING = 1 << 1,
-    CLASS_LIST = 1 << 2,
-    CLASS_SET = 1 << 3,
-    CLASS_HASH = 1 << 4,
-    CLASS_ZSET = 1 << 5,
-    CLASS_EXPIRED = 1 << 6,
-    CLASS_STREAM = 1 << 8,
-    CLASS_ALL = (1 << 10) - 1, /* A */
-    CLASS_NEW = 1 << 10,
-    CLASS_KEYSPACE = 1 << 11, /* where they are told */
-    CLASS_KEYEVENT = 1 << 12
-};
-
-bool keyspace_classes_parse(const char *letters, u32 *classes)
-{
-    u32 found = 0;
-    for (; *letters != '\0'; letters++) {
-        const char *at = strchr(class_letters, *letters);
-        if (at == NULL && *letters != 'A')
-            return false;
-        found |= at == NULL ? (u32)CLASS_ALL : 1U << (at - class_letters);
-    }
-    *classes = found;
-    return true;
-}
-
-void keyspace_classes_format(u32 classes, struct buffer *to)
-{
-    if ((classes & CLASS_ALL) == CLASS_ALL) {
-        buffer_append(to, "A", 1);
-        classes &= ~(u32)CLASS_ALL;
-    }
-    for (u32 i = 0; class_letters[i] != '\0'; i++) {
-        if ((classes & 1U << i) != 0)
-            buffer_append(to, &class_letters[i], 1);
-    }
-}
-
 /* ---- events ---- */
 
 static void publish(struct clients *clients, const char *prefix, const struct kv_argument *name,

@@ -20,16 +20,8 @@
 #define MAILRAFT_CLIENTS_KEYSPACE_H
 
 #include "common/bytes.h"
+#include "server/clients/push/keyspace_classes.h"
 #include "server/kv/kv_history.h"
-
-/* What Redis says of letters that it does not know. */
-#define KEYSPACE_LETTERS_ERROR "Invalid event class character. Use 'Ag$lshzxeKEtmdn'."
-
-/* Sets of classes: a bit for each of Redis' letters. */
-bool keyspace_classes_parse(const char *letters, u32 *classes);
-/* In Redis' order, with A where it fits. But n is there beside A, too, which Redis leaves out:
- * what is shown can be set again. */
-void keyspace_classes_format(u32 classes, struct buffer *to);
 
 struct keyspace {
     bool on;      /* there may be something to tell */

@@ -10,7 +10,7 @@
 enum { GUESTS_MAX = 4 };
 
 struct inn {
-    u64 rooms;
+    u32 rooms;
     u64 cellar;
     u64 last_call;
     struct quantity_range breakfast;
@@ -24,38 +24,24 @@ struct inn {
 
 static const char *const wines[] = {"red", "white", "none", NULL};
 
-static const struct config_key keys[] = {
-    {"rooms", CONFIG_U64, CONFIG_RUNTIME, offsetof(struct inn, rooms), 1, 99, "12", NULL,
-     "How many rooms there are."},
-    {"cellar-bytes", CONFIG_BYTES, CONFIG_RUNTIME, offsetof(struct inn, cellar), KIB, 0, "64KiB",
-     NULL, "How much fits into the cellar."},
-    {"last-call", CONFIG_DURATION, CONFIG_RUNTIME, offsetof(struct inn, last_call), NS_PER_MS,
-     3600 * NS_PER_S, "250ms", NULL, "How long guests may stay."},
-    {"breakfast", CONFIG_DURATION_RANGE, 0, offsetof(struct inn, breakfast), NS_PER_MS,
-     60 * NS_PER_S, "150ms..300ms", NULL, "When breakfast is served."},
-    {"dogs", CONFIG_BOOL, CONFIG_RUNTIME, offsetof(struct inn, dogs), 0, 0, "no", NULL,
-     "Whether dogs are welcome."},
-    {"wine", CONFIG_WORD, CONFIG_RUNTIME, offsetof(struct inn, wine), 0, 0, "white", wines,
-     "Which wine there is."},
-    {"sign", CONFIG_STRING, CONFIG_RUNTIME, offsetof(struct inn, sign), 0, 40, "At the Raft", NULL,
-     "What stands over the door."},
-    {"guest", CONFIG_LINE, CONFIG_REPEATED, 0, 0, 0, NULL, NULL, "One line for each guest."},
-    {"absent", CONFIG_LINE, CONFIG_REPEATED | CONFIG_RUNTIME, 0, 0, 0, NULL, NULL,
-     "Who is not there today."},
-    {"owner", CONFIG_LINE, 0, 0, 0, 0, NULL, NULL, "Who owns it."},
-};
+static enum error_code take_owner(void *values, const struct config_line *line, struct error *error)
+{
+    (void)values, (void)line, (void)error;
+    return ERROR_NONE;
+}
 
-static enum error_code take_line(void *values, const struct config_key *key,
-                                 const struct config_line *line, struct error *error)
+static enum error_code take_absent(void *values, const struct config_line *line,
+                                   struct error *error)
 {
     struct inn *inn = values;
-    if (strcmp(key->name, "owner") == 0)
-        return ERROR_NONE;
-    if (strcmp(key->name, "absent") == 0) {
-        inn->absent = line->number == 0 ? 0 : inn->absent;
-        inn->absent += line->count - 1;
-        return line->count < 4 ? ERROR_NONE : error_set(error, ERROR_USAGE, "too many");
-    }
+    inn->absent = line->number == 0 ? 0 : inn->absent;
+    inn->absent += line->count - 1;
+    return line->count < 4 ? ERROR_NONE : error_set(error, ERROR_USAGE, "too many");
+}
+
+static enum error_code take_guest(void *values, const struct config_line *line, struct error *error)
+{
+    struct inn *inn = values;
     if (line->count != 3)
         return error_set(error, ERROR_USAGE, "%zu words; expected NAME room=N", line->count - 1);
     const char *room = config_word_value(line->words[2], "room");
@@ -67,7 +53,25 @@ static enum error_code take_line(void *values, const struct config_key *key,
     return ERROR_NONE;
 }
 
-static const struct config_table table = {keys, ARRAY_LENGTH(keys), take_line, NULL};
+static const struct config_key keys[] = {
+    {"rooms", CONFIG_U64, CONFIG_RUNTIME, CONFIG_FIELD(struct inn, rooms), 1, 99, "12"},
+    {"cellar-bytes", CONFIG_BYTES, CONFIG_RUNTIME, CONFIG_FIELD(struct inn, cellar), KIB, 0,
+     "64KiB"},
+    {"last-call", CONFIG_DURATION, CONFIG_RUNTIME, CONFIG_FIELD(struct inn, last_call), NS_PER_MS,
+     3600 * NS_PER_S, "250ms"},
+    {"breakfast", CONFIG_DURATION_RANGE, 0, CONFIG_FIELD(struct inn, breakfast), NS_PER_MS,
+     60 * NS_PER_S, "150ms..300ms"},
+    {"dogs", CONFIG_BOOL, CONFIG_RUNTIME, CONFIG_FIELD(struct inn, dogs), 0, 0, "no"},
+    {"wine", CONFIG_WORD, CONFIG_RUNTIME, CONFIG_FIELD(struct inn, wine), 0, 0, "white", wines},
+    {"sign", CONFIG_STRING, CONFIG_RUNTIME, CONFIG_FIELD(struct inn, sign), 0, 40, "At the Raft"},
+    {"guest", CONFIG_LINE, CONFIG_REPEATED,
+     .syntax = &(const struct config_syntax){.parse = take_guest}},
+    {"absent", CONFIG_LINE, CONFIG_REPEATED | CONFIG_RUNTIME,
+     .syntax = &(const struct config_syntax){.parse = take_absent}},
+    {"owner", CONFIG_LINE, 0, .syntax = &(const struct config_syntax){.parse = take_owner}},
+};
+
+static const struct config_table table = {keys, ARRAY_LENGTH(keys), NULL};
 
 static void inn_init(struct inn *inn)
 {
@@ -231,8 +235,9 @@ START_TEST(parse__required_keys)
     struct {
         u64 id;
     } values;
-    const struct config_key only = {"id", CONFIG_U64, CONFIG_REQUIRED, 0, 0, 0, "0", NULL, "Id."};
-    const struct config_table small = {&only, 1, NULL, NULL};
+    const struct config_key only = {"id", CONFIG_U64, CONFIG_REQUIRED, .size = sizeof(u64),
+                                    .fallback = "0"};
+    const struct config_table small = {&only, 1, NULL};
     struct error error;
     config_init(&small, &values);
     ck_assert_int_eq(config_parse(&small, &values, "f", "# id 3\n", 7, &error), ERROR_CONFIG);

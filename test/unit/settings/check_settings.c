@@ -116,6 +116,40 @@ START_TEST(cluster_secret__has_no_blanks)
 }
 END_TEST
 
+/* A change is tried on a shallow copy of the values, which shares their strings. */
+START_TEST(table__runtime_settings_can_be_copied_and_shown)
+{
+    const struct config_table *table = settings_table();
+    for (const struct config_key *key = table->keys; key < table->keys + table->count; key++) {
+        if ((key->flags & CONFIG_RUNTIME) == 0)
+            continue;
+        ck_assert_msg(key->type != CONFIG_STRING, "%s: a string cannot be RUNTIME", key->name);
+        ck_assert_msg(key->type != CONFIG_LINE || key->syntax->format != NULL,
+                      "%s: its syntax needs a format function", key->name);
+    }
+}
+END_TEST
+
+START_TEST(table__server_defaults_are_those_of_an_empty_file)
+{
+    struct settings settings;
+    settings_init(&settings);
+    const struct server_options defaults = settings_server_defaults();
+    ck_assert_uint_eq(defaults.trailing_entries, 4096);
+    struct server_options copy = {0};
+    settings_copy_runtime(&copy, &defaults);
+    const struct config_table *table = settings_table();
+    for (const struct config_key *key = table->keys; key < table->keys + table->count; key++) {
+        if (settings_is_server_option(key))
+            ck_assert_mem_eq((const u8 *)&defaults + key->offset,
+                             (const u8 *)&settings.values + key->offset, key->size);
+    }
+    ck_assert_uint_eq(copy.election_timeout_ns_max, 300 * NS_PER_MS);
+    ck_assert_uint_eq(copy.segment_bytes, 0);
+    settings_deinit(&settings);
+}
+END_TEST
+
 START_TEST(shipped_file__loads)
 {
     struct settings settings;
@@ -193,7 +227,7 @@ START_TEST(load__values_reach_the_rooms)
     ck_assert_uint_eq(peers.reconnect_ns_min, 7 * NS_PER_MS);
     ck_assert_uint_eq(peers.reconnect_ns_max, 9 * NS_PER_MS);
     /* A peer's frame has room for the largest command, with what stands around it. */
-    ck_assert_uint_gt(peers.frame_bytes_max, settings.values.client_input_bytes);
+    ck_assert_uint_gt(peers.frame_bytes_max, settings.values.clients.input_bytes_max);
 
     struct clients_options clients;
     settings_clients_options(&settings, &clients);

@@ -1,5 +1,6 @@
 /* check_sim_play.c - the scenario player: what statements do and mean when they are played, what is
  * said when an expectation fails, and that the same scenario, design and seed give the same run. */
+#include "server/settings/settings.h"
 #include "test/unit/support/scenario_unit.h"
 
 #include "tools/raftsim/play/scenario_play.h"
@@ -265,6 +266,34 @@ END_TEST
 START_TEST(head__options_are_checked)
 {
     cannot_be_played("option colour red\n", "t.scn:1: there is no option \"colour\"");
+    cannot_be_played(
+        "option leader-wait soon\n",
+        "t.scn:1: leader-wait: \"soon\" is invalid; expected a duration, such as 250ms");
+    cannot_be_played(
+        "option max-clients 0\n",
+        "t.scn:1: max-clients: \"0\" is invalid; expected a whole number from 1 to 1000000");
+}
+END_TEST
+
+START_TEST(head__options_are_written_as_in_the_configuration_file)
+{
+    holds(
+        "option maxmemory 64MiB\noption leader-wait 1.5s\noption forward-timeout 1m\n"
+        "option snapshot-log-bytes 1GiB\noption log-memory-bytes 0\noption max-clients 100\n"
+        "option election-timeout 2s..3s\noption heartbeat 1s\n"
+        "run 1900ms\nexpect leader none\nrun 10s\nexpect leader one\nset a 1\nexpect answer OK\n");
+}
+END_TEST
+
+START_TEST(head__every_default_of_the_table_is_a_valid_option)
+{
+    const struct config_table *table = settings_table();
+    for (const struct config_key *key = table->keys; key < table->keys + table->count; key++) {
+        struct error error;
+        ck_assert_msg(key->fallback == NULL ||
+                          cluster_option_check(key->name, key->fallback, &error) == ERROR_NONE,
+                      "%s", error.text);
+    }
 }
 END_TEST
 

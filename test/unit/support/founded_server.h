@@ -4,28 +4,28 @@
 #define MAILRAFT_TEST_UNIT_FOUNDED_SERVER_H
 
 #include "server/server.h"
+#include "server/settings/settings.h"
 #include "test/unit/support/memory_vfs.h"
 #include "test/unit/support/rules_unit.h"
 
 UNIT_HELPER struct server_options founded_options(enum server_design design)
 {
-    return (struct server_options){.design = design,
-                                   .election_timeout_ns_min = 3600 * NS_PER_S,
-                                   .election_timeout_ns_max = 3601 * NS_PER_S,
-                                   .heartbeat_ns = 1800 * NS_PER_S, /* nothing by itself */
-                                   .leader_wait_ns = 3600 * NS_PER_S,
-                                   .forward_timeout_ns = 3600 * NS_PER_S,
-                                   .message_bytes_max = 16 * KIB,
-                                   .answer_bytes_max = 64 * KIB,
-                                   .window_bytes_max = 256 * KIB,
-                                   .round_bytes_max = MIB,
-                                   .uncommitted_bytes_max = MIB,
-                                   .log_memory_bytes_max = MIB,
-                                   .peer_mail_bytes_max = 4 * MIB,
-                                   .client_mail_bytes_max = 4 * MIB,
-                                   .segment_bytes = 64 * KIB,
-                                   .snapshot_log_bytes = UINT64_MAX / 2,
-                                   .seed = 1};
+    struct server_options options = settings_server_defaults();
+    options.design = design;
+    options.election_timeout_ns_min = options.leader_wait_ns = options.forward_timeout_ns =
+        3600 * NS_PER_S;
+    options.election_timeout_ns_max = 3601 * NS_PER_S;
+    options.heartbeat_ns = 1800 * NS_PER_S;
+    options.message_bytes_max = 16 * KIB;
+    options.answer_bytes_max = options.segment_bytes = 64 * KIB;
+    options.window_bytes_max = 256 * KIB;
+    options.uncommitted_bytes_max = options.log_memory_bytes_max = MIB;
+    options.peer_mail_bytes_max = options.client_mail_bytes_max = 4 * MIB;
+    options.snapshot_log_bytes = UINT64_MAX / 2;
+    options.snapshot_ratio_percent = options.trailing_entries = 0;
+    options.slow_sync_ns = options.background_sync_ns = 0;
+    options.seed = 1;
+    return options;
 }
 
 UNIT_HELPER struct memory_vfs *founded_disk(void)

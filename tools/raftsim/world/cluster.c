@@ -69,6 +69,9 @@ enum error_code cluster_create(const struct cluster_config *config, struct clust
         return error->code;
     struct cluster *made = sim_alloc_zero(1, sizeof(*made));
     made->config = *config;
+    made->config.election_timeout =
+        (struct cluster_range){options.election_timeout_ns_min, options.election_timeout_ns_max};
+    made->config.heartbeat_ns = options.heartbeat_ns;
     made->server_options = options;
     made->count = config->servers + config->spares;
     made->timers_on = true;
