@@ -183,7 +183,7 @@ static void snapshot_taken_by_application(struct pipe *pipe, const struct pipe_f
     struct snapshot_info info;
     struct snapshot_writer *writer = NULL;
     struct error error;
-    if (snapshot_writer_create(&pipe->files, &head, &writer, &error) != ERROR_NONE ||
+    if (snapshot_writer_create(pipe->files, &head, &writer, &error) != ERROR_NONE ||
         snapshot_writer_add(writer, order->data, order->size, &error) != ERROR_NONE ||
         snapshot_writer_finish(writer, &info, &error) != ERROR_NONE)
         refuse(frame, error.text);
@@ -259,7 +259,7 @@ static void begin(struct pipe *pipe, const struct arguments *arguments,
     pipe->configuration.index = 1;
     const struct server_options server_options = options_of(arguments);
     struct server_world world = {
-        .vfs = &pipe->files, .report = &pipe->report, .trace = &pipe->trace};
+        .vfs = pipe->files, .report = &pipe->report, .trace = &pipe->trace};
     struct error error = {0};
     if (server_create(&server_options, &world, pipe_machine_create(pipe), &pipe->server, &error) !=
         ERROR_NONE)
@@ -291,7 +291,7 @@ int main(int argc, char **argv)
     pipe.json = arguments.json;
     pipe.nonce = rng_entropy();
     report_init_stderr(&pipe.report, REPORT_ERROR, REPORT_LOGFMT, SERVER_NONE);
-    pipe_files_init(&pipe);
+    pipe_store_init(&pipe);
     pipe_speak_init(&pipe);
     struct pipe_frame frame = {0};
     struct pipe_order order;
@@ -313,7 +313,7 @@ int main(int argc, char **argv)
     thread_join(&thread);
     server_destroy(pipe.server);
     pipe_speak_deinit(&pipe);
-    pipe_files_deinit(&pipe);
+    vfs_memory_destroy(pipe.files);
     report_close(&pipe.report);
     return 0;
 }

@@ -7,7 +7,6 @@
  *   state.[ch]   what a server must find again, as bytes
  *   speak.c      frames going out: the transport, the machine, the answers to proposals
  *   store.c      server/storage/storage.h once more: what is to be persisted goes out as D frames
- *   files.c      a file system in memory, for the files of snapshots on their way
  *
  * Threads: main reads frames; the server's thread runs the design; the server's own jobs. */
 #ifndef MAILRAFT_TOOLS_RAFTPIPE_PIPE_H
@@ -35,9 +34,7 @@ struct pipe_proposal {
 };
 
 struct pipe {
-    struct vfs files; /* snapshots' files; its address is the pipe's */
-    struct mutex files_lock;
-    struct pipe_file *file_list; /* Guarded by files_lock. */
+    struct vfs *files; /* in memory: snapshots that are being sent or received */
 
     server_id self; /* numbers in frames are one less */
     u32 count;
@@ -68,13 +65,6 @@ struct pipe {
     u32 snapshot_size;
 };
 
-struct pipe *pipe_of_vfs(struct vfs *vfs);
-
-/* ---- files.c ---- */
-
-void pipe_files_init(struct pipe *pipe);
-void pipe_files_deinit(struct pipe *pipe);
-
 /* ---- output.c ---- */
 
 /* Writes a frame whose payload is in the pieces. Ends the process when nobody reads any more. */
@@ -95,6 +85,9 @@ void pipe_propose(struct pipe *pipe, u32 id, const u8 *command, u32 size);
 void pipe_ask(struct pipe *pipe, u32 id);
 
 /* ---- store.c ---- */
+
+/* Creates `files`. Call it before the server is created. */
+void pipe_store_init(struct pipe *pipe);
 
 /* The application's snapshot of everything through `index`: it will take the place of the one
  * before when the log is compacted. False when there is nothing to be done: it is an old one. */

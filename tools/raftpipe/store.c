@@ -184,7 +184,7 @@ static enum error_code write_file(struct storage *storage, struct entry_id last,
     struct snapshot_head head = {.last = last, .configuration = pipe->configuration};
     memcpy(head.cluster_id, storage->metadata.cluster_id, CLUSTER_ID_SIZE);
     struct snapshot_writer *writer = NULL;
-    enum error_code code = snapshot_writer_create(&pipe->files, &head, &writer, error);
+    enum error_code code = snapshot_writer_create(pipe->files, &head, &writer, error);
     if (code != ERROR_NONE)
         return code;
     code = snapshot_writer_add(writer, data, size, error);
@@ -221,6 +221,17 @@ static void deliver(struct storage *storage, const struct storage_loader *loader
     }
 }
 
+/* storage_open has no context argument, and a process has one pipe. */
+static struct pipe *only_pipe;
+
+void pipe_store_init(struct pipe *pipe)
+{
+    struct error error;
+    only_pipe = pipe;
+    pipe->files = vfs_memory_create(UINT64_MAX);
+    ASSERT(vfs_make_directory(pipe->files, "snapshots", &error) == ERROR_NONE);
+}
+
 enum error_code storage_open(struct vfs *vfs, const struct storage_options *options,
                              struct report *report, const struct storage_loader *loader,
                              struct storage_recovery *recovery, struct storage **storage,
@@ -228,7 +239,8 @@ enum error_code storage_open(struct vfs *vfs, const struct storage_options *opti
 {
     (void)options;
     (void)report;
-    struct pipe *pipe = pipe_of_vfs(vfs);
+    struct pipe *pipe = only_pipe;
+    ASSERT(vfs == pipe->files);
     struct storage *made = memory_alloc_zero(1, sizeof(*made));
     made->pipe = pipe;
     mutex_init(&made->lock);
@@ -393,7 +405,7 @@ enum error_code storage_save_known_peers(struct storage *storage,
 
 struct vfs *storage_vfs(struct storage *storage)
 {
-    return &storage->pipe->files;
+    return storage->pipe->files;
 }
 
 enum error_code storage_check(struct storage *storage, struct error *error)
