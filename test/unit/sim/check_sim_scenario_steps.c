@@ -271,13 +271,6 @@ START_TEST(work__commands)
         ck_assert_str_eq(statement->client, "A");
         ck_assert_int_eq(statement->command.operation, OPERATION_DEL);
     }
-    WITH("once S 7 incr n", statement)
-    {
-        ck_assert_int_eq(statement->kind, STATEMENT_ONCE);
-        ck_assert_str_eq(statement->client, "S");
-        ck_assert_uint_eq(statement->count, 7);
-        ck_assert_int_eq(statement->command.operation, OPERATION_INCR);
-    }
     WITH("load 50/s for 10s", statement)
     {
         ck_assert_int_eq(statement->kind, STATEMENT_LOAD);
@@ -325,8 +318,6 @@ START_TEST(work__mistakes)
             "t.scn:1: \"all\" is not a valid single server, expected a number, leader or random");
     refuses("async A crash 1",
             "t.scn:1: \"crash\" is not a client command, expected set, get, incr, cas, del or do");
-    refuses("once S x incr n",
-            "t.scn:1: \"x\" is not a valid number, expected a sequence number, 1 or more");
     refuses("load 50 for 10s", "t.scn:1: \"50\" is not a rate, expected one like 50/s");
     refuses("load 50/s 10s", "t.scn:1: \"10s\" is out of place, expected \"for\"");
     refuses("load", "t.scn:1: the line ends too early, expected a rate like 50/s");
@@ -507,32 +498,6 @@ START_TEST(expectations__mistakes)
     refuses("expect said 2", "t.scn:1: the line ends too early, expected a \"text\" from its log");
     refuses("expect stopped 2 checksum",
             "t.scn:1: \"checksum\" is an extra argument, expected the end of the line");
-}
-END_TEST
-
-/* ---- what is not there yet ---- */
-
-START_TEST(supported__names_what_is_missing)
-{
-    static const struct {
-        const char *text;
-        const char *complaint;
-    } missing[] = {
-        {"once S 1 incr n", "t.scn:1: once is not supported yet, expected a scenario without it"},
-        {"after 1s once S 1 incr n",
-         "t.scn:1: once is not supported yet, expected a scenario without it"},
-    };
-    for (size_t i = 0; i < ARRAY_LENGTH(missing); i++) {
-        struct scenario *scenario = scenario_of(missing[i].text);
-        struct error error = {0};
-        ck_assert_int_eq(scenario_supported(scenario, &error), ERROR_FORMAT);
-        ck_assert_str_eq(error.text, missing[i].complaint);
-        scenario_destroy(scenario);
-    }
-    struct scenario *scenario = scenario_of("hold 1 -> 2 any\nrun 1s\nexpect leader one\n");
-    struct error error = {0};
-    ck_assert_int_eq(scenario_supported(scenario, &error), ERROR_NONE);
-    scenario_destroy(scenario);
 }
 END_TEST
 

@@ -120,7 +120,6 @@ enum comparison { COMPARE_AT_LEAST, COMPARE_AT_MOST, COMPARE_EQUAL, COMPARE_LESS
     X(COMMAND, "set")                   \
     X(ASYNC, "async")                   \
     X(PIPE, "pipe")                     \
-    X(ONCE, "once")                     \
     X(LOAD, "load")                     \
     X(LEASES, "leases")                 \
     X(TRANSFER, "transfer")             \
@@ -263,7 +262,7 @@ struct statement {
     enum statement_kind kind;
     struct statement *inner; /* AT, AFTER, UNTIL: the one; REPEAT: the first of the list */
     u64 time_ns;    /* RUN, AT, AFTER, UNTIL, DISK slow, read and mib, LOAD, LEASES, CHAOS */
-    u64 count;      /* REPEAT, DISK flip log, CRASH/KILL_AT_WRITE, EXHAUST (0: off), ONCE serial */
+    u64 count;      /* REPEAT, DISK flip log, CRASH/KILL_AT_WRITE, EXHAUST (0: off) */
     u64 per_second; /* LOAD */
     u32 ppm;        /* LOSS ... CORRUPT: chance; CLOCK rate: 1,000,000 is right */
     i64 jump_ns;    /* CLOCK jump; 0: the statement sets the rate */
@@ -280,8 +279,8 @@ struct statement {
     enum cluster_place place;
     enum member_action member;
     struct server_list by;           /* MEMBER replace: the new one */
-    const char *client;              /* ASYNC, PIPE: which; ONCE: session */
-    struct scenario_command command; /* COMMAND, ASYNC, PIPE, ONCE; CONFIG: key and value */
+    const char *client;              /* ASYNC, PIPE: which */
+    struct scenario_command command; /* COMMAND, ASYNC, PIPE; CONFIG: key and value */
     struct expectation expectation;
 };
 
@@ -331,11 +330,6 @@ WARN_UNUSED enum error_code scenario_parse(const char *text, size_t size, const 
 WARN_UNUSED enum error_code scenario_load(const char *path, struct scenario **scenario,
                                           struct error *error);
 void scenario_destroy(struct scenario *scenario);
-
-/* Whether everything in it can be played by what is built today. Errors: ERROR_FORMAT, `file:line:
- * ... is not supported yet`. */
-WARN_UNUSED enum error_code scenario_supported(const struct scenario *scenario,
-                                               struct error *error);
 
 /* "per-state" and so on. Returns false for any other word. */
 bool scenario_design_parse(const char *word, enum scenario_design *design);

@@ -50,7 +50,6 @@
  *
  *   work        = "elect" , server | "timeout" , servers
  *               | command | ( "async" | "pipe" ) , name , command
- *               | "once" , name , number , command
  *               | "load" , number "/s" , "for" , time | "leases" , "for" , time
  *               | "transfer" , server | "readmit" , server
  *               | "member" , ( "add" , server , [ "learner" ] | "remove" , server , [ "force" ]

@@ -281,13 +281,6 @@ static bool parse_async(struct line_reader *reader, struct statement *statement)
            parse_client_command(reader, &statement->command);
 }
 
-static bool parse_once(struct line_reader *reader, struct statement *statement)
-{
-    return take_text(reader, "the name of a session", &statement->client) &&
-           take_number(reader, "a sequence number, 1 or more", 1, UINT64_MAX, &statement->count) &&
-           parse_client_command(reader, &statement->command);
-}
-
 static bool parse_leases(struct line_reader *reader, struct statement *statement)
 {
     return take_this(reader, "for") && take_time(reader, &statement->time_ns);
@@ -392,7 +385,6 @@ static const struct step_rule step_rules[] = {
     {"do", STATEMENT_COMMAND, parse_command},
     {"async", STATEMENT_ASYNC, parse_async},
     {"pipe", STATEMENT_PIPE, parse_async},
-    {"once", STATEMENT_ONCE, parse_once},
     {"load", STATEMENT_LOAD, parse_load},
     {"leases", STATEMENT_LEASES, parse_leases},
     {"transfer", STATEMENT_TRANSFER, parse_server},

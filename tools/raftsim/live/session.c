@@ -85,7 +85,6 @@ static const char *objection_to(const struct statement *statement)
     case STATEMENT_CHAOS:
         return "waits and expectations are not allowed, expected a fault or a command";
     case STATEMENT_EXHAUST: /* questions to a server use its memory, and would change the run */
-    case STATEMENT_ONCE:
         return "not available in a live session";
     case STATEMENT_LOAD:
         return statement->per_second > LOAD_PER_SECOND_MAX ? "too fast, expected at most 1000/s"

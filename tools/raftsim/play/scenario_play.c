@@ -277,8 +277,7 @@ enum error_code player_create(const struct scenario *scenario, const struct play
     struct cluster_config config;
     *made = NULL;
     error_clear(error);
-    if (scenario_supported(scenario, error) != ERROR_NONE ||
-        set_up(scenario, options, &config, error) != ERROR_NONE)
+    if (set_up(scenario, options, &config, error) != ERROR_NONE)
         return error->code;
     struct player *player = sim_alloc_zero(1, sizeof(*player));
     player->scenario = scenario;
