@@ -217,6 +217,15 @@ static void judge_digest(const struct server_status *status, struct health *heal
         say(health, HEALTH_DIGEST, HEALTH_IS_WARN, "%s", HEALTH_DISPUTED);
 }
 
+static void judge_history(const struct server_status *status, struct health *health)
+{
+    if ((status->head.parts & STATUS_LEADER) != 0 && status->raft_follower_ahead != SERVER_NONE)
+        COMPLAIN(health, HEALTH_HISTORY,
+                 "server %" PRIu64
+                 " has committed entries that the leader lacks: " HEALTH_LOST_COMMIT,
+                 status->raft_follower_ahead);
+}
+
 /* ---- cluster.conf ---- */
 
 static const struct status_member *member_of(const struct server_status *status, server_id id)
@@ -271,6 +280,7 @@ void health_judge(const struct server_status *status, const struct health_world 
         judge_memory(status, health);
         judge_clock(status, health);
         judge_digest(status, health);
+        judge_history(status, health);
         judge_identities(status, health);
         judge_members(status, world->written, health);
     } else {

@@ -24,7 +24,8 @@
     X(MEMBERS, "members", false)         \
     X(CERTIFICATE, "certificate", false) \
     X(MEMORY, "memory", false)           \
-    X(DIGEST, "digest", true)
+    X(DIGEST, "digest", true)            \
+    X(HISTORY, "history", true)
 
 enum health_kind {
 #define X(name, word, serves) HEALTH_##name,
@@ -67,6 +68,8 @@ enum {
 #define HEALTH_UNRECOGNISED \
     "identity mismatch, its vote does not count: raftctl member readmit %" PRIu32 " restores it"
 #define HEALTH_DIVERGED "its state has diverged from the majority: run raftctl repair %" PRIu32
+#define HEALTH_LOST_COMMIT \
+    "a majority has lost data, see \"Volume snapshots\" in backup-recovery.md"
 #define HEALTH_DISPUTED "replicas have diverged: state digests differ and no majority agrees"
 
 struct health_check {

@@ -100,6 +100,7 @@ enum status_part {
     X(FLAG, raft_full, STATUS_PLAIN, STATUS_SERVER)                       \
     X(FLAG, raft_out_of_descriptors, STATUS_PLAIN, STATUS_SERVER)         \
     X(FLAG, raft_writes_blocked, STATUS_PLAIN, STATUS_LEADER)             \
+    X(GAUGE, raft_follower_ahead, STATUS_PLAIN, STATUS_LEADER)            \
     X(FLAG, raft_repairing, STATUS_PLAIN, STATUS_SERVER)                  \
     X(GAUGE, raft_acked_through_term, STATUS_PLAIN, STATUS_REPAIR)        \
     X(GAUGE, raft_acked_through_index, STATUS_PLAIN, STATUS_REPAIR)       \

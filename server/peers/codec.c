@@ -82,6 +82,9 @@ static mailraft_AppendRequest append_to_wire(const struct append_request *reques
         .lease_ns = request->lease_ns,
         .checkpoint = request->checkpoint,
         .verdict = request->verdict,
+        .checks_commit = request->checks_commit,
+        .has_lacking = request->lacking.index != 0,
+        .lacking = id_to_wire(request->lacking),
     };
 }
 
@@ -94,6 +97,8 @@ static mailraft_AppendReply append_reply_to_wire(const struct append_reply *repl
         .conflict = id_to_wire(reply->conflict),
         .round = reply->round,
         .promised = reply->promised,
+        .has_committed = reply->committed.index != 0,
+        .committed = id_to_wire(reply->committed),
         .has_digest = reply->digest.version != 0,
         .digest = {.index = reply->digest.sample.index,
                    .digest = reply->digest.sample.digest,
@@ -279,9 +284,13 @@ static enum error_code append_from_wire(const mailraft_AppendRequest *wire,
         .lease_ns = wire->lease_ns,
         .checkpoint = wire->checkpoint,
         .verdict = verdict_from_wire(wire->verdict),
+        .checks_commit = wire->checks_commit,
+        .lacking = id_from_wire(&wire->lacking),
     };
     if (!id_is_sound(request->prev) || request->prev.term > message->term)
         return refuse(error, message, "invalid previous entry");
+    if (!id_is_sound(request->lacking))
+        return refuse(error, message, "invalid lacking entry");
     if (request->leader_commit > MESSAGE_NUMBER_MAX || request->round > MESSAGE_NUMBER_MAX)
         return refuse(error, message, "commit index or round out of range");
     if (request->count == 0 || parts->payload_size == 0) {
@@ -312,6 +321,7 @@ static enum error_code append_reply_from_wire(const mailraft_AppendReply *wire,
         .conflict = id_from_wire(&wire->conflict),
         .round = wire->round,
         .promised = wire->promised,
+        .committed = id_from_wire(&wire->committed),
         .digest = digest_from_wire(&wire->digest),
         .repairing = wire->repairing,
         .capacity = {wire->memory_bytes, wire->maxmemory, wire->disk_bytes},
@@ -333,6 +343,8 @@ static enum error_code append_reply_from_wire(const mailraft_AppendReply *wire,
         reply->conflict.index <= MESSAGE_NUMBER_MAX && reply->conflict.term <= MESSAGE_NUMBER_MAX;
     if (!conflict_sound || (reply->result == APPEND_REFUSED_CONFLICT && reply->conflict.index == 0))
         return refuse(error, message, "invalid conflict");
+    if (!id_is_sound(reply->committed))
+        return refuse(error, message, "invalid committed entry");
     return ERROR_NONE;
 }
 

@@ -33,7 +33,7 @@ void identity_recover(struct server *server, const struct storage_recovery *reco
 /* The number that follows is the server's that is not recognised. */
 #define WHAT_TO_DO                                                                                \
     "It still replicates and forwards client commands. To restore its vote, put its latest data " \
-    "directory back or, if that is permanently lost, run: raftctl member readmit %" PRIu32        \
+    "directory back. If that is lost or does not help, run: raftctl member readmit %" PRIu32      \
     " event=identity_mismatch"
 
 void identity_log(const struct server *server)

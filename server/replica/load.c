@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "server/replica/ahead.h"
 #include "server/replica/apply.h"
 #include "server/replica/founding.h"
 #include "server/replica/identity.h"
@@ -154,6 +155,8 @@ static void recover_settle(void *context)
 
 enum error_code server_load(struct server *server, struct error *error)
 {
+    if (ahead_check_start(server->world.vfs, error) != ERROR_NONE)
+        return error->code;
     struct recovering recovering = {.server = server};
     struct rng rng; /* one of its own: the timeouts do not depend on it */
     rng_init(&rng, ~server->options.seed);

@@ -1,5 +1,6 @@
 /* replica.c - see replica.h. */
 #include "server/replica/replica.h"
+#include "server/replica/ahead.h"
 #include "server/replica/reporting/news.h"
 
 #include <inttypes.h>
@@ -111,7 +112,10 @@ void server_enter(struct server *server, enum raft_state state, const char *why)
 
 enum raft_state server_stop_because(struct server *server, const char *what, server_id who)
 {
-    (void)error_set(&server->failure, ERROR_MISMATCH, "server %" PRIu32 ": %s", who, what);
+    if (server->raft.ahead_of_leader)
+        ahead_stop(server->world.vfs, server->world.report, what, who, &server->failure);
+    else
+        (void)error_set(&server->failure, ERROR_MISMATCH, "server %" PRIu32 ": %s", who, what);
     REPORT(server->world.report, REPORT_ERROR, "server", "stopping: %s", server->failure.text);
     return RAFT_STOPPED;
 }

@@ -2,6 +2,7 @@
  * implementation", step by step. See replication.h. */
 #include "server/rules/divergence.h"
 #include "server/rules/lineage.h"
+#include "server/rules/lost_commit.h"
 #include "server/rules/read_lease.h"
 #include "server/rules/replication.h"
 #include "server/rules/slow_disk.h"
@@ -53,8 +54,7 @@ static bool may_take(const struct raft *raft, const struct entry *entry, const c
 
 /* [AppendEntries 3, §5.3] [AppendEntries 4, §5.3] Finds what is new. Entries that the log already
  * holds are left alone: a message that was late or sent twice must not undo what came after it.
- * Returns false when the message contradicts what is committed, or is of a kind this version does
- * not know. */
+ * Returns false when an entry is of a kind this version does not know. */
 static bool plan_append(const struct raft *raft, const struct message *request,
                         struct append_plan *plan, const char **why)
 {
@@ -77,10 +77,6 @@ static bool plan_append(const struct raft *raft, const struct message *request,
         if (lineage_minds(entry.type) && !may_take(raft, &entry, why))
             return false;
         if (!is_new && entry.id.index <= raft->log.last_index) {
-            if (entry.id.index <= raft->commit_index) {
-                *why = "an entry contradicts a committed one";
-                return false;
-            }
             plan->truncates = true;
             plan->truncate_index = entry.id.index;
         }
@@ -134,6 +130,22 @@ static bool prev_matches(const struct raft *raft, struct entry_id prev, struct a
     return false;
 }
 
+/* How the request shows that its leader lacks a committed entry (lost_commit.h), or NULL. */
+static const char *find_lost_commit(const struct raft *raft, const struct message *request)
+{
+    const struct append_request *append = &request->as.append_request;
+    if (lost_commit_is_confirmed(raft, append) || lost_commit_contradicts(raft, append->prev))
+        return "the leader's log contradicts a committed entry";
+    struct record_walk walk = {.message = request};
+    struct entry entry;
+    struct span record;
+    while (next_record(&walk, &entry, &record) && entry.id.index <= raft->commit_index) {
+        if (lost_commit_contradicts(raft, entry.id))
+            return "an entry contradicts a committed one";
+    }
+    return NULL;
+}
+
 /* The last entry is new, to everybody: its leader has just made it. */
 static void note_clock(struct raft *raft, u64 now_ns)
 {
@@ -170,13 +182,18 @@ bool append_entries(struct raft *raft, const struct message *request, u64 room_b
     answer->non_voter = raft->trust.own.non_voter;
     answer->readmitted = raft->trust.own.readmitted;
     divergence_answer(raft, request, &answer->digest);
-    if (!prev_matches(raft, append->prev, answer)) {
-        if (append->prev.index <= raft->commit_index) {
-            *why = "the leader's log contradicts a committed entry";
-            return false;
-        }
-        return true;
+    answer->committed = lost_commit_last(raft);
+    const char *lost = find_lost_commit(raft, request);
+    if (lost != NULL) {
+        answer->result = APPEND_REFUSED_CONFLICT;
+        answer->conflict = (struct entry_id){0, raft->commit_index + 1};
+        /* A leader that compares gets this reply first, so that it can raise the alarm too. */
+        raft->ahead_of_leader = !append->checks_commit || lost_commit_is_confirmed(raft, append);
+        *why = lost;
+        return !raft->ahead_of_leader;
     }
+    if (!prev_matches(raft, append->prev, answer))
+        return true;
     struct append_plan plan;
     if (!plan_append(raft, request, &plan, why))
         return false;

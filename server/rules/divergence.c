@@ -149,7 +149,7 @@ void divergence_take_reply(struct raft *raft, struct leadership *leadership,
                            struct progress *progress, const struct message *reply, u64 now_ns)
 {
     const struct digest_report *report = &reply->as.append_reply.digest;
-    if (reply->as.append_reply.result == APPEND_REFUSED_TERM)
+    if (reply->as.append_reply.result == APPEND_REFUSED_TERM || progress->ahead.index != 0)
         return;
     if (report->sample.index == 0) /* a restart or a snapshot has replaced its state */
         progress->digests = (struct digest_progress){.verdict = progress->digests.verdict};

@@ -62,6 +62,8 @@ struct append_request {
                        likes */
     u64 checkpoint; /* sample the state digest at this index (divergence.h); 0: none */
     enum digest_verdict verdict; /* on the receiver's state */
+    bool checks_commit;          /* the sender compares append_reply.committed (lost_commit.h) */
+    struct entry_id lacking;     /* such an entry that its log lacks; {0, 0}: none */
 };
 
 enum append_result {
@@ -95,6 +97,7 @@ struct append_reply {
     u64 date_ms;              /* the sender's raft->date_ms */
     u64 sync_ns;              /* the sender's slow_disk_report; 0: an older release */
     struct digest_report digest;
+    struct entry_id committed; /* the sender's last committed entry; {0, 0}: not reported */
 };
 
 /* INSTALL_SNAPSHOT [InstallSnapshot arguments, Figure 13, §7]. A piece of the snapshot's file is in

@@ -116,6 +116,8 @@ struct raft {
      * goes by this. {0, 0}: nothing is missing. Persistent (storage.h). */
     struct entry_id acked_through;
 
+    bool ahead_of_leader; /* its leader lacks a committed entry, so it stops (lost_commit.h) */
+
     struct owed_reply owed;
 
     struct divergence divergence;

@@ -2,6 +2,7 @@
 #include "server/rules/replication.h"
 
 #include "server/rules/install.h"
+#include "server/rules/lost_commit.h"
 #include "server/rules/read_lease.h"
 #include "server/rules/trust.h"
 
@@ -177,6 +178,8 @@ static void begin_append(struct raft *raft, struct leadership *leadership,
     append->prev = (struct entry_id){log_term_at(&raft->log, first - 1), first - 1};
     append->leader_commit = raft->commit_index;
     append->round = leadership->round;
+    append->checks_commit = true;
+    append->lacking = progress->ahead;
     append->checkpoint = raft->divergence.checkpoint;
     if (progress->digests.verdict_index != 0)
         append->verdict = progress->digests.verdict;
@@ -256,7 +259,7 @@ enum replicate_verdict replicate(struct raft *raft, struct leadership *leadershi
                progress->round_sent < leadership->round;
     if (progress->repair_index != 0)
         install_continue_repair(raft, progress);
-    if (divergence_is_suspect(&raft->divergence))
+    if (divergence_is_suspect(&raft->divergence) || progress->ahead.index != 0)
         avoid_snapshot(raft, progress);
     if (progress->mode != PROGRESS_SNAPSHOT && progress->next_index <= raft->log.base.index)
         install_begin(raft, progress);
@@ -419,6 +422,10 @@ void replicate_reply(struct raft *raft, struct progress *progress, const struct 
     /* The reply carries the peer's term, but the request came from an earlier leadership. */
     if (answer->result == APPEND_REFUSED_TERM)
         return;
+    if (lost_commit_log_lacks(&raft->log, answer->committed))
+        progress->ahead = answer->committed;
+    if (progress->ahead.index != 0)
+        return;
     progress_answered(progress, reply, now_ns);
     progress->round_acked = u64_max(progress->round_acked, answer->round);
     read_lease_answered(progress, answer);
@@ -485,6 +492,7 @@ void replicate_anew(struct raft *raft, struct progress *progress)
 {
     progress->catch_up = (struct catch_up){0};
     progress->match_index = 0;
+    progress->ahead = (struct entry_id){0, 0};
     progress->round_acked = 0;
     progress->leased_until_ns = 0;
     progress->lost_acked = false;

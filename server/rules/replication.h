@@ -21,8 +21,8 @@
  * the verified prefix. Fills the reply, to be sent after the entries are saved. `room_bytes`: what
  * storage can take (UINT64_MAX: no bound); more is refused with APPEND_REFUSED_SPACE before
  * anything changes.
- * Returns false when the message breaks the protocol in a way that only a bug can cause (a second
- * leader of the term, a conflict with a committed entry); `*why` says which; nothing changed. */
+ * Returns false when the server must stop: there is a second leader of the term, or the leader
+ * lacks a committed entry (lost_commit.h). `*why` says which; the log is unchanged. */
 WARN_UNUSED bool append_entries(struct raft *raft, const struct message *request, u64 room_bytes,
                                 u64 now_ns, struct message *reply, const char **why);
 
@@ -95,6 +95,9 @@ struct progress {
     u64 date_ms;    /* its wall clock as last reported (ticks.h); 0: unknown */
     u64 date_at_ns; /* when that report arrived */
     u64 sync_ns;    /* how long its syncs take, as last reported (slow_disk.h); 0: unknown */
+    /* An entry that it has committed and this log lacks (lost_commit.h); {0, 0}: none. Its replies
+     * are then ignored until replicate_anew. */
+    struct entry_id ahead;
     struct catch_up catch_up;
     struct digest_progress digests;
     u64 repair_index; /* a repair needs a snapshot through at least here; 0: no repair */

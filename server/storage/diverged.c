@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "server/storage/marker.h"
 #include "server/storage/snapshot.h"
 
 static const char draft_path[] = "snapshots/diverged.tmp";
@@ -15,34 +16,22 @@ static const char *mark_path(enum diverged_mark mark)
 enum error_code diverged_load_mark(struct vfs *vfs, enum diverged_mark *mark, struct error *error)
 {
     for (*mark = MARK_DIVERGED; *mark != MARK_NONE; (*mark)--) {
-        struct vfs_file *file = NULL;
-        enum error_code code = vfs_open(vfs, mark_path(*mark), VFS_READ, &file, error);
-        vfs_close(file);
-        if (code == ERROR_NONE || error_forgive(error, code, ERROR_MISSING) != ERROR_NONE)
+        bool exists;
+        enum error_code code = marker_load(vfs, mark_path(*mark), &exists, error);
+        if (code != ERROR_NONE || exists)
             return code;
     }
     return ERROR_NONE;
-}
-
-static enum error_code set_file(struct vfs *vfs, const char *path, bool exists, struct error *error)
-{
-    struct vfs_file *file = NULL;
-    enum error_code code =
-        exists ? vfs_open(vfs, path, VFS_CREATE, &file, error) : vfs_remove(vfs, path, error);
-    vfs_close(file);
-    if (code == ERROR_NONE)
-        return vfs_sync_directory(vfs, ".", error);
-    return error_forgive(error, code, exists ? ERROR_EXISTS : ERROR_MISSING);
 }
 
 /* The new mark is durable before the old one is removed. */
 enum error_code diverged_save_mark(struct vfs *vfs, enum diverged_mark mark, struct error *error)
 {
     enum error_code code =
-        mark != MARK_NONE ? set_file(vfs, mark_path(mark), true, error) : ERROR_NONE;
+        mark != MARK_NONE ? marker_save(vfs, mark_path(mark), true, error) : ERROR_NONE;
     for (enum diverged_mark other = MARK_DIVERGED; other != MARK_NONE; other--) {
         if (code == ERROR_NONE && other != mark)
-            code = set_file(vfs, mark_path(other), false, error);
+            code = marker_save(vfs, mark_path(other), false, error);
     }
     return code;
 }

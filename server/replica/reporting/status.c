@@ -387,6 +387,8 @@ static void take_leadership(const struct server *server, const struct leader_pen
         const struct progress *progress = &lead->leadership.peers[position];
         if (progress->id != server->raft.self)
             status->peers[status->peer_count++] = peer_of(&server->raft, progress, now_ns);
+        if (progress->ahead.index != 0)
+            status->raft_follower_ahead = progress->id;
     }
     if (transfer_goes_on(&lead->transfer)) {
         status->head.parts |= STATUS_TRANSFER;
