@@ -5,10 +5,8 @@ import os
 import re
 import shutil
 import subprocess
-import time
-import urllib.request
 
-from lib.harness import launcher, resp
+from lib.harness import etcd, launcher, resp
 from lib.harness.launcher import Process
 from lib.harness.patience import Stuck as Failed, free_ports
 
@@ -147,8 +145,8 @@ class Etcd(Contender):
     def __init__(self, directory, counted=False):
         self.directory, _ = place(directory, "etcd", counted)
         super().__init__("etcd")  # Go calls no library for its locks: there is nothing to count
-        self.servers = launcher.etcd_servers(self.directory, "--logger", "zap", "--log-level", "error",
-                                             "--quota-backend-bytes", str(8 << 30))
+        self.servers = etcd.local_cluster(self.directory, "--logger", "zap", "--log-level", "error",
+                                          "--quota-backend-bytes", str(8 << 30))
 
     def start(self):
         for server in self.servers:
@@ -163,15 +161,8 @@ class Etcd(Contender):
             server.kill()
 
     def find(self):
-        deadline = time.monotonic() + 30
-        while time.monotonic() < deadline:
-            for server in self.servers:
-                url = "http://127.0.0.1:%d/metrics" % server.port
-                with urllib.request.urlopen(url, timeout=10) as answer:
-                    if b"\netcd_server_is_leader 1\n" in answer.read():
-                        return server.port, [s.popen.pid for s in self.servers]
-            time.sleep(0.05)
-        raise Failed("etcd has no leader")
+        leader = launcher.wait_for("a leader of etcd", lambda: etcd.leader(self.servers), 30)
+        return leader.port, [server.popen.pid for server in self.servers]
 
 
 def missing(build, parts):

@@ -8,9 +8,9 @@ from typing import Any
 
 from bench import clusters, turns
 from lib.harness.patience import Stuck
+from lib.harness.sentinel import MASTER_NAME
 from stress import pauses
 
-MASTER_NAME = "it"  # as in pauses.Sentinel
 RETRY_SECONDS = 0.01
 TIMEOUT_SECONDS = 60
 

@@ -7,7 +7,8 @@ import socket
 from typing import Any, Iterator
 
 from lib.harness import inputs
-from stress.target import STATUS_SECONDS, Target, ask
+from lib.harness.resp import STATUS_SECONDS, ask
+from stress.target import Target
 
 NODE_FIELDS = ("id", "index", "host", "port", "peer-port")
 COMMAND_FIELDS = (*NODE_FIELDS, "data", "peers", "others")

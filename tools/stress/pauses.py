@@ -4,17 +4,15 @@ the fault until a write started after it is acknowledged.
 
 All systems use their default timeouts, except that the sentinels detect a failure after 1 s instead of 30 s.
 Redis replicates asynchronously, and so may lose acknowledged writes."""
-import base64
 import contextlib
-import http.client
-import json
 import os
 import shutil
 import signal
 import statistics
 import time
+from pathlib import Path
 
-from lib.harness import launcher, resp
+from lib.harness import etcd, launcher, resp, sentinel
 from lib.harness.launcher import Process, wait_for
 from lib.harness.patience import free_ports
 from lib.harness.probe import Probe
@@ -58,34 +56,18 @@ class Etcd:
     title = "etcd"
 
     def __init__(self, directory, _build):
-        self.nodes = launcher.etcd_servers(directory)
+        self.nodes = etcd.local_cluster(directory)
 
     @staticmethod
-    def connect(node, seconds=ANSWER_SECONDS):
-        return http.client.HTTPConnection("127.0.0.1", node.port, timeout=seconds)
-
-    @staticmethod
-    def post(connection, path, body):
-        connection.request("POST", path, json.dumps(body), {"Content-Type": "application/json"})
-        answer = connection.getresponse()
-        text = answer.read()
-        if answer.status != 200:
-            raise ConnectionError(text)
-        return json.loads(text)
+    def connect(node):
+        return etcd.Client(node.address, ANSWER_SECONDS)
 
     def leader(self):
-        found = []
-        for node in self.nodes:
-            connection = self.connect(node, 1)
-            status = self.post(connection, "/v3/maintenance/status", {})
-            connection.close()
-            found.append((status["header"]["member_id"], status.get("leader"), node))
-        leaders = [node for member, leader, node in found if member == leader]
-        return leaders[0] if len(leaders) == 1 and len({leader for _, leader, _ in found}) == 1 else None
+        return etcd.leader(self.nodes)
 
-    def write(self, connection):
-        text = base64.b64encode(b"value").decode()
-        self.post(connection, "/v3/kv/put", {"key": text, "value": text})
+    @staticmethod
+    def write(client):
+        client.set("value", "value")
 
 
 class Sentinel(Resp):
@@ -93,49 +75,33 @@ class Sentinel(Resp):
     title = "redis-server with sentinels"
 
     def __init__(self, directory, _build):
-        ports = free_ports(6)
-        # The guard knows what it must end by the command line, which Redis else changes.
-        usual = "bind 127.0.0.1\nset-proc-title no\n"
-        self.nodes, self.watchers = [], []
-        for number, port in enumerate(ports[:3]):
-            path = os.path.join(directory, "redis%d" % number)
-            os.makedirs(path)
-            with open(path + ".conf", "w", encoding="ascii") as config:
-                config.write(usual + "port %d\ndir %s\nappendonly yes\nappendfsync always\nsave \"\"\n" % (
-                    port, path))
-                if number:
-                    config.write("replicaof 127.0.0.1 %d\n" % ports[0])
-            self.nodes.append(Process(["redis-server", path + ".conf"], path + ".log", port))
-        for port in ports[3:]:
-            path = os.path.join(directory, "sentinel%d" % port)
-            with open(path + ".conf", "w", encoding="ascii") as config:
-                config.write(usual + "port %d\nsentinel monitor it 127.0.0.1 %d 2\n"
-                             "sentinel down-after-milliseconds it 1000\n"
-                             "sentinel failover-timeout it 2000\n" % (port, ports[0]))
-            self.watchers.append(Process(["redis-server", path + ".conf", "--sentinel"], path + ".log", port))
+        def process(name, port, *options):
+            path = os.path.join(directory, "%s%d" % (name, port))
+            return Process(["redis-server", path + ".conf", *options], path + ".log", port)
 
-    @staticmethod
-    def ask(port, *words):
-        with resp.Connection("127.0.0.1:%d" % port, 1) as connection:
-            return connection.ask(*words)
+        self.nodes = [process("redis", port) for port in free_ports(3)]
+        self.watchers = [process("sentinel", port, "--sentinel") for port in free_ports(3)]
+        master = self.nodes[0].address
+        # The guard knows what it must end by the command line, which Redis else changes.
+        usual = "set-proc-title no\n"
+        for node in self.nodes:
+            data = Path(node.log_path).with_suffix("")
+            data.mkdir(parents=True)
+            Path(node.command[1]).write_text(sentinel.server_config(node.address, master) + usual +
+                                             'dir %s\nappendonly yes\nappendfsync always\nsave ""\n' % data)
+        timeouts = sentinel.settings({"down-after-milliseconds": "1000", "failover-timeout": "2000"})
+        for watcher in self.watchers:
+            Path(watcher.command[1]).write_text(sentinel.sentinel_config(watcher.address, master, 3) + usual + timeouts)
 
     def leader(self):
-        masters = {self.ask(watcher.port, "sentinel", "get-master-addr-by-name", "it")[1]
-                   for watcher in self.watchers}
-        known = [dict(zip(*[iter(self.ask(watcher.port, "sentinel", "master", "it"))] * 2))
-                 for watcher in self.watchers]
-        ready = all(names[b"num-slaves"] == b"2" and names[b"num-other-sentinels"] == b"2" and
-                    names[b"flags"] == b"master" for names in known)
-        found = [node for node in self.nodes if {b"%d" % node.port} == masters]
-        if not ready or not found:
-            return None
-        state = self.ask(found[0].port, "info", "replication")
-        return found[0] if b"role:master" in state and state.count(b"state=online") == 2 else None
+        addresses = [watcher.address for watcher in self.watchers]
+        master = sentinel.master_of(addresses[0])
+        return {node.address: node for node in self.nodes}[master] if sentinel.is_healthy(addresses, master) else None
 
 
 def wait_for_leader(system):
     def leader():
-        with contextlib.suppress(OSError, resp.Refusal, http.client.HTTPException, KeyError):
+        with contextlib.suppress(OSError, resp.Refusal, KeyError):
             return system.leader()
     return wait_for("a leader of " + system.title, leader)
 

@@ -1,7 +1,4 @@
 """The built-in targets: mailraft, etcd, and Redis with Sentinel."""
-import base64
-import http.client
-import json
 import os
 import re
 import shlex
@@ -9,8 +6,9 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
-from lib.harness import resp
-from stress.target import STATUS_SECONDS, RespStore, Store, Target, ask, overridden
+from lib.harness import etcd, resp, sentinel
+from lib.harness.resp import STATUS_SECONDS, ask
+from stress.target import RespStore, Store, Target, overridden
 
 
 def version_of(program: str) -> str:
@@ -56,40 +54,6 @@ class Mailraft(Target):
         return int(info["raft_current_term"]) if info.get("raft_state") == "leader" else None
 
 
-class EtcdStore:
-    """Uses etcd's JSON gateway. Every error is ambiguous."""
-
-    def __init__(self, address: str, seconds: float, serializable: bool = False) -> None:
-        self.serializable = serializable
-        self.connection = http.client.HTTPConnection(address, timeout=seconds)
-        self.connection.connect()
-
-    def post(self, path: str, **fields: object) -> Any:
-        try:
-            self.connection.request("POST", path, json.dumps(fields).encode())
-            response = self.connection.getresponse()
-            body = response.read()
-            if response.status != 200:
-                raise ConnectionError(body.decode(errors="replace"))
-            return json.loads(body)
-        except (http.client.HTTPException, ValueError) as error:
-            raise ConnectionError(repr(error)) from None
-
-    @staticmethod
-    def encode(text: str) -> str:
-        return base64.b64encode(text.encode()).decode()
-
-    def get(self, key: str) -> bytes | None:
-        found = self.post("/v3/kv/range", key=self.encode(key), serializable=self.serializable).get("kvs")
-        return base64.b64decode(found[0]["value"]) if found else None
-
-    def set(self, key: str, value: str) -> None:
-        self.post("/v3/kv/put", key=self.encode(key), value=self.encode(value))
-
-    def close(self) -> None:
-        self.connection.close()
-
-
 class Etcd(Target):
     name = title = "etcd"
     programs = ("etcd",)
@@ -108,25 +72,17 @@ class Etcd(Target):
         return "\n".join([*self.flags(), f"# reads: serializable={str(self.serializable).lower()}\n"])
 
     def commands(self, node: Any, nodes: list[Any]) -> list[str]:
-        members = ",".join(f"etcd{each.number}=http://{each.host}:{self.peer_port}" for each in nodes)
-        peer, client = f"http://{node.host}:{self.peer_port}", f"http://{node.address}"
-        return [command("etcd", "--name", f"etcd{node.number}", "--data-dir", f"{node.data}/etcd",
-                        "--initial-cluster", members, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-                        "--listen-client-urls", client, "--advertise-client-urls", client, *self.flags())]
+        peers = {f"etcd{each.number}": f"{each.host}:{self.peer_port}" for each in nodes}
+        return [command(*etcd.command(peers, f"etcd{node.number}", node.address, f"{node.data}/etcd"), *self.flags())]
 
     def connect(self, node: Any, seconds: float) -> Store:
-        return EtcdStore(node.address, seconds, self.serializable)
+        return etcd.Client(node.address, seconds, self.serializable)
 
     def connect_for_audit(self, node: Any, seconds: float) -> Store:
-        return EtcdStore(node.address, seconds)
+        return etcd.Client(node.address, seconds)
 
     def leads(self, node: Any) -> int | None:
-        store = EtcdStore(node.address, STATUS_SECONDS)
-        try:
-            status = store.post("/v3/maintenance/status")
-        finally:
-            store.close()
-        return int(status["raftTerm"]) if status.get("leader") == status["header"]["member_id"] else None
+        return etcd.status(node.address)[1]
 
 
 class EtcdSerializable(Etcd):
@@ -141,7 +97,6 @@ class RedisSentinel(Target):
     is_control = True
     rejections = (b"READONLY", b"NOREPLICAS", b"LOADING", b"MASTERDOWN")
     SENTINEL_PORT = 26379
-    MASTER = "stress"
     # The manual's tutorial, its advice for limiting lost writes, and a sync before each reply like the others'.
     SENTINEL = {"down-after-milliseconds": "5000", "failover-timeout": "60000", "parallel-syncs": "1"}
     SERVER = {"appendonly": "yes", "appendfsync": "always", "min-replicas-to-write": "1", "min-replicas-max-lag": "10"}
@@ -154,33 +109,28 @@ class RedisSentinel(Target):
 
     def sentinel_settings(self) -> str:
         chosen = overridden(self.SENTINEL, self.given)
-        return "".join(f"sentinel {key} {self.MASTER} {chosen[key]}\n" for key in self.SENTINEL)
+        return sentinel.settings({key: chosen[key] for key in self.SENTINEL})
 
     def settings(self) -> str:
         return f"{self.server_settings()}{self.sentinel_settings()}# quorum: a majority of the sentinels\n"
 
     def prepare(self, node: Any, nodes: list[Any]) -> list[str]:
-        common, first = f"bind {node.host}\nprotected-mode no\n", f"{nodes[0].host} {self.port}"
-        replica = "" if node is nodes[0] else f"replicaof {first}\n"
-        Path(node.data, "redis.conf").write_text(f"{common}port {self.port}\n{replica}{self.server_settings()}")
+        master = nodes[0].address
+        Path(node.data, "redis.conf").write_text(sentinel.server_config(node.address, master) + self.server_settings())
         Path(node.data, "sentinel.conf").write_text(
-            f"{common}port {self.SENTINEL_PORT}\nsentinel monitor {self.MASTER} {first} {len(nodes) // 2 + 1}\n"
-            + self.sentinel_settings())
+            sentinel.sentinel_config(self.sentinel_address(node), master, len(nodes)) + self.sentinel_settings())
         return []
 
     def commands(self, node: Any, nodes: list[Any]) -> list[str]:
         return [command("redis-server", f"{node.data}/redis.conf"),
                 command("redis-server", f"{node.data}/sentinel.conf", "--sentinel")]
 
-    def sentinel(self, node: Any, *words: str) -> Any:
-        return ask(f"{node.host}:{self.SENTINEL_PORT}", *words)
-
-    def master(self, node: Any) -> str:
-        return b":".join(self.sentinel(node, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", self.MASTER)).decode()
+    def sentinel_address(self, node: Any) -> str:
+        return f"{node.host}:{self.SENTINEL_PORT}"
 
     def connect(self, node: Any, seconds: float) -> Store:
         """As the Sentinel client specification requires: ask a sentinel, then verify the role."""
-        store = RespStore(self.master(node), seconds)
+        store = RespStore(sentinel.master_of(self.sentinel_address(node)), seconds)
         try:
             if store.connection.ask("ROLE")[0] != b"master":
                 raise ConnectionError("the sentinel named a replica")
@@ -193,17 +143,7 @@ class RedisSentinel(Target):
         return 0 if ask(node.address, "ROLE")[0] == b"master" else None
 
     def is_healthy(self, nodes: list[Any], leaders: list[Any]) -> bool:
-        return (len(leaders) == 1 and all(self.can_fail_over(node, leaders[0], len(nodes) - 1) for node in nodes)
-                and ask(leaders[0].address, "INFO", "replication").count(b"state=online") == len(nodes) - 1)
-
-    def can_fail_over(self, node: Any, leader: Any, others: int) -> bool:
-        """A sentinel that was paused does nothing for 30 s (TILT mode)."""
-        def up(kind: str, flags: bytes) -> int:
-            rows = [dict(zip(row[::2], row[1::2])) for row in self.sentinel(node, "SENTINEL", kind, self.MASTER)]
-            return sum(row[b"flags"] == flags and row.get(b"master-link-status", b"ok") == b"ok" for row in rows)
-
-        return (self.master(node) == leader.address and b"sentinel_tilt:0" in self.sentinel(node, "INFO", "sentinel")
-                and up("REPLICAS", b"slave") == others and up("SENTINELS", b"sentinel") == others)
+        return len(leaders) == 1 and sentinel.is_healthy(list(map(self.sentinel_address, nodes)), leaders[0].address)
 
 
 KINDS: tuple[type[Target], ...] = (Mailraft, Etcd, EtcdSerializable, RedisSentinel)

@@ -4,8 +4,6 @@ from typing import Any, Protocol
 
 from lib.harness import resp
 
-STATUS_SECONDS = 1
-
 
 class Store(Protocol):
     """A client connection. Its methods raise OSError or resp.Refusal."""
@@ -32,11 +30,6 @@ class RespStore:
 
     def close(self) -> None:
         self.connection.close()
-
-
-def ask(address: str, *words: object) -> Any:
-    with resp.Connection(address, STATUS_SECONDS) as connection:
-        return connection.ask(*words)
 
 
 def overridden(defaults: dict[str, str], lines: list[str]) -> dict[str, str]:
@@ -90,5 +83,5 @@ class Target:
     def is_healthy(self, nodes: list[Any], leaders: list[Any]) -> bool:
         """Whether the cluster is ready for another fault. May raise OSError or resp.Refusal instead."""
         for node in nodes:
-            self.write(node, STATUS_SECONDS)
+            self.write(node, resp.STATUS_SECONDS)
         return len(leaders) == 1

@@ -179,16 +179,3 @@ class Cluster:
     def end_all(self) -> None:
         for server in self.servers:
             server.kill()
-
-
-def etcd_servers(directory: str, *options: str) -> list[Process]:
-    """The three members of a new etcd cluster, not yet started."""
-    peers = {f"etcd{number}": f"http://127.0.0.1:{port}" for number, port in enumerate(free_ports(3))}
-    servers = []
-    for (name, peer), port in zip(peers.items(), free_ports(3)):
-        data, client = os.path.join(directory, name), f"http://127.0.0.1:{port}"
-        servers.append(Process(
-            ["etcd", "--name", name, "--data-dir", data, "--initial-cluster", ",".join(map("=".join, peers.items())),
-             "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-             "--listen-client-urls", client, "--advertise-client-urls", client, *options], data + ".log", port))
-    return servers

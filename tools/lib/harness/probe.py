@@ -1,6 +1,5 @@
 """Times single writes while something happens to a cluster, such as a failover or a snapshot."""
 import contextlib
-import http.client
 import signal
 import threading
 import time
@@ -40,7 +39,7 @@ class Probe:
                         self.write(connection)
                         self.writes.append((sent, time.monotonic()))
                         self.stopping.wait(self.pause)
-            except (OSError, resp.Refusal, http.client.HTTPException) as error:
+            except (OSError, resp.Refusal) as error:
                 self.errors.add(str(error))
 
     def time_failover(self, leader: Process, fault: int) -> float:

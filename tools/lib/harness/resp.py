@@ -9,6 +9,7 @@ import ssl
 from lib.harness import inputs
 
 DONE, UNKNOWN, REFUSED = "ok", "unknown", "fail"
+STATUS_SECONDS = 1  # timeout of a status query
 
 # After this answer, as after none, the command may have been executed; after every other error it
 # was not, and never will be.
@@ -210,6 +211,12 @@ def tls():
     if "MAILRAFT_CERT" in os.environ:
         context.load_cert_chain(os.environ["MAILRAFT_CERT"], os.environ.get("MAILRAFT_KEY"))
     return context
+
+
+def ask(address, *words):
+    """One command on a new connection."""
+    with Connection(address, STATUS_SECONDS) as connection:
+        return connection.ask(*words)
 
 
 def info(address, seconds):
