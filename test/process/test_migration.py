@@ -2,6 +2,7 @@
 import contextlib
 import os
 import pty
+import re
 import select
 import socket
 import subprocess
@@ -196,6 +197,110 @@ class Import(Migration):
                 shown += data
         self.assert_result((process.wait(), shown.decode()), 0, r"% +\d+ of 10001 keys", "10001 keys are equal")
         self.assertEqual(cluster.wait_for_leader().client().llen("list"), 50000)
+
+
+class UnreadSources(Migration):
+    """No import reports success, or prunes, unless it has read its source."""
+    redis_options = ("--databases", "20")
+
+    def setUp(self):
+        super().setUp()
+        for port in (self.redis_port, self.one.port):
+            connect(port).mset({"a": 1, "b": 2})
+            connect(port, 15).set("c", 3)
+        self.expected = contents(self.one.port)
+
+    def start_redis(self, text, *options):
+        port, = free_ports(1)
+        home = os.path.join(self.directory, f"redis-{port}")
+        os.mkdir(home)
+        with open(home + ".conf", "w") as config:
+            config.write(f"port {port}\nbind 127.0.0.1\ndir {home}\n{text}\n")
+        process = launcher.Process(["redis-server", home + ".conf", *options], home + ".log", port)
+        process.spawn()
+        self.addCleanup(process.kill)
+
+        def answers():
+            with contextlib.suppress(redis.ConnectionError):
+                return connect(port).ping()
+        wait_until("redis-server answers", answers)
+        return port
+
+    def relay(self, request=lambda data: data, reply=lambda data: data, ports=None):
+        """Relays one connection to each of the ports in turn. Rewriting data to nothing closes the connection."""
+        listener = socket.create_server(("127.0.0.1", 0))
+        self.addCleanup(listener.close)
+
+        def serve():
+            for port in ports or [self.redis_port]:
+                with listener.accept()[0] as near, socket.create_connection(("127.0.0.1", port)) as far:
+                    while data := (ready := select.select([near, far], [], [])[0][0]).recv(65536):
+                        if not (data := (request if ready is near else reply)(data)):
+                            break
+                        (far if ready is near else near).sendall(data)
+        threading.Thread(target=serve, daemon=True).start()
+        return listener.getsockname()[1]
+
+    @staticmethod
+    def hide_counts(databases=rb"\d+"):
+        return lambda data: re.sub(rb"\ndb(%s):keys" % databases, rb"\nxx\1:keys", data)
+
+    def prune(self, port, code, *patterns, path=""):
+        self.assert_result(self.run_import("--prune", url=f"redis://127.0.0.1:{port}{path}"), code, *patterns)
+        self.assertEqual(contents(self.one.port), self.expected)
+
+    def test_a_sentinel(self):
+        port = self.start_redis(f"sentinel monitor main 127.0.0.1 {self.redis_port} 1", "--sentinel")
+        self.prune(port, 64, "is a Sentinel")
+        self.assert_result(self.run_import("--dry-run", url=f"redis://127.0.0.1:{port}"), 64, "is a Sentinel")
+
+    def test_a_replica_only_while_it_is_synchronised(self):
+        closed, = free_ports(1)
+        port = self.start_redis(f"replicaof 127.0.0.1 {closed}")
+        self.prune(port, 69, "not synchronised")
+        connect(self.redis_port).config_set("repl-diskless-sync-delay", 0)
+        connect(port).execute_command("REPLICAOF", "127.0.0.1", self.redis_port)
+        wait_until("it has synchronised", lambda: connect(port).info()["master_link_status"] == "up")
+        self.prune(port, 0, "3 keys are equal")
+        connect(port).execute_command("REPLICAOF", "127.0.0.1", closed)
+        self.prune(port, 69, "REPLICAOF NO ONE")
+
+    def test_a_source_without_key_counts_is_scanned(self):
+        connect(self.one.port).flushall()
+        connect(self.one.port, 3).set("extra", 1)
+        self.prune(self.relay(reply=self.hide_counts()), 0, "3 keys are equal", "1 keys exist only in the cluster")
+        connect(self.redis_port, 17).set("beyond", 1)
+        self.prune(self.relay(reply=self.hide_counts()), 65, "does not fit: db 17")
+
+    def test_a_database_that_is_not_counted(self):
+        self.prune(self.relay(reply=self.hide_counts(b"15")), 65, "db 15 has keys that INFO does not count")
+        self.prune(self.relay(reply=self.hide_counts(b"15")), 0, "1 keys are equal", path="/15")
+
+    def test_a_source_that_ignores_select_is_read_once(self):
+        connect(self.one.port, 15).flushdb()
+        del self.expected[15, b"c"]
+
+        def select_0(data):
+            return re.sub(rb"SELECT\r\n\$\d+\r\n\d+", b"SELECT\r\n$1\r\n0", data)
+        self.prune(self.relay(select_0, self.hide_counts()), 0, "2 keys are equal")
+        self.prune(self.relay(select_0, self.hide_counts()), 69, "cannot select db 1", path="/1")
+
+    def test_a_database_that_the_source_lacks(self):
+        self.prune(self.start_redis("databases 1"), 69, "cannot select db 15", path="/15")
+
+    def test_a_scan_that_misses_keys(self):
+        def match_nothing(data):
+            return data.replace(b"$5\r\nCOUNT", b"$5\r\nMATCH")
+        self.prune(self.relay(match_nothing), 65, "SCAN returned 0 keys of db 0, but INFO counted 2")
+
+    def test_a_source_that_comes_back_empty(self):
+        scans = []
+
+        def drop_at_last_comparison(data):
+            scans.extend(re.findall(b"SCAN", data))
+            return b"" if b"SCAN" in data and len(scans) == 4 else data
+        port = self.relay(drop_at_last_comparison, ports=[self.redis_port, self.start_redis("")])
+        self.prune(port, 69, "has restarted or failed over")
 
 
 @pytest.mark.extended

@@ -10,6 +10,7 @@
 #include "common/progress_bar.h"
 #include "common/quantity.h"
 #include "tools/raftctl/import_source.h"
+#include "tools/raftctl/import_survey.h"
 #include "tools/raftctl/key_compare.h"
 #include "tools/raftctl/key_writer.h"
 
@@ -29,8 +30,7 @@ struct import {
     struct endpoint cluster;
     struct kv_limits limits; /* the cluster's */
     u64 maxmemory;
-    u64 source_keys[KV_DATABASES];
-    u64 source_total;
+    struct survey survey;
     struct key_writer writer;
     struct progress_bar progress;
     u32 database;
@@ -135,8 +135,8 @@ static enum error_code connect_both(struct import *import, struct error *error)
 static enum error_code select_database(struct import *import, struct error *error)
 {
     enum error_code code = endpoint_select(&import->cluster, import->database, error);
-    if (code != ERROR_NONE || import->source_keys[import->database] == 0)
-        return code; /* the source may not have this database at all */
+    if (code != ERROR_NONE || !import->survey.databases[import->database].exists)
+        return code;
     return endpoint_select(&import->source, import->database, error);
 }
 
@@ -155,42 +155,9 @@ static enum error_code send_commands(void *context, const struct buffer *command
 
 /* ---- what both sides say of themselves ---- */
 
-/* The text after "\nname:", or "". */
-static const char *info_field(const struct answer *info, const char *name)
-{
-    char wanted[64];
-    (void)snprintf(wanted, sizeof(wanted), "\n%s:", name);
-    const char *found = strstr(info->text, wanted);
-    return found != NULL ? found + strlen(wanted) : "";
-}
-
-static u64 info_count(const struct answer *info, const char *name)
-{
-    return strtoull(info_field(info, name), NULL, 10);
-}
-
 static bool is_wanted(const struct import *import, u64 database)
 {
     return import->url.database < 0 || database == (u64)import->url.database;
-}
-
-static void count_source_keys(struct import *import, const struct answer *info)
-{
-    for (const char *at = strstr(info->text, "\ndb"); at != NULL; at = strstr(at + 1, "\ndb")) {
-        char *rest;
-        u64 database = strtoull(at + 3, &rest, 10);
-        if (strncmp(rest, ":keys=", 6) != 0 || !is_wanted(import, database))
-            continue;
-        u64 keys = strtoull(rest + 6, NULL, 10);
-        if (database < KV_DATABASES) {
-            import->source_keys[database] = keys;
-            import->source_total += keys;
-            continue;
-        }
-        printf("does not fit: db %" PRIu64 ", %" PRIu64 " keys: mailraft has %d databases\n",
-               database, keys, KV_DATABASES);
-        import->unfit += keys;
-    }
 }
 
 /* A node of a Redis Cluster answers only for the keys in its own slots, and a replica for none. */
@@ -198,7 +165,7 @@ static enum error_code accept_shard(struct import *import, const struct answer *
                                     struct error *error)
 {
     const char *name = import->source.name;
-    if (strncmp(info_field(info, "role"), "slave", 5) == 0)
+    if (strncmp(survey_field(info, "role"), "slave", 5) == 0)
         return error_set(error, ERROR_USAGE,
                          "%s is a replica in a Redis Cluster: import each master instead", name);
     if (import->raftctl->prune)
@@ -214,27 +181,25 @@ static enum error_code accept_shard(struct import *import, const struct answer *
 static enum error_code take_info(struct import *import, const struct answer *source,
                                  const struct answer *cluster, struct error *error)
 {
-    const char *uuid = info_field(source, "raft_incarnation");
+    const char *uuid = survey_field(source, "raft_incarnation");
     size_t size = strcspn(uuid, "\r");
-    if (size > 0 && strncmp(uuid, info_field(cluster, "raft_incarnation"), size) == 0)
+    if (size > 0 && strncmp(uuid, survey_field(cluster, "raft_incarnation"), size) == 0)
         return error_set(error, ERROR_USAGE, "%s belongs to the destination cluster",
                          import->source.name);
-    if (info_count(source, "loading") != 0) /* it lists only the databases that it has read */
-        return error_set(error, ERROR_UNAVAILABLE,
-                         "%s is still loading its data: run this again when it has finished",
-                         import->source.name);
-    import->limits = (struct kv_limits){(u32)info_count(cluster, "max_key_bytes"),
-                                        (u32)info_count(cluster, "max_value_bytes"), UINT32_MAX};
-    import->writer.command_bytes_max = info_count(cluster, "max_command_bytes");
-    import->maxmemory = info_count(cluster, "maxmemory");
+    import->limits = (struct kv_limits){(u32)survey_number(cluster, "max_key_bytes"),
+                                        (u32)survey_number(cluster, "max_value_bytes"), UINT32_MAX};
+    import->writer.command_bytes_max = survey_number(cluster, "max_command_bytes");
+    import->maxmemory = survey_number(cluster, "maxmemory");
     if (import->limits.key_bytes_max == 0)
         return error_set(error, ERROR_UNAVAILABLE, "%s does not report its limits: upgrade it",
                          import->cluster.name);
-    if (size == 0 && info_count(source, "cluster_enabled") != 0 &&
+    if (size == 0 && survey_number(source, "cluster_enabled") != 0 &&
         accept_shard(import, source, error) != ERROR_NONE)
         return error->code;
-    count_source_keys(import, source);
-    return ERROR_NONE;
+    enum error_code code =
+        survey_begin(&import->survey, &import->source, source, import->url.database, error);
+    import->unfit = import->survey.unfit;
+    return code;
 }
 
 static enum error_code survey(struct import *import, struct error *error)
@@ -250,26 +215,6 @@ static enum error_code survey(struct import *import, struct error *error)
         code = take_info(import, source, cluster, error);
     answer_free(source);
     answer_free(cluster);
-    return code;
-}
-
-/* The passes skip the databases that were empty at the start. */
-static enum error_code check_empty_databases(struct import *import, struct error *error)
-{
-    struct answer *info = NULL;
-    enum error_code code = endpoint_ask(&import->source, "INFO", "keyspace", &info, error);
-    for (u32 database = 0; database < KV_DATABASES && code == ERROR_NONE; database++) {
-        char name[16];
-        (void)snprintf(name, sizeof(name), "db%u", database);
-        const char *line = info_field(info, name);
-        if (is_wanted(import, database) && import->source_keys[database] == 0 &&
-            strncmp(line, "keys=", 5) == 0 && line[5] != '0')
-            code = error_set(error, ERROR_FORMAT,
-                             "db %u has received keys since the import began: stop all writers "
-                             "and run it again",
-                             database);
-    }
-    answer_free(info);
     return code;
 }
 
@@ -346,7 +291,7 @@ static enum error_code find_extra(struct import *import, struct key_page *page, 
 {
     bool prune = import->raftctl->prune;
     enum error_code code = ERROR_NONE;
-    if (import->source_keys[import->database] > 0)
+    if (import->survey.databases[import->database].exists)
         code = keys_describe(&import->source, page->keys, page->count, error);
     for (u32 i = 0; i < page->count && code == ERROR_NONE && prune; i++) {
         if (is_extra(&page->keys[i]))
@@ -375,6 +320,8 @@ static enum error_code try_page(struct import *import, const struct pass *pass,
 {
     struct key_page page = {0};
     enum error_code code = import->retrying ? connect_both(import, error) : ERROR_NONE;
+    if (code == ERROR_NONE && import->retrying)
+        code = survey_resume(&import->survey, &import->source, error);
     if (code == ERROR_NONE && (import->retrying || strcmp(cursor, "0") == 0))
         code = select_database(import, error);
     if (code == ERROR_NONE)
@@ -414,18 +361,21 @@ static enum error_code run_pass(struct import *import, const struct pass *pass, 
     enum error_code code = ERROR_NONE;
     u64 done = 0;
     (void)fflush(stdout);
-    progress_bar_begin(&import->progress, pass->name, 0, import->source_total);
+    progress_bar_begin(&import->progress, pass->name, 0, import->survey.keys);
     import->progress.counts_keys = true;
     for (u32 database = 0; database < KV_DATABASES && code == ERROR_NONE; database++) {
         if (!is_wanted(import, database) ||
-            (!pass->scans_cluster && import->source_keys[database] == 0))
+            (!pass->scans_cluster && !import->survey.databases[database].is_read))
             continue;
         char cursor[CURSOR_SIZE] = "0";
+        u64 before = done;
         import->database = database;
         do {
             code = run_page(import, pass, cursor, &done, error);
             progress_bar_note(&import->progress, done);
         } while (code == ERROR_NONE && strcmp(cursor, "0") != 0);
+        if (!pass->scans_cluster)
+            import->survey.databases[database].scanned = done - before;
     }
     progress_bar_end(&import->progress);
     return code;
@@ -455,6 +405,8 @@ static enum error_code check(struct import *import, struct error *error)
     if (code == ERROR_NONE)
         code = run_pass(import, &pass, error);
     if (code == ERROR_NONE)
+        code = survey_confirm(&import->survey, &import->source, true, error);
+    if (code == ERROR_NONE)
         code = run_extra_pass(import, error);
     if (code != ERROR_NONE)
         return code;
@@ -482,7 +434,7 @@ static enum error_code copy(struct import *import, struct error *error)
     printf("copied %" PRIu64 " keys, %" PRIu64 " bytes\n", import->copied, import->bytes);
     code = run_pass(import, &comparing, error);
     if (code == ERROR_NONE)
-        code = check_empty_databases(import, error);
+        code = survey_confirm(&import->survey, &import->source, false, error);
     if (code == ERROR_NONE)
         code = run_extra_pass(import, error);
     if (code != ERROR_NONE)
