@@ -85,6 +85,10 @@ struct vfs {
 /* The real file system below `root`, an existing directory. Ownership: caller destroys. */
 WARN_UNUSED enum error_code vfs_posix_create(const char *root, struct vfs **vfs,
                                              struct error *error);
+/* The same for the source of a recovery or an inspection. Every call that could change a file
+ * fails. Its locks are shared: they exclude a server, but not another reader. */
+WARN_UNUSED enum error_code vfs_posix_create_read_only(const char *root, struct vfs **vfs,
+                                                       struct error *error);
 void vfs_posix_destroy(struct vfs *vfs);
 
 /* A file system in memory, which ends with the vfs: for servers that are tried out, and tests. Its

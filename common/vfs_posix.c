@@ -30,6 +30,7 @@ struct posix_vfs {
     struct vfs vfs; /* first: handed out */
     char *root;     /* what vfs.root points to */
     int root_fd;
+    bool read_only;
     struct mutex lock;
     int locks[LOCKS_MAX]; /* descriptors that hold a flock. Guarded by lock. */
     int lock_count;       /* Guarded by lock. */
@@ -69,6 +70,11 @@ static enum error_code fail_file(struct posix_file *file, enum error_code code, 
     return error_set_errno(error, code, errno, "%s %s/%s", verb, file->file.vfs->root, file->path);
 }
 
+static enum error_code refuse_change(struct vfs *vfs, const char *path, struct error *error)
+{
+    return error_set_errno(error, ERROR_IO, EROFS, "change %s/%s", vfs->root, path);
+}
+
 /* openat below the root, again when a signal interrupts it. Returns -1 and errno on failure. */
 static int open_below(struct vfs *vfs, const char *path, int flags)
 {
@@ -97,6 +103,8 @@ static enum error_code posix_open(struct vfs *vfs, const char *path, enum vfs_op
         break;
     }
     *file = NULL;
+    if (mode != VFS_READ && posix_vfs_of(vfs)->read_only)
+        return refuse_change(vfs, path, error);
     int fd = open_below(vfs, path, flags);
     if (fd < 0)
         return fail_path(vfs, mode == VFS_CREATE ? "create" : "open", path, error);
@@ -271,6 +279,8 @@ static enum error_code posix_reserve(struct vfs_file *file, u64 size, bool *rese
 static enum error_code posix_rename(struct vfs *vfs, const char *from, const char *to,
                                     struct error *error)
 {
+    if (posix_vfs_of(vfs)->read_only)
+        return refuse_change(vfs, from, error);
     int root_fd = posix_vfs_of(vfs)->root_fd;
     if (renameat(root_fd, from, root_fd, to) != 0) {
         int number = errno;
@@ -282,6 +292,8 @@ static enum error_code posix_rename(struct vfs *vfs, const char *from, const cha
 
 static enum error_code posix_remove(struct vfs *vfs, const char *path, struct error *error)
 {
+    if (posix_vfs_of(vfs)->read_only)
+        return refuse_change(vfs, path, error);
     int root_fd = posix_vfs_of(vfs)->root_fd;
     int result = unlinkat(root_fd, path, 0);
     if (result != 0 && errno == EISDIR)
@@ -293,6 +305,8 @@ static enum error_code posix_remove(struct vfs *vfs, const char *path, struct er
 
 static enum error_code posix_make_directory(struct vfs *vfs, const char *path, struct error *error)
 {
+    if (posix_vfs_of(vfs)->read_only)
+        return refuse_change(vfs, path, error);
     if (mkdirat(posix_vfs_of(vfs)->root_fd, path, DIRECTORY_MODE) != 0)
         return fail_path(vfs, "create directory", path, error);
     return ERROR_NONE;
@@ -344,12 +358,12 @@ static enum error_code posix_list(struct vfs *vfs, const char *path,
 static enum error_code posix_lock(struct vfs *vfs, const char *path, struct error *error)
 {
     struct posix_vfs *posix = posix_vfs_of(vfs);
-    int fd = open_below(vfs, path, O_RDWR);
+    int fd = open_below(vfs, path, posix->read_only ? O_RDONLY : O_RDWR);
     if (fd < 0)
         return fail_path(vfs, "open", path, error);
     int result;
     do
-        result = flock(fd, LOCK_EX | LOCK_NB);
+        result = flock(fd, (posix->read_only ? LOCK_SH : LOCK_EX) | LOCK_NB);
     while (result != 0 && errno == EINTR);
     enum error_code code = ERROR_NONE;
     if (result != 0 && errno == EWOULDBLOCK)
@@ -418,6 +432,14 @@ enum error_code vfs_posix_create(const char *root, struct vfs **vfs, struct erro
     mutex_init(&posix->lock);
     *vfs = &posix->vfs;
     return ERROR_NONE;
+}
+
+enum error_code vfs_posix_create_read_only(const char *root, struct vfs **vfs, struct error *error)
+{
+    enum error_code code = vfs_posix_create(root, vfs, error);
+    if (*vfs != NULL)
+        posix_vfs_of(*vfs)->read_only = true;
+    return code;
 }
 
 void vfs_posix_destroy(struct vfs *vfs)

@@ -85,6 +85,11 @@ struct mailraft_machine {
     /* Incremental alternative to restore: called with chunks split at arbitrary offsets, then with
      * NULL and 0 at the end. Returns false if the bytes are invalid. */
     bool (*restore_next)(void *state, const void *data, size_t size);
+
+    /* Identifies this state machine: 1 to 63 letters, digits, '.', '_' or '-'. A data directory
+     * records the name, and refuses a state machine with another one. Keep it across versions.
+     * Optional; a state machine without a name opens the directory of any custom one. */
+    const char *name;
 };
 
 /* ---- testing in the simulator ---- */

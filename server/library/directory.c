@@ -344,11 +344,12 @@ static enum error_code restore(struct making *making, struct error *error)
     struct vfs *from;
     const char *name;
     path_split(making->from, directory, &name);
-    enum error_code code = vfs_posix_create(directory, &from, error);
-    if (code == ERROR_NONE) {
+    enum error_code code = vfs_posix_create_read_only(directory, &from, error);
+    if (code == ERROR_NONE)
+        code = machine_owner_check_backup(&making->owner, from, name, error);
+    if (code == ERROR_NONE)
         code = restore_watched(making, from, name, error);
-        vfs_posix_destroy(from);
-    }
+    vfs_posix_destroy(from);
     return code == ERROR_NONE ? code : error_add(error, "--restore %s", making->from);
 }
 
@@ -489,11 +490,11 @@ static enum error_code force_new_cluster(struct making *making, struct error *er
     struct vfs *from = NULL;
     enum error_code code = refuse_in_place(making, error);
     if (code == ERROR_NONE)
-        code = vfs_posix_create(making->from, &from, error);
+        code = machine_owner_check(&making->owner, making->from, NULL, error);
     if (code == ERROR_NONE)
-        code = salvage_read(&salvage, making->empty, from,
-                            making->settings->values.server.segment_bytes, making->settings->report,
-                            error);
+        code = vfs_posix_create_read_only(making->from, &from, error);
+    if (code == ERROR_NONE)
+        code = salvage_read(&salvage, making->empty, from, making->settings->report, error);
     if (code == ERROR_NONE)
         code = making_check_owner(making, &salvage.metadata, error);
     if (code == ERROR_NONE) {
@@ -516,6 +517,9 @@ static enum error_code make(struct making *making,
 {
     struct vfs *given = making->vfs;
     enum error_code code = how(making, error);
+    /* An empty directory gets its owner at the first start: raftd may create it for any program. */
+    if (code == ERROR_NONE && (how == restore || how == force_new_cluster))
+        machine_owner_record(&making->owner, making->vfs, making->settings->report);
     if (given == NULL && making->vfs != NULL)
         vfs_posix_destroy(making->vfs);
     making->vfs = given;

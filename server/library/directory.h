@@ -6,6 +6,7 @@
 #ifndef MAILRAFT_LIBRARY_DIRECTORY_H
 #define MAILRAFT_LIBRARY_DIRECTORY_H
 
+#include "server/library/machine_owner.h"
 #include "server/machine/machine.h"
 #include "server/settings/settings.h"
 
@@ -22,6 +23,7 @@ struct making {
     char *data;      /* its path, whose missing parts are made; as it was when a function returns */
     struct vfs *vfs; /* NULL: opened at `data`, and closed in the end */
     const struct machine *empty; /* of the kind whose states are read */
+    struct machine_owner owner;  /* the same kind, as directories record it */
     const char *from;            /* a snapshot's file, or the directory of a lost cluster */
     struct consent consent;
     bool automatic;      /* making_init: with permission to bootstrap (rules/bootstrap.h) */
@@ -59,7 +61,7 @@ WARN_UNUSED enum error_code making_restore(struct making *making, struct error *
 
 /* The one that founds a cluster of this server alone, with all that is in `from`, its directory in
  * a cluster that has lost its majority for good. Tells first what may be lost, and does it only
- * with consent. `from` is left as a start leaves it (salvage.h), and nothing of its cluster can mix
+ * with consent. `from` is only read, and nothing of its cluster can mix
  * with the new one. The same errors, and ERROR_USAGE (no consent), ERROR_LOCKED (its server runs).
  */
 WARN_UNUSED enum error_code making_force_new_cluster(struct making *making, struct error *error);

@@ -168,7 +168,11 @@ static enum error_code create_server(void *context, struct error *error)
 
 static enum error_code open_server(struct mailraft *server, struct error *error)
 {
+    const struct machine_owner owner = machine_owner_of(server->options.machine);
+    bool unrecorded = false;
     enum error_code code = opening_directory(server, error);
+    if (code == ERROR_NONE && server->data != NULL)
+        code = machine_owner_check(&owner, server->data, &unrecorded, error);
     if (code != ERROR_NONE)
         return code;
     struct server_world world = {.vfs = server->vfs,
@@ -218,7 +222,11 @@ static enum error_code open_server(struct mailraft *server, struct error *error)
     code = opening_replay(server, create_server, &creation, error);
     if (creation.machine != NULL)
         machine->ops->destroy(machine);
-    return code == ERROR_NONE ? opening_check(server, error) : code;
+    if (code == ERROR_NONE)
+        code = opening_check(server, error);
+    if (code == ERROR_NONE && unrecorded)
+        machine_owner_record(&owner, server->vfs, &server->report);
+    return code;
 }
 
 static enum error_code open_peers(struct mailraft *server, struct error *error)

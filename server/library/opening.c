@@ -120,6 +120,7 @@ enum error_code opening_make(struct mailraft *server, struct buffer *told, struc
                             .self = server->self,
                             .data = server->data != NULL ? server->data : memory,
                             .vfs = server->vfs,
+                            .owner = machine_owner_of(options->machine),
                             .from = options->from,
                             .consent = {(options->consent & MAILRAFT_MAY_LOSE) != 0,
                                         (options->consent & MAILRAFT_MAY_LACK) != 0},
@@ -281,16 +282,13 @@ enum error_code opening_check(struct mailraft *server, struct error *error)
 static enum error_code check_owner(struct mailraft *server, struct error *error)
 {
     const struct making making = {.settings = &server->settings, .self = server->self};
-    struct metadata_file metadata;
+    struct metadata metadata;
     struct vfs *vfs;
-    enum error_code code = vfs_posix_create(server->data, &vfs, error);
-    if (code != ERROR_NONE)
-        return code;
-    code = metadata_open(&metadata, vfs, &server->report, error);
-    if (code == ERROR_NONE) {
-        code = making_check_owner(&making, &metadata.current, error);
-        metadata_close(&metadata);
-    }
+    enum error_code code = vfs_posix_create_read_only(server->data, &vfs, error);
+    if (code == ERROR_NONE)
+        code = metadata_read(vfs, &server->report, &metadata, error);
+    if (code == ERROR_NONE)
+        code = making_check_owner(&making, &metadata, error);
     vfs_posix_destroy(vfs);
     return code;
 }

@@ -3,11 +3,10 @@
 
 #include <inttypes.h>
 
-#include "common/rng.h"
 #include "server/replica/apply.h"
 #include "server/storage/diverged.h"
 
-/* ---- what storage_open finds ---- */
+/* ---- what storage_inspect finds ---- */
 
 /* Nothing of a snapshot that turned out damaged may stay. */
 static void begin_anew(struct salvage *salvage)
@@ -17,6 +16,7 @@ static void begin_anew(struct salvage *salvage)
     salvage->machine = machine;
     salvage->head = (struct snapshot_head){0};
     salvage->in_snapshot = 0;
+    salvage->refused = false;
 }
 
 static bool take_snapshot(void *context, const struct snapshot_head *head)
@@ -31,13 +31,21 @@ static bool take_snapshot(void *context, const struct snapshot_head *head)
 static bool take_piece(void *context, const u8 *data, size_t size)
 {
     struct salvage *salvage = context;
-    return salvage->machine->ops->restore(salvage->machine, data, size);
+    salvage->refused = !salvage->machine->ops->restore(salvage->machine, data, size);
+    return !salvage->refused;
 }
 
 static bool take_snapshot_end(void *context)
 {
     struct salvage *salvage = context;
-    return salvage->machine->ops->restore_end(salvage->machine);
+    salvage->refused = !salvage->machine->ops->restore_end(salvage->machine);
+    return !salvage->refused;
+}
+
+static bool insists(void *context)
+{
+    const struct salvage *salvage = context;
+    return salvage->refused && salvage->machine->ops->insists;
 }
 
 static void take_no_snapshot(void *context)
@@ -100,23 +108,20 @@ static const char *what_it_lacks(const struct salvage *salvage)
 }
 
 enum error_code salvage_read(struct salvage *salvage, const struct machine *empty, struct vfs *vfs,
-                             u64 segment_bytes, struct report *report, struct error *error)
+                             struct report *report, struct error *error)
 {
     *salvage = (struct salvage){.machine = empty->ops->create_empty(empty)};
-    struct storage_options options = {.segment_bytes = segment_bytes,
-                                      .start_id = rng_entropy() | 1};
     const struct storage_loader loader = {.snapshot = take_snapshot,
                                           .piece = take_piece,
                                           .snapshot_end = take_snapshot_end,
                                           .no_snapshot = take_no_snapshot,
                                           .each = take_entry,
+                                          .insists = insists,
                                           .context = salvage};
     struct storage_recovery recovery;
-    struct storage *storage = NULL;
-    enum error_code code = storage_open(vfs, &options, report, &loader, &recovery, &storage, error);
+    enum error_code code = storage_inspect(vfs, report, &loader, &recovery, error);
     if (code != ERROR_NONE)
         return code;
-    storage_close(storage);
     salvage->metadata = recovery.metadata;
     salvage->commit_hint = recovery.commit_hint;
     if (salvage->error.code != ERROR_NONE) {

@@ -5,8 +5,7 @@
  * are, so all count: what was committed, and is in this log, is never lost, and a write whose
  * client heard -TIMEOUT may prove done.
  *
- * The directory is opened as at any start of its server, which counts one start more and cuts what
- * a crash left half written; nothing else in it changes.
+ * The directory is only read (storage_inspect).
  *
  * Thread: main, before anything runs. */
 #ifndef MAILRAFT_LIBRARY_SALVAGE_H
@@ -23,13 +22,15 @@ struct salvage {
     u64 in_snapshot;           /* through here the entries came with a snapshot */
     const char *lacks;         /* a clause that says why much may have been acknowledged behind the
                                 * last entry; NULL: it is no worse than any voter's directory */
+    bool refused;              /* the machine rejected the snapshot that was read last */
     struct error error;        /* the first entry that this version cannot take */
 };
 
 /* Reads it. `empty` is a machine of the right kind, which stays the caller's. The caller calls
- * salvage_deinit, also after an error. Errors: storage_open's, and ERROR_MISSING (it is blank). */
+ * salvage_deinit, also after an error. Errors: storage_inspect's, and ERROR_MISSING (it is blank).
+ */
 WARN_UNUSED enum error_code salvage_read(struct salvage *salvage, const struct machine *empty,
-                                         struct vfs *vfs, u64 segment_bytes, struct report *report,
+                                         struct vfs *vfs, struct report *report,
                                          struct error *error);
 void salvage_deinit(struct salvage *salvage);
 

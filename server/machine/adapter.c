@@ -360,6 +360,18 @@ static bool asks_for_more(const struct mailraft_machine *machine)
     return false;
 }
 
+bool adapter_name_is_valid(const char *name)
+{
+    size_t size = strspn(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-");
+    return size > 0 && size < ADAPTER_NAME_SIZE && name[size] == '\0';
+}
+
+const char *adapter_name(const struct mailraft_machine *machine)
+{
+    const char *name = copy_of(machine).name;
+    return name != NULL ? name : "";
+}
+
 const char *adapter_check(const struct mailraft_machine *machine)
 {
     if (machine->size < offsetof(struct mailraft_machine, read))
@@ -374,6 +386,8 @@ const char *adapter_check(const struct mailraft_machine *machine)
         return "has only some of save_begin, save_next and save_end: define all or none";
     if ((own.save != NULL || begins) != (own.restore != NULL || own.restore_next != NULL))
         return "can save its state or restore it, but not both: snapshots need both, or neither";
+    if (own.name != NULL && !adapter_name_is_valid(own.name))
+        return "has an invalid name: use 1 to 63 letters, digits, '.', '_' or '-'";
     return NULL;
 }
 

@@ -18,11 +18,16 @@
 #include "server/machine/machine.h"
 
 enum {
+    ADAPTER_NAME_SIZE = 64,               /* with its NUL */
     ADAPTER_ANSWER_MAX = 64 * 1024 * 1024 /* bytes; who answers more is answered with an error */
 };
 
 /* What is wrong with this machine: a sentence without its subject, static; NULL: nothing is. */
 const char *adapter_check(const struct mailraft_machine *machine);
+
+bool adapter_name_is_valid(const char *name);
+/* The machine's name, borrowed; "" if it has none, or was built before there were names. */
+const char *adapter_name(const struct mailraft_machine *machine);
 
 /* A machine with an empty state. What is wrong with `machine`, adapter_check has said. Ownership:
  * `machine` is copied, its context borrowed; the caller destroys what is returned through its ops.

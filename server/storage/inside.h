@@ -26,6 +26,7 @@ struct storage {
     struct report *report;
     struct metadata_file metadata;       /* server thread only */
     struct known_peers_file known_peers; /* server thread only */
+    bool read_only;                      /* storage_inspect: repairs are made in memory only */
     u64 directory_id;
     u64 record_bytes_max; /* storage_options' */
 

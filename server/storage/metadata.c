@@ -271,7 +271,7 @@ static enum error_code read_slots(struct metadata_file *metadata, struct report 
     if (why[1 - newest] != NULL)
         REPORT(report, REPORT_WARN, "storage",
                "metadata: slot %c (offset %d) is corrupt or was torn by a crash (%s); slot %c is "
-               "valid, rewriting both from it event=corruption",
+               "valid, and is used event=corruption",
                'A' + 1 - newest, (1 - newest) * METADATA_SLOT_PLACE, why[1 - newest], 'A' + newest);
     return ERROR_NONE;
 }
@@ -285,6 +285,18 @@ enum error_code metadata_open(struct metadata_file *metadata, struct vfs *vfs,
         code = read_slots(metadata, report, error);
     if (code != ERROR_NONE)
         metadata_close(metadata);
+    return code;
+}
+
+enum error_code metadata_read(struct vfs *vfs, struct report *report, struct metadata *found,
+                              struct error *error)
+{
+    struct metadata_file metadata = {0};
+    enum error_code code = vfs_open(vfs, "metadata", VFS_READ, &metadata.file, error);
+    if (code == ERROR_NONE)
+        code = read_slots(&metadata, report, error);
+    metadata_close(&metadata);
+    *found = metadata.current;
     return code;
 }
 

@@ -40,6 +40,9 @@ WARN_UNUSED enum error_code metadata_create(struct vfs *vfs, const char *path,
  * ERROR_MISSING, ERROR_CORRUPT (no valid slot), ERROR_MISMATCH, ERROR_IO. */
 WARN_UNUSED enum error_code metadata_open(struct metadata_file *metadata, struct vfs *vfs,
                                           struct report *report, struct error *error);
+/* The same without keeping the file open or needing write access. */
+WARN_UNUSED enum error_code metadata_read(struct vfs *vfs, struct report *report,
+                                          struct metadata *found, struct error *error);
 void metadata_close(struct metadata_file *metadata);
 
 /* Writes both slots, a sync each; the one that is older or damaged comes first. After an error the

@@ -188,12 +188,12 @@ static enum error_code load_snapshot(struct storage *storage, const struct stora
     const struct snapshot_taker taker = {loader->snapshot, loader->piece, loader->context};
     struct entry_id *ids = NULL;
     size_t count = 0;
-    enum error_code code = snapshot_clean(storage->vfs, error);
+    enum error_code code = storage->read_only ? ERROR_NONE : snapshot_clean(storage->vfs, error);
     if (code == ERROR_NONE)
         code = snapshot_list(storage->vfs, &ids, &count, error);
     /* One may have got its name without the directory having been synced, and the log will be
      * compacted for it. */
-    if (code == ERROR_NONE && count > 0)
+    if (code == ERROR_NONE && count > 0 && !storage->read_only)
         code = vfs_sync_directory(storage->vfs, "snapshots", error);
     bool tried = false;
     while (count > 0 && code == ERROR_NONE) {
@@ -219,7 +219,8 @@ static enum error_code load_snapshot(struct storage *storage, const struct stora
                "%s; this snapshot is not used: recovering from an older one and the log, or from "
                "the leader event=corruption",
                why.text);
-        code = set_aside(storage->vfs, id, error);
+        if (!storage->read_only)
+            code = set_aside(storage->vfs, id, error);
     }
     *info = (struct snapshot_info){0};
     memory_free(ids);
@@ -256,7 +257,7 @@ static enum error_code begin_anew(struct storage *storage, struct recovered *rec
 {
     recovered->base = base;
     recovered->last = base;
-    return storage_reset(storage, base, error);
+    return storage->read_only ? ERROR_NONE : storage_reset(storage, base, error);
 }
 
 /* Saves through where the log once reached, unless more was saved before. Whatever is dropped from
@@ -270,13 +271,21 @@ static enum error_code begin_anew(struct storage *storage, struct recovered *rec
 static enum error_code save_promise(struct storage *storage, const struct recovered *recovered,
                                     struct error *error)
 {
-    const struct metadata *metadata = &storage->metadata.current;
+    struct metadata *metadata = &storage->metadata.current;
     struct entry_id promised = recovered->reached;
     /* No entry is of a later term than the current one, which was saved before it came. */
     if (recovered->reached_unknown)
         promised = (struct entry_id){metadata->current_term, LOST_INDEX};
     if (entry_id_is_up_to_date(metadata->acked_through, promised))
         return ERROR_NONE;
+    if (storage->read_only) {
+        metadata->acked_through = promised;
+        if (recovered->reached_unknown) {
+            metadata->current_term++;
+            metadata->voted_for = SERVER_NONE;
+        }
+        return ERROR_NONE;
+    }
     enum error_code code = ERROR_NONE;
     if (recovered->reached_unknown)
         code = storage_save_metadata(storage, metadata->current_term + 1, SERVER_NONE, error);
@@ -334,7 +343,7 @@ static enum error_code repair_log(struct storage *storage, struct recovered *rec
     if (code == ERROR_NONE)
         code = judge_log(storage, recovered, snapshot, error);
     /* A log that was begun anew is whole. */
-    if (code == ERROR_NONE && storage->sequence == sequence)
+    if (code == ERROR_NONE && storage->sequence == sequence && !storage->read_only)
         code = storage_cut(storage, recovered->last,
                            u64_min(recovered->commit_hint, recovered->last.index), error);
     return code;
@@ -438,18 +447,39 @@ static void say_opened(const struct storage *storage, const struct storage_recov
            per_second(opening->entries, opening->log_ns));
 }
 
+static enum error_code open_snapshot(struct storage *storage, const struct storage_loader *loader,
+                                     struct snapshot_info *info, struct error *error)
+{
+    if (loader->snapshot != NULL)
+        return load_snapshot(storage, loader, info, error);
+    if (loader->insists != NULL && loader->insists(loader->context))
+        return check_no_snapshot(storage, error);
+    return ERROR_NONE;
+}
+
+/* Decides which part of the log follows the snapshot, and hands that to the loader. */
+static enum error_code open_log(struct storage *storage, const struct storage_loader *loader,
+                                struct recovered *recovered, struct storage_recovery *recovery,
+                                struct error *error)
+{
+    enum error_code code = settle_log(storage, recovered, recovery->snapshot.last, error);
+    recovery->metadata = storage->metadata.current;
+    recovery->base = recovered->base;
+    recovery->last = recovered->last;
+    recovery->commit_hint = u64_min(u64_max(recovered->commit_hint, recovery->snapshot.last.index),
+                                    recovered->last.index);
+    recovery->torn_bytes = recovered->torn_bytes;
+    return code == ERROR_NONE ? deliver(storage, loader, recovered, error) : code;
+}
+
 /* Everything but the directory's identity. */
 static enum error_code open_contents(struct storage *storage, const struct storage_options *options,
                                      const struct storage_loader *loader,
                                      struct storage_recovery *recovery, struct error *error)
 {
     struct recovered recovered;
-    enum error_code code = ERROR_NONE;
     u64 began_ns = clock_monotonic_ns();
-    if (loader->snapshot != NULL)
-        code = load_snapshot(storage, loader, &recovery->snapshot, error);
-    else if (loader->insists != NULL && loader->insists(loader->context))
-        code = check_no_snapshot(storage, error);
+    enum error_code code = open_snapshot(storage, loader, &recovery->snapshot, error);
     u64 loaded_ns = clock_monotonic_ns();
     if (code == ERROR_NONE)
         code = recovery_run(storage->vfs, storage->directory_id, storage->report, &storage->index,
@@ -461,15 +491,7 @@ static enum error_code open_contents(struct storage *storage, const struct stora
     code = open_segments(storage, options, &recovered, error);
     if (code != ERROR_NONE)
         return code;
-    code = settle_log(storage, &recovered, recovery->snapshot.last, error);
-    recovery->metadata = storage->metadata.current;
-    recovery->base = recovered.base;
-    recovery->last = recovered.last;
-    recovery->commit_hint = u64_min(u64_max(recovered.commit_hint, recovery->snapshot.last.index),
-                                    recovered.last.index);
-    recovery->torn_bytes = recovered.torn_bytes;
-    if (code == ERROR_NONE)
-        code = deliver(storage, loader, &recovered, error);
+    code = open_log(storage, loader, &recovered, recovery, error);
     recovery->opening = (struct storage_opening){
         .snapshot_ns = loaded_ns - began_ns,
         .log_ns = clock_monotonic_ns() - loaded_ns,
@@ -513,4 +535,44 @@ enum error_code storage_open(struct vfs *vfs, const struct storage_options *opti
     memory_free(opened->pieces);
     memory_free(opened);
     return error_add(error, "open data directory %s", vfs->root);
+}
+
+static enum error_code inspect(struct storage *storage, const struct storage_loader *loader,
+                               struct storage_recovery *recovery, struct error *error)
+{
+    struct vfs *vfs = storage->vfs;
+    struct recovered recovered;
+    enum error_code code = check_initialised(vfs, error);
+    if (code == ERROR_NONE)
+        code = error_forgive(error, vfs_lock(vfs, "LOCK", error), ERROR_MISSING);
+    if (code == ERROR_NONE)
+        code = metadata_read(vfs, storage->report, &storage->metadata.current, error);
+    recovery->metadata = storage->metadata.current;
+    storage->directory_id = recovery->metadata.directory_id;
+    /* The next start would discard the log and the snapshots. */
+    if (code != ERROR_NONE || recovery->metadata.origin.discard)
+        return code;
+    code = open_snapshot(storage, loader, &recovery->snapshot, error);
+    if (code == ERROR_NONE)
+        code = recovery_read(vfs, storage->directory_id, storage->report, &storage->index,
+                             &recovered, error);
+    return code == ERROR_NONE ? open_log(storage, loader, &recovered, recovery, error) : code;
+}
+
+enum error_code storage_inspect(struct vfs *vfs, struct report *report,
+                                const struct storage_loader *loader,
+                                struct storage_recovery *recovery, struct error *error)
+{
+    struct storage *storage = memory_alloc_zero(1, sizeof(*storage));
+    *recovery = (struct storage_recovery){0};
+    storage->vfs = vfs;
+    storage->report = report;
+    storage->read_only = true;
+    mutex_init(&storage->lock);
+    log_index_init(&storage->index);
+    enum error_code code = inspect(storage, loader, recovery, error);
+    log_index_deinit(&storage->index);
+    mutex_deinit(&storage->lock);
+    memory_free(storage);
+    return code == ERROR_NONE ? code : error_add(error, "read data directory %s", vfs->root);
 }

@@ -31,6 +31,7 @@ struct recovery {
     struct leftover *leftovers;
     size_t leftover_count;
     size_t leftover_capacity;
+    bool read_only;
     bool damaged; /* something is, and was said */
     bool gap; /* a segment is missing or cannot be read: batches behind the newest may be lost */
 };
@@ -381,6 +382,8 @@ static enum error_code settle(struct recovery *recovery, const u64 *ids, size_t 
                          "anything: " ADVICE_BEGIN_BLANK);
     out->leave =
         rebuild->damaged_first != 0 || out->damaged_behind || out->unusable >= out->tail.id;
+    if (recovery->read_only)
+        return ERROR_NONE;
     code = secure_the_end(recovery, ids, count, error);
     for (size_t i = 0; i < recovery->leftover_count && code == ERROR_NONE && !out->leave; i++) {
         if (recovery->leftovers[i].torn)
@@ -408,22 +411,19 @@ static void conclude(struct recovery *recovery)
                "the corrupt entries were superseded by later ones: the log is intact");
 }
 
-enum error_code recovery_run(struct vfs *vfs, u64 directory_id, struct report *report,
-                             struct log_index *index, struct recovered *recovered,
-                             struct error *error)
+static enum error_code run(struct recovery recovery, struct log_index *index, struct error *error)
 {
+    struct recovered *recovered = recovery.out;
     *recovered = (struct recovered){0};
-    struct recovery recovery = {
-        .vfs = vfs, .report = report, .directory_id = directory_id, .out = recovered};
     u64 *ids = NULL;
     size_t count = 0;
     rebuild_init(&recovery.rebuild, index);
-    enum error_code code = recovery_list(vfs, &ids, &count, error);
+    enum error_code code = recovery_list(recovery.vfs, &ids, &count, error);
     for (size_t i = 0; i < count && code == ERROR_NONE; i++) {
         if (i > 0 && ids[i] != ids[i - 1] + 1) {
             char path[SEGMENT_PATH_SIZE];
             segment_path(ids[i - 1] + 1, path);
-            REPORT(report, REPORT_ERROR, "storage", "%s: the segment is missing", path);
+            REPORT(recovery.report, REPORT_ERROR, "storage", "%s: the segment is missing", path);
             recovery.gap = true;
             recovered->unusable = ids[i] - 1;
         }
@@ -439,4 +439,25 @@ enum error_code recovery_run(struct vfs *vfs, u64 directory_id, struct report *r
     memory_free(recovery.leftovers);
     memory_free(ids);
     return code;
+}
+
+enum error_code recovery_run(struct vfs *vfs, u64 directory_id, struct report *report,
+                             struct log_index *index, struct recovered *recovered,
+                             struct error *error)
+{
+    const struct recovery recovery = {
+        .vfs = vfs, .report = report, .directory_id = directory_id, .out = recovered};
+    return run(recovery, index, error);
+}
+
+enum error_code recovery_read(struct vfs *vfs, u64 directory_id, struct report *report,
+                              struct log_index *index, struct recovered *recovered,
+                              struct error *error)
+{
+    const struct recovery recovery = {.vfs = vfs,
+                                      .report = report,
+                                      .directory_id = directory_id,
+                                      .out = recovered,
+                                      .read_only = true};
+    return run(recovery, index, error);
 }

@@ -47,4 +47,9 @@ WARN_UNUSED enum error_code recovery_run(struct vfs *vfs, u64 directory_id, stru
                                          struct log_index *index, struct recovered *recovered,
                                          struct error *error);
 
+/* Reaches the same result without writing or syncing anything. */
+WARN_UNUSED enum error_code recovery_read(struct vfs *vfs, u64 directory_id, struct report *report,
+                                          struct log_index *index, struct recovered *recovered,
+                                          struct error *error);
+
 #endif

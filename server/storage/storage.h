@@ -2,6 +2,7 @@
  *
  *   DIR/LOCK          held (flock) while the directory is in use
  *   DIR/metadata      two checksummed slots; format in metadata.c
+ *   DIR/machine       which state machine owns the data; see library/machine_owner.h
  *   DIR/peers         what was seen of other servers; format in known_peers.c
  *   DIR/log/NNN.seg   segments, their space reserved; format in segment.c
  *   DIR/snapshots/    the machine's state as of some entry; see snapshot.h
@@ -148,6 +149,13 @@ WARN_UNUSED enum error_code storage_open(struct vfs *vfs, const struct storage_o
                                          struct report *report, const struct storage_loader *loader,
                                          struct storage_recovery *recovery,
                                          struct storage **storage, struct error *error);
+
+/* Gives the loader what storage_open would, and changes nothing: it counts no start, and skips what
+ * storage_open would repair. `recovery->metadata` includes the effect of those repairs. Takes the
+ * directory's lock if the file exists. Errors: as storage_open. Blocks. */
+WARN_UNUSED enum error_code storage_inspect(struct vfs *vfs, struct report *report,
+                                            const struct storage_loader *loader,
+                                            struct storage_recovery *recovery, struct error *error);
 
 /* Stops the job threads and closes the files. A batch in flight may or may not be written. */
 void storage_close(struct storage *storage);

@@ -76,7 +76,9 @@ static void take_entry(void *context, const struct entry *entry, const u8 *recor
     start->count++;
 }
 
-static enum error_code open_start(struct memory_vfs *memory, struct start *start)
+enum access { READ_WRITE, READ_ONLY };
+
+static enum error_code load(struct memory_vfs *memory, enum access access, struct start *start)
 {
     const struct storage_options options = {.segment_bytes = SEGMENT_BYTES, .start_id = 5};
     const struct storage_loader loader = {.snapshot = take_snapshot,
@@ -90,13 +92,21 @@ static enum error_code open_start(struct memory_vfs *memory, struct start *start
     fuzz_report_init(&report);
     memory->locked = false; /* the process before has ended */
     *start = (struct start){.machine = kv_create()};
-    enum error_code code = storage_open(&memory->vfs, &options, &report, &loader, &start->recovery,
-                                        &start->storage, &error);
+    enum error_code code =
+        access == READ_ONLY
+            ? storage_inspect(&memory->vfs, &report, &loader, &start->recovery, &error)
+            : storage_open(&memory->vfs, &options, &report, &loader, &start->recovery,
+                           &start->storage, &error);
     start->applied_digest = start->machine->ops->digest(start->machine);
     start->machine->ops->destroy(start->machine);
     if (code != ERROR_NONE)
         ASSERT(start->storage == NULL && error.text[0] != '\0');
     return code;
+}
+
+static enum error_code open_start(struct memory_vfs *memory, struct start *start)
+{
+    return load(memory, READ_WRITE, start);
 }
 
 static void check_start(const struct start *start)
@@ -186,6 +196,21 @@ static void check_power_cut(struct memory_vfs *memory, const struct start *whole
     memory_destroy(before);
 }
 
+/* An inspection changes nothing, and finds what a start finds. `whole` is NULL if that failed. */
+static void check_inspection(struct memory_vfs *memory, const struct start *whole)
+{
+    struct start seen = {0};
+    u64 changes = memory->changes;
+    enum error_code code = load(memory, READ_ONLY, &seen);
+    ASSERT(memory->changes == changes);
+    if (whole == NULL)
+        return;
+    ASSERT(code == ERROR_NONE);
+    check_start(&seen);
+    check_same(&seen, whole);
+    check_same(whole, &seen);
+}
+
 static void run(const u8 *data, size_t size)
 {
     struct memory_vfs *memory = image_open(data, size);
@@ -196,6 +221,7 @@ static void run(const u8 *data, size_t size)
     if (open_start(memory, &start) == ERROR_NONE) {
         check_start(&start);
         storage_close(start.storage);
+        check_inspection(copy, &start);
         check_power_cut(copy, &start, &rng);
         check_again(memory, &start);
         struct start writing = {0};
@@ -205,6 +231,7 @@ static void run(const u8 *data, size_t size)
         storage_close(writing.storage);
         check_again(memory, &writing);
     } else {
+        check_inspection(copy, NULL);
         ASSERT(open_start(memory, &start) != ERROR_NONE);
     }
     memory_destroy(memory);

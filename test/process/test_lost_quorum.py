@@ -6,6 +6,7 @@ import shutil
 import signal
 import subprocess
 import time
+from pathlib import Path
 
 from cluster import (CALM, RAFTCTL, RAFTDUMP, SLOW, Case, Load, die_with_parent, run, wait_until)
 
@@ -38,6 +39,43 @@ class LostQuorum(Case):
         old = server.data + ".old"
         os.rename(server.data, old)
         return old
+
+    def test_no_run_changes_a_corrupt_source(self):
+        cluster = self.cluster(1, CALM + "segment-bytes 256KiB\nclient-input-bytes 128KiB\nmessage-bytes 64KiB\n"
+                                         "max-value-bytes 32KiB\nmax-key-bytes 1KiB\ntrailing-entries 0\n").start()
+        server = cluster[1]
+        with server.client() as client:
+            for _ in range(30):
+                client.set("counter", "x" * 30000)
+            client.delete("counter")
+            client.execute_command("RAFT.SNAPSHOT")
+        wait_until("the log is compacted", lambda: server.info()["raft_log_first_index"] > 10)
+        self.written(cluster)
+        server.kill()
+        old = Path(self.move_away(server))
+        snapshots = {path: path.read_bytes() for path in old.glob("snapshots/*.snap")}
+
+        def leaves_source_alone(*words, code):
+            def files():
+                return {path: path.is_file() and (path.read_bytes(), path.stat().st_mtime_ns) for path in old.rglob("*")}
+            before = files()
+            text = self.force(server, str(old), *words, code=code)
+            run(RAFTDUMP, str(old))
+            after = files()
+            self.assertEqual([path for path in {*before, *after} if before.get(path) != after.get(path)], [])
+            return text
+        leaves_source_alone(code=64)
+        for path, good in snapshots.items():
+            path.write_bytes(good[:-40] + bytes([good[-40] ^ 1]) + good[-39:])
+        self.assertIn("snapshot is not used", leaves_source_alone(code=66))
+        leaves_source_alone("--yes", "--incomplete", code=66)
+        for path, good in snapshots.items():
+            path.write_bytes(good)
+        (old / "LOCK").unlink()
+        (old / "peers").unlink()
+        leaves_source_alone("--yes", code=0)
+        server.start()
+        self.check_written(cluster.wait_for_leader())
 
     def test_two_of_three_are_lost(self):
         cluster = self.cluster(settings=CALM).start()

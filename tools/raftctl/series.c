@@ -107,7 +107,7 @@ enum error_code backup_load(const char *path, struct loaded_backup *loaded, stru
     struct named named;
     struct vfs *vfs = NULL;
     (void)snprintf(directory, sizeof(directory), "%.*s", (int)(name - path), path);
-    enum error_code code = vfs_posix_create(slash == NULL ? "." : directory, &vfs, error);
+    enum error_code code = vfs_posix_create_read_only(slash == NULL ? "." : directory, &vfs, error);
     if (code == ERROR_NONE)
         code = snapshot_load_file(vfs, name, &taker, &loaded->info, error);
     if (code == ERROR_CORRUPT)

@@ -376,7 +376,7 @@ static enum error_code dump_contents(struct dump *dump, struct error *error)
 
 static enum error_code dump_directory(struct dump *dump, struct error *error)
 {
-    enum error_code code = vfs_posix_create(dump->path, &dump->vfs, error);
+    enum error_code code = vfs_posix_create_read_only(dump->path, &dump->vfs, error);
     if (code != ERROR_NONE)
         return code;
     log_index_init(&dump->certain);
@@ -398,7 +398,7 @@ static enum error_code dump_file(struct dump *dump, struct error *error)
     if (slash != NULL)
         directory[slash == dump->path ? 1 : slash - dump->path] = '\0';
     struct vfs *vfs;
-    enum error_code code = vfs_posix_create(directory, &vfs, error);
+    enum error_code code = vfs_posix_create_read_only(directory, &vfs, error);
     if (code == ERROR_NONE) {
         code = dump_snapshot(dump, vfs, slash == NULL ? dump->path : slash + 1, NULL, error);
         vfs_posix_destroy(vfs);

@@ -15,6 +15,35 @@ START_TEST(posix_create__needs_a_directory)
 }
 END_TEST
 
+START_TEST(posix_create_read_only__reads_and_cannot_change_anything)
+{
+    struct world world;
+    world_init(&world, ON_DISK);
+    struct error *error = &world.error;
+    struct vfs *reader;
+    struct vfs_file *file;
+    char byte = 'x';
+    const struct iovec piece = {&byte, 1};
+    write_text(world.vfs, "a", VFS_CREATE, "kept", 0);
+    OK(vfs_posix_create_read_only(world.root, &reader, error));
+    FAILS(ERROR_IO, vfs_open(reader, "a", VFS_READ_WRITE, &file, error));
+    FAILS(ERROR_IO, vfs_open(reader, "b", VFS_CREATE, &file, error));
+    FAILS(ERROR_IO, vfs_rename(reader, "a", "b", error));
+    FAILS(ERROR_IO, vfs_remove(reader, "a", error));
+    FAILS(ERROR_IO, vfs_make_directory(reader, "b", error));
+    OK(vfs_open(reader, "a", VFS_READ, &file, error));
+    FAILS(ERROR_IO, vfs_write_at(file, &piece, 1, 0, error));
+    FAILS(ERROR_IO, vfs_truncate(file, 0, error));
+    vfs_close(file);
+    expect_text(reader, "a", "kept");
+    FAILS(ERROR_MISSING, vfs_open(reader, "b", VFS_READ, &file, error));
+    OK(vfs_lock(reader, "a", error));
+    FAILS(ERROR_LOCKED, vfs_lock(world.vfs, "a", error));
+    vfs_posix_destroy(reader);
+    world_deinit(&world);
+}
+END_TEST
+
 /* Bytes that a file takes on the disk. */
 static u64 place_of(const struct world *world, const char *name)
 {

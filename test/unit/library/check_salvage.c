@@ -112,8 +112,11 @@ static enum error_code read_all(struct old *old, struct salvage *salvage)
 {
     storage_close(old->storage);
     old->memory->locked = false;
-    return salvage_read(salvage, old->empty, &old->memory->vfs, SMALL_SEGMENT, &old->report,
-                        &old->error);
+    u64 changes = old->memory->changes;
+    enum error_code code =
+        salvage_read(salvage, old->empty, &old->memory->vfs, &old->report, &old->error);
+    ck_assert_uint_eq(old->memory->changes, changes);
+    return code;
 }
 
 static void must_hold(const struct salvage *salvage, const char *value)
@@ -280,8 +283,7 @@ START_TEST(salvage_read__refuses_what_it_cannot_take)
     struct metadata metadata = {.cluster_id = "old", .self = SELF, .directory_id = 70};
     struct error error;
     ck_assert_int_eq(storage_init(&memory->vfs, &options, &metadata, NULL, &error), ERROR_NONE);
-    ck_assert_int_eq(salvage_read(&salvage, empty, &memory->vfs, SMALL_SEGMENT, &report, &error),
-                     ERROR_MISSING);
+    ck_assert_int_eq(salvage_read(&salvage, empty, &memory->vfs, &report, &error), ERROR_MISSING);
     salvage_deinit(&salvage);
     memory_destroy(memory);
     empty->ops->destroy(empty);

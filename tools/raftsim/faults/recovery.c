@@ -123,8 +123,10 @@ enum error_code recovery_perform(struct sim_server *server, struct error *error)
     struct machine *empty = acknowledged_watch(server, guest_machine(server));
     struct salvage salvage;
     server->disk.instant = true;
-    enum error_code code = salvage_read(&salvage, empty, &server->disk.vfs,
-                                        server->options.segment_bytes, &server->report, error);
+    u64 changes = server->disk.writes + server->disk.syncs;
+    enum error_code code = salvage_read(&salvage, empty, &server->disk.vfs, &server->report, error);
+    if (server->disk.writes + server->disk.syncs != changes)
+        code = error_set(error, ERROR_IO, "the recovery wrote to its source");
     disk_process_ended(&server->disk);
     if (code == ERROR_NONE)
         code = replace_directory(server, &salvage, error);
