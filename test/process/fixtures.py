@@ -8,10 +8,12 @@ test_compat.py opens the fixtures with the current build."""
 import contextlib
 import json
 import os
+import re
 import signal
 import subprocess
 import sys
 import tempfile
+from pathlib import Path
 
 import redis
 
@@ -20,7 +22,10 @@ from cluster import RAFTCTL, TOP, Cluster, run, wait_until
 FIXTURES = os.path.join(TOP, "test", "compat")
 SETTINGS = ("election-timeout 1s..2s\nsegment-bytes 256KiB\nclient-input-bytes 128KiB\nmessage-bytes 64KiB\n"
             "max-value-bytes 32KiB\nmax-key-bytes 1KiB\ntrailing-entries 8\n")
-LEVEL_EXPIRY, LEVEL_USERS, LEVEL_COLLECTIONS = 4, 5, 7
+LEVELS = {name: int(number) for name, number in
+          re.findall(r"FEATURE_(\w+) = (\d+)", Path(TOP, "common", "feature.h").read_text())}
+LEVEL_EXPIRY, LEVEL_USERS, LEVEL_COLLECTIONS = LEVELS["LIVES"], LEVELS["USERS"], LEVELS["QUOTAS"]
+LEVEL_RELEASED = LEVELS["LIBRARIES"]  # of the last release
 # "@" stands for the key prefix.
 WRITES = """MSET @a 1 @b 2 @c 3 @d 4 @e 5 @f 6 @g 7 @h 8 @i 9 @watched 1; INCR @a; INCRBY @a 41; DECR @b; DECRBY @b 7;
     APPEND @c tail; CAS @d 4 10; CAS @d 4 11; DEL @1; GETDEL @2; SET @a 0 NX; SET @absent 0 XX; GETSET @e 9;
@@ -51,6 +56,10 @@ SCRIPTS = ["return tostring({}) .. tostring(pairs) .. math.random(1000000)",
            "local x = 1e-310 for i = 1, 100000 do x = x * 1.0000001 end return tostring(x)"]
 READ_ALL = {b"list": "LRANGE @ 0 -1", b"hash": "HGETALL @", b"set": "SMEMBERS @", b"zset": "ZRANGE @ 0 -1 WITHSCORES",
             b"stream": "XRANGE @ - +"}
+
+
+def newest_level():
+    return max(LEVELS.values())
 
 
 def fixture_cluster(cluster, level):

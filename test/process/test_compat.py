@@ -8,13 +8,8 @@ from pathlib import Path
 import redis
 
 import interface
-from cluster import RAFTCTL, RAFTDUMP, TOP, Case, run, wait_until
-from fixtures import FIXTURES, LEVEL_EXPIRY, LEVEL_USERS, contents, fixture_cluster
-
-
-def newest_level():
-    header = Path(TOP, "common", "feature.h").read_text()
-    return max(map(int, re.findall(r"FEATURE_\w+ = (\d+)", header)))
+from cluster import RAFTCTL, RAFTDUMP, Case, run, wait_until
+from fixtures import FIXTURES, LEVEL_EXPIRY, LEVEL_RELEASED, LEVEL_USERS, contents, fixture_cluster, newest_level
 
 
 class StoredData(Case):
@@ -70,7 +65,7 @@ class StoredData(Case):
 
 
 # Raising the feature level without adding the previous level's fixture fails here.
-for number in range(newest_level()):
+for number in range(max(newest_level(), LEVEL_RELEASED + 1)):
     setattr(StoredData, f"test_level_{number}", lambda self, level=number: self.check_level(level))
 
 

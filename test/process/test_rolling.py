@@ -1,6 +1,6 @@
 """An upgrade while the cluster works: servers of the build before and of this one side by side.
 
-`make rolling` builds the one before, and runs this."""
+`make rolling` builds each release, and runs this against it."""
 import os
 import shutil
 import signal
@@ -10,11 +10,14 @@ import pytest
 import redis
 
 from cluster import BUILD, CALM, RAFTCTL, RAFTD, RAFTDUMP, TOP, Load, run, wait_until
+from fixtures import newest_level
 from test_collections import ADD
 from test_disk_full import MIB, SETTINGS, SmallDisks
 from wire import Wire
 
 PREVIOUS = os.environ.get("PREVIOUS_RAFTD")
+# 0.1.0 has no collections, scripts or quotas.
+FROM_0_1 = bool(PREVIOUS) and " 0.1." in run(PREVIOUS, "--version")[1]
 # Snapshots all the time; and files so small that who was away lacks what the others' logs have let go.
 SMALL_LOGS = "snapshot-log-bytes 64KiB\nsnapshot-ratio 0\ntrailing-entries 20\n"
 SMALL_FILES = ("segment-bytes 1MiB\nclient-input-bytes 512KiB\nmax-value-bytes 256KiB\n"
@@ -36,8 +39,11 @@ class Rolling(SmallDisks):
             code, text = run(PREVIOUS, *server.words(how)[1:])
             self.assertEqual(code, 0, text)
             server.start(binary=PREVIOUS)
-        cluster.wait_for_leader()
+        self.old_level = cluster.wait_for_leader().info()["raft_feature_level"]
         return cluster
+
+    def wait_for_newest_level(self, cluster):
+        wait_until("the newest level holds everywhere", lambda: self.levels(cluster) == {newest_level()})
 
     def change(self, server, **options):
         """Ends it in an orderly way, and starts it on the other build, or the same."""
@@ -60,9 +66,14 @@ class Rolling(SmallDisks):
     def levels(self, cluster):
         return {server.info().get("raft_feature_level") for server in cluster.running()}
 
-    def check_while_mixed(self, cluster, level):
-        """Nobody uses what one of them does not know, and all else goes on."""
-        self.assertEqual(self.levels(cluster), level)
+    def check_collections_work(self, cluster):
+        for server in cluster.running():
+            with server.client(username="app", password="pw") as client:
+                self.assertTrue(client.set("app:dated", 1, pxat=2 ** 42))
+                self.assertEqual(client.eval("return redis.call('rpush', KEYS[1], 'x')", 1, "app:mixed"), 1)
+                self.assertEqual(client.blpop("app:mixed"), ("app:mixed", "x"))
+
+    def check_collections_are_refused(self, cluster):
         for server in cluster.running():
             with server.client(username="app", password="pw") as client:
                 session = client.execute_command("raft.session", "open")
@@ -79,6 +90,14 @@ class Rolling(SmallDisks):
             for command in BLOCKING:
                 self.assertRegex(str(wire(command)), "^-.*(unknown command|upgrade)", command)
             wire.close()
+
+    def check_while_mixed(self, cluster, level):
+        """Nobody uses what one of them does not know, and all else goes on."""
+        self.assertEqual(self.levels(cluster), level)
+        if FROM_0_1:
+            self.check_collections_are_refused(cluster)
+        else:
+            self.check_collections_work(cluster)
         code, text = run(RAFTCTL, "status", "-c", cluster.config)
         self.assertEqual(code, 0, text)
         self.assertIn("3 of 3 voters follow it", text)
@@ -110,8 +129,7 @@ class Rolling(SmallDisks):
                 load.wait_for_more(100)
             if server is not cluster.servers[-1]:
                 self.check_while_mixed(cluster, level)
-        wait_until("the new level holds everywhere", lambda: len(self.levels(cluster)) == 1 and
-                   self.levels(cluster) != level)
+        self.wait_for_newest_level(cluster)
         wait_until("all are registered",
                    lambda: all(server.info().get("raft_session") for server in cluster.running()))
         load.wait_for_more(200)
@@ -136,8 +154,11 @@ class Rolling(SmallDisks):
         self.assertEqual(code, 0, text)
         self.assertEqual(cluster[3].process.wait(30), 77)
         cluster[3].process = None
-        # And there is no way back, which is said.
         self.change(cluster[2], binary=PREVIOUS)
+        if self.old_level == newest_level():
+            self.assertEqual(len(set(cluster.wait_until_equal())), 1)
+            return
+        # After the level has risen there is no way back, which is said.
         self.assertEqual(cluster[2].process.wait(30), 78, cluster[2].log()[-1000:])
         self.assertRegex(cluster[2].log(), "snap.* by another version of this program: .*: (start a newer|upgrade)")
         cluster[2].process = None
@@ -146,19 +167,17 @@ class Rolling(SmallDisks):
         self.assertNotIn("has lost entries", cluster[2].log())
 
     def test_no_way_back_costs_no_data(self):
-        """All are started on the old build by mistake: they refuse, and what they hold stays."""
+        """All are started on the old build by mistake: they refuse a newer level, and what they hold stays."""
         cluster = self.old_cluster()
-        level = self.levels(cluster)
         with cluster.wait_for_leader().client() as client:
             client.set("kept", "yes")
         for server in cluster.servers:
             self.change(server)
-        wait_until("the new level holds", lambda: len(self.levels(cluster)) == 1 and
-                   self.levels(cluster) != level)
+        self.wait_for_newest_level(cluster)
         cluster.wait_until_equal()
         for server in cluster.servers:
             self.change(server, binary=PREVIOUS)
-        for server in cluster.servers:
+        for server in cluster.servers if self.old_level < newest_level() else ():
             self.assertIn(server.process.wait(30), (65, 78), server.log()[-1000:])
             server.process = None
             server.start()
@@ -231,7 +250,8 @@ class Rolling(SmallDisks):
         self.assertEqual(code, 0, text)
         self.assertRegex(text, r"rolling upgrade of .* restarts, one at a time, with .* and back")
         self.assertIn("WATCH and EXEC lose no update | kept", text)
-        self.assertRegex(text, r'a script is atomic.* \| skipped \| server 1 lacks "eval ')
+        verdict = r'skipped \| server 1 lacks "eval ' if FROM_0_1 else "kept"
+        self.assertRegex(text, r"a script is atomic.* \| " + verdict)
 
     def test_data_above_the_disk_quota_stays_writable(self):
         small = self.cluster_on_small_disks(24 * MIB, "1MiB", SETTINGS + "trailing-entries 0\nsnapshot-ratio 0\n")
@@ -262,6 +282,8 @@ class Rolling(SmallDisks):
         cluster[1].client().flushall()
         wait_until("writes resume", accepts_writes)
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
+
+    test_data_above_the_disk_quota_stays_writable.__test__ = FROM_0_1  # later releases enforce the quota
 
     def test_directories_of_before_open(self):
         """All at once, after a crash; also as a file, for raftdump."""
