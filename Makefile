@@ -279,8 +279,9 @@ $(UNIT_PROGRAMS): $(B)/test/unit/%: $(B)/librooms.a $(B)/libhistory.a
 	$(Q)$(CC) $(LINK) $(filter %.o,$^) $(call GROUP,$(filter %.a,$^)) $(LIBS) $(LIBS_$*) $(CHECK_LIBS) -o $@
 # Tests of the simulator itself live in its world.
 $(filter $(B)/test/unit/check_sim%,$(UNIT_PROGRAMS)): $(B)/libsim.a
-$(filter-out $(B)/test/unit/check_sim% %/check_fuzz_corpus,$(UNIT_PROGRAMS)): $(B)/libworld.a
+$(filter-out $(B)/test/unit/check_sim% $(B)/test/unit/check_fuzz_%,$(UNIT_PROGRAMS)): $(B)/libworld.a
 LIBS_check_fuzz_corpus := -ljansson
+LIBS_check_fuzz_reach := -Wl,--wrap=kv_execute,--wrap=kv_execute_transaction
 LIBS_check_history_json := -ljansson
 $(B)/test/unit/check_why: $(B)/libexplain.a $(B)/tools/raftsim/audit.o
 LIBS_check_why := -ljansson
@@ -292,7 +293,7 @@ LIBS_check_socket := -Wl,--wrap=getaddrinfo
 
 # The fuzzers have a memory of their own, which counts.
 FUZZ_PARTS := $(B)/libfuzz.a $(B)/librooms.a $(filter-out $(B)/common/memory.o,$(WORLD))
-$(B)/test/unit/check_fuzz_corpus: $(FUZZ_PARTS)
+$(B)/test/unit/check_fuzz_corpus $(B)/test/unit/check_fuzz_reach: $(FUZZ_PARTS)
 # One program a target: the same file, with another name in it.
 $(addprefix $(B)/test/,$(FUZZ_TARGETS:=.o)): $(B)/test/fuzz_%.o: test/fuzz/libfuzzer.c $(B)/flags | $(B)/proto/raft.pb.h
 	@mkdir -p $(@D)
@@ -366,9 +367,10 @@ bench-embedded: $(B)/embedded $(B)/embedded_raft ## compare libmailraft's write 
 bench: all bound ## fail on a slowdown relative to the baseline and Redis (two minutes; tools/setup bench)
 	tools/raftbench --build $(B) --only quick --seconds 0.5
 .PHONY: bench-disks
-bench-disks: all bound ## check the targets for slow and stopped disks, against the last release (five minutes)
-	@test/build-release --optimised $(RELEASE) $(PREVIOUS)-optimised
-	tools/raftbench --build $(B) --only disk-targets --rounds 10 --versus $(PREVIOUS)-optimised/build/release
+bench-disks: all bound ## check the targets for slow and stopped disks, against release 0.1.0 (five minutes)
+	@test/build-release --optimised $(firstword $(RELEASE)) build/previous/$(firstword $(RELEASE))-optimised
+	tools/raftbench --build $(B) --only disk-targets --rounds 10 \
+	    --versus build/previous/$(firstword $(RELEASE))-optimised/build/release
 figures: all bound ## regenerate the results in docs/performance.md and README.md (ten minutes on an idle machine)
 	rm -f $(B)/figures.json
 	tools/raftbench --build $(B) --seconds 0.5 --data 512 --json $(B)/figures.json
@@ -412,20 +414,22 @@ labs: all ## test the course: solutions get full marks, and mutants lose points 
 examples: all ## the clients of tools/examples in all languages, while servers are killed (tools/setup examples)
 	@EXAMPLES="py js go" test/run-process $(B) test_sessions
 
-RELEASE  := 63c6b6f
-PREVIOUS := build/previous/$(RELEASE)
-.PHONY: previous rolling abi
-previous:
-	@test/build-release $(RELEASE) $(PREVIOUS)
-rolling: all previous ## a rolling upgrade from the last release, under load
-	@PREVIOUS_RAFTD=$(CURDIR)/$(PREVIOUS)/build/release/raftd test/run-process -j $(PROCESS_JOBS) $(B) test_rolling
-abi: library previous ## compare the binary interface of the libraries with the last release; no public name is removed
+# The released builds that must keep working with this one.
+RELEASE := 63c6b6f 79b07cd
+.PHONY: previous rolling abi $(RELEASE:%=previous-%) $(RELEASE:%=rolling-%)
+previous: $(RELEASE:%=previous-%)
+$(RELEASE:%=previous-%): previous-%:
+	@test/build-release $* build/previous/$*
+rolling: $(RELEASE:%=rolling-%) ## rolling upgrades from the releases, under load; from one: RELEASE=79b07cd
+$(RELEASE:%=rolling-%): rolling-%: all previous
+	@PREVIOUS_RAFTD=$(CURDIR)/build/previous/$*/build/release/raftd test/run-process -j $(PROCESS_JOBS) $(B) test_rolling
+abi: library previous ## compare the binary interface of the libraries with the releases; no public name is removed
 	@! git log -p --format= -- test/compat/interface.txt | grep '^-[a-z]' || \
 	    { echo "abi: these lines were removed from test/compat/interface.txt" >&2; exit 1; }
-	@for library in $(LIBRARIES:%=lib%.so.0); do \
-	    test/compat/compare-abi $(PREVIOUS)/build/release/$$library $(PREVIOUS)/include \
+	@for release in $(RELEASE:%=build/previous/%); do for library in $(LIBRARIES:%=lib%.so.0); do \
+	    test/compat/compare-abi $$release/build/release/$$library $$release/include \
 	        $(B)/$$library server/include || exit; \
-	done
+	done; done
 	@echo "abi: compatible with $(RELEASE)"
 
 DESIGNS ?=

@@ -51,7 +51,8 @@ struct fuzz_target {
     /* Takes one input, which is exactly `size` bytes of memory. */
     void (*run)(const u8 *data, size_t size);
     /* Puts checksums right in place, in a buffer of `capacity` bytes, and returns the new size.
-     * `choice` are random bits, by which some are left wrong. NULL: there are none. */
+     * `choice` are random bits, by which some are left wrong. NULL: there are none. A target
+     * without checksums may add well-formed input instead. */
     size_t (*repair)(u8 *data, size_t size, size_t capacity, u32 choice);
     /* What a reader may have taken at any moment: so many bytes, and so many for each of the
      * input. */

@@ -92,7 +92,7 @@ static struct hello make_hello(server_id from, u8 defects)
                           .directory_id = from,
                           .start_count = 1,
                           .incarnation = INCARNATION + (defects & BAD_INCARNATION),
-                          .feature = FEATURE_QUOTAS,
+                          .feature = FEATURE_NEWEST,
                           .version_min = (defects & BAD_VERSION) != 0 ? 99 : 1,
                           .version_max = 99,
                           .limits.value_bytes = 1};

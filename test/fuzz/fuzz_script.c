@@ -43,8 +43,8 @@ static void run_at_level(const u8 *data, size_t size, u32 level)
 
 static void run(const u8 *data, size_t size)
 {
-    run_at_level(data, size, FEATURE_QUOTAS);
-    run_at_level(data, size, FEATURE_LIBRARIES);
+    for (u32 level = kv_command_info(KV_EVAL)->level; level <= FEATURE_NEWEST; level++)
+        run_at_level(data, size, level);
 }
 
 const struct fuzz_target fuzz_script = {

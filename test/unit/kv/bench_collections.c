@@ -17,7 +17,7 @@
 
 enum { SLICE_BYTES = 128 * 1024, SAMPLES = 50000, WORDS_MAX = 64, LINE_SIZE = 1024 };
 
-static struct machine_context entry = {.id = {1, 1}, .time_ns = 1, .level = FEATURE_LIBRARIES};
+static struct machine_context entry = {.id = {1, 1}, .time_ns = 1, .level = FEATURE_NEWEST};
 
 static _Noreturn void fail(const char *what, const char *detail)
 {

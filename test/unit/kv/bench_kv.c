@@ -33,7 +33,7 @@ enum {
 
 static const struct kv_limits limits = {
     .key_bytes_max = 65536, .value_bytes_max = 8 << 20, .answer_bytes_max = 16 << 20};
-static const struct machine_context entry = {.id = {1, 1}, .time_ns = 1, .level = FEATURE_LIVES};
+static const struct machine_context entry = {.id = {1, 1}, .time_ns = 1, .level = FEATURE_NEWEST};
 
 struct bench {
     struct machine *machine;

@@ -392,6 +392,7 @@ START_TEST(kv_apply__random_bytes_leave_machines_equal)
     struct machine *other = kv_create();
     struct buffer answer;
     buffer_init(&answer);
+    u64 keys_max = 0;
     for (u32 round = 0; round < 100000; round++) {
         struct kv_argument arguments[6];
         u8 text[16];
@@ -414,9 +415,10 @@ START_TEST(kv_apply__random_bytes_leave_machines_equal)
         ck_assert_uint_gt(answer.size, 2);
         other->ops->apply(other, &context, encoded, size, NULL);
         ck_assert_uint_eq(one->ops->digest(one), other->ops->digest(other));
+        keys_max = u64_max(keys_max, kv_key_count(one));
         memory_free(encoded);
     }
-    ck_assert_uint_gt(kv_key_count(one), 0);
+    ck_assert_uint_gt(keys_max, 10);
     buffer_deinit(&answer);
     one->ops->destroy(one);
     other->ops->destroy(other);

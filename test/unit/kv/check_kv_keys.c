@@ -9,13 +9,16 @@ START_TEST(copy__only_to_a_free_key_or_in_its_place)
     STORY({"copy a b", ":0"}, {"set a 1", "+OK"}, {"copy a b", ":1"}, {"get b", "$1 1"},
           {"set a 2", "+OK"}, {"copy a b", ":0"}, {"get b", "$1 1"}, {"copy a b REPLACE", ":1"},
           {"get b", "$1 2"}, {"copy a c db 0 replace", ":1"},
-          {"copy a a", "-ERR source and destination objects are the same"},
-          {"copy a b db 1", "-ERR DB index is out of range"},
+          {"copy a a", "-ERR source and destination objects are the same"}, {"copy a b db 1", ":1"},
+          {"copy a b db 16", "-ERR DB index is out of range"},
           {"copy a b db x", "-ERR value is not an integer or out of range"},
           {"copy a b db 9999999999",
            "-ERR value is out of range, value must between -2147483648 and 2147483647"},
           {"copy a b db", "-ERR syntax error"}, {"copy a b x", "-ERR syntax error"},
           {"dbsize", ":3"});
+    context.level = FEATURE_QUOTAS - 1;
+    STORY({"set a 1", "+OK"}, {"copy a b db 1", "-ERR DB index is out of range"});
+    context.level = FEATURE_NEWEST;
 }
 END_TEST
 

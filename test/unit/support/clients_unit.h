@@ -151,7 +151,7 @@ UNIT_HELPER void rig_execute(struct rig *rig, struct command *command, bool redi
 {
     rig->index += command->class == COMMAND_WRITE;
     const struct machine_context context = {
-        .id = {.index = rig->index, .term = 1}, .time_ns = 1, .level = FEATURE_OWNERS};
+        .id = {.index = rig->index, .term = 1}, .time_ns = 1, .level = FEATURE_NEWEST};
     struct buffer answer;
     buffer_init(&answer);
     if (redirects && command->may_redirect) {

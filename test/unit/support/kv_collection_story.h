@@ -10,7 +10,7 @@ UNIT_HELPER u64 origin_wall_us;
 
 UNIT_HELPER struct machine *collection_machine(void)
 {
-    context.level = FEATURE_LIBRARIES;
+    context.level = FEATURE_NEWEST;
     return kv_create();
 }
 

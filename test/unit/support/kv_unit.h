@@ -9,7 +9,7 @@
 static const struct kv_limits limits = {
     .key_bytes_max = 64 * KIB, .value_bytes_max = 64, .answer_bytes_max = MIB};
 /* What commands are told; tests may let time pass. */
-static struct machine_context context = {.id = {1, 1}, .time_ns = 1, .level = FEATURE_LIVES};
+static struct machine_context context = {.id = {1, 1}, .time_ns = 1, .level = FEATURE_NEWEST};
 
 enum { ARGUMENTS_MAX = 16 };
 
