@@ -9,6 +9,7 @@
 #include "server/per_state/per_state.h"
 #include "server/replica/commands/answers.h"
 #include "server/replica/commands/barrier.h"
+#include "server/replica/commands/follow.h"
 #include "server/replica/elections.h"
 #include "server/replica/identity.h"
 #include "server/replica/load.h"
@@ -56,7 +57,8 @@ enum error_code server_create(const struct server_options *options,
     buffer_init(&made->answer);
     events_init(&made->events, world->trace, &made->raft, &made->state);
     made->outbox.leaves = note_sent;
-    made->outbox.leaves_context = made;
+    made->outbox.unsent_forward = follow_forward_unsent;
+    made->outbox.context = made;
     made->note_status = server_note_status;
     made->design = designs[options->design];
     if (made->design->create != NULL)

@@ -3,10 +3,7 @@
 
 #include "common/clock.h"
 #include "common/memory.h"
-#include "server/replica/commands/follow.h"
-#include "server/replica/commands/lead.h"
 #include "server/replica/elections.h"
-#include "server/replica/flush.h"
 #include "server/replica/persist.h"
 #include "server/replica/round.h"
 
@@ -22,74 +19,12 @@ enum {
 /* The timers' thread looks that often whether a flush that was left to others was done. */
 #define LEFT_LOOK_NS (5 * NS_PER_MS)
 
-static struct leader_pending *lead_of(struct dispatch *dispatch)
-{
-    return dispatch->server->state == RAFT_LEADER ? &dispatch->lead : NULL;
-}
-
-/* What this state has to say to others at the end of a batch of messages. */
-static void stage(struct dispatch *dispatch)
-{
-    struct server *server = dispatch->server;
-    switch (server->state) {
-    case RAFT_FOLLOWER:
-        follow_forward(server, &server->forwarding, dispatch->now_ns);
-        return;
-    case RAFT_LEADER:
-        lead_hand_over(server, &dispatch->lead, dispatch->now_ns);
-        if (dispatch->lead.transfer.over) {
-            dispatch_become(dispatch, RAFT_FOLLOWER, "it has no vote any more");
-            return;
-        }
-        lead_replicate(server, &dispatch->lead, dispatch->now_ns);
-        return;
-    case RAFT_CANDIDATE:
-    case RAFT_STOPPED:
-        return;
-    }
-}
-
-/* Whether what was saved and applied has consequences: a vote of one's own counts only when it is
- * on disk, a leader that has just been elected has something to say, leadership is handed over
- * when all is applied, and taken over when all that was forwarded is answered. */
-static bool goes_on(struct dispatch *dispatch)
-{
-    struct server *server = dispatch->server;
-    switch (server->state) {
-    case RAFT_FOLLOWER:
-        if (!forwarding_settle(&server->forwarding, dispatch->now_ns) ||
-            !raft_may_campaign(&server->raft))
-            return false;
-        dispatch_campaign(dispatch, true, "leadership was handed over");
-        return true;
-    case RAFT_CANDIDATE:
-        return dispatch_count_votes(dispatch);
-    case RAFT_LEADER:
-        return lead_must_hand_over(server, &dispatch->lead, dispatch->now_ns);
-    case RAFT_STOPPED:
-        return false;
-    }
-    UNREACHABLE();
-}
-
-/* Saves and speaks, until that has no consequences any more. */
 static void flush(struct dispatch *dispatch)
 {
-    struct server *server = dispatch->server;
     dispatch->unflushed = 0;
     dispatch->unflushed_bytes = 0;
     dispatch->flush_left = false;
-    do {
-        stage(dispatch);
-        if (!server_flush(server, lead_of(dispatch)))
-            dispatch_become(dispatch, RAFT_STOPPED, "the disk failed, or it was removed");
-        /* [Candidates 1, §5.2] "Reset election timer": the requests are out only now. */
-        if (dispatch->election_begins)
-            dispatch->deadline_ns = elections_candidate_timer_ns(server, clock_monotonic_ns());
-        dispatch->election_begins = false;
-    } while (goes_on(dispatch));
-    if (server->state == RAFT_LEADER)
-        lead_begin_pile(server, &dispatch->lead);
+    dispatch_flush(dispatch);
 }
 
 /* Whether somebody waits for the lock who will flush for all: there is room for more in this round.
@@ -223,13 +158,6 @@ static const struct mail_slot_ops slot_ops = {slot_post, slot_try_post};
 
 /* ---- life ---- */
 
-/* The follower's FORWARD could not be sent. */
-static void forward_unsent(void *context, u64 call)
-{
-    struct dispatch *dispatch = context;
-    follow_forward_unsent(dispatch->server, &dispatch->server->forwarding, call);
-}
-
 struct dispatch *dispatch_of(const struct server *server)
 {
     return server->kept;
@@ -266,8 +194,6 @@ static void run(struct server *server)
 {
     struct dispatch *dispatch = server->kept;
     mutex_lock(&dispatch->lock);
-    server->outbox.unsent_forward = forward_unsent;
-    server->outbox.context = dispatch;
     tell_time(dispatch);
     dispatch->deadline_ns = elections_follower_timer_ns(server, dispatch->now_ns);
     server_end_round(server);
@@ -288,10 +214,9 @@ static void run(struct server *server)
             server_pause_round(server);
             continue;
         }
-        dispatch_timers(dispatch);
+        dispatch_timers(dispatch, dispatch->now_ns);
         finish(dispatch, true);
     }
-    server->outbox.unsent_forward = NULL;
     dispatch->stopped = true;
     mutex_unlock(&dispatch->lock);
 }

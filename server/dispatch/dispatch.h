@@ -20,7 +20,7 @@
 
 #include <stdatomic.h>
 
-#include "server/replica/replica.h"
+#include "server/replica/extensions.h"
 
 struct dispatch {
     struct mail_slot slot; /* posting is calling the handler */
@@ -55,15 +55,23 @@ struct dispatch *dispatch_of(const struct server *server);
 /* handler.c: deals with one message. */
 void dispatch_handle(struct dispatch *dispatch, struct mail *mail);
 
-/* transitions.c: the one place where the state changes. */
-void dispatch_become(struct dispatch *dispatch, enum raft_state state, const char *why);
-/* The same for RAFT_CANDIDATE; `skip_pre_vote`: no pre-vote, stickiness put aside. */
-void dispatch_campaign(struct dispatch *dispatch, bool skip_pre_vote, const char *why);
+/* transitions.c: the one place where the state changes. Does nothing for STAY. */
+void dispatch_become(struct dispatch *dispatch, struct next_state next);
 /* Counts the votes after a flush. Returns whether anything came of it, to be flushed in turn. */
 bool dispatch_count_votes(struct dispatch *dispatch);
 
-/* timers.c: calls back what is due; when the next callback is due. */
-void dispatch_timers(struct dispatch *dispatch);
-u64 dispatch_next_deadline_ns(const struct dispatch *dispatch);
+/* flush.c: sends, persists, commits and applies, until that has no more consequences. */
+void dispatch_flush(struct dispatch *dispatch);
+
+/* timers.c: acts on the deadlines up to `heard_ns`; returns the next one. */
+void dispatch_timers(struct dispatch *dispatch, u64 heard_ns);
+u64 dispatch_next_deadline_ns(struct dispatch *dispatch);
+
+/* Valid until the next dispatch_become. */
+static inline struct role dispatch_role(struct dispatch *dispatch)
+{
+    return role_of(dispatch->server->state, &dispatch->deadline_ns, &dispatch->election,
+                   &dispatch->lead.leadership);
+}
 
 #endif

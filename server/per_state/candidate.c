@@ -1,168 +1,86 @@
-/* candidate.c - the candidate's loop (§5.2: "Candidates" under Figure 2's Rules for Servers).
+/* candidate.c - "Candidates" in Figure 2 (§5.2).
  *
- * Entered: from a follower, or from a candidate whose election ended without a winner.
- * Left:    as LEADER with a quorum of votes; as FOLLOWER when there is a leader, a newer term, or a
- *          quorum that refuses; as CANDIDATE when time is up; as STOPPED.
- * Trusted: no leader is known. In the first phase, the pre-vote, nothing has changed yet: the term
- *          and the vote are those of before. In the second this server has voted for itself.
- * Lives here: who refused in this try, and the deadline. */
-#include "common/clock.h"
+ * A candidate asks for votes until it wins, finds a leader or is refused. Each election follows a
+ * pre-vote (thesis §9.6), in which it asks whether it would win, without raising its term. */
 #include "server/per_state/per_state.h"
-#include "server/replica/commands/commands.h"
 #include "server/replica/commands/hold.h"
-#include "server/replica/commands/parked.h"
-#include "server/replica/elections.h"
-#include "server/replica/flush.h"
-#include "server/replica/identity.h"
-#include "server/replica/replica.h"
-#include "server/replica/round.h"
-#include "server/rules/term.h"
 #include "server/rules/votes.h"
 
-struct candidate {
-    struct election election;
-    u64 deadline_ns; /* [Candidates 4]: a new election then */
-    bool begins;     /* the requests for votes are about to go out */
-};
-
-static enum raft_state leave(struct server *server, enum raft_state next, const char *why)
+/* The votes outlast a single attempt, because a reply may take longer than an election timeout. */
+struct next_state candidate_run(struct server *server, enum campaign campaign)
 {
-    if (next != RAFT_STOPPED)
-        server_enter(server, next, why);
+    struct election election = {0};
+    struct next_state next = candidate_try(server, &election, campaign);
+    while (next.state == RAFT_CANDIDATE) {
+        server_enter(server, next.state, next.why);
+        next = candidate_try(server, &election, next.campaign);
+    }
     return next;
 }
 
-/* Whether this candidacy was ordered: then the loop before has read the order, and put it back on
- * the pile for this one. */
-static bool take_order(struct server *server)
+struct next_state candidate_try(struct server *server, struct election *election,
+                                enum campaign campaign)
 {
-    const struct mail *mail = mail_pile_peek(&server->pile);
-    if (mail == NULL || !mail->opened ||
-        (mail->kind != MAIL_TIMEOUT_NOW && mail->kind != MAIL_CAMPAIGN))
-        return false;
-    (void)server_next_mail(server);
-    return true;
-}
-
-/* Term and own vote reach the disk here, before they are counted or spoken of. [Candidates 1, §5.2]
- * "Reset election timer": once the requests are out. Returns false when the disk has failed. */
-static bool end_pile(struct server *server, struct candidate *self)
-{
-    if (!server_flush(server, NULL))
-        return false;
-    if (self->begins)
-        self->deadline_ns = elections_candidate_timer_ns(server, clock_monotonic_ns());
-    self->begins = false;
-    return true;
-}
-
-/* Until when it waits for mail. */
-static u64 wake_time_ns(const struct server *server, const struct candidate *self)
-{
-    return u64_min(self->deadline_ns,
-                   parked_until_ns(&server->parked, server->options.leader_wait_ns));
-}
-
-/* The pre-vote was won. */
-static void begin_election(struct server *server, struct candidate *self)
-{
-    server_enter(server, RAFT_CANDIDATE, "a quorum would vote for it");
-    votes_begin_election(&server->raft, &self->election, &server->outbox);
-    self->begins = true;
-}
-
-/* A leader must append an entry at once, and the disk may have filled during the election. */
-static enum raft_state become_leader(struct server *server)
-{
-    if (server->raft.room_bytes < ROOM_TO_LEAD)
-        return leave(server, RAFT_FOLLOWER, "its log is full");
-    return leave(server, RAFT_LEADER, "a quorum voted for it");
-}
-
-enum raft_state candidate_run(struct server *server)
-{
+    /* [Candidates 1, §5.2] Increment currentTerm, vote for self, send RequestVote to all, and reset
+     * the election timer. The flush persists the term and the vote before the requests leave. */
     struct raft *raft = &server->raft;
-    struct candidate self = {.begins = true};
-    votes_begin_campaign(raft, &self.election, take_order(server), clock_monotonic_ns(),
-                         &server->outbox);
+    votes_begin_campaign(raft, election, campaign, clock_monotonic_ns(), &server->outbox);
+    if (!server_flush(server, NULL))
+        return DISK_FAILED;
+    u64 deadline_ns = elections_candidate_timer_ns(server, clock_monotonic_ns());
+    const struct role role = {RAFT_CANDIDATE, .deadline_ns = &deadline_ns, .election = election};
     for (;;) {
-        if (!end_pile(server, &self))
-            return leave(server, RAFT_STOPPED, "the disk failed, or it was removed");
-        /* [Candidates 2, §5.2]; also when the votes come after a new pre-vote was begun. */
+        /* [Candidates 2, §5.2] If votes are received from a majority, become leader. */
         if (!raft->metadata_unsaved && election_is_won(raft))
-            return become_leader(server);
-        if (election_is_lost(raft, &self.election))
-            return leave(server, RAFT_FOLLOWER, "a quorum refused");
-        if (election_would_win(raft, &self.election)) {
-            begin_election(server, &self);
-            continue;
-        }
+            return unless_log_is_full(raft, to_leader("a quorum voted for it"));
+        if (election_would_win(raft, election))
+            return to_candidate(CAMPAIGN_ELECTION, "a quorum would vote for it");
+        if (election_is_lost(raft, election))
+            return to_follower("a quorum refused");
 
-        u64 now_ns;
-        u64 wake_ns = wake_time_ns(server, &self);
-        u64 heard_ns = server_collect(server, wake_ns, &now_ns);
-
-        struct mail *mail;
-        enum term_verdict term;
-        while ((mail = loop_next_mail(server, NULL, now_ns, &term)) != NULL) {
+        struct round round = round_collect(server, &role);
+        u64 now_ns = round.now_ns;
+        for (struct mail *mail; (mail = round_next_mail(server, &role, now_ns)) != NULL;) {
             const struct message *message = &mail->as.message;
-            switch (mail->kind) {
-            case MAIL_PRE_VOTE:
-            case MAIL_REQUEST_VOTE: /* its vote of this term it has given to itself */
-                (void)elections_answer(server, message, raft_hears_leader(raft, now_ns));
-                continue;
-            case MAIL_PRE_VOTE_REPLY:
-            case MAIL_REQUEST_VOTE_REPLY:
-                identity_handle_vote(server, message);
-                elections_count(server, &self.election, message);
-                continue;
-            case MAIL_APPEND_ENTRIES: /* [Candidates 3, §5.2]; the follower takes it */
-            case MAIL_INSTALL_SNAPSHOT:
-                server_put_back(server);
-                return leave(server, RAFT_FOLLOWER, "there is a leader");
-            case MAIL_FORWARD: /* only a leader takes it; nothing was executed */
+            struct next_state next;
+            switch (input_of(raft, &role, mail, now_ns)) {
+            case INPUT_NEWER_TERM: /* [All Servers 2, §5.1] */
+                adopt_term(raft, message->term);
+                server_put_back(server); /* the follower handles it */
+                return to_follower("a newer term has begun");
+            case INPUT_STALE_TERM: /* [AppendEntries 1, §5.1] [RequestVote 1, §5.1] */
                 term_refuse(raft, message, &server->outbox);
-                continue;
-            case MAIL_COMMANDS:
-                commands_take(server, NULL, NULL, &mail->as.commands, now_ns);
-                continue;
-            case MAIL_UNRECOGNISED:
-                if (identity_handle_unrecognised(server, message))
-                    return leave(server, RAFT_FOLLOWER, "it may not vote");
-                continue;
-            case MAIL_CONNECTED:
-                votes_request_again(raft, &self.election, mail->as.peer, &server->outbox);
-                continue;
-            case MAIL_CAMPAIGN: /* the next candidacy is the ordered one */
+                break;
+            case INPUT_VOTE_REPLY:
+                elections_count(server, election, message);
+                break;
+            case INPUT_APPEND_ENTRIES: /* [Candidates 3, §5.2] */
+            case INPUT_INSTALL_SNAPSHOT:
                 server_put_back(server);
-                return leave(server, RAFT_CANDIDATE, "an election was ordered");
-            case MAIL_ELECTION_TIMEOUT:
-                return leave(server, RAFT_CANDIDATE, "the election timer was fired");
-            case MAIL_STOP:
-                return leave(server, RAFT_STOPPED, "it was told to");
-            case MAIL_FORWARD_REPLY:        /* nobody waits for it any more */
-            case MAIL_TIMEOUT_NOW:          /* it is a candidate already */
-            case MAIL_DISCONNECTED:         /* it has no leader to lose */
-            case MAIL_APPEND_ENTRIES_REPLY: /* of a leadership that is over */
-            case MAIL_INSTALL_SNAPSHOT_REPLY:
-            case MAIL_ENTRIES_READ:
-            case MAIL_PIECE_READ:
-            case MAIL_ROOM:
-            case MAIL_SNAPSHOT: /* housekeeping */
-            case MAIL_SYNCED:
-            case MAIL_MET:
-            case MAIL_JOIN:
-                continue;
+                return to_follower("there is a leader");
+            case INPUT_REQUEST_VOTE: /* [RequestVote 2, §5.2, §5.4] */
+                (void)elections_answer(server, message, raft_hears_leader(raft, now_ns));
+                break;
+            case INPUT_COMMANDS: /* they wait for a leader */
+                hold_commands(server, &mail->as.commands);
+                break;
+            case INPUT_APPEND_REPLY: /* a late reply to an earlier state */
+                break;
+            case INPUT_EXTENSION:
+                next = extensions_handle(server, &role, mail, now_ns);
+                if (is_transition(next))
+                    return next;
+                break;
             }
         }
-        if (term == TERM_NEWER) /* [All Servers 2, §5.1] */
-            return leave(server, RAFT_FOLLOWER, "a newer term has begun");
+        round_end(server, &round, &deadline_ns);
 
-        if (heard_ns >= wake_ns)
-            (void)hold_expire(server, heard_ns);
-        elections_take_settings(server, &self.deadline_ns, now_ns);
-        /* [Candidates 4, §5.2] */
-        if (elections_time_is_up(server, true, &self.deadline_ns, heard_ns, now_ns))
-            return leave(server, RAFT_CANDIDATE, "the election timed out");
+        /* [Candidates 4, §5.2] If the election timeout elapses, start a new election. */
+        if (elections_time_is_up(server, true, &deadline_ns, round.heard_ns, now_ns))
+            return to_candidate(CAMPAIGN_PRE_VOTE, "the election timed out");
+
+        /* Persist, then reply. [All Servers 1, §5.3] Apply the committed entries. */
+        if (!server_flush(server, NULL))
+            return DISK_FAILED;
     }
 }

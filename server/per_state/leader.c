@@ -1,149 +1,86 @@
-/* leader.c - the leader's loop (§5.3, §5.4, §8: "Leaders" under Figure 2's Rules for Servers).
+/* leader.c - "Leaders" in Figure 2 (§5.3, §5.4).
  *
- * Entered: from a candidate with a quorum of votes, its own saved.
- * Left:    as FOLLOWER when a newer term begins, or when a quorum has not answered for an election
- *          timeout; as STOPPED.
- * Trusted: this server is the only leader of current_term; its log only grows.
- * Lives here: next_index and match_index of the peers, a transfer that goes on, and all clients who
- * wait (lead.h). */
-#include "common/clock.h"
+ * A leader appends its clients' commands, replicates them, and commits what a majority has stored.
+ * Its data is nextIndex and matchIndex for each server, and the clients that wait for replies. */
 #include "server/per_state/per_state.h"
-#include "server/replica/commands/commands.h"
 #include "server/replica/commands/lead.h"
-#include "server/replica/commands/pending.h"
-#include "server/replica/elections.h"
-#include "server/replica/flush.h"
-#include "server/replica/identity.h"
-#include "server/replica/replica.h"
-#include "server/replica/round.h"
-#include "server/rules/replicate.h"
-#include "server/rules/term.h"
 
-static enum raft_state leave(struct server *server, struct leader_pending *lead,
-                             enum raft_state next, const char *why)
-{
-    lead_stop(server, lead);
-    if (next != RAFT_STOPPED)
-        server_enter(server, next, why);
-    return next;
-}
-
-static u64 wake_ns(const struct server *server, const struct leader_pending *lead)
-{
-    if (lead->reads_left)
-        return 0; /* only a look into the mailbox between two batches */
-    return pending_next_ns(&server->raft, lead);
-}
-
-/* Speaks, saves, commits and answers. Returns false when the disk has failed. */
-static bool end_pile(struct server *server, struct leader_pending *lead, u64 now_ns)
+/* Returns false if the disk has failed. */
+static bool replicate_and_commit(struct server *server, struct leader_pending *lead, u64 now_ns)
 {
     do {
-        lead_hand_over(server, lead, now_ns);
+        lead_hand_over(server, lead, now_ns); /* thesis §3.10 */
+        /* [Leaders 1, §5.2] Send heartbeats. [Leaders 3, §5.3] Send entries from nextIndex on. */
         lead_replicate(server, lead, now_ns);
+        /* Persist. [Leaders 4, §5.3, §5.4.2] Commit. [All Servers 1, §5.3] Apply, and reply. */
         if (!server_flush(server, lead))
             return false;
     } while (lead_must_hand_over(server, lead, now_ns));
     return true;
 }
 
-/* Nobody has answered for long. What the mail has committed, if there was any, is answered, and who
- * waited is told before anybody waits for mail again. */
-static enum raft_state step_down(struct server *server, struct leader_pending *lead, u64 now_ns,
-                                 bool silence)
-{
-    if (!silence && !end_pile(server, lead, now_ns))
-        return leave(server, lead, RAFT_STOPPED, "the disk failed, or it was removed");
-    enum raft_state next = leave(server, lead, RAFT_FOLLOWER, "no contact with a quorum");
-    return server_flush(server, NULL) ? next : RAFT_STOPPED;
-}
-
-enum raft_state leader_run(struct server *server)
+static struct next_state leader_serve(struct server *server, struct leader_pending *lead,
+                                      u64 now_ns)
 {
     struct raft *raft = &server->raft;
+    const struct role role = {RAFT_LEADER, .leadership = &lead->leadership};
+    for (;;) {
+        if (!replicate_and_commit(server, lead, now_ns))
+            return DISK_FAILED;
+        if (lead->transfer.over) /* §6: the new configuration excludes this server */
+            return to_follower("it has no vote any more");
+
+        struct round round = round_collect(server, &role);
+        now_ns = round.now_ns;
+        leadership_note_poll(raft, &lead->leadership, now_ns);
+        lead_begin_pile(server, lead);
+        for (struct mail *mail; (mail = round_next_mail(server, &role, now_ns)) != NULL;) {
+            const struct message *message = &mail->as.message;
+            struct next_state next;
+            switch (input_of(raft, &role, mail, now_ns)) {
+            case INPUT_NEWER_TERM: /* [All Servers 2, §5.1] */
+                adopt_term(raft, message->term);
+                server_put_back(server); /* the follower handles it */
+                return to_follower("a newer term has begun");
+            case INPUT_STALE_TERM:   /* [AppendEntries 1, §5.1] [RequestVote 1, §5.1] */
+            case INPUT_REQUEST_VOTE: /* [RequestVote 2, §5.2] it has voted for itself */
+                term_refuse(raft, message, &server->outbox);
+                break;
+            case INPUT_COMMANDS: /* [Leaders 2, §5.3] append them to the log */
+                lead_take_commands(server, lead, &mail->as.commands, now_ns);
+                break;
+            case INPUT_APPEND_REPLY: /* [Leaders 3, §5.3] update nextIndex and matchIndex */
+                lead_take_append_reply(server, lead, message, now_ns);
+                break;
+            case INPUT_APPEND_ENTRIES: /* Election Safety (Figure 3) rules this out */
+            case INPUT_INSTALL_SNAPSHOT:
+                return protocol_violation(server, message->from,
+                                          "a second leader of the same term");
+            case INPUT_VOTE_REPLY: /* more votes than were needed */
+                break;
+            case INPUT_EXTENSION:
+                next = extensions_handle(server, &role, mail, now_ns);
+                if (is_transition(next))
+                    return next;
+                break;
+            }
+        }
+
+        /* Thesis §6.2: step down if no majority has replied for an election timeout. */
+        if (round.heard_ns >= leadership_quorum_until_ns(raft, &lead->leadership)) {
+            if (round.has_mail && !replicate_and_commit(server, lead, now_ns))
+                return DISK_FAILED;
+            return to_follower("no contact with a quorum");
+        }
+    }
+}
+
+struct next_state leader_run(struct server *server)
+{
     struct leader_pending lead;
     u64 now_ns = clock_monotonic_ns();
     lead_begin(server, &lead, now_ns);
-    for (;;) {
-        if (!end_pile(server, &lead, now_ns))
-            return leave(server, &lead, RAFT_STOPPED, "the disk failed, or it was removed");
-        if (lead.transfer.over) {
-            enum raft_state next = leave(server, &lead, RAFT_FOLLOWER, "it has no vote any more");
-            return server_flush(server, NULL) ? next : RAFT_STOPPED;
-        }
-
-        u64 heard_ns = server_collect(server, wake_ns(server, &lead), &now_ns);
-        leadership_note_poll(raft, &lead.leadership, now_ns);
-        lead_begin_pile(server, &lead);
-        bool silence = mail_pile_is_empty(&server->pile);
-
-        struct mail *mail;
-        enum term_verdict term;
-        while ((mail = loop_next_mail(server, &lead, now_ns, &term)) != NULL) {
-            const struct message *message = &mail->as.message;
-            switch (mail->kind) {
-            case MAIL_PRE_VOTE:
-                (void)elections_answer(server, message,
-                                       leadership_has_quorum(raft, &lead.leadership, now_ns));
-                continue;
-            case MAIL_REQUEST_VOTE: /* the vote of this term went to this server itself */
-                term_refuse(raft, message, &server->outbox);
-                continue;
-            case MAIL_APPEND_ENTRIES:
-            case MAIL_INSTALL_SNAPSHOT:
-                (void)server_stop_because(server, "a second leader of the same term",
-                                          message->from);
-                return leave(server, &lead, RAFT_STOPPED, "a second leader of the same term");
-            case MAIL_APPEND_ENTRIES_REPLY:
-                lead_take_append_reply(server, &lead, message, now_ns);
-                continue;
-            case MAIL_INSTALL_SNAPSHOT_REPLY:
-                replicate_take_install_reply(raft, &lead.leadership, message, now_ns);
-                continue;
-            case MAIL_FORWARD:
-                lead_take_forward(server, &lead, message, now_ns);
-                continue;
-            case MAIL_ENTRIES_READ:
-                lead_take_entries(server, &lead, &mail->as.read, now_ns);
-                continue;
-            case MAIL_PIECE_READ:
-                replicate_take_piece(raft, &lead.leadership, &mail->as.piece, now_ns,
-                                     &server->outbox);
-                continue;
-            case MAIL_COMMANDS: /* [Leaders 2, §5.3] */
-                commands_take(server, NULL, &lead, &mail->as.commands, now_ns);
-                continue;
-            case MAIL_UNRECOGNISED:
-                if (identity_handle_unrecognised(server, message))
-                    return leave(server, &lead, RAFT_FOLLOWER, "it may not vote");
-                continue;
-            case MAIL_CONNECTED:
-                replicate_peer_connected(raft, &lead.leadership, mail->as.peer);
-                continue;
-            case MAIL_DISCONNECTED:
-                replicate_peer_disconnected(&lead.leadership, mail->as.peer);
-                continue;
-            case MAIL_STOP:
-                return leave(server, &lead, RAFT_STOPPED, "it was told to");
-            case MAIL_PRE_VOTE_REPLY: /* a vote more than was needed */
-            case MAIL_REQUEST_VOTE_REPLY:
-            case MAIL_FORWARD_REPLY: /* nobody waits for it any more */
-            case MAIL_TIMEOUT_NOW:   /* it leads already */
-            case MAIL_CAMPAIGN:
-            case MAIL_ELECTION_TIMEOUT:
-            case MAIL_ROOM:     /* the end of this pile answers the reads that wait for it */
-            case MAIL_SNAPSHOT: /* housekeeping */
-            case MAIL_SYNCED:
-            case MAIL_MET:
-            case MAIL_JOIN:
-                continue;
-            }
-        }
-        if (term == TERM_NEWER) /* [All Servers 2, §5.1] */
-            return leave(server, &lead, RAFT_FOLLOWER, "a newer term has begun");
-
-        /* Thesis §6.2. What came in while this server was stalled has been read by now. */
-        if (heard_ns >= leadership_quorum_until_ns(raft, &lead.leadership))
-            return step_down(server, &lead, now_ns, silence);
-    }
+    struct next_state next = leader_serve(server, &lead, now_ns);
+    lead_stop(server, &lead); /* clients that still wait are passed on to the next leader */
+    return next;
 }

@@ -1,7 +1,7 @@
 /* elections.h - the election timer, and what is said of elections to those who follow the log with
  * -v. Who gets votes, and asks for them: server/rules/votes.h.
  *
- * Thread: the one that runs the server's rules. Never blocks. */
+ * Thread: the one that runs the server's rules. */
 #ifndef MAILRAFT_REPLICA_ELECTIONS_H
 #define MAILRAFT_REPLICA_ELECTIONS_H
 
@@ -18,8 +18,11 @@ void elections_log_message(struct server *server, const struct message *message)
  * it, so of those draws only the last is logged: by server_enter, when a candidacy begins. */
 void elections_note_timer(struct server *server, u64 deadline_ns, u64 now_ns);
 
-/* votes_answer and votes_count, and says so. */
+/* Answers a request for a vote or a pre-vote, and logs the answer. Returns whether a vote was
+ * granted. */
 bool elections_answer(struct server *server, const struct message *request, bool hears_leader);
+
+/* Checks the voter's identity, then counts and logs its reply. May block to save that identity. */
 void elections_count(struct server *server, struct election *election, const struct message *reply);
 
 /* [Followers 2, §5.2] The timer of a follower that has not heard of anybody since `now_ns`, and

@@ -40,6 +40,15 @@ static void limit_to_durable(struct server *server)
         outbox_put(&server->outbox, &more);
 }
 
+void server_maintain(struct server *server, const struct leader_pending *lead)
+{
+    server_snapshot_remove_old(server, lead != NULL ? &lead->leadership : NULL);
+    repair_work(server);
+    server_snapshot_work(server);
+    news_look(server);
+    server->note_status(server, lead);
+}
+
 bool server_flush(struct server *server, struct leader_pending *lead)
 {
     struct raft *raft = &server->raft;
@@ -74,10 +83,6 @@ bool server_flush(struct server *server, struct leader_pending *lead)
     server_manage_disk_space(server);
     raft->room_bytes = storage_room_soon(server->storage);
     server_compact(server, leadership);
-    server_snapshot_remove_old(server, leadership);
-    repair_work(server);
-    server_snapshot_work(server);
-    news_look(server);
-    server->note_status(server, lead);
+    server_maintain(server, lead);
     return true;
 }

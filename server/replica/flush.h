@@ -14,4 +14,8 @@
  * and the loop returns RAFT_STOPPED. Blocks. */
 WARN_UNUSED bool server_flush(struct server *server, struct leader_pending *lead);
 
+/* The last part of server_flush, which the step design shares: advances snapshots and repairs, and
+ * publishes events and the status. */
+void server_maintain(struct server *server, const struct leader_pending *lead);
+
 #endif

@@ -257,16 +257,3 @@ void identity_handle_hello(struct server *server, struct leader_pending *lead,
         &server->raft, lead != NULL ? &lead->leadership : NULL, met, now_ns, &server->outbox);
     identity_carry_out(server, met->peer, &meeting);
 }
-
-void identity_handle_acknowledgement(struct server *server, struct progress *progress,
-                                     const struct append_reply *reply)
-{
-    struct meeting meeting = identity_take_acknowledgement(&server->raft, progress, reply);
-    identity_carry_out(server, progress->id, &meeting);
-}
-
-void identity_handle_vote(struct server *server, const struct message *reply)
-{
-    struct meeting meeting = identity_take_vote(&server->raft, reply);
-    identity_carry_out(server, reply->from, &meeting);
-}

@@ -51,17 +51,7 @@ void identity_handle_hello(struct server *server, struct leader_pending *lead,
  * lead nor campaign. */
 bool identity_handle_unrecognised(struct server *server, const struct message *message);
 
-/* A vote, or the refusal of one, has come: perhaps the voter counts again. To be called before it
- * is counted. */
-void identity_handle_vote(struct server *server, const struct message *reply);
-
-/* A leader has taken a reply of the peer: if that shows that it lacks what it had acknowledged, or
- * says that it is not recognised, it counts no more. */
-void identity_handle_acknowledgement(struct server *server, struct progress *progress,
-                                     const struct append_reply *reply);
-
-/* The two halves of it that the step design asks for by actions: to say and save a judgement, and
- * that this server may not vote. */
+/* Logs and saves a verdict about a peer, or that this server may not vote. */
 void identity_carry_out(struct server *server, server_id peer, const struct meeting *meeting);
 void identity_save_non_voter(struct server *server, server_id by, enum distrust why);
 

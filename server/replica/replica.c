@@ -110,14 +110,14 @@ void server_enter(struct server *server, enum raft_state state, const char *why)
     news_look(server);
 }
 
-enum raft_state server_stop_because(struct server *server, const char *what, server_id who)
+struct next_state protocol_violation(struct server *server, server_id peer, const char *why)
 {
     if (server->raft.ahead_of_leader)
-        ahead_stop(server->world.vfs, server->world.report, what, who, &server->failure);
+        ahead_stop(server->world.vfs, server->world.report, why, peer, &server->failure);
     else
-        (void)error_set(&server->failure, ERROR_MISMATCH, "server %" PRIu32 ": %s", who, what);
+        (void)error_set(&server->failure, ERROR_MISMATCH, "server %" PRIu32 ": %s", peer, why);
     REPORT(server->world.report, REPORT_ERROR, "server", "stopping: %s", server->failure.text);
-    return RAFT_STOPPED;
+    return to_stopped(why);
 }
 
 bool server_take_change(struct server *server)

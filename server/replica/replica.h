@@ -30,6 +30,7 @@
 #include "server/rules/election.h"
 #include "server/rules/outbox.h"
 #include "server/rules/replication.h"
+#include "server/rules/role.h"
 #include "server/rules/transfer.h"
 #include "server/storage/budget.h"
 #include "server/storage/storage.h"
@@ -317,7 +318,7 @@ bool server_take_change(struct server *server);
 /* For reporting: the log is full, or neither a segment nor a snapshot fits any more. */
 bool server_disk_is_full(const struct server *server);
 
-/* Notes that the server must stop because a rule was broken by somebody; returns RAFT_STOPPED. */
-enum raft_state server_stop_because(struct server *server, const char *what, server_id who);
+/* Records that `peer` has broken the protocol, which only a bug can cause. The server must stop. */
+struct next_state protocol_violation(struct server *server, server_id peer, const char *why);
 
 #endif

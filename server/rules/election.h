@@ -56,6 +56,14 @@ void election_answer_vote(struct raft *raft, const struct message *request, bool
 
 /* ---- the candidate ---- */
 
+/* How an attempt begins. */
+enum campaign {
+    CAMPAIGN_PRE_VOTE, /* asks whether it would win, and keeps its term (thesis §9.6) */
+    CAMPAIGN_ELECTION, /* the election of Figure 2, after a successful pre-vote */
+    CAMPAIGN_FORCED    /* an election without a pre-vote, in which even servers that hear a leader
+                          vote: for a transfer of leadership (thesis §3.10), or on request */
+};
+
 struct election {
     u64 first_call; /* refusals of calls before this one belong to an earlier try */
     bool pre_vote;  /* asks whether it would win, in the term after the current one */

@@ -70,7 +70,7 @@ static void send_items(struct outbox *outbox, struct outbox_item *item, struct t
         enum message_kind kind = item->message.kind;
         u64 call = item->message.call;
         if (outbox->leaves != NULL)
-            outbox->leaves(outbox->leaves_context, &item->message);
+            outbox->leaves(outbox->context, &item->message);
         bool sent = transport->ops->send(transport, &item->message);
         memory_free(item);
         if (!sent && kind == MESSAGE_FORWARD && outbox->unsent_forward != NULL)

@@ -62,10 +62,9 @@ struct outbox {
     struct outbox_item *last;
     /* Called for a FORWARD that was certainly not sent; NULL: not wanted. */
     void (*unsent_forward)(void *context, u64 call);
-    void *context;
     /* Called for each message when it leaves; NULL: nobody looks. */
-    void (*leaves)(void *leaves_context, const struct message *message);
-    void *leaves_context;
+    void (*leaves)(void *context, const struct message *message);
+    void *context; /* of both */
 };
 
 void outbox_init(struct outbox *outbox);

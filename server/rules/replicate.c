@@ -3,6 +3,7 @@
 
 #include "server/rules/divergence.h"
 #include "server/rules/install.h"
+#include "server/rules/peer_identity.h"
 
 /* What replicate() wants from the disk. */
 static struct fetch_order order_of(const struct raft *raft, const struct progress *progress,
@@ -41,10 +42,15 @@ void replicate_to_peers(struct raft *raft, struct leadership *leadership, u64 no
     }
 }
 
+static struct progress *progress_of(struct leadership *leadership, server_id peer)
+{
+    return leadership != NULL ? leadership_peer(leadership, peer) : NULL;
+}
+
 void replicate_take_entries(struct raft *raft, struct leadership *leadership,
                             const struct entries_read *read, u64 now_ns, struct outbox *outbox)
 {
-    struct progress *progress = leadership_peer(leadership, read->peer);
+    struct progress *progress = progress_of(leadership, read->peer);
     struct message message;
     if (progress == NULL)
         return;
@@ -58,7 +64,7 @@ void replicate_take_entries(struct raft *raft, struct leadership *leadership,
 void replicate_take_piece(struct raft *raft, struct leadership *leadership,
                           const struct piece_read *read, u64 now_ns, struct outbox *outbox)
 {
-    struct progress *progress = leadership_peer(leadership, read->peer);
+    struct progress *progress = progress_of(leadership, read->peer);
     struct message message;
     if (progress == NULL)
         return;
@@ -77,35 +83,21 @@ void replicate_put_off(struct raft *raft, struct leadership *leadership,
         replicate_read_put_off(raft, progress, order->number);
 }
 
-struct progress *replicate_take_reply(struct raft *raft, struct leadership *leadership,
-                                      const struct message *reply, u64 now_ns)
+struct meeting replicate_take_reply(struct raft *raft, struct leadership *leadership,
+                                    const struct message *reply, u64 now_ns)
 {
     struct progress *progress = leadership_peer(leadership, reply->from);
-    if (progress != NULL)
-        replicate_reply(raft, progress, reply, leadership_heard_ns(leadership, reply, now_ns));
-    if (progress != NULL)
-        divergence_take_reply(raft, leadership, progress, reply, now_ns);
-    return progress;
+    if (progress == NULL)
+        return (struct meeting){0};
+    replicate_reply(raft, progress, reply, leadership_heard_ns(leadership, reply, now_ns));
+    divergence_take_reply(raft, leadership, progress, reply, now_ns);
+    return identity_take_acknowledgement(raft, progress, &reply->as.append_reply);
 }
 
 void replicate_take_install_reply(struct raft *raft, struct leadership *leadership,
                                   const struct message *reply, u64 now_ns)
 {
-    struct progress *progress = leadership_peer(leadership, reply->from);
+    struct progress *progress = progress_of(leadership, reply->from);
     if (progress != NULL)
         install_reply(raft, progress, reply, leadership_heard_ns(leadership, reply, now_ns));
-}
-
-void replicate_peer_connected(struct raft *raft, struct leadership *leadership, server_id peer)
-{
-    struct progress *progress = leadership_peer(leadership, peer);
-    if (progress != NULL)
-        replicate_connected(raft, progress);
-}
-
-void replicate_peer_disconnected(struct leadership *leadership, server_id peer)
-{
-    struct progress *progress = leadership_peer(leadership, peer);
-    if (progress != NULL)
-        replicate_disconnected(progress);
 }

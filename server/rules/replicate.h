@@ -2,7 +2,7 @@
  * (replication.h, install.h) to the outbox, and to orders for the disk.
  *
  * A `peer` that is no member any more, or whose answer comes after the leadership that has asked,
- * changes nothing.
+ * changes nothing. For late chunks, entries and snapshot replies, `leadership` may be NULL.
  *
  * Thread: the one that runs the server's rules. Never blocks. */
 #ifndef MAILRAFT_RULES_REPLICATE_H
@@ -11,6 +11,7 @@
 #include "server/rules/fetch.h"
 #include "server/rules/outbox.h"
 #include "server/rules/replication.h"
+#include "server/rules/trust.h"
 
 /* What peers need and memory does not hold any more: at most one order for each. */
 struct fetch_orders {
@@ -33,17 +34,13 @@ void replicate_take_piece(struct raft *raft, struct leadership *leadership,
 void replicate_put_off(struct raft *raft, struct leadership *leadership,
                        const struct fetch_order *order);
 
-/* [Leaders 3, §5.3] Takes an APPEND_ENTRIES_REPLY of the current term. Returns the peer's progress,
- * or NULL. */
-struct progress *replicate_take_reply(struct raft *raft, struct leadership *leadership,
-                                      const struct message *reply, u64 now_ns);
+/* [Leaders 3, §5.3] Takes an APPEND_ENTRIES_REPLY of the current term. Returns what it shows of the
+ * sender's identity (peer_identity.h). */
+struct meeting replicate_take_reply(struct raft *raft, struct leadership *leadership,
+                                    const struct message *reply, u64 now_ns);
 
 /* [InstallSnapshot, §7] Takes an INSTALL_SNAPSHOT_REPLY of the current term. */
 void replicate_take_install_reply(struct raft *raft, struct leadership *leadership,
                                   const struct message *reply, u64 now_ns);
-
-/* Our connection to a peer is new, or the one from it has ended. */
-void replicate_peer_connected(struct raft *raft, struct leadership *leadership, server_id peer);
-void replicate_peer_disconnected(struct leadership *leadership, server_id peer);
 
 #endif

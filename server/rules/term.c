@@ -13,12 +13,3 @@ void term_refuse(struct raft *raft, const struct message *request, struct outbox
     raft_refuse(raft, request, &refusal);
     outbox_put(outbox, &refusal);
 }
-
-enum term_verdict term_check(struct raft *raft, const struct message *message, bool hears_leader,
-                             struct outbox *outbox)
-{
-    enum term_verdict verdict = check_term(raft, message, hears_leader);
-    if (verdict == TERM_STALE || verdict == TERM_IGNORE)
-        term_refuse(raft, message, outbox);
-    return verdict;
-}

@@ -319,6 +319,24 @@ enum transfer_verdict transfer_go_on(struct raft *raft, struct leadership *leade
     return TRANSFER_SEND;
 }
 
+struct transfer_news transfer_advance(struct raft *raft, struct leadership *leadership,
+                                      struct transfer *transfer, bool refused, u64 now_ns,
+                                      struct message *order)
+{
+    struct transfer_news news = {0};
+    if (transfer_without_room(raft, leadership, transfer, refused, now_ns))
+        news.why_begun = transfer_words_no_room(raft);
+    else if (transfer_from_slow_disk(raft, leadership, transfer, now_ns))
+        news.why_begun = transfer_words_slow_disk;
+    news.is_trouble = news.why_begun != NULL;
+    if (transfer_without_vote(raft, leadership, transfer, now_ns))
+        news.why_begun = transfer_words_parting(raft);
+    news.target = transfer->target;
+    news.verdict =
+        transfer_go_on(raft, leadership, transfer, now_ns, order, &news.result, &news.who);
+    return news;
+}
+
 u64 transfer_next_ns(const struct raft *raft, const struct leadership *leadership,
                      const struct transfer *transfer)
 {

@@ -139,6 +139,27 @@ enum transfer_verdict transfer_go_on(struct raft *raft, struct leadership *leade
                                      struct transfer *transfer, u64 now_ns, struct message *message,
                                      enum transfer_result *result, server_id *who);
 
+/* What transfer_advance has decided. */
+struct transfer_news {
+    const char *why_begun; /* the leader has begun a transfer by itself, for this reason; or NULL */
+    bool is_trouble;       /* the reason deserves a warning */
+    server_id target;      /* of that transfer */
+    enum transfer_verdict verdict; /* these three are transfer_go_on's */
+    enum transfer_result result;
+    server_id who;
+};
+
+static inline bool transfer_has_news(const struct transfer_news *news)
+{
+    return news->why_begun != NULL || news->verdict != TRANSFER_WAIT;
+}
+
+/* Begins a transfer if the leader's disk or its membership calls for one, then calls
+ * transfer_go_on. `refused`: a command has found no log space since the last call. */
+struct transfer_news transfer_advance(struct raft *raft, struct leadership *leadership,
+                                      struct transfer *transfer, bool refused, u64 now_ns,
+                                      struct message *order);
+
 /* The time by which transfer_go_on has something to say even if nothing happens; 0: it has now. */
 u64 transfer_next_ns(const struct raft *raft, const struct leadership *leadership,
                      const struct transfer *transfer);

@@ -22,29 +22,18 @@ bool votes_answer(struct raft *raft, const struct message *request, bool hears_l
     return granted && !pre_vote;
 }
 
-static void request_votes(struct raft *raft, const struct election *election, struct outbox *outbox)
-{
-    const struct configuration *configuration = &raft->configuration;
-    for (u32 position = 0; position < configuration->count; position++)
-        votes_request_again(raft, election, configuration->members[position].id, outbox);
-}
-
-void votes_begin_campaign(struct raft *raft, struct election *election, bool skip_pre_vote,
+void votes_begin_campaign(struct raft *raft, struct election *election, enum campaign campaign,
                           u64 now_ns, struct outbox *outbox)
 {
     raft->leader = SERVER_NONE;
     raft->leader_heard_ns = 0;
-    if (skip_pre_vote)
-        election_begin(raft, election, true);
-    else
+    if (campaign == CAMPAIGN_PRE_VOTE)
         election_begin_pre_vote(raft, election, now_ns);
-    request_votes(raft, election, outbox);
-}
-
-void votes_begin_election(struct raft *raft, struct election *election, struct outbox *outbox)
-{
-    election_begin(raft, election, false);
-    request_votes(raft, election, outbox);
+    else
+        election_begin(raft, election, campaign == CAMPAIGN_FORCED);
+    const struct configuration *configuration = &raft->configuration;
+    for (u32 position = 0; position < configuration->count; position++)
+        votes_request_again(raft, election, configuration->members[position].id, outbox);
 }
 
 void votes_request_again(struct raft *raft, const struct election *election, server_id peer,

@@ -13,13 +13,9 @@
 bool votes_answer(struct raft *raft, const struct message *request, bool hears_leader,
                   struct outbox *outbox, struct election_news *news);
 
-/* [Candidates 1, §5.2] Begins to campaign: with a pre-vote, or, when leadership was handed over or
- * an operator has ordered it (`skip_pre_vote`), with the election itself. */
-void votes_begin_campaign(struct raft *raft, struct election *election, bool skip_pre_vote,
+/* [Candidates 1, §5.2] Begins a pre-vote or an election, and stages a request to each voter. */
+void votes_begin_campaign(struct raft *raft, struct election *election, enum campaign campaign,
                           u64 now_ns, struct outbox *outbox);
-
-/* The pre-vote was won: term + 1, own vote, and the requests for the others'. */
-void votes_begin_election(struct raft *raft, struct election *election, struct outbox *outbox);
 
 /* A peer can be reached now: it gets the request that went nowhere before, unless it has answered,
  * or is not asked at all. */

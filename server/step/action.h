@@ -26,7 +26,7 @@
     X(DO_ANSWER, "Answer", "what was asked by ON_APPEND .. ON_CHANGE_MEMBERS")                     \
     X(DO_ACCEPT, "Accept", "the event's message is about clients' commands: take it")              \
     X(DO_TAKE_OVER, "TakeOver", "ON_CAMPAIGN, when the leader has answered what it was forwarded") \
-    X(DO_HAND_OVER, "HandOver", "the target of a transfer is being told, or it came to nothing")   \
+    X(DO_HAND_OVER, "HandOver", "a transfer has begun, its target is being told, or it failed")    \
     X(DO_FETCH, "Fetch", "read entries or a piece of a snapshot for a peer, tell by ON_..._READ")  \
     X(DO_TAKE_PIECE, "TakePiece", "write down the piece of a snapshot in the event's message")     \
     X(DO_INSTALL, "Install", "put the machine in place that was made from the event's snapshot")   \
@@ -37,7 +37,6 @@
     X(DO_STANDING, "Standing", "save, before the next event, what this server is to the others")   \
     X(DO_TRANSITION, "Transition", "for people and traces: the state is another now")              \
     X(DO_TELL_ELECTION, "TellElection", "for people: votes, and the timeout drawn")                \
-    X(DO_TELL, "Tell", "for people: why it was done")                                              \
     X(DO_HALT, "Halt", "stop: a peer broke the protocol")
 
 enum step_action_kind {
@@ -62,13 +61,6 @@ struct step_log_store {
     struct entry_id last;
 };
 
-/* DO_HAND_OVER. */
-struct step_hand_over {
-    enum transfer_verdict verdict; /* TRANSFER_SEND or TRANSFER_GIVEN_UP, and then why: */
-    enum transfer_result result;
-    server_id who;
-};
-
 struct step_install {
     enum installed installed;
     const struct snapshot_point *point; /* the event's */
@@ -86,12 +78,11 @@ struct step_non_voter {
     enum distrust why;
 };
 
-/* DO_TRANSITION, DO_TELL, DO_HALT. */
+/* DO_TRANSITION, DO_HALT. */
 struct step_words {
     enum raft_state state; /* DO_TRANSITION */
     server_id peer;        /* who it is about; SERVER_NONE: nobody else */
     const char *why;       /* a static clause */
-    bool trouble;          /* DO_TELL: somebody should look at it */
 };
 
 /* DO_TELL_ELECTION is election.h's struct election_news. */
@@ -106,7 +97,7 @@ struct step_action {
         u64 index;
         struct serve_answer answer;
         const struct message *accepted; /* DO_ACCEPT: the event's */
-        struct step_hand_over hand_over;
+        struct transfer_news hand_over;
         struct fetch_order read;     /* DO_FETCH */
         const struct message *piece; /* DO_TAKE_PIECE: the event's */
         struct step_install install;

@@ -10,6 +10,7 @@
 
 #include "server/mail/mail.h"
 #include "server/rules/install.h"
+#include "server/rules/role.h"
 #include "server/rules/serve.h"
 
 /* X(NAME, word, what it tells). The words are those of the generated table. */
@@ -70,20 +71,14 @@ struct step_room {
     struct compaction_limits compaction;
 };
 
-/* ON_CAMPAIGN. */
-struct step_campaign {
-    bool skip_pre_vote; /* as if the leader had asked for it: no pre-vote, stickiness put aside */
-    const char *why;
-};
-
 struct step_event {
     enum step_event_kind kind;
     u64 now_ns; /* monotonic; never less than in the event before */
     union {
         const struct message *message;       /* all that came from a peer */
         const struct serve_request *request; /* ON_APPEND .. ON_CHANGE_MEMBERS */
-        struct step_campaign campaign;
-        server_id peer; /* ON_CONNECTED, ON_CONNECTION_LOST */
+        struct next_state campaign;          /* ON_CAMPAIGN: the requested transition */
+        server_id peer;                      /* ON_CONNECTED, ON_CONNECTION_LOST */
         const struct met *met;
         struct step_persisted persisted;
         const struct entries_read *read;    /* ON_ENTRIES_READ */

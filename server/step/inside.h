@@ -2,6 +2,7 @@
 #ifndef MAILRAFT_STEP_INSIDE_H
 #define MAILRAFT_STEP_INSIDE_H
 
+#include "server/rules/extensions.h"
 #include "server/step/step.h"
 
 /* What each state does with each event. */
@@ -9,10 +10,10 @@ void follower_step(struct step *step, const struct step_event *event);
 void candidate_step(struct step *step, const struct step_event *event);
 void leader_step(struct step *step, const struct step_event *event);
 
-/* ---- alike.c: what is the same in every state ---- */
+/* ---- extensions.c: what Figure 2 does not cover ---- */
 
-/* Returns whether that was all. Else the event is for the state that the server is in then. */
-bool step_alike(struct step *step, const struct step_event *event);
+/* Returns whether the event is finished. If not, it goes to the function of the current state. */
+bool step_extension(struct step *step, const struct step_event *event);
 
 /* What is remembered of the peer must be on the disk before the next event, which may be a message
  * of the peer: so the node does it at once, and no message need wait. */
@@ -22,12 +23,8 @@ void step_settle_trust(struct step *step);
 
 /* ---- transitions.c ---- */
 
-/* Ends the state and begins another, or the same one again. */
-void step_become(struct step *step, enum raft_state state, const char *why);
-
-/* Begins a candidacy, if this server may; also out of a candidacy that came to nothing.
- * `skip_pre_vote`: no pre-vote, stickiness put aside. */
-void step_campaign(struct step *step, bool skip_pre_vote, const char *why);
+/* Ends the state and begins another, or the same one again. Does nothing for STAY. */
+void step_become(struct step *step, struct next_state next);
 
 /* Gives up: a peer did what only a bug can cause. */
 void step_halt(struct step *step, server_id peer, const char *why);
@@ -35,17 +32,12 @@ void step_halt(struct step *step, server_id peer, const char *why);
 /* A candidate looks what the votes so far say. */
 void step_judge(struct step *step);
 
-/* Whether this server hears a leader, or is one in contact with a quorum. */
-bool step_hears_leader(const struct step *step);
-
 /* ---- speak.c: actions, and what they must wait for ---- */
 
 struct step_action *step_do(struct step *step, enum step_action_kind kind);
 
 /* [RequestVote, §5.2] votes_answer, and tells of it. */
 bool step_answer_vote(struct step *step, const struct message *request);
-
-void step_tell(struct step *step, server_id peer, const char *why, bool trouble);
 
 /* A leader looks what a quorum holds; what is committed is to be applied. */
 void step_commit(struct step *step);

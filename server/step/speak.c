@@ -70,15 +70,11 @@ void step_stop_waiting(struct step *step)
 bool step_answer_vote(struct step *step, const struct message *request)
 {
     struct election_news news;
-    bool given = votes_answer(step->raft, request, step_hears_leader(step), &step->outbox, &news);
+    const struct role role = step_role(step);
+    bool hears_leader = role_hears_leader(step->raft, &role, step->now_ns);
+    bool given = votes_answer(step->raft, request, hears_leader, &step->outbox, &news);
     step_do(step, DO_TELL_ELECTION)->as.news = news;
     return given;
-}
-
-void step_tell(struct step *step, server_id peer, const char *why, bool trouble)
-{
-    struct step_action *action = step_do(step, DO_TELL);
-    action->as.words = (struct step_words){.peer = peer, .why = why, .trouble = trouble};
 }
 
 /* ---- stores ---- */

@@ -2,7 +2,6 @@
  *
  * First the term, then what the state makes of the event, and at the end what every event may have
  * led to: something to apply or to store, messages that wait for nothing, another alarm. */
-#include "server/rules/peer_identity.h"
 #include "server/rules/term.h"
 #include "server/step/inside.h"
 
@@ -42,14 +41,17 @@ u64 step_begin(struct step *step, u64 now_ns)
 /* Returns whether the message is to be handled, in the state that the server is in then. */
 static bool check_term_or_refuse(struct step *step, const struct message *message)
 {
-    identity_notify(step->raft, message->from, step->now_ns, &step->outbox);
-    switch (term_check(step->raft, message, step_hears_leader(step), &step->outbox)) {
+    struct raft *raft = step->raft;
+    const struct role role = step_role(step);
+    role_note_sender(raft, &role, message, step->now_ns, &step->outbox);
+    switch (check_term(raft, message, role_hears_leader(raft, &role, step->now_ns))) {
     case TERM_NEWER: /* [All Servers 2, §5.1] */
-        adopt_term(step->raft, message->term);
-        step_become(step, RAFT_FOLLOWER, "a newer term has begun");
+        adopt_term(raft, message->term);
+        step_become(step, to_follower("a newer term has begun"));
         return true;
-    case TERM_STALE:
+    case TERM_STALE: /* [AppendEntries 1, §5.1] [RequestVote 1, §5.1] */
     case TERM_IGNORE:
+        term_refuse(raft, message, &step->outbox);
         return false;
     case TERM_CURRENT:
         return true;
@@ -110,11 +112,9 @@ void step(struct step *step, const struct step_event *event, struct step_actions
     step->now_ns = event->now_ns;
     if (step->state == RAFT_LEADER)
         leadership_note_poll(step->raft, step->leadership, step->now_ns);
-    if (step->state == RAFT_LEADER && step_event_is_message(event->kind))
-        leadership_hear_candidate(step->raft, step->leadership, event->as.message);
     bool handled =
         !step_event_is_message(event->kind) || check_term_or_refuse(step, event->as.message);
-    if (handled && !step_alike(step, event))
+    if (handled && !step_extension(step, event))
         step_in_state(step, event);
     if (step->state != RAFT_STOPPED) {
         step_commit(step);

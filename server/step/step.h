@@ -12,9 +12,8 @@
  * Clients are not known here: Append is answered by the index of an entry, Read by the round and
  * the index that make it linearizable. Whoever has clients lets them wait for that (node/).
  *
- * Every event is answered in every state: alike.c has what is the same in all of them, and
- * follower_step, candidate_step and leader_step name all kinds. TABLE.md, generated from the
- * running code, is what they do.
+ * follower_step, candidate_step and leader_step handle the events of Figure 2, and extensions.c all
+ * others. TABLE.md, generated from the running code, shows every event in every state.
  *
  * Between two events the node may change of the state what is the world's: the settings,
  * last_applied and due_ns, as far as the machine has come, and what it learns when it hands on what
@@ -66,6 +65,12 @@ struct step {
     /* During a call: where its actions go. */
     struct step_actions *actions;
 };
+
+/* Valid until the state changes. */
+static inline struct role step_role(struct step *step)
+{
+    return role_of(step->state, &step->deadline_ns, &step->election, step->leadership);
+}
 
 /* All but what is borrowed and `seed` is what a server has that was never started. */
 void step_init(struct step *step, struct raft *raft, struct leadership *leadership,

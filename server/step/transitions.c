@@ -1,18 +1,8 @@
-/* transitions.c - what ends with a state, and what begins with one. */
+/* transitions.c - the one place where the state changes.
+ *
+ * The data of every state lives in struct step, so this file resets it by hand. */
 #include "server/rules/votes.h"
 #include "server/step/inside.h"
-
-static void tell_transition(struct step *step, const char *why)
-{
-    step_do(step, DO_TRANSITION)->as.words = (struct step_words){.state = step->state, .why = why};
-}
-
-bool step_hears_leader(const struct step *step)
-{
-    if (step->state == RAFT_LEADER)
-        return leadership_has_quorum(step->raft, step->leadership, step->now_ns);
-    return raft_hears_leader(step->raft, step->now_ns);
-}
 
 static void set_timer(struct step *step, u64 deadline_ns)
 {
@@ -21,22 +11,17 @@ static void set_timer(struct step *step, u64 deadline_ns)
         (struct election_news){.kind = NEWS_TIMEOUT, .timeout_ns = deadline_ns - step->now_ns};
 }
 
-static void set_candidate_timer(struct step *step)
-{
-    set_timer(step, election_candidate_deadline_ns(step->raft, &step->rng, step->now_ns));
-}
-
-static void begin_state(struct step *step, bool skip_pre_vote)
+static void begin_state(struct step *step, struct next_state next)
 {
     struct raft *raft = step->raft;
-    switch (step->state) {
+    switch (next.state) {
     case RAFT_FOLLOWER:
         set_timer(step, election_follower_deadline_ns(raft, &step->rng, step->now_ns));
         return;
-    case RAFT_CANDIDATE:
-        votes_begin_campaign(raft, &step->election, skip_pre_vote, step->now_ns, &step->outbox);
-        set_candidate_timer(step);
-        step_judge(step);
+    case RAFT_CANDIDATE: /* [Candidates 1, §5.2] */
+        votes_begin_campaign(raft, &step->election, next.campaign, step->now_ns, &step->outbox);
+        set_timer(step, election_candidate_deadline_ns(raft, &step->rng, step->now_ns));
+        step_judge(step); /* a sole voter needs no reply */
         return;
     case RAFT_LEADER:
         transfer_init(step->transfer);
@@ -47,52 +32,35 @@ static void begin_state(struct step *step, bool skip_pre_vote)
     }
 }
 
-static void change(struct step *step, enum raft_state state, bool skip_pre_vote, const char *why)
+void step_become(struct step *step, struct next_state next)
 {
+    if (!is_transition(next))
+        return;
     if (step->state == RAFT_LEADER) {
         step->raft->leader = SERVER_NONE;
         step->raft->leader_heard_ns = 0;
     }
-    step->state = state;
-    tell_transition(step, why);
-    begin_state(step, skip_pre_vote);
-}
-
-void step_become(struct step *step, enum raft_state state, const char *why)
-{
-    change(step, state, false, why);
-}
-
-void step_campaign(struct step *step, bool skip_pre_vote, const char *why)
-{
-    if (step->state == RAFT_CANDIDATE || raft_may_campaign(step->raft))
-        change(step, RAFT_CANDIDATE, skip_pre_vote, why);
+    step->state = next.state;
+    step_do(step, DO_TRANSITION)->as.words =
+        (struct step_words){.state = next.state, .why = next.why};
+    begin_state(step, next);
 }
 
 void step_halt(struct step *step, server_id peer, const char *why)
 {
     step_do(step, DO_HALT)->as.words = (struct step_words){.peer = peer, .why = why};
-    step_become(step, RAFT_STOPPED, why);
+    step_become(step, to_stopped(why));
 }
 
 void step_judge(struct step *step)
 {
     const struct raft *raft = step->raft;
-    struct election *election = &step->election;
-    /* Its own vote counts when it is on the disk, as anybody's does; and votes of this term count
-     * also when they come after a new pre-vote was begun. */
-    if (!raft->metadata_unsaved && election_is_won(raft)) {
-        if (raft->room_bytes < ROOM_TO_LEAD) /* a leader must append an entry at once */
-            step_become(step, RAFT_FOLLOWER, "its log is full");
-        else
-            step_become(step, RAFT_LEADER, "a quorum voted for it");
-        return;
-    }
-    if (election_would_win(raft, election)) {
-        tell_transition(step, "a quorum would vote for it");
-        votes_begin_election(step->raft, election, &step->outbox);
-        set_candidate_timer(step);
-    }
-    if (election_is_lost(raft, election))
-        step_become(step, RAFT_FOLLOWER, "a quorum refused");
+    const struct election *election = &step->election;
+    /* [Candidates 2, §5.2] Its own vote counts only once it is on disk. */
+    if (!raft->metadata_unsaved && election_is_won(raft))
+        step_become(step, unless_log_is_full(raft, to_leader("a quorum voted for it")));
+    else if (election_would_win(raft, election))
+        step_become(step, to_candidate(CAMPAIGN_ELECTION, "a quorum would vote for it"));
+    else if (election_is_lost(raft, election))
+        step_become(step, to_follower("a quorum refused"));
 }

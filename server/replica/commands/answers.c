@@ -29,6 +29,16 @@ static void gather(struct server *server, struct command *command, const u8 *ans
     buffer_append(&gathered->bytes, answer, size);
 }
 
+struct command *server_next_command(struct server *server, struct command_list *commands)
+{
+    struct command *command;
+    while ((command = command_list_take(commands)) != NULL &&
+           divergence_is_quarantined(&server->raft.divergence) &&
+           (command->class == COMMAND_READ || command->class == COMMAND_WRITE))
+        server_fail(server, command, COMMAND_DIVERGED);
+    return command;
+}
+
 void server_flush_answers(struct server *server)
 {
     give_gathered(server);

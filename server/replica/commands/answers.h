@@ -16,6 +16,10 @@ void server_tell_status(struct server *server, struct command *command,
 /* Sends the client to the leader, which is known. */
 void server_redirect(struct server *server, struct command *command);
 
+/* Takes the next of a client's commands off the list; NULL: there is none. Reads and writes are
+ * failed instead while this server's state has diverged. */
+struct command *server_next_command(struct server *server, struct command_list *commands);
+
 /* Sends out the answers gathered so far; part of every flush, and the last thing at the end. */
 void server_flush_answers(struct server *server);
 

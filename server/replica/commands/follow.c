@@ -5,19 +5,7 @@
 #include "server/replica/commands/barrier.h"
 #include "server/replica/commands/hold.h"
 #include "server/replica/commands/own_writes.h"
-#include "server/replica/identity.h"
-#include "server/replica/persist.h"
 #include "server/rules/serve.h"
-
-bool follow_take_entries(struct server *server, const struct message *request, u64 now_ns,
-                         const char **why)
-{
-    struct message reply;
-    if (!append_entries(&server->raft, request, server_room(server), now_ns, &reply, why))
-        return false;
-    outbox_put(&server->outbox, &reply);
-    return true;
-}
 
 static void outcome_answer(void *context, struct command *command, const u8 *answer, size_t size)
 {
@@ -37,8 +25,7 @@ static struct forwarding_outcome outcome_of(struct server *server)
     return (struct forwarding_outcome){outcome_answer, outcome_fail, server, &server->parked};
 }
 
-void follow_take_command(struct server *server, struct forwarding *forwarding,
-                         struct command *command)
+void follow_take_command(struct server *server, struct command *command)
 {
     bool concluded = command->class == COMMAND_TRANSFER && !hold_waits_for_leader(server, command);
     if (command_is_local(command) || concluded || server->raft.leader == SERVER_NONE)
@@ -48,20 +35,26 @@ void follow_take_command(struct server *server, struct forwarding *forwarding,
     else if (command->may_redirect && !command->again)
         server_redirect(server, command);
     else
-        forwarding_put(forwarding, command);
+        forwarding_put(&server->forwarding, command);
 }
 
-void follow_take_forward_reply(struct server *server, struct forwarding *forwarding,
-                               const struct message *reply)
+void follow_take_commands(struct server *server, struct command_list *commands)
+{
+    for (struct command *command; (command = server_next_command(server, commands)) != NULL;)
+        follow_take_command(server, command);
+}
+
+void follow_take_forward_reply(struct server *server, const struct message *reply)
 {
     struct forwarding_outcome outcome = outcome_of(server);
-    if (forwarding_replied(forwarding, reply, &outcome))
+    if (forwarding_replied(&server->forwarding, reply, &outcome))
         serve_take_refusal(&server->raft, reply);
 }
 
 /* What this server's log was to tell of, and a snapshot has passed over. */
-static void end_passed(struct server *server, struct forwarding *forwarding)
+static void end_passed(struct server *server)
 {
+    struct forwarding *forwarding = &server->forwarding;
     struct command *first;
     while ((first = forwarding->open.first) != NULL && own_writes_is_passed(server, first)) {
         first = command_list_take(&forwarding->open);
@@ -70,11 +63,12 @@ static void end_passed(struct server *server, struct forwarding *forwarding)
     }
 }
 
-void follow_forward(struct server *server, struct forwarding *forwarding, u64 now_ns)
+void follow_forward(struct server *server, u64 now_ns)
 {
+    struct forwarding *forwarding = &server->forwarding;
     if (forwarding_has_outlived(forwarding, now_ns))
-        follow_forwarding_lost(server, forwarding);
-    end_passed(server, forwarding);
+        follow_forwarding_lost(server);
+    end_passed(server);
     forwarding_retry_deferred(forwarding, &server->raft, now_ns, &server->parked);
     bool holds = forwarding_awaits_session(forwarding, &server->raft, now_ns) ||
                  server->raft.leader == SERVER_NONE || forwarding_is_closed(forwarding);
@@ -84,7 +78,7 @@ void follow_forward(struct server *server, struct forwarding *forwarding, u64 no
         forwarding_take_back(forwarding, &waiting); /* they came later, and go later */
         struct command *command;
         while ((command = command_list_take(&waiting)) != NULL)
-            follow_take_command(server, forwarding, command);
+            follow_take_command(server, command);
     }
     struct forwarding_outcome outcome = outcome_of(server);
     forwarding_expire(forwarding, now_ns, &outcome);
@@ -100,33 +94,51 @@ void follow_forward(struct server *server, struct forwarding *forwarding, u64 no
         outbox_put(&server->outbox, &message);
 }
 
-void follow_end(struct server *server, struct forwarding *forwarding, enum raft_state next,
-                u64 now_ns)
+bool follow_begin_takeover(struct server *server, u64 now_ns)
 {
-    if (next != RAFT_FOLLOWER || !forwarding_outlives_term(forwarding, &server->raft, now_ns))
-        follow_forwarding_lost(server, forwarding);
+    if (server->forwarding.first == NULL)
+        return true;
+    forwarding_close(&server->forwarding, &server->raft, now_ns);
+    return false;
 }
 
-void follow_forwarding_lost(struct server *server, struct forwarding *forwarding)
+bool follow_finish_takeover(struct server *server, u64 heard_ns)
+{
+    return forwarding_settle(&server->forwarding, heard_ns) && raft_may_campaign(&server->raft);
+}
+
+void follow_end(struct server *server, enum raft_state next, u64 now_ns)
+{
+    if (next != RAFT_FOLLOWER ||
+        !forwarding_outlives_term(&server->forwarding, &server->raft, now_ns))
+        follow_forwarding_lost(server);
+}
+
+void follow_forwarding_lost(struct server *server)
 {
     struct forwarding_outcome outcome = outcome_of(server);
-    forwarding_lost(forwarding, &outcome);
+    forwarding_lost(&server->forwarding, &outcome);
 }
 
-void follow_note_mail(struct server *server, const struct mail *mail)
+void follow_note_mail(struct server *server, const struct mail *mail, u64 now_ns)
 {
     struct forwarding *forwarding = &server->forwarding;
+    if (mail->kind == MAIL_CONNECTED && mail->as.peer == server->raft.leader)
+        follow_forwarding_lost(server);
+    if (mail->kind == MAIL_DISCONNECTED && mail->as.peer == server->raft.leader)
+        forwarding_wait_no_longer(forwarding, now_ns);
     if (mail->kind == MAIL_MET && mail->as.met.peer == server->raft.leader)
         forwarding->reconnected = mail->as.met.peer;
     if (!mail_is_message(mail) || mail->as.message.from != forwarding->reconnected)
         return;
     if (forwarding->first != NULL && forwarding->reconnected == server->raft.leader)
-        follow_forwarding_lost(server, forwarding);
+        follow_forwarding_lost(server);
     forwarding->reconnected = SERVER_NONE;
 }
 
-void follow_forward_unsent(struct server *server, struct forwarding *forwarding, u64 call)
+void follow_forward_unsent(void *context, u64 call)
 {
+    struct server *server = context;
     struct forwarding_outcome outcome = outcome_of(server);
-    forwarding_unsent(forwarding, call, &outcome);
+    forwarding_unsent(&server->forwarding, call, &outcome);
 }

@@ -21,6 +21,12 @@ void hold_command(struct server *server, struct command *command)
         parked_put(&server->parked, command);
 }
 
+void hold_commands(struct server *server, struct command_list *commands)
+{
+    for (struct command *command; (command = server_next_command(server, commands)) != NULL;)
+        hold_command(server, command);
+}
+
 u64 hold_expire(struct server *server, u64 now_ns)
 {
     u64 wait_ns = server->options.leader_wait_ns;

@@ -13,6 +13,8 @@ bool hold_waits_for_leader(const struct server *server, const struct command *or
 
 /* Takes a command while there is no leader: answers it here, or parks it. */
 void hold_command(struct server *server, struct command *command);
+/* The same for each of a list, which is emptied. */
+void hold_commands(struct server *server, struct command_list *commands);
 
 /* Fails the parked commands that have waited too long; returns when the next one will have. */
 u64 hold_expire(struct server *server, u64 now_ns);

@@ -148,6 +148,13 @@ void lead_take(struct server *server, struct leader_pending *lead, struct comman
     }
 }
 
+void lead_take_commands(struct server *server, struct leader_pending *lead,
+                        struct command_list *commands, u64 now_ns)
+{
+    for (struct command *command; (command = server_next_command(server, commands)) != NULL;)
+        lead_take(server, lead, command, now_ns);
+}
+
 void lead_take_forward(struct server *server, struct leader_pending *lead,
                        const struct message *request, u64 now_ns)
 {
@@ -192,7 +199,7 @@ static void take_held(struct server *server, struct leader_pending *lead, u64 no
     lead->room_retry_ns = now_ns;
 }
 
-void lead_give_back_held(struct server *server, struct leader_pending *lead)
+static void give_back_held(struct server *server, struct leader_pending *lead)
 {
     struct command_list others = {0};
     struct command *command;
@@ -201,8 +208,8 @@ void lead_give_back_held(struct server *server, struct leader_pending *lead)
         command_give_back(command);
 }
 
-void lead_give_up_transfer(struct server *server, struct leader_pending *lead,
-                           enum transfer_result result, server_id who, u64 now_ns)
+static void give_up_transfer(struct server *server, struct leader_pending *lead,
+                             enum transfer_result result, server_id who, u64 now_ns)
 {
     REPORT(server->world.report, REPORT_WARN, "server", "server %u: %s", who,
            transfer_words_given_up(result));
@@ -286,36 +293,29 @@ void lead_look_for_room(struct server *server, struct leader_pending *lead, u64 
     lead->room_retry_ns = now_ns + PENDING_ROOM_RETRY_NS;
 }
 
+void lead_take_transfer_news(struct server *server, struct leader_pending *lead,
+                             const struct transfer_news *news, u64 now_ns)
+{
+    enum report_level level = news->is_trouble ? REPORT_WARN : REPORT_INFO;
+    if (news->why_begun != NULL)
+        REPORT(server->world.report, level, "server", "server %u: %s", news->target,
+               news->why_begun);
+    if (news->verdict == TRANSFER_SEND)
+        give_back_held(server, lead);
+    if (news->verdict == TRANSFER_GIVEN_UP)
+        give_up_transfer(server, lead, news->result, news->who, now_ns);
+}
+
 void lead_hand_over(struct server *server, struct leader_pending *lead, u64 now_ns)
 {
-    struct raft *raft = &server->raft;
-    struct message message;
-    enum transfer_result result;
-    server_id who;
+    struct message order;
     lead_look_for_room(server, lead, now_ns);
-    if (transfer_without_room(raft, &lead->leadership, &lead->transfer, lead->short_of_room,
-                              now_ns))
-        REPORT(server->world.report, REPORT_WARN, "server", "server %u: %s", lead->transfer.target,
-               transfer_words_no_room(raft));
+    struct transfer_news news = transfer_advance(&server->raft, &lead->leadership, &lead->transfer,
+                                                 lead->short_of_room, now_ns, &order);
     lead->short_of_room = false;
-    if (transfer_from_slow_disk(raft, &lead->leadership, &lead->transfer, now_ns))
-        REPORT(server->world.report, REPORT_WARN, "server", "server %u: %s", lead->transfer.target,
-               transfer_words_slow_disk);
-    if (transfer_without_vote(raft, &lead->leadership, &lead->transfer, now_ns))
-        REPORT(server->world.report, REPORT_INFO, "server", "server %u: %s", lead->transfer.target,
-               transfer_words_parting(raft));
-    switch (
-        transfer_go_on(raft, &lead->leadership, &lead->transfer, now_ns, &message, &result, &who)) {
-    case TRANSFER_WAIT:
-        return;
-    case TRANSFER_SEND:
-        lead_give_back_held(server, lead);
-        outbox_put_early(&server->outbox, &message);
-        return;
-    case TRANSFER_GIVEN_UP:
-        lead_give_up_transfer(server, lead, result, who, now_ns);
-        return;
-    }
+    lead_take_transfer_news(server, lead, &news, now_ns);
+    if (news.verdict == TRANSFER_SEND)
+        outbox_put_early(&server->outbox, &order);
 }
 
 bool lead_must_hand_over(const struct server *server, const struct leader_pending *lead, u64 now_ns)
@@ -342,10 +342,8 @@ void lead_replicate(struct server *server, struct leader_pending *lead, u64 now_
 void lead_take_append_reply(struct server *server, struct leader_pending *lead,
                             const struct message *reply, u64 now_ns)
 {
-    struct progress *progress =
-        replicate_take_reply(&server->raft, &lead->leadership, reply, now_ns);
-    if (progress != NULL)
-        identity_handle_acknowledgement(server, progress, &reply->as.append_reply);
+    struct meeting meeting = replicate_take_reply(&server->raft, &lead->leadership, reply, now_ns);
+    identity_carry_out(server, reply->from, &meeting);
 }
 
 void lead_stop(struct server *server, struct leader_pending *lead)

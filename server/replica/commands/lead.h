@@ -26,6 +26,9 @@ void lead_begin_pile(struct server *server, struct leader_pending *lead);
 /* Takes a client's command: appends a write, queues a read. Consumes it. */
 void lead_take(struct server *server, struct leader_pending *lead, struct command *command,
                u64 now_ns);
+/* The same for each of a list, which is emptied. */
+void lead_take_commands(struct server *server, struct leader_pending *lead,
+                        struct command_list *commands, u64 now_ns);
 
 /* Takes a FORWARD of the current term, or drops it as a duplicate. */
 void lead_take_forward(struct server *server, struct leader_pending *lead,
@@ -38,14 +41,13 @@ void lead_take_entries(struct server *server, struct leader_pending *lead,
 /* Thesis §3.10: does what the transfer demands now, if one goes on; begins one when writes find no
  * room on this server's disk. To be called with every pile, before lead_replicate. */
 void lead_hand_over(struct server *server, struct leader_pending *lead, u64 now_ns);
-/* The pieces of it, for whoever has a transfer go on elsewhere. What is held for want of room is
- * taken if there is some by now. The target is about to be told: what others have forwarded and is
- * held goes back to them, since they may soon ask for votes themselves, and then forget it. The
- * transfer came to nothing: what was held is taken as if it came now. */
+/* The parts of it before and after transfer_advance, which the step machine calls itself. The first
+ * retries commands that are held for lack of space, and fails overdue ones. The second returns held
+ * commands to the followers that forwarded them when the target is about to be told, and takes them
+ * again when the transfer has failed. */
 void lead_look_for_room(struct server *server, struct leader_pending *lead, u64 now_ns);
-void lead_give_back_held(struct server *server, struct leader_pending *lead);
-void lead_give_up_transfer(struct server *server, struct leader_pending *lead,
-                           enum transfer_result result, server_id who, u64 now_ns);
+void lead_take_transfer_news(struct server *server, struct leader_pending *lead,
+                             const struct transfer_news *news, u64 now_ns);
 /* Whether the flush has made the target of a transfer ready, so that it is to be told at once, in
  * one more round: whatever this pile has shown of the quorum, it is not left untold. */
 bool lead_must_hand_over(const struct server *server, const struct leader_pending *lead,

@@ -71,27 +71,12 @@ static void transition(struct step_node *node, const struct step_words *words)
 {
     struct server *server = node->server;
     if (server->state == RAFT_FOLLOWER)
-        follow_end(server, &server->forwarding, words->state, node->now_ns);
+        follow_end(server, words->state, node->now_ns);
     if (server->state == RAFT_LEADER)
         lead_end(server, &node->lead);
     node->changed = true;
     node->has_won = words->state == RAFT_LEADER;
     server_enter(server, words->state, words->why);
-}
-
-/* Whoever campaigns does not hear the old leader's answers any more. */
-static void take_over(struct step_node *node)
-{
-    if (node->server->forwarding.first != NULL)
-        forwarding_close(&node->server->forwarding, &node->server->raft, node->now_ns);
-    else
-        node->takes_over = true;
-}
-
-static void tell(struct step_node *node, const struct step_words *words)
-{
-    REPORT(node->server->world.report, words->trouble ? REPORT_WARN : REPORT_DEBUG, "server",
-           "server %u: %s", words->peer, words->why);
 }
 
 static void carry_out(struct step_node *node, struct step_action *action)
@@ -120,7 +105,7 @@ static void carry_out(struct step_node *node, struct step_action *action)
         node->accepted = action->as.accepted;
         return;
     case DO_TAKE_OVER:
-        take_over(node);
+        node->takes_over = follow_begin_takeover(server, node->now_ns);
         return;
     case DO_HAND_OVER:
         node->hand_over = action->as.hand_over;
@@ -162,11 +147,8 @@ static void carry_out(struct step_node *node, struct step_action *action)
         if (action->as.news.kind == NEWS_TIMEOUT)
             server->shown_deadline_ns = node->now_ns + action->as.news.timeout_ns;
         return;
-    case DO_TELL:
-        tell(node, &action->as.words);
-        return;
     case DO_HALT:
-        (void)server_stop_because(server, action->as.words.why, action->as.words.peer);
+        (void)protocol_violation(server, action->as.words.peer, action->as.words.why);
         return;
     }
 }

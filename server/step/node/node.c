@@ -5,23 +5,20 @@
 #include "common/memory.h"
 #include "server/replica/apply.h"
 #include "server/replica/commands/answers.h"
-#include "server/replica/commands/commands.h"
 #include "server/replica/commands/follow.h"
 #include "server/replica/commands/hold.h"
 #include "server/replica/commands/lead.h"
-#include "server/replica/commands/parked.h"
 #include "server/replica/disk_space.h"
 #include "server/replica/elections.h"
+#include "server/replica/extensions.h"
+#include "server/replica/flush.h"
 #include "server/replica/founding.h"
 #include "server/replica/identity.h"
 #include "server/replica/persist.h"
 #include "server/replica/reporting/events.h"
-#include "server/replica/reporting/news.h"
-#include "server/replica/reporting/status.h"
 #include "server/replica/round.h"
 #include "server/replica/snapshots/compact.h"
 #include "server/replica/snapshots/install.h"
-#include "server/replica/snapshots/repair.h"
 #include "server/replica/snapshots/snapshot.h"
 
 static void create(struct server *server)
@@ -82,30 +79,18 @@ static void begin_leading(struct step_node *node)
 static void take_accepted(struct step_node *node)
 {
     const struct message *message = node->accepted;
+    const struct role role = step_role(&node->step);
     node->accepted = NULL;
-    if (message->kind == MESSAGE_FORWARD)
-        lead_take_forward(node->server, &node->lead, message, node->now_ns);
-    else
-        follow_take_forward_reply(node->server, &node->server->forwarding, message);
+    extensions_take_forward(node->server, &role, message, node->now_ns);
 }
 
 static void take_hand_over(struct step_node *node)
 {
-    struct step_hand_over news = node->hand_over;
-    node->hand_over.verdict = TRANSFER_WAIT;
-    if (news.verdict == TRANSFER_SEND) {
-        lead_give_back_held(node->server, &node->lead);
-        return;
-    }
-    lead_give_up_transfer(node->server, &node->lead, news.result, news.who, node->now_ns);
-    node->appended = true; /* what was held is in the log now, and is to be sent */
-}
-
-static void tell_campaign(struct step_node *node, bool skip_pre_vote, const char *why)
-{
-    struct step_event event = event_of(node, ON_CAMPAIGN);
-    event.as.campaign = (struct step_campaign){skip_pre_vote, why};
-    tell_one(node, &event);
+    struct transfer_news news = node->hand_over;
+    node->hand_over = (struct transfer_news){0};
+    lead_take_transfer_news(node->server, &node->lead, &news, node->now_ns);
+    if (news.verdict == TRANSFER_GIVEN_UP)
+        node->appended = true; /* what was held is in the log now, and is to be sent */
 }
 
 /* Deals with what came of carrying out the last event's actions. Returns whether there was
@@ -117,11 +102,13 @@ static bool take_consequence(struct step_node *node)
         begin_leading(node);
     } else if (node->accepted != NULL) {
         take_accepted(node);
-    } else if (node->hand_over.verdict != TRANSFER_WAIT) {
+    } else if (transfer_has_news(&node->hand_over)) {
         take_hand_over(node);
     } else if (node->takes_over) {
         node->takes_over = false;
-        tell_campaign(node, true, "leadership was handed over");
+        struct step_event event = event_of(node, ON_CAMPAIGN);
+        event.as.campaign = LEADERSHIP_RECEIVED;
+        tell_one(node, &event);
     } else if (node->failed_read_count > 0) {
         struct entries_read failed = node->failed_reads[--node->failed_read_count];
         struct step_event event = event_of(node, ON_ENTRIES_READ);
@@ -212,10 +199,20 @@ static void meet_joining(struct step_node *node, const struct introduction *join
     node->disk_failed = node->disk_failed || node->server->failure.code != ERROR_NONE;
 }
 
+static void take_commands(struct step_node *node, struct command_list *commands)
+{
+    if (node->step.state == RAFT_LEADER)
+        lead_take_commands(node->server, &node->lead, commands, node->now_ns);
+    else if (node->step.state == RAFT_FOLLOWER)
+        follow_take_commands(node->server, commands);
+    else
+        hold_commands(node->server, commands);
+}
+
 static void tell_mail(struct step_node *node, struct mail *mail)
 {
     struct step_event event = event_of(node, ON_STOP);
-    follow_note_mail(node->server, mail);
+    follow_note_mail(node->server, mail, node->now_ns);
     switch (mail->kind) {
     case MAIL_PRE_VOTE:
     case MAIL_PRE_VOTE_REPLY:
@@ -233,8 +230,7 @@ static void tell_mail(struct step_node *node, struct mail *mail)
         event.as.message = &mail->as.message;
         break;
     case MAIL_COMMANDS:
-        commands_take(node->server, &node->server->forwarding, &node->lead, &mail->as.commands,
-                      node->now_ns);
+        take_commands(node, &mail->as.commands);
         return;
     case MAIL_MET:
         event.kind = ON_MET;
@@ -243,17 +239,13 @@ static void tell_mail(struct step_node *node, struct mail *mail)
     case MAIL_JOIN: /* a blank server has said nothing yet: its machine need not know */
         meet_joining(node, &mail->as.joining);
         return;
-    case MAIL_CONNECTED: /* what was on its way on the old connection may be lost */
-        if (node->step.state == RAFT_FOLLOWER && mail->as.peer == node->server->raft.leader)
-            follow_forwarding_lost(node->server, &node->server->forwarding);
+    case MAIL_CONNECTED:
         event.kind = ON_CONNECTED;
         event.as.peer = mail->as.peer;
         break;
     case MAIL_ROOM: /* the end of this pile answers the reads that wait for it */
         return;
     case MAIL_DISCONNECTED:
-        if (node->step.state == RAFT_FOLLOWER && mail->as.peer == node->server->raft.leader)
-            forwarding_wait_no_longer(&node->server->forwarding, node->now_ns);
         event.kind = ON_CONNECTION_LOST;
         event.as.peer = mail->as.peer;
         break;
@@ -275,14 +267,14 @@ static void tell_mail(struct step_node *node, struct mail *mail)
         return;
     case MAIL_CAMPAIGN:
         event.kind = ON_CAMPAIGN;
-        event.as.campaign = (struct step_campaign){true, "an election was ordered"};
+        event.as.campaign = ELECTION_ORDERED;
         break;
     case MAIL_ELECTION_TIMEOUT:
         event.kind = ON_CAMPAIGN;
-        event.as.campaign = (struct step_campaign){false, "the election timer was fired"};
+        event.as.campaign = TIMER_FIRED_EARLY;
         break;
     case MAIL_STOP:
-        event.as.why = "it was told to";
+        event.as.why = STOP_REQUESTED.why;
         break;
     }
     tell(node, &event);
@@ -324,7 +316,7 @@ static void tell_batch_end(struct step_node *node)
     node->changed = false;
     node->appended = false;
     if (node->step.state == RAFT_FOLLOWER)
-        follow_forward(node->server, &node->server->forwarding, node->now_ns);
+        follow_forward(node->server, node->now_ns);
     if (node->step.state == RAFT_LEADER) {
         lead_look_for_room(node->server, &node->lead, node->now_ns);
         event.as.short_of_room = node->lead.short_of_room;
@@ -398,14 +390,13 @@ static void end_pile(struct step_node *node, u64 heard_ns)
         apply_and_answer(node);
         if (node->disk_failed ||
             !(in_background ? server_check_disk(server) : store_inline(node))) {
-            tell_stop(node, "the disk failed, or it was removed");
+            tell_stop(node, DISK_FAILED.why);
             return;
         }
         /* All that clients' messages tell of is on the disk. */
         if (in_background ? !server->raft.metadata_unsaved : node->stores.newest == 0)
             outbox_send_all(&server->outbox, server->transport);
-        if (node->step.state == RAFT_FOLLOWER && forwarding_settle(&server->forwarding, heard_ns) &&
-            raft_may_campaign(&server->raft)) {
+        if (node->step.state == RAFT_FOLLOWER && follow_finish_takeover(server, heard_ns)) {
             node->takes_over = true;
             take_consequences(node);
         }
@@ -413,40 +404,11 @@ static void end_pile(struct step_node *node, u64 heard_ns)
                                     node->changed || must_hand_over(node)));
 }
 
-static void work_on_snapshots(struct step_node *node)
-{
-    const struct leader_pending *lead = lead_of(node);
-    server_manage_disk_space(node->server);
-    server_snapshot_remove_old(node->server, lead != NULL ? &lead->leadership : NULL);
-    repair_work(node->server);
-    server_snapshot_work(node->server);
-    news_look(node->server);
-    server_note_status(node->server, lead);
-}
-
-/* Until when it waits for mail. */
-static u64 wake_ns(struct step_node *node)
-{
-    const struct server *server = node->server;
-    if (node->step.state == RAFT_LEADER)
-        return node->lead.reads_left ? 0 : pending_next_ns(&server->raft, &node->lead);
-    u64 parked_ns = parked_until_ns(&server->parked, server->options.leader_wait_ns);
-    return u64_min(node->alarm_ns, u64_min(forwarding_deadline_ns(&server->forwarding), parked_ns));
-}
-
-static void forward_unsent(void *context, u64 call)
-{
-    struct step_node *node = context;
-    follow_forward_unsent(node->server, &node->server->forwarding, call);
-}
-
 static void begin(struct step_node *node)
 {
     struct server *server = node->server;
     step_init(&node->step, &server->raft, &node->lead.leadership, &node->lead.transfer,
               server->options.seed);
-    server->outbox.unsent_forward = forward_unsent;
-    server->outbox.context = node;
     node->now_ns = clock_monotonic_ns();
     node->alarm_ns = step_begin(&node->step, node->now_ns);
 }
@@ -477,7 +439,8 @@ static void run(struct server *server)
     begin(node);
     while (!has_stopped(node)) {
         elections_note_timer(server, node->step.deadline_ns, node->now_ns);
-        u64 until_ns = wake_ns(node);
+        const struct role role = step_role(&node->step);
+        u64 until_ns = server_wake_ns(server, &role);
         u64 heard_ns = server_collect(server, until_ns, &node->now_ns);
         tell_room(node);
         if (node->step.state == RAFT_LEADER)
@@ -497,10 +460,10 @@ static void run(struct server *server)
             end_pile(node, heard_ns);
         if (!has_stopped(node)) {
             identity_show(server);
-            work_on_snapshots(node);
+            server_manage_disk_space(server);
+            server_maintain(server, lead_of(node));
         }
     }
-    server->outbox.unsent_forward = NULL;
 }
 
 const struct design step_design = {.create = create, .destroy = destroy, .run = run};

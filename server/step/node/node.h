@@ -40,12 +40,12 @@ struct step_node {
     struct serve_answer answer; /* to the newest request */
 
     /* What came of carrying out actions, to be dealt with when the list is done. */
-    bool changed;                    /* the state is another since the last ON_BATCH_END */
-    bool appended;                   /* entries came to a leader's log behind it */
-    bool has_won;                    /* this server leads from now on */
-    bool takes_over;                 /* it is to campaign */
-    const struct message *accepted;  /* of the event: about clients' commands; NULL: none */
-    struct step_hand_over hand_over; /* TRANSFER_WAIT: nothing */
+    bool changed;                   /* the state is another since the last ON_BATCH_END */
+    bool appended;                  /* entries came to a leader's log behind it */
+    bool has_won;                   /* this server leads from now on */
+    bool takes_over;                /* it is to campaign */
+    const struct message *accepted; /* of the event: about clients' commands; NULL: none */
+    struct transfer_news hand_over; /* zero: none */
     struct entries_read failed_reads[SERVERS_MAX]; /* of entries or pieces; not ordered */
     u32 failed_read_count;
     bool piece_lost; /* a piece of a snapshot could not be taken down */

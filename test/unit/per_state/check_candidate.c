@@ -10,7 +10,8 @@
 
 static const struct entry_id last = {1, 2}; /* of "1 1" */
 
-static u64 first_call; /* of the request to server 2; the one to server 3 follows */
+static u64 first_call;         /* of the request to server 2; the one to server 3 follows */
+static enum campaign campaign; /* of the next attempt */
 
 /* Each message is read by itself. It would wait for an hour. */
 static void begin_campaign(void)
@@ -19,21 +20,34 @@ static void begin_campaign(void)
     server_enter(server, RAFT_CANDIDATE, "a test");
     atomic_store(&server->world.report->level, (int)REPORT_DEBUG);
     read_one_by_one();
+    campaign = CAMPAIGN_PRE_VOTE;
     first_call = server->raft.next_call;
     said[0] = traced[0] = '\0';
 }
 
 static void ck_leaves(enum raft_state next, const char *why)
 {
-    ck_assert_int_eq(candidate_run(server), next);
+    ck_assert_int_eq(per_state_advance(server, to_candidate(campaign, "a test")).state, next);
     ck_assert_int_eq(server->state, next);
     CK_SAID(why);
+}
+
+/* Runs a pre-vote, and the election if that is won. Returns how the next attempt begins. */
+static enum campaign ck_tries_again(const char *why)
+{
+    struct election election = {0};
+    struct next_state next = candidate_try(server, &election, campaign);
+    if (next.campaign == CAMPAIGN_ELECTION)
+        next = candidate_try(server, &election, next.campaign);
+    ck_assert_int_eq(next.state, RAFT_CANDIDATE);
+    ck_assert_str_eq(next.why, why);
+    return next.campaign;
 }
 
 static void ck_stays(void)
 {
     tell(MAIL_STOP, SERVER_NONE);
-    ck_assert_int_eq(candidate_run(server), RAFT_STOPPED);
+    ck_assert_int_eq(candidate_run(server, campaign).state, RAFT_STOPPED);
     ck_assert_int_eq(server->state, RAFT_CANDIDATE);
     ck_assert_int_eq(server->failure.code, ERROR_NONE);
 }
@@ -70,7 +84,7 @@ END_TEST
 START_TEST(candidate_run__leadership_that_was_handed_over_needs_no_pre_vote)
 {
     begin_campaign();
-    put_back_order();
+    campaign = CAMPAIGN_FORCED;
     hand_vote(2, 0, 2, false); /* of an earlier pre-vote: it changes nothing */
     first_call -= 2;
     hand_vote(3, 1, 2, true);
@@ -104,6 +118,7 @@ START_TEST(candidate_run__the_same_vote_twice_is_one)
             configuration_add(&server->raft.configuration, id, "host:1", "host:2", &error),
             ERROR_NONE);
     read_one_by_one();
+    campaign = CAMPAIGN_PRE_VOTE;
     first_call = server->raft.next_call;
     hand_vote(3, 0, 1, true);
     hand_vote(3, 0, 1, true);
@@ -141,7 +156,7 @@ END_TEST
 START_TEST(candidate_run__there_is_a_leader)
 {
     begin_campaign();
-    put_back_order(); /* it is in term 2 */
+    campaign = CAMPAIGN_FORCED; /* it is in term 2 */
     hand(append_of(3, 2, last, "", 1));
     ck_leaves(RAFT_FOLLOWER, "candidate -> follower: there is a leader");
     ck_assert_uint_eq(server->raft.voted_for, 1);
@@ -192,7 +207,7 @@ START_TEST(candidate_run__time_is_up)
     begin_campaign();
     time_out_after(TIMEOUT);
     u64 begun_ns = clock_monotonic_ns();
-    ck_leaves(RAFT_CANDIDATE, "candidate -> candidate: the election timed out");
+    ck_assert_int_eq(ck_tries_again("the election timed out"), CAMPAIGN_PRE_VOTE);
     ck_assert_uint_ge(clock_monotonic_ns() - begun_ns, TIMEOUT);
     end();
 }
@@ -203,10 +218,10 @@ START_TEST(candidate_run__time_begins_when_the_requests_are_out)
 {
     begin_campaign();
     time_out_after(TIMEOUT);
-    put_back_order();
+    campaign = CAMPAIGN_FORCED;
     disk_syncs_ns = TIMEOUT;
     u64 begun_ns = clock_monotonic_ns();
-    ck_leaves(RAFT_CANDIDATE, "the election timed out");
+    ck_assert_int_eq(ck_tries_again("the election timed out"), CAMPAIGN_PRE_VOTE);
     ck_assert_uint_ge(clock_monotonic_ns() - begun_ns, 2 * TIMEOUT + TIMEOUT);
     CK_TAPE(CAMPAIGN);
     end();
@@ -221,7 +236,7 @@ START_TEST(candidate_run__time_begins_anew_when_the_pre_vote_is_won)
     disk_syncs_ns = TIMEOUT;
     u64 begun_ns = clock_monotonic_ns();
     hand_vote(2, 0, 1, true);
-    ck_leaves(RAFT_CANDIDATE, "the election timed out");
+    ck_assert_int_eq(ck_tries_again("the election timed out"), CAMPAIGN_PRE_VOTE);
     ck_assert_uint_ge(clock_monotonic_ns() - begun_ns, 2 * TIMEOUT + TIMEOUT);
     CK_TAPE(ASKS ", " CAMPAIGN);
     end();
@@ -249,8 +264,7 @@ START_TEST(candidate_run__an_election_is_ordered)
 {
     begin_campaign();
     tell(MAIL_CAMPAIGN, SERVER_NONE);
-    ck_leaves(RAFT_CANDIDATE, "candidate -> candidate: an election was ordered");
-    ck_assert_int_eq(left_on_pile(), MAIL_CAMPAIGN); /* the next candidacy reads it */
+    ck_assert_int_eq(ck_tries_again("an election was ordered"), CAMPAIGN_FORCED);
     end();
 }
 END_TEST
@@ -259,7 +273,7 @@ START_TEST(candidate_run__the_election_timer_is_fired)
 {
     begin_campaign();
     tell(MAIL_ELECTION_TIMEOUT, SERVER_NONE);
-    ck_leaves(RAFT_CANDIDATE, "the election timer was fired");
+    ck_assert_int_eq(ck_tries_again("the election timer was fired"), CAMPAIGN_PRE_VOTE);
     ck_assert_int_eq(left_on_pile(), MAIL_STOP);
     end();
 }
@@ -283,7 +297,7 @@ START_TEST(candidate_run__stops_when_its_vote_cannot_be_saved)
     disk_fails = "sync metadata";
     hand_vote(2, 0, 1, true);
     hand_vote(2, 1, 2, true);
-    ck_assert_int_eq(candidate_run(server), RAFT_STOPPED);
+    ck_assert_int_eq(candidate_run(server, campaign).state, RAFT_STOPPED);
     CK_TAPE(ASKS ", write metadata, sync metadata");
     ck_assert_int_eq(server->failure.code, ERROR_IO);
     end();
@@ -296,7 +310,7 @@ END_TEST
 START_TEST(candidate_run__answers_the_others)
 {
     begin_campaign();
-    put_back_order(); /* it is in term 2 */
+    campaign = CAMPAIGN_FORCED; /* it is in term 2 */
     hand(vote_of(3, 2, last));
     struct message pre_vote = vote_of(2, 3, last);
     pre_vote.kind = MESSAGE_PRE_VOTE;
@@ -332,7 +346,7 @@ START_TEST(candidate_run__who_waits_for_a_leader_is_told_in_time)
     time_out_after(2 * TIMEOUT);
     server->options.leader_wait_ns = T_MS;
     ask(command_of('A', COMMAND_WRITE, 1, "w"));
-    ck_leaves(RAFT_CANDIDATE, "the election timed out");
+    ck_assert_int_eq(ck_tries_again("the election timed out"), CAMPAIGN_PRE_VOTE);
     ck_assert_ptr_nonnull(strstr(tape, "answer A1:-CLUSTERDOWN no leader is known"));
     end();
 }

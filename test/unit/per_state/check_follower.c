@@ -16,19 +16,26 @@ static void begin_following(void)
     atomic_store(&server->world.report->level, (int)REPORT_DEBUG);
 }
 
+static struct next_state left_as;
+
+static enum raft_state follow(void)
+{
+    left_as = per_state_advance(server, to_follower("a test"));
+    return left_as.state;
+}
+
 static void ck_leaves(enum raft_state next, const char *why)
 {
-    ck_assert_int_eq(follower_run(server), next);
+    ck_assert_int_eq(follow(), next);
     ck_assert_int_eq(server->state, next);
     CK_SAID(why);
-    ck_assert(server->outbox.unsent_forward == NULL);
 }
 
 /* Only the order to stop ends it. */
 static void ck_stays(void)
 {
     tell(MAIL_STOP, SERVER_NONE);
-    ck_assert_int_eq(follower_run(server), RAFT_STOPPED);
+    ck_assert_int_eq(follow(), RAFT_STOPPED);
     ck_assert_int_eq(server->state, RAFT_FOLLOWER);
     ck_assert_int_eq(server->failure.code, ERROR_NONE);
 }
@@ -152,7 +159,7 @@ static void ck_lets_time_pass(void)
     pthread_t thread;
     time_out_after(T_MS);
     ck_assert_int_eq(pthread_create(&thread, NULL, stop_later, NULL), 0);
-    ck_assert_int_eq(follower_run(server), RAFT_STOPPED);
+    ck_assert_int_eq(follow(), RAFT_STOPPED);
     ck_assert_int_eq(pthread_join(thread, NULL), 0);
 }
 
@@ -188,7 +195,7 @@ START_TEST(follower_run__leadership_is_handed_over)
     tell(MAIL_CONNECTED, 3);
     hand((struct message){.kind = MESSAGE_TIMEOUT_NOW, .from = 2, .term = 1});
     ck_leaves(RAFT_CANDIDATE, "follower -> candidate: leadership was handed over");
-    ck_assert_int_eq(left_on_pile(), MAIL_TIMEOUT_NOW); /* the candidate reads it */
+    ck_assert_int_eq(left_as.campaign, CAMPAIGN_FORCED);
     end();
 }
 END_TEST
@@ -209,8 +216,8 @@ START_TEST(follower_run__an_election_is_ordered)
     tell(MAIL_CAMPAIGN, SERVER_NONE);
     tell(MAIL_CONNECTED, 2);
     ck_leaves(RAFT_CANDIDATE, "follower -> candidate: an election was ordered");
-    ck_assert_int_eq(left_on_pile(), MAIL_CAMPAIGN); /* the candidate reads it */
-    ck_assert_int_eq(server->pile.first->next->kind, MAIL_CONNECTED);
+    ck_assert_int_eq(left_as.campaign, CAMPAIGN_FORCED);
+    ck_assert_int_eq(left_on_pile(), MAIL_CONNECTED);
     end();
 }
 END_TEST
@@ -220,6 +227,7 @@ START_TEST(follower_run__the_election_timer_is_fired)
     begin_following();
     tell(MAIL_ELECTION_TIMEOUT, SERVER_NONE);
     ck_leaves(RAFT_CANDIDATE, "the election timer was fired");
+    ck_assert_int_eq(left_as.campaign, CAMPAIGN_PRE_VOTE);
     ck_assert_int_eq(left_on_pile(), MAIL_STOP);
     end();
 }
@@ -294,12 +302,31 @@ START_TEST(follower_run__is_told_to_stop)
 }
 END_TEST
 
+/* The next segment of the log is not ready, so the leader must send the entry again. */
+START_TEST(follower_run__refuses_more_than_the_disk_takes)
+{
+    static char large[40000];
+    begin_following();
+    read_one_by_one();
+    memset(large, 'l', sizeof(large) - 1);
+    struct entry entry = command_entry(1, large);
+    (void)log_append(&server->raft.log, &entry, NULL, 0);
+    (void)log_append(&server->raft.log, &entry, NULL, 0); /* the unsaved entries fill the segment */
+    hand(append_of(2, 1, log_last(&server->raft.log), "1", 1));
+    ck_stays();
+    ck_assert_str_eq(terms_of(&server->raft.log), "1 1 1 1");
+    ck_assert_int_eq(newest(MESSAGE_APPEND_ENTRIES_REPLY)->as.append_reply.result,
+                     APPEND_REFUSED_SPACE);
+    end();
+}
+END_TEST
+
 START_TEST(follower_run__stops_when_the_disk_fails)
 {
     begin_following();
     disk_fails = "sync log";
     hand(append_of(2, 1, last, "1", 1));
-    ck_assert_int_eq(follower_run(server), RAFT_STOPPED);
+    ck_assert_int_eq(follow(), RAFT_STOPPED);
     CK_TAPE("write log, sync log");
     ck_assert_int_eq(server->failure.code, ERROR_IO);
     end();
@@ -312,7 +339,7 @@ START_TEST(follower_run__stops_when_two_lead_in_one_term)
     read_one_by_one();
     hand(append_of(2, 1, last, "", 1));
     hand(append_of(3, 1, last, "", 1));
-    ck_assert_int_eq(follower_run(server), RAFT_STOPPED);
+    ck_assert_int_eq(follow(), RAFT_STOPPED);
     CK_TAPE("send append-reply>2");
     ck_assert_int_eq(server->failure.code, ERROR_MISMATCH);
     CK_SAID("stopping: server 3: ");

@@ -87,11 +87,11 @@ START_TEST(elections_count__says_each_answer_once_and_none_of_an_earlier_try)
 {
     begin("1 1");
     struct outbox *outbox = &server->outbox;
-    votes_begin_campaign(&server->raft, &election, false, T_MS, outbox);
+    votes_begin_campaign(&server->raft, &election, CAMPAIGN_PRE_VOTE, T_MS, outbox);
     outbox_send_all(outbox, &transport);
     struct message no = {.kind = MESSAGE_PRE_VOTE_REPLY, .from = 3, .to = 1, .term = 1};
     no.call = newest(MESSAGE_PRE_VOTE)->call;
-    votes_begin_campaign(&server->raft, &election, false, 2 * T_MS, outbox);
+    votes_begin_campaign(&server->raft, &election, CAMPAIGN_PRE_VOTE, 2 * T_MS, outbox);
     outbox_send_all(outbox, &transport);
     say_debug();
     elections_count(server, &election, &no);

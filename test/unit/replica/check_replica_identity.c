@@ -2,6 +2,8 @@
  * check_trust.c's, who is told is check_roles_identity.c's. */
 #include "server/replica/identity.h"
 
+#include "server/replica/elections.h"
+#include "server/rules/peer_identity.h"
 #include "test/unit/support/server_unit.h"
 
 #define METADATA "write metadata, sync metadata, write metadata, sync metadata"
@@ -86,31 +88,34 @@ START_TEST(identity_handle_hello__a_disk_that_fails_stops_the_server)
 }
 END_TEST
 
-START_TEST(identity_handle_vote__of_one_that_is_recognised_costs_nothing)
+START_TEST(elections_count__a_vote_of_one_that_is_recognised_costs_nothing)
 {
     begin("1");
     hello(5, 3);
     tape[0] = '\0';
     struct message vote = {.kind = MESSAGE_REQUEST_VOTE_REPLY, .from = 2, .to = 1, .term = 1};
-    identity_handle_vote(server, &vote);
+    struct election election = {0};
+    elections_count(server, &election, &vote);
     CK_TAPE("");
     ck_assert_str_eq(said, "");
     end();
 }
 END_TEST
 
-START_TEST(identity_handle_acknowledgement__who_lost_entries_is_named_once)
+START_TEST(identity_carry_out__who_lost_entries_is_named_once)
 {
     begin("1");
     hello(5, 3);
     said[0] = tape[0] = '\0';
     struct progress progress = {.id = 2, .lost_acked = true};
     struct append_reply reply = {0};
-    identity_handle_acknowledgement(server, &progress, &reply);
+    struct meeting meeting = identity_take_acknowledgement(&server->raft, &progress, &reply);
+    identity_carry_out(server, 2, &meeting);
     CK_SAID("server 2 has an identity mismatch: ");
     CK_TAPE(PEERS);
     said[0] = '\0';
-    identity_handle_acknowledgement(server, &progress, &reply);
+    meeting = identity_take_acknowledgement(&server->raft, &progress, &reply);
+    identity_carry_out(server, 2, &meeting);
     ck_assert_str_eq(said, "");
     CK_TAPE("");
     end();

@@ -2,6 +2,7 @@
  * check_replication.c's and check_install_leader.c's. */
 #include "server/rules/replicate.h"
 
+#include "server/rules/extensions.h"
 #include "server/rules/install.h"
 #include "test/unit/support/roles_unit.h"
 
@@ -148,10 +149,10 @@ START_TEST(replicate_take_reply__counts_toward_the_commit)
     CK_STAGED("early append>2:3-3, early append>3:3-3");
     log_saved(&raft.log, 3);
     struct message reply = acceptance_of(9, 3);
-    ck_assert_ptr_null(replicate_take_reply(&raft, &leadership, &reply, T_BEGIN));
+    ck_assert(!replicate_take_reply(&raft, &leadership, &reply, T_BEGIN).changed);
     ck_assert(!commit_advance(&raft, &leadership));
     reply.from = 3;
-    ck_assert_ptr_eq(replicate_take_reply(&raft, &leadership, &reply, T_BEGIN), peer(3));
+    ck_assert(!replicate_take_reply(&raft, &leadership, &reply, T_BEGIN).changed);
     ck_assert(commit_advance(&raft, &leadership));
     ck_assert_uint_eq(raft.commit_index, 3);
     release();
@@ -176,19 +177,20 @@ END_TEST
 
 /* ---- connections ---- */
 
-START_TEST(replicate_peer_connected__what_was_on_its_way_is_sent_again)
+START_TEST(role_peer_connected__what_was_on_its_way_is_sent_again)
 {
+    const struct role role = {RAFT_LEADER, .leadership = &leadership};
     lead(3, "1 1", 2);
     catch_up(2);
     catch_up(3);
     append_commands(1);
     replicate_now(T_BEGIN);
     CK_STAGED("early append>2:4-4, early append>3:4-4");
-    replicate_peer_disconnected(&leadership, 2);
-    replicate_peer_disconnected(&leadership, 9);
+    role_peer_disconnected(&raft, &role, 2, NULL, T_BEGIN);
+    role_peer_disconnected(&raft, &role, 9, NULL, T_BEGIN);
     ck_assert(peer(2)->gone && !peer(3)->gone);
-    replicate_peer_connected(&raft, &leadership, 9);
-    replicate_peer_connected(&raft, &leadership, 2);
+    role_peer_connected(&raft, &role, 9, T_BEGIN, &outbox);
+    role_peer_connected(&raft, &role, 2, T_BEGIN, &outbox);
     replicate_now(T_BEGIN);
     CK_STAGED("early append>2:4-4");
     release();

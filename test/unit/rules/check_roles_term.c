@@ -4,43 +4,25 @@
 
 #include "test/unit/support/roles_unit.h"
 
-static enum term_verdict look(enum message_kind kind, u64 term, bool hears_leader)
+static void refuse(enum message_kind kind, u64 term)
 {
     struct message message = {.kind = kind, .from = 2, .to = 1, .term = term, .call = 5};
-    return term_check(&raft, &message, hears_leader, &outbox);
+    term_refuse(&raft, &message, &outbox);
 }
 
-START_TEST(term_check__a_stale_request_is_refused_and_a_stale_reply_dropped)
+START_TEST(term_refuse__a_request_is_refused_and_a_reply_dropped)
 {
     raft_of(&raft, 3, 1, "1 1 4");
-    ck_assert_int_eq(look(MESSAGE_APPEND_ENTRIES, 3, false), TERM_STALE);
+    refuse(MESSAGE_APPEND_ENTRIES, 3);
     CK_STAGED("append-reply>2");
     ck_assert_uint_eq(newest.term, 4);
     ck_assert_uint_eq(newest.call, 5);
-    ck_assert_int_eq(look(MESSAGE_APPEND_ENTRIES_REPLY, 3, false), TERM_STALE);
-    ck_assert_int_eq(look(MESSAGE_TIMEOUT_NOW, 3, false), TERM_STALE);
-    CK_STAGED("");
-    release();
-}
-END_TEST
-
-START_TEST(term_check__a_newer_term_is_the_callers_to_adopt)
-{
-    raft_of(&raft, 3, 1, "1 1 4");
-    ck_assert_int_eq(look(MESSAGE_APPEND_ENTRIES, 4, true), TERM_CURRENT);
-    ck_assert_int_eq(look(MESSAGE_APPEND_ENTRIES, 5, true), TERM_NEWER);
-    CK_STAGED("");
-    ck_assert_uint_eq(raft.current_term, 4);
-    release();
-}
-END_TEST
-
-START_TEST(term_check__who_hears_a_leader_refuses_candidates)
-{
-    raft_of(&raft, 3, 1, "1 1 4");
-    ck_assert_int_eq(look(MESSAGE_REQUEST_VOTE, 5, true), TERM_IGNORE);
+    refuse(MESSAGE_REQUEST_VOTE, 5);
     CK_STAGED("vote-reply>2");
     ck_assert(!newest.as.vote_reply.granted);
+    refuse(MESSAGE_APPEND_ENTRIES_REPLY, 3);
+    refuse(MESSAGE_TIMEOUT_NOW, 3);
+    CK_STAGED("");
     release();
 }
 END_TEST

@@ -67,7 +67,7 @@ START_TEST(votes_begin_campaign__asks_whether_it_would_win)
     raft_of(&raft, 3, 1, "1 1");
     raft.leader = 3;
     raft.leader_heard_ns = 5;
-    votes_begin_campaign(&raft, &election, false, T_MS, &outbox);
+    votes_begin_campaign(&raft, &election, CAMPAIGN_PRE_VOTE, T_MS, &outbox);
     ck_assert_uint_eq(raft.leader, SERVER_NONE);
     ck_assert_uint_eq(raft.leader_heard_ns, 0);
     ck_assert_uint_eq(raft.current_term, 1);
@@ -82,23 +82,21 @@ END_TEST
 START_TEST(votes_begin_campaign__leadership_that_was_handed_over_is_sought_at_once)
 {
     raft_of(&raft, 3, 1, "1 1");
-    votes_begin_campaign(&raft, &election, true, T_MS, &outbox);
+    votes_begin_campaign(&raft, &election, CAMPAIGN_FORCED, T_MS, &outbox);
     ck_assert_uint_eq(raft.current_term, 2);
     ck_assert_uint_eq(raft.elections, 1);
     CK_STAGED("vote>2, vote>3");
     ck_assert(newest.as.vote_request.transfer);
-    votes_begin_campaign(&raft, &election, false, T_MS, &outbox);
+    votes_begin_campaign(&raft, &election, CAMPAIGN_PRE_VOTE, T_MS, &outbox);
     CK_STAGED("pre-vote>2, pre-vote>3");
     release();
 }
 END_TEST
 
-/* ---- votes_begin_election ---- */
-
-START_TEST(votes_begin_election__votes_for_itself_and_asks_the_others)
+START_TEST(votes_begin_campaign__an_election_votes_for_itself_and_asks_the_others)
 {
     raft_of(&raft, 3, 1, "1 1");
-    votes_begin_election(&raft, &election, &outbox);
+    votes_begin_campaign(&raft, &election, CAMPAIGN_ELECTION, T_MS, &outbox);
     ck_assert_uint_eq(raft.current_term, 2);
     ck_assert_uint_eq(raft.voted_for, 1);
     ck_assert(raft.metadata_unsaved);
@@ -116,7 +114,7 @@ END_TEST
 START_TEST(votes_request_again__only_who_has_not_answered)
 {
     raft_of(&raft, 3, 1, "1 1");
-    votes_begin_election(&raft, &election, &outbox);
+    votes_begin_campaign(&raft, &election, CAMPAIGN_ELECTION, T_MS, &outbox);
     CK_STAGED("vote>2, vote>3");
     votes_request_again(&raft, &election, 2, &outbox);
     CK_STAGED("vote>2");
@@ -135,7 +133,7 @@ END_TEST
 START_TEST(votes_count__is_news_once)
 {
     raft_of(&raft, 3, 1, "1 1");
-    votes_begin_election(&raft, &election, &outbox);
+    votes_begin_campaign(&raft, &election, CAMPAIGN_ELECTION, T_MS, &outbox);
     CK_STAGED("vote>2, vote>3");
     struct message yes = answer_of(3, MESSAGE_REQUEST_VOTE_REPLY, true);
     ck_assert(!election_is_won(&raft));

@@ -60,7 +60,7 @@ static struct step_event event_of(enum step_event_kind kind, struct message *mes
     else if (kind == ON_CONNECTED || kind == ON_CONNECTION_LOST)
         event.as.peer = 2;
     else if (kind == ON_CAMPAIGN)
-        event.as.campaign = (struct step_campaign){false, "ordered"};
+        event.as.campaign = to_candidate(CAMPAIGN_PRE_VOTE, "ordered");
     else if (kind == ON_STOP)
         event.as.why = "told to";
     else if (kind == ON_ROOM)
@@ -293,7 +293,8 @@ START_TEST(step__leadership_is_taken_over_without_a_pre_vote)
     ck_story(tell_message(&f, order), ""); /* not the leader's */
     order.from = 2;
     ck_story(tell_message(&f, order), "TakeOver");
-    struct step_event campaign = {.kind = ON_CAMPAIGN, .as.campaign = {true, "handed over"}};
+    struct step_event campaign = {.kind = ON_CAMPAIGN,
+                                  .as.campaign = to_candidate(CAMPAIGN_FORCED, "handed over")};
     ck_story(tell(&f, campaign), "Transition(candidate: handed over); StateStore(term 3, vote 1)");
     ck_story(tell_persisted(&f), "Send(VoteReq to 2, term 3, handed over); "
                                  "Send(VoteReq to 3, term 3, handed over)");

@@ -264,8 +264,9 @@ static const char *timeout_now(void)
 }
 static const char *campaign(void)
 {
-    return tell(&f, (struct step_event){.kind = ON_CAMPAIGN,
-                                        .as.campaign = {false, "an election was ordered"}});
+    return tell(&f, (struct step_event){
+                        .kind = ON_CAMPAIGN,
+                        .as.campaign = to_candidate(CAMPAIGN_PRE_VOTE, "an election was ordered")});
 }
 static const char *connected(void)
 {

@@ -418,14 +418,6 @@ UNIT_HELPER void post(struct mail *mail)
     ck_assert(mail_post(server_slot(server), mail));
 }
 
-/* As the loop before leaves an order to campaign: read, and put back. */
-UNIT_HELPER void put_back_order(void)
-{
-    struct mail *mail = mail_create(MAIL_CAMPAIGN);
-    mail->opened = true;
-    mail_pile_put_back(&server->pile, mail);
-}
-
 UNIT_HELPER void tell(enum mail_kind kind, server_id peer)
 {
     struct mail *mail = mail_create(kind);

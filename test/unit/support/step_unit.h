@@ -140,6 +140,8 @@ UNIT_HELPER void describe_action(struct buffer *to, const struct step_action *ac
         describe_answer(to, &action->as.answer);
         return;
     case DO_HAND_OVER:
+        if (action->as.hand_over.why_begun != NULL)
+            buffer_append_format(to, "(%s)", action->as.hand_over.why_begun);
         if (action->as.hand_over.verdict == TRANSFER_GIVEN_UP)
             buffer_append_format(to, "(%s: %u)", transfer_word(action->as.hand_over.result),
                                  action->as.hand_over.who);
@@ -151,7 +153,6 @@ UNIT_HELPER void describe_action(struct buffer *to, const struct step_action *ac
     case DO_TELL_ELECTION:
         buffer_append_format(to, "(%s)", action->as.news.why);
         return;
-    case DO_TELL:
     case DO_HALT:
         buffer_append_format(to, "(%s)", action->as.words.why);
         return;

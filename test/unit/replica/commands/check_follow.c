@@ -1,12 +1,9 @@
-/* check_follow.c - a follower's clients, and its leader's messages. What a FORWARD is, is
+/* check_follow.c - a follower's clients. What a FORWARD is, is
  * check_forward.c's. */
 #include "server/replica/commands/follow.h"
 
 #include "test/unit/support/server_unit.h"
 
-static const struct entry_id last = {1, 2}; /* of "1 1" */
-
-static struct forwarding forwarding;
 static u64 serial;
 
 /* Server 2 leads, if it is not said to be nobody. */
@@ -14,13 +11,12 @@ static void begin_following(server_id leader)
 {
     begin("1 1");
     server->raft.leader = leader;
-    forwarding_init(&forwarding, &server->taker);
     serial = 0;
 }
 
 static void end_following(void)
 {
-    follow_forwarding_lost(server, &forwarding);
+    follow_forwarding_lost(server);
     end();
 }
 
@@ -32,12 +28,12 @@ static struct command *numbered(struct command *command)
 
 static void take(char client, enum command_class class, u64 slot, const char *body)
 {
-    follow_take_command(server, &forwarding, numbered(command_of(client, class, slot, body)));
+    follow_take_command(server, numbered(command_of(client, class, slot, body)));
 }
 
 static void forward(u64 now_ns)
 {
-    follow_forward(server, &forwarding, now_ns);
+    follow_forward(server, now_ns);
     outbox_send_all(&server->outbox, &transport);
 }
 
@@ -55,62 +51,8 @@ static struct message reply_of(server_id from, enum forward_result result)
 
 static void replied(struct message reply)
 {
-    follow_take_forward_reply(server, &forwarding, &reply);
+    follow_take_forward_reply(server, &reply);
 }
-
-/* ---- follow_take_entries ---- */
-
-START_TEST(follow_take_entries__the_reply_waits_for_the_disk)
-{
-    const char *why;
-    begin_following(SERVER_NONE);
-    struct message request = append_of(2, 1, last, "1 1", 1);
-    ck_assert(follow_take_entries(server, &request, T_MS, &why));
-    message_release(&request);
-    ck_assert_str_eq(terms_of(&server->raft.log), "1 1 1 1");
-    ck_assert_uint_eq(server->raft.leader, 2);
-    outbox_send_early(&server->outbox, &transport);
-    CK_TAPE("");
-    outbox_send_all(&server->outbox, &transport);
-    CK_TAPE("send append-reply>2");
-    ck_assert_int_eq(newest(MESSAGE_APPEND_ENTRIES_REPLY)->as.append_reply.result, APPEND_ACCEPTED);
-    end_following();
-}
-END_TEST
-
-/* The log's next segment is not there yet: the leader sends it again. */
-START_TEST(follow_take_entries__more_than_the_disk_takes_is_refused)
-{
-    const char *why;
-    static char large[40000];
-    begin_following(SERVER_NONE);
-    memset(large, 'l', sizeof(large) - 1);
-    struct entry entry = command_entry(1, large);
-    (void)log_append(&server->raft.log, &entry, NULL, 0);
-    (void)log_append(&server->raft.log, &entry, NULL, 0); /* what waits to be saved fills it */
-    struct message request = append_of(2, 1, log_last(&server->raft.log), "1", 1);
-    ck_assert(follow_take_entries(server, &request, T_MS, &why));
-    message_release(&request);
-    ck_assert_str_eq(terms_of(&server->raft.log), "1 1 1 1");
-    outbox_send_all(&server->outbox, &transport);
-    ck_assert_int_eq(newest(MESSAGE_APPEND_ENTRIES_REPLY)->as.append_reply.result,
-                     APPEND_REFUSED_SPACE);
-    end_following();
-}
-END_TEST
-
-START_TEST(follow_take_entries__a_second_leader_breaks_the_protocol)
-{
-    const char *why = "";
-    begin_following(2);
-    struct message request = append_of(3, 1, last, "1", 1);
-    ck_assert(!follow_take_entries(server, &request, T_MS, &why));
-    message_release(&request);
-    ck_assert_str_ne(why, "");
-    ck_assert(outbox_is_empty(&server->outbox));
-    end_following();
-}
-END_TEST
 
 /* ---- follow_take_command, follow_forward ---- */
 
@@ -132,7 +74,7 @@ START_TEST(follow_take_command__who_asks_for_redirects_is_sent_to_the_leader)
     begin_following(3);
     struct command *command = numbered(command_of('A', COMMAND_WRITE, 1, "w1"));
     command->may_redirect = true;
-    follow_take_command(server, &forwarding, command);
+    follow_take_command(server, command);
     CK_TAPE("redirect A1>3");
     end_following();
 }
@@ -142,7 +84,7 @@ START_TEST(follow_take_command__what_asks_this_very_server_is_answered)
 {
     begin_following(2);
     take('A', COMMAND_RESET_STATISTICS, 1, "");
-    follow_take_command(server, &forwarding, order_of('A', 2, 3));
+    follow_take_command(server, order_of('A', 2, 3));
     CK_TAPE("answer A1:+OK, answer A2:-ERR this server is not the leader: send");
     end_following();
 }
@@ -159,17 +101,17 @@ START_TEST(follow_take_command__a_change_of_the_members_goes_to_the_leader)
         command->owner = &clients[0];
         command->slot = level;
         command->serial = ++serial;
-        follow_take_command(server, &forwarding, command);
+        follow_take_command(server, command);
     }
     server->raft.configuration.feature = FEATURE_MEMBERSHIP;
     ck_assert_ptr_nonnull(strstr(tape, "this server is not the leader"));
-    ck_assert_uint_eq(forwarding.writes.count, 1);
+    ck_assert_uint_eq(server->forwarding.writes.count, 1);
     forward(T_MS);
     const struct message *message = newest(MESSAGE_FORWARD);
     ck_assert_uint_eq(message->as.forward_request.first_write, serial);
     /* It is not given twice. */
     tape[0] = '\0';
-    follow_forwarding_lost(server, &forwarding);
+    follow_forwarding_lost(server);
     ck_assert_ptr_nonnull(strstr(tape, "-TIMEOUT outcome unknown"));
     end_following();
 }
@@ -181,7 +123,7 @@ START_TEST(follow_take_command__waits_for_a_leader_to_be_known)
     take('A', COMMAND_WRITE, 1, "w1");
     struct command *command = numbered(command_of('B', COMMAND_READ, 1, "r1"));
     command->may_redirect = true;
-    follow_take_command(server, &forwarding, command);
+    follow_take_command(server, command);
     forward(T_MS);
     CK_TAPE("");
     ck_assert_uint_eq(server->parked.count, 2);
@@ -334,7 +276,7 @@ START_TEST(follow_forwarding_lost__writes_have_an_unknown_outcome_and_reads_go_a
     forward(T_MS);
     take('A', COMMAND_WRITE, 2, "w2"); /* is in no message yet */
     tape[0] = '\0';
-    follow_forwarding_lost(server, &forwarding);
+    follow_forwarding_lost(server);
     CK_TAPE("answer A1:-TIMEOUT outcome unknown: the command ma");
     forward(T_MS);
     CK_TAPE("send forward>2:w2, send forward>2:r1");
@@ -348,7 +290,7 @@ START_TEST(follow_forward_unsent__has_had_no_effect)
     take('A', COMMAND_WRITE, 1, "w1");
     forward(T_MS);
     tape[0] = '\0';
-    follow_forward_unsent(server, &forwarding, newest(MESSAGE_FORWARD)->call);
+    follow_forward_unsent(server, newest(MESSAGE_FORWARD)->call);
     CK_TAPE("");
     ck_assert_uint_eq(server->parked.count, 1);
     forward(T_MS);
@@ -364,13 +306,13 @@ START_TEST(follow_forward__nothing_while_it_is_about_to_take_over)
     take('A', COMMAND_WRITE, 1, "one");
     forward(T_MS);
     CK_TAPE("send forward>2:one");
-    forwarding_close(&forwarding, &server->raft, T_MS);
+    forwarding_close(&server->forwarding, &server->raft, T_MS);
     take('A', COMMAND_WRITE, 2, "two");
     forward(2 * T_MS);
     CK_TAPE("");
     ck_assert_uint_eq(server->parked.count, 1);
     replied(reply_of(2, FORWARD_NOT_LEADER));
-    ck_assert(forwarding_settle(&forwarding, 0));
+    ck_assert(forwarding_settle(&server->forwarding, 0));
     ck_assert_uint_eq(server->parked.count, 2);
     ck_assert_uint_eq(server->parked.first->serial, 1);
     end_following();
