@@ -17,6 +17,8 @@ static void end_state(struct dispatch *dispatch, struct next_state next)
         follow_end(server, next.state, dispatch->now_ns);
         return;
     case RAFT_CANDIDATE:
+        if (next.state != RAFT_CANDIDATE)
+            dispatch->election = (struct election){0};
         return;
     case RAFT_LEADER:
         lead_stop(server, &dispatch->lead);
@@ -59,7 +61,7 @@ bool dispatch_count_votes(struct dispatch *dispatch)
 {
     const struct raft *raft = &dispatch->server->raft;
     const struct election *election = &dispatch->election;
-    if (election_is_won(raft)) /* [Candidates 2, §5.2] */
+    if (election_is_won(raft, election)) /* [Candidates 2, §5.2] */
         dispatch_become(dispatch, unless_log_is_full(raft, to_leader("a quorum voted for it")));
     else if (election_would_win(raft, election))
         dispatch_become(dispatch, to_candidate(CAMPAIGN_ELECTION, "a quorum would vote for it"));

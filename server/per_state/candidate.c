@@ -31,7 +31,7 @@ struct next_state candidate_try(struct server *server, struct election *election
     const struct role role = {RAFT_CANDIDATE, .deadline_ns = &deadline_ns, .election = election};
     for (;;) {
         /* [Candidates 2, §5.2] If votes are received from a majority, become leader. */
-        if (!raft->metadata_unsaved && election_is_won(raft))
+        if (!raft->metadata_unsaved && election_is_won(raft, election))
             return unless_log_is_full(raft, to_leader("a quorum voted for it"));
         if (election_would_win(raft, election))
             return to_candidate(CAMPAIGN_ELECTION, "a quorum would vote for it");

@@ -79,18 +79,6 @@ bool configuration_has_removed(const struct configuration *configuration, server
            configuration_position(configuration, id) < 0;
 }
 
-member_set configuration_map_set(member_set set, const struct configuration *from,
-                                 const struct configuration *to)
-{
-    member_set mapped = 0;
-    for (u32 p = 0; p < from->count; p++) {
-        int position = (set >> p & 1) != 0 ? configuration_position(to, from->members[p].id) : -1;
-        if (position >= 0)
-            mapped |= (member_set)1 << position;
-    }
-    return mapped;
-}
-
 /* ---- quorums ---- */
 
 /* __builtin_popcount is a library call on baseline x86-64, and this runs for every reply. */

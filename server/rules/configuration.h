@@ -132,11 +132,6 @@ void configuration_use_id(struct configuration *configuration, server_id id);
 /* Whether it was a member, and is none any more. */
 bool configuration_has_removed(const struct configuration *configuration, server_id id);
 
-/* The same servers, as a set of positions in another configuration; who is no member there is left
- * out. Positions do not survive a change of the members. */
-member_set configuration_map_set(member_set set, const struct configuration *from,
-                                 const struct configuration *to);
-
 /* Whether the servers in `set` are a majority of the voters, of both sets during a change. False
  * for an empty configuration. */
 bool quorum(const struct configuration *configuration, member_set set);

@@ -87,12 +87,28 @@ void election_answer_vote(struct raft *raft, const struct message *request, bool
     }
 }
 
-/* None where the newest configuration does not have it: its vote counts only in sets that contain
- * it. */
-static member_set own_bit(const struct raft *raft)
+/* A voter counts only while the newest configuration contains it. So does the candidate itself. */
+static member_set positions_of(const struct raft *raft, const struct voters *voters)
 {
-    int position = configuration_position(&raft->configuration, raft->self);
-    return position >= 0 ? (member_set)1 << position : 0;
+    member_set positions = 0;
+    for (u32 i = 0; i < voters->count; i++) {
+        int position = configuration_position(&raft->configuration, voters->ids[i]);
+        positions |= position >= 0 ? (member_set)1 << position : 0;
+    }
+    return positions;
+}
+
+/* Adds a member once. Former members are dropped, so there is always space. */
+static void add_voter(const struct raft *raft, struct voters *voters, server_id member)
+{
+    u32 kept = 0;
+    for (u32 i = 0; i < voters->count; i++) {
+        server_id id = voters->ids[i];
+        if (id != member && configuration_position(&raft->configuration, id) >= 0)
+            voters->ids[kept++] = id;
+    }
+    voters->ids[kept] = member;
+    voters->count = kept + 1;
 }
 
 /* Too old to count is what a voter has said so many longest timeouts ago. */
@@ -100,20 +116,20 @@ enum { PRE_VOTES_TIMEOUTS = 2 };
 
 void election_begin_pre_vote(struct raft *raft, struct election *election, u64 now_ns)
 {
-    struct ballot *ballot = &raft->ballot;
     /* A server that never had a peer has promised nothing, whatever it assumes after a start. The
      * last voter of a cluster that shrank is bound: the removed leader may still hold a lease. */
     bool always_alone = raft->configuration.count == 1 && raft->configuration.ended.change == 0;
-    *election = (struct election){.first_call = raft->next_call,
-                                  .pre_vote = true,
-                                  .is_bound = raft_is_bound(raft, now_ns) && !always_alone};
-    ballot->refused = 0;
-    if (ballot->pre_votes_ns != 0 &&
-        now_ns < ballot->pre_votes_ns + PRE_VOTES_TIMEOUTS * raft->election_timeout_ns_max)
+    election->first_call = raft->next_call;
+    election->pre_vote = true;
+    election->transfer = false;
+    election->is_bound = raft_is_bound(raft, now_ns) && !always_alone;
+    election->refused.count = 0;
+    if (election->pre_votes_ns != 0 &&
+        now_ns < election->pre_votes_ns + PRE_VOTES_TIMEOUTS * raft->election_timeout_ns_max)
         return;
-    ballot->pre_votes = own_bit(raft);
-    ballot->pre_votes_call = raft->next_call;
-    ballot->pre_votes_ns = now_ns;
+    election->pre_votes = (struct voters){1, {raft->self}};
+    election->pre_votes_call = raft->next_call;
+    election->pre_votes_ns = now_ns;
 }
 
 /* [Candidates 1, §5.2] The messages that follow are the caller's to send. */
@@ -124,9 +140,11 @@ void election_begin(struct raft *raft, struct election *election, bool transfer)
     raft->voted_for = raft->self;
     raft->campaigns++;
     raft->elections++;
-    raft->ballot = (struct ballot){
-        .term = raft->current_term, .votes = own_bit(raft), .votes_call = raft->next_call};
-    *election = (struct election){.first_call = raft->next_call, .transfer = transfer};
+    *election = (struct election){.first_call = raft->next_call,
+                                  .transfer = transfer,
+                                  .term = raft->current_term,
+                                  .votes = {1, {raft->self}},
+                                  .votes_call = raft->next_call};
 }
 
 void election_request(struct raft *raft, const struct election *election, server_id to,
@@ -143,14 +161,14 @@ void election_request(struct raft *raft, const struct election *election, server
 /* Who has said yes to what it asks now. */
 static member_set granted(const struct raft *raft, const struct election *election)
 {
-    return election->pre_vote ? raft->ballot.pre_votes : raft->ballot.votes;
+    return positions_of(raft, election->pre_vote ? &election->pre_votes : &election->votes);
 }
 
 bool election_asks(const struct raft *raft, const struct election *election, server_id id)
 {
     const struct configuration *configuration = &raft->configuration;
     int position = configuration_position(configuration, id);
-    member_set answered = granted(raft, election) | raft->ballot.refused;
+    member_set answered = granted(raft, election) | positions_of(raft, &election->refused);
     return position >= 0 && id != raft->self && configuration_is_voter(configuration, id) &&
            trust_counts(raft, id) && (answered >> position & 1) == 0;
 }
@@ -158,31 +176,28 @@ bool election_asks(const struct raft *raft, const struct election *election, ser
 /* [Candidates 2, §5.2] The votes of which a majority makes a leader. */
 void election_count(struct raft *raft, struct election *election, const struct message *reply)
 {
-    struct ballot *ballot = &raft->ballot;
     int position = configuration_position(&raft->configuration, reply->from);
     bool pre_vote = reply->kind == MESSAGE_PRE_VOTE_REPLY;
     if (position < 0 || (!pre_vote && reply->kind != MESSAGE_REQUEST_VOTE_REPLY))
         return;
-    member_set bit = (member_set)1 << position;
     if (!reply->as.vote_reply.granted) {
         /* What was refused before may be granted now: an earlier try's refusal says nothing. */
         if (pre_vote == election->pre_vote && reply->call >= election->first_call)
-            ballot->refused |= bit;
+            add_voter(raft, &election->refused, reply->from);
     } else if (!trust_counts(raft, reply->from)) {
         return; /* or it would count once the original directory has returned */
     } else if (pre_vote) {
-        if (ballot->pre_votes_ns != 0 && reply->call >= ballot->pre_votes_call)
-            ballot->pre_votes |= bit;
-    } else if (ballot->term == raft->current_term && reply->call >= ballot->votes_call) {
-        ballot->votes |= bit;
+        if (election->pre_votes_ns != 0 && reply->call >= election->pre_votes_call)
+            add_voter(raft, &election->pre_votes, reply->from);
+    } else if (election->term == raft->current_term && reply->call >= election->votes_call) {
+        add_voter(raft, &election->votes, reply->from);
     }
 }
 
-bool election_is_won(const struct raft *raft)
+bool election_is_won(const struct raft *raft, const struct election *election)
 {
-    const struct ballot *ballot = &raft->ballot;
-    if (ballot->term != raft->current_term || raft->voted_for != raft->self ||
-        !trust_quorum(raft, ballot->votes))
+    if (election->term != raft->current_term || raft->voted_for != raft->self ||
+        !trust_quorum(raft, positions_of(raft, &election->votes)))
         return false;
     RULE("[Candidates 2, §5.2]");
     return true;
@@ -190,25 +205,30 @@ bool election_is_won(const struct raft *raft)
 
 bool election_would_win(const struct raft *raft, const struct election *election)
 {
-    return election->pre_vote && !election->is_bound && trust_quorum(raft, raft->ballot.pre_votes);
+    return election->pre_vote && !election->is_bound &&
+           trust_quorum(raft, positions_of(raft, &election->pre_votes));
 }
 
 bool election_is_lost(const struct raft *raft, const struct election *election)
 {
-    member_set may_still = (member_set) ~(raft->ballot.refused & ~granted(raft, election));
+    member_set may_still =
+        (member_set) ~(positions_of(raft, &election->refused) & ~granted(raft, election));
     return !trust_quorum(raft, may_still);
 }
 
 /* ---- for people ---- */
 
-static member_set votes_of_kind(const struct raft *raft, const struct message *reply)
+static member_set votes_of_kind(const struct raft *raft, const struct election *election,
+                                const struct message *reply)
 {
-    return reply->kind == MESSAGE_PRE_VOTE_REPLY ? raft->ballot.pre_votes : raft->ballot.votes;
+    bool pre_vote = reply->kind == MESSAGE_PRE_VOTE_REPLY;
+    return positions_of(raft, pre_vote ? &election->pre_votes : &election->votes);
 }
 
-member_set election_heard(const struct raft *raft, const struct message *reply)
+member_set election_heard(const struct raft *raft, const struct election *election,
+                          const struct message *reply)
 {
-    return votes_of_kind(raft, reply) | raft->ballot.refused;
+    return votes_of_kind(raft, election, reply) | positions_of(raft, &election->refused);
 }
 
 struct election_news election_counted(const struct raft *raft, const struct election *election,
@@ -224,7 +244,7 @@ struct election_news election_counted(const struct raft *raft, const struct elec
         if (!configuration_is_voter(configuration, configuration->members[position].id))
             continue;
         news.voters++;
-        news.votes += (votes_of_kind(raft, reply) >> position & 1) != 0;
+        news.votes += (votes_of_kind(raft, election, reply) >> position & 1) != 0;
     }
     return news;
 }

@@ -1,10 +1,7 @@
 /* election.h - votes: who gets one, and who has enough.
  *
- * Voters call the first part, in any state; a candidate holds a `struct election` for each try.
- * What the others grant is gathered in raft->ballot, over more than one try: a vote of the current
- * term makes a leader of that term whenever it comes, and a pre-vote counts for a while. So
- * elections work where a round trip takes longer than a try. Read beside the RequestVote box of
- * Figure 2 and "Candidates" under its rules. */
+ * Voters call the first part, in any state. A candidate holds one `struct election` for as long as
+ * it is a candidate. Read this next to the RequestVote box and "Candidates" in Figure 2. */
 #ifndef MAILRAFT_RULES_ELECTION_H
 #define MAILRAFT_RULES_ELECTION_H
 
@@ -64,16 +61,34 @@ enum campaign {
                           vote: for a transfer of leadership (thesis §3.10), or on request */
 };
 
-struct election {
-    u64 first_call; /* refusals of calls before this one belong to an earlier try */
-    bool pre_vote;  /* asks whether it would win, in the term after the current one */
-    bool transfer;  /* leadership was handed over: no pre-vote, stickiness put aside */
-    bool is_bound;  /* by a promise that it gave its leader: it must not vote for itself
-                       (read_lease.h) */
+/* Servers by ID: a snapshot may change the configuration, and so their positions, at any time. */
+struct voters {
+    u32 count;
+    server_id ids[SERVERS_MAX];
 };
 
-/* Begins a pre-vote: own yes is counted, the term stays. Of earlier tries it takes over who said
- * yes, unless a leader was heard since, the term changed, or they are too old. */
+/* All that a candidate knows of the votes. It is zero when a server becomes a candidate, and must
+ * not outlive that state: old votes could make it the leader of one term twice, or count among the
+ * fewer members that another leader of that term has left. */
+struct election {
+    /* The current attempt. */
+    u64 first_call; /* refusals of earlier calls belong to an earlier attempt */
+    bool pre_vote;  /* asks whether it would win the next term */
+    bool transfer;  /* CAMPAIGN_FORCED */
+    bool is_bound;  /* it has promised its leader not to vote yet, even for itself (read_lease.h) */
+    struct voters refused;
+
+    /* Grants outlast an attempt, so that elections succeed even if a round trip takes longer. */
+    u64 term;                /* in which this candidate voted for itself; 0: it has not */
+    struct voters votes;     /* for that term, its own included */
+    u64 votes_call;          /* the first call that asked for them */
+    struct voters pre_votes; /* for the term after current_term */
+    u64 pre_votes_call;      /* the first call that asked for them */
+    u64 pre_votes_ns;        /* when that was; 0: there are none */
+};
+
+/* Begins a pre-vote: its own yes is counted, and the term stays. The grants of earlier attempts are
+ * kept unless they are too old. */
 void election_begin_pre_vote(struct raft *raft, struct election *election, u64 now_ns);
 
 /* [Candidates 1, §5.2] Begins an election: term + 1, vote for self, both unsaved. */
@@ -93,7 +108,7 @@ void election_count(struct raft *raft, struct election *election, const struct m
 
 /* [Candidates 2, §5.2] Whether a quorum's votes make this server the leader of the current term, be
  * it in this try or in an earlier one. (Its own must be on the disk: metadata_unsaved.) */
-bool election_is_won(const struct raft *raft);
+bool election_is_won(const struct raft *raft, const struct election *election);
 
 /* Whether a quorum would vote for it, so that the pre-vote is over. */
 bool election_would_win(const struct raft *raft, const struct election *election);
@@ -128,7 +143,8 @@ struct election_news {
 };
 
 /* Whose answers to requests of this answer's kind count so far: election_count changes that. */
-member_set election_heard(const struct raft *raft, const struct message *reply);
+member_set election_heard(const struct raft *raft, const struct election *election,
+                          const struct message *reply);
 /* The news of an answer that election_count has taken in. */
 struct election_news election_counted(const struct raft *raft, const struct election *election,
                                       const struct message *reply);

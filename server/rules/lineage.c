@@ -85,15 +85,10 @@ static void keep(struct raft *raft)
     lineage->earlier[lineage->count++] = raft->configuration;
 }
 
-/* The one place where the configuration in force becomes another. Sets of positions must follow. (A
- * leader's are in its leadership: leadership_follow_members.) */
+/* The one place where the configuration in force becomes another. (A leader's positions follow in
+ * leadership_follow_members.) */
 static void put(struct raft *raft, const struct configuration *configuration)
 {
-    struct ballot *ballot = &raft->ballot;
-    const struct configuration *before = &raft->configuration;
-    ballot->votes = configuration_map_set(ballot->votes, before, configuration);
-    ballot->pre_votes = configuration_map_set(ballot->pre_votes, before, configuration);
-    ballot->refused = configuration_map_set(ballot->refused, before, configuration);
     raft->configuration = *configuration;
     raft->configuration_complete = configuration_is_complete(configuration);
     trust_reconsider(raft);

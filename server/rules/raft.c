@@ -84,7 +84,6 @@ void adopt_term(struct raft *raft, u64 term)
     raft->relieved_ns = raft->leader != SERVER_NONE ? raft->leader_heard_ns : 0;
     raft->leader = SERVER_NONE;
     raft->leader_heard_ns = 0;
-    raft->ballot = (struct ballot){0};
     raft->metadata_unsaved = true;
 }
 
@@ -200,8 +199,6 @@ void raft_hear_leader(struct raft *raft, server_id leader, u64 now_ns)
     raft->leader_heard_ns = now_ns;
     raft->leader_gone_ns = 0;
     raft->campaigns = 0;
-    raft->ballot.pre_votes_ns = 0;
-    raft->ballot.term = 0;
 }
 
 struct entry_id raft_last_acked(const struct raft *raft)

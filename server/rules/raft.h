@@ -47,18 +47,6 @@ struct incoming_snapshot {
     u64 received;              /* bytes of it, from the beginning, that were taken */
 };
 
-/* What was answered to a candidate's requests. It outlives the single try (election.h): where a
- * round trip takes longer than a try, its answers come during the next one. */
-struct ballot {
-    u64 term;             /* the votes are for this server, in this term; 0: there are none */
-    member_set votes;     /* by position in the configuration, its own included */
-    u64 votes_call;       /* they answer calls from this one on */
-    member_set pre_votes; /* who would vote for it in the term after current_term */
-    u64 pre_votes_call;   /* the same */
-    u64 pre_votes_ns;     /* when the first of these tries began; 0: there are none */
-    member_set refused;   /* who has said no to what the present try asks */
-};
-
 enum {
     ROOM_TO_LEAD = 4096 /* bytes of records: whose disk has less could hardly take any command */
 };
@@ -122,7 +110,6 @@ struct raft {
 
     struct divergence divergence;
 
-    struct ballot ballot;
     u32 campaigns; /* terms that it has campaigned in since a leader was last heard */
     u64 elections; /* the same since its start */
 
@@ -229,9 +216,7 @@ bool raft_awaits_session(const struct raft *raft);
 /* Whether this write of the start's own clients, or a later one, has been executed. */
 bool raft_has_passed(const struct raft *raft, u64 serial);
 
-/* A message of the leader of current_term has come. Its own candidacy in that term is over for
- * good: votes for it that are still under way were too few among the members of then, and must not
- * count among fewer members, whom that leader may have left. */
+/* A message of the leader of current_term has come. */
 void raft_hear_leader(struct raft *raft, server_id leader, u64 now_ns);
 
 /* The last entry that this server's vote goes by: its log's, or what it has promised to hold. */

@@ -51,8 +51,6 @@ void leadership_begin(struct raft *raft, struct leadership *leadership, u64 now_
     raft->leader = raft->self;
     raft->leader_heard_ns = now_ns;
     raft->campaigns = 0;
-    /* They make a leader once: of one term's rounds there must be no second count. */
-    raft->ballot = (struct ballot){0};
     leadership->began_ns = now_ns;
     leadership->base_time_ns = log_time_at(&raft->log, raft->log.last_index);
     leadership->tick_index = 0;

@@ -49,9 +49,9 @@ void votes_request_again(struct raft *raft, const struct election *election, ser
 bool votes_count(struct raft *raft, struct election *election, const struct message *reply,
                  struct election_news *news)
 {
-    member_set before = election_heard(raft, reply);
+    member_set before = election_heard(raft, election, reply);
     election_count(raft, election, reply);
-    if (election_heard(raft, reply) == before)
+    if (election_heard(raft, election, reply) == before)
         return false; /* nobody waits for it any more */
     *news = election_counted(raft, election, reply);
     return true;

@@ -36,6 +36,8 @@ void step_become(struct step *step, struct next_state next)
 {
     if (!is_transition(next))
         return;
+    if (next.state != RAFT_CANDIDATE)
+        step->election = (struct election){0};
     if (step->state == RAFT_LEADER) {
         step->raft->leader = SERVER_NONE;
         step->raft->leader_heard_ns = 0;
@@ -57,7 +59,7 @@ void step_judge(struct step *step)
     const struct raft *raft = step->raft;
     const struct election *election = &step->election;
     /* [Candidates 2, §5.2] Its own vote counts only once it is on disk. */
-    if (!raft->metadata_unsaved && election_is_won(raft))
+    if (!raft->metadata_unsaved && election_is_won(raft, election))
         step_become(step, unless_log_is_full(raft, to_leader("a quorum voted for it")));
     else if (election_would_win(raft, election))
         step_become(step, to_candidate(CAMPAIGN_ELECTION, "a quorum would vote for it"));

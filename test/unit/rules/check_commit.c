@@ -150,7 +150,7 @@ static void end_figure_8(void)
 static bool wins(server_id id, const server_id *voters, u32 count)
 {
     struct raft *candidate = &servers[id];
-    struct election election;
+    struct election election = {0};
     election_begin(candidate, &election, false);
     for (u32 i = 0; i < count; i++) {
         struct raft *voter = &servers[voters[i]];
@@ -169,7 +169,7 @@ static bool wins(server_id id, const server_id *voters, u32 count)
         if (reply.term == candidate->current_term)
             election_count(candidate, &election, &reply);
     }
-    return election_is_won(candidate);
+    return election_is_won(candidate, &election);
 }
 
 #define WINS(id, ...)                          \

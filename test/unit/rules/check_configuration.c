@@ -289,14 +289,4 @@ START_TEST(configuration_remove__moves_the_sets_with_the_members)
 }
 END_TEST
 
-START_TEST(configuration_map_set__by_id)
-{
-    struct configuration from = voters_of(4);
-    struct configuration to = from;
-    configuration_remove(&to, 0);
-    ck_assert_uint_eq(configuration_map_set(0xb, &from, &to), 5);
-    ck_assert_uint_eq(configuration_map_set(5, &to, &from), 0xa);
-}
-END_TEST
-
 UNIT_MAIN("configuration")

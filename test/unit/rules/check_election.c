@@ -134,7 +134,7 @@ END_TEST
 START_TEST(election_answer_vote__a_candidate_has_voted_for_itself)
 {
     raft_of(&raft, 3, 1, "1");
-    struct election election;
+    struct election election = {0};
     election_begin(&raft, &election, false);
     ck_assert(!votes_for(2, raft.current_term, 1, 9));
     ck_assert_uint_eq(raft.voted_for, 1);
@@ -207,14 +207,14 @@ START_TEST(election_begin__next_term_and_own_vote_both_unsaved)
     raft_of(&raft, 3, 2, "1 4");
     raft.metadata_unsaved = false;
     raft.leader = 3;
-    struct election election;
+    struct election election = {0};
     election_begin(&raft, &election, false);
     ck_assert_uint_eq(raft.current_term, 5);
     ck_assert_uint_eq(raft.voted_for, 2);
     ck_assert(raft.metadata_unsaved);
     ck_assert_uint_eq(raft.leader, SERVER_NONE);
-    ck_assert_uint_eq(raft.ballot.votes, 2);
-    ck_assert_uint_eq(raft.ballot.refused, 0);
+    ck_assert(election.votes.count == 1 && election.votes.ids[0] == 2);
+    ck_assert_uint_eq(election.refused.count, 0);
     release();
 }
 END_TEST
@@ -224,13 +224,12 @@ START_TEST(election_begin__without_a_place_in_the_newest_set)
 {
     raft_of(&raft, 3, 1, "1 4");
     configuration_remove(&raft.configuration, 0);
-    struct election election;
+    struct election election = {0};
     election_begin(&raft, &election, false);
-    ck_assert_uint_eq(raft.ballot.votes, 0);
     count_answer(&election, 2, true);
-    ck_assert(!election_is_won(&raft));
+    ck_assert(!election_is_won(&raft, &election));
     count_answer(&election, 3, true);
-    ck_assert(election_is_won(&raft));
+    ck_assert(election_is_won(&raft, &election));
     release();
 }
 END_TEST
@@ -240,13 +239,13 @@ START_TEST(election_begin_pre_vote__changes_nothing)
     raft_of(&raft, 3, 2, "1 4");
     raft.metadata_unsaved = false;
     raft.voted_for = 3;
-    struct election election;
+    struct election election = {0};
     election_begin_pre_vote(&raft, &election, NOW);
     ck_assert_uint_eq(raft.current_term, 4);
     ck_assert_uint_eq(raft.voted_for, 3);
     ck_assert(!raft.metadata_unsaved);
     ck_assert(election.pre_vote);
-    ck_assert_uint_eq(raft.ballot.pre_votes, 2);
+    ck_assert(election.pre_votes.count == 1 && election.pre_votes.ids[0] == 2);
     release();
 }
 END_TEST
@@ -254,7 +253,7 @@ END_TEST
 START_TEST(election_request__carries_the_last_entry_and_the_right_term)
 {
     raft_of(&raft, 3, 2, "1 4 4");
-    struct election election;
+    struct election election = {0};
     struct message request;
     election_begin_pre_vote(&raft, &election, NOW);
     election_request(&raft, &election, 3, &request);
@@ -279,13 +278,13 @@ END_TEST
 START_TEST(election_is_won__with_a_majority_and_not_before)
 {
     raft_of(&raft, 5, 1, "1");
-    struct election election;
+    struct election election = {0};
     election_begin(&raft, &election, false);
-    ck_assert(!election_is_won(&raft));
+    ck_assert(!election_is_won(&raft, &election));
     count_answer(&election, 2, true);
-    ck_assert(!election_is_won(&raft));
+    ck_assert(!election_is_won(&raft, &election));
     count_answer(&election, 3, true);
-    ck_assert(election_is_won(&raft));
+    ck_assert(election_is_won(&raft, &election));
     release();
 }
 END_TEST
@@ -293,12 +292,12 @@ END_TEST
 START_TEST(election_is_won__an_even_cluster_needs_more_than_half)
 {
     raft_of(&raft, 4, 1, "1");
-    struct election election;
+    struct election election = {0};
     election_begin(&raft, &election, false);
     count_answer(&election, 2, true);
-    ck_assert(!election_is_won(&raft));
+    ck_assert(!election_is_won(&raft, &election));
     count_answer(&election, 4, true);
-    ck_assert(election_is_won(&raft));
+    ck_assert(election_is_won(&raft, &election));
     release();
 }
 END_TEST
@@ -306,12 +305,12 @@ END_TEST
 START_TEST(election_is_won__one_server_needs_nobody_else)
 {
     raft_of(&raft, 1, 1, "1");
-    struct election election;
+    struct election election = {0};
     election_begin_pre_vote(&raft, &election, NOW);
     ck_assert(election_would_win(&raft, &election));
-    ck_assert(!election_is_won(&raft));
+    ck_assert(!election_is_won(&raft, &election));
     election_begin(&raft, &election, false);
-    ck_assert(election_is_won(&raft));
+    ck_assert(election_is_won(&raft, &election));
     ck_assert(!election_is_lost(&raft, &election));
     /* Its own vote is a promise, too. */
     ck_assert(raft.metadata_unsaved);
@@ -324,13 +323,13 @@ START_TEST(election_is_won__a_change_needs_both_majorities)
     raft_of(&raft, 5, 1, "1");
     raft.configuration.voters_old = 0x07; /* 1 2 3 */
     raft.configuration.voters = 0x19;     /* 1 4 5 */
-    struct election election;
+    struct election election = {0};
     election_begin(&raft, &election, false);
     count_answer(&election, 2, true);
     count_answer(&election, 3, true);
-    ck_assert(!election_is_won(&raft));
+    ck_assert(!election_is_won(&raft, &election));
     count_answer(&election, 5, true);
-    ck_assert(election_is_won(&raft));
+    ck_assert(election_is_won(&raft, &election));
     release();
 }
 END_TEST
@@ -338,11 +337,28 @@ END_TEST
 START_TEST(election_count__repeated_votes_count_once)
 {
     raft_of(&raft, 5, 1, "1");
-    struct election election;
+    struct election election = {0};
     election_begin(&raft, &election, false);
     for (u32 i = 0; i < 4; i++)
         count_answer(&election, 2, true);
-    ck_assert(!election_is_won(&raft));
+    ck_assert(!election_is_won(&raft, &election));
+    release();
+}
+END_TEST
+
+/* A snapshot may replace the configuration while a server is a candidate. */
+START_TEST(election_count__votes_stay_with_their_voters)
+{
+    raft_of(&raft, 5, 5, "1");
+    struct election election = {0};
+    election_begin(&raft, &election, false);
+    count_answer(&election, 1, true);
+    configuration_remove(&raft.configuration, 0);
+    count_answer(&election, 3, true);
+    ck_assert(!election_is_won(&raft, &election));
+    ck_assert_uint_eq(election.votes.count, 2);
+    count_answer(&election, 2, true);
+    ck_assert(election_is_won(&raft, &election));
     release();
 }
 END_TEST
@@ -351,18 +367,18 @@ START_TEST(election_count__only_members_and_voters)
 {
     raft_of(&raft, 5, 1, "1");
     raft.configuration.voters = 0x07; /* 4 and 5 learn */
-    struct election election;
+    struct election election = {0};
     election_begin(&raft, &election, false);
     count_answer(&election, 4, true);
     count_answer(&election, 5, true);
     count_answer(&election, 9, true);
     count_answer(&election, SERVER_NONE, true);
-    ck_assert(!election_is_won(&raft));
+    ck_assert(!election_is_won(&raft, &election));
     count_answer(&election, 4, false);
     count_answer(&election, 9, false);
     ck_assert(!election_is_lost(&raft, &election));
     count_answer(&election, 3, true);
-    ck_assert(election_is_won(&raft));
+    ck_assert(election_is_won(&raft, &election));
     release();
 }
 END_TEST
@@ -370,7 +386,7 @@ END_TEST
 START_TEST(election_count__a_yes_to_the_pre_vote_is_no_vote)
 {
     raft_of(&raft, 3, 1, "1");
-    struct election election;
+    struct election election = {0};
     struct message asked;
     election_begin_pre_vote(&raft, &election, NOW);
     election_request(&raft, &election, 2, &asked);
@@ -378,7 +394,7 @@ START_TEST(election_count__a_yes_to_the_pre_vote_is_no_vote)
     struct message late = answer_of(&asked, 2, true);
     late.term = raft.current_term;
     election_count(&raft, &election, &late);
-    ck_assert(!election_is_won(&raft));
+    ck_assert(!election_is_won(&raft, &election));
     /* Nor the other way round. */
     election_request(&raft, &election, 2, &asked);
     election_begin_pre_vote(&raft, &election, NOW);
@@ -394,32 +410,25 @@ END_TEST
 START_TEST(election_count__votes_of_this_term_count_whenever_they_come)
 {
     raft_of(&raft, 3, 1, "1");
-    struct election election;
+    struct election election = {0};
     struct message asked;
     election_begin(&raft, &election, false);
     election_request(&raft, &election, 2, &asked);
     /* Time was up, and it asks whether it would win the next term. */
     election_begin_pre_vote(&raft, &election, NOW);
-    ck_assert(!election_is_won(&raft));
+    ck_assert(!election_is_won(&raft, &election));
     struct message vote = answer_of(&asked, 2, true);
     election_count(&raft, &election, &vote);
-    ck_assert(election_is_won(&raft));
+    ck_assert(election_is_won(&raft, &election));
     ck_assert(!election_would_win(&raft, &election));
-    /* They make it the leader once: a second leadership of one term would count its rounds again.
-     */
-    struct leadership leadership;
-    struct ballot ballot = raft.ballot;
-    leadership_begin(&raft, &leadership, NOW);
-    ck_assert(!election_is_won(&raft));
-    raft.ballot = ballot;
     /* In the next term none of them counts, be it its own or another's. */
     election_begin(&raft, &election, false);
-    ck_assert(!election_is_won(&raft));
+    ck_assert(!election_is_won(&raft, &election));
     election_count(&raft, &election, &vote);
-    ck_assert(!election_is_won(&raft));
+    ck_assert(!election_is_won(&raft, &election));
     adopt_term(&raft, raft.current_term + 1);
     raft.voted_for = 3;
-    ck_assert(!election_is_won(&raft));
+    ck_assert(!election_is_won(&raft, &election));
     release();
 }
 END_TEST
@@ -429,20 +438,14 @@ START_TEST(election_count__what_was_granted_to_an_earlier_pre_vote_counts_for_a_
     raft_of(&raft, 3, 1, "1");
     u64 old_ns = 2 * raft.election_timeout_ns_max;
     for (u32 what = 0; what < 4; what++) {
-        struct election election;
+        struct election election = {0};
         struct message asked;
-        raft.ballot = (struct ballot){0};
         election_begin_pre_vote(&raft, &election, NOW);
         election_request(&raft, &election, 2, &asked);
-        if (what == 1) { /* a leader was heard: of what was said before it nothing is left */
-            struct message heartbeat = {.kind = MESSAGE_APPEND_ENTRIES, .from = 3, .to = 1};
-            heartbeat.term = raft.current_term;
-            struct message reply;
-            const char *why;
-            ck_assert(append_entries(&raft, &heartbeat, MIB, NOW, &reply, &why));
-        } else if (what == 2) {
-            adopt_term(&raft, raft.current_term + 1);
-        }
+        if (what == 1) /* it was a follower meanwhile */
+            election = (struct election){0};
+        else if (what == 2)
+            election_begin(&raft, &election, false);
         election_begin_pre_vote(&raft, &election, what == 3 ? NOW + old_ns : NOW + old_ns - 1);
         struct message late = answer_of(&asked, 2, true);
         election_count(&raft, &election, &late);
@@ -455,14 +458,14 @@ END_TEST
 START_TEST(election_count__a_refusal_of_an_earlier_try_says_nothing)
 {
     raft_of(&raft, 3, 1, "1");
-    struct election election;
+    struct election election = {0};
     struct message asked;
     election_begin_pre_vote(&raft, &election, NOW);
     election_request(&raft, &election, 3, &asked);
     election_begin_pre_vote(&raft, &election, NOW);
     struct message late = answer_of(&asked, 3, false);
     election_count(&raft, &election, &late);
-    ck_assert_uint_eq(raft.ballot.refused, 0);
+    ck_assert_uint_eq(election.refused.count, 0);
     count_answer(&election, 2, true);
     ck_assert(election_would_win(&raft, &election));
     release();
@@ -485,7 +488,7 @@ START_TEST(election_timeout_ns__its_range_grows_with_elections_in_vain)
         }
         ck_assert_uint_le(latest_ns, NOW + ends[campaigns] * T_MS);
         ck_assert_uint_ge(latest_ns, NOW + ends[campaigns] * T_MS * 9 / 10);
-        struct election election;
+        struct election election = {0};
         election_begin(&raft, &election, false);
     }
     struct message heartbeat = {.kind = MESSAGE_APPEND_ENTRIES, .from = 3, .to = 1};
@@ -501,7 +504,7 @@ END_TEST
 START_TEST(election_is_lost__when_a_quorum_can_no_longer_be_reached)
 {
     raft_of(&raft, 5, 1, "1");
-    struct election election;
+    struct election election = {0};
     election_begin(&raft, &election, false);
     count_answer(&election, 2, false);
     count_answer(&election, 2, false);
@@ -509,7 +512,7 @@ START_TEST(election_is_lost__when_a_quorum_can_no_longer_be_reached)
     ck_assert(!election_is_lost(&raft, &election));
     count_answer(&election, 4, false);
     ck_assert(election_is_lost(&raft, &election));
-    ck_assert(!election_is_won(&raft));
+    ck_assert(!election_is_won(&raft, &election));
     release();
 }
 END_TEST
@@ -519,7 +522,7 @@ START_TEST(election_is_lost__one_refusing_majority_of_a_change_is_enough)
     raft_of(&raft, 5, 1, "1");
     raft.configuration.voters_old = 0x07;
     raft.configuration.voters = 0x19;
-    struct election election;
+    struct election election = {0};
     election_begin(&raft, &election, false);
     count_answer(&election, 4, false);
     ck_assert(!election_is_lost(&raft, &election));
@@ -532,13 +535,13 @@ END_TEST
 START_TEST(election_is_lost__a_vote_once_given_stays)
 {
     raft_of(&raft, 3, 1, "1");
-    struct election election;
+    struct election election = {0};
     election_begin(&raft, &election, false);
     count_answer(&election, 2, true);
     /* A refusal that was sent before the vote, and came after it. */
     count_answer(&election, 2, false);
     count_answer(&election, 3, false);
-    ck_assert(election_is_won(&raft));
+    ck_assert(election_is_won(&raft, &election));
     ck_assert(!election_is_lost(&raft, &election));
     release();
 }

@@ -169,21 +169,6 @@ START_TEST(lineage_replace__a_snapshots)
 }
 END_TEST
 
-/* Votes are remembered by position: they stay those of the servers that gave them. */
-START_TEST(lineage_replace__votes_keep_their_voters)
-{
-    begin("1");
-    raft.ballot = (struct ballot){.votes = 5, .pre_votes = 6, .refused = 4}; /* of 1 to 3 */
-    struct configuration changed = raft.configuration;
-    configuration_remove(&changed, 0);
-    lineage_replace(&raft, &changed, true);
-    ck_assert_uint_eq(raft.ballot.votes, 2);
-    ck_assert_uint_eq(raft.ballot.pre_votes, 3);
-    ck_assert_uint_eq(raft.ballot.refused, 2);
-    raft_deinit(&raft);
-}
-END_TEST
-
 /* A snapshot holds the configuration that was in force at its last entry. */
 START_TEST(lineage_at__each_one_until_it_is_applied)
 {

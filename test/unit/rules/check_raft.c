@@ -326,28 +326,4 @@ START_TEST(raft_state_word__names_each)
 }
 END_TEST
 
-/* A vote may be on its way until long after the election: of five, two are too few, but of three
- * that the term's leader has left they would be enough. */
-START_TEST(raft_hear_leader__votes_of_its_term_come_too_late)
-{
-    struct election election;
-    raft_of(&raft, 5, 1, "1 4");
-    election_begin(&raft, &election, false);
-    struct message request;
-    election_request(&raft, &election, 2, &request);
-    struct message late = {.kind = MESSAGE_REQUEST_VOTE_REPLY,
-                           .from = 2,
-                           .term = request.term,
-                           .call = request.call,
-                           .as.vote_reply.granted = true};
-    raft_hear_leader(&raft, 5, 1);
-    configuration_remove(&raft.configuration, 4);
-    configuration_remove(&raft.configuration, 3);
-    election_begin_pre_vote(&raft, &election, 1);
-    election_count(&raft, &election, &late);
-    ck_assert(!election_is_won(&raft));
-    release();
-}
-END_TEST
-
 UNIT_MAIN("raft")

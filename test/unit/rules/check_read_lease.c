@@ -150,7 +150,7 @@ END_TEST
 
 static bool would_win(u64 begun_ns)
 {
-    struct election election;
+    struct election election = {0};
     election_begin_pre_vote(&raft, &election, begun_ns);
     struct message request, yes;
     election_request(&raft, &election, 3, &request);

@@ -136,9 +136,9 @@ START_TEST(votes_count__is_news_once)
     votes_begin_campaign(&raft, &election, CAMPAIGN_ELECTION, T_MS, &outbox);
     CK_STAGED("vote>2, vote>3");
     struct message yes = answer_of(3, MESSAGE_REQUEST_VOTE_REPLY, true);
-    ck_assert(!election_is_won(&raft));
+    ck_assert(!election_is_won(&raft, &election));
     ck_assert(votes_count(&raft, &election, &yes, &news));
-    ck_assert(election_is_won(&raft));
+    ck_assert(election_is_won(&raft, &election));
     ck_assert(news.kind == NEWS_VOTE_COUNTED && news.votes == 2 && news.voters == 3);
     ck_assert(!votes_count(&raft, &election, &yes, &news));
     release();

@@ -246,7 +246,7 @@ START_TEST(election__no_vote_from_or_for_who_is_not_recognised)
     ck_assert(!reply.as.vote_reply.granted);
     ck_assert_uint_eq(raft.voted_for, SERVER_NONE);
     /* Its own vote, whatever it says, makes no quorum. */
-    struct election election;
+    struct election election = {0};
     election_begin(&raft, &election, false);
     ck_assert(!election_asks(&raft, &election, 2));
     ck_assert(election_asks(&raft, &election, 3));
@@ -255,11 +255,11 @@ START_TEST(election__no_vote_from_or_for_who_is_not_recognised)
                            .call = election.first_call,
                            .as.vote_reply.granted = true};
     election_count(&raft, &election, &vote);
-    ck_assert(!election_is_won(&raft));
+    ck_assert(!election_is_won(&raft, &election));
     ck_assert(!election_is_lost(&raft, &election));
     vote.from = 3;
     election_count(&raft, &election, &vote);
-    ck_assert(election_is_won(&raft));
+    ck_assert(election_is_won(&raft, &election));
     release();
 }
 END_TEST
@@ -474,7 +474,7 @@ END_TEST
 START_TEST(election_count__a_substitute_does_not_vote_for_the_original)
 {
     raft_of(&raft, 3, 1, "1 1");
-    struct election election;
+    struct election election = {0};
     (void)meet(2, start_of(7, 100, 1));
     election_begin(&raft, &election, false);
     ck_assert_int_eq(meet(2, start_of(8, 200, 1)).distrust, DISTRUST_OTHER_DIRECTORY);
@@ -484,9 +484,9 @@ START_TEST(election_count__a_substitute_does_not_vote_for_the_original)
                            .as.vote_reply.granted = true};
     election_count(&raft, &election, &vote);
     ck_assert_int_eq(meet(2, start_of(7, 100, 2)).distrust, DISTRUST_NONE);
-    ck_assert(!election_is_won(&raft));
+    ck_assert(!election_is_won(&raft, &election));
     election_count(&raft, &election, &vote);
-    ck_assert(election_is_won(&raft));
+    ck_assert(election_is_won(&raft, &election));
     release();
 }
 END_TEST

@@ -272,6 +272,23 @@ START_TEST(step__votes_do_not_make_a_leader_before_its_own_is_saved)
 }
 END_TEST
 
+/* The leader of that term may have removed members, among whom fewer votes would be enough. */
+START_TEST(step__votes_end_with_the_candidacy)
+{
+    place(&f, PLACE_PRE_CANDIDATE);
+    tell_message(&f, reply_of(&f, MESSAGE_PRE_VOTE_REPLY, 3, true));
+    (void)tell_persisted(&f);
+    struct message late = reply_of(&f, MESSAGE_REQUEST_VOTE_REPLY, 3, true);
+    tell_message(&f, append_of(2, f.raft.current_term, log_last(&f.raft.log), "", 1));
+    ck_assert_int_eq(f.step.state, RAFT_FOLLOWER);
+    tell(&f, (struct step_event){.kind = ON_CAMPAIGN,
+                                 .as.campaign = to_candidate(CAMPAIGN_PRE_VOTE, "ordered")});
+    tell_message(&f, late);
+    ck_assert_int_eq(f.step.state, RAFT_CANDIDATE);
+    leave_place(&f);
+}
+END_TEST
+
 START_TEST(step__a_lost_connection_shortens_the_wait)
 {
     place(&f, PLACE_FOLLOWER);
