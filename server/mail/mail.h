@@ -4,8 +4,8 @@
  * `struct mail` and posts it; the state loops read nothing else. A *pile* is the mail a loop has
  * taken in but not yet dealt with, oldest on top. What a loop leaves on it, the next one finds.
  *
- * The mail of peers is a message; its kinds are numbered as in message.h, so that one switch in
- * each loop names all of them. */
+ * The mail of peers is a message; its kinds are numbered as in message.h, so that one switch
+ * can name all of them. */
 #ifndef MAILRAFT_MAIL_MAIL_H
 #define MAILRAFT_MAIL_MAIL_H
 

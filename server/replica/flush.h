@@ -11,7 +11,7 @@
  * it changed, then new entries as one batch with one sync; (4) all other messages; (5) as (2).
  * With the log writer, (3) only starts the batch, and it and (4) come before (2).
  * `lead` is NULL in other states. Returns false when the disk failed: server->failure says why,
- * and the loop returns RAFT_STOPPED. Blocks. */
+ * and the loop returns DISK_FAILED. Blocks. */
 WARN_UNUSED bool server_flush(struct server *server, struct leader_pending *lead);
 
 /* The last part of server_flush, which the step design shares: advances snapshots and repairs, and

@@ -65,8 +65,13 @@ class Compare(Case):
         pictures = re.findall(r"\]\(([\w-]+\.svg)\)", text)
         self.assertEqual(pictures[:3], ["control-flow-of-%s.svg" % design for design in designs()])
         self.assertLessEqual(set(pictures), set(os.listdir(out)))
-        self.assertIn("| places that check a message's term | 1<br>", text)
+        self.assertIn("| places that check a message's term | 3<br>", text)
         self.assertRegex(text, r"places that set the election timer [^\n]*`follower_run`")
+        self.assertEqual(re.search(r"\n## (.*)", text)[1], "The loops and the handler")
+        leader = text.partition("### As a leader")[2]
+        self.assertRegex(leader, r"\| AppendEntries \|( [^|]*→ stopped[^|]*\|){3}")
+        self.assertRegex(leader, r"\| a newer term \|( `adopt_term`[^|]*→ follower[^|]*\|){3}")
+        self.assertRegex(text, r"\| AppendEntries \|( `append_entries`[^|]*resets the election timer[^|]*\|){3}")
         for design in designs():
             self.assertIn("\n### %s\n" % design, text)
         for path, line in re.findall(r"\(\.\./\.\./([^)#]+)#L(\d+)\)", text):
@@ -106,23 +111,22 @@ class Compare(Case):
         self.assertEqual(code, 1, text)
         self.assertIn("control flow of per-state: the thread clients does not signal mailbox->arrived", text)
 
-    def test_slides_are_cut_out_of_the_sources(self):
+    def test_slides_are_the_real_files(self):
         code, text = run(sys.executable, RAFTCOMPARE, "--slides")
         self.assertEqual(code, 0, text)
-        designs = dict(part.split("\n", 1) for part in text.split("==== ")[1:])
-        self.assertEqual(list(designs), ["per-state", "dispatch", "step"])
-        for name, slide in designs.items():
-            lines = []
-            for line in slide.split("\n\n“…”")[0].splitlines():
-                if line.startswith("server/"):
-                    with open(os.path.join(TOP, line)) as file:
-                        lines = [re.sub(r"\s*/\*.*?\*/", "", one.rstrip()) for one in file]
-                elif line.strip() not in ("", "…"):
-                    self.assertIn(line[:100].rstrip(), lines, name)
-            for rule in ("AppendEntries 1-5", "RequestVote 2", "Candidates (1-)?2", "Leaders 2", "Leaders 3"):
-                self.assertRegex(slide, rule)
-            for beside in ("MAIL_UNRECOGNISED", "ON_SETTINGS", "RULE("):
-                self.assertNotIn(beside, slide, name)
+        self.assertEqual(re.findall(r"^==== (.*)", text, re.M), ["per-state", "dispatch", "step"])
+        paths = re.findall(r"^server/.*", text, re.M)
+        self.assertEqual([os.path.basename(path) for path in paths[:4]],
+                         ["follower.c", "candidate.c", "leader.c", "handler.c"])
+        for path in paths:
+            with open(os.path.join(TOP, path), encoding="utf-8") as file:
+                self.assertIn(file.read(), text)
+
+    def test_long_loop_and_missing_tag_are_noticed(self):
+        code, text = self.copy_with("server/per_state/candidate.c", "[Candidates 4, §5.2]", "\n" * 50)
+        self.assertEqual(code, 1, text)
+        self.assertIn("candidate.c has more than 100 lines", text)
+        self.assertIn("candidate.c lacks the tag of Candidates 4", text)
 
     def copy_with(self, path, before, after):
         """A copy of the sources in which one file says something else."""
@@ -137,16 +141,15 @@ class Compare(Case):
         return run(sys.executable, RAFTCOMPARE, "--check", "--sources", top)
 
     def test_rule_without_call_is_noticed(self):
-        code, text = self.copy_with("server/dispatch/handler.c", "follow_take_entries", "take_nothing")
+        code, text = self.copy_with("server/dispatch/handler.c", "append_entries(", "take_nothing(")
         self.assertEqual(code, 1, text)
-        self.assertIn("AppendEntries 3: no call site and no tag in the design dispatch", text)
+        self.assertIn("AppendEntries 3: no call site in the design dispatch", text)
         self.assertNotIn("design per-state", text)
 
     def test_state_without_handler_is_noticed(self):
-        code, text = self.copy_with("server/per_state/leader.c", "switch (mail->kind)",
-                                    "switch (mail->size)")
+        code, text = self.copy_with("server/per_state/leader.c", "case INPUT_APPEND_ENTRIES:", "case 0:")
         self.assertEqual(code, 1, text)
-        self.assertIn("no switch on the kind of mail for the state RAFT_LEADER", text)
+        self.assertIn("no switch on the input for the state RAFT_LEADER", text)
 
     def test_line_that_prose_speaks_of_is_missed(self):
         code, text = self.copy_with("server/dispatch/transitions.c", "void end_state", "void finish")

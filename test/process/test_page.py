@@ -188,14 +188,15 @@ class Page(Case):
         self.assertIn("Server 3 is cut off", told["about"])
         self.assertRegex(told["sent"], "^InstallSnapshot, server . to 3$")
         self.assertIn("[InstallSnapshot 3, §7]", told["rule"])
-        # Each design fits on one slide.
+        # Each file fits on one slide.
         told = self.look(os.path.join(folder, "slides.html"), """
-          told.slides = [...document.querySelectorAll("section")].map(one => [one.id, one.querySelectorAll("pre").length,
-            [one, ...one.querySelectorAll("main, div")].every(part => part.scrollHeight <= part.clientHeight + 2 && part.scrollWidth <= part.clientWidth + 2)]);""",
+          told.slides = [...document.querySelectorAll("section")].map(one => [one.id, one.querySelectorAll("pre b").length,
+            [one, ...one.querySelectorAll("pre")].every(part => part.scrollHeight <= part.clientHeight + 2 && part.scrollWidth <= part.clientWidth + 2)]);""",
                          size=(1920, 1080))
-        self.assertEqual([slide[0] for slide in told["slides"]], ["per-state", "dispatch", "step"])
+        self.assertEqual([slide[0] for slide in told["slides"]],
+                         ["per-state", "per-state-2", "per-state-3", "dispatch", "step", "step-2", "step-3"])
         for slide in told["slides"]:
-            self.assertGreater(slide[1], 2)
+            self.assertGreater(slide[1], 1)
             self.assertTrue(slide[2], "%s does not fit" % slide[0])
 
     def test_differences_are_marked(self):

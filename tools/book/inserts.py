@@ -126,9 +126,7 @@ class Inserts:
         return cited(sheet, function.file, min(above + [function.line]), function.end)
 
     def insert_loops(self, sheet, design):
-        return figure(slides.markup(slides.slide(self.source, self.known(design), self.rules)),
-                      "Extracted from the sources. Code that Figure 2 of the paper does not cover is folded into “…”, "
-                      "and the statement that ends each case is left out. Blue notes name the rules a line leads to.")
+        return "".join(cited(sheet, path) for path in slides.files(self.source, self.known(design)))
 
     def insert_rules(self, sheet):
         rows = []

@@ -5,7 +5,7 @@ A walk starts where a thread posts mail, or where the server thread starts. It f
 within the design and the few shared files between the mailbox and the disk, and notes the calls in MEANING. Waits
 at start-up, for a full mailbox and after a full round are left out."""
 from compare import follow
-from compare.source import calls_in, matching
+from compare.source import calls_in
 
 # The path that all designs share: the mailbox, the end of a pile, the disk, the way out.
 SHARED = ("server/mail/mailbox.c", "server/rules/outbox.c", "server/replica/flush.c", "server/replica/persist.c",
@@ -29,7 +29,7 @@ def make_step(kind, what, function, line, lock=None):
 
 def is_timeout(call):
     if call.name == "leadership_quorum_until_ns":
-        return call.caller.name == "leader_run"  # elsewhere it only computes a deadline, or follows a timeout
+        return call.caller.name == "leader_serve"  # elsewhere it only computes a deadline, or follows a timeout
     return call.name == "elections_time_is_up" or ["ON_TIMEOUT"] in call.arguments
 
 
@@ -37,7 +37,7 @@ class Walk:
     def __init__(self, source, design, function):
         self.source = source
         self.design = design
-        self.handlers = {h.function for h in follow.handlers(source, design)}
+        self.handlers = {h.function: h for h in follow.handlers(source, design)}
         self.steps = {}  # by kind, in the order of first appearance
         self.seen = set()
         self.lock = None  # held at this point of the walk
@@ -57,7 +57,7 @@ class Walk:
             return
         self.seen.add(function)
         calls = self.possible_calls(function, flags)
-        switch = switch_line(function) if function in self.handlers else None
+        switch = self.handlers[function].switch.line if function in self.handlers else None
         if switch is None:  # a helper that checks a timeout does all else for that purpose
             calls.sort(key=lambda call: not is_timeout(call))
         for call in calls:
@@ -100,13 +100,6 @@ class Walk:
         elif {"save": self.saves, "put": self.lock, "take": self.lock,
               "wake": "put" in self.steps or "handle" in self.steps}.get(kind, True):
             self.add(kind, "fdatasync" if kind == "save" else what, function, call.line)
-
-
-def switch_line(function):
-    """Where it switches on the kind of a message."""
-    body = function.body
-    return next((token.line for i, token in enumerate(body)
-                 if token == "switch" and "kind" in body[i:matching(body, i + 1)]), function.line)
 
 
 def entry(source, design, name):

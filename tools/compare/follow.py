@@ -1,21 +1,30 @@
-"""What happens to each kind of mail in each state, by following the source.
+"""What happens to each input of Figure 2 in each state, by following the source.
 
-The statements that deal with mail are walked with two things known: the kind of the mail, and the
-state of the server. A `switch` or an `if` about them is decided; any other condition stays open, and
-is written beside what depends on it. A design's own functions are entered, those that all designs
-share are named. So the table says what the code says, whatever control flow stands around it."""
+The statements that deal with mail are walked with two things known: the input, and the state of the
+server. A `switch` or an `if` about them is decided; any other condition stays open, and is written
+beside what depends on it. A design's own functions are entered, those that all designs share are
+named. So the table says what the code says, whatever control flow stands around it."""
 import re
 
-from compare import size
 from compare.page import Code, Lines, Ref
 from compare.source import calls_in, matching
 
 STATES = ("RAFT_FOLLOWER", "RAFT_CANDIDATE", "RAFT_LEADER")
-KIND = re.compile(r"(MAIL|ON)_[A-Z_]+$")
-VERDICT = re.compile(r"TERM_[A-Z]+$")
-# Keeping the books of a pile: says nothing of Raft.
-HOUSEKEEPING = {"server_open_mail", "server_next_mail", "server_put_back", "server_enter",
-                "raft_message", "server_put", "leadership_peer"}
+# The inputs of mail/input.h, each with its title and its other names in the sources.
+INPUTS = {"INPUT_NEWER_TERM": ("a newer term", "TERM_NEWER"),
+          "INPUT_STALE_TERM": ("an older term", "TERM_STALE"),
+          "INPUT_APPEND_ENTRIES": ("AppendEntries", "ON_APPEND_ENTRIES_REQ", "MESSAGE_APPEND_ENTRIES"),
+          "INPUT_APPEND_REPLY": ("AppendEntries reply", "ON_APPEND_ENTRIES_RESP"),
+          "INPUT_INSTALL_SNAPSHOT": ("InstallSnapshot", "ON_INSTALL_SNAPSHOT_REQ", "MESSAGE_INSTALL_SNAPSHOT"),
+          "INPUT_REQUEST_VOTE": ("RequestVote", "ON_VOTE_REQ"),
+          "INPUT_VOTE_REPLY": ("RequestVote reply", "ON_VOTE_RESP"),
+          "INPUT_COMMANDS": ("a client's command", "ON_APPEND")}
+INPUT_OF = {alias: name for name, (_, *aliases) in INPUTS.items() for alias in aliases}
+# The calls that make a transition (rules/role.h), and where it leads.
+TRANSITIONS = {"to_follower": "RAFT_FOLLOWER", "to_candidate": "RAFT_CANDIDATE", "to_leader": "RAFT_LEADER",
+               "to_stopped": "RAFT_STOPPED", "protocol_violation": "RAFT_STOPPED"}
+# Calls that say nothing about Raft, or nothing that a transition does not say.
+UNSHOWN = {"extensions_observe", "dispatch_become", "dispatch_role", "step_become", "step_role", "server_room"}
 DEPTH_MAX = 8
 
 
@@ -155,14 +164,8 @@ class Walk:
     def __init__(self, source, design):
         self.source = source
         self.design = design
-        self.setters = size.setters_of(source, design)
-        self.mail_of = {own: mail for mail, own in own_kinds(source, design).items()}
-        self.messages = set(re.findall(r"(MAIL_\w+) = MESSAGE_",
-                                       source.files["server/mail/mail.h"].text))
         self.events = []
-        self.visited = set()  # (file, line) of every call on the way
         self.returned = {}
-        self.verdict = "TERM_CURRENT"  # of the message's term; None: open
         self.depth = 0
 
     # -- conditions: True, False, or None: open --
@@ -188,7 +191,7 @@ class Walk:
                     return None
                 return (left == right) == (operator == "==")
         if len(tokens) > 1 and tokens[1] == "(" and matching(tokens, 1) == len(tokens) - 1:
-            return self.answer(str(tokens[0]), known, file)
+            return self.answer(str(tokens[0]), file)
         if len(tokens) != 1:
             return None
         return {"true": True, "false": False}.get(known.bound.get(str(tokens[0]), tokens[0]))
@@ -198,28 +201,18 @@ class Walk:
         if not tokens:
             return None
         last = str(tokens[-1])
+        if tokens == ["input"] or tokens[0] in ("input_of", "check_term"):
+            return known.kind
         if len(tokens) == 1:
-            constant = last.isupper() or last.startswith('"')
-            return self.plain_name(known.bound.get(last, last if constant else None))
+            value = known.bound.get(last, last if last.isupper() or last.startswith('"') else None)
+            return INPUT_OF.get(value, value)
         if len(tokens) > 2 and tokens[-2] in ("->", "."):
-            if last == "kind" and "action" not in tokens:
-                return self.plain_name(known.kind)
-            return known.state if last == "state" else None
+            return {"kind": known.kind, "state": known.state}.get(last)
         return None
 
-    def plain_name(self, name):
-        """One name for a kind of message, of mail, and what a design calls it."""
-        name = self.mail_of.get(name, name)
-        return "MAIL_" + name[len("MESSAGE_"):] if str(name).startswith("MESSAGE_") else name
-
-    def answer(self, name, known, file):
+    def answer(self, name, file):
         """What a function of the design's returns, as far as that is known."""
-        if name == "mail_is_message":
-            return self.plain_name(known.kind) in self.messages
-        function = self.source.resolve(name, file)
-        if function is None or self.source.design_of(function.file) != self.design:
-            return None
-        return self.returned.get(function)
+        return self.returned.get(self.source.resolve(name, file))
 
     def open_part(self, tokens, known, file):
         """The condition, without what is decided."""
@@ -246,38 +239,26 @@ class Walk:
                         break
                 return known
         for i, token in enumerate(tokens):
-            if (token == "deadline_ns" and i > 0 and tokens[i - 1] in ("->", ".") and
-                    i + 1 < len(tokens) and tokens[i + 1] == "="):
+            if token == "deadline_ns" and tokens[i + 1:i + 2] == ["="]:
                 self.add("timer", "election timer", function.file, token.line, known)
         for call in calls_in(tokens, function):
-            self.visited.add((function.file, call.line))
             known = self.call(call, known, function)
         return known
 
     def call(self, call, known, function):
         callee = self.source.resolve(call.name, function.file)
-        position = 1 if call.name == "server_enter" else None
-        if callee is not None:
-            position = self.setters.get((callee.file, callee.name), position)
-        if position is not None and position < len(call.arguments):
-            state = self.constant(call.arguments[position], known)
-            if state in STATES + ("RAFT_STOPPED",):
-                self.become(call, state, known, function)
-                return Known(state, known.kind, known.conditions, known.bound)
-            return known
-        if call.name == "server_stop_because":
-            self.become(call, "RAFT_STOPPED", known, function)
-            return known
+        if call.name in TRANSITIONS:
+            self.become(call, TRANSITIONS[call.name], known, function)
+            return Known(TRANSITIONS[call.name], known.kind, known.conditions, known.bound)
         for argument in call.arguments:
             if len(argument) == 1 and re.match(r"DO_[A-Z_]+$", argument[0]):
                 self.add("action", str(argument[0]), function.file, call.line, known)
                 return known
-        if callee is None or call.name in HOUSEKEEPING or call.name.endswith("_ns"):
+        if callee is None or call.name in UNSHOWN or call.name.endswith("_ns"):
             return known
         if self.source.design_of(callee.file) == self.design:
             return self.enter(callee, call, known)
-        room = callee.file.split("/")[1]
-        if (room == "rules" or room.endswith(".c")) and changes_something(callee):
+        if changes_something(callee):
             self.add("call", call.name, function.file, call.line, known)
         return known
 
@@ -363,10 +344,10 @@ class Walk:
     def step_switch(self, statement, known, function):
         known = self.visit(statement.head, known, function)
         value = self.constant(statement.head, known)
-        if checks_term(statement.head):
-            value = self.verdict
         body = statement.body.body
-        labels = [self.plain_name(s.value) if s.kind == "label" else None for s in body]
+        labels = labels_of(statement)
+        if value is not None and value not in labels:
+            value = "default"
         if value is None or value not in labels:
             # Open: every case may be taken.
             for labels, part in cases(body):
@@ -375,7 +356,6 @@ class Walk:
             return None, known
         end, known = self.run(body[labels.index(value):], known, function)
         return (None if end == "break" else end), known
-
 
 
 def split_on(tokens, operator):
@@ -390,13 +370,9 @@ def split_on(tokens, operator):
     return parts
 
 
-def calls_to(tokens, name):
-    return any(call.name == name for call in calls_in(tokens))
-
-
-def checks_term(tokens):
-    """The rule itself, or what all designs with a server do by its verdict (replica/replica.c)."""
-    return calls_to(tokens, "check_term") or calls_to(tokens, "server_check_term")
+def labels_of(switch):
+    """For each statement of a switch: its label, an input under its name in INPUTS; or None."""
+    return [INPUT_OF.get(s.value, s.value or "default") if s.kind == "label" else None for s in switch.body.body]
 
 
 def cases(body):
@@ -420,13 +396,14 @@ def changes_something(function):
 # ---- handlers ----
 
 class Handler:
-    """A function that switches on the kind of mail: for one state, or for all."""
+    """A function that switches on the input: for one state, or for all."""
 
-    def __init__(self, function, state, statements, kinds):
+    def __init__(self, function, switch):
         self.function = function
-        self.state = state
-        self.statements = statements
-        self.kinds = kinds
+        self.state = state_of(function)
+        self.switch = switch
+        self.statements = innermost_loop(body_of(function), switch)
+        self.labels = list(filter(None, labels_of(switch)))
 
 
 def state_of(function):
@@ -434,11 +411,6 @@ def state_of(function):
         if function.name.startswith(state[len("RAFT_"):].lower() + "_"):
             return state
     return None
-
-
-def kinds_of(statement):
-    return [s.value for s in statement.body.body
-            if s.kind == "label" and s.value and KIND.match(s.value)]
 
 
 def innermost_loop(statements, wanted):
@@ -450,37 +422,11 @@ def innermost_loop(statements, wanted):
     return statements
 
 
-def handlers(source, design):
-    found = []
-    for function in source.functions_of(design):
-        for statement in within(body_of(function)):
-            if statement.kind != "switch" or not statement.head or statement.head[-1] != "kind":
-                continue
-            kinds = kinds_of(statement)
-            if len(kinds) > 3:
-                found.append(Handler(function, state_of(function),
-                                     innermost_loop(body_of(function), statement), kinds))
-    by_state = [h for h in found if h.state is not None]
-    if by_state:
-        return by_state
-    return sorted(found, key=lambda h: -len(h.kinds))[:1]
-
-
-def why_ignored(source, handler, kind):
-    """The comment beside the case; "the same" is the one above."""
-    file = source.files[handler.function.file]
-    comments = {line: re.sub(r"\s+", " ", text.strip("/* \n")) for line, text in file.comments}
-    why = ""
-    for statement in within(body_of(handler.function)):
-        if statement.kind == "label" and statement.value and KIND.match(statement.value):
-            said = comments.get(statement.line, "")
-            if re.match(r"\[|thesis", said):
-                said = ""  # where it is from, not why
-            if not re.match(r"the same\b", said):
-                why = said
-            if statement.value == kind:
-                return why, statement.line
-    return "", handler.function.line
+def handlers(source, design, wanted="INPUT_APPEND_ENTRIES"):
+    """The design's switches that have a case for this input."""
+    return [Handler(function, statement) for function in source.functions_of(design)
+            for statement in within(body_of(function))
+            if statement.kind == "switch" and wanted in labels_of(statement)]
 
 
 def show(event):
@@ -515,130 +461,25 @@ def shown(events):
     return lines
 
 
-def cell(source, design, found, state, kind):
-    handler = next((h for h in found if h.state in (state, None) and kind in h.kinds), None)
+def cell(source, design, state, kind):
+    found = handlers(source, design, kind) if kind.endswith("_TERM") else handlers(source, design)
+    handler = next((h for h in found if h.state in (state, None)), None)
     if handler is None:
         return Lines(["—"])
     walk = Walk(source, design)
     walk.run(handler.statements, Known(state, kind), handler.function)
-    lines = shown(walk.events)
-    if lines:
-        return lines
-    why, line = why_ignored(source, handler, kind)
-    return Lines([["nothing" + (": " + why if why else "") + " ", Ref(handler.function.file, line)]])
-
-
-# ---- the term ----
-
-def term_switches(source, design):
-    for function in source.functions_of(design):
-        for statement in within(body_of(function)):
-            if statement.kind == "switch" and checks_term(statement.head):
-                yield function, statement
-
-
-def term_cell(source, design, state, verdict):
-    lines = Lines()
-    for function, statement in term_switches(source, design):
-        if state_of(function) not in (state, None):
-            continue
-        body = statement.body.body
-        labels = [s.kind == "label" and s.value == verdict for s in body]
-        if True not in labels:
-            continue
-        walk = Walk(source, design)
-        walk.run(body[labels.index(True):], Known(state, None), function)
-        lines += shown(walk.events)
-    return lines or Lines(["continues"])
-
-
-# ---- the table ----
-
-def plain(kind):
-    return re.sub(r"^(MAIL|ON)_", "", kind)
-
-
-def own_kinds(source, design):
-    """Which kind of its own a design gives to each kind of mail, where it has its own: read from its
-    table of them, or from the switch that turns the one into the other."""
-    names = {}
-    for file in source.files_of(design, ".c"):
-        for message, own in re.findall(r"\[MESSAGE_(\w+)\]\s*=\s*(ON_\w+)", file.code):
-            names["MAIL_" + message] = own
-    for function in source.functions_of(design):
-        for statement in within(body_of(function)):
-            if statement.kind != "switch" or not statement.head or statement.head[-1] != "kind":
-                continue
-            for labels, part in cases(statement.body.body):
-                for inner in within(part):
-                    value = inner.__dict__.get("value") or []
-                    if inner.kind == "expression" and re.match(r"ON_", value[-1]) and (
-                            value[-2:-1] == ["="]):
-                        names.update({label: str(value[-1]) for label in labels})
-    return names
+    return shown(walk.events) or Lines([["nothing ", Ref(handler.function.file, handler.switch.line)]])
 
 
 def tables(source):
-    """For each state: its name, and rows of [kind, a cell for each design]."""
-    found = {design: handlers(source, design) for design in source.designs}
-    own = {}  # (design, row) -> the design's own kind
-    order = []
-    for design in source.designs:
-        names = own_kinds(source, design)
-        for mail, kind in names.items():
-            own[(design, plain(mail))] = kind
-        alias = {kind: mail for mail, kind in names.items()}
-        for handler in found[design]:
-            for kind in handler.kinds:
-                row = plain(alias.get(kind, kind))
-                own.setdefault((design, row), kind)
-                if row not in order:
-                    order.append(row)
-    known = [plain(kind) for kind in re.findall(r"\bMAIL_\w+", source.files["server/mail/mail.h"].code)]
-    order.sort(key=lambda row: known.index(row) if row in known else len(known))
+    """For each state: its name, and rows of [input, a cell for each design]."""
     for state in STATES:
-        rows = []
-        for verdict, words_of in (("TERM_NEWER", "first: a newer term"),
-                                  ("TERM_STALE", "first: an older term")):
-            rows.append([words_of] + [term_cell(source, d, state, verdict)
-                                      for d in source.designs])
-        for row in order:
-            cells = [cell(source, d, found[d], state, own[(d, row)]) if (d, row) in own
-                     else Lines(["—"]) for d in source.designs]
-            rows.append([row.replace("_", " ").lower()] + cells)
-        yield state[len("RAFT_"):].lower(), rows
-
-
-def visited(source, design, kind):
-    """(file, line) of all calls that this kind of a peer's message can lead to, in any state."""
-    lines = set()
-    own = own_kinds(source, design).get(kind, kind)
-    for handler in handlers(source, design):
-        if own in handler.kinds:
-            lines |= walked(source, design, handler.function, handler.statements, own)
-    for function, _ in term_switches(source, design):
-        lines |= walked(source, design, function, body_of(function), kind)
-    return lines
-
-
-def walked(source, design, function, statements, kind):
-    lines = set()
-    for state in STATES:
-        if state_of(function) in (state, None):
-            walk = Walk(source, design)
-            walk.verdict = None
-            walk.run(statements, Known(state, kind), function)
-            lines |= walk.visited
-    return lines
+        yield state[len("RAFT_"):].lower(), [[title] + [cell(source, design, state, kind) for design in source.designs]
+                                             for kind, (title, *_) in INPUTS.items()]
 
 
 def problems(source):
     """States of designs in which no handler was found."""
-    missing = []
-    for design in source.designs:
-        found = handlers(source, design)
-        for state in STATES:
-            if not any(h.state in (state, None) for h in found):
-                missing.append("the design %s: no switch on the kind of mail for the state %s" %
-                               (design, state))
-    return missing
+    return ["the design %s: no switch on the input for the state %s" % (design, state)
+            for design in source.designs for state in STATES
+            if not any(h.state in (state, None) for h in handlers(source, design))]

@@ -171,12 +171,8 @@ pre { background: var(--card); padding: 12px; overflow-x: auto; border-radius: 6
 .figures svg { max-width: 100%; }
 .columns { display: grid; grid-template-columns: repeat(auto-fit, minmax(min(340px, 100%), 1fr)); gap: 0 20px; }
 .columns h3 { margin-top: 8px; }
-.columns .folded { max-height: 30em; font-size: 11.5px; }
-.folded { white-space: pre-wrap; line-height: 1.35; }
-.folded span { display: block; padding-left: calc(var(--in) * 1ch + 2ch); text-indent: -2ch; }
-.folded u { text-decoration: none; white-space: nowrap; }
-.folded i { color: var(--link); font: .9em system-ui, sans-serif; padding-left: 1ch; }
-.folded b { display: block; color: var(--dim); } .folded span + b { margin-top: 1.5em; }
+.code { font-size: 11px; line-height: 1.35; }
+.code i { color: var(--dim); font-style: normal; } .code b { color: var(--link); }
 details { margin: 8px 0; }
 summary { cursor: pointer; font-family: ui-monospace, "DejaVu Sans Mono", monospace;
   font-size: 14px; }

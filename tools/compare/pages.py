@@ -7,7 +7,7 @@ import os
 import subprocess
 import textwrap
 
-from compare import drawing, flow, rules, slides
+from compare import drawing, flow, slides
 
 FIRST = "tools/page/scenarios/*.scn"
 FIGURES = ["test/scenarios/16-figure-7.scn", "test/scenarios/17-figure-8.scn"]
@@ -82,9 +82,8 @@ def write_all(source, build, directory):
         held = write(source, build, scenario, 1, os.path.join(directory, name + ".html")) and held
         items.append((name + ".html", name.replace("-", " "), description(scenario)))
     with open(os.path.join(directory, "slides.html"), "w", encoding="utf-8") as file:
-        file.write(slides.page(source, rules.find(source)))
-    items.append(("slides.html", "the designs, a slide each", ["The loops of each design, cut out of the sources, with the "
-                                                               "rules of Figure 2 beside them."]))
+        file.write(slides.document(source))
+    items.append(("slides.html", "the designs, as slides", ["The files in which each design implements Figure 2."]))
     index = os.path.join(directory, "index.html")
     with open(index, "w", encoding="utf-8") as file:
         file.write(INDEX % "".join('<dt><a href="%s">%s</a></dt><dd>%s</dd>\n' % (

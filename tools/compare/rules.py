@@ -5,7 +5,6 @@ of the acts that all designs share. From the function that carries the tag the c
 they arrive in a design's folder."""
 import re
 
-from compare import follow
 from compare.page import Code, Lines, Ref
 
 # The paper's figure: how many rules stand in each of its boxes.
@@ -55,7 +54,7 @@ def ways_up(source, function, trail, ways):
         return
     for call in source.calls_of(function):
         caller = call.caller
-        if caller is function or caller in trail:
+        if caller in trail or caller.file.endswith("/extensions.c"):  # not the way of Figure 2
             continue
         design = source.design_of(caller.file)
         if design is None:
@@ -67,30 +66,11 @@ def ways_up(source, function, trail, ways):
             known[key] = (call, trail)
 
 
-def message_of(file, function, line):
-    """The kind of message whose `case` the line stands in; None when it stands in none."""
-    kind = None
-    for number in range(function.line, line + 1):
-        match = re.search(r"case MESSAGE_(\w+):", file.lines[number - 1])
-        if match:
-            kind = "MAIL_" + match.group(1)
-    return kind
-
-
-def calls_of_designs(source, kinds):
-    found = {}
-    for function, kind in kinds.items():
-        ways = {}
+def calls_of_designs(source, functions):
+    ways = {}
+    for function in functions:
         ways_up(source, function, [function], ways)
-        for design, calls in ways.items():
-            if kind is not None:
-                reached = follow.visited(source, design, kind)
-                calls = {key: way for key, way in calls.items() if key in reached}
-            for key, way in calls.items():
-                known = found.setdefault(design, {})
-                if key not in known or len(way[1]) < len(known[key][1]):
-                    known[key] = way
-    return {design: [calls[key] for key in sorted(calls)] for design, calls in found.items()}
+    return {design: [calls[key] for key in sorted(calls)] for design, calls in ways.items()}
 
 
 def find(source):
@@ -113,14 +93,10 @@ def find(source):
             if function is not None:
                 rule.stands.append((path, line, function))
     for (box, number), rule in rules.items():
-        kinds = {}  # function -> the only kind of message for which it is this rule, or None
-        for path, line, function in rule.stands:
-            kinds[function] = message_of(source.files[path], function, line)
         for name in ANSWERS.get((box, number), ()):
             function = source.resolve(name, "")
-            kinds[function] = None
             rule.stands.append((function.file, function.line, function))
-        rule.called = calls_of_designs(source, kinds)
+        rule.called = calls_of_designs(source, [function for _, _, function in rule.stands])
     return list(rules.values())
 
 
@@ -132,9 +108,10 @@ def problems(source, rules):
             missing.append("%s: no line of server/ carries this tag" % rule.name())
             continue
         for design in source.designs:
-            if not rule.called.get(design) and not rule.tagged.get(design):
-                missing.append("%s: no call site and no tag in the design %s" %
-                               (rule.name(), design))
+            if rule.stands and not rule.called.get(design):
+                missing.append("%s: no call site in the design %s" % (rule.name(), design))
+            elif not rule.called.get(design) and not rule.tagged.get(design):
+                missing.append("%s: no tag in the design %s" % (rule.name(), design))
     return missing
 
 

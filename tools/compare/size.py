@@ -4,7 +4,7 @@ Places are counted from the calls in a design's folder, so that no design is ask
 has."""
 import subprocess
 
-from compare import drawing
+from compare import drawing, follow
 from compare.page import Code, Lines, Ref
 from compare.source import calls_in
 
@@ -23,54 +23,7 @@ def measure_functions(source, paths):
         yield int(complexity), int(length), path, int(first), name.rstrip(":")
 
 
-def setters(source, design):
-    """(file, name) -> which parameter: the design's functions that are told the state to go to,
-    and go there, themselves or through one another."""
-    found = {}
-    grown = True
-    while grown:
-        grown = False
-        for function in source.functions_of(design):
-            key = (function.file, function.name)
-            position = function.position("enum", "raft_state")
-            if position is None or key in found:
-                continue
-            name = function.parameter_names()[position]
-            if name in told_to(source, function, found):
-                found[key] = position
-                grown = True
-    return found
-
-
-def told_to(source, function, setting):
-    """The last word of each place in this function that says to which state to go."""
-    tokens = function.body
-    for i, token in enumerate(tokens):
-        if (token == "state" and i > 0 and tokens[i - 1] == "->" and i + 2 < len(tokens) and
-                tokens[i + 1] == "="):
-            yield tokens[i + 2]
-    for call in calls_in(tokens, function):
-        position = told_by(source, call, setting)
-        if position is not None and position < len(call.arguments):
-            yield call.arguments[position][-1]
-
-
-def told_by(source, call, setting):
-    """Which argument of this call is the state to go to; None when it sets none."""
-    if call.name == "server_enter":
-        return 1
-    function = source.resolve(call.name, call.caller.file)
-    return setting.get((function.file, function.name)) if function is not None else None
-
-
-def setters_of(source, design):
-    known = source.__dict__.setdefault("setters", {})
-    if design not in known:
-        known[design] = setters(source, design)
-    return known[design]
-
-
-KEYS = {"check_term": "term", "term_check": "term", "housekeeping": "term", "adopt_term": "adopt",
+KEYS = {**dict.fromkeys(follow.TRANSITIONS, "state"), "check_term": "term", "input_of": "term",
         "server_flush": "save", "server_store_state": "save", "server_store_log": "save",
         "server_collect": "wait", "mailbox_collect": "wait", "condition_wait": "wait",
         "condition_wait_until": "wait", "mutex_lock": "lock"}
@@ -84,16 +37,12 @@ class Place:
 
 def places(source, design):
     """key -> the places in this design that do it."""
-    setting = setters_of(source, design)
     found = {key: [] for key, _ in PLACES}
     for function in source.functions_of(design):
-        # What hands its own parameter on is the setter itself.
-        parameters = function.parameter_names()
-        for word in told_to(source, function, setting):
-            if word not in parameters and (word.startswith("RAFT_") or word == ")"):
-                found["state"].append(Place(function, word.line))
         tokens = function.body
         for i, token in enumerate(tokens[1:-1], 1):
+            if token in ("DISK_FAILED", "LEADERSHIP_RECEIVED"):
+                found["state"].append(Place(function, token.line))
             if token == "deadline_ns" and tokens[i + 1] == "=":
                 found["timer"].append(Place(function, token.line))
         for call in calls_in(tokens, function):
@@ -102,10 +51,9 @@ def places(source, design):
     return found
 
 
-PLACES = (("state", "that change the state"),
+PLACES = (("state", "that decide a transition"),
           ("timer", "that set the election timer"),
           ("term", "that check a message's term"),
-          ("adopt", "that adopt a newer term without shared code"),
           ("save", "that save to disk, or flush: save and send"),
           ("wait", "that wait for something to happen"),
           ("lock", "that take a lock"))

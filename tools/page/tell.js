@@ -40,6 +40,8 @@ const FIELDS = {term: "term", index: "prevLogIndex", logTerm: "prevLogTerm", com
 // What the sources call a kind of message: as mail, and in the step machine.
 const MAIL = {"pre-vote": ["PRE_VOTE", "PRE_VOTE"], vote: ["REQUEST_VOTE", "VOTE"], append: ["APPEND_ENTRIES", "APPEND_ENTRIES"],
   snapshot: ["INSTALL_SNAPSHOT", "INSTALL_SNAPSHOT"], forward: ["FORWARD", "FORWARD"], "timeout-now": ["TIMEOUT_NOW", "TIMEOUT_NOW"], unrecognised: ["UNRECOGNISED", "UNRECOGNISED"]};
+// The messages that are inputs of Figure 2 (mail/input.h). The others are extensions.
+const INPUTS = {append: "APPEND_ENTRIES", "append-reply": "APPEND_REPLY", snapshot: "INSTALL_SNAPSHOT", vote: "REQUEST_VOTE", "vote-reply": "VOTE_REPLY", "pre-vote-reply": "VOTE_REPLY"};
 
 const sources = new Map();
 for (const element of document.querySelectorAll("script.source")) sources.set(element.dataset.path, element.textContent.replace(/<\\([/!])/g, "<$1").split("\n").slice(1));
@@ -73,7 +75,7 @@ const indent = text => text.length - text.trimStart().length;
 
 // A case, with the labels before it that share it unless they are many, through its end.
 function caseLines(lines, label) {
-  const at = lines.findIndex(text => text.trimStart().startsWith("case " + label + ":"));
+  const at = lines.findIndex(text => text.trimStart().startsWith(label + ":"));
   if (at < 0) return null;
   let begin = at, end = at;
   while (lines[begin - 1].trimStart().startsWith("case ")) begin--;
@@ -92,8 +94,8 @@ function functionLines(lines, name) {
 }
 
 function handlers(design, role) {
-  return {"per-state": ["server/per_state/" + role + ".c"], dispatch: ["server/dispatch/handler.c"],
-    step: ["server/step/" + role + ".c", "server/step/alike.c"]}[design] || [];
+  return {"per-state": ["server/per_state/" + role + ".c", "server/replica/extensions.c"], dispatch: ["server/dispatch/handler.c", "server/replica/extensions.c"],
+    step: ["server/step/" + role + ".c", "server/step/extensions.c"]}[design] || [];
 }
 
 // Of a message that a server has received: [path, first line, last line], ...
@@ -102,10 +104,11 @@ function handledBy(run, event) {
   // A newer term makes a follower of it first, and that one handles the message.
   const role = next && next.name === "BecomeFollower" && /newer term/.test(next.why) ? "follower" : event.role;
   const reply = event.msg.type.endsWith("-reply"), [mail, own] = MAIL[event.msg.type.replace("-reply", "")];
-  const label = lane.design !== "step" ? "MAIL_" + mail + (reply ? "_REPLY" : "")
+  const label = lane.design !== "step" ? INPUTS[event.msg.type] ? "INPUT_" + INPUTS[event.msg.type] : "MAIL_" + mail + (reply ? "_REPLY" : "")
     : "ON_" + own + (["TIMEOUT_NOW", "UNRECOGNISED"].includes(own) ? "" : reply ? "_RESP" : "_REQ");
-  for (const path of handlers(lane.design, role)) {
-    const lines = sources.get(path), one = lines && caseLines(lines, label);
+  const paths = handlers(lane.design, role);
+  for (const [path, wanted] of [...paths.map(path => [path, "case " + label]), [paths[0], "default"]]) {
+    const lines = sources.get(path), one = lines && caseLines(lines, wanted);
     if (!one) continue;
     found.push([path, ...one]);
     const called = lines.slice(one[0], one[1] + 1).join("\n").match(/\b[a-z]\w*(?=\()/g) || [];
@@ -122,8 +125,9 @@ function handledBy(run, event) {
 function decidedBy(run, event) {
   const folder = "server/" + (run.lanes.get(event.id).design || "").replace("-", "_") + "/";
   for (const [path, lines] of sources) {
-    const at = path.startsWith(folder) && event.why ? lines.findIndex(text => text.includes('"' + event.why + '"')) : -1;
+    const at = (path.startsWith(folder) || path.startsWith("server/rules/extensions.")) && event.why ? lines.findIndex(text => text.includes('"' + event.why + '"')) : -1;
     if (at < 0) continue;
+    if (lines[at].startsWith("#define")) return [[path, at, at]];
     let begin = at, end = at;
     while (!/[;{}]\s*(\/\*.*)?$/.test(lines[begin - 1]) && begin > at - 4 || /^\s*(if|else)\b/.test(lines[begin - 1])) begin--;
     while (!lines[end].trimEnd().endsWith(";")) end++;

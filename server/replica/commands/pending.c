@@ -96,6 +96,7 @@ static bool is_rationed(const struct raft *raft, const struct leader_pending *le
     return pending_lacks_space(raft, lead, RECORD_HEADER_SIZE + (u64)body->size, grows, why);
 }
 
+/* [Leaders 2, §5.3] Appends the command. Its client is answered when the entry is applied. */
 enum pending_verdict pending_take_write(struct raft *raft, struct leader_pending *lead,
                                         struct command *command, enum command_failure *why)
 {
