@@ -25,11 +25,11 @@
 #include "common/report.h"
 #include "common/tls.h"
 #include "server/mail/mail.h"
+#include "server/mail/transport.h"
 #include "server/peers/codec.h"
 #include "server/peers/faults.h"
 #include "server/peers/secret.h"
 #include "server/rules/configuration.h"
-#include "server/rules/outbox.h"
 
 struct peers;
 

@@ -4,6 +4,7 @@
 #include "server/replica/commands/forward.h"
 
 #include "common/memory.h"
+#include "server/mail/transport.h"
 #include "test/fuzz/fuzz.h"
 
 enum { COUNT_MAX = 256, HEAD_SIZE = 8, ANSWER_HEAD_SIZE = 4, REPLY_BYTES_MAX = 100 };

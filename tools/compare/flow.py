@@ -8,7 +8,7 @@ from compare import follow
 from compare.source import calls_in
 
 # The path that all designs share: the mailbox, the end of a pile, the disk, the way out.
-SHARED = ("server/mail/mailbox.c", "server/rules/outbox.c", "server/replica/flush.c", "server/replica/persist.c",
+SHARED = ("server/mail/mailbox.c", "server/mail/transport.c", "server/replica/flush.c", "server/replica/persist.c",
           "server/replica/round.c")
 MEANING = {"condition_wait_until": "wait", "mutex_lock": "lock", "mutex_lock_for": "lock", "mutex_unlock": "unlock",
            "condition_signal": "wake", "condition_broadcast": "wake", "mail_pile_put": "put", "mail_pile_move": "take",

@@ -19,7 +19,7 @@
 #define MAILRAFT_REPLICA_WAY_BACK_H
 
 #include "server/mail/command.h"
-#include "server/rules/outbox.h"
+#include "server/mail/transport.h"
 
 struct way_back {
     server_id taker;

@@ -21,7 +21,8 @@ struct machine *server_fetch_machine(struct server *server, struct snapshot_poin
 WARN_UNUSED bool server_swap_state(struct server *server, enum installed installed,
                                    const struct snapshot_point *point, struct machine *machine);
 
-/* [InstallSnapshot, §7] Takes a piece of a snapshot; as follow_take_entries. */
+/* [InstallSnapshot, §7] Takes a chunk of a snapshot and stages the reply. Returns false if the
+ * leader breaks the protocol; `*why` says how. */
 WARN_UNUSED bool server_take_piece(struct server *server, const struct message *request, u64 now_ns,
                                    const char **why);
 

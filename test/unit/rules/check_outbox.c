@@ -1,5 +1,5 @@
 /* check_outbox.c - staging, the order of sending, and forwards that could not be sent. */
-#include "server/rules/outbox.h"
+#include "server/mail/transport.h"
 
 #include "test/unit/support/unit.h"
 

@@ -4,6 +4,7 @@
 #include "server/rules/streams.h"
 
 #include "common/rng.h"
+#include "server/mail/transport.h"
 #include "server/replica/commands/forward.h"
 #include "test/unit/support/rules_unit.h"
 

@@ -9,7 +9,7 @@
 #ifndef MAILRAFT_TEST_UNIT_ROLES_UNIT_H
 #define MAILRAFT_TEST_UNIT_ROLES_UNIT_H
 
-#include "server/rules/outbox.h"
+#include "server/mail/transport.h"
 #include "test/unit/support/leader_unit.h"
 
 UNIT_HELPER struct outbox outbox;

@@ -1,6 +1,7 @@
 /* check_forward.c - commands handed to the leader, and the way their answers come back. */
 #include "server/replica/commands/forward.h"
 
+#include "server/mail/transport.h"
 #include "test/unit/support/rules_unit.h"
 
 enum { NOTES_MAX = 16, BYTES_MAX = 1000 };

@@ -2,6 +2,7 @@
  * and how those of other servers find their way back. */
 #include "server/replica/commands/pending.h"
 
+#include "server/mail/transport.h"
 #include "server/replica/commands/forward.h"
 #include "test/unit/support/rules_unit.h"
 
