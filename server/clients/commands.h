@@ -1,12 +1,11 @@
 /* commands.h - the commands that the port answers itself, and the table of all commands.
  *
  * A command's function finds its arguments in the call and appends its answer to call->reply. When
- * the answer needs what only the server thread knows, it sets `outcome` instead. */
+ * the answer needs what only the server thread knows, it calls call_submit instead. */
 #ifndef MAILRAFT_CLIENTS_COMMANDS_H
 #define MAILRAFT_CLIENTS_COMMANDS_H
 
-#include "server/clients/port.h"
-#include "server/clients/reply.h"
+#include "server/clients/submit.h"
 
 /* The version of Redis whose commands and texts are followed, for tools that look at it. */
 #define REDIS_VERSION "7.0.15"
@@ -17,35 +16,28 @@ enum {
     SOCKET_NAME_SIZE = 64 /* an IPv6 address in brackets, and a port */
 };
 
-enum call_outcome {
-    CALL_ANSWERED, /* the reply is the answer */
-    CALL_STATUS,   /* the server's status is wanted; `shape` says what becomes of it */
-    CALL_READ,     /* `body` is a read for the machine; `shape` says what becomes of its answer */
-    CALL_WRITE,    /* `body` is a write for the machine, with record room before it */
-    CALL_USERS,    /* the same, answered when this server has applied it */
-    CALL_SETTING,  /* `body` goes to the server thread */
-    CALL_REWRITE,  /* `body` says who wants the configuration's file written */
-    CALL_RESET,    /* the server thread is to reset its statistics too */
-    CALL_REPAIR,   /* the server thread is to repair its diverged state */
-    CALL_SNAPSHOT, /* the server thread is to take a snapshot */
-    CALL_BACKUP,   /* `body` goes to the server thread */
-    CALL_TRANSFER, /* the same */
-    CALL_LAST,     /* the reply is the answer, and the connection ends behind it */
-    CALL_DROP      /* the connection ends at once */
-};
-
 struct call {
     struct clients *clients;
     struct connection *connection;
     const struct kv_argument *arguments; /* the command's name first */
     u32 count;
     struct reply reply;
-    enum call_outcome outcome;
-    enum status_shape shape;
-    u32 details;
-    struct span body; /* a setting, or an order */
-    bool rejected;    /* the command was refused for its form */
+    u16 number;     /* of the command or subcommand, in command_times.h */
+    bool rejected;  /* the command was refused for its form */
+    bool submitted; /* the reply comes from the server */
+    bool closes;    /* the connection closes after the reply */
 };
+
+/* Submits a command for the call, or replies with an error if the port is draining or the server
+ * has stalled. A request for the status is never refused. */
+void call_submit(struct call *call, struct submission submission);
+/* Requests the server's status, and passes it to `then`. */
+static inline void call_request_status(struct call *call, const struct continuation *then,
+                                       u32 argument)
+{
+    call_submit(call,
+                (struct submission){.class = COMMAND_STATUS, .then = then, .argument = argument});
+}
 
 enum local_flag {
     LOCAL_NO_AUTH = 1,    /* allowed before authentication */
@@ -210,9 +202,6 @@ void command_run_raft_unwatch(struct call *call);
 void command_run_raft_events(struct call *call);
 /* Whether it listens, and cannot tell messages from answers: it may not ask for much then. */
 bool command_is_restricted(const struct connection *connection);
-/* What HELLO answers, in the reply's protocol; the status says who leads. */
-void hello_shape(const struct connection *connection, const struct server_status *status,
-                 struct reply *reply);
 /* client_commands.c */
 void command_run_client(struct call *call);
 /* For the log: "client ADDRESS", and "as USER" unless that is the default one. Returns `who`. */
@@ -227,6 +216,8 @@ void command_run_multi(struct call *call);
 void command_run_exec(struct call *call);
 void command_run_discard(struct call *call);
 void command_run_unwatch(struct call *call);
+/* For WATCH: keeps the revisions that the store returns, and replies OK. */
+extern const struct continuation remember_watched;
 /* Whether a command with this name is to be queued, and not carried out at once. */
 bool command_is_queued(const struct connection *connection, const struct kv_argument *name);
 /* Queues it, or spoils the transaction; what the client is told goes to clients->reply. */
@@ -237,26 +228,16 @@ void command_refuse_arity(struct call *call, const char *name);
 
 /* ---- INFO ---- */
 void command_run_info(struct call *call);
-/* The wanted sections as text; `status` is the server's, NULL when no section needs it. */
-void info_write(struct clients *clients, u32 wanted, const struct server_status *status,
-                struct buffer *to);
 
 /* ---- SENTINEL and ROLE ---- */
 void command_run_sentinel(struct call *call);
 void command_run_role(struct call *call);
-void sentinel_shape_master(struct clients *clients, u32 query, struct reply *reply);
-void sentinel_shape_members(struct clients *clients, u32 query, const struct server_status *status,
-                            struct reply *reply);
-void role_shape(const struct clients *clients, const struct server_status *status,
-                struct reply *reply);
 
 /* ---- CLUSTER ---- */
 /* Whether this server has no connection to that member or, as the leader, gets no replies. */
 bool cluster_member_is_down(const struct clients *clients, const struct server_status *status,
                             server_id id);
 void command_run_cluster(struct call *call);
-void cluster_shape(struct clients *clients, enum status_shape shape,
-                   const struct server_status *status, struct reply *reply);
 /* The hash slot of a key: CRC16 (XMODEM) of its {tag}, or of the whole key. */
 u32 cluster_slot(const u8 *key, size_t size);
 /* "host:port" cut at its last colon. `host` has room for ADDRESS_SIZE. */

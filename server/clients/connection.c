@@ -1,5 +1,5 @@
 /* connection.c - see connection.h. */
-#include "server/clients/connection_account.h"
+#include "server/clients/connection.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -10,8 +10,6 @@
 #include "common/memory.h"
 #include "common/tls.h"
 #include "common/value.h"
-#include "server/clients/reply.h"
-#include "server/kv/kv_transaction.h"
 
 enum {
     LINGER_READS = 16, /* reads that empty the socket of a client that is being closed */
@@ -111,24 +109,24 @@ static u64 give_place_locked(struct connection *connection)
 }
 
 /* The next place to a command for the server. */
-static void place_command_locked(struct connection *connection, struct command *command, u8 shape,
-                                 u32 details)
+static void place_command_locked(struct connection *connection, struct command *command,
+                                 const struct continuation *then, u32 argument)
 {
     enum command_class class = command->class;
     command->owner = connection;
     command->slot = give_place_locked(connection);
     ordering_submit(&connection->ordering, command);
     struct place *place = place_at(connection, command->slot);
-    place->shape = shape;
-    place->details = details;
+    place->then = then;
+    place->argument = argument;
     place->flying = COMMAND_SIZE + command->body.size;
     connection->flying_bytes += place->flying;
     place->class = (u8) class;
     place->given_ms = (u32)(command->arrived_ns / NS_PER_MS);
 }
 
-void connection_give_places(struct connection *connection, struct command *first, u8 shape,
-                            u32 details)
+void connection_give_places(struct connection *connection, struct command *first,
+                            const struct continuation *then, u32 argument)
 {
     u32 count = 0;
     for (const struct command *command = first; command != NULL; command = command->next)
@@ -136,7 +134,7 @@ void connection_give_places(struct connection *connection, struct command *first
     mutex_lock(&connection->lock);
     grow_places_locked(connection, count);
     for (struct command *command = first; command != NULL; command = command->next)
-        place_command_locked(connection, command, shape, details);
+        place_command_locked(connection, command, then, argument);
     connection_charge_locked(connection, CHARGE_STEP);
     mutex_unlock(&connection->lock);
     connection_hold(connection, count);
@@ -216,6 +214,13 @@ void connection_answer_local(struct connection *connection, const u8 *bytes, siz
     mutex_unlock(&connection->lock);
 }
 
+static void filter_locked(struct connection *connection, const struct place *place,
+                          struct filtered_reply *reply)
+{
+    if (place->then != NULL && place->then->filter != NULL)
+        place->then->filter(connection, place->argument, reply);
+}
+
 /* As settle_locked, for a failure. */
 static void settle_failure_locked(struct connection *connection, u64 number,
                                   enum command_failure why)
@@ -223,7 +228,9 @@ static void settle_failure_locked(struct connection *connection, u64 number,
     struct buffer text;
     buffer_init(&text);
     failure_value(&(struct failure){.why = why}, &text);
-    settle_locked(connection, number, text.data, text.size);
+    struct filtered_reply reply = {.value = text.data, .size = text.size};
+    filter_locked(connection, place_at(connection, number), &reply);
+    settle_locked(connection, number, reply.value, reply.size);
     buffer_deinit(&text);
 }
 
@@ -298,13 +305,13 @@ static struct place *answered_place_locked(struct connection *connection, u64 nu
     return connection->closed ? NULL : place;
 }
 
-static void put_status_locked(struct connection *connection, struct place *place,
-                              const struct server_status *status)
+/* Keeps the bytes for the slot's continuation. */
+static void complete_locked(struct connection *connection, struct place *place, const void *bytes,
+                            size_t size)
 {
-    if (status != NULL)
-        store_locked(connection, place, (const u8 *)status, status_size(status));
-    place->state = PLACE_STATUS;
-    connection->statuses++;
+    store_locked(connection, place, bytes, size);
+    place->state = PLACE_COMPLETED;
+    connection->completed++;
 }
 
 u32 connection_answer_status(struct connection *connection, u64 number,
@@ -314,20 +321,12 @@ u32 connection_answer_status(struct connection *connection, u64 number,
     mutex_lock(&connection->lock);
     struct place *place = answered_place_locked(connection, number, COMMAND_STATUS, 0);
     if (place != NULL) {
-        put_status_locked(connection, place, status);
+        complete_locked(connection, place, status, status_size(status));
         notice = ask_for_port_locked(connection);
     }
     connection_charge_locked(connection, CHARGE_STEP);
     mutex_unlock(&connection->lock);
     return notice;
-}
-
-/* The port consumes the result of such a command, and decides what the client sees. */
-static bool is_internal(const struct place *place)
-{
-    return place->shape == SHAPE_STATE || place->shape == SHAPE_LOGIN ||
-           place->shape == SHAPE_BLOCKED || place->shape == SHAPE_KEYS ||
-           place->shape == SHAPE_SENTINEL_MASTER;
 }
 
 static u32 answer_place_locked(struct connection *connection, u64 number, enum command_class class,
@@ -337,22 +336,18 @@ static u32 answer_place_locked(struct connection *connection, u64 number, enum c
     if (place == NULL)
         return NOTICE_NONE;
     ordering_note_reply(&connection->ordering, class, value, size);
-    if (is_internal(place)) {
-        store_locked(connection, place, value, size);
-        put_status_locked(connection, place, NULL);
-        return ask_for_port_locked(connection);
+    struct filtered_reply filtered;
+    if (place->then != NULL) {
+        bool lacks_status = class == COMMAND_STATUS; /* the value is an error */
+        if (lacks_status ? place->then->status_is_optional : place->then->resume != NULL) {
+            complete_locked(connection, place, value, lacks_status ? 0 : size);
+            return ask_for_port_locked(connection);
+        }
+        filtered = (struct filtered_reply){.value = value, .size = size};
+        filter_locked(connection, place, &filtered);
+        value = filtered.value;
+        size = filtered.size;
     }
-    if (place->shape == SHAPE_HELLO) {
-        put_status_locked(connection, place, NULL);
-        return ask_for_port_locked(connection);
-    }
-    if (place->shape == SHAPE_WATCH)
-        connection_watch_locked(connection, &value, &size);
-    if (place->shape == SHAPE_SELECT && size > 1 && value[0] == '*' && value[1] != '-')
-        connection->next_database = (u8)place->details;
-    u8 usage[USAGE_TEXT_SIZE];
-    if (place->shape == SHAPE_USAGE)
-        connection_usage_locked(place->details, &value, &size, usage);
     if (overflows_locked(connection, size))
         settle_overflow_locked(connection, number, class);
     else
@@ -397,17 +392,11 @@ u32 connection_answer_places(struct connection *connection, const struct command
     return notice;
 }
 
-static bool wants_status(const struct place *place)
-{
-    return place->shape != SHAPE_NONE && place->shape != SHAPE_WATCH &&
-           place->shape != SHAPE_USAGE && place->shape != SHAPE_SELECT &&
-           place->shape != SHAPE_BLOCKED;
-}
-
 /* Whether the place waits for the server, and for too long. */
 static bool is_overdue(const struct place *place, const struct stall_answers *answers)
 {
-    u64 patience_ns = wants_status(place) ? answers->status_patience_ns : answers->patience_ns;
+    u64 patience_ns =
+        continuation_is_internal(place->then) ? answers->status_patience_ns : answers->patience_ns;
     u32 waited_ms = (u32)(answers->now_ns / NS_PER_MS) - place->given_ms;
     return place->state == PLACE_WAITING && !place->given_up &&
            waited_ms >= patience_ns / NS_PER_MS;
@@ -421,19 +410,14 @@ static void give_up_locked(struct connection *connection, u64 number,
     place->given_up = true;
     connection->ordering.in_doubt |= class == COMMAND_WRITE;
     connection->flying_bytes -= place->flying;
-    if (is_internal(place)) {
-        note_answer_locked(connection, class, 0);
-        put_status_locked(connection, place, NULL);
-        return;
-    }
-    if (wants_status(place)) {
-        put_status_locked(connection, place, answers->status);
-        return;
-    }
-    connection->watch_failed |= place->shape == SHAPE_WATCH;
     note_answer_locked(connection, class, 0);
-    settle_failure_locked(connection, number,
-                          class == COMMAND_READ ? COMMAND_STALLED : COMMAND_UNKNOWN_OUTCOME);
+    if (class == COMMAND_STATUS)
+        complete_locked(connection, place, answers->status, status_size(answers->status));
+    else if (place->then != NULL && place->then->resume != NULL)
+        complete_locked(connection, place, NULL, 0);
+    else
+        settle_failure_locked(connection, number,
+                              class == COMMAND_READ ? COMMAND_STALLED : COMMAND_UNKNOWN_OUTCOME);
 }
 
 void connection_give_up(struct connection *connection, const struct stall_answers *answers)
@@ -447,19 +431,19 @@ void connection_give_up(struct connection *connection, const struct stall_answer
     mutex_unlock(&connection->lock);
 }
 
-bool connection_take_status(struct connection *connection, u64 *number, struct place *place)
+bool connection_take_completed(struct connection *connection, u64 *number, struct place *place)
 {
     bool found = false;
     mutex_lock(&connection->lock);
-    for (u64 n = connection->first; connection->statuses > 0 && !found && n != connection->end;
+    for (u64 n = connection->first; connection->completed > 0 && !found && n != connection->end;
          n++) {
         struct place *at = place_at(connection, n);
-        if (at->state != PLACE_STATUS)
+        if (at->state != PLACE_COMPLETED)
             continue;
         *number = n;
         *place = *at;
         connection->stored_bytes -= at->size;
-        connection->statuses--;
+        connection->completed--;
         at->bytes = NULL;
         at->size = 0;
         at->state = PLACE_WAITING;
@@ -469,7 +453,7 @@ bool connection_take_status(struct connection *connection, u64 *number, struct p
     return found;
 }
 
-void connection_put_shaped(struct connection *connection, u64 number, const u8 *bytes, size_t size)
+void connection_settle(struct connection *connection, u64 number, const u8 *bytes, size_t size)
 {
     mutex_lock(&connection->lock);
     settle_locked(connection, number, bytes, size);
@@ -676,28 +660,6 @@ bool connection_is_in_transaction(struct connection *connection)
 
 /* ---- WATCH ---- */
 
-enum { WATCHED_MAX = 1024 * 1024 /* bytes: each transaction carries them into the log */ };
-
-void connection_watch_locked(struct connection *connection, const u8 **answer, size_t *size)
-{
-    static const char ok[] = "+OK\r\n";
-    static const char too_much[] = "-ERR watched keys exceed 1MiB in total: see UNWATCH\r\n";
-    struct value value;
-    size_t whole = value_read(*answer, *size, &value);
-    if (whole != *size || value.kind != VALUE_BYTES) {
-        connection->watch_failed = true;
-        return;
-    }
-    kv_watched_add(&connection->watched, value.data, value.size);
-    bool fits = connection->watched.size <= WATCHED_MAX;
-    if (!fits) {
-        buffer_deinit(&connection->watched);
-        connection->watch_failed = true;
-    }
-    *answer = (const u8 *)(fits ? ok : too_much);
-    *size = fits ? sizeof(ok) - 1 : sizeof(too_much) - 1;
-}
-
 bool connection_take_watched(struct connection *connection, struct buffer *watched)
 {
     mutex_lock(&connection->lock);
@@ -710,17 +672,6 @@ bool connection_take_watched(struct connection *connection, struct buffer *watch
 }
 
 /* ---- introspection ---- */
-
-void connection_usage_locked(u32 key_size, const u8 **answer, size_t *size,
-                             u8 text[USAGE_TEXT_SIZE])
-{
-    struct value value;
-    if (value_read(*answer, *size, &value) != *size || value.kind != VALUE_BYTES)
-        return; /* there is no such key, or no answer */
-    u64 bytes = kv_memory_usage(key_size, (u32)value.size);
-    *size = (size_t)snprintf((char *)text, USAGE_TEXT_SIZE, ":%llu\r\n", (unsigned long long)bytes);
-    *answer = text;
-}
 
 void connection_address(const struct connection *connection, bool peer, char *text, size_t size)
 {

@@ -27,6 +27,7 @@
 #include "common/bytes.h"
 #include "common/sha256.h"
 #include "common/sync.h"
+#include "server/clients/continuation.h"
 #include "server/clients/ordering.h"
 #include "server/clients/output.h"
 #include "server/clients/push/subscribers.h"
@@ -56,44 +57,21 @@ struct connection_bounds {
 };
 
 enum place_state {
-    PLACE_WAITING, /* not answered */
-    PLACE_STATUS,  /* the server's status has come; the port has to make an answer of it */
+    PLACE_WAITING,   /* not answered */
+    PLACE_COMPLETED, /* the port has to resume its continuation */
     PLACE_ANSWERED
 };
 
-/* What becomes of a status. */
-enum status_shape {
-    SHAPE_NONE,
-    SHAPE_TEXT, /* RAFT.STATUS */
-    SHAPE_HEALTH,
-    SHAPE_INFO, /* details: sections */
-    SHAPE_CLUSTER_SLOTS,
-    SHAPE_CLUSTER_SHARDS,
-    SHAPE_CLUSTER_NODES,
-    SHAPE_CLUSTER_INFO,
-    SHAPE_ROLE,
-    SHAPE_SENTINEL_MEMBERS, /* details: the query */
-    SHAPE_SENTINEL_MASTER,  /* the same; no status: follows a read, whatever its result */
-    SHAPE_STATE,            /* no status: an answer of the machine, for who watches */
-    SHAPE_LOGIN,            /* the same, for login.h */
-    SHAPE_KEYS,             /* the same, for key_listing.h */
-    SHAPE_BLOCKED,          /* the same, for blocking.h; also of a write */
-    SHAPE_SELECT, /* no status: the reply of an EXEC that contains SELECT; details: the database */
-    SHAPE_HELLO,  /* an answer also when there is no status: the protocol has changed already */
-    SHAPE_WATCH,  /* no status: a read's answer that is kept, and the client is told OK */
-    SHAPE_USAGE   /* no status: a value, and the client is told its size in memory; details: that of
-                     its key */
-};
-
+/* A reply slot. */
 struct place {
     u8 *bytes; /* the answer, or a struct server_status; NULL when size is 0 */
     size_t size;
-    u8 state;          /* enum place_state */
-    u8 shape;          /* enum status_shape: what becomes of the answer; 0: a plain one */
-    u8 class;          /* enum command_class */
-    bool muted : 1;    /* the client does not want to hear this answer */
+    const struct continuation *then; /* NULL: none */
+    u32 argument;                    /* for the continuation */
+    u8 state;                        /* enum place_state */
+    u8 class;                        /* enum command_class */
+    bool muted : 1;                  /* the client does not want to hear this answer */
     bool given_up : 1; /* the port has answered it, as the server did not; that answer is dropped */
-    u32 details;       /* of the shape: sections of INFO */
     u32 flying;        /* bytes of the command under way */
     u32 given_ms;      /* when the command was taken; it wraps around */
 };
@@ -246,7 +224,7 @@ struct connection {
     u64 first;            /* number of the oldest place not yet in the output */
     u64 end;              /* number of the next place to be given */
     struct ordering ordering;
-    u32 statuses;       /* places in PLACE_STATUS */
+    u32 completed;      /* places in PLACE_COMPLETED */
     u64 stored_bytes;   /* answers in places */
     u64 answer_typical; /* bytes: rises at once, falls slowly */
     u8 wait;            /* enum connection_wait; the port alone changes it, and reads it at will */
@@ -275,8 +253,8 @@ u32 connection_may_take(struct connection *connection, enum connection_take take
 /* Gives the next places to commands that have arrived and go to the server: to `first` and all that
  * follow it in its list. Sets the `slot` of each; its `owner`, with a reference; and its
  * `after_write`: whether writes of this connection are unanswered. Thread: port. */
-void connection_give_places(struct connection *connection, struct command *first, u8 shape,
-                            u32 details);
+void connection_give_places(struct connection *connection, struct command *first,
+                            const struct continuation *then, u32 argument);
 
 /* Takes the name over; NULL: it has none. Thread: port. */
 void connection_put_name(struct connection *connection, char *name);
@@ -298,7 +276,7 @@ u64 connection_unread(struct connection *connection);
 /* The server's answer to a place, a value. Returns enum connection_notice. Thread: any. */
 u32 connection_answer_place(struct connection *connection, u64 number, enum command_class class,
                             const u8 *value, size_t size);
-/* The same for a place with a shape. */
+/* The same for a COMMAND_STATUS. */
 u32 connection_answer_status(struct connection *connection, u64 number,
                              const struct server_status *status);
 
@@ -317,7 +295,7 @@ bool connection_take_watched(struct connection *connection, struct buffer *watch
 struct stall_answers {
     u64 now_ns;
     u64 patience_ns;                    /* so long a command waits for the server's answer */
-    u64 status_patience_ns;             /* the same for one that asks for the status */
+    u64 status_patience_ns;             /* the same for an internal one (continuation.h) */
     const struct server_status *status; /* what is known */
 };
 
@@ -326,11 +304,11 @@ struct stall_answers {
  * when they come. Thread: port. */
 void connection_give_up(struct connection *connection, const struct stall_answers *answers);
 
-/* The first place with a status: false when there is none. Its bytes are the caller's; NULL: the
- * server has told nothing. Thread: port. */
-bool connection_take_status(struct connection *connection, u64 *number, struct place *place);
-/* The answer that the port has made of it, already in the client's protocol. */
-void connection_put_shaped(struct connection *connection, u64 number, const u8 *bytes, size_t size);
+/* The first slot whose continuation is due; false if there is none. The caller owns its bytes, and
+ * must settle it. Thread: port. */
+bool connection_take_completed(struct connection *connection, u64 *number, struct place *place);
+/* Fills a slot with a reply in the client's protocol. Thread: port. */
+void connection_settle(struct connection *connection, u64 number, const u8 *bytes, size_t size);
 
 enum connection_sent {
     SENT_ALL,     /* nothing is left, or somebody else sends it */
@@ -391,5 +369,22 @@ void connection_address(const struct connection *connection, bool peer, char *te
 
 /* Closes the socket, drops all answers. Thread: port. */
 void connection_close(struct connection *connection);
+
+/* ---- for connection*.c alone, with the lock held ---- */
+
+enum { CHARGE_STEP = 4 * 1024 /* what a connection may hold uncharged between two flushes */ };
+
+/* Bytes that it holds, of both sides. */
+u64 connection_memory_locked(const struct connection *connection);
+/* Charges to the account of all what has changed, if that is more than `step`. */
+void connection_charge_locked(struct connection *connection, u64 step);
+/* Bytes that the client has not got yet, wherever they are. */
+u64 connection_unsent_locked(const struct connection *connection);
+/* Whether the reason for waiting has gone. */
+bool connection_wait_is_over_locked(const struct connection *connection);
+/* Unsent bytes beyond which no command is taken. */
+u64 connection_output_max(const struct connection *connection);
+/* Whether this one has to bear it that all together hold too much. */
+bool connection_is_over_its_share_locked(const struct connection *connection);
 
 #endif

@@ -1,5 +1,5 @@
-/* connection_account.c - see connection_account.h; and what the port asks to judge a connection. */
-#include "server/clients/connection_account.h"
+/* connection_account.c - the memory that a connection holds: see connection.h. */
+#include "server/clients/connection.h"
 
 #include "common/memory.h"
 #include "common/tls.h"

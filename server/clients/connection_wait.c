@@ -1,6 +1,6 @@
 /* connection_wait.c - whether the next command of a connection may be taken, and what it waits for
  * if not: see connection.h. */
-#include "server/clients/connection_account.h"
+#include "server/clients/connection.h"
 
 u64 connection_unsent_locked(const struct connection *connection)
 {

@@ -16,9 +16,6 @@ bool key_listing_is_needed(const struct clients *clients, const struct connectio
 bool key_listing_advance(struct clients *clients, struct connection *connection,
                          const struct kv_argument *pattern);
 
-/* `size` is 0 if the server thread has stalled. */
-void key_listing_take_reply(struct key_listing *listing, const u8 *reply, size_t size);
-
 void key_listing_reset(struct key_listing *listing);
 
 #endif

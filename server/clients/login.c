@@ -61,30 +61,6 @@ bool login_is_due(struct clients *clients, const struct connection *connection,
            !(command_has(local, LOCAL_OWN_DATA) && login_has_caught_up(clients));
 }
 
-enum login_result login_advance(struct clients *clients, struct connection *connection)
-{
-    struct login *login = &connection->login;
-    const struct access *access = &clients->access;
-    i64 own = kv_users_version(access->is_of_log ? access->users : NULL);
-    if (login->stage == LOGIN_CURRENT || (login->stage == LOGIN_VERSION && login->version == own)) {
-        login->stage = LOGIN_IDLE;
-        login->is_confirmed = true;
-        clients->users_were_current = true;
-        return LOGIN_CONFIRMED;
-    }
-    if (login->stage == LOGIN_FAILED && login->failed_at == connection->received)
-        return LOGIN_UNAVAILABLE;
-    struct span body = {0}; /* an empty read is a barrier */
-    if (login->stage != LOGIN_VERSION) {
-        u8 *to = NULL;
-        body = chunk_take(&clients->reads, 1, READS_SIZE, &to);
-        *to = KV_USERS_PROBE;
-        login->stage = LOGIN_IDLE;
-    }
-    dispatch_read_body(clients, connection, body, SHAPE_LOGIN);
-    return LOGIN_PENDING;
-}
-
 static bool is_error(const u8 *reply, size_t size, const char *text)
 {
     return size > strlen(text) && reply[0] == '-' && memcmp(reply + 1, text, strlen(text)) == 0;
@@ -102,8 +78,11 @@ static enum command_failure failure_of(const u8 *reply, size_t size)
     return size == 0 ? COMMAND_STALLED : COMMAND_LEADER_LOST;
 }
 
-void login_take_reply(struct connection *connection, const u8 *reply, size_t size)
+static void take_reply(struct completion *completion)
 {
+    struct connection *connection = completion->connection;
+    const u8 *reply = completion->value;
+    size_t size = completion->size;
     struct login *login = &connection->login;
     login->version = -1;
     bool is_number =
@@ -116,4 +95,28 @@ void login_take_reply(struct connection *connection, const u8 *reply, size_t siz
     login->stage = LOGIN_FAILED;
     login->failure = failure_of(reply, size);
     login->failed_at = connection->received;
+}
+
+enum login_result login_advance(struct clients *clients, struct connection *connection)
+{
+    struct login *login = &connection->login;
+    const struct access *access = &clients->access;
+    i64 own = kv_users_version(access->is_of_log ? access->users : NULL);
+    if (login->stage == LOGIN_CURRENT || (login->stage == LOGIN_VERSION && login->version == own)) {
+        login->stage = LOGIN_IDLE;
+        login->is_confirmed = true;
+        clients->users_were_current = true;
+        return LOGIN_CONFIRMED;
+    }
+    if (login->stage == LOGIN_FAILED && login->failed_at == connection->received)
+        return LOGIN_UNAVAILABLE;
+    struct span body = {0}; /* an empty read is a barrier */
+    if (login->stage != LOGIN_VERSION) {
+        body = submit_probe_body(clients);
+        login->stage = LOGIN_IDLE;
+    }
+    static const struct continuation then = {.resume = take_reply};
+    submit(clients, connection,
+           &(struct submission){.class = COMMAND_READ, .body = body, .then = &then});
+    return LOGIN_PENDING;
 }

@@ -34,7 +34,4 @@ enum login_result { LOGIN_CONFIRMED, LOGIN_PENDING, LOGIN_UNAVAILABLE /* see `fa
 /* Takes the next step. No command of the connection may be in flight. */
 enum login_result login_advance(struct clients *clients, struct connection *connection);
 
-/* The reply to the read that login_advance has submitted; size 0: the server has stalled. */
-void login_take_reply(struct connection *connection, const u8 *reply, size_t size);
-
 #endif

@@ -455,7 +455,7 @@ static bool serve_handed_over(struct clients *clients)
         if (!connection->closed) {
             if (clients->draining)
                 drain_note_answer(clients, connection);
-            dispatch_shapes(clients, connection);
+            dispatch_resume(clients, connection);
             port_serve(clients, connection);
             bounds_note(clients, connection);
         }

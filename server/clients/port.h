@@ -25,14 +25,9 @@
 #include "server/clients/push/raft_events.h"
 #include "server/clients/push/waiters.h"
 #include "server/clients/push/watch.h"
-#include "server/kv/kv_origin.h"
 
 enum {
-    SCRATCH_SIZE = 64 * 1024, /* a read of a connection that holds no input */
-    READS_SIZE = 64 * 1024,   /* a block that bodies of small reads share */
-    WRITES_SIZE = 256 * 1024, /* the same of writes, which the leader's log keeps as records */
-    POST_BYTES = 1024 * 1024, /* commands of one message: posted early beyond it */
-    POST_COUNT = 4096,
+    SCRATCH_SIZE = 64 * 1024,     /* a read of a connection that holds no input */
     DRAIN_LOOK_MS = 10,           /* between two looks at connections that are being drained, */
     STALL_LOOK_MS = 50,           /* and at those that wait for a server that has stalled */
     TOLD_KEPT = 64 * 1024,        /* capacity of `told` that is kept */
@@ -172,7 +167,6 @@ struct clients {
     struct command_block *block;  /* being filled with the commands of this round */
     struct command_list commands; /* of this round */
     struct row row;               /* the newest of them */
-    u16 number;                   /* of the command that is being carried out (command_times.h) */
     struct clients_counters counters;
 };
 
@@ -246,9 +240,6 @@ void push_wake(void *context);
 
 /* watch.c, thread: port. The client watches no more, if it did. */
 void watch_forget(struct clients *clients, struct connection *connection);
-/* A piece of the present state has come for it, as a value. */
-void watch_take_state(struct clients *clients, struct connection *connection, const u8 *bytes,
-                      size_t size);
 /* It may have read what it was told. */
 void watch_note_room(struct clients *clients, struct connection *connection);
 /* Each round: tells some of those who watch; `idle`: nobody else has wanted anything. */
@@ -355,14 +346,6 @@ void clients_wake(struct clients *clients);
 /* Sends what was answered since the last call. Thread: any. */
 void clients_flush(struct clients *clients);
 
-/* Posts the commands gathered in this round, or answers them when there is no room. Thread: port.
- */
-void dispatch_post(struct clients *clients);
-
-/* Gives the newest commands their places. To be called before anything else happens to their
- * connection. Thread: port. */
-void dispatch_row_ends(struct clients *clients);
-
 enum dispatched {
     DISPATCH_DONE,
     DISPATCH_WAIT, /* the command must stay in the input; its connection notes what it waits for */
@@ -372,37 +355,6 @@ enum dispatched {
 /* Carries out one parsed command, or sends it on its way to the server. Thread: port. */
 enum dispatched dispatch_command(struct clients *clients, struct connection *connection,
                                  const struct kv_argument *arguments, u32 count);
-
-/* Sends a read of the port's own for that connection; what comes has that shape. Thread: port. */
-void dispatch_read(struct clients *clients, struct connection *connection, u8 database,
-                   enum kv_command kind, const struct kv_argument *arguments, u32 count,
-                   enum status_shape shape);
-
-/* A store command that is ready to be encoded. It borrows its arguments, and must not be copied. */
-struct prepared {
-    struct kv_origin origin;
-    struct kv_timed timed;
-};
-
-/* Adds the database, user, clock and limits that a valid command needs. Thread: port. */
-void dispatch_prepare(struct clients *clients, const struct connection *connection, u8 database,
-                      const struct kv_command_info *info, const struct kv_argument *arguments,
-                      u32 count, struct prepared *prepared);
-struct span dispatch_encode(struct clients *clients, const struct prepared *prepared);
-
-/* Whether the cluster has reached this feature level, as far as this server knows. If not, appends
- * an error to `reply`. Apply checks again, and has the last word. Thread: port. */
-bool dispatch_check_level(struct clients *clients, const char *name, u32 level,
-                          struct buffer *reply);
-
-void dispatch_read_body(struct clients *clients, struct connection *connection, struct span body,
-                        enum status_shape shape);
-
-/* Takes over who the members are. Thread: port. */
-void dispatch_take_members(struct clients *clients);
-
-/* Makes answers of the statuses that have come for the connection. Thread: port. */
-void dispatch_shapes(struct clients *clients, struct connection *connection);
 
 /* A descriptor that is open for no other purpose than to be given up; -1: none is left. */
 int clients_spare(const struct clients *clients);

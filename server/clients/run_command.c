@@ -1,12 +1,9 @@
 /* run_command.c - what becomes of a parsed command: answered here, or sent to the server. */
 #include "common/clock.h"
-#include "common/memory.h"
-#include "server/clients/commands/status_text.h"
 #include "server/clients/key_listing.h"
 #include "server/clients/login.h"
 #include "server/clients/push/blocking.h"
 #include "server/clients/transaction.h"
-#include "server/mail/health.h"
 
 enum {
     CAPACITY_KEPT = 64 * 1024,
@@ -27,40 +24,6 @@ static bool may_take(struct clients *clients, struct connection *connection,
             return false;
     }
     row->left--;
-    return true;
-}
-
-static void send_to_server(struct clients *clients, struct connection *connection,
-                           enum command_class class, struct span body, u8 shape, u32 details)
-{
-    /* Others than the machine's may go to another thread alone. */
-    bool in_block = class == COMMAND_WRITE || class == COMMAND_READ;
-    struct command *command = in_block ? command_add(&clients->block, class, body, &clients->sink)
-                                       : command_create(class, body, &clients->sink);
-    command->record_room = class == COMMAND_WRITE;
-    command->number = clients->number;
-    command->arrived_ns = clients->now_ns;
-    command->may_redirect = connection->redirect && shape != SHAPE_SENTINEL_MASTER;
-    bool alone = !in_block || connection->quiet_this || shape != SHAPE_NONE;
-    if (alone)
-        dispatch_row_ends(clients);
-    command_list_put(&clients->commands, command);
-    if (alone)
-        connection_give_places(connection, command, shape, details);
-    else if (clients->row.first == NULL)
-        clients->row.first = command;
-    if (clients->commands.bytes > POST_BYTES || clients->commands.count >= POST_COUNT)
-        dispatch_post(clients);
-}
-
-/* Whether nothing goes to the server any more; the reply says so then. */
-static bool refused(struct clients *clients)
-{
-    if (!drain_refuses(clients) && !clients->stalled)
-        return false;
-    enum command_failure why = drain_refuses(clients) ? COMMAND_STOPPING : COMMAND_STALLED;
-    buffer_clear(&clients->reply);
-    failure_value(&(struct failure){.why = why}, &clients->reply);
     return true;
 }
 
@@ -115,7 +78,7 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
     good = good &&
            dispatch_check_level(clients, info->name, kv_command_level(info, arguments, count),
                                 &clients->reply) &&
-           !refused(clients);
+           !dispatch_refuses(clients);
     if (good && info->command == KV_KEYS && key_listing_is_needed(clients, connection))
         return dispatch_listing(clients, connection, &arguments[0]);
     struct blocking_form form;
@@ -127,9 +90,8 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
     if (!may_take(clients, connection, take))
         return DISPATCH_WAIT;
     connection->last_command = info->name;
-    clients->number = (u16)info->command;
     if (!good) {
-        command_times_note_rejected(&clients->times, clients->number);
+        command_times_note_rejected(&clients->times, (u16)info->command);
         if (count != 0) /* as in Redis, a WATCH without keys changes nothing */
             fail_watch(connection, info);
         answer(clients, connection);
@@ -148,120 +110,12 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
     }
     struct prepared prepared;
     dispatch_prepare(clients, connection, connection->database, info, arguments, count, &prepared);
-    send_to_server(clients, connection, info->writes ? COMMAND_WRITE : COMMAND_READ,
-                   dispatch_encode(clients, &prepared),
-                   info->command == KV_WATCH ? SHAPE_WATCH : SHAPE_NONE, 0);
+    submit(clients, connection,
+           &(struct submission){.class = info->writes ? COMMAND_WRITE : COMMAND_READ,
+                                .body = dispatch_encode(clients, &prepared),
+                                .then = info->command == KV_WATCH ? &remember_watched : NULL,
+                                .number = (u16)info->command});
     return DISPATCH_DONE;
-}
-
-/* A write that is answered by this server's own log. */
-static void send_users(struct clients *clients, struct connection *connection, struct span body)
-{
-    struct command *command = command_create(COMMAND_WRITE, body, &clients->sink);
-    dispatch_row_ends(clients);
-    command->record_room = true;
-    command->by_own_log = true;
-    connection->login.changes_users = true;
-    command->number = clients->number;
-    command->arrived_ns = clients->now_ns;
-    command_list_put(&clients->commands, command);
-    connection_give_places(connection, command, SHAPE_NONE, 0);
-}
-
-/* Whoever writes the file has a thread of his own. */
-static void send_to_writer(struct clients *clients, struct connection *connection, struct span body)
-{
-    struct command *command = command_create(COMMAND_SETTING, body, &clients->sink);
-    dispatch_row_ends(clients);
-    command->number = clients->number;
-    command->arrived_ns = clients->now_ns;
-    connection_give_places(connection, command, SHAPE_NONE, 0);
-    clients->options.config_rewrite(clients->options.rewrite_context, command);
-}
-
-static bool asks_server_to_act(enum call_outcome outcome)
-{
-    switch (outcome) {
-    case CALL_READ:
-    case CALL_WRITE:
-    case CALL_USERS:
-    case CALL_SETTING:
-    case CALL_REWRITE:
-    case CALL_RESET:
-    case CALL_SNAPSHOT:
-    case CALL_REPAIR:
-    case CALL_BACKUP:
-    case CALL_TRANSFER:
-        return true;
-    case CALL_ANSWERED:
-    case CALL_STATUS:
-    case CALL_LAST:
-    case CALL_DROP:
-        return false;
-    }
-    UNREACHABLE();
-}
-
-static enum dispatched finish_call(struct call *call, u64 began_ns)
-{
-    struct clients *clients = call->clients;
-    struct connection *connection = call->connection;
-    struct span nothing = {0};
-    if (asks_server_to_act(call->outcome) && refused(clients)) {
-        span_release(&call->body);
-        call->outcome = CALL_ANSWERED;
-    }
-    if (call->outcome == CALL_ANSWERED || call->outcome == CALL_LAST)
-        call_note(call, began_ns);
-    switch (call->outcome) {
-    case CALL_ANSWERED:
-        answer(clients, connection);
-        return DISPATCH_DONE;
-    case CALL_STATUS:
-        send_to_server(clients, connection, COMMAND_STATUS, nothing, (u8)call->shape,
-                       call->details);
-        return DISPATCH_DONE;
-    case CALL_READ:
-        send_to_server(clients, connection, COMMAND_READ, call->body, (u8)call->shape,
-                       call->details);
-        return DISPATCH_DONE;
-    case CALL_WRITE:
-        send_to_server(clients, connection, COMMAND_WRITE, call->body, (u8)call->shape,
-                       call->details);
-        return DISPATCH_DONE;
-    case CALL_USERS:
-        send_users(clients, connection, call->body);
-        return DISPATCH_DONE;
-    case CALL_SETTING:
-        send_to_server(clients, connection, COMMAND_SETTING, call->body, SHAPE_NONE, 0);
-        return DISPATCH_DONE;
-    case CALL_REWRITE:
-        send_to_writer(clients, connection, call->body);
-        return DISPATCH_DONE;
-    case CALL_RESET:
-        send_to_server(clients, connection, COMMAND_RESET_STATISTICS, nothing, SHAPE_NONE, 0);
-        return DISPATCH_DONE;
-    case CALL_TRANSFER:
-        send_to_server(clients, connection, COMMAND_TRANSFER, call->body, SHAPE_NONE, 0);
-        return DISPATCH_DONE;
-    case CALL_SNAPSHOT:
-        send_to_server(clients, connection, COMMAND_SNAPSHOT, nothing, SHAPE_NONE, 0);
-        return DISPATCH_DONE;
-    case CALL_REPAIR:
-        send_to_server(clients, connection, COMMAND_REPAIR, nothing, SHAPE_NONE, 0);
-        return DISPATCH_DONE;
-    case CALL_BACKUP:
-        send_to_server(clients, connection, COMMAND_BACKUP, call->body, SHAPE_NONE, 0);
-        return DISPATCH_DONE;
-    case CALL_LAST:
-        answer(clients, connection);
-        connection_close_when_done(connection);
-        return DISPATCH_END;
-    case CALL_DROP:
-        port_close(clients, connection);
-        return DISPATCH_END;
-    }
-    UNREACHABLE();
 }
 
 static enum dispatched dispatch_local(struct clients *clients, struct connection *connection,
@@ -278,9 +132,9 @@ static enum dispatched dispatch_local(struct clients *clients, struct connection
         .arguments = arguments,
         .count = count,
         .reply = {&clients->reply, connection->protocol},
+        .number = command_table_number(command),
     };
     u64 began_ns = command_has(command, LOCAL_INSTANT) ? 0 : clock_monotonic_ns();
-    clients->number = command_table_number(command);
     if (count > LOCAL_ARGUMENTS_MAX)
         reply_error(&call.reply, "ERR '%s' takes at most %d arguments", command->name,
                     LOCAL_ARGUMENTS_MAX - 1);
@@ -288,7 +142,15 @@ static enum dispatched dispatch_local(struct clients *clients, struct connection
         command->run(&call);
     else
         command_refuse_arity(&call, command->name);
-    return finish_call(&call, began_ns);
+    if (connection->closed)
+        return DISPATCH_END;
+    if (call.submitted)
+        return DISPATCH_DONE;
+    call_note(&call, began_ns);
+    answer(clients, connection);
+    if (call.closes)
+        connection_close_when_done(connection);
+    return call.closes ? DISPATCH_END : DISPATCH_DONE;
 }
 
 static enum dispatched dispatch_unknown(struct clients *clients, struct connection *connection,
@@ -358,7 +220,7 @@ static bool confirm_login(struct clients *clients, struct connection *connection
     *result = DISPATCH_WAIT;
     if (!may_take(clients, connection, TAKE_ALONE))
         return false;
-    if (!refused(clients)) {
+    if (!dispatch_refuses(clients)) {
         switch (login_advance(clients, connection)) {
         case LOGIN_CONFIRMED:
             return true;
@@ -468,93 +330,4 @@ enum dispatched dispatch_command(struct clients *clients, struct connection *con
     connection->commands++;
     clients->counters.commands++;
     return done;
-}
-
-/* ---- answers made of the server's status ---- */
-
-static void write_health(struct clients *clients, const struct server_status *status,
-                         struct buffer *to)
-{
-    static const struct health_world nothing;
-    struct health health;
-    if (clients->options.judge != NULL)
-        clients->options.judge(clients->options.judge_context, status, &health);
-    else
-        health_judge(status, &nothing, &health);
-    health_write(&health, to);
-}
-
-static void write_shape(struct clients *clients, struct connection *connection,
-                        const struct place *place, struct reply *reply)
-{
-    static const struct server_status nothing; /* nobody has told more */
-    const struct server_status *status =
-        place->bytes != NULL ? (const void *)place->bytes : &nothing;
-    struct buffer text;
-    buffer_init(&text);
-    dispatch_take_members(clients);
-    switch ((enum status_shape)place->shape) {
-    case SHAPE_NONE:
-    case SHAPE_WATCH:
-    case SHAPE_USAGE:
-    case SHAPE_SELECT:
-        UNREACHABLE();
-    case SHAPE_TEXT:
-        status_write(status, &text);
-        reply_text(reply, text.data, text.size);
-        break;
-    case SHAPE_HEALTH:
-        write_health(clients, status, &text);
-        reply_text(reply, text.data, text.size);
-        break;
-    case SHAPE_STATE: /* the client is told, not answered */
-        watch_take_state(clients, connection, place->bytes, place->size);
-        break;
-    case SHAPE_LOGIN:
-        login_take_reply(connection, place->bytes, place->size);
-        break;
-    case SHAPE_KEYS:
-        key_listing_take_reply(&connection->listing, place->bytes, place->size);
-        break;
-    case SHAPE_BLOCKED:
-        blocking_take_reply(clients, connection, place->bytes, place->size, reply);
-        break;
-    case SHAPE_HELLO:
-        hello_shape(connection, status, reply);
-        break;
-    case SHAPE_INFO:
-        info_write(clients, place->details, status, &text);
-        reply_text(reply, text.data, text.size);
-        break;
-    case SHAPE_ROLE:
-        role_shape(clients, status, reply);
-        break;
-    case SHAPE_SENTINEL_MEMBERS:
-        sentinel_shape_members(clients, place->details, status, reply);
-        break;
-    case SHAPE_SENTINEL_MASTER:
-        sentinel_shape_master(clients, place->details, reply);
-        break;
-    case SHAPE_CLUSTER_SLOTS:
-    case SHAPE_CLUSTER_SHARDS:
-    case SHAPE_CLUSTER_NODES:
-    case SHAPE_CLUSTER_INFO:
-        cluster_shape(clients, (enum status_shape)place->shape, status, reply);
-        break;
-    }
-    buffer_deinit(&text);
-}
-
-void dispatch_shapes(struct clients *clients, struct connection *connection)
-{
-    u64 number;
-    struct place place;
-    while (connection_take_status(connection, &number, &place)) {
-        buffer_clear(&clients->reply);
-        /* The protocol changes only while no command of the connection is under way. */
-        struct reply reply = {&clients->reply, connection->protocol};
-        write_shape(clients, connection, &place, &reply);
-        connection_put_shaped(connection, number, clients->reply.data, clients->reply.size);
-        memory_free(place.bytes);
-    }
 }

@@ -1,10 +1,16 @@
-/* submit.c - encodes commands and posts them to the server thread.
- *
- * The commands of one round are places in one block, or few (command.h), and their bodies stand one
- * behind the other in chunks: a round costs few allocations, and one message. */
+/* submit.c - see submit.h. */
+#include "server/clients/submit.h"
+
 #include "common/clock.h"
+#include "common/memory.h"
 #include "common/value.h"
-#include "server/clients/commands.h"
+
+enum {
+    READS_SIZE = 64 * 1024,   /* a chunk that the bodies of small reads share */
+    WRITES_SIZE = 256 * 1024, /* the same for writes, which the leader's log keeps as records */
+    POST_BYTES = 1024 * 1024, /* a larger batch is posted before the round ends */
+    POST_COUNT = 4096
+};
 
 void dispatch_take_members(struct clients *clients)
 {
@@ -71,50 +77,107 @@ void dispatch_prepare(struct clients *clients, const struct connection *connecti
     }
 }
 
-/* A body for the machine. A write's comes with record room: should this server lead, its log takes
- * the record where it stands. */
+struct span submit_write_body(struct clients *clients, u32 size, u8 **to)
+{
+    struct span record = chunk_take(&clients->writes, RECORD_HEADER_SIZE + size, WRITES_SIZE, to);
+    record_room_clear(*to);
+    *to += RECORD_HEADER_SIZE;
+    return (struct span){record.block, *to, size};
+}
+
+struct span submit_probe_body(struct clients *clients)
+{
+    u8 *to = NULL;
+    struct span body = chunk_take(&clients->reads, 1, READS_SIZE, &to);
+    *to = KV_USERS_PROBE;
+    return body;
+}
+
 struct span dispatch_encode(struct clients *clients, const struct prepared *prepared)
 {
     const struct kv_timed *timed = &prepared->timed;
     u32 size = (u32)kv_origin_encoded_size(&prepared->origin, timed->arguments, timed->count);
-    bool writes = timed->info->writes;
-    u32 room = writes ? RECORD_HEADER_SIZE : 0;
     u8 *to;
-    struct span body = writes ? chunk_take(&clients->writes, room + size, WRITES_SIZE, &to)
-                              : chunk_take(&clients->reads, size, READS_SIZE, &to);
-    if (writes)
-        record_room_clear(to);
+    struct span body = timed->info->writes ? submit_write_body(clients, size, &to)
+                                           : chunk_take(&clients->reads, size, READS_SIZE, &to);
     kv_origin_encode(&clients->options.limits, &prepared->origin, timed->info->command,
-                     timed->arguments, timed->count, to + room);
-    return (struct span){body.block, to + room, size};
+                     timed->arguments, timed->count, to);
+    return body;
 }
 
 void dispatch_row_ends(struct clients *clients)
 {
     struct row *row = &clients->row;
     if (row->first != NULL)
-        connection_give_places(row->connection, row->first, SHAPE_NONE, 0);
+        connection_give_places(row->connection, row->first, NULL, 0);
     *row = (struct row){0};
 }
 
-void dispatch_read(struct clients *clients, struct connection *connection, u8 database,
-                   enum kv_command kind, const struct kv_argument *arguments, u32 count,
-                   enum status_shape shape)
+void submit(struct clients *clients, struct connection *connection,
+            const struct submission *submission)
 {
-    struct prepared prepared;
-    dispatch_prepare(clients, connection, database, kv_command_info(kind), arguments, count,
-                     &prepared);
-    dispatch_read_body(clients, connection, dispatch_encode(clients, &prepared), shape);
+    enum command_class class = submission->class;
+    /* Other commands may be passed on to another thread, so they cannot share a block. */
+    bool in_block = class == COMMAND_WRITE || class == COMMAND_READ;
+    struct command *command =
+        in_block ? command_add(&clients->block, class, submission->body, &clients->sink)
+                 : command_create(class, submission->body, &clients->sink);
+    command->record_room = class == COMMAND_WRITE;
+    command->by_own_log = submission->by_own_log;
+    command->number = submission->number;
+    command->arrived_ns = clients->now_ns;
+    command->may_redirect = connection->redirect && !submission->by_own_log &&
+                            !continuation_is_internal(submission->then);
+    if (!in_block || connection->quiet_this || submission->then != NULL) {
+        dispatch_row_ends(clients);
+        connection_give_places(connection, command, submission->then, submission->argument);
+        if (submission->to_config_writer) {
+            clients->options.config_rewrite(clients->options.rewrite_context, command);
+            return;
+        }
+    } else if (clients->row.first == NULL) {
+        clients->row.first = command;
+    }
+    command_list_put(&clients->commands, command);
+    if (clients->commands.bytes > POST_BYTES || clients->commands.count >= POST_COUNT)
+        dispatch_post(clients);
 }
 
-void dispatch_read_body(struct clients *clients, struct connection *connection, struct span body,
-                        enum status_shape shape)
+void submit_store_command(struct clients *clients, struct connection *connection, u8 database,
+                          enum kv_command kind, const struct kv_argument *arguments, u32 count,
+                          const struct continuation *then)
 {
-    struct command *command = command_create(COMMAND_READ, body, &clients->sink);
-    dispatch_row_ends(clients);
-    command->arrived_ns = clients->now_ns;
-    command_list_put(&clients->commands, command);
-    connection_give_places(connection, command, (u8)shape, 0);
+    const struct kv_command_info *info = kv_command_info(kind);
+    struct prepared prepared;
+    dispatch_prepare(clients, connection, database, info, arguments, count, &prepared);
+    submit(clients, connection,
+           &(struct submission){.class = info->writes ? COMMAND_WRITE : COMMAND_READ,
+                                .body = dispatch_encode(clients, &prepared),
+                                .then = then});
+}
+
+void dispatch_resume(struct clients *clients, struct connection *connection)
+{
+    static const struct server_status no_status;
+    u64 number;
+    struct place place;
+    while (connection_take_completed(connection, &number, &place)) {
+        bool has_status = place.class == COMMAND_STATUS && place.bytes != NULL;
+        struct completion completion = {
+            .clients = clients,
+            .connection = connection,
+            .argument = place.argument,
+            .status = has_status ? (const void *)place.bytes : &no_status,
+            .value = place.bytes,
+            .size = place.size,
+            /* The protocol changes only while no command of the connection is in flight. */
+            .reply = {&clients->reply, connection->protocol}};
+        buffer_clear(&clients->reply);
+        dispatch_take_members(clients);
+        place.then->resume(&completion);
+        connection_settle(connection, number, clients->reply.data, clients->reply.size);
+        memory_free(place.bytes);
+    }
 }
 
 void stall_look(struct clients *clients)

@@ -1,4 +1,4 @@
-/* arguments.c - argument parsing and the standard errors that all command handlers share. */
+/* arguments.c - argument parsing, standard errors and submission, for all command handlers. */
 #include "server/clients/commands.h"
 
 enum { UNKNOWN_ARGUMENTS_MAX = 128 };
@@ -29,6 +29,18 @@ bool argument_text(const struct kv_argument *argument, char *text, size_t size)
         memcpy(text, argument->data, fits);
     text[fits] = '\0';
     return strlen(text) == argument->size;
+}
+
+void call_submit(struct call *call, struct submission submission)
+{
+    if (submission.class != COMMAND_STATUS && dispatch_refuses(call->clients)) {
+        span_release(&submission.body);
+        return;
+    }
+    submission.number = call->number;
+    call->connection->login.changes_users = submission.by_own_log;
+    call->submitted = true;
+    submit(call->clients, call->connection, &submission);
 }
 
 void call_wrong_arity(struct call *call, const char *name)

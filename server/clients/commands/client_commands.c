@@ -242,7 +242,7 @@ static i64 kill_all(struct call *call, const struct kill_filter *filter)
             continue;
         killed++;
         if (at == call->connection)
-            call->outcome = CALL_LAST;
+            call->closes = true;
         else
             port_close(call->clients, at);
     }

@@ -116,8 +116,11 @@ static u32 count_to_show(const struct clients *clients, server_id master)
 
 /* ---- the answers ---- */
 
-static void put_slots(struct clients *clients, server_id master, struct reply *reply)
+static void put_slots(struct completion *completion)
 {
+    const struct clients *clients = completion->clients;
+    struct reply *reply = &completion->reply;
+    server_id master = find_master(clients, completion->status);
     struct shown shown;
     reply_array(reply, 1);
     reply_array(reply, 2 + (size_t)count_to_show(clients, master));
@@ -132,9 +135,12 @@ static void put_slots(struct clients *clients, server_id master, struct reply *r
     }
 }
 
-static void put_shards(struct clients *clients, server_id master,
-                       const struct server_status *status, struct reply *reply)
+static void put_shards(struct completion *completion)
 {
+    const struct clients *clients = completion->clients;
+    const struct server_status *status = completion->status;
+    struct reply *reply = &completion->reply;
+    server_id master = find_master(clients, status);
     struct shown shown;
     reply_array(reply, 1);
     reply_map(reply, 2);
@@ -164,9 +170,11 @@ static void put_shards(struct clients *clients, server_id master,
     }
 }
 
-static void put_nodes(struct clients *clients, server_id master, const struct server_status *status,
-                      struct reply *reply)
+static void put_nodes(struct completion *completion)
 {
+    const struct clients *clients = completion->clients;
+    const struct server_status *status = completion->status;
+    server_id master = find_master(clients, status);
     struct buffer text;
     char master_name[NODE_NAME_SIZE];
     buffer_init(&text);
@@ -184,13 +192,14 @@ static void put_nodes(struct clients *clients, server_id master, const struct se
             (unsigned long long)status->raft_current_term, down ? "disconnected" : "connected",
             n == 0 ? " 0-16383" : "");
     }
-    reply_text(reply, text.data, text.size);
+    reply_text(&completion->reply, text.data, text.size);
     buffer_deinit(&text);
 }
 
-static void put_cluster_info(struct clients *clients, const struct server_status *status,
-                             struct reply *reply)
+static void put_cluster_info(struct completion *completion)
 {
+    const struct clients *clients = completion->clients;
+    const struct server_status *status = completion->status;
     unsigned long long term = status->raft_current_term;
     bool has_leader = status->raft_leader_id != SERVER_NONE;
     struct buffer text;
@@ -208,50 +217,34 @@ static void put_cluster_info(struct clients *clients, const struct server_status
                          "cluster_my_epoch:%llu\r\n",
                          has_leader ? "ok" : "fail", has_leader ? CLUSTER_SLOTS : 0,
                          has_leader ? 0 : CLUSTER_SLOTS, clients->configuration.count, term, term);
-    reply_text(reply, text.data, text.size);
+    reply_text(&completion->reply, text.data, text.size);
     buffer_deinit(&text);
-}
-
-void cluster_shape(struct clients *clients, enum status_shape shape,
-                   const struct server_status *status, struct reply *reply)
-{
-    server_id master = find_master(clients, status);
-    if (shape == SHAPE_CLUSTER_SLOTS)
-        put_slots(clients, master, reply);
-    else if (shape == SHAPE_CLUSTER_SHARDS)
-        put_shards(clients, master, status, reply);
-    else if (shape == SHAPE_CLUSTER_NODES)
-        put_nodes(clients, master, status, reply);
-    else
-        put_cluster_info(clients, status, reply);
 }
 
 /* ---- the command ---- */
 
-static void want_status(struct call *call, enum status_shape shape)
-{
-    call->outcome = CALL_STATUS;
-    call->shape = shape;
-}
-
 static void slots(struct call *call)
 {
-    want_status(call, SHAPE_CLUSTER_SLOTS);
+    static const struct continuation then = {.resume = put_slots};
+    call_request_status(call, &then, 0);
 }
 
 static void shards(struct call *call)
 {
-    want_status(call, SHAPE_CLUSTER_SHARDS);
+    static const struct continuation then = {.resume = put_shards};
+    call_request_status(call, &then, 0);
 }
 
 static void nodes(struct call *call)
 {
-    want_status(call, SHAPE_CLUSTER_NODES);
+    static const struct continuation then = {.resume = put_nodes};
+    call_request_status(call, &then, 0);
 }
 
 static void info(struct call *call)
 {
-    want_status(call, SHAPE_CLUSTER_INFO);
+    static const struct continuation then = {.resume = put_cluster_info};
+    call_request_status(call, &then, 0);
 }
 
 static void my_id(struct call *call)

@@ -49,6 +49,28 @@ static u32 many_sections(bool all)
     return wanted;
 }
 
+/* `status` is NULL if the server was not asked. */
+static void write_sections(struct clients *clients, u32 wanted, const struct server_status *status,
+                           struct reply *reply)
+{
+    struct buffer text;
+    buffer_init(&text);
+    for (u32 s = 0; s < ARRAY_LENGTH(sections); s++) {
+        if ((wanted & 1U << s) == 0 || (status == NULL && sections[s].write == write_raft))
+            continue;
+        buffer_append_format(&text, "%s# %s\r\n", text.size > 0 ? "\r\n" : "", sections[s].title);
+        sections[s].write(clients, status, &text);
+    }
+    reply_text(reply, text.data, text.size);
+    buffer_deinit(&text);
+}
+
+static void resume_info(struct completion *completion)
+{
+    write_sections(completion->clients, completion->argument, completion->status,
+                   &completion->reply);
+}
+
 void command_run_info(struct call *call)
 {
     u32 wanted = call->count == 1 ? many_sections(false) : 0;
@@ -65,28 +87,11 @@ void command_run_info(struct call *call)
     }
     for (u32 s = 0; s < ARRAY_LENGTH(sections); s++)
         needs_status |= (wanted & 1U << s) != 0 && sections[s].needs_status;
-    if (needs_status && call->connection->transaction == NULL) {
-        call->outcome = CALL_STATUS;
-        call->shape = SHAPE_INFO;
-        call->details = wanted;
-        return;
-    }
-    struct buffer text;
-    buffer_init(&text);
-    info_write(call->clients, wanted, NULL, &text);
-    reply_text(&call->reply, text.data, text.size);
-    buffer_deinit(&text);
-}
-
-void info_write(struct clients *clients, u32 wanted, const struct server_status *status,
-                struct buffer *to)
-{
-    for (u32 s = 0; s < ARRAY_LENGTH(sections); s++) {
-        if ((wanted & 1U << s) == 0 || (status == NULL && sections[s].write == write_raft))
-            continue;
-        buffer_append_format(to, "%s# %s\r\n", to->size > 0 ? "\r\n" : "", sections[s].title);
-        sections[s].write(clients, status, to);
-    }
+    static const struct continuation then = {.resume = resume_info};
+    if (needs_status && call->connection->transaction == NULL)
+        call_request_status(call, &then, wanted);
+    else
+        write_sections(call->clients, wanted, NULL, &call->reply);
 }
 
 void info_note_rate(struct clients *clients)

@@ -5,8 +5,10 @@
 #include "common/clock.h"
 #include "common/memory.h"
 #include "server/clients/commands.h"
+#include "server/clients/commands/status_text.h"
 #include "server/clients/login.h"
 #include "server/clients/transaction.h"
+#include "server/mail/health.h"
 
 enum {
     SETTING_TEXT_MAX = 1024,
@@ -89,7 +91,7 @@ void command_run_wait(struct call *call)
 void command_run_quit(struct call *call)
 {
     reply_simple(&call->reply, "OK");
-    call->outcome = CALL_LAST;
+    call->closes = true;
 }
 
 void command_run_http(struct call *call)
@@ -97,14 +99,14 @@ void command_run_http(struct call *call)
     REPORT_LIMITED(call->clients->report, &call->clients->strangers, REPORT_WARN, "clients",
                    "client %llu sent HTTP, possibly a cross-protocol attack: connection closed",
                    (unsigned long long)call->connection->id);
-    call->outcome = CALL_DROP;
+    port_close(call->clients, call->connection);
 }
 
 /* ---- who the client is, and how it wants its answers ---- */
 
-void hello_shape(const struct connection *connection, const struct server_status *status,
-                 struct reply *reply)
+static void write_hello(struct completion *completion)
 {
+    struct reply *reply = &completion->reply;
     reply_map(reply, 7);
     reply_string(reply, "server");
     reply_string(reply, "redis");
@@ -113,11 +115,11 @@ void hello_shape(const struct connection *connection, const struct server_status
     reply_string(reply, "proto");
     reply_integer(reply, reply->protocol);
     reply_string(reply, "id");
-    reply_integer(reply, (i64)connection->id);
+    reply_integer(reply, (i64)completion->connection->id);
     reply_string(reply, "mode");
     reply_string(reply, "cluster");
     reply_string(reply, "role");
-    reply_string(reply, status_leads(status) ? "master" : "replica");
+    reply_string(reply, status_leads(completion->status) ? "master" : "replica");
     reply_string(reply, "modules");
     reply_array(reply, 0);
 }
@@ -162,8 +164,9 @@ void command_run_hello(struct call *call)
     if (name != NULL && !connection_set_name(call, name))
         return;
     connection_set_protocol(call->connection, (u8)version);
-    call->outcome = CALL_STATUS;
-    call->shape = SHAPE_HELLO;
+    /* The protocol has changed already, so the reply must not be an error. */
+    static const struct continuation then = {.resume = write_hello, .status_is_optional = true};
+    call_request_status(call, &then, 0);
 }
 
 void command_run_reset(struct call *call)
@@ -199,32 +202,57 @@ void command_run_redirect(struct call *call)
     reply_simple(&call->reply, "OK");
 }
 
+static void write_status(struct completion *completion)
+{
+    struct buffer text;
+    buffer_init(&text);
+    status_write(completion->status, &text);
+    reply_text(&completion->reply, text.data, text.size);
+    buffer_deinit(&text);
+}
+
 void command_run_status(struct call *call)
 {
-    call->outcome = CALL_STATUS;
-    call->shape = SHAPE_TEXT;
+    static const struct continuation then = {.resume = write_status};
+    call_request_status(call, &then, 0);
+}
+
+static void write_health(struct completion *completion)
+{
+    static const struct health_world nothing;
+    const struct clients_options *options = &completion->clients->options;
+    struct health health;
+    if (options->judge != NULL)
+        options->judge(options->judge_context, completion->status, &health);
+    else
+        health_judge(completion->status, &nothing, &health);
+    struct buffer text;
+    buffer_init(&text);
+    health_write(&health, &text);
+    reply_text(&completion->reply, text.data, text.size);
+    buffer_deinit(&text);
 }
 
 void command_run_health(struct call *call)
 {
-    call->outcome = CALL_STATUS;
-    call->shape = SHAPE_HEALTH;
+    static const struct continuation then = {.resume = write_health};
+    call_request_status(call, &then, 0);
 }
 
 /* A read with an empty body: see replica/commands/barrier.h. */
 void command_run_barrier(struct call *call)
 {
-    call->outcome = CALL_READ;
+    call_submit(call, (struct submission){.class = COMMAND_READ});
 }
 
 void command_run_snapshot(struct call *call)
 {
-    call->outcome = CALL_SNAPSHOT;
+    call_submit(call, (struct submission){.class = COMMAND_SNAPSHOT});
 }
 
 void command_run_repair(struct call *call)
 {
-    call->outcome = CALL_REPAIR;
+    call_submit(call, (struct submission){.class = COMMAND_REPAIR});
 }
 
 /* RAFT.BACKUP index term size checksum offset count. */
@@ -247,8 +275,8 @@ void command_run_backup(struct call *call)
                                        .checksum = (u32)numbers[3],
                                        .offset = numbers[4],
                                        .bytes_max = numbers[5]};
-    call->body = command_backup_body(&order);
-    call->outcome = CALL_BACKUP;
+    call_submit(call,
+                (struct submission){.class = COMMAND_BACKUP, .body = command_backup_body(&order)});
 }
 
 /* RAFT.LOG index count: records, as they are on the disk. Named as a piece of no snapshot. */
@@ -262,8 +290,8 @@ void command_run_log(struct call *call)
         return;
     }
     order.bytes_max = u64_min(order.bytes_max, LOG_BYTES_MAX);
-    call->body = command_backup_body(&order);
-    call->outcome = CALL_BACKUP;
+    call_submit(call,
+                (struct submission){.class = COMMAND_BACKUP, .body = command_backup_body(&order)});
 }
 
 /* RAFT.TRANSFER [id]: to whoever can take over soonest, when it is not said to whom. */
@@ -279,8 +307,8 @@ void command_run_transfer(struct call *call)
         reply_error(&call->reply, "ERR RAFT.TRANSFER takes a server ID");
         return;
     }
-    call->body = command_order_body((server_id)target);
-    call->outcome = CALL_TRANSFER;
+    call_submit(call, (struct submission){.class = COMMAND_TRANSFER,
+                                          .body = command_order_body((server_id)target)});
 }
 
 /* ---- CONFIG ---- */
@@ -405,9 +433,8 @@ static void config_set(struct call *call)
                     to_blame, error.text);
     } else {
         struct block *block = block_create_copy(change.data, (u32)change.size);
-        call->body = span_of(block, block->data, block->size);
-        block_release(block);
-        call->outcome = CALL_SETTING;
+        call_submit(call, (struct submission){.class = COMMAND_SETTING,
+                                              .body = {block, block->data, block->size}});
     }
     buffer_deinit(&change);
 }
@@ -418,7 +445,7 @@ static void config_reset_statistics(struct call *call)
     call->clients->counters = (struct clients_counters){.rate_from_ns = now_ns};
     atomic_store_explicit(&call->clients->output_bytes, 0, memory_order_relaxed);
     command_times_reset(&call->clients->times);
-    call->outcome = CALL_RESET;
+    call_submit(call, (struct submission){.class = COMMAND_RESET_STATISTICS});
 }
 
 static void config_rewrite(struct call *call)
@@ -430,9 +457,9 @@ static void config_rewrite(struct call *call)
     char who[WHO_SIZE];
     (void)call_who(call, who);
     struct block *block = block_create_copy(who, (u32)strlen(who) + 1);
-    call->body = span_of(block, block->data, block->size);
-    block_release(block);
-    call->outcome = CALL_REWRITE;
+    call_submit(call, (struct submission){.class = COMMAND_SETTING,
+                                          .body = {block, block->data, block->size},
+                                          .to_config_writer = true});
 }
 
 void command_run_config(struct call *call)

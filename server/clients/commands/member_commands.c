@@ -113,8 +113,8 @@ static void change_members(struct call *call, const struct member_word *word)
     }
     address_replace_wildcard(order.peer_address, ADDRESS_SIZE, "");
     address_replace_wildcard(order.client_address, ADDRESS_SIZE, order.peer_address);
-    call->body = command_member_body(&order);
-    call->outcome = CALL_TRANSFER;
+    call_submit(
+        call, (struct submission){.class = COMMAND_TRANSFER, .body = command_member_body(&order)});
 }
 
 static void readmit(struct call *call)
@@ -128,8 +128,8 @@ static void readmit(struct call *call)
         reply_error(&call->reply, "ERR RAFT.MEMBER READMIT takes a server ID");
         return;
     }
-    call->body = command_readmit_body((server_id)target);
-    call->outcome = CALL_TRANSFER;
+    call_submit(call, (struct submission){.class = COMMAND_TRANSFER,
+                                          .body = command_readmit_body((server_id)target)});
 }
 
 void command_run_member(struct call *call)

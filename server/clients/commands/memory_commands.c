@@ -2,7 +2,23 @@
  *
  * It is a read, RAFT.USAGE. Until every server knows that command there are only strings: then the
  * port reads the value with GET and computes the reply. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "common/value.h"
 #include "server/clients/commands.h"
+
+/* Replaces the value that GET has returned by its size in memory. */
+static void measure_value(struct connection *connection, u32 key_size, struct filtered_reply *reply)
+{
+    (void)connection;
+    struct value value;
+    if (value_read(reply->value, reply->size, &value) != reply->size || value.kind != VALUE_BYTES)
+        return;
+    reply->size = (size_t)snprintf(reply->storage, sizeof(reply->storage), ":%" PRIu64 "\r\n",
+                                   kv_memory_usage(key_size, (u32)value.size));
+    reply->value = (const u8 *)reply->storage;
+}
 
 /* MEMORY USAGE key [SAMPLES count]: there is nothing to take samples of. */
 static void usage(struct call *call)
@@ -32,10 +48,11 @@ static void usage(struct call *call)
         return;
     struct prepared prepared;
     dispatch_prepare(clients, call->connection, call->connection->database, get, key, 1, &prepared);
-    call->body = dispatch_encode(clients, &prepared);
-    call->outcome = CALL_READ;
-    call->shape = SHAPE_USAGE;
-    call->details = key->size;
+    static const struct continuation then = {.filter = measure_value};
+    call_submit(call, (struct submission){.class = COMMAND_READ,
+                                          .body = dispatch_encode(clients, &prepared),
+                                          .then = &then,
+                                          .argument = key->size});
 }
 
 void command_run_memory(struct call *call)

@@ -38,7 +38,7 @@ static const char *parse_pairs(const struct call *call, u32 position, u64 *maxme
     return valid ? NULL : MAXMEMORY_SYNTAX;
 }
 
-static void submit(struct call *call, u64 maxmemory)
+static void submit_maxmemory(struct call *call, u64 maxmemory)
 {
     const struct kv_command_info *info = kv_command_info(KV_RAFT_MAXMEMORY);
     struct buffer text;
@@ -48,8 +48,9 @@ static void submit(struct call *call, u64 maxmemory)
     maxmemory_format(maxmemory, &text);
     const struct kv_argument argument = {text.data, (u32)text.size};
     const struct prepared command = {.timed = {.info = info, .arguments = &argument, .count = 1}};
-    call->body = dispatch_encode(call->clients, &command);
-    call->outcome = CALL_USERS;
+    call_submit(call, (struct submission){.class = COMMAND_WRITE,
+                                          .body = dispatch_encode(call->clients, &command),
+                                          .by_own_log = true});
     buffer_deinit(&text);
 }
 
@@ -68,6 +69,6 @@ bool quota_config_set(struct call *call)
         reply_error(&call->reply,
                     "ERR CONFIG SET failed (possibly related to argument 'maxmemory') - %s", error);
     else
-        submit(call, maxmemory);
+        submit_maxmemory(call, maxmemory);
     return true;
 }

@@ -68,7 +68,7 @@ static void put_master(const struct clients *clients, struct reply *reply)
 
 /* Without a leader, each query gets the reply that makes its callers try the next sentinel: s_down
  * for redis-py, null for ioredis, and an error for node-redis. */
-void sentinel_shape_master(struct clients *clients, u32 query, struct reply *reply)
+static void write_master(struct clients *clients, u32 query, struct reply *reply)
 {
     static const struct kv_argument hello = {(const u8 *)SENTINEL_HELLO,
                                              sizeof(SENTINEL_HELLO) - 1};
@@ -97,12 +97,18 @@ void sentinel_shape_master(struct clients *clients, u32 query, struct reply *rep
         pubsub_send_to_peers(clients, &hello, &(const struct kv_argument){hello.data, 0}, false);
 }
 
-void sentinel_shape_members(struct clients *clients, u32 query, const struct server_status *status,
-                            struct reply *reply)
+static void resume_master(struct completion *completion)
 {
+    write_master(completion->clients, completion->argument, &completion->reply);
+}
+
+static void write_members(struct completion *completion)
+{
+    struct clients *clients = completion->clients;
+    struct reply *reply = &completion->reply;
     const struct sentinel *sentinel = &clients->sentinel;
     sentinel_refresh(clients);
-    bool replicas = query == QUERY_REPLICAS;
+    bool replicas = completion->argument == QUERY_REPLICAS;
     server_id except = replicas ? sentinel->master : clients->options.self;
     char host[ADDRESS_SIZE];
     u32 port = 0;
@@ -113,7 +119,7 @@ void sentinel_shape_members(struct clients *clients, u32 query, const struct ser
         if (!is_other(member, except))
             continue;
         /* A follower serves nothing without a leader. */
-        bool down = cluster_member_is_down(clients, status, member->id) ||
+        bool down = cluster_member_is_down(clients, completion->status, member->id) ||
                     (replicas && sentinel->down_since_ns != 0);
         reply_map(reply, INSTANCE_FIELDS + (replicas ? 4U : 0U));
         put_instance(reply, member->client_address, member->id, member->client_address,
@@ -148,19 +154,17 @@ static void submit_query(struct call *call, enum query query)
         return;
     sentinel_refresh(clients);
     clients->sentinel.in_use = true;
-    call->details = query;
-    if (query == QUERY_REPLICAS || query == QUERY_SENTINELS) {
-        call->outcome = CALL_STATUS;
-        call->shape = SHAPE_SENTINEL_MEMBERS;
-    } else if (clients->stalled || clients->draining || sentinel_is_cut_off(clients)) {
-        sentinel_shape_master(clients, query, &call->reply);
-    } else {
-        u8 *read = NULL;
-        call->body = chunk_take(&clients->reads, 1, READS_SIZE, &read);
-        *read = KV_USERS_PROBE;
-        call->outcome = CALL_READ;
-        call->shape = SHAPE_SENTINEL_MASTER;
-    }
+    static const struct continuation members = {.resume = write_members};
+    static const struct continuation master = {.resume = resume_master};
+    if (query == QUERY_REPLICAS || query == QUERY_SENTINELS)
+        call_request_status(call, &members, query);
+    else if (clients->stalled || clients->draining || sentinel_is_cut_off(clients))
+        write_master(clients, query, &call->reply);
+    else
+        call_submit(call, (struct submission){.class = COMMAND_READ,
+                                              .body = submit_probe_body(clients),
+                                              .then = &master,
+                                              .argument = query});
 }
 
 static void query_masters(struct call *call)
@@ -232,9 +236,11 @@ static void put_followers(const struct clients *clients, const struct server_sta
     buffer_deinit(&rows);
 }
 
-void role_shape(const struct clients *clients, const struct server_status *status,
-                struct reply *reply)
+static void write_role(struct completion *completion)
 {
+    const struct clients *clients = completion->clients;
+    const struct server_status *status = completion->status;
+    struct reply *reply = &completion->reply;
     if (status_leads(status)) {
         reply_array(reply, 3);
         reply_string(reply, "master");
@@ -258,6 +264,6 @@ void role_shape(const struct clients *clients, const struct server_status *statu
 
 void command_run_role(struct call *call)
 {
-    call->outcome = CALL_STATUS;
-    call->shape = SHAPE_ROLE;
+    static const struct continuation then = {.resume = write_role};
+    call_request_status(call, &then, 0);
 }

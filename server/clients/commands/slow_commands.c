@@ -68,16 +68,16 @@ void call_note(struct call *call, u64 began_ns)
     struct clients *clients = call->clients;
     bool failed = call->reply.to->size > 0 && call->reply.to->data[0] == '-';
     if (call->rejected) {
-        command_times_note_rejected(&clients->times, clients->number);
+        command_times_note_rejected(&clients->times, call->number);
         return;
     }
     u64 took_ns = began_ns != 0 ? clock_monotonic_ns() - began_ns : 0;
-    command_times_note(&clients->times, clients->number, took_ns, failed);
+    command_times_note(&clients->times, call->number, took_ns, failed);
     if (!slow_log_wants(&clients->slow_log, took_ns))
         return;
     /* Without its words: there may be passwords among them. */
     struct slow_entry *entry =
-        slow_entry_create(took_ns, clients->times.names[clients->number], NULL, 0);
+        slow_entry_create(took_ns, clients->times.names[call->number], NULL, 0);
     name_client(entry, call->connection);
     slow_log_put(&clients->slow_log, entry);
 }

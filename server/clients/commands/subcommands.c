@@ -34,9 +34,9 @@ static bool takes(struct call *call, const struct container *container, const ch
     char whole[COMMAND_NAME_SIZE];
     whole_name(container, name, whole);
     struct clients *clients = call->clients;
-    clients->number = command_times_find(&clients->times, whole);
-    if (clients->number != 0) /* a name stays as it is */
-        call->connection->last_command = clients->times.names[clients->number];
+    call->number = command_times_find(&clients->times, whole);
+    if (call->number != 0) /* a name stays as it is */
+        call->connection->last_command = clients->times.names[call->number];
     if (command_arity_fits(arity, call->count))
         return true;
     call_wrong_arity(call, whole);
@@ -61,7 +61,7 @@ void call_subcommand(struct call *call, const struct container *container)
     }
     char word[WORD_SHOWN_MAX + 1];
     call->rejected = true;
-    call->clients->number = 0;
+    call->number = 0;
     (void)argument_text(name, word, sizeof(word));
     reply_error(&call->reply, "ERR unknown subcommand '%s'. Try %s HELP.", word, container->name);
 }

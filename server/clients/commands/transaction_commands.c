@@ -14,7 +14,32 @@
 #include "server/clients/commands.h"
 #include "server/clients/transaction.h"
 #include "server/kv/kv_transaction.h"
-#include "server/rules/entry.h"
+
+enum { WATCHED_MAX = 1024 * 1024 /* bytes: each transaction carries them into the log */ };
+
+/* ---- WATCH ---- */
+
+/* A filter, because a pipelined EXEC may run as soon as the read has completed. */
+static void add_watched(struct connection *connection, u32 argument, struct filtered_reply *reply)
+{
+    (void)argument;
+    struct value value;
+    if (value_read(reply->value, reply->size, &value) != reply->size || value.kind != VALUE_BYTES) {
+        connection->watch_failed = true;
+        return;
+    }
+    const char *text = "+OK\r\n";
+    kv_watched_add(&connection->watched, value.data, value.size);
+    if (connection->watched.size > WATCHED_MAX) {
+        buffer_deinit(&connection->watched);
+        connection->watch_failed = true;
+        text = "-ERR watched keys exceed 1MiB in total: see UNWATCH\r\n";
+    }
+    reply->value = (const u8 *)text;
+    reply->size = strlen(text);
+}
+
+const struct continuation remember_watched = {.filter = add_watched};
 
 /* ---- the queue ---- */
 
@@ -178,28 +203,34 @@ void command_run_discard(struct call *call)
     reply_simple(&call->reply, "OK");
 }
 
-/* As any write's, its body comes with record room. */
-static struct span encode_body(struct clients *clients, const struct buffer *watched,
-                               const struct buffer *commands)
+/* A queued SELECT takes effect only if the transaction is executed. */
+static void select_if_executed(struct connection *connection, u32 database,
+                               struct filtered_reply *reply)
 {
-    u32 size = (u32)kv_transaction_size(watched, commands);
-    u8 *to;
-    struct span body = chunk_take(&clients->writes, RECORD_HEADER_SIZE + size, WRITES_SIZE, &to);
-    record_room_clear(to);
-    kv_transaction_encode(&clients->options.limits, watched, commands, to + RECORD_HEADER_SIZE);
-    return (struct span){body.block, to + RECORD_HEADER_SIZE, size};
+    if (reply->size > 1 && reply->value[0] == '*' && reply->value[1] != '-')
+        connection->next_database = (u8)database;
 }
 
-/* A queued SELECT takes effect only if the transaction is executed. */
-static void select_on_success(struct call *call, u8 database)
+static void submit_transaction(struct call *call, const struct buffer *watched)
 {
+    static const struct continuation select = {.filter = select_if_executed};
     struct connection *connection = call->connection;
-    mutex_lock(&connection->lock);
-    connection->next_database = connection->database;
-    mutex_unlock(&connection->lock);
-    connection->selects = true;
-    call->shape = SHAPE_SELECT;
-    call->details = database;
+    struct transaction *transaction = connection->transaction;
+    connection->selects = transaction->database != connection->database;
+    if (connection->selects) {
+        mutex_lock(&connection->lock);
+        connection->next_database = connection->database;
+        mutex_unlock(&connection->lock);
+    }
+    kv_transaction_set_clock(&transaction->commands, clock_wall_ns() / NS_PER_US);
+    u8 *to;
+    struct span body = submit_write_body(
+        call->clients, (u32)kv_transaction_size(watched, &transaction->commands), &to);
+    kv_transaction_encode(&call->clients->options.limits, watched, &transaction->commands, to);
+    call_submit(call, (struct submission){.class = COMMAND_WRITE,
+                                          .body = body,
+                                          .then = connection->selects ? &select : NULL,
+                                          .argument = transaction->database});
 }
 
 void command_run_exec(struct call *call)
@@ -220,11 +251,7 @@ void command_run_exec(struct call *call)
             "ERR the transaction and its watched keys exceed %llu bytes (client-input-bytes)",
             (unsigned long long)call->clients->limits.bytes_max);
     } else {
-        if (transaction->database != call->connection->database)
-            select_on_success(call, transaction->database);
-        kv_transaction_set_clock(&transaction->commands, clock_wall_ns() / NS_PER_US);
-        call->body = encode_body(call->clients, &watched, &transaction->commands);
-        call->outcome = CALL_WRITE;
+        submit_transaction(call, &watched);
     }
     buffer_deinit(&watched);
     drop(call->connection);

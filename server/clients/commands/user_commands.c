@@ -16,7 +16,6 @@
 #include "server/clients/login.h"
 #include "server/clients/transaction.h"
 #include "server/clients/written_users.h"
-#include "server/rules/entry.h"
 
 enum { GENERATED_BITS = 256, GENERATED_BITS_MAX = 4096, SEED_AGAIN_MS = 1000 };
 
@@ -220,16 +219,12 @@ void users_take(struct clients *clients)
 
 /* ---- changes ---- */
 
-/* A write for the machine, as any write with record room. */
 static struct span encode(struct clients *clients, const struct kv_argument *arguments, u32 count)
 {
-    u32 size = (u32)kv_command_size(arguments, count);
     u8 *to;
-    struct span body = chunk_take(&clients->writes, RECORD_HEADER_SIZE + size, WRITES_SIZE, &to);
-    record_room_clear(to);
-    kv_command_encode(&clients->options.limits, KV_RAFT_USER, arguments, count,
-                      to + RECORD_HEADER_SIZE);
-    return (struct span){body.block, to + RECORD_HEADER_SIZE, size};
+    struct span body = submit_write_body(clients, (u32)kv_command_size(arguments, count), &to);
+    kv_command_encode(&clients->options.limits, KV_RAFT_USER, arguments, count, to);
+    return body;
 }
 
 /* The digest that a word of ACL SETUSER stands for: ">password", "#digest", and "<", "!" to take
@@ -322,11 +317,12 @@ void users_log_change(const struct call *call, const char *name)
     buffer_deinit(&text);
 }
 
-static void submit(struct call *call, const struct kv_argument *words, u32 count)
+static void submit_change(struct call *call, const struct kv_argument *words, u32 count)
 {
     users_log_change(call, "ACL");
-    call->body = encode(call->clients, words, count);
-    call->outcome = CALL_USERS;
+    call_submit(call, (struct submission){.class = COMMAND_WRITE,
+                                          .body = encode(call->clients, words, count),
+                                          .by_own_log = true});
 }
 
 static void set_user(struct call *call)
@@ -356,7 +352,7 @@ static void set_user(struct call *call)
     for (u32 i = 3; i < call->count && is_good; i++)
         is_good = translate(call, &to, &call->arguments[i]);
     if (is_good)
-        submit(call, to.words, to.count);
+        submit_change(call, to.words, to.count);
     memory_free(to.texts);
     memory_free(to.words);
 }
@@ -369,7 +365,7 @@ static void delete_users(struct call *call)
         words[i - 1] = call->arguments[i];
     if (kv_command_check(&call->clients->options.limits, kv_command_info(KV_RAFT_USER), words,
                          call->count - 1, call->reply.to))
-        submit(call, words, call->count - 1);
+        submit_change(call, words, call->count - 1);
     memory_free(words);
 }
 

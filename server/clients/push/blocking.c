@@ -13,29 +13,15 @@ static const char closing_error[] = "UNBLOCKED the connection is closing; nothin
 
 /* ---- commands to the server ---- */
 
-static void submit(struct clients *clients, struct connection *connection, enum kv_command kind,
-                   const struct kv_argument *arguments, u32 count)
-{
-    const struct kv_command_info *info = kv_command_info(kind);
-    struct prepared prepared;
-    dispatch_row_ends(clients);
-    dispatch_prepare(clients, connection, connection->database, info, arguments, count, &prepared);
-    struct command *command = command_create(info->writes ? COMMAND_WRITE : COMMAND_READ,
-                                             dispatch_encode(clients, &prepared), &clients->sink);
-    command->record_room = info->writes;
-    command->arrived_ns = clients->now_ns;
-    command->may_redirect = connection->redirect;
-    command_list_put(&clients->commands, command);
-    connection_give_places(connection, command, SHAPE_BLOCKED, 0);
-    if (clients->commands.bytes > POST_BYTES || clients->commands.count >= POST_COUNT)
-        dispatch_post(clients);
-}
+static void take_reply(struct completion *completion);
 
 static void submit_step(struct clients *clients, struct blocked *blocked)
 {
+    static const struct continuation then = {.resume = take_reply, .relays = true};
     struct blocking_request request;
     blocking_steps_request(&blocked->steps, &request);
-    submit(clients, blocked->connection, request.command, request.arguments, request.count);
+    submit_store_command(clients, blocked->connection, blocked->connection->database,
+                         request.command, request.arguments, request.count, &then);
     blocked->active_ns = clients->now_ns;
 }
 
@@ -104,9 +90,14 @@ void blocking_begin(struct clients *clients, struct connection *connection,
 
 /* ---- replies from the server ---- */
 
-void blocking_take_reply(struct clients *clients, struct connection *connection, const u8 *value,
-                         size_t size, struct reply *reply)
+/* Writes the client's reply only if the blocking command ends with this step. */
+static void take_reply(struct completion *completion)
 {
+    struct clients *clients = completion->clients;
+    struct connection *connection = completion->connection;
+    struct reply *reply = &completion->reply;
+    const u8 *value = completion->value;
+    size_t size = completion->size;
     struct blocked *blocked = connection->blocked;
     if (blocked == NULL) /* the connection was closed in this round */
         return;

@@ -22,9 +22,4 @@ void blocking_begin(struct clients *clients, struct connection *connection,
                     const struct kv_command_info *info, const struct kv_argument *arguments,
                     u32 count, const struct blocking_form *form);
 
-/* Takes the result of a SHAPE_BLOCKED command; `size` is 0 if the server thread has stalled.
- * Appends the client's reply if the blocking command ends with it. */
-void blocking_take_reply(struct clients *clients, struct connection *connection, const u8 *value,
-                         size_t size, struct reply *reply);
-
 #endif

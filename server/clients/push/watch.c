@@ -237,17 +237,6 @@ static enum told tell(struct clients *clients, struct watch *watch)
 
 /* ---- the state at the beginning ---- */
 
-static void ask_for_state(struct clients *clients, struct watch *watch)
-{
-    u8 digits[VALUE_NUMBER_SIZE];
-    const struct kv_argument arguments[2] = {
-        {digits, value_format_number((i64)watch->state_cursor, digits)},
-        {watch->prefix, watch->prefix_size}};
-    watch->state_wanted = false;
-    watch->state_asked = true;
-    dispatch_read(clients, watch->connection, watch->database, KV_STATE, arguments, 2, SHAPE_STATE);
-}
-
 /* Reads a number; moves `*at` behind it. */
 static bool read_number(const u8 **at, const u8 *end, u64 *number)
 {
@@ -262,9 +251,12 @@ static bool read_number(const u8 **at, const u8 *end, u64 *number)
     return true;
 }
 
-void watch_take_state(struct clients *clients, struct connection *connection, const u8 *bytes,
-                      size_t size)
+static void take_state(struct completion *completion)
 {
+    struct clients *clients = completion->clients;
+    struct connection *connection = completion->connection;
+    const u8 *bytes = completion->value;
+    size_t size = completion->size;
     struct watch *watch = connection->watch;
     struct value head = {0};
     u64 revision;
@@ -293,6 +285,19 @@ void watch_take_state(struct clients *clients, struct connection *connection, co
         push_tell(clients, connection, reply.to);
     }
     move_to(&clients->watches, watch, WATCH_READY);
+}
+
+static void ask_for_state(struct clients *clients, struct watch *watch)
+{
+    u8 digits[VALUE_NUMBER_SIZE];
+    const struct kv_argument arguments[2] = {
+        {digits, value_format_number((i64)watch->state_cursor, digits)},
+        {watch->prefix, watch->prefix_size}};
+    watch->state_wanted = false;
+    watch->state_asked = true;
+    static const struct continuation then = {.resume = take_state};
+    submit_store_command(clients, watch->connection, watch->database, KV_STATE, arguments, 2,
+                         &then);
 }
 
 /* All that has come so far is told: what comes next of the beginning? */

@@ -146,7 +146,7 @@ static u64 give_places(enum command_class class, u32 count)
     for (u32 i = 0; i < count; i++)
         command_list_put(&row, command_add(&block, class, (struct span){0}, &nobody));
     command_block_close(&block);
-    connection_give_places(now.connection, row.first, SHAPE_NONE, 0);
+    connection_give_places(now.connection, row.first, NULL, 0);
     u64 number = row.first->slot;
     for (u32 i = 0; i < count; i++) {
         struct command *command = command_list_take(&row);
