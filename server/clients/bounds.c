@@ -44,11 +44,11 @@ void bounds_forget(struct clients *clients, struct connection *connection)
     if (connection->patient_previous != NULL)
         connection->patient_previous->patient_next = connection->patient_next;
     else
-        clients->patient_first = connection->patient_next;
+        clients->eviction.patient_first = connection->patient_next;
     if (connection->patient_next != NULL)
         connection->patient_next->patient_previous = connection->patient_previous;
     else
-        clients->patient_last = connection->patient_previous;
+        clients->eviction.patient_last = connection->patient_previous;
     connection->patience = PATIENCE_NONE;
 }
 
@@ -59,12 +59,12 @@ static void begin_patience(struct clients *clients, struct connection *connectio
     connection->patience_ends_ns = clients->now_ns + clients->options.stall_ns_max;
     connection->seen = connection_progress(connection);
     connection->patient_next = NULL;
-    connection->patient_previous = clients->patient_last;
-    if (clients->patient_last != NULL)
-        clients->patient_last->patient_next = connection;
+    connection->patient_previous = clients->eviction.patient_last;
+    if (clients->eviction.patient_last != NULL)
+        clients->eviction.patient_last->patient_next = connection;
     else
-        clients->patient_first = connection;
-    clients->patient_last = connection;
+        clients->eviction.patient_first = connection;
+    clients->eviction.patient_last = connection;
 }
 
 static bool is_stranger(const struct clients *clients, const struct connection *connection)
@@ -82,7 +82,7 @@ static enum connection_patience patience_for(const struct clients *clients,
         return PATIENCE_NAME;
     if (connection->input.size == connection->input_start || connection->end_of_input)
         return other;
-    switch (connection_wait_of(connection)) {
+    switch ((enum connection_wait)connection->wait) {
     case WAIT_NOTHING:
         return PATIENCE_HALF;
     case WAIT_OUTPUT:
@@ -155,7 +155,7 @@ static void end_impatiently(struct clients *clients, struct connection *connecti
         break;
     }
     connection_address(connection, true, address, sizeof(address));
-    REPORT_LIMITED(clients->report, &clients->stalls, REPORT_WARN, "clients",
+    REPORT_LIMITED(clients->report, &clients->eviction.stall_lines, REPORT_WARN, "clients",
                    "client %llu at %s disconnected: for %s (client-stall-timeout) %s",
                    (unsigned long long)connection->id, address,
                    quantity_format_duration(clients->options.stall_ns_max, patience), why);
@@ -165,7 +165,7 @@ static void end_impatiently(struct clients *clients, struct connection *connecti
 static void look_at_patience(struct clients *clients)
 {
     struct connection *connection;
-    while ((connection = clients->patient_first) != NULL &&
+    while ((connection = clients->eviction.patient_first) != NULL &&
            connection->patience_ends_ns <= clients->now_ns) {
         enum connection_patience patience = (enum connection_patience)connection->patience;
         if (!gets_on(clients, connection)) {
@@ -212,7 +212,7 @@ static void evict(struct clients *clients, struct connection *connection)
     char all[QUANTITY_TEXT_SIZE];
     clients->counters.evicted++;
     connection_address(connection, true, address, sizeof(address));
-    REPORT_LIMITED(clients->report, &clients->evictions, REPORT_WARN, "clients",
+    REPORT_LIMITED(clients->report, &clients->eviction.memory_lines, REPORT_WARN, "clients",
                    "client %llu at %s evicted: total client memory exceeds %s "
                    "(clients-memory-bytes); it holds %llu bytes, no command accepted for %llu s",
                    (unsigned long long)connection->id, address,
@@ -227,14 +227,14 @@ static void evict(struct clients *clients, struct connection *connection)
 static void look_at_memory(struct clients *clients)
 {
     u64 max = clients->bounds.memory_max;
-    u64 wanted = clients->evicts ? max - max / 8 : max;
-    clients->evicts = false;
+    u64 wanted = clients->eviction.continues ? max - max / 8 : max;
+    clients->eviction.continues = false;
     for (u32 i = 0; atomic_load(&clients->bounds.memory) > wanted; i++) {
         struct connection *connection = find_heaviest(clients);
         if (connection == NULL)
             return;
         if (i == EVICTIONS_MAX) {
-            clients->evicts = true;
+            clients->eviction.continues = true;
             return;
         }
         wanted = max - max / 8;
@@ -246,7 +246,8 @@ static void look_at_memory(struct clients *clients)
 static bool trim_is_due(const struct clients *clients)
 {
     u64 memory = atomic_load(&clients->bounds.memory);
-    return clients->memory_peak >= MEMORY_TRIM_MIN && memory < clients->memory_peak / 4;
+    return clients->eviction.memory_peak >= MEMORY_TRIM_MIN &&
+           memory < clients->eviction.memory_peak / 4;
 }
 
 /* Trimming makes who allocates wait, so it waits itself until nobody has asked for anything for a
@@ -254,10 +255,10 @@ static bool trim_is_due(const struct clients *clients)
 static void look_at_rest(struct clients *clients)
 {
     u64 memory = atomic_load_explicit(&clients->bounds.memory, memory_order_relaxed);
-    clients->memory_peak = u64_max(clients->memory_peak, memory);
-    if (!trim_is_due(clients) || clients->now_ns - clients->heard_ns < MEMORY_TRIM_REST_NS)
+    clients->eviction.memory_peak = u64_max(clients->eviction.memory_peak, memory);
+    if (!trim_is_due(clients) || clients->now_ns - clients->eviction.heard_ns < MEMORY_TRIM_REST_NS)
         return;
-    clients->memory_peak = memory;
+    clients->eviction.memory_peak = memory;
     memory_trim();
 }
 
@@ -270,14 +271,14 @@ void bounds_work(struct clients *clients)
 
 int bounds_timeout_ms(const struct clients *clients)
 {
-    if (clients->evicts)
+    if (clients->eviction.continues)
         return 0;
     u64 ends_ns = UINT64_MAX;
-    if (clients->patient_first != NULL)
-        ends_ns = clients->patient_first->patience_ends_ns;
+    if (clients->eviction.patient_first != NULL)
+        ends_ns = clients->eviction.patient_first->patience_ends_ns;
     if (trim_is_due(clients))
-        ends_ns = u64_min(
-            ends_ns, u64_max(clients->heard_ns + MEMORY_TRIM_REST_NS, clients->now_ns + NS_PER_MS));
+        ends_ns = u64_min(ends_ns, u64_max(clients->eviction.heard_ns + MEMORY_TRIM_REST_NS,
+                                           clients->now_ns + NS_PER_MS));
     if (ends_ns == UINT64_MAX)
         return -1;
     return ends_ns <= clients->now_ns ? 0 : (int)((ends_ns - clients->now_ns) / NS_PER_MS) + 1;
@@ -292,7 +293,7 @@ void bounds_refuse_host(struct clients *clients, int fd)
     (void)send(fd, text, sizeof(text) - 1, MSG_DONTWAIT | MSG_NOSIGNAL);
     (void)close(fd);
     clients->counters.rejected++;
-    REPORT_LIMITED(clients->report, &clients->denials, REPORT_WARN, "clients",
+    REPORT_LIMITED(clients->report, &clients->lines.denials, REPORT_WARN, "clients",
                    "a client was refused: its address has %u connections already "
                    "(max-clients-per-address)",
                    clients->hosts.connections_max);

@@ -15,6 +15,7 @@
 #include "common/resolver.h"
 #include "common/text.h"
 #include "server/clients/commands.h"
+#include "server/clients/login.h"
 
 enum {
     BACKLOG = 1024,
@@ -38,10 +39,10 @@ static void copy_members(struct configuration *to, const struct configuration *f
 
 void clients_follow_members(struct clients *clients, const struct configuration *configuration)
 {
-    mutex_lock(&clients->lock);
-    copy_members(&clients->newest, configuration);
-    clients->members_changed = true;
-    mutex_unlock(&clients->lock);
+    mutex_lock(&clients->shared.lock);
+    copy_members(&clients->shared.newest, configuration);
+    clients->shared.members_changed = true;
+    mutex_unlock(&clients->shared.lock);
 }
 
 void clients_bound_memory(struct clients *clients, u64 bytes_max)
@@ -114,6 +115,28 @@ static enum error_code open_epoll(struct clients *clients, struct error *error)
     return ERROR_NONE;
 }
 
+static void init_push(struct clients *clients)
+{
+    const struct clients_options *options = &clients->options;
+    clients->push = (struct push){.report = clients->report};
+    clients->pubsub = (struct pubsub){.push = &clients->push,
+                                      .may_deliver = login_has_caught_up,
+                                      .clients = clients,
+                                      .send = options->publish,
+                                      .send_context = options->publish_context,
+                                      .incoming = options->publications};
+    subscribers_init(&clients->pubsub.subscribers);
+    clients->keyspace = (struct keyspace){.history = options->history, .pubsub = &clients->pubsub};
+    if (options->history != NULL)
+        keyspace_select(&clients->keyspace, options->keyspace_classes, options->keyspace_from);
+    clients->watches = (struct watches){.history = options->history,
+                                        .push = &clients->push,
+                                        .read_state = watch_read_state,
+                                        .clients = clients};
+    raft_events_init(&clients->events, &clients->push, options->self);
+    waiters_init(&clients->waiters);
+}
+
 static struct clients *make_clients(const struct clients_options *options, struct mail_slot *slot,
                                     struct report *report)
 {
@@ -121,34 +144,27 @@ static struct clients *make_clients(const struct clients_options *options, struc
     clients->sink.ops = &clients_sink_ops;
     clients->options = *options;
     copy_members(&clients->configuration, options->configuration);
-    clients->newest = clients->configuration;
+    clients->shared.newest = clients->configuration;
     clients->options.configuration = &clients->configuration;
     clients->bounds.output_max = options->output_bytes_max;
     clients->bounds.memory_max = options->memory_bytes_max;
     clients->limits.arguments_max = options->arguments_max;
     clients->limits.bytes_max = u64_min(options->input_bytes_max, UINT32_MAX);
-    clients->stranger_limits =
-        (struct resp_limits){STRANGER_ARGUMENTS_MAX, STRANGER_BYTES_MAX, true};
     access_init(&clients->access, &options->password, &options->rescue);
-    atomic_init(&clients->is_protected, options->is_protected);
+    atomic_init(&clients->users.is_protected, options->is_protected);
     clients->slot = slot;
     clients->report = report;
     clients->started_ns = clock_monotonic_ns();
     clients_set_tls(clients, options->tls_mode);
     clients->epoll_fd = clients->wake_fd = clients->listeners.set = clients->spare_fd = -1;
-    mutex_init(&clients->lock);
-    condition_init(&clients->quiet);
+    mutex_init(&clients->shared.lock);
+    condition_init(&clients->shared.changed);
     buffer_init(&clients->reply);
-    buffer_init(&clients->told);
-    buffer_init(&clients->watches.changes);
-    subscribers_init(&clients->subscribers);
-    waiters_init(&clients->waiters);
-    raft_events_init(&clients->events);
+    init_push(clients);
     command_times_init(&clients->times);
     command_table_name(&clients->times);
     slow_log_init(&clients->slow_log, &options->slow_log);
     hosts_init(&clients->hosts, options->host_connections_max);
-    keyspace_begin(clients);
     clients->scratch = memory_alloc(SCRATCH_SIZE);
     return clients;
 }
@@ -159,18 +175,44 @@ static void close_descriptor(int fd)
         (void)close(fd);
 }
 
-static void users_wake(void *context)
+/* ---- notifications from other threads ---- */
+
+void clients_tell_keyspace(struct clients *clients, u32 classes)
 {
-    clients_wake(context);
+    struct keyspace *keyspace = &clients->keyspace;
+    if (keyspace->history == NULL)
+        return;
+    keyspace_select(keyspace, classes, kv_history_through(keyspace->history));
+    clients_wake(clients);
 }
 
-/* ---- output of transactions and scripts, on the server thread ---- */
+void clients_tell_event(struct clients *clients, const struct mailraft_event *event)
+{
+    bool wake = sentinel_note_event(&clients->sentinel, event);
+    if (raft_events_put(&clients->events, event) || wake)
+        clients_wake(clients);
+}
+
+static void note_publication(void *context)
+{
+    struct clients *clients = context;
+    atomic_store_explicit(&clients->pubsub.has_incoming, true, memory_order_release);
+    clients_wake(clients);
+}
+
+static void note_key_ready(void *context, u8 database, const struct kv_argument *key,
+                           enum kv_type type)
+{
+    struct clients *clients = context;
+    if (waiters_signal(&clients->waiters, database, key, type))
+        clients_wake(clients);
+}
 
 static void publish_applied(void *context, const struct kv_argument *channel,
                             const struct kv_argument *message, bool sharded)
 {
     struct clients *clients = context;
-    publications_put(clients->options.publications, push_publication(channel, message, sharded));
+    pubsub_queue(&clients->pubsub, channel, message, sharded);
 }
 
 static void log_script(void *context, u32 level, const struct kv_argument *message)
@@ -178,7 +220,7 @@ static void log_script(void *context, u32 level, const struct kv_argument *messa
     static const enum report_level levels[] = {REPORT_DEBUG, REPORT_DEBUG, REPORT_INFO,
                                                REPORT_WARN};
     struct clients *clients = context;
-    REPORT_LIMITED(clients->report, &clients->script_lines, levels[level], "script", "%.*s",
+    REPORT_LIMITED(clients->report, &clients->lines.script, levels[level], "script", "%.*s",
                    (int)u64_min(message->size, KIB), (const char *)message->data);
 }
 
@@ -192,22 +234,22 @@ static void free_clients(struct clients *clients)
         resp_parser_deinit(clients->parser);
         memory_free(clients->parser);
     }
-    chunk_deinit(&clients->reads);
-    chunk_deinit(&clients->writes);
+    chunk_deinit(&clients->batch.reads);
+    chunk_deinit(&clients->batch.writes);
     access_deinit(&clients->access);
     buffer_deinit(&clients->reply);
-    buffer_deinit(&clients->told);
+    buffer_deinit(&clients->push.message);
     buffer_deinit(&clients->watches.changes);
-    subscribers_deinit(&clients->subscribers);
+    subscribers_deinit(&clients->pubsub.subscribers);
     waiters_deinit(&clients->waiters);
-    keyspace_end(clients);
+    keyspace_deinit(&clients->keyspace);
     hosts_deinit(&clients->hosts);
     slow_log_deinit(&clients->slow_log);
     command_times_deinit(&clients->times);
     raft_events_deinit(&clients->events);
     memory_free(clients->scratch);
-    condition_deinit(&clients->quiet);
-    mutex_deinit(&clients->lock);
+    condition_deinit(&clients->shared.changed);
+    mutex_deinit(&clients->shared.lock);
     memory_free(clients);
 }
 
@@ -226,14 +268,14 @@ enum error_code clients_create(const struct clients_options *options, struct mai
         return code;
     }
     if (options->publications != NULL)
-        publications_serve(options->publications, push_wake, clients);
+        publications_serve(options->publications, note_publication, clients);
     if (options->history != NULL)
-        kv_history_serve(options->history, watch_wake, clients);
+        kv_history_serve(options->history, clients_wake, clients);
     if (options->users != NULL)
-        kv_users_board_serve(options->users, users_wake, clients);
+        kv_users_board_serve(options->users, clients_wake, clients);
     if (options->store != NULL) { /* the server thread has not started yet */
         options->store->publish = publish_applied;
-        options->store->ready = blocked_key_ready;
+        options->store->ready = note_key_ready;
         options->store->log = log_script;
         options->store->context = clients;
         options->store->replayed_index = options->keyspace_from;
@@ -246,7 +288,7 @@ enum error_code clients_create(const struct clients_options *options, struct mai
 
 void clients_protect(struct clients *clients, bool is_protected)
 {
-    atomic_store_explicit(&clients->is_protected, is_protected, memory_order_relaxed);
+    atomic_store_explicit(&clients->users.is_protected, is_protected, memory_order_relaxed);
 }
 
 u16 clients_port(const struct clients *clients)
@@ -258,32 +300,28 @@ u16 clients_port(const struct clients *clients)
 
 void clients_drain(struct clients *clients, u64 grace_ns, u64 deadline_ns)
 {
-    mutex_lock(&clients->lock);
-    clients->drain_asked = true;
-    clients->grace_ns = grace_ns;
-    mutex_unlock(&clients->lock);
+    mutex_lock(&clients->shared.lock);
+    clients->shared.drain_asked = true;
+    clients->shared.grace_ns = grace_ns;
+    mutex_unlock(&clients->shared.lock);
     clients_wake(clients);
-    mutex_lock(&clients->lock);
-    while (!clients->drained && condition_wait_until(&clients->quiet, &clients->lock, deadline_ns))
+    mutex_lock(&clients->shared.lock);
+    while (!clients->shared.drained &&
+           condition_wait_until(&clients->shared.changed, &clients->shared.lock, deadline_ns))
         continue;
-    mutex_unlock(&clients->lock);
-}
-
-void clients_look(struct clients *clients)
-{
-    clients_wake(clients);
+    mutex_unlock(&clients->shared.lock);
 }
 
 void clients_stop(struct clients *clients)
 {
-    mutex_lock(&clients->lock);
-    clients->stop_asked = true;
-    mutex_unlock(&clients->lock);
+    mutex_lock(&clients->shared.lock);
+    clients->shared.stop_asked = true;
+    mutex_unlock(&clients->shared.lock);
     clients_wake(clients);
-    mutex_lock(&clients->lock);
-    while (!clients->input_stopped)
-        condition_wait(&clients->quiet, &clients->lock);
-    mutex_unlock(&clients->lock);
+    mutex_lock(&clients->shared.lock);
+    while (!clients->shared.input_stopped)
+        condition_wait(&clients->shared.changed, &clients->shared.lock);
+    mutex_unlock(&clients->shared.lock);
 }
 
 void clients_destroy(struct clients *clients)
@@ -296,9 +334,9 @@ void clients_destroy(struct clients *clients)
     if (clients->options.users != NULL)
         kv_users_board_serve(clients->options.users, NULL, NULL);
     clients_flush(clients);
-    mutex_lock(&clients->lock);
-    clients->end_asked = true;
-    mutex_unlock(&clients->lock);
+    mutex_lock(&clients->shared.lock);
+    clients->shared.end_asked = true;
+    mutex_unlock(&clients->shared.lock);
     clients_wake(clients);
     thread_join(&clients->thread);
     ASSERT(clients->connection_count == 0);

@@ -17,81 +17,13 @@
 #ifndef MAILRAFT_CLIENTS_CLIENTS_H
 #define MAILRAFT_CLIENTS_CLIENTS_H
 
-#include "common/liveness.h"
 #include "common/report.h"
-#include "common/tls.h"
-#include "server/clients/access.h"
-#include "server/clients/slow_log.h"
-#include "server/kv/kv_history.h"
-#include "server/mail/limits.h"
+#include "server/clients/options.h"
 #include "server/mail/mail.h"
-#include "server/mail/publications.h"
-#include "server/rules/configuration.h"
 
 struct clients;
 struct clients_figures; /* figures.h */
-
-struct health;
-struct mailraft_event; /* mailraft.h */
-struct server_status;
-
-struct clients_options {
-    server_id self;
-    const struct configuration *configuration; /* client addresses, for redirects; copied */
-    const char *listen_address;                /* "host:port" */
-    char sentinel_name[CLUSTER_ID_SIZE];
-    struct kv_limits limits;
-    u32 script_steps_max;
-    u32 script_memory_max;       /* bytes */
-    const struct limits *agreed; /* with the other members; borrowed; NULL: the own ones hold */
-    u32 connections_max;
-    u32 host_connections_max; /* of one address; 0: no bound but that */
-    u64 input_bytes_max;      /* a connection: unparsed input; above the largest command */
-    u64 output_bytes_max;     /* a connection: unsent answers before it is not read any more */
-    u64 memory_bytes_max;     /* all connections: input, commands under way and answers */
-    u64 stall_ns_max;         /* a connection: without progress, while something is waited for */
-    bool redirect;            /* answer -MOVED instead of forwarding, for all clients */
-    bool admin_only;          /* the state machine is not the key-value store */
-    bool is_protected;        /* without a password, clients of this machine alone are let in */
-    const struct kv_users *written_users; /* written_users.h; borrowed; NULL: none */
-    struct password password;
-    struct password rescue; /* of user "rescue", who may do all; of this start (credentials.h) */
-    struct kv_users_board *users; /* who may do what; borrowed; NULL: `password` alone says that */
-    u32 arguments_max;            /* of one command, with its name */
-    /* CONFIG GET: appends name and value of each key that matches the glob pattern to `to` as RESP
-     * bulk strings and returns the number of pairs. CONFIG SET goes to the server thread. */
-    u32 (*config_get)(void *context, const char *pattern, struct buffer *to);
-    /* Whether a change of settings, the body of a COMMAND_SETTING, can be done; `*key` is the one
-     * that is to blame. */
-    enum error_code (*config_check)(void *context, const char *change, size_t size,
-                                    const char **key, struct error *error);
-    void *config_context;
-    /* CONFIG REWRITE: answers the command some time, and flushes its sink, from another thread. Its
-     * body is the text of who wants it. NULL: there is no file. Consumes it. */
-    void (*config_rewrite)(void *context, struct command *command);
-    void *rewrite_context;
-    /* Sends a message to the other servers, as far as they have room; returns how many had none.
-     * The message stays the caller's. Never blocks. NULL: there are no others. */
-    u32 (*publish)(void *context, const struct publication *publication);
-    void *publish_context;
-    /* health_judge with what is known around the server; must not block. NULL: nothing is. */
-    void (*judge)(void *context, const struct server_status *status, struct health *health);
-    /* Whether the connections to and from that peer are established. NULL: assume so. */
-    bool (*is_connected)(void *context, server_id peer);
-    void *judge_context;               /* for both */
-    struct publications *publications; /* what comes from them; borrowed; NULL: nothing does */
-    struct kv_history *history;        /* of the machine's changes; borrowed; NULL: none is kept */
-    u32 keyspace_classes;              /* of notifications (keyspace.h), of changes of */
-    u64 keyspace_from;                 /* later revisions than this */
-    struct kv_quota_view *quota;       /* borrowed; NULL: none */
-    struct kv_view *store;             /* borrowed; NULL: none */
-    struct slow_log_bounds slow_log;
-    struct tls *tls;           /* borrowed; NULL: there are no certificates, */
-    enum tls_mode tls_mode;    /* and this is TLS_OFF */
-    bool tls_clients_show;     /* certificates of their own */
-    struct liveness *liveness; /* of the server's thread; borrowed until clients_stop. NULL: it
-                                * never stalls */
-};
+struct mailraft_event;  /* mailraft.h */
 
 /* Binds, listens and starts the port's thread. Errors: as peers_create. */
 WARN_UNUSED enum error_code clients_create(const struct clients_options *options,
@@ -131,10 +63,9 @@ u16 clients_port(const struct clients *clients);
  * Blocks. */
 void clients_drain(struct clients *clients, u64 grace_ns, u64 deadline_ns);
 
-/* The server's thread has stalled, or does not any more: the port looks at the liveness. Thread:
- * any.
- */
-void clients_look(struct clients *clients);
+/* Makes the port run a round, in which it also checks whether the server has stalled. The argument
+ * is a struct clients; it is untyped so that this can be a callback. Thread: any. */
+void clients_wake(void *context);
 
 /* Stops accepting and reading; answers still go out. When it returns, nothing is posted to the slot
  * any more, so that the server may go. Thread: any but the server's and the port's. Blocks until

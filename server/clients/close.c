@@ -1,16 +1,21 @@
 /* close.c - closes a connection and cancels all that it is registered for. Command handlers may
  * call this; the event loop frees the connection at the end of its round. */
-#include "server/clients/port.h"
+#include "server/clients/push/blocked.h"
+
+void port_end_streams(struct clients *clients, struct connection *connection)
+{
+    subscribers_remove_all(&clients->pubsub.subscribers, &connection->listens);
+    watch_forget(&clients->watches, connection);
+    raft_events_select(&clients->events, connection, 0);
+}
 
 void port_close(struct clients *clients, struct connection *connection)
 {
     if (connection->closed)
         return;
     bounds_forget(clients, connection);
-    subscribers_remove_all(&clients->subscribers, &connection->listens);
-    blocked_forget(clients, connection);
-    watch_forget(clients, connection);
-    raft_events_forget(clients, connection);
+    blocked_forget(&clients->waiters, connection);
+    port_end_streams(clients, connection);
     connection_close(connection);
     hosts_leave(&clients->hosts, connection->host);
     if (connection->previous != NULL)

@@ -10,11 +10,7 @@
 /* The version of Redis whose commands and texts are followed, for tools that look at it. */
 #define REDIS_VERSION "7.0.15"
 
-enum {
-    CLUSTER_SLOTS = 16384,
-    NODE_NAME_SIZE = 41,
-    SOCKET_NAME_SIZE = 64 /* an IPv6 address in brackets, and a port */
-};
+enum { CLUSTER_SLOTS = 16384, NODE_NAME_SIZE = 41 };
 
 struct call {
     struct clients *clients;
@@ -96,8 +92,6 @@ void command_put_machine_doc(struct reply *reply, const struct kv_command_info *
 
 /* ---- small helpers for all commands ---- */
 
-/* Whether the argument is that word (given in lower case), in any case. */
-bool argument_is(const struct kv_argument *argument, const char *word);
 /* Reads a decimal number in its one canonical form, as Redis does: neither "01" nor "+1". */
 bool argument_number(const struct kv_argument *argument, u64 *number);
 /* The same with a sign. */
@@ -105,8 +99,6 @@ bool argument_integer(const struct kv_argument *argument, i64 *number);
 /* The argument cut to fit, with a NUL behind it. Returns false when it was cut or holds a NUL. */
 bool argument_text(const struct kv_argument *argument, char *text, size_t size);
 void call_wrong_arity(struct call *call, const char *name);
-/* Whether the command may have so many words. */
-bool command_takes(const struct local_command *command, u32 count);
 /* Answers that there is no such command, and shows how it began. */
 void command_write_unknown(const struct kv_argument *arguments, u32 count, struct reply *reply);
 
@@ -193,15 +185,13 @@ void command_run_ssubscribe(struct call *call);
 void command_run_sunsubscribe(struct call *call);
 void command_run_spublish(struct call *call);
 void command_run_pubsub(struct call *call);
-void pubsub_send_to_peers(struct clients *clients, const struct kv_argument *channel,
-                          const struct kv_argument *message, bool sharded);
-/* watch.c */
+/* watch_commands.c */
 void command_run_raft_watch(struct call *call);
 void command_run_raft_unwatch(struct call *call);
-/* raft_events.c */
 void command_run_raft_events(struct call *call);
-/* Whether it listens, and cannot tell messages from answers: it may not ask for much then. */
-bool command_is_restricted(const struct connection *connection);
+/* For struct watches. */
+void watch_read_state(struct clients *clients, struct connection *connection, u8 database,
+                      const struct kv_argument *arguments);
 /* client_commands.c */
 void command_run_client(struct call *call);
 /* For the log: "client ADDRESS", and "as USER" unless that is the default one. Returns `who`. */

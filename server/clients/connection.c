@@ -462,10 +462,37 @@ void connection_settle(struct connection *connection, u64 number, const u8 *byte
 
 /* ---- sending ---- */
 
+static enum connection_sent send_tls_locked(struct connection *connection, u64 *sent_bytes)
+{
+    for (;;) {
+        if (!tls_send(connection->tls, connection->fd)) {
+            bool full = errno == EAGAIN;
+            connection->port_sends = full;
+            connection->broken = !full;
+            connection_charge_locked(connection, 0);
+            return full ? SENT_PARTLY : SENT_NOT_MORE;
+        }
+        if (connection->output.size == 0)
+            break;
+        size_t size;
+        const u8 *bytes = output_peek(&connection->output, &size);
+        if (!tls_write(connection->tls, bytes, size)) {
+            connection->broken = true; /* there was a command, and so a handshake: it is over */
+            return SENT_NOT_MORE;
+        }
+        output_drop(&connection->output, size);
+        connection->sent += size;
+        *sent_bytes += size;
+    }
+    connection->port_sends = false;
+    connection_charge_locked(connection, 0);
+    return SENT_ALL;
+}
+
 static enum connection_sent send_locked(struct connection *connection, u64 *sent_bytes)
 {
     if (connection->tls != NULL)
-        return connection_send_tls_locked(connection, sent_bytes);
+        return send_tls_locked(connection, sent_bytes);
     while (connection->output.size > 0) {
         ssize_t sent = output_send(&connection->output, connection->fd);
         if (sent < 0 && errno == EINTR)
@@ -516,14 +543,18 @@ unlock:
     return notice;
 }
 
-enum connection_sent connection_flush_port(struct connection *connection, u64 *sent_bytes)
+enum connection_sent connection_flush_port(struct connection *connection)
 {
+    u64 sent_bytes = 0;
     mutex_lock(&connection->lock);
     enum connection_sent result =
-        connection->broken ? SENT_NOT_MORE : send_locked(connection, sent_bytes);
+        connection->broken ? SENT_NOT_MORE : send_locked(connection, &sent_bytes);
     if (is_done_locked(connection))
         result = SENT_NOT_MORE;
     mutex_unlock(&connection->lock);
+    if (sent_bytes > 0)
+        atomic_fetch_add_explicit(&connection->bounds->output_bytes, sent_bytes,
+                                  memory_order_relaxed);
     return result;
 }
 
@@ -577,35 +608,6 @@ void connection_close(struct connection *connection)
     atomic_fetch_sub_explicit(&connection->bounds->connections, 1, memory_order_relaxed);
     connection_charge_locked(connection, 0);
     mutex_unlock(&connection->lock);
-}
-
-/* ---- TLS ---- */
-
-enum connection_sent connection_send_tls_locked(struct connection *connection, u64 *sent_bytes)
-{
-    for (;;) {
-        if (!tls_send(connection->tls, connection->fd)) {
-            bool full = errno == EAGAIN;
-            connection->port_sends = full;
-            connection->broken = !full;
-            connection_charge_locked(connection, 0);
-            return full ? SENT_PARTLY : SENT_NOT_MORE;
-        }
-        if (connection->output.size == 0)
-            break;
-        size_t size;
-        const u8 *bytes = output_peek(&connection->output, &size);
-        if (!tls_write(connection->tls, bytes, size)) {
-            connection->broken = true; /* there was a command, and so a handshake: it is over */
-            return SENT_NOT_MORE;
-        }
-        output_drop(&connection->output, size);
-        connection->sent += size;
-        *sent_bytes += size;
-    }
-    connection->port_sends = false;
-    connection_charge_locked(connection, 0);
-    return SENT_ALL;
 }
 
 /* ---- push messages ---- */
@@ -692,10 +694,4 @@ void connection_address(const struct connection *connection, bool peer, char *te
         port = ntohs(v6->sin6_port);
     }
     (void)snprintf(text, size, address.ss_family == AF_INET6 ? "[%s]:%u" : "%s:%u", host, port);
-}
-
-bool connection_listens(const struct connection *connection)
-{
-    const u32 *counts = connection->listens.count;
-    return counts[TOPIC_CHANNEL] + counts[TOPIC_PATTERN] + counts[TOPIC_SHARD] > 0;
 }

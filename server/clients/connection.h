@@ -40,6 +40,7 @@ struct tls_stream;
 struct transaction;
 
 enum {
+    SOCKET_NAME_SIZE = 64,       /* an IPv6 address in brackets, and a port */
     PLACES_BUILT_IN = 2,         /* places that need no allocation */
     PLACES_MAX = 1024,           /* commands of one connection under way; a power of two */
     INLINE_SEND_MAX = 64 * 1024, /* the server thread sends at most this much of one connection */
@@ -50,10 +51,11 @@ enum {
 
 /* What all connections share. */
 struct connection_bounds {
-    u64 output_max;          /* bytes of unsent answers of one connection */
-    _Atomic u64 memory_max;  /* bytes that all connections together may hold */
-    _Atomic u64 memory;      /* bytes that they hold */
-    _Atomic u32 connections; /* how many there are */
+    u64 output_max;           /* bytes of unsent answers of one connection */
+    _Atomic u64 memory_max;   /* bytes that all connections together may hold */
+    _Atomic u64 memory;       /* bytes that they hold */
+    _Atomic u32 connections;  /* how many there are */
+    _Atomic u64 output_bytes; /* sent to all of them */
 };
 
 enum place_state {
@@ -321,10 +323,7 @@ enum connection_sent {
 u32 connection_flush(struct connection *connection, u64 *sent_bytes);
 /* The same in the port, with no limit but the socket's. SENT_NOT_MORE also when it was to be closed
  * behind its last answer, and that is out. */
-enum connection_sent connection_flush_port(struct connection *connection, u64 *sent_bytes);
-
-/* Encrypts and sends what is in order, for connection_flush_port. Thread: port. */
-enum connection_sent connection_send_tls_locked(struct connection *connection, u64 *sent_bytes);
+enum connection_sent connection_flush_port(struct connection *connection);
 
 /* Begins WAIT_BLOCKED, or replaces it by a wait that can end. Thread: port. */
 void connection_set_wait(struct connection *connection, enum connection_wait wait);
@@ -334,10 +333,6 @@ bool connection_may_go_on(struct connection *connection);
 
 /* The port has taken it out of its list: whoever needs the port from now on asks again. */
 void connection_note_taken(struct connection *connection);
-
-/* Whether a command in the input waits; for what. Thread: port. */
-bool connection_is_waiting(struct connection *connection);
-enum connection_wait connection_wait_of(struct connection *connection);
 
 /* Tells the account what input and parser hold by now. Thread: port. */
 void connection_note_input(struct connection *connection);
@@ -363,7 +358,24 @@ bool connection_has_last_answer(struct connection *connection);
 bool connection_is_in_transaction(struct connection *connection);
 
 /* Whether the client listens to anything. */
-bool connection_listens(const struct connection *connection);
+static inline bool connection_listens(const struct connection *connection)
+{
+    const u32 *counts = connection->listens.count;
+    return counts[TOPIC_CHANNEL] + counts[TOPIC_PATTERN] + counts[TOPIC_SHARD] > 0;
+}
+
+/* Whether the client receives push messages of any kind. */
+static inline bool connection_is_streaming(const struct connection *connection)
+{
+    return connection_listens(connection) || connection->watch != NULL || connection->ear != NULL;
+}
+
+/* A RESP2 client cannot tell such messages from replies, so it may run only a few commands. */
+static inline bool connection_is_restricted(const struct connection *connection)
+{
+    return connection->protocol < 3 && connection_is_streaming(connection);
+}
+
 /* Where the client is, or which of our addresses it has called. */
 void connection_address(const struct connection *connection, bool peer, char *text, size_t size);
 

@@ -82,7 +82,7 @@ void connection_set_wait(struct connection *connection, enum connection_wait wai
 
 bool connection_may_go_on(struct connection *connection)
 {
-    if (!connection_is_waiting(connection))
+    if (connection->wait == WAIT_NOTHING)
         return false;
     mutex_lock(&connection->lock);
     bool over = connection_wait_is_over_locked(connection);
@@ -90,14 +90,4 @@ bool connection_may_go_on(struct connection *connection)
         connection->wait = WAIT_NOTHING;
     mutex_unlock(&connection->lock);
     return over;
-}
-
-enum connection_wait connection_wait_of(struct connection *connection)
-{
-    return (enum connection_wait)connection->wait;
-}
-
-bool connection_is_waiting(struct connection *connection)
-{
-    return connection_wait_of(connection) != WAIT_NOTHING;
 }

@@ -35,10 +35,10 @@ static void begin(struct clients *clients, u64 grace_ns)
     while (port_accept(clients))
         continue;
     listeners_close(&clients->listeners);
-    clients->draining = true;
-    watch_send_positions(clients);
-    clients->grace_ends_ns = clients->now_ns + grace_ns;
-    clients->idle_ns = u64_max(DRAIN_QUIET_NS, grace_ns / 10);
+    clients->drain.active = true;
+    watch_send_progress(&clients->watches, clients->now_ns);
+    clients->drain.grace_ends_ns = clients->now_ns + grace_ns;
+    clients->drain.idle_ns = u64_max(DRAIN_QUIET_NS, grace_ns / 10);
     for (struct connection *at = clients->connections; at != NULL; at = at->next)
         connection_begin_leaving(at);
 }
@@ -77,7 +77,7 @@ static bool may_end(const struct clients *clients, struct connection *connection
         connection->quiet_ns = clock_monotonic_ns();
     u64 since_ns = u64_max(connection->quiet_ns, connection->heard_ns);
     /* This thread may have been paused since it last polled the socket. */
-    return clients->now_ns >= since_ns + clients->idle_ns && !has_unread_input(connection);
+    return clients->now_ns >= since_ns + clients->drain.idle_ns && !has_unread_input(connection);
 }
 
 static void end_the_quiet(struct clients *clients)
@@ -94,19 +94,19 @@ static void end_the_quiet(struct clients *clients)
 
 void drain_work(struct clients *clients)
 {
-    mutex_lock(&clients->lock);
-    bool asked = clients->drain_asked && !clients->drained;
-    u64 grace_ns = clients->grace_ns;
-    mutex_unlock(&clients->lock);
+    mutex_lock(&clients->shared.lock);
+    bool asked = clients->shared.drain_asked && !clients->shared.drained;
+    u64 grace_ns = clients->shared.grace_ns;
+    mutex_unlock(&clients->shared.lock);
     if (!asked || clients->stopping)
         return;
-    if (!clients->draining)
+    if (!clients->drain.active)
         begin(clients, grace_ns);
     end_the_quiet(clients);
     if (clients->connections != NULL)
         return;
-    mutex_lock(&clients->lock);
-    clients->drained = true;
-    condition_broadcast(&clients->quiet);
-    mutex_unlock(&clients->lock);
+    mutex_lock(&clients->shared.lock);
+    clients->shared.drained = true;
+    condition_broadcast(&clients->shared.changed);
+    mutex_unlock(&clients->shared.lock);
 }

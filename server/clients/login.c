@@ -14,23 +14,23 @@ bool login_has_caught_up(struct clients *clients)
 {
     if (clients->options.users == NULL)
         return true;
-    if (!clients->users_were_current && !clients->stopping) {
+    if (!clients->users.were_current && !clients->stopping) {
         struct server_status status = {0};
         status_take_stalled(clients->options.liveness, clients->now_ns, &status);
         /* The session of this start is registered by an entry that was appended after it. */
-        clients->users_were_current =
+        clients->users.were_current =
             status.raft_session != 0 && clients->options.users->changes == clients->access.changes;
     }
-    return clients->users_were_current;
+    return clients->users.were_current;
 }
 
 /* "require" does not count: it exposes nothing, and a server may need it to reach its peers. */
 static bool is_config_set(const struct kv_argument *arguments, u32 count, const char *key)
 {
-    if (count < 4 || !argument_is(&arguments[0], "config") || !argument_is(&arguments[1], "set"))
+    if (count < 4 || !kv_word_is(&arguments[0], "config") || !kv_word_is(&arguments[1], "set"))
         return false;
     for (u32 i = 2; i + 1 < count; i += 2)
-        if (argument_is(&arguments[i], key) && !argument_is(&arguments[i + 1], "require"))
+        if (kv_word_is(&arguments[i], key) && !kv_word_is(&arguments[i + 1], "require"))
             return true;
     return false;
 }
@@ -42,7 +42,7 @@ bool login_is_due(struct clients *clients, const struct connection *connection,
         return false;
     /* Passwords are translated into the salted digests of the table, which must be current. */
     if (local != NULL && count > 2 && strcmp(local->name, "acl") == 0 &&
-        argument_is(&arguments[1], "setuser"))
+        kv_word_is(&arguments[1], "setuser"))
         return true;
     if (connection->login.is_confirmed || access_is_rescuer(&clients->access, connection->user))
         return false;
@@ -105,7 +105,7 @@ enum login_result login_advance(struct clients *clients, struct connection *conn
     if (login->stage == LOGIN_CURRENT || (login->stage == LOGIN_VERSION && login->version == own)) {
         login->stage = LOGIN_IDLE;
         login->is_confirmed = true;
-        clients->users_were_current = true;
+        clients->users.were_current = true;
         return LOGIN_CONFIRMED;
     }
     if (login->stage == LOGIN_FAILED && login->failed_at == connection->received)

@@ -1,36 +1,32 @@
-/* port.h - the port's insides, shared by the files of this room and by nobody else.
+/* port.h - the state of the client port, private to this folder.
  *
  * Calls go down these layers (test/lint-cycles):
- *   clients.c                            opens and ends the port
- *   port.c, deliver.c, drain.c, stall.c  the event loop
- *   run_command.c, commands/             dispatch, the command table and the handlers
- *   blocking.c                           submits the steps of blocking commands
- *   close.c, bounds.c                    closing connections, and enforcing their limits
- *   blocked.c, waiters.c                 blocked clients, and their queues
- *   blocking_steps.c                     their decisions, which the simulator shares
- *   watch.c, keyspace.c, raft_events.c   sources of push messages
- *   submit.c, push.c, sink.c             commands to the server thread, messages and replies back
- *   connection.c                         one client's reply slots and buffers */
+ *   clients.c                        creates and destroys the port
+ *   event_loop.c, drain.c, stall.c   the event loop
+ *   run_command.c, commands/         dispatch, the command table and the handlers
+ *   push/blocking.c                  submits the steps of blocking commands
+ *   close.c, bounds.c                closing connections, and enforcing their limits
+ *   submit.c, sink.c                 commands to the server thread, and replies back
+ *   push/                            pub/sub, watches, events and waiters
+ *   connection.c                     one client's reply slots and buffers */
 #ifndef MAILRAFT_CLIENTS_PORT_H
 #define MAILRAFT_CLIENTS_PORT_H
 
 #include "common/listeners.h"
 #include "common/sync.h"
-#include "server/clients/clients.h"
 #include "server/clients/command_times.h"
 #include "server/clients/connection.h"
 #include "server/clients/crowd.h"
 #include "server/clients/hosts.h"
+#include "server/clients/options.h"
 #include "server/clients/push/keyspace.h"
 #include "server/clients/push/raft_events.h"
 #include "server/clients/push/waiters.h"
 #include "server/clients/push/watch.h"
+#include "server/mail/mail.h"
 
 enum {
     SCRATCH_SIZE = 64 * 1024,     /* a read of a connection that holds no input */
-    DRAIN_LOOK_MS = 10,           /* between two looks at connections that are being drained, */
-    STALL_LOOK_MS = 50,           /* and at those that wait for a server that has stalled */
-    TOLD_KEPT = 64 * 1024,        /* capacity of `told` that is kept */
     SECURE_RECORD_MAX = 17 * 1024 /* a TLS record with all that is around it */
 };
 
@@ -44,8 +40,6 @@ struct clients_counters {
     u64 stalled;          /* ended because its answers were not read while more commands waited */
     u64 vanished;         /* its host does not answer any more */
     u64 slow_subscribers; /* ended because they read what they listen to too slowly */
-    u64 slow_watchers;    /* whose place the history has forgotten */
-    u64 published_lost;   /* messages that a peer, or somebody's pattern, had no room or time for */
     u64 input_bytes;
     u64 rate;         /* commands a second, over the last full second that had any event */
     u64 rate_from_ns; /* where the measured second began, and how many commands there were then */
@@ -60,6 +54,70 @@ struct row {
     u32 left;              /* how many more may be taken without asking the connection */
     struct command *first; /* that has no place yet, in the list of this round's commands; NULL: all
                               have theirs */
+};
+
+/* submit.c: the commands of this round. */
+struct batch {
+    struct command_list commands;
+    struct row row;              /* the newest of them */
+    struct command_block *block; /* being filled */
+    struct chunk writes;         /* their bodies */
+    struct chunk reads;          /* separate, so that the log does not keep them alive */
+};
+
+/* What other threads hand to the port or ask of it. All fields but the last are guarded by `lock`.
+ */
+struct clients_shared {
+    struct mutex lock;              /* never held together with a connection's lock */
+    struct condition changed;       /* of `drained`, `input_stopped` or `figures` */
+    struct connection *dirty_first; /* connections with output to send */
+    struct connection *port_first;  /* connections that need the port's thread */
+    struct configuration newest;    /* its writer, the server thread, reads it without the lock */
+    bool members_changed;           /* since the port last copied `newest` */
+    bool drain_asked;
+    u64 grace_ns; /* of that drain */
+    bool drained; /* all connections have closed */
+    bool stop_asked;
+    bool input_stopped;              /* nothing is posted any more */
+    bool end_asked;                  /* close everything and exit */
+    struct clients_figures *figures; /* where a caller wants them; NULL: there is no caller */
+    _Atomic bool figures_asked;
+};
+
+/* drain.c */
+struct drain_state {
+    bool active;
+    u64 grace_ends_ns; /* new commands are refused from then on */
+    u64 idle_ns;       /* a connection that is silent for this long is closed */
+};
+
+/* bounds.c */
+struct eviction {
+    struct connection *patient_first; /* connections with a stall timeout, by deadline */
+    struct connection *patient_last;
+    bool continues;  /* one round has not freed enough memory */
+    u64 memory_peak; /* bytes, since memory was last returned to the system */
+    u64 heard_ns;    /* when any client last sent bytes */
+    struct report_limit memory_lines;
+    struct report_limit stall_lines;
+};
+
+/* login.c and user_commands.c */
+struct users_state {
+    _Atomic bool is_protected; /* clients_protect */
+    bool were_current;         /* at some time since the start (login.h) */
+    bool password_differs;     /* requirepass is not the password in the log */
+    u32 differing;             /* `user` lines that the log contradicts */
+    u64 seed_ns;               /* when requirepass may next be submitted */
+};
+
+/* Rate limits for log lines. */
+struct clients_lines {
+    struct report_limit lacks;     /* out of descriptors or memory */
+    struct report_limit strangers; /* protocol errors */
+    struct report_limit unsafe;    /* TLS failures */
+    struct report_limit denials;   /* refused clients and wrong passwords */
+    struct report_limit script;    /* redis.log; used only by the server thread */
 };
 
 #define SENTINEL_HELLO "__sentinel__:hello"
@@ -78,96 +136,57 @@ struct sentinel {
 };
 
 struct clients {
-    struct command_sink sink;
+    /* ---- set at creation ---- */
     struct clients_options options;
-    struct configuration newest; /* written by the server's thread, which reads it as it likes;
-                                    others under `lock` */
-    struct resp_limits limits;
-    struct connection_bounds bounds;
+    struct command_sink sink;
     struct mail_slot *slot;
     struct report *report;
     struct thread thread;
     u64 started_ns;
-    u16 port; /* that it listens on; the rest of the address is in listeners.names */
+    u16 port; /* the rest of the address is in listeners.names */
     int epoll_fd;
     int wake_fd;
-    _Atomic u64 output_bytes;
-    _Atomic bool figures_asked; /* somebody waits for `figures` */
-    _Atomic bool is_protected;  /* clients_protect */
+
+    /* ---- for any thread ---- */
+    struct connection_bounds bounds;
+    struct clients_shared shared;
     _Atomic enum tls_mode tls_mode;
-    _Atomic bool published;           /* something may wait in options.publications */
-    _Atomic u64 keyspace_from;        /* notifications are wanted of later revisions than this, */
-    _Atomic u64 keyspace_until;       /* through this one */
-    struct command_times times;       /* has its own lock, */
-    struct slow_log slow_log;         /* and so has this */
-    struct report_limit script_lines; /* of redis.log; used by the server thread alone */
+    struct command_times times;
+    struct slow_log slow_log;
 
-    struct waiters waiters; /* blocked clients; see there for the threads */
-
-    bool members_changed;   /* guarded by lock: `newest`, since the port last took it */
-    struct mutex lock;      /* never taken with a connection's lock held, nor the other way round */
-    struct condition quiet; /* input_stopped or drained has become true */
-    struct connection *dirty_first;  /* Guarded by lock, as all in this group. To be sent to. */
-    struct connection *port_first;   /* that want the port */
-    u64 grace_ns;                    /* of clients_drain */
-    bool drain_asked;                /* nobody is admitted any more */
-    bool drained;                    /* and all connections have ended */
-    bool stop_asked;                 /* no more input */
-    bool end_asked;                  /* close everything, end the thread */
-    bool input_stopped;              /* nothing is posted any more */
-    struct clients_figures *figures; /* somebody waits for them here; NULL: nobody does */
-
-    /* ---- the port's thread alone ---- */
+    /* ---- for the port's thread, except where a type says otherwise ---- */
+    u64 now_ns;                         /* when this round began */
+    bool stalled;                       /* the server thread, at that time */
+    bool stopping;                      /* no more input is read */
     struct configuration configuration; /* options.configuration points here */
+    struct resp_limits limits;
     struct listeners listeners;
-    int spare_fd;   /* given up to accept and refuse one more when descriptors are out */
-    bool listening; /* epoll watches them */
-    bool stalled;   /* the server's thread, when this round began */
-    bool draining;
-    u64 grace_ends_ns; /* while draining: new commands are refused from then on */
-    u64 idle_ns;       /* while draining: a connection that is silent for so long is closed */
-    bool stopping;
+    int spare_fd;   /* released to accept and refuse a client when descriptors run out */
+    bool listening; /* epoll watches the listeners */
     struct hosts hosts;
     struct crowd crowd;
     struct connection *connections;
     u32 connection_count;
-    struct connection *buried; /* closed in this round; events may still name them */
+    struct connection *buried; /* closed in this round; events may still refer to them */
     u64 last_id;
-    u64 heard_ns;                  /* when bytes last came from anybody */
-    u64 now_ns;                    /* of this round */
-    struct report_limit lacks;     /* lines about descriptors and clients that are too many */
-    struct report_limit strangers; /* lines about clients that speak no RESP */
-    struct report_limit unsafe;    /* lines about clients with which no TLS comes about */
-    struct report_limit evictions; /* lines about clients that hold too much */
-    struct report_limit stalls;    /* lines about clients that do not get on */
-    struct report_limit slow;      /* lines about clients that hear too slowly */
-    struct report_limit denials;   /* lines about clients that gave a wrong password, or none */
+    u8 *scratch;                /* SCRATCH_SIZE bytes of input */
+    struct resp_parser *parser; /* for connections without a partial command */
+    struct buffer reply;        /* scratch */
+    struct batch batch;
+    struct drain_state drain;
+    struct eviction eviction;
     struct access access;
-    bool users_were_current;            /* at some time since the start (login.h) */
-    u32 users_differing;                /* `user` lines that the log contradicts */
-    bool password_differs;              /* the configuration's is not the log's */
-    u64 seed_ns;                        /* when that may be tried again */
-    struct resp_limits stranger_limits; /* of clients that have not said who they are */
-    struct subscribers subscribers;
-    struct connection *pushed_first; /* that were told something; each holds a reference */
-    struct watches watches;
-    struct keyspace keyspace;
-    struct sentinel sentinel;
-    struct raft_events events;        /* and of the threads that tell them */
-    struct buffer told;               /* scratch: what they are told */
-    struct connection *patient_first; /* whose patience ends, the first of all */
-    struct connection *patient_last;
-    bool evicts;     /* more have to go than went in one round */
-    u64 memory_peak; /* most bytes that all held since memory was last given back */
-    u8 *scratch;
-    struct resp_parser *parser; /* for connections that have no command begun */
-    struct buffer reply;
-    struct chunk reads; /* bodies of reads; apart, so that the log does not keep them, too */
-    struct chunk writes;
-    struct command_block *block;  /* being filled with the commands of this round */
-    struct command_list commands; /* of this round */
-    struct row row;               /* the newest of them */
+    struct users_state users;
     struct clients_counters counters;
+    struct clients_lines lines;
+
+    struct push push;
+    struct pubsub pubsub;
+    struct keyspace keyspace;
+    struct watches watches;
+    struct raft_events events;
+    struct waiters waiters; /* blocked clients */
+    struct sentinel sentinel;
 };
 
 /* The thread. */
@@ -175,6 +194,9 @@ void port_run(void *clients);
 
 /* Closes at the end of the round's work on it, without another answer. Thread: port. */
 void port_close(struct clients *clients, struct connection *connection);
+
+/* Cancels the connection's subscriptions, watch and events. Thread: port. */
+void port_end_streams(struct clients *clients, struct connection *connection);
 
 /* Takes in the connections that wait to be accepted, some at a time. Returns whether there may be
  * more. Thread: port. */
@@ -215,60 +237,9 @@ enum got secure_take(struct clients *clients, struct connection *connection, u8 
 /* info.c, thread: port. Each round: how many commands a second there are. */
 void info_note_rate(struct clients *clients);
 
-/* push.c, thread: port. Tells the client what `told` holds, whose first byte is made that of a
- * push, or of an array for RESP2. */
-void push_tell(struct clients *clients, struct connection *connection, struct buffer *told);
-/* The same of bytes as they are. */
-void push_bytes(struct clients *clients, struct connection *connection, const struct buffer *told);
-/* Makes push_work serve the connection in this round. */
-void push_schedule(struct clients *clients, struct connection *connection);
-/* Tells all who listen to the channel here; returns how many. */
-u32 push_publish(struct clients *clients, const struct kv_argument *channel,
-                 const struct kv_argument *message, bool sharded);
-/* How many subscribers push_publish would reach. */
-u32 push_count(const struct clients *clients, const struct kv_argument *channel, bool sharded);
-/* A copy of a message, which the caller owns. Thread: any. */
-struct publication *push_publication(const struct kv_argument *channel,
-                                     const struct kv_argument *message, bool sharded);
-/* Each round: takes in what other servers have published, and sends to those who were told
- * something. */
-void push_work(struct clients *clients);
-/* At the end, when all are closed. */
-void push_drop(struct clients *clients);
-/* Something was published elsewhere. `context`: the clients. Thread: any. */
-void push_wake(void *context);
-
-/* watch.c, thread: port. The client watches no more, if it did. */
-void watch_forget(struct clients *clients, struct connection *connection);
-/* It may have read what it was told. */
-void watch_note_room(struct clients *clients, struct connection *connection);
-/* Each round: tells some of those who watch; `idle`: nobody else has wanted anything. */
-void watch_work(struct clients *clients, bool idle);
-/* The slice that watch_work began has been sent: schedules the next one. */
-void watch_end_slice(struct watches *watches);
-/* When it has something to do without an event; -1: never. */
-int watch_timeout_ms(const struct clients *clients);
-/* There are changes. `context`: the clients. Thread: any. */
-void watch_wake(void *context);
-/* Before a shutdown: sends a last progress notification to the watchers that want them. */
-void watch_send_positions(struct clients *clients);
-
-/* keyspace.c, thread: port. The first and the last, when the port's thread does not run. */
-void keyspace_begin(struct clients *clients);
-void keyspace_end(struct clients *clients);
-/* Each round, and before somebody begins to listen, who is to hear nothing of before: tells some of
- * the changes that have come. */
-void keyspace_work(struct clients *clients);
-/* When it has something to do without an event; -1: never. */
-int keyspace_timeout_ms(const struct clients *clients);
-
-/* raft_events.c, thread: port. The client wants to hear no events, if it did. */
-void raft_events_forget(struct clients *clients, struct connection *connection);
-/* Each round: tells those that have come. */
-void raft_events_work(struct clients *clients);
-
-/* sentinel.c. This runs on the server thread, the others on the port's. */
-void sentinel_note_event(struct clients *clients, const struct mailraft_event *event);
+/* sentinel.c. Returns whether the port must be woken. This runs on the server thread, the others on
+ * the port's. */
+bool sentinel_note_event(struct sentinel *sentinel, const struct mailraft_event *event);
 /* Brings `master` and `down_since_ns` up to date, and publishes what has changed. */
 void sentinel_refresh(struct clients *clients);
 /* Whether this server has been without a leader for longer than an election takes. */
@@ -278,31 +249,23 @@ void sentinel_work(struct clients *clients);
 /* Time until sentinel_work is due without an event; -1: never. */
 int sentinel_timeout_ms(const struct clients *clients);
 
-/* blocking.c, thread: port. Called in each round of the event loop. */
-void blocking_work(struct clients *clients);
-/* Time until blocking_work is due without an event; -1: never. */
-int blocking_timeout_ms(struct clients *clients);
-
-/* blocked.c, thread: port. Whether the client has found nothing and waits. */
-bool blocked_is_waiting(const struct connection *connection);
-/* CLIENT UNBLOCK. Returns whether the client was in a blocking command. */
-bool blocked_unblock(struct clients *clients, struct connection *connection, bool with_error);
-/* Replies -CLUSTERDOWN if the client is blocked and has no command in flight. */
-void blocked_fail_stale(struct clients *clients, struct connection *connection);
-/* Drops the connection's blocking command, if any, without a reply. */
-void blocked_forget(struct clients *clients, struct connection *connection);
-
-/* kv_view.ready. `context`: the clients. Thread: the server's. */
-void blocked_key_ready(void *context, u8 database, const struct kv_argument *key,
-                       enum kv_type type);
-
 /* stall.c, thread: port. Each round: whether the server's thread has stalled; and if so, answers
  * whoever has waited long enough. */
 void stall_look(struct clients *clients);
 void stall_work(struct clients *clients);
 /* From when on this server's state counts as stale, unless it hears from a leader; UINT64_MAX:
- * never. Thread: port. */
-u64 stall_stale_from_ns(const struct clients *clients);
+ * never. A stopping port must not touch the server's liveness. Thread: port. */
+static inline u64 stall_stale_from_ns(const struct clients *clients)
+{
+    const struct liveness *liveness = clients->options.liveness;
+    u64 stale_ns = clients->stopping || liveness == NULL ? 0 : atomic_load(&liveness->stale_ns);
+    return stale_ns != 0 ? stale_ns : UINT64_MAX;
+}
+
+static inline struct watch_clock port_watch_clock(const struct clients *clients)
+{
+    return (struct watch_clock){clients->now_ns, stall_stale_from_ns(clients)};
+}
 
 /* user_commands.c, thread: port. If other users are in force than before, connections follow. */
 void users_take(struct clients *clients);
@@ -326,7 +289,7 @@ void drain_note_answer(struct clients *clients, struct connection *connection);
 
 static inline bool drain_refuses(const struct clients *clients)
 {
-    return clients->draining && clients->now_ns >= clients->grace_ends_ns;
+    return clients->drain.active && clients->now_ns >= clients->drain.grace_ends_ns;
 }
 
 /* slow_commands.c: the answers to these commands are given now. Thread: any. */
@@ -336,12 +299,6 @@ void clients_note_answer(struct clients *clients, const struct command *command,
 
 /* sink.c: where the server thread delivers replies. */
 extern const struct command_sink_ops clients_sink_ops;
-
-/* Puts the connection into the list that the notice names. Thread: any. */
-void clients_notice(struct clients *clients, struct connection *connection, u32 notice);
-
-/* Makes the port begin a round. Thread: any. */
-void clients_wake(struct clients *clients);
 
 /* Sends what was answered since the last call. Thread: any. */
 void clients_flush(struct clients *clients);

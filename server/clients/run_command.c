@@ -16,7 +16,7 @@ enum {
 static bool may_take(struct clients *clients, struct connection *connection,
                      enum connection_take take)
 {
-    struct row *row = &clients->row;
+    struct row *row = &clients->batch.row;
     if (row->left == 0 || row->take != take) {
         dispatch_row_ends(clients);
         *row = (struct row){connection, take, connection_may_take(connection, take), NULL};
@@ -138,7 +138,7 @@ static enum dispatched dispatch_local(struct clients *clients, struct connection
     if (count > LOCAL_ARGUMENTS_MAX)
         reply_error(&call.reply, "ERR '%s' takes at most %d arguments", command->name,
                     LOCAL_ARGUMENTS_MAX - 1);
-    else if (command_takes(command, count))
+    else if (command_arity_fits(command->arity, count))
         command->run(&call);
     else
         command_refuse_arity(&call, command->name);
@@ -181,7 +181,7 @@ static enum dispatched dispatch_queued(struct clients *clients, struct connectio
 static bool is_restricted(const struct connection *connection, const struct local_command *local,
                           int arity, u32 count)
 {
-    if (!command_is_restricted(connection) || !command_arity_fits(arity, count))
+    if (!connection_is_restricted(connection) || !command_arity_fits(arity, count))
         return false; /* a wrong number of arguments is said first */
     return !command_has(local, LOCAL_SUBSCRIBED);
 }
@@ -248,7 +248,7 @@ static bool is_http_request(const struct kv_argument *arguments, u32 count)
     if (count != 3 || arguments[2].size != 8 || memcmp(arguments[2].data, "HTTP/1.", 7) != 0)
         return false;
     for (size_t i = 0; i < ARRAY_LENGTH(methods); i++)
-        if (argument_is(&arguments[0], methods[i]))
+        if (kv_word_is(&arguments[0], methods[i]))
             return true;
     return false;
 }
@@ -293,7 +293,7 @@ static enum dispatched dispatch_one(struct clients *clients, struct connection *
     enum dispatched result;
     /* A malformed command gets its own error, with or without a quorum. */
     bool may_be_due = local != NULL
-                          ? command_takes(local, count)
+                          ? command_arity_fits(local->arity, count)
                           : info != NULL && !connection->login.is_confirmed &&
                                 kv_command_check_sizes(&clients->options.limits, info,
                                                        arguments + 1, count - 1, &clients->reply);

@@ -18,7 +18,7 @@ static void log_refusal(struct clients *clients, const struct connection *connec
 {
     char address[SOCKET_NAME_SIZE];
     connection_address(connection, true, address, sizeof(address));
-    REPORT_LIMITED(clients->report, &clients->unsafe, REPORT_WARN, "clients",
+    REPORT_LIMITED(clients->report, &clients->lines.unsafe, REPORT_WARN, "clients",
                    "client %llu at %s was refused: %s", (unsigned long long)connection->id, address,
                    why);
 }

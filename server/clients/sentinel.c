@@ -10,12 +10,12 @@
  *
  * Thread: the port's, except for sentinel_note_event. */
 #include "server/clients/commands.h"
+#include "server/clients/push/blocked.h"
 
 enum { CHECK_INTERVAL_MS = 100, CUT_OFF_ELECTION_TIMEOUTS = 3 };
 
-void sentinel_note_event(struct clients *clients, const struct mailraft_event *event)
+bool sentinel_note_event(struct sentinel *sentinel, const struct mailraft_event *event)
 {
-    struct sentinel *sentinel = &clients->sentinel;
     if (event->kind == MAILRAFT_EVENT_TERM || event->kind == MAILRAFT_EVENT_LEADER)
         atomic_store(&sentinel->term, event->term);
     if (event->kind == MAILRAFT_EVENT_LEADER)
@@ -23,8 +23,8 @@ void sentinel_note_event(struct clients *clients, const struct mailraft_event *e
     else if (event->kind == MAILRAFT_EVENT_DIVERGED)
         atomic_store(&sentinel->diverged, event->now == MAILRAFT_DIVERGENCE_MINORITY);
     else
-        return;
-    clients_wake(clients);
+        return false;
+    return true;
 }
 
 /* The leader, provided that this server can serve clients. */
@@ -49,8 +49,8 @@ static void publish(struct clients *clients, const char *name, struct buffer *te
     const struct kv_argument channel = {(const u8 *)name, (u32)strlen(name)};
     const struct kv_argument message = {text->data, (u32)text->size};
     if (clients->sentinel.in_use ||
-        subscribers_count(&clients->subscribers, TOPIC_CHANNEL, &channel) > 0)
-        (void)push_publish(clients, &channel, &message, false);
+        subscribers_count(&clients->pubsub.subscribers, TOPIC_CHANNEL, &channel) > 0)
+        (void)pubsub_deliver(&clients->pubsub, &channel, &message, false);
     buffer_deinit(text);
 }
 
@@ -126,7 +126,7 @@ static void disconnect_clients(struct clients *clients)
             continue;
         blocked_fail_stale(clients, at);
         connection_close_when_done(at);
-        push_schedule(clients, at);
+        push_schedule(&clients->push, at);
     }
 }
 

@@ -7,6 +7,7 @@
 
 #include "common/memory.h"
 #include "common/value.h"
+#include "server/clients/clients.h"
 #include "server/clients/commands.h"
 #include "server/clients/redact.h"
 
@@ -15,29 +16,30 @@ static struct clients *clients_of(struct command_sink *sink)
     return CONTAINER_OF(sink, struct clients, sink);
 }
 
-void clients_wake(struct clients *clients)
+void clients_wake(void *context)
 {
+    const struct clients *clients = context;
     u64 one = 1;
     ssize_t written = write(clients->wake_fd, &one, sizeof(one));
     (void)written; /* it fails only when the counter is full, and then the port wakes anyway */
 }
 
-void clients_notice(struct clients *clients, struct connection *connection, u32 notice)
+static void clients_notice(struct clients *clients, struct connection *connection, u32 notice)
 {
     if (notice == NOTICE_NONE)
         return;
     bool wake = false;
-    mutex_lock(&clients->lock);
+    mutex_lock(&clients->shared.lock);
     if (notice & NOTICE_DIRTY) {
-        connection->dirty_next = clients->dirty_first;
-        clients->dirty_first = connection;
+        connection->dirty_next = clients->shared.dirty_first;
+        clients->shared.dirty_first = connection;
     }
     if (notice & NOTICE_PORT) {
-        wake = clients->port_first == NULL;
-        connection->port_next = clients->port_first;
-        clients->port_first = connection;
+        wake = clients->shared.port_first == NULL;
+        connection->port_next = clients->shared.port_first;
+        clients->shared.port_first = connection;
     }
-    mutex_unlock(&clients->lock);
+    mutex_unlock(&clients->shared.lock);
     if (wake)
         clients_wake(clients);
 }
@@ -85,10 +87,10 @@ static void sink_answer_all(struct command_sink *sink, struct command_list *comm
     }
     if (first == NULL)
         return;
-    mutex_lock(&clients->lock);
-    last->dirty_next = clients->dirty_first;
-    clients->dirty_first = first;
-    mutex_unlock(&clients->lock);
+    mutex_lock(&clients->shared.lock);
+    last->dirty_next = clients->shared.dirty_first;
+    clients->shared.dirty_first = first;
+    mutex_unlock(&clients->shared.lock);
 }
 
 /* The slot of the command's first key; commands without keys count as slot 0. */
@@ -108,7 +110,7 @@ static u32 slot_of_command(const struct command *command)
 static void sink_redirect(struct command_sink *sink, struct command *command, server_id leader)
 {
     struct clients *clients = clients_of(sink);
-    const struct member *member = configuration_member(&clients->newest, leader);
+    const struct member *member = configuration_member(&clients->shared.newest, leader);
     if (member == NULL || member->client_address[0] == '\0') {
         command_fail(command, COMMAND_NO_LEADER);
         return;
@@ -135,10 +137,10 @@ static struct connection *oldest_first(struct connection *dirty)
 
 void clients_flush(struct clients *clients)
 {
-    mutex_lock(&clients->lock);
-    struct connection *first = clients->dirty_first;
-    clients->dirty_first = NULL;
-    mutex_unlock(&clients->lock);
+    mutex_lock(&clients->shared.lock);
+    struct connection *first = clients->shared.dirty_first;
+    clients->shared.dirty_first = NULL;
+    mutex_unlock(&clients->shared.lock);
     first = oldest_first(first);
     u64 sent_bytes = 0;
     while (first != NULL) {
@@ -148,7 +150,7 @@ void clients_flush(struct clients *clients)
         clients_notice(clients, connection, notice);
         connection_release(connection, 1);
     }
-    atomic_fetch_add_explicit(&clients->output_bytes, sent_bytes, memory_order_relaxed);
+    atomic_fetch_add_explicit(&clients->bounds.output_bytes, sent_bytes, memory_order_relaxed);
 }
 
 static void sink_flush(struct command_sink *sink)

@@ -14,11 +14,11 @@ enum {
 
 void dispatch_take_members(struct clients *clients)
 {
-    mutex_lock(&clients->lock);
-    if (clients->members_changed)
-        clients->configuration = clients->newest;
-    clients->members_changed = false;
-    mutex_unlock(&clients->lock);
+    mutex_lock(&clients->shared.lock);
+    if (clients->shared.members_changed)
+        clients->configuration = clients->shared.newest;
+    clients->shared.members_changed = false;
+    mutex_unlock(&clients->shared.lock);
 }
 
 bool dispatch_check_level(struct clients *clients, const char *name, u32 level,
@@ -79,7 +79,8 @@ void dispatch_prepare(struct clients *clients, const struct connection *connecti
 
 struct span submit_write_body(struct clients *clients, u32 size, u8 **to)
 {
-    struct span record = chunk_take(&clients->writes, RECORD_HEADER_SIZE + size, WRITES_SIZE, to);
+    struct span record =
+        chunk_take(&clients->batch.writes, RECORD_HEADER_SIZE + size, WRITES_SIZE, to);
     record_room_clear(*to);
     *to += RECORD_HEADER_SIZE;
     return (struct span){record.block, *to, size};
@@ -88,7 +89,7 @@ struct span submit_write_body(struct clients *clients, u32 size, u8 **to)
 struct span submit_probe_body(struct clients *clients)
 {
     u8 *to = NULL;
-    struct span body = chunk_take(&clients->reads, 1, READS_SIZE, &to);
+    struct span body = chunk_take(&clients->batch.reads, 1, READS_SIZE, &to);
     *to = KV_USERS_PROBE;
     return body;
 }
@@ -98,8 +99,9 @@ struct span dispatch_encode(struct clients *clients, const struct prepared *prep
     const struct kv_timed *timed = &prepared->timed;
     u32 size = (u32)kv_origin_encoded_size(&prepared->origin, timed->arguments, timed->count);
     u8 *to;
-    struct span body = timed->info->writes ? submit_write_body(clients, size, &to)
-                                           : chunk_take(&clients->reads, size, READS_SIZE, &to);
+    struct span body = timed->info->writes
+                           ? submit_write_body(clients, size, &to)
+                           : chunk_take(&clients->batch.reads, size, READS_SIZE, &to);
     kv_origin_encode(&clients->options.limits, &prepared->origin, timed->info->command,
                      timed->arguments, timed->count, to);
     return body;
@@ -107,7 +109,7 @@ struct span dispatch_encode(struct clients *clients, const struct prepared *prep
 
 void dispatch_row_ends(struct clients *clients)
 {
-    struct row *row = &clients->row;
+    struct row *row = &clients->batch.row;
     if (row->first != NULL)
         connection_give_places(row->connection, row->first, NULL, 0);
     *row = (struct row){0};
@@ -120,7 +122,7 @@ void submit(struct clients *clients, struct connection *connection,
     /* Other commands may be passed on to another thread, so they cannot share a block. */
     bool in_block = class == COMMAND_WRITE || class == COMMAND_READ;
     struct command *command =
-        in_block ? command_add(&clients->block, class, submission->body, &clients->sink)
+        in_block ? command_add(&clients->batch.block, class, submission->body, &clients->sink)
                  : command_create(class, submission->body, &clients->sink);
     command->record_room = class == COMMAND_WRITE;
     command->by_own_log = submission->by_own_log;
@@ -135,11 +137,11 @@ void submit(struct clients *clients, struct connection *connection,
             clients->options.config_rewrite(clients->options.rewrite_context, command);
             return;
         }
-    } else if (clients->row.first == NULL) {
-        clients->row.first = command;
+    } else if (clients->batch.row.first == NULL) {
+        clients->batch.row.first = command;
     }
-    command_list_put(&clients->commands, command);
-    if (clients->commands.bytes > POST_BYTES || clients->commands.count >= POST_COUNT)
+    command_list_put(&clients->batch.commands, command);
+    if (clients->batch.commands.bytes > POST_BYTES || clients->batch.commands.count >= POST_COUNT)
         dispatch_post(clients);
 }
 
@@ -186,14 +188,6 @@ void stall_look(struct clients *clients)
     clients->stalled = !clients->stopping && liveness_stalled_ns(clients->options.liveness) != 0;
 }
 
-/* A stopping port must not touch the server's liveness. */
-u64 stall_stale_from_ns(const struct clients *clients)
-{
-    const struct liveness *liveness = clients->options.liveness;
-    u64 stale_ns = clients->stopping || liveness == NULL ? 0 : atomic_load(&liveness->stale_ns);
-    return stale_ns != 0 ? stale_ns : UINT64_MAX;
-}
-
 /* The status as it is known here, in place of the server's answer. */
 static void answer_known_status(struct clients *clients, struct command *command)
 {
@@ -217,20 +211,20 @@ static void fail_unposted(struct clients *clients, struct command_list *list)
 
 void dispatch_post(struct clients *clients)
 {
-    if (clients->commands.count == 0)
+    if (clients->batch.commands.count == 0)
         return;
     dispatch_row_ends(clients);
-    command_block_close(&clients->block);
+    command_block_close(&clients->batch.block);
     struct command_list rest = {0};
     if (clients->stopping) {
-        command_list_move(&rest, &clients->commands);
+        command_list_move(&rest, &clients->batch.commands);
         command_list_fail(&rest, COMMAND_STOPPING);
     } else if (clients->stalled) { /* only who asks for the status came so far */
-        command_list_move(&rest, &clients->commands);
+        command_list_move(&rest, &clients->batch.commands);
         fail_unposted(clients, &rest);
     } else {
         struct mail *mail = mail_create(MAIL_COMMANDS);
-        command_list_move(&mail->as.commands, &clients->commands);
+        command_list_move(&mail->as.commands, &clients->batch.commands);
         if (mail_try_post(clients->slot, mail))
             return;
         command_list_move(&rest, &mail->as.commands);

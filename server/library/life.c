@@ -129,7 +129,7 @@ static void tell_stall(void *context)
 {
     struct mailraft *server = context;
     if (server->clients != NULL)
-        clients_look(server->clients);
+        clients_wake(server->clients);
 }
 
 /* Whoever stops the server waits for it no more: see mailraft_stop. */

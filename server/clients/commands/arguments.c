@@ -3,11 +3,6 @@
 
 enum { UNKNOWN_ARGUMENTS_MAX = 128 };
 
-bool argument_is(const struct kv_argument *argument, const char *word)
-{
-    return kv_word_is(argument, word);
-}
-
 bool argument_integer(const struct kv_argument *argument, i64 *number)
 {
     return kv_number_parse(argument->data, argument->size, number);
@@ -53,11 +48,6 @@ int command_arity(const struct kv_command_info *info)
 {
     int count = info->arguments_min + 1;
     return info->arguments_max == info->arguments_min ? count : -count;
-}
-
-bool command_takes(const struct local_command *command, u32 count)
-{
-    return command_arity_fits(command->arity, count);
 }
 
 bool command_arity_fits(int arity, u32 count)

@@ -3,6 +3,7 @@
 
 #include "common/memory.h"
 #include "server/clients/commands.h"
+#include "server/clients/push/blocked.h"
 #include "server/clients/transaction.h"
 
 enum {
@@ -49,9 +50,9 @@ static void set_info(struct call *call)
     const struct kv_argument *value = &call->arguments[3];
     char **to = NULL;
     (void)argument_text(&call->arguments[2], attribute, sizeof(attribute));
-    if (argument_is(&call->arguments[2], "lib-name"))
+    if (kv_word_is(&call->arguments[2], "lib-name"))
         to = &call->connection->library_name;
-    else if (argument_is(&call->arguments[2], "lib-ver"))
+    else if (kv_word_is(&call->arguments[2], "lib-ver"))
         to = &call->connection->library_version;
     if (to == NULL) {
         reply_error(&call->reply, "ERR Unrecognized option '%s'", attribute);
@@ -147,7 +148,7 @@ static bool read_type(struct call *call, const struct kv_argument *type, enum cl
                  {"replica", CLIENT_REPLICA}};
     bool known = false;
     for (size_t i = 0; i < ARRAY_LENGTH(types) && !known; i++) {
-        known = argument_is(type, types[i].word);
+        known = kv_word_is(type, types[i].word);
         *found = types[i].type;
     }
     if (!known) {
@@ -191,11 +192,11 @@ static void list_by_ids(struct call *call)
 static void list(struct call *call)
 {
     enum client_type type = CLIENT_ANY;
-    if (call->count > 3 && argument_is(&call->arguments[2], "id")) {
+    if (call->count > 3 && kv_word_is(&call->arguments[2], "id")) {
         list_by_ids(call);
     } else if (call->count == 2) {
         put_list(call, type, NULL, 0);
-    } else if (call->count != 4 || !argument_is(&call->arguments[2], "type")) {
+    } else if (call->count != 4 || !kv_word_is(&call->arguments[2], "type")) {
         reply_error(&call->reply, "ERR syntax error");
     } else if (read_type(call, &call->arguments[3], &type)) {
         put_list(call, type, NULL, 0);
@@ -222,12 +223,12 @@ static bool is_to_kill(const struct call *call, const struct connection *connect
         return false;
     if (filter->address != NULL) {
         connection_address(connection, true, address, sizeof(address));
-        if (!argument_is(filter->address, address))
+        if (!kv_word_is(filter->address, address))
             return false;
     }
     if (filter->local_address != NULL) {
         connection_address(connection, false, address, sizeof(address));
-        return argument_is(filter->local_address, address);
+        return kv_word_is(filter->local_address, address);
     }
     return true;
 }
@@ -266,26 +267,26 @@ static bool read_kill_filter(struct call *call, const struct kv_argument *name,
                              struct kill_filter *filter)
 {
     const struct kv_argument *value = name + 1;
-    if (argument_is(name, "id")) {
+    if (kv_word_is(name, "id")) {
         if (argument_number(value, &filter->id) && filter->id > 0)
             return true;
         reply_error(&call->reply, "ERR client-id should be greater than 0");
         return false;
     }
-    if (argument_is(name, "type"))
+    if (kv_word_is(name, "type"))
         return read_type(call, value, &filter->type);
-    if (argument_is(name, "user"))
+    if (kv_word_is(name, "user"))
         return read_user(call, value, &filter->user);
-    if (argument_is(name, "addr")) {
+    if (kv_word_is(name, "addr")) {
         filter->address = value;
         return true;
     }
-    if (argument_is(name, "laddr")) {
+    if (kv_word_is(name, "laddr")) {
         filter->local_address = value;
         return true;
     }
-    if (argument_is(name, "skipme") && (argument_is(value, "yes") || argument_is(value, "no"))) {
-        filter->spares_itself = argument_is(value, "yes");
+    if (kv_word_is(name, "skipme") && (kv_word_is(value, "yes") || kv_word_is(value, "no"))) {
+        filter->spares_itself = kv_word_is(value, "yes");
         return true;
     }
     reply_error(&call->reply, "ERR syntax error");
@@ -318,10 +319,10 @@ static void kill_client(struct call *call)
 static void unblock(struct call *call)
 {
     i64 id;
-    bool with_error = call->count == 4 && argument_is(&call->arguments[3], "error");
+    bool with_error = call->count == 4 && kv_word_is(&call->arguments[3], "error");
     if (call->count > 4) {
         reply_error(&call->reply, "ERR syntax error");
-    } else if (call->count == 4 && !with_error && !argument_is(&call->arguments[3], "timeout")) {
+    } else if (call->count == 4 && !with_error && !kv_word_is(&call->arguments[3], "timeout")) {
         reply_error(&call->reply, "ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
     } else if (!argument_integer(&call->arguments[2], &id)) {
         reply_error(&call->reply, "ERR value is not an integer or out of range");
@@ -330,7 +331,7 @@ static void unblock(struct call *call)
         while (found != NULL && found->id != (u64)id)
             found = found->next;
         reply_integer(&call->reply,
-                      found != NULL && blocked_unblock(call->clients, found, with_error));
+                      found != NULL && blocked_unblock(&call->clients->waiters, found, with_error));
     }
 }
 
@@ -338,8 +339,8 @@ static void unblock(struct call *call)
 
 static bool read_switch(struct call *call, bool *value)
 {
-    *value = argument_is(&call->arguments[2], "on");
-    if (*value || argument_is(&call->arguments[2], "off"))
+    *value = kv_word_is(&call->arguments[2], "on");
+    if (*value || kv_word_is(&call->arguments[2], "off"))
         return true;
     reply_error(&call->reply, "ERR syntax error");
     return false;
@@ -360,13 +361,13 @@ static void reply_mode(struct call *call)
 {
     struct connection *connection = call->connection;
     const struct kv_argument *mode = &call->arguments[2];
-    if (argument_is(mode, "on")) {
+    if (kv_word_is(mode, "on")) {
         connection->quiet = false;
         connection->quiet_this = false; /* this answer is heard, whatever was said before */
         reply_simple(&call->reply, "OK");
-    } else if (argument_is(mode, "off")) {
+    } else if (kv_word_is(mode, "off")) {
         connection->quiet = true;
-    } else if (argument_is(mode, "skip")) {
+    } else if (kv_word_is(mode, "skip")) {
         connection->quiet_next = !connection->quiet;
     } else {
         reply_error(&call->reply, "ERR syntax error");

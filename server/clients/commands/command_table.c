@@ -129,7 +129,7 @@ static const struct local_command local_commands[] = {
 const struct local_command *command_table_find(const struct kv_argument *name)
 {
     for (size_t i = 0; i < ARRAY_LENGTH(local_commands); i++)
-        if (argument_is(name, local_commands[i].name))
+        if (kv_word_is(name, local_commands[i].name))
             return &local_commands[i];
     return NULL;
 }
@@ -298,13 +298,13 @@ static void list_names(struct call *call)
 {
     struct name_filter filter = {0};
     const struct kv_argument *words = call->arguments + 2;
-    if (call->count != 2 && (call->count != 5 || !argument_is(&words[0], "filterby"))) {
+    if (call->count != 2 && (call->count != 5 || !kv_word_is(&words[0], "filterby"))) {
         reply_error(&call->reply, "ERR syntax error");
         return;
     }
     if (call->count == 5) {
-        filter.none = argument_is(&words[1], "module") || argument_is(&words[1], "aclcat");
-        filter.pattern = argument_is(&words[1], "pattern") ? &words[2] : NULL;
+        filter.none = kv_word_is(&words[1], "module") || kv_word_is(&words[1], "aclcat");
+        filter.pattern = kv_word_is(&words[1], "pattern") ? &words[2] : NULL;
         if (!filter.none && filter.pattern == NULL) {
             reply_error(&call->reply, "ERR syntax error");
             return;
@@ -336,7 +336,7 @@ static void put_named(struct call *call)
 static bool is_asked_for(const struct call *call, const char *name)
 {
     for (u32 i = 2; i < call->count; i++)
-        if (argument_is(&call->arguments[i], name))
+        if (kv_word_is(&call->arguments[i], name))
             return true;
     return call->count == 2;
 }

@@ -77,12 +77,12 @@ void command_run_info(struct call *call)
     bool needs_status = false;
     for (u32 i = 1; i < call->count; i++) {
         const struct kv_argument *name = &call->arguments[i];
-        if (argument_is(name, "default"))
+        if (kv_word_is(name, "default"))
             wanted |= many_sections(false);
-        if (argument_is(name, "all") || argument_is(name, "everything"))
+        if (kv_word_is(name, "all") || kv_word_is(name, "everything"))
             wanted |= many_sections(true);
         for (u32 s = 0; s < ARRAY_LENGTH(sections); s++)
-            if (argument_is(name, sections[s].name))
+            if (kv_word_is(name, sections[s].name))
                 wanted |= 1U << s;
     }
     for (u32 s = 0; s < ARRAY_LENGTH(sections); s++)
@@ -203,8 +203,8 @@ static void write_stats(struct clients *clients, const struct server_status *sta
 {
     (void)status;
     const struct clients_counters *counters = &clients->counters;
-    u64 output = atomic_load_explicit(&clients->output_bytes, memory_order_relaxed);
-    u64 lost = counters->published_lost;
+    u64 output = atomic_load_explicit(&clients->bounds.output_bytes, memory_order_relaxed);
+    u64 lost = clients->pubsub.lost;
     if (clients->options.publications != NULL)
         lost += publications_dropped(clients->options.publications);
     buffer_append_format(
@@ -232,9 +232,9 @@ static void write_stats(struct clients *clients, const struct server_status *sta
         (unsigned long long)counters->protocol_errors, (unsigned long long)counters->evicted,
         (unsigned long long)counters->half_commands, (unsigned long long)counters->stalled,
         (unsigned long long)counters->vanished, (unsigned long long)counters->slow_subscribers,
-        clients->watches.count, (unsigned long long)counters->slow_watchers,
-        subscribers_topics(&clients->subscribers, TOPIC_CHANNEL),
-        subscribers_topics(&clients->subscribers, TOPIC_PATTERN), (unsigned long long)lost);
+        clients->watches.count, (unsigned long long)clients->watches.compacted,
+        subscribers_topics(&clients->pubsub.subscribers, TOPIC_CHANNEL),
+        subscribers_topics(&clients->pubsub.subscribers, TOPIC_PATTERN), (unsigned long long)lost);
 }
 
 static void write_replication(struct clients *clients, const struct server_status *status,

@@ -24,7 +24,7 @@ void command_run_ping(struct call *call)
 {
     if (call->count > 2) {
         call_wrong_arity(call, "ping");
-    } else if (command_is_restricted(call->connection)) {
+    } else if (connection_is_restricted(call->connection)) {
         reply_array(&call->reply, 2);
         reply_string(&call->reply, "pong");
         reply_bulk(&call->reply, call->count == 2 ? call->arguments[1].data : (const u8 *)"",
@@ -96,7 +96,7 @@ void command_run_quit(struct call *call)
 
 void command_run_http(struct call *call)
 {
-    REPORT_LIMITED(call->clients->report, &call->clients->strangers, REPORT_WARN, "clients",
+    REPORT_LIMITED(call->clients->report, &call->clients->lines.strangers, REPORT_WARN, "clients",
                    "client %llu sent HTTP, possibly a cross-protocol attack: connection closed",
                    (unsigned long long)call->connection->id);
     port_close(call->clients, call->connection);
@@ -140,11 +140,11 @@ void command_run_hello(struct call *call)
     for (u32 i = 2; i < call->count; i++) {
         const struct kv_argument *option = &call->arguments[i];
         u32 left = call->count - 1 - i;
-        if (argument_is(option, "auth") && left >= 2) {
+        if (kv_word_is(option, "auth") && left >= 2) {
             if (!call_authenticate(call, option + 1, option + 2))
                 return;
             i += 2;
-        } else if (argument_is(option, "setname") && left >= 1) {
+        } else if (kv_word_is(option, "setname") && left >= 1) {
             name = option + 1;
             i++;
         } else {
@@ -184,17 +184,15 @@ void command_run_reset(struct call *call)
     connection->no_evict = false;
     connection->no_touch = false;
     connection->database = 0;
-    watch_forget(call->clients, connection);
-    raft_events_forget(call->clients, connection);
-    subscribers_remove_all(&call->clients->subscribers, &connection->listens);
+    port_end_streams(call->clients, connection);
     connection_set_protocol(connection, 2);
     reply_simple(&call->reply, "RESET");
 }
 
 void command_run_redirect(struct call *call)
 {
-    bool on = argument_is(&call->arguments[1], "on");
-    if (!on && !argument_is(&call->arguments[1], "off")) {
+    bool on = kv_word_is(&call->arguments[1], "on");
+    if (!on && !kv_word_is(&call->arguments[1], "off")) {
         reply_error(&call->reply, "ERR syntax error: RAFT.REDIRECT on|off");
         return;
     }
@@ -443,7 +441,9 @@ static void config_reset_statistics(struct call *call)
 {
     u64 now_ns = call->clients->now_ns;
     call->clients->counters = (struct clients_counters){.rate_from_ns = now_ns};
-    atomic_store_explicit(&call->clients->output_bytes, 0, memory_order_relaxed);
+    atomic_store_explicit(&call->clients->bounds.output_bytes, 0, memory_order_relaxed);
+    call->clients->pubsub.lost = 0;
+    call->clients->watches.compacted = 0;
     command_times_reset(&call->clients->times);
     call_submit(call, (struct submission){.class = COMMAND_RESET_STATISTICS});
 }

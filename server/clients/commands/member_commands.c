@@ -134,7 +134,7 @@ static void readmit(struct call *call)
 
 void command_run_member(struct call *call)
 {
-    if (argument_is(&call->arguments[1], "readmit")) {
+    if (kv_word_is(&call->arguments[1], "readmit")) {
         readmit(call);
         return;
     }

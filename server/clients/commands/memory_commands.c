@@ -26,7 +26,7 @@ static void usage(struct call *call)
     const struct kv_argument *key = &call->arguments[2];
     for (u32 i = 3; i < call->count; i += 2) {
         i64 samples;
-        if (!argument_is(&call->arguments[i], "samples") || i + 1 == call->count) {
+        if (!kv_word_is(&call->arguments[i], "samples") || i + 1 == call->count) {
             reply_error(&call->reply, "ERR syntax error");
             return;
         }

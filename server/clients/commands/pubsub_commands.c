@@ -14,34 +14,25 @@ static u32 topics_of(const struct connection *connection, enum topic_kind kind)
     return connection->listens.count[TOPIC_CHANNEL] + connection->listens.count[TOPIC_PATTERN];
 }
 
-bool command_is_restricted(const struct connection *connection)
-{
-    return connection->protocol < 3 &&
-           (connection_listens(connection) || connection->watch != NULL || connection->ear != NULL);
-}
-
 /* What a client hears of each topic that it has named: it is told, not answered, since it wants to
  * hear that after CLIENT REPLY OFF, too. `name` NULL: it listened to none. */
 static void confirm(struct call *call, enum topic_kind kind, const char *what,
                     const struct kv_argument *name)
 {
-    struct reply reply = {&call->clients->told, call->reply.protocol};
-    buffer_clear(reply.to);
-    reply_array(&reply, 3);
-    reply_string(&reply, what);
+    struct reply reply = push_begin(&call->clients->push, call->reply.protocol, 3, what);
     if (name != NULL)
         reply_bulk(&reply, name->data, name->size);
     else
         reply_null(&reply);
     reply_integer(&reply, topics_of(call->connection, kind));
-    push_tell(call->clients, call->connection, reply.to);
+    push_send(&call->clients->push, call->connection);
 }
 
 static void subscribe(struct call *call, enum topic_kind kind, const char *what)
 {
-    keyspace_work(call->clients);
+    keyspace_work(&call->clients->keyspace);
     for (u32 i = 1; i < call->count; i++) {
-        (void)subscribers_add(&call->clients->subscribers, &call->connection->listens, kind,
+        (void)subscribers_add(&call->clients->pubsub.subscribers, &call->connection->listens, kind,
                               &call->arguments[i]);
         confirm(call, kind, what, &call->arguments[i]);
     }
@@ -66,7 +57,7 @@ static void unsubscribe_all(struct call *call, enum topic_kind kind, const char 
     while (subscriber_oldest(subscriber, kind, &name)) {
         u8 *copy = memory_alloc(name.size + 1U); /* the name goes with the last who listens */
         memcpy(copy, name.data, name.size);
-        (void)subscribers_remove(&call->clients->subscribers, subscriber, kind, &name);
+        (void)subscribers_remove(&call->clients->pubsub.subscribers, subscriber, kind, &name);
         const struct kv_argument told = {copy, name.size};
         confirm(call, kind, what, &told);
         memory_free(copy);
@@ -78,8 +69,8 @@ static void unsubscribe(struct call *call, enum topic_kind kind, const char *wha
     if (call->count == 1)
         unsubscribe_all(call, kind, what);
     for (u32 i = 1; i < call->count; i++) {
-        (void)subscribers_remove(&call->clients->subscribers, &call->connection->listens, kind,
-                                 &call->arguments[i]);
+        (void)subscribers_remove(&call->clients->pubsub.subscribers, &call->connection->listens,
+                                 kind, &call->arguments[i]);
         confirm(call, kind, what, &call->arguments[i]);
     }
 }
@@ -106,23 +97,12 @@ void command_run_sunsubscribe(struct call *call)
 
 /* ---- PUBLISH ---- */
 
-void pubsub_send_to_peers(struct clients *clients, const struct kv_argument *channel,
-                          const struct kv_argument *message, bool sharded)
-{
-    const struct clients_options *options = &clients->options;
-    if (options->publish == NULL)
-        return;
-    struct publication *publication = push_publication(channel, message, sharded);
-    clients->counters.published_lost += options->publish(options->publish_context, publication);
-    publication_destroy(publication);
-}
-
 static void publish(struct call *call, bool sharded)
 {
     const struct kv_argument *channel = &call->arguments[1];
     const struct kv_argument *message = &call->arguments[2];
-    pubsub_send_to_peers(call->clients, channel, message, sharded);
-    reply_integer(&call->reply, push_publish(call->clients, channel, message, sharded));
+    pubsub_send_to_peers(&call->clients->pubsub, channel, message, sharded);
+    reply_integer(&call->reply, pubsub_deliver(&call->clients->pubsub, channel, message, sharded));
 }
 
 void command_run_publish(struct call *call)
@@ -171,8 +151,8 @@ static void list_channels(struct call *call)
                               .pattern = call->count == 3 ? &call->arguments[2] : NULL,
                               .steps_left = TOPIC_STEPS_MAX};
     enum topic_kind kind =
-        argument_is(&call->arguments[1], "channels") ? TOPIC_CHANNEL : TOPIC_SHARD;
-    subscribers_each_channel(&call->clients->subscribers, kind, list_channel, &listing);
+        kv_word_is(&call->arguments[1], "channels") ? TOPIC_CHANNEL : TOPIC_SHARD;
+    subscribers_each_channel(&call->clients->pubsub.subscribers, kind, list_channel, &listing);
     if (listing.steps_left == 0) {
         reply_error(&call->reply, "ERR the pattern is too complex to match");
     } else {
@@ -184,18 +164,20 @@ static void list_channels(struct call *call)
 
 static void count_subscribers(struct call *call)
 {
-    enum topic_kind kind = argument_is(&call->arguments[1], "numsub") ? TOPIC_CHANNEL : TOPIC_SHARD;
+    enum topic_kind kind = kv_word_is(&call->arguments[1], "numsub") ? TOPIC_CHANNEL : TOPIC_SHARD;
     reply_array(&call->reply, 2 * ((size_t)call->count - 2));
     for (u32 i = 2; i < call->count; i++) {
         const struct kv_argument *name = &call->arguments[i];
         reply_bulk(&call->reply, name->data, name->size);
-        reply_integer(&call->reply, subscribers_count(&call->clients->subscribers, kind, name));
+        reply_integer(&call->reply,
+                      subscribers_count(&call->clients->pubsub.subscribers, kind, name));
     }
 }
 
 static void count_patterns(struct call *call)
 {
-    reply_integer(&call->reply, subscribers_topics(&call->clients->subscribers, TOPIC_PATTERN));
+    reply_integer(&call->reply,
+                  subscribers_topics(&call->clients->pubsub.subscribers, TOPIC_PATTERN));
 }
 
 void command_run_pubsub(struct call *call)

@@ -28,9 +28,9 @@ static const char *parse_pairs(const struct call *call, u32 position, u64 *maxme
     for (u32 i = 2; i < call->count; i += 2) {
         if (i == position)
             continue;
-        if (!argument_is(&call->arguments[i], "maxmemory-policy"))
+        if (!kv_word_is(&call->arguments[i], "maxmemory-policy"))
             return "maxmemory applies to the whole cluster; set it in a separate command";
-        if (!argument_is(&call->arguments[i + 1], "noeviction"))
+        if (!kv_word_is(&call->arguments[i + 1], "noeviction"))
             return MAXMEMORY_NO_EVICTION;
     }
     bool valid = argument_text(&call->arguments[position + 1], text, sizeof(text)) &&
@@ -58,7 +58,7 @@ bool quota_config_set(struct call *call)
 {
     u32 position = 2;
     u64 maxmemory = MAXMEMORY_AUTO;
-    while (position < call->count && !argument_is(&call->arguments[position], "maxmemory"))
+    while (position < call->count && !kv_word_is(&call->arguments[position], "maxmemory"))
         position += 2;
     if (position == call->count)
         return false;

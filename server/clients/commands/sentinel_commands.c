@@ -94,7 +94,8 @@ static void write_master(struct clients *clients, u32 query, struct reply *reply
         reply_format(reply, "%u", port);
     }
     if (!clients->stopping)
-        pubsub_send_to_peers(clients, &hello, &(const struct kv_argument){hello.data, 0}, false);
+        pubsub_send_to_peers(&clients->pubsub, &hello, &(const struct kv_argument){hello.data, 0},
+                             false);
 }
 
 static void resume_master(struct completion *completion)
@@ -158,7 +159,7 @@ static void submit_query(struct call *call, enum query query)
     static const struct continuation master = {.resume = resume_master};
     if (query == QUERY_REPLICAS || query == QUERY_SENTINELS)
         call_request_status(call, &members, query);
-    else if (clients->stalled || clients->draining || sentinel_is_cut_off(clients))
+    else if (clients->stalled || clients->drain.active || sentinel_is_cut_off(clients))
         write_master(clients, query, &call->reply);
     else
         call_submit(call, (struct submission){.class = COMMAND_READ,

@@ -48,13 +48,13 @@ void call_subcommand(struct call *call, const struct container *container)
     const struct kv_argument *name = &call->arguments[1];
     for (size_t i = 0; i < container->count; i++) {
         const struct subcommand *subcommand = &container->subcommands[i];
-        if (!argument_is(name, subcommand->name))
+        if (!kv_word_is(name, subcommand->name))
             continue;
         if (takes(call, container, subcommand->name, subcommand->arity))
             subcommand->run(call);
         return;
     }
-    if (argument_is(name, "help")) {
+    if (kv_word_is(name, "help")) {
         if (takes(call, container, "help", 2))
             help(call, container);
         return;

@@ -96,8 +96,8 @@ static bool queue_nested(struct call *call, const struct kv_command_info *info, 
         return queue_machine(call->clients, call->connection, info, call->arguments + 1,
                              call->count - 1, reply);
     u8 digits[VALUE_NUMBER_SIZE];
-    u32 receivers =
-        push_count(call->clients, &call->arguments[1], info->command == KV_RAFT_SPUBLISH);
+    u32 receivers = pubsub_count(&call->clients->pubsub, &call->arguments[1],
+                                 info->command == KV_RAFT_SPUBLISH);
     const struct kv_argument arguments[] = {
         call->arguments[1], call->arguments[2], {digits, value_format_number(receivers, digits)}};
     return queue_machine(call->clients, call->connection, info, arguments, 3, reply);
@@ -107,7 +107,7 @@ static bool queue_nested(struct call *call, const struct kv_command_info *info, 
 static bool queue_local(struct call *call, struct transaction *transaction,
                         const struct local_command *command, struct reply *reply)
 {
-    if (!command_takes(command, call->count)) {
+    if (!command_arity_fits(command->arity, call->count)) {
         reply_error(reply, "ERR wrong number of arguments for '%s' command", command->name);
         return false;
     }

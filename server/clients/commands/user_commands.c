@@ -29,19 +29,14 @@ bool users_keep_out(struct clients *clients, int fd)
                                "it accepts loopback connections only. Set requirepass in its "
                                "cluster.conf or, on a trusted network only, protected-mode no.\r\n";
     if (!clients->access.is_open || access_is_local(fd) ||
-        !atomic_load_explicit(&clients->is_protected, memory_order_relaxed))
+        !atomic_load_explicit(&clients->users.is_protected, memory_order_relaxed))
         return false;
     (void)send(fd, text, sizeof(text) - 1, MSG_DONTWAIT | MSG_NOSIGNAL);
     (void)close(fd);
     REPORT_LIMITED(
-        clients->report, &clients->denials, REPORT_WARN, "clients",
+        clients->report, &clients->lines.denials, REPORT_WARN, "clients",
         "remote client refused: no password is set (requirepass) and protected-mode is on");
     return true;
-}
-
-static bool is_streaming(const struct connection *connection)
-{
-    return connection->watch != NULL || connection->ear != NULL || connection_listens(connection);
 }
 
 bool call_authenticate(struct call *call, const struct kv_argument *user,
@@ -53,7 +48,7 @@ bool call_authenticate(struct call *call, const struct kv_argument *user,
     const struct kv_user *admitted = access_admit(&clients->access, user, &digest);
     /* Subscriptions end when their user loses the right to them, so they must stay with that user.
      */
-    if (admitted != NULL && !is_streaming(connection))
+    if (admitted != NULL && !connection_is_streaming(connection))
         login_begin(connection, admitted, &digest);
     if (admitted != NULL && admitted != connection->user) {
         reply_error(&call->reply,
@@ -64,7 +59,7 @@ bool call_authenticate(struct call *call, const struct kv_argument *user,
         return true;
     char address[SOCKET_NAME_SIZE];
     connection_address(call->connection, true, address, sizeof(address));
-    REPORT_LIMITED(clients->report, &clients->denials, REPORT_WARN, "clients",
+    REPORT_LIMITED(clients->report, &clients->lines.denials, REPORT_WARN, "clients",
                    "a client at %s failed to authenticate: wrong user or password", address);
     reply_error(&call->reply, "WRONGPASS invalid username-password pair or user is disabled.");
     return false;
@@ -154,7 +149,7 @@ static void follow(struct clients *clients, struct connection *connection)
         return;
     if (connection->transaction != NULL)
         connection->transaction->spoilt = true;
-    if (now == NULL || is_streaming(connection))
+    if (now == NULL || connection_is_streaming(connection))
         port_close(clients, connection);
     else if (connection->user == NULL)
         bounds_note(clients, connection); /* starts the timeout for AUTH */
@@ -168,8 +163,8 @@ static void compare_password(struct clients *clients)
     bool fits = !given->is_set || user->needs_no_password; /* then he needs the file's (access.c) */
     for (u32 i = 0; i < user->password_count; i++)
         fits |= kv_password_fits(&user->passwords[i], &given->digest);
-    bool is_said = clients->password_differs;
-    clients->password_differs = !fits;
+    bool is_said = clients->users.password_differs;
+    clients->users.password_differs = !fits;
     if (!fits && !is_said)
         REPORT(clients->report, REPORT_WARN, "clients",
                "requirepass in the configuration is not the password of user default: the "
@@ -189,12 +184,12 @@ static void compare_written(struct clients *clients)
             count++;
         }
     }
-    if (example != NULL && count > clients->users_differing)
+    if (example != NULL && count > clients->users.differing)
         REPORT(clients->report, REPORT_WARN, "clients",
                "the configuration differs from the cluster in user %.*s and %u more: user lines "
                "apply only at bootstrap; use ACL SETUSER",
                (int)example->name.size, (const char *)example->name.data, count - 1);
-    clients->users_differing = count;
+    clients->users.differing = count;
 }
 
 void users_take(struct clients *clients)
@@ -392,15 +387,16 @@ static struct command_sink seed_sink = {.ops = &seed_ops};
 int users_timeout_ms(const struct clients *clients)
 {
     bool seeds = clients->options.password.is_set && !clients->access.is_of_log &&
-                 clients->options.users != NULL && !clients->draining && !clients->stopping;
+                 clients->options.users != NULL && !clients->drain.active && !clients->stopping;
     return seeds ? SEED_AGAIN_MS / 4 : -1;
 }
 
 void users_seed(struct clients *clients)
 {
-    if (users_timeout_ms(clients) < 0 || clients->stalled || clients->now_ns < clients->seed_ns)
+    if (users_timeout_ms(clients) < 0 || clients->stalled ||
+        clients->now_ns < clients->users.seed_ns)
         return;
-    clients->seed_ns = clients->now_ns + SEED_AGAIN_MS * NS_PER_MS;
+    clients->users.seed_ns = clients->now_ns + SEED_AGAIN_MS * NS_PER_MS;
     dispatch_take_members(clients);
     if (clients->configuration.feature < FEATURE_USERS)
         return;
@@ -413,7 +409,7 @@ void users_seed(struct clients *clients)
         command_create(COMMAND_WRITE, encode(clients, words, ARRAY_LENGTH(words)), &seed_sink);
     command->record_room = true;
     command->arrived_ns = clients->now_ns;
-    command_list_put(&clients->commands, command);
+    command_list_put(&clients->batch.commands, command);
 }
 
 /* ---- ACL ---- */
@@ -545,7 +541,7 @@ static void show_categories(struct call *call)
         return;
     }
     for (u32 i = 0; i < ARRAY_LENGTH(names); i++) {
-        if (argument_is(&call->arguments[2], names[i])) {
+        if (kv_word_is(&call->arguments[2], names[i])) {
             command_put_category(&call->reply, (u8)(1U << i));
             return;
         }

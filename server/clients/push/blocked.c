@@ -7,18 +7,18 @@
 static const char stale_error[] = "CLUSTERDOWN this server is not receiving changes from a leader, "
                                   "use another server; nothing was executed";
 
-static void release(struct clients *clients, struct connection *connection, bool served)
+static void release(struct waiters *waiters, struct connection *connection, bool served)
 {
-    blocking_steps_end(&connection->blocked->steps, &clients->waiters, served);
+    blocking_steps_end(&connection->blocked->steps, waiters, served);
     memory_free(connection->blocked);
     connection->blocked = NULL;
     connection->blocked_memory = 0;
 }
 
-void blocked_forget(struct clients *clients, struct connection *connection)
+void blocked_forget(struct waiters *waiters, struct connection *connection)
 {
     if (connection->blocked != NULL)
-        release(clients, connection, false);
+        release(waiters, connection, false);
 }
 
 void blocked_finish(struct clients *clients, struct blocked *blocked, struct buffer *reply,
@@ -30,8 +30,8 @@ void blocked_finish(struct clients *clients, struct blocked *blocked, struct buf
                        clients->now_ns - blocked->active_ns, reply->data[0] == '-');
     if (blocked->muted)
         buffer_clear(reply);
-    release(clients, connection, served);
-    if (connection_wait_of(connection) == WAIT_BLOCKED)
+    release(&clients->waiters, connection, served);
+    if (connection->wait == WAIT_BLOCKED)
         connection_set_wait(connection, WAIT_ALL);
 }
 
@@ -42,7 +42,7 @@ void blocked_finish_idle(struct clients *clients, struct blocked *blocked)
     blocked_finish(clients, blocked, &clients->reply, false);
     if (clients->reply.size > 0)
         connection_answer_local(connection, clients->reply.data, clients->reply.size);
-    push_schedule(clients, connection);
+    push_schedule(&clients->push, connection);
 }
 
 void blocked_fail_stale(struct clients *clients, struct connection *connection)
@@ -59,19 +59,12 @@ bool blocked_is_waiting(const struct connection *connection)
     return connection->blocked != NULL && connection->blocked->steps.waiter.has_waited;
 }
 
-bool blocked_unblock(struct clients *clients, struct connection *connection, bool with_error)
+bool blocked_unblock(struct waiters *waiters, struct connection *connection, bool with_error)
 {
     struct blocked *blocked = connection->blocked;
     if (blocked == NULL)
         return false;
     blocked->unblock_with_error = with_error;
-    waiters_expire(&clients->waiters, &blocked->steps.waiter);
+    waiters_expire(waiters, &blocked->steps.waiter);
     return true;
-}
-
-void blocked_key_ready(void *context, u8 database, const struct kv_argument *key, enum kv_type type)
-{
-    struct clients *clients = context;
-    if (waiters_signal(&clients->waiters, database, key, type))
-        clients_wake(clients);
 }

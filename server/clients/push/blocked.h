@@ -1,5 +1,5 @@
 /* blocked.h - a blocking command in progress, and the ways in which it ends. blocking.c runs its
- * steps; port.h declares what the rest of the port uses.
+ * steps.
  *
  * Thread: the port's. */
 #ifndef MAILRAFT_CLIENTS_BLOCKED_H
@@ -23,5 +23,14 @@ void blocked_finish(struct clients *clients, struct blocked *blocked, struct buf
                     bool served);
 /* Ends a command that has nothing in flight, and sends clients->reply. */
 void blocked_finish_idle(struct clients *clients, struct blocked *blocked);
+
+/* Whether the client has found nothing and waits. */
+bool blocked_is_waiting(const struct connection *connection);
+/* CLIENT UNBLOCK. Returns whether the client was in a blocking command. */
+bool blocked_unblock(struct waiters *waiters, struct connection *connection, bool with_error);
+/* Replies -CLUSTERDOWN if the client is blocked and has no command in flight. */
+void blocked_fail_stale(struct clients *clients, struct connection *connection);
+/* Drops the connection's blocking command, if any, without a reply. */
+void blocked_forget(struct waiters *waiters, struct connection *connection);
 
 #endif

@@ -156,9 +156,3 @@ void blocking_work(struct clients *clients)
     users_take(clients);
     blocking_steps_round(waiters, clients->now_ns, stall_stale_from_ns(clients), resume, clients);
 }
-
-int blocking_timeout_ms(struct clients *clients)
-{
-    return blocking_steps_timeout_ms(&clients->waiters, clients->now_ns,
-                                     stall_stale_from_ns(clients));
-}

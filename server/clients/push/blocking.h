@@ -22,4 +22,7 @@ void blocking_begin(struct clients *clients, struct connection *connection,
                     const struct kv_command_info *info, const struct kv_argument *arguments,
                     u32 count, const struct blocking_form *form);
 
+/* Resumes the commands that are due. Called in each round. */
+void blocking_work(struct clients *clients);
+
 #endif

@@ -3,7 +3,13 @@
 
 #include "common/clock.h"
 #include "common/memory.h"
-#include "server/clients/commands.h"
+
+/* A client that listens. */
+struct ear {
+    struct connection *connection;
+    struct ear *next;
+    u32 kinds; /* a bit each */
+};
 
 static const char *const words[] = {
 #define X(name, word, what) [MAILRAFT_EVENT_##name] = (word),
@@ -11,8 +17,10 @@ static const char *const words[] = {
 #undef X
 };
 
-void raft_events_init(struct raft_events *events)
+void raft_events_init(struct raft_events *events, struct push *push, server_id self)
 {
+    events->push = push;
+    events->self = self;
     mutex_init(&events->lock);
 }
 
@@ -24,12 +32,10 @@ void raft_events_deinit(struct raft_events *events)
 
 /* ---- from the server ---- */
 
-void clients_tell_event(struct clients *clients, const struct mailraft_event *event)
+bool raft_events_put(struct raft_events *events, const struct mailraft_event *event)
 {
-    struct raft_events *events = &clients->events;
-    sentinel_note_event(clients, event);
     if ((atomic_load_explicit(&events->kinds, memory_order_relaxed) & 1U << event->kind) == 0)
-        return;
+        return false;
     mutex_lock(&events->lock);
     bool first = events->count == 0;
     bool fits = events->count < RAFT_EVENTS_MAX;
@@ -39,8 +45,7 @@ void clients_tell_event(struct clients *clients, const struct mailraft_event *ev
     }
     events->lost += !fits;
     mutex_unlock(&events->lock);
-    if (first)
-        clients_wake(clients);
+    return first;
 }
 
 /* ---- to clients ---- */
@@ -58,29 +63,25 @@ static void put_value(struct reply *reply, enum mailraft_event_kind kind, u64 va
 }
 
 /* Who hears that something was lost may have wanted none of it: nobody knows any more. */
-static void tell(struct clients *clients, const struct mailraft_event *event)
+static void tell(struct raft_events *events, const struct mailraft_event *event)
 {
-    struct reply reply = {&clients->told, 3};
+    struct reply reply = push_begin(events->push, 3, 8, "raft.events");
     u64 age_ns = clock_monotonic_ns() - event->time_ns;
-    buffer_clear(reply.to);
-    reply_array(&reply, 8);
-    reply_string(&reply, "raft.events");
     reply_string(&reply, words[event->kind]);
-    reply_integer(&reply, clients->options.self);
+    reply_integer(&reply, events->self);
     reply_integer(&reply, event->server);
     reply_integer(&reply, (i64)event->term);
     put_value(&reply, event->kind, event->before);
     put_value(&reply, event->kind, event->now);
     reply_integer(&reply, (i64)((clock_wall_ns() - age_ns) / NS_PER_MS));
-    for (const struct ear *ear = clients->events.first; ear != NULL; ear = ear->next) {
+    for (const struct ear *ear = events->first; ear != NULL; ear = ear->next) {
         if (event->kind == MAILRAFT_EVENT_LOST || (ear->kinds & 1U << event->kind) != 0)
-            push_tell(clients, ear->connection, reply.to);
+            push_send(events->push, ear->connection);
     }
 }
 
-void raft_events_work(struct clients *clients)
+void raft_events_work(struct raft_events *events)
 {
-    struct raft_events *events = &clients->events;
     if (events->first == NULL)
         return;
     mutex_lock(&events->lock);
@@ -92,12 +93,14 @@ void raft_events_work(struct clients *clients)
     events->count = 0;
     events->lost = 0;
     mutex_unlock(&events->lock);
+    if (count == 0) /* events are lost only while the ring is full */
+        return;
     for (u32 i = 0; i < count; i++)
-        tell(clients, &taken[i]);
+        tell(events, &taken[i]);
     if (lost.now > 0) {
         lost.term = taken[count - 1].term;
         lost.time_ns = taken[count - 1].time_ns;
-        tell(clients, &lost);
+        tell(events, &lost);
     }
     memory_free(taken);
 }
@@ -119,56 +122,32 @@ static void note_kinds(struct raft_events *events)
     mutex_unlock(&events->lock);
 }
 
-void raft_events_forget(struct clients *clients, struct connection *connection)
+void raft_events_select(struct raft_events *events, struct connection *connection, u32 kinds)
 {
     struct ear *ear = connection->ear;
-    if (ear == NULL)
+    if (ear == NULL && kinds == 0)
         return;
-    struct ear **at = &clients->events.first;
-    while (*at != ear)
-        at = &(*at)->next;
-    *at = ear->next;
-    connection->ear = NULL;
-    memory_free(ear);
-    note_kinds(&clients->events);
-}
-
-static void begin(struct clients *clients, struct connection *connection, u32 kinds)
-{
-    struct ear *ear = connection->ear;
     if (ear == NULL) {
-        ear = memory_alloc_zero(1, sizeof(*ear));
-        ear->connection = connection;
-        ear->next = clients->events.first;
-        clients->events.first = ear;
-        connection->ear = ear;
+        ear = memory_alloc(sizeof(*ear));
+        *ear = (struct ear){.connection = connection, .next = events->first};
+        events->first = connection->ear = ear;
     }
     ear->kinds = kinds;
-    note_kinds(&clients->events);
+    if (kinds == 0) {
+        struct ear **at = &events->first;
+        while (*at != ear)
+            at = &(*at)->next;
+        *at = ear->next;
+        connection->ear = NULL;
+        memory_free(ear);
+    }
+    note_kinds(events);
 }
 
-/* RAFT.EVENTS [kind ...]: of these kinds from now on, or of all; RAFT.EVENTS off: of none. */
-void command_run_raft_events(struct call *call)
+u32 raft_events_kind(const struct kv_argument *name)
 {
-    u32 kinds = call->count == 1 ? UINT32_MAX : 0;
-    raft_events_work(call->clients); /* what was before is nothing to it */
-    if (call->count == 2 && argument_is(&call->arguments[1], "off")) {
-        raft_events_forget(call->clients, call->connection);
-        reply_simple(&call->reply, "OK");
-        return;
-    }
-    for (u32 i = 1; i < call->count; i++) {
-        u32 kind = 0;
-        while (kind < ARRAY_LENGTH(words) && !argument_is(&call->arguments[i], words[kind]))
-            kind++;
-        if (kind == ARRAY_LENGTH(words)) {
-            char word[64];
-            (void)argument_text(&call->arguments[i], word, sizeof(word));
-            reply_error(&call->reply, "ERR unknown event kind '%s'", word);
-            return;
-        }
-        kinds |= 1U << kind;
-    }
-    begin(call->clients, call->connection, kinds);
-    reply_simple(&call->reply, "OK");
+    for (u32 kind = 0; kind < ARRAY_LENGTH(words); kind++)
+        if (kv_word_is(name, words[kind]))
+            return 1U << kind;
+    return 0;
 }

@@ -9,27 +9,18 @@
  * the value now, both as mailraft.h says them (states as words), and the time in milliseconds since
  * 1970.
  *
- * Thread: the port's, but for clients_tell_event. Locks: its own, a leaf. */
+ * Thread: the port's, but for raft_events_put. Locks: its own, a leaf. */
 #ifndef MAILRAFT_CLIENTS_RAFT_EVENTS_H
 #define MAILRAFT_CLIENTS_RAFT_EVENTS_H
 
-#include <stdatomic.h>
-
-#include "common/sync.h"
+#include "server/clients/push/push.h"
 #include "server/include/mailraft.h"
-
-struct connection;
 
 enum { RAFT_EVENTS_MAX = 1024 /* that wait for the port */ };
 
-/* A client that listens. */
-struct ear {
-    struct connection *connection;
-    struct ear *next;
-    u32 kinds; /* a bit each */
-};
-
 struct raft_events {
+    struct push *push;
+    server_id self;
     _Atomic u32 kinds; /* that anybody wants */
     struct ear *first;
     struct mutex lock;
@@ -38,7 +29,17 @@ struct raft_events {
     struct mailraft_event waiting[RAFT_EVENTS_MAX];
 };
 
-void raft_events_init(struct raft_events *events);
+void raft_events_init(struct raft_events *events, struct push *push, server_id self);
 void raft_events_deinit(struct raft_events *events);
+
+/* The bit of the kind with this name; 0 if there is none. */
+u32 raft_events_kind(const struct kv_argument *name);
+/* From now on the client receives events of these kinds; 0: none. */
+void raft_events_select(struct raft_events *events, struct connection *connection, u32 kinds);
+
+/* Queues the event if a client wants it. Returns whether the port must be woken. Thread: any. */
+bool raft_events_put(struct raft_events *events, const struct mailraft_event *event);
+/* Sends the queued events. Called in each round. */
+void raft_events_work(struct raft_events *events);
 
 #endif

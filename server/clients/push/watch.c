@@ -7,17 +7,33 @@
 #include "common/clock.h"
 #include "common/memory.h"
 #include "common/value.h"
-#include "server/clients/commands.h"
 
 enum {
-    UNREAD_MAX = 64 * 1024, /* who has more of it unread is told no more */
-    SLICE_WATCHES = 32,     /* told something before others get their turn */
-    REST_FACTOR = 3,        /* and these get so much more time, if they want any */
+    UNREAD_MAX = 64 * 1024, /* bytes of unread output that block a watch */
+    SLICE_WATCHES = 32,     /* served in one round */
+    REST_FACTOR = 3,        /* other clients then get this multiple of the time */
     BLOCKED_LOOK_MS = 20,
-    PACE_MS = 1 /* changes are looked for so often, while there are any */
+    PACE_MS = 1 /* polling interval while changes keep coming */
 };
 
 #define PROGRESS_NS NS_PER_S
+
+struct watch {
+    struct connection *connection;
+    struct watch *next; /* in its list */
+    struct watch *previous;
+    enum watch_list list;
+    struct kv_mark mark;
+    u64 revision;       /* changes through this one were sent or are not wanted */
+    bool state_wanted;  /* another chunk of the state must be requested */
+    bool state_asked;   /* that request is in flight */
+    u64 state_cursor;   /* of the next chunk */
+    u64 state_revision; /* `now` is sent at this revision; 0: not pending */
+    bool progress;      /* the client asked for progress notifications */
+    u8 database;        /* selected when the watch began */
+    u32 prefix_size;
+    u8 prefix[];
+};
 
 static const char stale_error[] = "CLUSTERDOWN this server is not receiving changes from a leader; "
                                   "resume the watch on another server";
@@ -60,35 +76,32 @@ static void all_are_ready(struct watches *watches, enum watch_list from)
         move_to(watches, watches->first[from], WATCH_READY);
 }
 
-/* ---- the end of one ---- */
+/* ---- the beginning and the end of a watch ---- */
 
-void watch_forget(struct clients *clients, struct connection *connection)
+void watch_forget(struct watches *watches, struct connection *connection)
 {
     struct watch *watch = connection->watch;
     if (watch == NULL)
         return;
-    leave_list(&clients->watches, watch);
-    clients->watches.count--;
+    leave_list(watches, watch);
+    watches->count--;
     connection->watch = NULL;
     memory_free(watch);
 }
 
-/* The client is told why it watches no more; `error` without the '-' of RESP. */
-static void end_with(struct clients *clients, struct connection *connection, const char *error,
+/* Cancels the watch with an error, which is given without RESP's '-'. */
+static void end_with(struct watches *watches, struct connection *connection, const char *error,
                      size_t size)
 {
-    struct reply reply = {&clients->told, connection->protocol};
-    buffer_clear(reply.to);
-    if (connection->protocol >= 3) {
-        reply_array(&reply, 2);
-        reply_string(&reply, "raft.watch");
-    }
+    struct reply reply = push_begin(watches->push, connection->protocol, 2, "raft.watch");
+    if (connection->protocol < 3) /* gets the bare error */
+        buffer_clear(reply.to);
     reply_error(&reply, "%.*s", (int)size, error);
-    watch_forget(clients, connection);
+    watch_forget(watches, connection);
     if (connection->protocol >= 3)
-        push_tell(clients, connection, &clients->told);
+        push_send(watches->push, connection);
     else
-        push_bytes(clients, connection, &clients->told);
+        push_bytes(watches->push, connection);
 }
 
 static void write_compacted(u64 oldest, char *text, size_t size)
@@ -99,26 +112,57 @@ static void write_compacted(u64 oldest, char *text, size_t size)
                    oldest, oldest + 1);
 }
 
-static void end_behind(struct clients *clients, struct connection *connection)
+bool watch_begin(struct watches *watches, struct connection *connection,
+                 const struct watch_request *request, struct watch_clock clock, struct reply *reply)
+{
+    if (clock.now_ns >= clock.stale_from_ns) {
+        reply_error(reply, "%s", stale_error);
+        return false;
+    }
+    struct kv_mark mark;
+    if (!kv_history_find(watches->history, request->revision, &mark)) {
+        char text[160];
+        write_compacted(kv_history_oldest(watches->history), text, sizeof(text));
+        reply_error(reply, "%s", text);
+        return false;
+    }
+    struct watch *watch = memory_alloc_zero(1, sizeof(*watch) + request->prefix->size);
+    watch->connection = connection;
+    watch->mark = mark;
+    watch->revision = request->revision;
+    watch->progress = request->with_progress;
+    watch->database = connection->database;
+    watch->state_wanted = request->with_state;
+    watch->prefix_size = request->prefix->size;
+    memcpy(watch->prefix, request->prefix->data, watch->prefix_size);
+    if (watch->progress && watches->progress_ns == 0)
+        watches->progress_ns = clock.now_ns + PROGRESS_NS;
+    join_list(watches, watch, WATCH_READY);
+    watches->count++;
+    connection->watch = watch;
+    return true;
+}
+
+static void end_behind(struct watches *watches, struct connection *connection)
 {
     char text[160];
     char address[SOCKET_NAME_SIZE];
     u64 revision = connection->watch->revision;
-    u64 oldest = kv_history_oldest(clients->options.history);
+    u64 oldest = kv_history_oldest(watches->history);
     write_compacted(oldest, text, sizeof(text));
-    clients->counters.slow_watchers++;
+    watches->compacted++;
     connection_address(connection, true, address, sizeof(address));
-    REPORT_LIMITED(clients->report, &clients->slow, REPORT_WARN, "clients",
+    REPORT_LIMITED(watches->push->report, &watches->push->slow_lines, REPORT_WARN, "clients",
                    "client %" PRIu64
                    " at %s had its watch cancelled: it received changes up to revision %" PRIu64
                    ", but history up to %" PRIu64 " is compacted (watch-history-bytes)",
                    connection->id, address, revision, oldest);
-    end_with(clients, connection, text, strlen(text));
+    end_with(watches, connection, text, strlen(text));
 }
 
 /* ---- changes ---- */
 
-/* When keys end is not told: a client that wants to know asks for it. */
+/* Changes of a TTL are not sent. */
 static bool is_wanted(const struct watch *watch, const struct kv_change *change)
 {
     if (change->database != watch->database || change->kind == KV_CHANGE_EXPIRES ||
@@ -149,13 +193,10 @@ static void write_change(const struct kv_change *change, struct reply *reply)
         reply_string(reply, kv_type_name(change->type));
 }
 
-/* The head of what a client is told: so many things follow the word. */
-static struct reply begin_telling(struct clients *clients, size_t count, const char *word)
+/* Begins a message in which `count` elements follow the word. */
+static struct reply begin_telling(struct watches *watches, size_t count, const char *word)
 {
-    struct reply reply = {&clients->told, 3};
-    buffer_clear(reply.to);
-    reply_array(&reply, 2 + count);
-    reply_string(&reply, "raft.watch");
+    struct reply reply = push_begin(watches->push, 3, 2 + count, "raft.watch");
     reply_string(&reply, word);
     return reply;
 }
@@ -185,44 +226,42 @@ static bool gather(struct watches *watches, const struct watch *watch, struct kv
     return !reader->gone;
 }
 
-static void tell_changes(struct clients *clients, struct watch *watch, u64 revision, size_t count)
+static void tell_changes(struct watches *watches, struct watch *watch, u64 revision, size_t count)
 {
-    struct buffer *changes = &clients->watches.changes;
-    struct reply reply = begin_telling(clients, 2, "changes");
+    struct buffer *changes = &watches->changes;
+    struct reply reply = begin_telling(watches, 2, "changes");
     reply_integer(&reply, (i64)revision);
     reply_array(&reply, count);
     buffer_append(reply.to, changes->data, changes->size);
-    push_tell(clients, watch->connection, reply.to);
-    if (changes->capacity > TOLD_KEPT) {
+    push_send(watches->push, watch->connection);
+    if (changes->capacity > PUSH_CAPACITY_KEPT)
         buffer_deinit(changes);
-        buffer_init(changes);
-    }
 }
 
 /* The place may be gone though nothing behind it is: where the history begins anew, or nothing came
  * for long. */
-static bool find_again(struct clients *clients, struct watch *watch)
+static bool find_again(struct watches *watches, struct watch *watch)
 {
-    return kv_history_find(clients->options.history, watch->revision, &watch->mark);
+    return kv_history_find(watches->history, watch->revision, &watch->mark);
 }
 
 enum told { TOLD_ALL, TOLD_PART, TOLD_GONE };
 
-/* Tells the watcher of changes while it has room for them. */
-static enum told tell(struct clients *clients, struct watch *watch)
+/* Sends changes while the client has space for them. */
+static enum told tell(struct watches *watches, struct watch *watch)
 {
     struct kv_reader reader;
     enum told told = TOLD_PART;
-    if (!kv_reader_begin(&reader, clients->options.history, watch->mark)) {
+    if (!kv_reader_begin(&reader, watches->history, watch->mark)) {
         kv_reader_end(&reader);
-        return find_again(clients, watch) ? TOLD_PART : TOLD_GONE;
+        return find_again(watches, watch) ? TOLD_PART : TOLD_GONE;
     }
     while (told == TOLD_PART && connection_unread(watch->connection) < UNREAD_MAX) {
         u64 revision;
         size_t count;
-        if (gather(&clients->watches, watch, &reader, &revision, &count)) {
+        if (gather(watches, watch, &reader, &revision, &count)) {
             if (count > 0)
-                tell_changes(clients, watch, revision, count);
+                tell_changes(watches, watch, revision, count);
             watch->revision = u64_max(watch->revision, revision);
             watch->mark = reader.mark;
         } else {
@@ -251,12 +290,9 @@ static bool read_number(const u8 **at, const u8 *end, u64 *number)
     return true;
 }
 
-static void take_state(struct completion *completion)
+void watch_take_state(struct watches *watches, struct connection *connection, const u8 *bytes,
+                      size_t size)
 {
-    struct clients *clients = completion->clients;
-    struct connection *connection = completion->connection;
-    const u8 *bytes = completion->value;
-    size_t size = completion->size;
     struct watch *watch = connection->watch;
     struct value head = {0};
     u64 revision;
@@ -266,28 +302,28 @@ static void take_state(struct completion *completion)
     if (size > 0 && value_is_whole(bytes, size))
         at += value_read(bytes, size, &head);
     if (head.kind == VALUE_ERROR) {
-        end_with(clients, connection, (const char *)head.data, head.size);
+        end_with(watches, connection, (const char *)head.data, head.size);
         return;
     }
     if (head.kind != VALUE_ARRAY || head.count < 2 ||
         !read_number(&at, bytes + size, &watch->state_cursor) ||
         !read_number(&at, bytes + size, &revision)) {
         static const char unknown[] = "TRYAGAIN the current state could not be read";
-        end_with(clients, connection, unknown, sizeof(unknown) - 1);
+        end_with(watches, connection, unknown, sizeof(unknown) - 1);
         return;
     }
     watch->state_asked = false;
     watch->state_wanted = watch->state_cursor != 0;
     watch->state_revision = revision;
     if (head.count > 2) {
-        struct reply reply = begin_telling(clients, head.count - 2, "state");
+        struct reply reply = begin_telling(watches, head.count - 2, "state");
         buffer_append(reply.to, at, size - (size_t)(at - bytes));
-        push_tell(clients, connection, reply.to);
+        push_send(watches->push, connection);
     }
-    move_to(&clients->watches, watch, WATCH_READY);
+    move_to(watches, watch, WATCH_READY);
 }
 
-static void ask_for_state(struct clients *clients, struct watch *watch)
+static void ask_for_state(struct watches *watches, struct watch *watch)
 {
     u8 digits[VALUE_NUMBER_SIZE];
     const struct kv_argument arguments[2] = {
@@ -295,34 +331,32 @@ static void ask_for_state(struct clients *clients, struct watch *watch)
         {watch->prefix, watch->prefix_size}};
     watch->state_wanted = false;
     watch->state_asked = true;
-    static const struct continuation then = {.resume = take_state};
-    submit_store_command(clients, watch->connection, watch->database, KV_STATE, arguments, 2,
-                         &then);
+    watches->read_state(watches->clients, watch->connection, watch->database, arguments);
 }
 
-/* All that has come so far is told: what comes next of the beginning? */
-static void go_on(struct clients *clients, struct watch *watch)
+/* The watch is up to date: continues or completes the initial state. */
+static void go_on(struct watches *watches, struct watch *watch)
 {
     if (watch->state_wanted) {
-        ask_for_state(clients, watch);
+        ask_for_state(watches, watch);
     } else if (watch->state_revision != 0 && watch->revision >= watch->state_revision) {
-        struct reply reply = begin_telling(clients, 1, "now");
+        struct reply reply = begin_telling(watches, 1, "now");
         reply_integer(&reply, (i64)watch->revision);
-        push_tell(clients, watch->connection, reply.to);
+        push_send(watches->push, watch->connection);
         watch->state_revision = 0;
     }
 }
 
 /* ---- progress and staleness ---- */
 
-static void for_each_watch(struct clients *clients,
-                           void (*visit)(struct clients *clients, struct watch *watch))
+static void for_each_watch(struct watches *watches, u64 now_ns,
+                           void (*visit)(struct watches *watches, struct watch *watch, u64 now_ns))
 {
     for (u32 list = 0; list < WATCH_LISTS; list++) {
         struct watch *next;
-        for (struct watch *watch = clients->watches.first[list]; watch != NULL; watch = next) {
+        for (struct watch *watch = watches->first[list]; watch != NULL; watch = next) {
             next = watch->next;
-            visit(clients, watch);
+            visit(watches, watch, now_ns);
         }
     }
 }
@@ -333,205 +367,122 @@ static bool can_resume(const struct watch *watch)
     return !watch->state_wanted && !watch->state_asked && watch->state_revision == 0;
 }
 
-static void send_progress(struct clients *clients, struct watch *watch)
+static void send_progress(struct watches *watches, struct watch *watch, u64 now_ns)
 {
     if (!watch->progress)
         return;
-    clients->watches.progress_ns = clients->now_ns + PROGRESS_NS;
+    watches->progress_ns = now_ns + PROGRESS_NS;
     if (!can_resume(watch) || connection_unread(watch->connection) >= UNREAD_MAX)
         return;
-    struct reply reply = begin_telling(clients, 1, "progress");
+    struct reply reply = begin_telling(watches, 1, "progress");
     reply_integer(&reply, (i64)watch->revision);
-    push_tell(clients, watch->connection, reply.to);
+    push_send(watches->push, watch->connection);
 }
 
-void watch_send_positions(struct clients *clients)
+void watch_send_progress(struct watches *watches, u64 now_ns)
 {
-    for_each_watch(clients, send_progress);
+    for_each_watch(watches, now_ns, send_progress);
 }
 
-static void end_stale(struct clients *clients, struct watch *watch)
+static void end_stale(struct watches *watches, struct watch *watch, u64 now_ns)
 {
-    send_progress(clients, watch);
-    end_with(clients, watch->connection, stale_error, sizeof(stale_error) - 1);
+    send_progress(watches, watch, now_ns);
+    end_with(watches, watch->connection, stale_error, sizeof(stale_error) - 1);
 }
 
-static void run_timers(struct clients *clients)
+static void run_timers(struct watches *watches, struct watch_clock clock)
 {
-    struct watches *watches = &clients->watches;
-    if (clients->now_ns >= stall_stale_from_ns(clients))
-        for_each_watch(clients, end_stale);
-    if (watches->progress_ns != 0 && clients->now_ns >= watches->progress_ns) {
+    if (clock.now_ns >= clock.stale_from_ns)
+        for_each_watch(watches, clock.now_ns, end_stale);
+    if (watches->progress_ns != 0 && clock.now_ns >= watches->progress_ns) {
         watches->progress_ns = 0;
-        for_each_watch(clients, send_progress);
+        for_each_watch(watches, clock.now_ns, send_progress);
     }
 }
 
-static int timers_timeout_ms(const struct clients *clients)
+static int timers_timeout_ms(const struct watches *watches, struct watch_clock clock)
 {
     /* Bounded, because a new setting or member can move the deadline forward. */
-    u64 due_ns = u64_min(stall_stale_from_ns(clients), clients->now_ns + PROGRESS_NS);
-    if (clients->watches.progress_ns != 0)
-        due_ns = u64_min(due_ns, clients->watches.progress_ns);
-    return (int)((due_ns - u64_min(due_ns, clients->now_ns)) / NS_PER_MS) + 1;
+    u64 due_ns = u64_min(clock.stale_from_ns, clock.now_ns + PROGRESS_NS);
+    if (watches->progress_ns != 0)
+        due_ns = u64_min(due_ns, watches->progress_ns);
+    return (int)((due_ns - u64_min(due_ns, clock.now_ns)) / NS_PER_MS) + 1;
 }
 
 /* ---- the port's rounds ---- */
 
-static void serve(struct clients *clients, struct watch *watch)
+static void serve(struct watches *watches, struct watch *watch)
 {
-    struct watches *watches = &clients->watches;
     if (watch->state_asked) {
         move_to(watches, watch, WATCH_IDLE);
         return;
     }
-    enum told told = tell(clients, watch);
+    enum told told = tell(watches, watch);
     if (told == TOLD_GONE) {
-        end_behind(clients, watch->connection);
+        end_behind(watches, watch->connection);
         return;
     }
     bool blocked = connection_unread(watch->connection) >= UNREAD_MAX;
     if (told == TOLD_ALL)
-        go_on(clients, watch);
+        go_on(watches, watch);
     move_to(watches, watch, blocked ? WATCH_BLOCKED : told == TOLD_ALL ? WATCH_IDLE : WATCH_READY);
 }
 
-void watch_note_room(struct clients *clients, struct connection *connection)
+void watch_note_room(struct watches *watches, struct connection *connection)
 {
     if (connection->watch != NULL && connection->watch->list == WATCH_BLOCKED)
-        move_to(&clients->watches, connection->watch, WATCH_READY);
+        move_to(watches, connection->watch, WATCH_READY);
 }
 
-static void look_around(struct clients *clients, struct watches *watches)
+static void look_around(struct watches *watches, struct watch_clock clock)
 {
-    u64 through = kv_history_through(clients->options.history);
+    u64 through = kv_history_through(watches->history);
     if (through != watches->through) {
         watches->through = through;
         watches->awaits = false;
         all_are_ready(watches, WATCH_IDLE);
     }
-    if (watches->first[WATCH_BLOCKED] != NULL && clients->now_ns >= watches->look_ns) {
-        watches->look_ns = clients->now_ns + BLOCKED_LOOK_MS * NS_PER_MS;
+    if (watches->first[WATCH_BLOCKED] != NULL && clock.now_ns >= watches->look_ns) {
+        watches->look_ns = clock.now_ns + BLOCKED_LOOK_MS * NS_PER_MS;
         all_are_ready(watches, WATCH_BLOCKED);
     }
 }
 
-void watch_work(struct clients *clients, bool idle)
+bool watch_work(struct watches *watches, struct watch_clock clock, bool idle)
 {
-    struct watches *watches = &clients->watches;
     if (watches->count == 0)
-        return;
-    run_timers(clients);
+        return false;
+    run_timers(watches, clock);
     u64 through_before = watches->through;
-    look_around(clients, watches);
+    look_around(watches, clock);
     if (watches->first[WATCH_READY] == NULL) {
-        /* Nothing has come for a while: from now on the port need not look. */
+        /* The history is quiet: stop polling, and let it wake the port. */
         if (!watches->awaits && watches->through == through_before)
-            watches->awaits = kv_history_await(clients->options.history, watches->through);
-        return;
+            watches->awaits = kv_history_await(watches->history, watches->through);
+        return false;
     }
-    if (!idle && clients->now_ns < watches->rest_ns)
-        return;
+    if (!idle && clock.now_ns < watches->rest_ns)
+        return false;
     watches->slice_ns = clock_monotonic_ns();
     for (u32 i = 0; i < SLICE_WATCHES && watches->first[WATCH_READY] != NULL; i++)
-        serve(clients, watches->first[WATCH_READY]);
+        serve(watches, watches->first[WATCH_READY]);
+    return true;
 }
 
 void watch_end_slice(struct watches *watches)
 {
     u64 end_ns = clock_monotonic_ns();
     watches->rest_ns = end_ns + REST_FACTOR * (end_ns - watches->slice_ns);
-    watches->slice_ns = 0;
 }
 
-int watch_timeout_ms(const struct clients *clients)
+int watch_timeout_ms(const struct watches *watches, struct watch_clock clock)
 {
-    const struct watches *watches = &clients->watches;
     if (watches->count == 0)
         return -1;
     if (watches->first[WATCH_READY] != NULL)
         return 0;
     if (!watches->awaits)
         return PACE_MS;
-    return watches->first[WATCH_BLOCKED] != NULL ? BLOCKED_LOOK_MS : timers_timeout_ms(clients);
-}
-
-void watch_wake(void *context)
-{
-    clients_wake(context);
-}
-
-/* ---- the commands ---- */
-
-static void answer_begin(struct call *call, u64 revision)
-{
-    dispatch_take_members(call->clients);
-    reply_array(&call->reply, 2);
-    reply_format(&call->reply, "%016" PRIx64, call->clients->configuration.incarnation);
-    reply_integer(&call->reply, (i64)revision);
-}
-
-/* RAFT.WATCH prefix [FROM revision] [PROGRESS]: answers which cluster this is, and behind which
- * revision the changes begin that it is told of. */
-void command_run_raft_watch(struct call *call)
-{
-    struct clients *clients = call->clients;
-    struct kv_history *history = clients->options.history;
-    const struct kv_argument *prefix = &call->arguments[1];
-    u64 revision;
-    bool progress = call->count > 2 && argument_is(&call->arguments[call->count - 1], "progress");
-    size_t count = call->count - (progress ? 1U : 0U);
-    bool from = count == 4 && argument_is(&call->arguments[2], "from");
-    if (history == NULL) {
-        reply_error(&call->reply,
-                    "ERR watch history is disabled on this server (watch-history-bytes)");
-        return;
-    }
-    if (call->connection->watch != NULL) {
-        reply_error(&call->reply,
-                    "ERR this connection already has a watch: cancel it with RAFT.UNWATCH");
-        return;
-    }
-    if (count != 2 && !from) {
-        reply_error(&call->reply, "ERR syntax error: RAFT.WATCH prefix [FROM revision] [PROGRESS]");
-        return;
-    }
-    if (!from) {
-        revision = kv_history_through(history);
-    } else if (!argument_number(&call->arguments[3], &revision)) {
-        reply_error(&call->reply, "ERR value is not an integer or out of range");
-        return;
-    }
-    if (clients->now_ns >= stall_stale_from_ns(clients)) {
-        reply_error(&call->reply, "%s", stale_error);
-        return;
-    }
-    struct kv_mark mark;
-    if (!kv_history_find(history, revision, &mark)) {
-        char text[160];
-        write_compacted(kv_history_oldest(history), text, sizeof(text));
-        reply_error(&call->reply, "%s", text);
-        return;
-    }
-    struct watch *watch = memory_alloc_zero(1, sizeof(*watch) + prefix->size);
-    watch->connection = call->connection;
-    watch->mark = mark;
-    watch->revision = revision;
-    watch->progress = progress;
-    watch->database = call->connection->database;
-    if (progress && clients->watches.progress_ns == 0)
-        clients->watches.progress_ns = clients->now_ns + PROGRESS_NS;
-    watch->state_wanted = !from;
-    watch->prefix_size = prefix->size;
-    memcpy(watch->prefix, prefix->data, prefix->size);
-    join_list(&clients->watches, watch, WATCH_READY);
-    clients->watches.count++;
-    call->connection->watch = watch;
-    answer_begin(call, revision);
-}
-
-void command_run_raft_unwatch(struct call *call)
-{
-    watch_forget(call->clients, call->connection);
-    reply_simple(&call->reply, "OK");
+    return watches->first[WATCH_BLOCKED] != NULL ? BLOCKED_LOOK_MS
+                                                 : timers_timeout_ms(watches, clock);
 }

@@ -1,66 +1,89 @@
-/* watch.h - clients that want to miss no change (RAFT.WATCH): places in the machine's history.
+/* watch.h - RAFT.WATCH: sends every change under a key prefix, in order.
  *
- * Who watches has no queue: it is told what stands behind its place, as its socket takes it. So a
- * thousand watchers cost the writers nothing but the port's time, of which they get no more than a
- * part while others want something. One whose place the history has forgotten is told so, with the
- * oldest revision that can still be had, and watches no more.
+ * A watch has no queue, only a position in the store's history, and advances as its socket accepts
+ * data. Writers therefore never wait for watches, and a busy port gives them only a share of its
+ * time. A watch whose position is compacted is cancelled with the oldest available revision.
  *
- * What a client is told is a push, an array for RESP2, that begins with "raft.watch" and a word:
- *   state    then key, value and revision of each key: a piece of what is there at the beginning.
+ * A message is a push, or an array for RESP2, that begins with "raft.watch" and a word:
+ *   state    then key, value and revision of each key: one chunk of the initial state.
  *            The value of a collection is [type].
  *   now      then a revision: from here on the client knows the state as it was then
  *   changes  then a revision, and all that it has changed: [set, key, value], [del, key],
  *            [expired, key], [flushall], and [modified, key, type] for a collection
  *   progress then a revision: all changes through it were sent (only with PROGRESS)
- * Between the first piece and `now` a key may come more than once, also in changes: the last
+ * Between the first chunk and `now` a key may come more than once, also in changes: the last
  * counts. The end is an error, COMPACTED or another, as such for RESP2, and in a push for RESP3.
  *
- * Each piece of the state is a read like any other, RAFT.SCAN: linearizable, and bounded. While one
- * is under way no changes are told, so that none is older than what was told before it.
+ * Each chunk is an ordinary linearizable read, RAFT.SCAN. No changes are sent while one is in
+ * flight, so that a chunk is never older than the messages before it.
  *
  * Thread: the port's. */
 #ifndef MAILRAFT_CLIENTS_WATCH_H
 #define MAILRAFT_CLIENTS_WATCH_H
 
+#include "server/clients/push/push.h"
 #include "server/kv/kv_history.h"
 
-struct connection;
-
 enum watch_list {
-    WATCH_READY,   /* may have something to hear */
-    WATCH_IDLE,    /* has heard everything */
-    WATCH_BLOCKED, /* has not read what it was told */
+    WATCH_READY,   /* may have changes to receive */
+    WATCH_IDLE,    /* is up to date */
+    WATCH_BLOCKED, /* has too much unread output */
     WATCH_LISTS
 };
 
-struct watch {
-    struct connection *connection;
-    struct watch *next; /* in its list */
-    struct watch *previous;
-    enum watch_list list;
-    struct kv_mark mark;
-    u64 revision;       /* changes through this one were told, or are not wanted */
-    bool state_wanted;  /* the next piece of the state is to be asked for */
-    bool state_asked;   /* and has not come yet */
-    u64 state_cursor;   /* where it goes on */
-    u64 state_revision; /* through this one changes belong to the beginning; 0: it is over */
-    bool progress;      /* the client asked for progress notifications */
-    u8 database;        /* selected when the watch began */
-    u32 prefix_size;
-    u8 prefix[];
-};
-
 struct watches {
+    struct kv_history *history; /* NULL: none is kept, and no watch may begin */
+    struct push *push;
+    /* Submits a KV_STATE read with these two arguments. Its reply goes to watch_take_state. */
+    void (*read_state)(struct clients *clients, struct connection *connection, u8 database,
+                       const struct kv_argument *arguments);
+    struct clients *clients; /* its first argument */
+    u64 compacted;           /* watches that were cancelled for falling behind the history */
     struct watch *first[WATCH_LISTS];
     struct watch *last[WATCH_LISTS];
     u32 count;
-    u64 through;           /* of the history, when it was last looked at */
+    u64 through;           /* the history's end at the last check */
     bool awaits;           /* the history wakes the port when there is more */
-    u64 look_ns;           /* when the blocked ones are looked at again */
-    u64 slice_ns;          /* when the current slice began; 0: none */
+    u64 look_ns;           /* when blocked watches are checked again */
+    u64 slice_ns;          /* when the current slice began */
     u64 progress_ns;       /* when progress notifications are due; 0: none are wanted */
-    u64 rest_ns;           /* until then others go first */
-    struct buffer changes; /* scratch: those of one revision */
+    u64 rest_ns;           /* other clients have priority until then */
+    struct buffer changes; /* scratch: the changes of one revision */
 };
+
+/* The start of a round, and when this server's state becomes stale (stall_stale_from_ns). */
+struct watch_clock {
+    u64 now_ns;
+    u64 stale_from_ns;
+};
+
+struct watch_request {
+    const struct kv_argument *prefix;
+    u64 revision; /* changes after it are sent */
+    bool with_state;
+    bool with_progress;
+};
+
+/* Begins a watch on a connection that has none. Otherwise returns false, with an error in `reply`.
+ */
+bool watch_begin(struct watches *watches, struct connection *connection,
+                 const struct watch_request *request, struct watch_clock clock,
+                 struct reply *reply);
+/* Cancels the connection's watch, if any, without a message. */
+void watch_forget(struct watches *watches, struct connection *connection);
+/* Takes the reply to `read_state`; `size` is 0 if the server has stalled. */
+void watch_take_state(struct watches *watches, struct connection *connection, const u8 *bytes,
+                      size_t size);
+/* The client may have read some of its output. */
+void watch_note_room(struct watches *watches, struct connection *connection);
+
+/* Serves some watches; `idle`: the round had no events. If it returns true, the caller sends their
+ * output and then calls watch_end_slice, so that the time for sending counts too. */
+bool watch_work(struct watches *watches, struct watch_clock clock, bool idle);
+void watch_end_slice(struct watches *watches);
+/* Time until watch_work is due without an event; -1: never. */
+int watch_timeout_ms(const struct watches *watches, struct watch_clock clock);
+/* Sends a progress notification to the watches that want them. */
+void watch_send_progress(struct watches *watches, u64 now_ns);
 
 #endif

@@ -1,4 +1,4 @@
-/* check_clients_pubsub.c - tests of server/clients/push/push.c and pubsub_commands.c: what
+/* check_clients_pubsub.c - tests of server/clients/push/pubsub.c and pubsub_commands.c: what
  * redis-server does alike is compared with it (test/process/test_alike.py); here is what it cannot
  * show. */
 #include "test/unit/support/clients_unit.h"
@@ -37,13 +37,12 @@ END_TEST
 START_TEST(publish__what_others_have_published_is_heard)
 {
     struct publications publications;
-    struct rig *rig = rig_create_usual();
+    publications_init(&publications, MIB);
+    struct clients_options options = rig_usual_options();
+    options.publications = &publications;
+    struct rig *rig = rig_create_from(options);
     int fd = dial(rig);
     ask(fd, "SUBSCRIBE a\r\n", "*3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n");
-    /* As clients_create does with the one in its options. */
-    publications_init(&publications, MIB);
-    rig->clients->options.publications = &publications;
-    publications_serve(&publications, push_wake, rig->clients);
     for (int i = 0; i < 100; i++) {
         struct block *block = block_create_copy("ax", 2);
         publications_put(&publications,

@@ -17,13 +17,13 @@ static void stall(struct rig *rig, u64 patience_ns)
     atomic_store(&rig->liveness.patience_ns, patience_ns);
     atomic_store(&rig->liveness.on_disk, true);
     atomic_store(&rig->liveness.stalled_ns, clock_monotonic_ns());
-    clients_look(rig->clients);
+    clients_wake(rig->clients);
 }
 
 static void go_on(struct rig *rig)
 {
     atomic_store(&rig->liveness.stalled_ns, 0);
-    clients_look(rig->clients);
+    clients_wake(rig->clients);
     rig_set(rig, &rig->held, false);
 }
 
@@ -124,7 +124,7 @@ START_TEST(stall__late_answers_go_nowhere_while_others_wait)
     expect(fd, unknown);
     expect(fd, unknown);
     atomic_store(&rig->liveness.stalled_ns, 0);
-    clients_look(rig->clients);
+    clients_wake(rig->clients);
     ask(fd, "PING\r\n", "+PONG\r\n");
     say(fd, "SET c 3\r\n"); /* behind two whose answers are still to come */
     rig_wait_posted(rig, 3);

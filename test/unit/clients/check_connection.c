@@ -180,15 +180,14 @@ static void port_takes(void)
 
 static void port_sends(void)
 {
-    u64 sent = 0;
-    enum connection_sent result = connection_flush_port(now.connection, &sent);
+    enum connection_sent result = connection_flush_port(now.connection);
     ck_assert_int_ne(result, SENT_NOT_MORE);
     now.writes = result == SENT_PARTLY;
     if (now.waits && connection_may_go_on(now.connection))
         now.waits = false;
 }
 
-/* As port.c does: first it says that it has it, and then it looks. */
+/* As event_loop.c does: first it says that it has it, and then it looks. */
 static void port_serves(void)
 {
     if (!now.handed)

@@ -68,11 +68,10 @@ static void hear_set(struct told *told, const char *key)
 
 static void told_begin(struct told *told, u64 bytes_max)
 {
-    *told = (struct told){.history = kv_history_create(bytes_max), .rig = rig_create_usual()};
-    kv_history_begin(told->history, 0);
-    /* As clients_create does with the one in its options. */
-    told->rig->clients->options.history = told->history;
-    kv_history_serve(told->history, watch_wake, told->rig->clients);
+    struct clients_options options = rig_usual_options();
+    options.history = kv_history_create(bytes_max);
+    kv_history_begin(options.history, 0);
+    *told = (struct told){.history = options.history, .rig = rig_create_from(options)};
     told->fd = dial(told->rig);
 }
 

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/memory.h"
+#include "server/clients/clients.h"
 #include "server/clients/commands.h"
 #include "server/clients/commands/status_text.h"
 #include "server/rules/membership.h"
@@ -384,9 +385,17 @@ UNIT_HELPER struct rig *rig_create(u32 connections_max, u64 output_max)
     return rig_create_bounded(connections_max, output_max, 512 * MIB, 600 * NS_PER_S);
 }
 
+UNIT_HELPER struct clients_options rig_usual_options(void)
+{
+    return (struct clients_options){.connections_max = 100,
+                                    .output_bytes_max = 16 * MIB,
+                                    .memory_bytes_max = 512 * MIB,
+                                    .stall_ns_max = 600 * NS_PER_S};
+}
+
 UNIT_HELPER struct rig *rig_create_usual(void)
 {
-    return rig_create(100, 16 * MIB);
+    return rig_create_from(rig_usual_options());
 }
 
 /* ---- a client ---- */

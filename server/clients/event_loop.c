@@ -1,4 +1,4 @@
-/* port.c - the client port's thread: one epoll for all connections.
+/* event_loop.c - the client port's thread: one epoll for all connections.
  *
  * A round: wait; accept, read and parse whatever is there; serve the connections that the server
  * thread hands over; post all commands of the round as one message. A connection's input is parsed
@@ -7,8 +7,6 @@
  *
  * Interest in input is dropped only when input comes that cannot be taken now, so that the many
  * short waits (a write behind a read) cost no system call. */
-#include "server/clients/commands.h"
-
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/epoll.h>
@@ -17,15 +15,23 @@
 
 #include "common/clock.h"
 #include "common/memory.h"
+#include "common/quantity.h"
+#include "server/clients/push/blocked.h"
+#include "server/clients/push/blocking.h"
 
 enum {
     EVENTS_MAX = 256,
+    DRAIN_LOOK_MS = 10,         /* between two checks of draining connections, */
+    STALL_LOOK_MS = 50,         /* and of those that wait for a stalled server */
     ACCEPTS_MAX = 64,           /* in one round */
     LISTEN_AGAIN_MS = 100,      /* after descriptors or the kernel's memory ran out */
     READ_MAX = 1024 * 1024,     /* one read of a connection that holds input */
     INPUT_MOVE_MIN = 16 * 1024, /* parsed bytes before the rest moves down */
     INPUT_KEPT = 256 * 1024     /* room that is kept for little input */
 };
+
+static const struct resp_limits stranger_limits = {STRANGER_ARGUMENTS_MAX, STRANGER_BYTES_MAX,
+                                                   true};
 
 /* ---- what epoll watches ---- */
 
@@ -70,7 +76,7 @@ static void refuse_input(struct clients *clients, struct connection *connection,
     clients->counters.protocol_errors++;
     char address[SOCKET_NAME_SIZE];
     connection_address(connection, true, address, sizeof(address));
-    REPORT_LIMITED(clients->report, &clients->strangers, REPORT_WARN, "clients",
+    REPORT_LIMITED(clients->report, &clients->lines.strangers, REPORT_WARN, "clients",
                    "client %llu at %s disconnected after a protocol error: %s",
                    (unsigned long long)connection->id, address, parser->error);
     buffer_clear(&clients->reply);
@@ -135,7 +141,7 @@ static size_t parse(struct clients *clients, struct connection *connection, cons
             break;
         }
         const struct resp_limits *limits = clients->access.guarded && connection->user == NULL
-                                               ? &clients->stranger_limits
+                                               ? &stranger_limits
                                                : &clients->limits;
         enum resp_result result = resp_parser_parse(parser, limits, data + done, size - done);
         if (result == RESP_MORE) {
@@ -206,7 +212,7 @@ static enum got receive(struct clients *clients, struct connection *connection, 
         *size = (size_t)got;
         crowd_hear(&clients->crowd, connection->heard_ns);
         connection->heard_ns = clients->now_ns;
-        clients->heard_ns = clients->now_ns;
+        clients->eviction.heard_ns = clients->now_ns;
         connection->received += (u64)got;
         clients->counters.input_bytes += (u64)got;
         return connection->guard == GUARD_NONE ? GOT_BYTES
@@ -271,9 +277,7 @@ static void read_more(struct clients *clients, struct connection *connection)
 void port_serve(struct clients *clients, struct connection *connection)
 {
     for (;;) {
-        u64 sent_bytes = 0;
-        enum connection_sent sent = connection_flush_port(connection, &sent_bytes);
-        atomic_fetch_add_explicit(&clients->output_bytes, sent_bytes, memory_order_relaxed);
+        enum connection_sent sent = connection_flush_port(connection);
         if (sent == SENT_NOT_MORE) {
             port_close(clients, connection);
             return;
@@ -293,7 +297,7 @@ void port_serve(struct clients *clients, struct connection *connection)
 static bool input_rests(struct clients *clients, struct connection *connection)
 {
     return clients->stopping || connection->end_of_input || connection->closing ||
-           connection_is_waiting(connection);
+           connection->wait != WAIT_NOTHING;
 }
 
 /* Nothing may be popped for a blocked client that has left, even if unread input hides the end. */
@@ -326,7 +330,7 @@ static void serve_event(struct clients *clients, struct connection *connection, 
     }
     if (!connection->closed)
         port_serve(clients, connection);
-    watch_note_room(clients, connection);
+    watch_note_room(&clients->watches, connection);
     bounds_note(clients, connection);
 }
 
@@ -347,7 +351,7 @@ static void refuse_connection(struct clients *clients, int fd)
 
 static void complain(struct clients *clients, const char *text)
 {
-    REPORT_LIMITED(clients->report, &clients->lacks, REPORT_WARN, "clients", "%s", text);
+    REPORT_LIMITED(clients->report, &clients->lines.lacks, REPORT_WARN, "clients", "%s", text);
 }
 
 /* No descriptor is left: one is kept for telling a client so. Without it the connection would stay
@@ -431,21 +435,21 @@ static void stop_input(struct clients *clients)
     clients->stopping = true;
     listeners_close(&clients->listeners);
     dispatch_post(clients);
-    mutex_lock(&clients->lock);
-    clients->input_stopped = true;
-    condition_broadcast(&clients->quiet);
-    mutex_unlock(&clients->lock);
+    mutex_lock(&clients->shared.lock);
+    clients->shared.input_stopped = true;
+    condition_broadcast(&clients->shared.changed);
+    mutex_unlock(&clients->shared.lock);
 }
 
 /* Serves the connections that were handed over. Returns whether the thread is to end. */
 static bool serve_handed_over(struct clients *clients)
 {
-    mutex_lock(&clients->lock);
-    struct connection *first = clients->port_first;
-    clients->port_first = NULL;
-    bool stop = clients->stop_asked && !clients->stopping;
-    bool end = clients->end_asked;
-    mutex_unlock(&clients->lock);
+    mutex_lock(&clients->shared.lock);
+    struct connection *first = clients->shared.port_first;
+    clients->shared.port_first = NULL;
+    bool stop = clients->shared.stop_asked && !clients->stopping;
+    bool end = clients->shared.end_asked;
+    mutex_unlock(&clients->shared.lock);
     if (stop)
         stop_input(clients);
     while (first != NULL) {
@@ -453,7 +457,7 @@ static bool serve_handed_over(struct clients *clients)
         first = connection->port_next;
         connection_note_taken(connection);
         if (!connection->closed) {
-            if (clients->draining)
+            if (clients->drain.active)
                 drain_note_answer(clients, connection);
             dispatch_resume(clients, connection);
             port_serve(clients, connection);
@@ -469,6 +473,39 @@ static void read_wake(struct clients *clients)
     u64 count;
     ssize_t got = read(clients->wake_fd, &count, sizeof(count));
     (void)got;
+}
+
+/* ---- push messages ---- */
+
+static void disconnect_slow_subscriber(struct clients *clients, struct connection *connection)
+{
+    char address[SOCKET_NAME_SIZE];
+    char most[QUANTITY_TEXT_SIZE];
+    clients->counters.slow_subscribers++;
+    connection_address(connection, true, address, sizeof(address));
+    REPORT_LIMITED(clients->report, &clients->push.slow_lines, REPORT_WARN, "clients",
+                   "client %llu at %s disconnected: slow subscriber with %llu bytes pending "
+                   "(client-output-bytes: %s)",
+                   (unsigned long long)connection->id, address,
+                   (unsigned long long)connection_memory(connection),
+                   quantity_format_bytes(clients->bounds.output_max, most));
+    port_close(clients, connection);
+}
+
+static void serve_pushed(struct clients *clients)
+{
+    if (pubsub_has_incoming(&clients->pubsub) && pubsub_receive(&clients->pubsub, SENTINEL_HELLO))
+        clients->sentinel.in_use = true;
+    /* A connection may publish while it is served, and so schedule others. */
+    while (clients->push.scheduled != NULL) {
+        struct connection *connection = push_take(&clients->push);
+        if (!connection->closed && connection->too_slow)
+            disconnect_slow_subscriber(clients, connection);
+        if (!connection->closed)
+            port_serve(clients, connection);
+        bounds_note(clients, connection);
+        connection_release(connection, 1);
+    }
 }
 
 /* ---- the thread ---- */
@@ -501,10 +538,10 @@ static void listen_again(struct clients *clients)
 static void drop_handed_over(struct clients *clients)
 {
     clients_flush(clients);
-    mutex_lock(&clients->lock);
-    struct connection *first = clients->port_first;
-    clients->port_first = NULL;
-    mutex_unlock(&clients->lock);
+    mutex_lock(&clients->shared.lock);
+    struct connection *first = clients->shared.port_first;
+    clients->shared.port_first = NULL;
+    mutex_unlock(&clients->shared.lock);
     while (first != NULL) {
         struct connection *connection = first;
         first = connection->port_next;
@@ -516,11 +553,11 @@ static void close_all(struct clients *clients)
 {
     drop_handed_over(clients);
     while (clients->connections != NULL) {
-        u64 sent_bytes = 0;
-        (void)connection_flush_port(clients->connections, &sent_bytes);
+        (void)connection_flush_port(clients->connections);
         port_close(clients, clients->connections);
     }
-    push_drop(clients);
+    while (clients->push.scheduled != NULL)
+        connection_release(push_take(&clients->push), 1);
     release_buried(clients);
 }
 
@@ -533,15 +570,18 @@ static int sooner(int one, int other)
 /* How long the thread may sleep when nothing happens. */
 static int patience_ms(struct clients *clients, bool waits_for_descriptor)
 {
-    if (clients->pushed_first != NULL)
+    if (clients->push.scheduled != NULL)
         return 0;
     int patience = sooner(bounds_timeout_ms(clients), sentinel_timeout_ms(clients));
-    int other = clients->draining      ? DRAIN_LOOK_MS
+    int other = clients->drain.active  ? DRAIN_LOOK_MS
                 : clients->stalled     ? STALL_LOOK_MS
                 : waits_for_descriptor ? LISTEN_AGAIN_MS
                                        : -1;
-    int told = sooner(watch_timeout_ms(clients), keyspace_timeout_ms(clients));
-    patience = sooner(patience, blocking_timeout_ms(clients));
+    struct watch_clock clock = port_watch_clock(clients);
+    int told =
+        sooner(watch_timeout_ms(&clients->watches, clock), keyspace_timeout_ms(&clients->keyspace));
+    patience = sooner(
+        patience, blocking_steps_timeout_ms(&clients->waiters, clock.now_ns, clock.stale_from_ns));
     return sooner(sooner(patience, other), sooner(told, users_timeout_ms(clients)));
 }
 
@@ -562,15 +602,14 @@ void port_run(void *context)
         round_of_events(clients, events, count);
         end = serve_handed_over(clients);
         blocking_work(clients);
-        watch_work(clients, count == 0);
-        if (clients->watches.slice_ns != 0) {
-            push_work(clients);
+        if (watch_work(&clients->watches, port_watch_clock(clients), count == 0)) {
+            serve_pushed(clients);
             watch_end_slice(&clients->watches);
         }
-        keyspace_work(clients);
-        raft_events_work(clients);
+        keyspace_work(&clients->keyspace);
+        raft_events_work(&clients->events);
         sentinel_work(clients);
-        push_work(clients);
+        serve_pushed(clients);
         users_seed(clients);
         dispatch_post(clients);
         stall_work(clients);

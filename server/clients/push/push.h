@@ -1,0 +1,37 @@
+/* push.h - sends messages that clients have not requested: the output of pub/sub, watches and
+ * events.
+ *
+ * A connection that receives messages during a round is scheduled, and flushed once at its end. If
+ * its output limit is reached it is marked `too_slow` and disconnected, because the protocol cannot
+ * tell it which messages it has missed.
+ *
+ * Thread: the port's. */
+#ifndef MAILRAFT_CLIENTS_PUSH_H
+#define MAILRAFT_CLIENTS_PUSH_H
+
+#include "common/report.h"
+#include "server/clients/connection.h"
+
+enum { PUSH_CAPACITY_KEPT = 64 * 1024 /* a larger scratch buffer is freed after use */ };
+
+/* All zeros but `report` is the initial state. */
+struct push {
+    struct connection *scheduled; /* the list holds a reference to each */
+    struct buffer message;
+    struct report *report;
+    struct report_limit slow_lines; /* about clients that fall behind */
+};
+
+/* Begins a new message: an array of `count` elements, the first of which is `kind`. */
+struct reply push_begin(struct push *push, u8 protocol, size_t count, const char *kind);
+/* Sends the message as a push, or as an array to a RESP2 client. May be repeated for others. */
+void push_send(struct push *push, struct connection *connection);
+/* Sends `message` unchanged. */
+void push_bytes(struct push *push, struct connection *connection);
+
+/* Has the event loop serve the connection in this round. */
+void push_schedule(struct push *push, struct connection *connection);
+/* Removes the first scheduled connection, which must exist. Its reference passes to the caller. */
+struct connection *push_take(struct push *push);
+
+#endif
