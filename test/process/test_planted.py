@@ -2,8 +2,10 @@
 import os
 import tempfile
 import unittest
+from pathlib import Path
+from unittest import mock
 
-from lib.harness import edits
+from lib.harness import compile_check, edits
 
 CODE = """/* first() is not here. */
 static int first(int a);
@@ -83,6 +85,36 @@ class TestPlanted(unittest.TestCase):
                      judge="")
         self.refused("wanted a line that begins with",
                      "edit a.c first\n-    return 1;\n+    return 7;\nand more")
+
+
+class TestCompileCheck(unittest.TestCase):
+    SOURCE = '#include "d/a.h"\nstatic int limit(void) { return LIMIT; }\nint main(void) { return limit(); }\n'
+
+    def setUp(self):
+        self.tree = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (self.tree / "flags").write_text("gcc -std=c11 -O2 -Wall -Werror -I. -Wl,--as-needed -lssl")
+        (self.tree / "d").mkdir()
+        (self.tree / "d/a.c").write_text(self.SOURCE)
+        (self.tree / "d/a.h").write_text("enum { LIMIT = 3 };\n")
+        self.check = compile_check.CompileCheck(self.tree, self.tree)
+
+    def test_a_function_without_callers_fails_every_time(self):
+        for _ in range(2):
+            self.assertIn("unused-function", self.check.errors("m", {"d/a.c": self.SOURCE.replace("limit();", "0;")}))
+
+    def test_a_changed_header_invalidates_the_cache(self):
+        mutant = {"d/a.c": self.SOURCE.replace("LIMIT", "LIMIT + 1")}
+        self.assertEqual(self.check.errors("m", mutant), "")
+        with mock.patch("subprocess.run", side_effect=AssertionError("compiled again")):
+            self.assertEqual(self.check.errors("m", mutant), "")
+        (self.tree / "d/a.h").write_text("enum { RENAMED = 3 };\n")
+        self.assertIn("LIMIT", self.check.errors("m", mutant))
+
+    def test_headers_and_scripts(self):
+        for path, good, bad in (("d/a.h", "enum { LIMIT = 4 };", "enum { OTHER };"), ("a.py", "a = 1", "a ="),
+                                ("script", "if a; then b; fi", "if a; then b")):
+            self.assertEqual(self.check.errors("m", {path: good}), "")
+            self.assertNotEqual(self.check.errors("m", {path: bad}), "")
 
 
 if __name__ == "__main__":
