@@ -88,12 +88,14 @@ static void store_value(const struct config_key *key, void *values, const union 
     switch (key->type) {
     case CONFIG_U64:
     case CONFIG_BYTES:
-    case CONFIG_DURATION:
-        if (key->size == sizeof(u32))
-            memcpy(field, &(u32){(u32)value->number}, sizeof(u32));
+    case CONFIG_DURATION: {
+        u32 narrow = (u32)value->number;
+        if (key->size == sizeof(narrow))
+            memcpy(field, &narrow, sizeof(narrow));
         else
             memcpy(field, &value->number, sizeof(value->number));
         return;
+    }
     case CONFIG_DURATION_RANGE:
         memcpy(field, &value->range, sizeof(value->range));
         return;
