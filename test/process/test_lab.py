@@ -138,19 +138,24 @@ class ThroughAPipe(Lab):
     def test_raftpipe_passes(self):
         self.new(4, "--command", RAFTPIPE)
         self.passes("far-behind")
+        self.assertIn("Graded in real time", self.raftlab("grade", self.lab, "--lab", 1, "no-majority")[1])
 
     def test_the_paper_is_enough(self):
         self.paper_raft(3)
         self.passes("only-witness")
+        self.passes("only-witness", "--real-time")
 
     def test_mistakes_break_their_rules(self):
         for lab, test, old, new, rule in (
                 (3, "power-cut", "self.save([", "return ([", "commit needs a quorum"),
                 (2, "agreement", "self.apply(self.commit,", "self.apply(1,", "applied in order"),
-                (1, "first-election", 'return self.term, self.role == "leader"', "return 1, True", "election safety")):
+                (1, "first-election", 'return self.term, self.role == "leader"', "return 1, True",
+                 "election needs a quorum")):
             self.paper_raft(lab)
             self.edit("raft.py", old, new)
             self.assertIn("FAILED", self.fails(test, rule, r"server \d")["story"])
+            failure = self.grade(test, "--real-time")["tests"][0]["failure"]
+            self.assertEqual(failure["rule"], "election safety" if lab == 1 else rule)
 
     def test_accidents_are_grades(self):
         for command, rule, seen in (("echo ouch >&2; exit 3", "crash", "status 3\nouch"), ("sleep 600", "hang", "flush"),
@@ -186,7 +191,8 @@ class ThroughAPipe(Lab):
         self.assertEqual([{key: value for key, value in json.loads(line).items() if value} for line in said.splitlines()], [
             {"type": "D", "state": [1], "snapshot": "eA=="}, {"type": "Q", "to": 2, "message": 5},
             {"type": "r", "id": 9, "message": {"a": 1}}, {"type": "Q", "to": 2, "message": 6},
-            {"type": "A", "index": 4, "command": "aGk="}, {"type": "s", "id": 3, "index": 4, "term": 7, "leader": True},
+            {"type": "A", "index": 4, "command": "aGk="},
+            {"type": "s", "id": 3, "index": 4, "term": 7, "leader": True, "lockstep": True},
             {"type": "a", "index": 4, "term": 7, "snapshot": "eQ=="}])
 
     @unittest.skipUnless(ALL_LABS, "takes minutes: make labs")
@@ -194,6 +200,7 @@ class ThroughAPipe(Lab):
     def test_both_references_get_full_marks_in_all_labs(self):
         for lab in (1, 2, 3, 4):
             self.paper_raft(lab)
-            self.passes()
+            self.assertEqual(self.passes(), 100)
+            self.passes("--real-time")
             self.new(lab, "--command", RAFTPIPE)
             self.passes()

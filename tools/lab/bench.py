@@ -35,6 +35,7 @@ class Link:
 
 class Server:
     """Numbered from 1, as in scenarios; frames number servers from 0."""
+    fields = FIELDS
 
     def __init__(self, bench, number):
         self.bench, self.number, self.process = bench, number, None
@@ -102,15 +103,21 @@ class Server:
 
     def take(self, line):
         self.bench.count(len(line))
+        self.handle(self.parse(line))
+
+    def parse(self, line):
         try:
             frame = json.loads(line)
-            wrong = [name for name, kind in FIELDS[frame["type"]].items()
+            wrong = [name for name, kind in self.fields[frame["type"]].items()
                      if name not in frame or not isinstance(frame[name], kind)]
         except (ValueError, KeyError, TypeError, RecursionError):
             self.fail("protocol", "wrote a line that is not a frame (print to standard error instead): "
                       + line[:100].decode(errors="replace"))
         if wrong:
             self.fail("protocol", "sent a frame of type %s without a valid \"%s\"" % (frame["type"], wrong[0]))
+        return frame
+
+    def handle(self, frame):
         if frame["type"] in "Da" and frame["snapshot"] not in self.bench.snapshots:
             self.fail("protocol", "has a snapshot that came from no N frame")
         if frame["type"] in "QrAa":
@@ -179,10 +186,17 @@ class Server:
         self.applied = index
         self.log_bytes += sum(map(len, command.words))
         if self.log_bytes >= self.bench.snapshot_bytes:
-            self.log_bytes, snapshot = 0, encode([index, self.values])
-            self.bench.snapshots[snapshot] = index, dict(self.values)
-            self.bench.note(self, "is given a snapshot up to %d" % index)
-            self.send("N", index=index, snapshot=snapshot)
+            self.give_snapshot(self.take_snapshot())
+
+    def take_snapshot(self):
+        self.log_bytes, snapshot = 0, encode([self.applied, self.values])
+        self.bench.snapshots[snapshot] = self.applied, dict(self.values)
+        return snapshot
+
+    def give_snapshot(self, snapshot):
+        index = self.bench.snapshots[snapshot][0]
+        self.bench.note(self, "is given a snapshot up to %d" % index)
+        self.send("N", index=index, snapshot=snapshot)
 
     def install(self, frame):
         covers = self.bench.snapshots[frame["snapshot"]][0]

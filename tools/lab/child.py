@@ -13,6 +13,7 @@ def start(command, cpu_seconds, **options):
     """In a process group of its own, so that `end` also ends its children."""
     limits = ["prlimit", "--core=0", "--cpu=%d:%d" % (cpu_seconds, cpu_seconds + 2),
               "--data=%d" % (MEMORY_MIB << 20), "--fsize=%d" % (FILE_MIB << 20)]
+    options.setdefault("env", {**os.environ, "PYTHONHASHSEED": "0"})  # the same order of sets in every run
     return subprocess.Popen(limits + command, start_new_session=True, **options)
 
 

@@ -26,7 +26,7 @@ class Failure(Exception):
         super().__init__(seen)
         self.rule, self.seen = rule, seen
         self.files = {}  # "story", "page" or "output": path
-        self.seed = None
+        self.seed = self.hint = None
 
 
 Lab = collections.namedtuple("Lab", "title tests exercises")
@@ -158,6 +158,14 @@ RULES = {
     "progress": "the cluster did not get there in time",
     "expectation": "the cluster did not do what the scenario expects",
     "memory": "a leak; a server must free all its memory when it stops",
+    "election needs a quorum": "a leader has the votes of a majority in its own term (§5.2)",
+    "random timeouts": "each election timeout is drawn at random, so that split votes end (§5.2)",
+    "election timer": "only the leader's requests, a granted vote and a new election reset it (Figure 2)",
+    "stable leader": "heartbeats reset the followers' election timers, so a healthy leader stays (§5.2)",
+    "newer term wins": "a server refuses requests of an older term, and steps down for a newer one (§5.1)",
+    "committed entries stay": "a follower deletes entries only if they conflict with the leader's (§5.3, §7)",
+    "compaction": "the log does not keep the entries that a snapshot covers (§7)",
+    "determinism": "time and random numbers must come from the grader (tools/lab/README.md)",
     "protocol": "the frames are described in tools/lab/README.md",
 }
 

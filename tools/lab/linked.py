@@ -61,6 +61,8 @@ def symbols(kind, *path):
 
 
 class Grader:
+    real_time = False
+
     def __init__(self, directory, settings, cpu_seconds):
         self.directory, self.cpu_seconds = directory, cpu_seconds
         self.design, self.files = settings["design"], settings["files"]

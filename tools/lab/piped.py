@@ -251,10 +251,7 @@ class Grader:
         return child.build(["sh", "-c", self.settings.get("build", "")], self.directory, self.results)
 
     def run(self, test, seed=None, record=False):
-        try:
-            script = Script(os.path.join(ROOT, test.path))
-        except scenario.Unplayable as error:
-            raise Refused(EXIT_DATA, str(error)) from error
+        script = script_of(test)
         bench = Bench(self.settings["command"], self.directory, script.servers, random.Random(seed or 1), self.patience)
         player, failure = Player(script, bench), None
         try:
@@ -267,11 +264,21 @@ class Grader:
             for server in bench.live():
                 server.stop()
         if failure or record:
-            story, page = (os.path.join(self.results, test.name + suffix) for suffix in (".txt", ".html"))
-            events = [{"name": "Run", "text": test.path, "design": "your program", "seed": seed or 1}, *bench.trace]
-            head, tail = linked.empty_page()
-            write(story, "".join(bench.story))
-            write(page, head + "".join(json.dumps(event).replace("<", "\\u003c") + "\n" for event in events) + tail)
-            if failure:
-                failure.files = {"story": story, "page": page}
+            self.record(test, seed or 1, bench, failure)
         return failure
+
+    def record(self, test, seed, bench, failure):
+        story, page = (os.path.join(self.results, test.name + suffix) for suffix in (".txt", ".html"))
+        events = [{"name": "Run", "text": test.path, "design": "your program", "seed": seed}, *bench.trace]
+        head, tail = linked.empty_page()
+        write(story, "".join(bench.story))
+        write(page, head + "".join(json.dumps(event).replace("<", "\\u003c") + "\n" for event in events) + tail)
+        if failure:
+            failure.files = {"story": story, "page": page}
+
+
+def script_of(test):
+    try:
+        return Script(os.path.join(ROOT, test.path))
+    except scenario.Unplayable as error:
+        raise Refused(EXIT_DATA, str(error)) from error

@@ -119,7 +119,7 @@ function kindOf(event) {
     return type;
   }
   if (event.name === "Persist") return "save";
-  if (["Commit", "Apply", "Replicate"].includes(event.name)) return "commit";
+  if (["Commit", "Apply", "Replicate", "LogChanged"].includes(event.name)) return "commit";
   return event.name.startsWith("Become") || event.name === "InitState" ? "state" : "fault";
 }
 

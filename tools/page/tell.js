@@ -31,7 +31,7 @@ const EVENTS = {
   BecomeFollower: "becomes follower", BecomeCandidate: "becomes candidate", BecomeLeader: "becomes leader", Stop: "stops",
   InitState: "starts from its disk", Persist: "has synced term, vote and log to its disk", Commit: "advances its commit index",
   Apply: "applies an entry", Replicate: "appends a new entry", InstallSnapshot: "has installed the leader's snapshot",
-  PowerLost: "lost power", ProcessKilled: "was killed", ProcessPaused: "is paused", ProcessResumed: "continues", ProcessStarted: "is started",
+  LogChanged: "changes its log", PowerLost: "lost power", ProcessKilled: "was killed", ProcessPaused: "is paused", ProcessResumed: "continues", ProcessStarted: "is started",
   ProcessStopped: "has exited", StopAsked: "is asked to stop", ConnectionEnded: "has lost a connection", ConnectionsReset: "has lost its connections",
   NetworkCut: "is cut off", NetworkHealed: "the network is healed", NetworkJoined: "is connected again"};
 const FIELDS = {term: "term", index: "prevLogIndex", logTerm: "prevLogTerm", commit: "leaderCommit", entries: "entries", round: "heartbeat round",

@@ -4,7 +4,6 @@ package main
 
 import (
 	"encoding/json"
-	"math/rand"
 	"time"
 )
 
@@ -28,7 +27,14 @@ func (r *Raft) Status() (int, bool) {
 	return 0, false // TODO lab 1: return the real values.
 }
 
-// OnTick runs after every frame, and at least every 10 ms.
+// DescribeState returns what the grader draws on the timeline. The grader names a broken rule as
+// soon as it shows here.
+func (r *Raft) DescribeState() LabState {
+	return LabState{} // TODO lab 1: set Role and Vote; in lab 2, Commit and Log; in lab 4, Base.
+}
+
+// OnTick runs after every frame, and at least every 10 ms. For your timers, use LabNow and LabRand,
+// which the grader controls. Do not sleep or start goroutines.
 func (r *Raft) OnTick() {
 	// TODO lab 1: start elections and send heartbeats.
 }
@@ -54,6 +60,5 @@ func (r *Raft) OnSnapshot(index int, snapshot string) {
 }
 
 func main() {
-	rand.Seed(time.Now().UnixNano()) // before Go 1.20, all servers would draw the same timeouts
 	Run(&Raft{})
 }

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"io"
 	"log"
+	"math/rand"
 	"os"
 	"time"
 )
@@ -27,6 +28,9 @@ type Frame struct {
 	Snapshot string          `json:"snapshot"`
 	Message  json.RawMessage `json:"message,omitempty"`
 	State    json.RawMessage `json:"state,omitempty"`
+	Now      *int64          `json:"now,omitempty"`
+	Seed     int64           `json:"seed,omitempty"`
+	Lockstep bool            `json:"lockstep,omitempty"`
 }
 
 // Server is described in raft.go. Its methods are called one at a time, so it needs no locks.
@@ -39,6 +43,28 @@ type Server interface {
 	OnCommand(command string) (index int)
 	OnSnapshot(index int, snapshot string)
 }
+
+// LabState is what the grader draws and checks besides the term. Fields may be left empty.
+type LabState struct {
+	Role   string `json:"role,omitempty"` // "follower", "candidate" or "leader"
+	Vote   *int   `json:"vote"`           // nil or negative: no vote in this term
+	Commit int    `json:"commit"`
+	Base   int    `json:"base"` // the snapshot's last index
+	Log    []int  `json:"log"`  // the terms of the entries after Base; nil: not reported
+}
+
+// LockstepServer takes its time from LabNow and its random numbers from LabRand, and starts no
+// goroutines. The grader runs it in virtual time. Any other Server runs in real time.
+type LockstepServer interface {
+	Server
+	DescribeState() LabState
+}
+
+// LabRand is seeded by the grader.
+var LabRand = rand.New(rand.NewSource(time.Now().UnixNano()))
+
+// LabNow replaces time.Now. Use LabNow().Sub(t) instead of time.Since(t).
+var LabNow = time.Now
 
 // Send sends a request. Its reply may reach OnReply late, twice or never.
 func Send(to int, message any) { write(Frame{Type: "Q", To: to, Message: encode(message)}) }
@@ -81,6 +107,10 @@ func Run(server Server) {
 			if !open {
 				return
 			}
+			if lockstep, ok := server.(LockstepServer); ok && frame.Now != nil {
+				runLockstepFrame(lockstep, frame)
+				continue
+			}
 			if ticks == nil {
 				ticks = time.Tick(10 * time.Millisecond)
 			}
@@ -89,6 +119,22 @@ func Run(server Server) {
 		}
 		server.OnTick()
 	}
+}
+
+func runLockstepFrame(server LockstepServer, frame Frame) {
+	LabNow = func() time.Time { return time.UnixMilli(*frame.Now) }
+	if frame.Type == "I" {
+		LabRand.Seed(frame.Seed)
+	}
+	handle(server, frame)
+	server.OnTick()
+	term, leader := server.Status()
+	check(output.Encode(struct {
+		Type   string `json:"type"`
+		Term   int    `json:"term"`
+		Leader bool   `json:"leader"`
+		LabState
+	}{"t", term, leader, server.DescribeState()}))
 }
 
 func handle(server Server, frame Frame) {
@@ -107,6 +153,7 @@ func handle(server Server, frame Frame) {
 		server.OnSnapshot(frame.Index, frame.Snapshot)
 	case "S", "G":
 		answer := Frame{Type: "s", ID: frame.ID}
+		_, answer.Lockstep = server.(LockstepServer)
 		answer.Term, answer.Leader = server.Status()
 		if frame.Type == "S" && answer.Leader {
 			answer.Index = server.OnCommand(frame.Command)

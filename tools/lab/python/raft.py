@@ -15,8 +15,16 @@ class Raft(shim.Server):
         """Returns the current term, and whether this server is the leader."""
         return 0, False  # TODO lab 1: return the real values.
 
+    def describe_state(self):
+        """The grader draws this state on the timeline, and names a broken rule as soon as it shows here."""
+        # TODO lab 1: add "role" ("follower", "candidate" or "leader") and "vote" (a server or None).
+        # TODO lab 2: add "commit" (commitIndex) and "log" (the terms of entries 1, 2, ...).
+        # TODO lab 4: add "base" (the snapshot's last index). "log" then starts at entry base + 1.
+        return {}
+
     def on_tick(self):
-        """Runs after every frame, and at least every 10 ms. Use time.monotonic() for your timers."""
+        """Runs after every frame, and at least every 10 ms. For your timers, use time.monotonic() and
+        random.uniform(): the grader controls both. Do not sleep or start threads."""
         # TODO lab 1: start elections and send heartbeats.
 
     def on_request(self, sender, message):

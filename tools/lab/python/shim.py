@@ -4,8 +4,12 @@ To write a Raft server, subclass Server. To use the shipped one, start `raftpipe
 `write` on its standard input and `frames` on its standard output."""
 import json
 import os
+import random
 import select
 import sys
+import time
+
+CLOCKS = ("monotonic", "perf_counter", "time")
 
 
 def write(file, frame):
@@ -46,18 +50,48 @@ class Server:
         """Replaces the application's state with a snapshot from the leader."""
         self._write("a", index=index, term=term, snapshot=snapshot)
 
+    def describe_state(self):
+        """Returns what the grader may draw and check besides the term. See raft.py."""
+        return {}
+
     def run(self):
         self._output, sys.stdout = sys.stdout.buffer, sys.stderr  # print() goes to the story
+        self._now_ms = None  # stays None in real time
         started = False
         for frame in frames(sys.stdin, 0.01):
-            if frame:
-                self._handle(frame)
-                started = True
-            if started:
-                self.on_tick()
+            if frame and "now" in frame:
+                self._step(frame)
+            elif self._now_ms is None:
+                if frame:
+                    self._handle(frame)
+                    started = True
+                if started:
+                    self.on_tick()
+
+    def _step(self, frame):
+        self._now_ms = frame["now"]
+        if frame["type"] == "I":
+            random.seed(frame["seed"])
+            self._replace_clocks()
+        self._handle(frame)
+        self.on_tick()
+        term, leader = self.status()
+        write(self._output, {**self.describe_state(), "type": "t", "term": term, "leader": leader})
+
+    def _replace_clocks(self):
+        """Makes the time module read the grader's clock, also after `from time import monotonic`."""
+        real = {getattr(time, name): lambda: self._now_ms / 1000 for name in CLOCKS}
+        real.update({getattr(time, name + "_ns"): lambda: self._now_ms * 1000000 for name in CLOCKS})
+        for module in list(sys.modules.values()):
+            names = getattr(module, "__dict__", {})
+            for name, value in list(names.items()):
+                if isinstance(value, type(len)) and value in real:
+                    names[name] = real[value]
 
     def _write(self, kind, **fields):
-        write(self._output, {"type": kind, **fields})
+        self._output.write(json.dumps({"type": kind, **fields}).encode() + b"\n")
+        if self._now_ms is None:
+            self._output.flush()
 
     def _handle(self, frame):
         kind = frame["type"]
@@ -69,7 +103,7 @@ class Server:
             self.on_reply(frame["from"], frame["message"])
         elif kind == "N":
             self.on_snapshot(frame["index"], frame["snapshot"])
-        else:
+        elif kind in ("S", "G"):
             term, leader = self.status()
             index = self.on_command(frame["command"]) if kind == "S" and leader else 0
-            self._write("s", id=frame["id"], index=index, term=term, leader=leader)
+            self._write("s", id=frame["id"], index=index, term=term, leader=leader, lockstep=True)

@@ -1,0 +1,99 @@
+"""One-line mistakes in raft.py, each with the lab and test that must catch it and the rule that the grader names.
+The test must also fail if the program reports no log."""
+import collections
+
+from variations import FAST_BACKTRACKING, NO_OP, ONE_ENTRY, PRE_VOTE
+
+# `base`: the correct variation that the mistake is made in. Some mistakes are harmless in the plain solution.
+Mistake = collections.namedtuple("Mistake", "lab test rule old new base", defaults=[[]])
+STALE_REPLY = 'if reply["request_term"] != self.term:'
+UP_TO_DATE = 'up_to_date = request["last"] >= self.last_entry()'
+OWN_TERM = " and self.term_at(index) == self.term:"
+KEEP_SUFFIX = "self.log[index - self.base:] if self.term_at(index) == term else []"
+LEADER_ALIVE = "self.reset_election_timer()  # the leader is alive"
+CONSISTENT = 'if prev >= self.base and self.term_at(prev) != request["prev_term"]:'
+
+MISTAKES = {
+    "votes-twice": Mistake(1, "two-candidates", "one vote a term", "self.vote not in (None, candidate) or ", ""),
+    "no-vote-for-itself": Mistake(1, "two-candidates", "election safety", 'self.me, "candidate"', 'None, "candidate"'),
+    "heartbeat-clears-vote": Mistake(1, "late-vote-request", "one vote a term",
+                                     LEADER_ALIVE, "self.reset_election_timer(); self.vote = None"),
+    "counts-old-votes": Mistake(1, "stale-votes", "election needs a quorum", STALE_REPLY, "if False:"),
+    "counts-old-votes-after-pre-vote": Mistake(1, "stale-votes", "election needs a quorum", STALE_REPLY, "if False:",
+                                               PRE_VOTE),
+    "keeps-old-tally": Mistake(1, "stale-votes", "election needs a quorum",
+                               "self.votes = {self.me}", "self.votes.add(self.me)"),
+    "counts-duplicate-votes": Mistake(1, "no-majority", "election needs a quorum",
+                                      "self.votes.add(sender)", "self.votes.add(object())"),
+    "half-is-a-majority": Mistake(1, "no-majority", "election needs a quorum", "> self.count", ">= self.count"),
+    "counts-refusals": Mistake(1, "two-candidates", "election safety", '"candidate" and reply["ok"]', '"candidate"'),
+    "fixed-timeout": Mistake(1, "split-votes", "random timeouts", "random.uniform(*ELECTION_TIMEOUT_SECONDS)", "0.3"),
+    "draws-timeout-once": Mistake(1, "split-votes", "random timeouts", "random.uniform(*ELECTION_TIMEOUT_SECONDS)",
+                                  'vars(self).setdefault("timeout", random.uniform(*ELECTION_TIMEOUT_SECONDS))'),
+    "campaigns-once": Mistake(1, "split-votes", "progress", "elif time.monotonic() >= self.election_due:",
+                              'elif time.monotonic() >= self.election_due and self.role == "follower":'),
+    "heartbeat-keeps-timer": Mistake(1, "heartbeats", "stable leader", LEADER_ALIVE, "pass"),
+    "vote-keeps-timer": Mistake(1, "voter-timer", "election timer",
+                                "self.reset_election_timer()  # the candidate gets time to win", "pass"),
+    "refusal-resets-timer": Mistake(1, "voter-timer", "election timer",
+                                    "return False", "self.reset_election_timer(); return False"),
+    "obeys-old-leader": Mistake(1, "old-leader", "newer term wins", 'if request["term"] < self.term:',
+                                'if request["term"] < self.term and request["type"] == "vote":'),
+    "ignores-term-of-reply": Mistake(1, "old-leader", "newer term wins", 'self.observe_term(reply["term"])', "pass"),
+    "own-random-numbers": Mistake(1, "repeatable", "determinism", "random.uniform(", "random.SystemRandom().uniform("),
+
+    "longer-log-wins": Mistake(2, "up-to-date", "leader completeness",
+                               UP_TO_DATE, 'up_to_date = request["last"][1] >= self.last_index()'),
+    "ignores-log-length": Mistake(2, "up-to-date", "leader completeness",
+                                  UP_TO_DATE, 'up_to_date = request["last"][0] >= self.last_entry()[0]'),
+    "demands-term-and-length": Mistake(2, "figure-7", "progress",
+                                       UP_TO_DATE, UP_TO_DATE + ' and request["last"][1] >= self.last_index()'),
+    "ignores-previous-term": Mistake(2, "figure-7", "state machine safety", CONSISTENT, "if prev > self.last_index():"),
+    "never-overwrites": Mistake(2, "figure-7", "commit needs a quorum",
+                                "self.term_at(index) != entry[0]", "index > self.last_index()"),
+    "never-backs-up": Mistake(2, "figure-7", "progress", "self.next[peer] -= 1", "return"),
+    "always-truncates": Mistake(2, "late-append", "committed entries stay",
+                                "index > self.base and self.term_at(index) != entry[0]", "index > self.base"),
+    "commits-old-term": Mistake(2, "figure-8", "leader completeness", OWN_TERM, ":"),
+    "commits-old-term-before-no-op": Mistake(2, "figure-8", "leader completeness", OWN_TERM, ":", NO_OP + ONE_ENTRY),
+    "counts-old-acknowledgements": Mistake(2, "stale-reply", "commit needs a quorum", STALE_REPLY,
+                                           STALE_REPLY[:-1] + ' and (reply["type"] == "vote" or not reply["ok"]):'),
+    "keeps-old-match-index": Mistake(2, "stale-reply", "commit needs a quorum", "self.match = dict.fromkeys(",
+                                     "self.match = self.match or dict.fromkeys("),
+    "reply-acknowledges-everything": Mistake(2, "late-reply", "commit needs a quorum",
+                                             'max(self.match[peer], reply["match"])', "self.last_index()"),
+    "heartbeat-skips-check": Mistake(2, "follower-commit", "state machine safety",
+                                     "if prev >= self.base and", "if entries and prev >= self.base and"),
+    "commits-unverified-entries": Mistake(2, "follower-commit", "state machine safety", '"commit"], verified)',
+                                          '"commit"], self.last_index())', ONE_ENTRY + FAST_BACKTRACKING),
+    "commits-alone": Mistake(2, "deposed-leader", "commit needs a quorum", "self.is_majority(holders) and ", ""),
+
+    "vote-not-saved": Mistake(3, "voter-restarts", "promises survive", "self.persist()  # the vote", "pass"),
+    "vote-not-restored": Mistake(3, "voter-restarts", "promises survive",
+                                 "self.snapshot = snapshot", "self.snapshot, self.vote = snapshot, None"),
+    "candidacy-not-saved": Mistake(3, "candidate-restarts", "promises survive",
+                                   "self.persist()  # the candidacy", "pass"),
+    "term-not-saved": Mistake(3, "term-survives", "promises survive", "self.persist()  # the new term", "pass"),
+    "follower-does-not-save": Mistake(3, "only-witness", "commit needs a quorum",
+                                      "self.persist()  # the follower's copy", "pass"),
+    "leader-does-not-save": Mistake(3, "leader-restarts", "commit needs a quorum",
+                                    "self.persist()  # the leader's copy", "pass"),
+    "saves-only-a-longer-log": Mistake(3, "replaced-entry", "commit needs a quorum", "        if entries:",
+                                       '        if len(self.log) > vars(self).get("saved", 0):',
+                                       [("self.save([", "self.saved = len(self.log); self.save([")]),
+
+    "never-compacts": Mistake(4, "compaction", "compaction", "if index > self.base:", "if False:"),
+    "snapshot-not-saved": Mistake(4, "compaction", "applied in order", "self.log], self.snapshot)", "self.log])"),
+    "installs-old-snapshot": Mistake(4, "late-snapshot", "applied in order", "if index > self.commit:", "if True:"),
+    "compacts-backwards": Mistake(4, "late-snapshot", "committed entries stay", "if index > self.base:", "if True:"),
+    "snapshot-discards-suffix": Mistake(4, "snapshot-prefix", "committed entries stay",
+                                        'self.compact(index, term, request["data"])',
+                                        'self.log = []; self.compact(index, term, request["data"])'),
+    "snapshot-keeps-conflicts": Mistake(4, "snapshot-conflict", "log matching",
+                                        KEEP_SUFFIX, "self.log[index - self.base:]"),
+    "installation-not-saved": Mistake(4, "snapshot-conflict", "progress", "self.persist()  # the snapshot", "pass"),
+    "empty-log-has-term-0": Mistake(4, "vote-after-compaction", "leader completeness",
+                                    "[self.term_at(self.last_index()), ", "[self.log[-1][0] if self.log else 0, "),
+    "application-not-told": Mistake(4, "far-behind", "applied in order",
+                                    "self.install(index, term, self.snapshot)", "pass"),
+}
