@@ -14,6 +14,7 @@ from cluster import BUILD, TOP
 SOLUTIONS = pathlib.Path(TOP, "test", "lab")
 sys.path.append(str(SOLUTIONS))
 
+import mistakes_c  # noqa: E402
 from mistakes import MISTAKES  # noqa: E402
 from variations import NO_REPORT, VARIATIONS, edited  # noqa: E402
 
@@ -64,6 +65,25 @@ def test_a_mistake_breaks_its_rule(tmp_path, name):
     edits = [*mistake.base, (mistake.old, mistake.new)]
     assert failure_of(grade_python(tmp_path, edits, mistake.lab, mistake.test))["rule"] == mistake.rule
     assert failure_of(grade_python(tmp_path, edits + NO_REPORT, mistake.lab, mistake.test))["rule"] != "crash"
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("name", mistakes_c.MISTAKES)
+def test_a_mistake_in_c_fails_for_its_reason(tmp_path, name):
+    mistake = mistakes_c.MISTAKES[name]
+    raftlab("new", mistake.lab, "--design", mistake.design, "--solved", tmp_path)
+    file = tmp_path / "server" / mistake.path
+    file.write_text(mistakes_c.planted(mistake, file.read_text()))
+    failure = failure_of(grade(tmp_path, mistake.test))
+    assert failure["rule"] != "compile error"
+    assert mistake.reason in " ".join("{rule} {seen} {hint}".format(**failure).split())
+
+
+def test_the_edits_fit_the_solutions():
+    for mistake in mistakes_c.MISTAKES.values():
+        mistakes_c.planted(mistake, pathlib.Path(TOP, "server", mistake.path).read_text())
+    for edits in [*VARIATIONS.values(), *([*one.base, (one.old, one.new)] for one in MISTAKES.values())]:
+        compile(edited(edits), "raft.py", "exec")
 
 
 def test_a_failure_repeats_exactly_and_shows_the_logs(tmp_path):

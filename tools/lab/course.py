@@ -1,7 +1,9 @@
 """The syllabus: each lab's tests with their points, and its find-the-mistake exercises."""
 import collections
 import glob
+import itertools
 import os
+import textwrap
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
@@ -55,15 +57,17 @@ def exercise(planted, *hints, designs=DESIGNS):
 LABS = {
     1: Lab("elections", [
         unit("check_raft", 10, "terms [All Servers 2, §5.1]"),
-        unit("check_election", 15, "granting and counting votes [RequestVote 2, §5.2]"),
+        unit("check_election", 10, "granting and counting votes [RequestVote 2, §5.2]"),
         portable("1-first-election", 10, "one leader, who stays in office [Leaders 1, §5.2]"),
         portable("1-re-election", 10, "a lost leader is replaced [Followers 2, §5.2]"),
         portable("1-no-majority", 10, "a minority elects nobody [Candidates 2, §5.2]"),
         portable("1-close-races", 10, "rival candidates on a slow network [RequestVote 2, §5.2]"),
         simulated("1-losing-candidate", 5, "the loser follows the winner [Candidates 3, §5.2]", OWN),
         simulated("1-voter-timer", 5, "what resets the election timer [Followers 2, §5.2]", OWN),
+        simulated("1-prompt-election", 5, "a candidate acts on its answers at once [Candidates 1, §5.2]", OWN),
+        simulated("1-tied-candidates", 5, "random timeouts break ties [Followers 2, §5.2]", OWN),
         simulated("04-two-candidates", 5, "one vote per term [RequestVote 2, §5.2]"),
-        simulated("09-split-votes", 10, "random timeouts break ties [Candidates 4, §5.2]"),
+        simulated("09-split-votes", 5, "an election that times out is repeated [Candidates 4, §5.2]"),
         simulated("16-figure-7", 5, "votes go to up-to-date logs [RequestVote 2, §5.4.1]"),
         simulated("26-churn", 5, "elections amid crashes and partitions"),
     ], [
@@ -175,6 +179,12 @@ def borrowed_files():
     suites = [test.path for lab in LABS.values() for test in lab.tests if test.kind == "unit"]
     mutants = ["test/planted/%s.edit" % one.planted for lab in LABS.values() for one in lab.exercises]
     return suites + mutants + ["test/unit/support"]
+
+
+def purpose_of(test):
+    """The first paragraph of a scenario's opening comment, as the hint for a failure."""
+    lines = itertools.takewhile(lambda line: line.startswith("# "), read(ROOT, test.path).split("\n"))
+    return textwrap.fill(" ".join(line[2:] for line in lines), 90) or None
 
 
 def read(*path):

@@ -7,7 +7,7 @@ import signal
 import subprocess
 
 from lab import child
-from lab.course import EXIT_MISSING, ROOT, Failure, Refused, read, write
+from lab.course import EXIT_MISSING, ROOT, Failure, Refused, purpose_of, read, write
 from lib.harness import INSTALLED
 
 BUILD = "build/release"
@@ -122,10 +122,11 @@ class Grader:
             return None
         cases = re.findall(r"^(\S+:\d+):[FE]:[^:]*:(\w+):\d+: (.*)", said, re.M)
         if cases:
-            place, name, seen = min(cases, key=lambda case: int(case[0].rpartition(":")[2]))  # basics first
-            function, _, rule = name.partition("__")
-            failure = Failure("%s: %s" % (function, rule.replace("_", " ")), "%s: %s%s" % (
-                place, seen, " (and %d more)" % (len(cases) - 1) if cases[1:] else ""))
+            cases.sort(key=lambda case: int(case[0].rpartition(":")[2]))  # basics first
+            rule, *others = dict.fromkeys(sentence_of(name) for _, name, _ in cases)
+            also = ["also fails: " + other for other in others[:4]]
+            also += ["and %d more" % len(others[4:])] if others[4:] else []
+            failure = Failure(rule, "\n".join(["%s: %s" % (cases[0][0], cases[0][2]), *also]))
         else:
             failure = self.accident(program, status, said)
         failure.files["output"] = output
@@ -157,6 +158,8 @@ class Grader:
         self.finish_page(page)
         if failure:
             failure.files, failure.seed = {"story": output, "page": page}, seed
+            if failure.rule in ("expectation", "progress"):
+                failure.hint = purpose_of(test)
         return failure
 
     def finish_page(self, page):
@@ -183,6 +186,11 @@ class Grader:
             return Failure("hang", "not finished within %d s of CPU time%s" % (self.cpu_seconds, where))
         last_words = "" if status in (-signal.SIGSEGV, 0) else said.strip().rpartition("\n")[2][:300]
         return Failure("crash", child.ending(status) + (last_words and ": " + last_words) + where)
+
+
+def sentence_of(case):
+    function, _, rule = case.partition("__")
+    return "%s: %s" % (function, rule.replace("_", " "))
 
 
 def seeds_of(test):

@@ -289,6 +289,18 @@ START_TEST(election_is_won__with_a_majority_and_not_before)
 }
 END_TEST
 
+START_TEST(election_is_won__not_with_the_votes_of_an_earlier_term)
+{
+    raft_of(&raft, 3, 1, "1");
+    struct election election = {0};
+    election_begin(&raft, &election, false);
+    count_answer(&election, 2, true);
+    adopt_term(&raft, raft.current_term + 1);
+    ck_assert(!election_is_won(&raft, &election));
+    release();
+}
+END_TEST
+
 START_TEST(election_is_won__an_even_cluster_needs_more_than_half)
 {
     raft_of(&raft, 4, 1, "1");
@@ -468,6 +480,20 @@ START_TEST(election_count__a_refusal_of_an_earlier_try_says_nothing)
     ck_assert_uint_eq(election.refused.count, 0);
     count_answer(&election, 2, true);
     ck_assert(election_would_win(&raft, &election));
+    release();
+}
+END_TEST
+
+START_TEST(election_timeout_ns__is_drawn_at_random)
+{
+    struct rng rng;
+    rng_init(&rng, 7);
+    raft_of(&raft, 3, 1, "1");
+    u64 first_ns = election_timeout_ns(&raft, &rng, NOW);
+    bool varies = false;
+    for (u32 i = 0; i < 100; i++)
+        varies |= election_timeout_ns(&raft, &rng, NOW) != first_ns;
+    ck_assert_msg(varies, "every timeout is the same, so tied candidates would stay tied");
     release();
 }
 END_TEST

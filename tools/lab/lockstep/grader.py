@@ -5,7 +5,7 @@ from random import Random
 from typing import Any
 
 from lab import bench, piped
-from lab.course import LABS, Failure
+from lab.course import LABS, Failure, purpose_of
 from lab.lockstep import pipe
 from lab.lockstep.cluster import Cluster
 from lab.lockstep.stage import OPENING, Stage
@@ -100,7 +100,9 @@ def explained(found: Failure, cluster: Cluster, place: str, test: Test) -> Failu
     for line in states:
         cluster.note(None, line)
     failure = Failure(rule, "\n".join([f"at {cluster.now:.3f} s: {place}", seen, *states]))
-    if test.play and place != OPENING and rule == found.rule and rule not in ("protocol", "hang", "flood"):
+    if not test.play and rule in ("progress", "expectation"):
+        failure.hint = purpose_of(test)
+    elif test.play and place != OPENING and rule == found.rule and rule not in ("protocol", "hang", "flood"):
         failure.hint = textwrap.fill(" ".join((test.play.__doc__ or "").split()), 90)
     return failure
 
