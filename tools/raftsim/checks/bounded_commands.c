@@ -92,7 +92,6 @@ bool bounded_commands_await(struct cluster *cluster)
             const struct client_call *call = oldest_call(server);
             if (call == NULL || call->submitted_ns > until_ns)
                 break;
-            bounded_commands_tick(cluster);
             cluster_run(cluster, POLL_MS * NS_PER_MS);
         }
     }

@@ -582,6 +582,7 @@ void checks_time(struct cluster *cluster)
         cut_off_leader_steps_down(cluster, &cluster->servers[id]);
     progress(cluster);
     healthy_tick(cluster);
+    bounded_commands_tick(cluster);
 }
 
 void members_look(struct cluster *cluster, const struct sim_server *server)

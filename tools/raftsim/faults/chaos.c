@@ -60,6 +60,12 @@ static void put_right(struct cluster *cluster, server_id id)
         cluster_restart(cluster, id);
 }
 
+void chaos_heal(struct cluster *cluster)
+{
+    cluster_heal(cluster);
+    chaos_each(cluster, cluster_all(cluster), put_right);
+}
+
 void chaos_carry_out(struct cluster *cluster, struct chaos_plan *plan)
 {
     u64 now_ns = cluster_now_ns(cluster);
@@ -75,10 +81,8 @@ void chaos_carry_out(struct cluster *cluster, struct chaos_plan *plan)
         cluster_at(cluster, fault->ends_ns, end, fault);
     }
     cluster_run(cluster, chaos_plan_end_ns(plan));
-    if (cluster->failed)
-        return;
-    cluster_heal(cluster);
-    chaos_each(cluster, cluster_all(cluster), put_right);
+    if (!cluster->failed)
+        chaos_heal(cluster);
 }
 
 void cluster_chaos(struct cluster *cluster, u64 duration_ns)

@@ -133,6 +133,7 @@ struct chaos_scope {
     bool settings; /* the values drawn assume the default timeouts */
     bool recovery;
     bool overrun; /* one fault may last a minute, beyond the plan's duration */
+    bool absence; /* one server may be away until the plan ends */
 };
 
 /* Each seed enables its own subset of the kinds (swarm testing). The plan for a shorter duration is
@@ -146,6 +147,9 @@ u64 chaos_plan_end_ns(const struct chaos_plan *plan);
 /* Injects the plan's faults until chaos_plan_end_ns, then heals everything and starts all servers.
  */
 void chaos_carry_out(struct cluster *cluster, struct chaos_plan *plan);
+
+/* Ends all faults of the network and the hosts, and starts the servers that are down. */
+void chaos_heal(struct cluster *cluster);
 
 const char *chaos_kind_word(enum chaos_kind kind);
 
@@ -172,7 +176,8 @@ struct chaos_options {
 struct chaos_result {
     bool held;
     struct cluster_failure failure;
-    u32 faults; /* in the plan */
+    u32 faults;         /* in the plan */
+    bool known_dispute; /* it met AVAILABILITY_KNOWN_DISPUTE */
     u64 events;
     u64 virtual_ns;
     u64 operations; /* of clients */

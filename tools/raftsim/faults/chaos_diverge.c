@@ -1,5 +1,6 @@
 /* chaos_diverge.c - corrupts one voter's state in whatever cluster the faults have left behind. */
 #include "server/rules/membership.h"
+#include "tools/raftsim/checks/availability.h"
 #include "tools/raftsim/faults/chaos_fault.h"
 #include "tools/raftsim/faults/diverge.h"
 
@@ -160,6 +161,15 @@ static void disturb_repair(struct cluster *cluster, server_id id)
         cluster_restart(cluster, id);
 }
 
+/* The faulty host fails permanently during the dispute. The other voters are an intact majority. */
+static void lose_host(struct cluster *cluster, server_id id)
+{
+    cluster_kill(cluster, id);
+    cluster_timers(cluster, true);
+    if (availability_check(cluster) != AVAILABILITY_FAILED)
+        (void)bounded_commands_await(cluster);
+}
+
 void chaos_diverge(struct cluster *cluster)
 {
     struct rng *rng = &cluster->fault_rng;
@@ -183,6 +193,10 @@ void chaos_diverge(struct cluster *cluster)
         chaos_await(cluster, id, is_disputed, property, "in dispute without a majority");
         admin_send_repair(&cluster->servers[id]);
         chaos_each(cluster, killed, cluster_restart);
+        if (rng_chance(rng, 1, 3)) {
+            lose_host(cluster, id);
+            return;
+        }
     } else {
         demand_timely_report(cluster, id);
     }

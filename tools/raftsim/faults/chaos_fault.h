@@ -96,6 +96,12 @@ bool chaos_backup_restore(struct chaos_backup *backup);
  * cluster_finish, with all clients idle. Lets time pass. */
 void chaos_diverge(struct cluster *cluster);
 
+/* ---- chaos_majority.c ---- */
+
+/* In most seeds, takes all but a bare majority away, checks its availability and heals the rest.
+ * Call right after chaos_carry_out, before the servers have recovered. Lets time pass. */
+void chaos_majority_first(struct cluster *cluster);
+
 /* ---- chaos_rollback.c ---- */
 
 /* In some seeds, demands that a rolled-back voter is excluded and readmitted; returns whether

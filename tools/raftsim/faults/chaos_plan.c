@@ -123,6 +123,11 @@ void chaos_plan_init(struct chaos_plan *plan, u64 seed, u64 duration_ns,
         u64 for_ns = MINUTE_NS + rng_range(&rng, 0, 10 * NS_PER_S);
         add(plan, kind, at_ns, for_ns, rng_next(&rng));
     }
+    if (scope->absence && rng_chance(&rng, 1, 5)) {
+        enum chaos_kind kind = rng_chance(&rng, 3, 4) ? CHAOS_ISOLATE_ANY : CHAOS_KILL_ANY;
+        u64 at_ns = rng_range(&rng, NS_PER_S, 15 * NS_PER_S);
+        add(plan, kind, at_ns, MINUTE_NS - 1, rng_next(&rng));
+    }
 }
 
 void chaos_plan_deinit(struct chaos_plan *plan)

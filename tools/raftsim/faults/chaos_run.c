@@ -156,7 +156,8 @@ static void prepare(const struct chaos_options *options, struct cluster_config *
                                       .upgrade = config->feature != 0,
                                       .settings = true,
                                       .recovery = true,
-                                      .overrun = true};
+                                      .overrun = true,
+                                      .absence = options->servers >= 3};
     u64 spares = scope.members ? rng_range(&rng, 3, 12) : 1;
     config->spares = (u32)u64_min(spares, CLUSTER_SERVERS_MAX - options->servers);
     chaos_plan_init(plan, rng_next(&rng), options->duration_ns, &scope);
@@ -303,6 +304,7 @@ void chaos_run(const struct chaos_options *options, struct chaos_result *result)
     struct chaos_backup backup;
     chaos_backup_init(&backup, cluster, options->duration_ns);
     chaos_carry_out(cluster, &plan);
+    chaos_majority_first(cluster);
     settle_and_check(options, cluster);
     if (options->look.see != NULL && options->look.time_ns == 0)
         see(&looking);
@@ -312,6 +314,7 @@ void chaos_run(const struct chaos_options *options, struct chaos_result *result)
         .held = !cluster->failed,
         .failure = cluster->failure,
         .faults = plan.count,
+        .known_dispute = cluster->checks.known_disputes != 0,
         .events = cluster_event_count(cluster),
         .virtual_ns = cluster_now_ns(cluster),
         .operations = options->guest != NULL ? told : cluster->checks.oracle.ledger.count,
