@@ -89,6 +89,13 @@ static bool may_know_more(const struct raft *raft)
     return raft->configuration.incarnation == 0;
 }
 
+/* Whether the member is excluded only because it has not reported its newest readmission yet. */
+static bool awaits_readmission(const struct member *member, const struct known_peer *met)
+{
+    return (met->distrust == DISTRUST_TOLD || met->distrust == DISTRUST_READMITTED) &&
+           member->readmission.entry.index > met->shown.readmitted;
+}
+
 /* A server that restarts before it reaches its readmission needs a new one, which follows all that
  * the earlier start may have promised. Returns the entry's index; 0: nobody needs one. */
 static u64 renew_readmission(struct raft *raft, struct leadership *leadership)
@@ -97,9 +104,7 @@ static u64 renew_readmission(struct raft *raft, struct leadership *leadership)
         const struct member *member = &raft->configuration.members[p];
         const struct known_peer *met = trust_known_peer(raft, member->id);
         u64 index;
-        if (met != NULL &&
-            (met->distrust == DISTRUST_TOLD || met->distrust == DISTRUST_READMITTED) &&
-            member->readmission.entry.index > met->shown.readmitted &&
+        if (met != NULL && awaits_readmission(member, met) &&
             member->readmission.start_count < met->shown.start_count &&
             identities_readmit(raft, leadership, member->id, &index) == TRANSFER_BEGUN)
             return index;
@@ -194,7 +199,8 @@ static enum transfer_result judge(const struct raft *raft, const struct leadersh
         return READMIT_NOT_MET;
     if (met->distrust == DISTRUST_NONE)
         return READMIT_RECOGNISED;
-    if (met->distrust == DISTRUST_READMITTED && trust_readmission_names(member, &met->shown))
+    /* A second entry would revoke the vote that the first may have restored by now. */
+    if (awaits_readmission(member, met) && trust_readmission_names(member, &met->shown))
         return READMIT_AGAIN;
     /* A copy goes on from where it was made. Only a start behind all that were seen tells the two
      * apart. */
