@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "server/rules/trust.h"
 #include "tools/raftsim/checks/checks_see.h"
 
 enum { RETRY_MS = 50 };
@@ -22,7 +23,8 @@ static bool has_corrupt_state(const struct cluster *cluster, const struct sim_se
 }
 
 /* Whether a configuration that may be in force names another directory for this server, or a
- * readmission that the server has yet to complete. */
+ * readmission that it has yet to complete. Only a substitute justifies a readmission of a running
+ * server that has lost nothing. */
 static bool is_excluded_by_log(const struct cluster *cluster, const struct sim_server *server)
 {
     if (server->server == NULL)
@@ -34,9 +36,11 @@ static bool is_excluded_by_log(const struct cluster *cluster, const struct sim_s
             holder->raft.configuration.index < cluster->members.index)
             continue;
         const struct member *member = configuration_member(&holder->raft.configuration, server->id);
-        if (member != NULL && member->directory_id != 0 &&
-            (member->directory_id != own->directory_id ||
-             member->readmission.entry.index > own->readmitted))
+        if (member == NULL || member->directory_id == 0)
+            continue;
+        bool needless = server->strays == 0 && trust_readmission_names(member, own);
+        if (member->directory_id != own->directory_id ||
+            (member->readmission.entry.index > own->readmitted && !needless))
             return true;
     }
     return false;

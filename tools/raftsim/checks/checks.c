@@ -493,6 +493,8 @@ void checks_sent(struct cluster *cluster, struct sim_server *server, const struc
     if (server->stray)
         return;
     causes_sent(server, message);
+    if (message->kind == MESSAGE_FORWARD)
+        healthy_forwarded(cluster, server->id, &message->as.forward_request);
     checks_note_saved(server, judged);
     speaks_only_what_is_saved(cluster, server, judged, message);
     judged->promised_term = u64_max(judged->promised_term, message->term);

@@ -224,21 +224,19 @@ void checks_readmission(struct cluster *cluster, const struct sim_server *server
     judged->told = false;
     if (!judged->lost)
         return;
-    bool holds = index <= raft->commit_index && index <= raft->log.last_index;
-    u64 term = index >= raft->log.base.index && holds ? log_term_at(&raft->log, index) : 0;
-    /* A crash just after saving it can cost the commit index, and the entry if it was not synced.
-     * That is safe, because a quorum without this server has the entry. */
-    if (judged->recovering && index > cluster->checks.base &&
-        index <= cluster->checks.committed_count) {
-        holds = true;
-        term = checks_committed(&cluster->checks, index)->term;
-    }
+    /* A crash just after saving the readmission costs the commit index, but never the entry. */
+    u64 committed = judged->recovering ? cluster->checks.committed_count : raft->commit_index;
+    bool holds =
+        index <= committed && index <= u64_max(raft->log.durable_index, raft->acked_through.index);
+    bool in_log = index >= raft->log.base.index && index <= raft->log.last_index;
+    u64 term = in_log ? log_term_at(&raft->log, index) : 0;
     if (!holds || raft->current_term < term ||
         (raft->current_term == term && raft->voted_for == SERVER_NONE))
         cluster_fail(cluster, "readmission is earned", cluster_set_of(server->id),
-                     "server %u considers itself readmitted by entry " U64
-                     ", but has neither committed that entry nor used its vote in that term",
-                     server->id, index);
+                     "server %u considers itself readmitted by entry " U64 ", but %s", server->id,
+                     index,
+                     holds ? "has not used its vote in that term"
+                           : "that entry is not both committed and on its disk");
     judged->lost = false;
     sim_free(judged->kept_terms);
     judged->kept_terms = NULL;

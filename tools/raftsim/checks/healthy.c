@@ -32,13 +32,18 @@ static bool awaits_retry(const struct server *server)
                               server->disk_space.budget.log_bytes != 0);
 }
 
-static bool any_awaits_retry(const struct cluster *cluster)
+/* Returns whether any member may lack disk space. */
+static bool note_shortages(struct cluster *cluster)
 {
+    bool any = false;
     for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1) {
-        if (awaits_retry(cluster->servers[cluster_set_first(rest)].server))
-            return true;
+        server_id id = cluster_set_first(rest);
+        if (awaits_retry(cluster->servers[id].server)) {
+            cluster->checks.healthy.history[id].shortage_ns = cluster->world.now_ns;
+            any = true;
+        }
     }
-    return false;
+    return any;
 }
 
 static bool will_run_out(const struct sim_server *server)
@@ -124,9 +129,7 @@ static void admit(struct cluster *cluster, struct healthy *healthy)
 {
     u64 now_ns = cluster->world.now_ns;
     u64 grace_ns = cluster->config.election_timeout.max_ns + wait_limit_ns(cluster);
-    bool may_lack_space = any_awaits_retry(cluster);
-    if (may_lack_space)
-        healthy->shortage_ns = now_ns;
+    bool may_lack_space = note_shortages(cluster);
     if (healthy->since_ns == 0 &&
         (may_lack_space || is_bulk_loading(cluster) || is_transferring(cluster)))
         healthy_disturb(cluster);
@@ -205,18 +208,38 @@ static bool may_be_dropped(struct cluster *cluster, const struct ledger_operatio
                    cluster_link(cluster, leader, operation->server)->forward_dropped_ns);
 }
 
-/* A new leader that rejects a resent write for lack of space cannot know whether an earlier leader
- * appended it. The follower waits for its log to tell, until `forward-timeout`. */
-static bool is_left_open(const struct cluster *cluster, const struct client_connection *connection,
-                         const struct ledger_operation *operation)
+void healthy_forwarded(struct cluster *cluster, server_id id, const struct forward_request *request)
 {
-    const struct server *server = cluster->servers[operation->server].server;
-    if (server == NULL || operation->execution != 0 ||
-        operation->invoked_ns > cluster->checks.healthy.shortage_ns)
+    struct healthy_history *history = &cluster->checks.healthy.history[id];
+    if (request->first_write == 0)
+        return;
+    if (request->start != history->start)
+        history->next_write = 0;
+    if (request->first_write < history->next_write)
+        history->resent_ns = cluster->world.now_ns;
+    history->start = request->start;
+    history->next_write = u64_max(history->next_write, request->first_write + request->count);
+}
+
+/* A leader that rejects a resent write for lack of space cannot know whether it was appended
+ * before. The follower waits for its log to tell, until `forward-timeout`. */
+static bool is_left_open(const struct cluster *cluster, const struct client_call *call)
+{
+    const struct checks *checks = &cluster->checks;
+    const struct ledger_operation *operation = &checks->oracle.ledger.operations[call->operation];
+    const struct server *server = cluster->servers[call->to].server;
+    server_id leader = cluster_leader(cluster);
+    if (server == NULL || leader == SERVER_NONE || !operation->writes || operation->execution != 0)
+        return false;
+    u64 resent_ns =
+        u64_max(checks->healthy.history[call->to].resent_ns, checks->servers[leader].led_since_ns);
+    if (operation->invoked_ns > u64_min(resent_ns, checks->healthy.history[leader].shortage_ns) ||
+        cluster->world.now_ns >
+            covered_since_ns(&checks->healthy, call->to) + server->options.forward_timeout_ns)
         return false;
     for (const struct command *open = server->forwarding.open.first; open != NULL;
          open = open->next) {
-        if (open->owner == connection->owner)
+        if (open->owner == call->client->connections[call->to].owner && open->slot == call->serial)
             return true;
     }
     return false;
@@ -235,7 +258,7 @@ static void check_waits(struct cluster *cluster, server_id id, u64 since_ns)
         const struct ledger_operation *operation = &ledger->operations[oldest->operation];
         u64 waited_ns = now_ns - u64_max(operation->invoked_ns, connection->advanced_ns);
         if (waited_ns > wait_limit_ns(cluster) && !may_be_dropped(cluster, operation) &&
-            !is_left_open(cluster, connection, operation))
+            !is_left_open(cluster, oldest))
             cluster_fail(cluster, "no long wait while healthy", 0,
                          "a %s of client %s has waited " U64
                          " ms at server %u; the cluster has been healthy for " U64 " ms",

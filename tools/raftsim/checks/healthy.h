@@ -18,17 +18,25 @@ struct healthy {
     bool enabled;     /* by chaos; scenarios state their own expectations */
     bool pinned;      /* nothing ends the period */
     u64 disturbed_ns; /* the latest fault or admin request */
-    u64 shortage_ns;  /* when a server last may have lacked disk space */
     u64 since_ns;     /* start of the current period; 0: none */
     struct healthy_member {
         u64 serving_ns;   /* since when; 0: it is not */
         u64 target_index; /* it has caught up if it applies this in time; 0: not chosen yet */
         u64 target_ns;    /* when that was chosen */
     } members[CLUSTER_SERVERS_MAX + 1];
+    struct healthy_history { /* outlasts periods */
+        u64 shortage_ns;     /* when the server last may have lacked disk space */
+        u64 start;           /* in which it last forwarded writes */
+        u64 next_write;      /* the first sequence number that it has not forwarded in that start */
+        u64 resent_ns;       /* when it last forwarded a write again */
+    } history[CLUSTER_SERVERS_MAX + 1];
 };
 
 /* A fault begins or ends, or an admin request arrives. */
 void healthy_disturb(struct cluster *cluster);
+/* The server forwards commands to its leader. */
+void healthy_forwarded(struct cluster *cluster, server_id id,
+                       const struct forward_request *request);
 /* Called periodically: begins a period, or checks waiting times within one. */
 void healthy_tick(struct cluster *cluster);
 /* Whether a period has begun, and every member is serving. */

@@ -76,15 +76,41 @@ static bool keep_waiting(struct cluster *cluster, u64 deadline_ns)
 
 /* Broken connections make followers resend their writes, which can leave the leader with megabytes
  * of duplicates. A follower that has to wait for each tiny segment is retried at heartbeats. */
-static u64 backlog_ns(const struct cluster *cluster)
+struct backlog {
+    u64 allowance_ns; /* for replicating the largest backlog seen */
+    u64 last_index;   /* of that backlog */
+    u64 held;         /* entries up to there, summed over the members */
+    u64 advanced_ns;  /* when that last rose */
+};
+
+static void measure_backlog(const struct cluster *cluster, struct backlog *backlog)
 {
     enum { HEARTBEATS_PER_SEGMENT = 4 };
     server_id id = cluster_leader(cluster);
     const struct server *leader = id != SERVER_NONE ? cluster->servers[id].server : NULL;
     if (leader == NULL || leader->lead == NULL)
-        return 0;
+        return;
     u64 segments = leader->lead->leadership.uncommitted_bytes / leader->options.segment_bytes;
-    return segments * HEARTBEATS_PER_SEGMENT * leader->options.heartbeat_ns;
+    u64 allowance_ns = segments * HEARTBEATS_PER_SEGMENT * leader->options.heartbeat_ns;
+    if (allowance_ns > backlog->allowance_ns) {
+        backlog->allowance_ns = allowance_ns;
+        backlog->last_index = leader->raft.log.last_index;
+    }
+    u64 held = 0;
+    for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1)
+        held += u64_min(cluster_last_index(cluster, cluster_set_first(rest)), backlog->last_index);
+    if (held > backlog->held) {
+        backlog->held = held;
+        backlog->advanced_ns = cluster->world.now_ns;
+    }
+}
+
+/* A backlog extends the deadline only while members keep receiving it. */
+static u64 extend_deadline(const struct cluster *cluster, struct backlog *backlog, u64 deadline_ns)
+{
+    measure_backlog(cluster, backlog);
+    return u64_max(deadline_ns, u64_min(deadline_ns + backlog->allowance_ns,
+                                        backlog->advanced_ns + checks_progress_bound_ns(cluster)));
 }
 
 static void change_vote(struct cluster *cluster, server_id id, bool votes)
@@ -150,13 +176,12 @@ void healthy_probe(struct cluster *cluster, u64 load_per_second)
 {
     struct healthy *healthy = &cluster->checks.healthy;
     u64 deadline_ns = cluster->world.now_ns + checks_time_to_settle_ns(cluster);
-    u64 longest_backlog_ns = 0;
+    struct backlog backlog = {0};
     /* A server that lost its disk cannot be promoted, and the others' votes may all be needed. */
     while (!healthy_is_complete(cluster) || has_open_order(cluster) ||
            (cluster_lost(cluster) == 0 && settled_configuration(cluster) == NULL)) {
         reinitialise_refused(cluster);
-        longest_backlog_ns = u64_max(longest_backlog_ns, backlog_ns(cluster));
-        if (keep_waiting(cluster, deadline_ns + longest_backlog_ns))
+        if (keep_waiting(cluster, extend_deadline(cluster, &backlog, deadline_ns)))
             continue;
         if (!healthy_is_complete(cluster))
             cluster_fail(cluster, "progress", 0,
