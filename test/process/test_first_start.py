@@ -103,6 +103,26 @@ class FirstStart(Case):
                 self.assertEqual(client.mget("key", "later"), ["saved", "kept"])
             cluster.end_all()
 
+    def test_restores_of_different_backups_do_not_yield(self):
+        """Servers 1 and 2 meet before either has a leader, when the older restore of one backup would yield."""
+        old = self.cluster(count=1, name="old", settings=SMALL).start()
+        backups = [os.path.join(self.directory, value + ".snap") for value in ("first", "second")]
+        for value, path in zip(("first", "second"), backups):
+            old[1].client().set("key", value)
+            self.assertEqual(run(RAFTCTL, "backup", path, "-c", old.config)[0], 0)
+        old.end_all()
+        cluster = self.cluster(settings=SMALL)
+        for server, path in zip(cluster.servers, backups + backups[:1]):
+            self.create(server, "--restore", path)
+        for server in cluster.servers[:2]:
+            server.start()
+        for server in cluster.servers[:2]:
+            wait_until("it refuses the other", lambda: "two clusters share this name" in server.log())
+        cluster[3].start()
+        with cluster.wait_for_leader([cluster[1], cluster[3]]).client() as client:
+            self.assertEqual(client.get("key"), "first")
+        self.assertNotEqual(cluster[2].info()["raft_incarnation"], cluster[1].info()["raft_incarnation"])
+
     def test_a_second_restore_does_not_yield_to_the_first(self):
         backup = self.backup()
         cluster = self.cluster(settings=SMALL)

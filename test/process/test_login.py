@@ -169,6 +169,19 @@ class Rules(Logins):
         self.assertIn("!" + "*" * 96, records)
         self.assertNotRegex(records, "[0-9a-f]{32}")
 
+    def test_every_channel_of_a_subscription_is_checked(self):
+        server = self.start(1)[1]
+        self.ok("ACL SETUSER app on >pw resetchannels &a &b +@read")
+        for command, publish in ("SUBSCRIBE", "PUBLISH"), ("PSUBSCRIBE", "PUBLISH"), ("SSUBSCRIBE", "SPUBLISH"):
+            app = Wire(self, server, "app", "pw")
+            for channels in "secret a b", "a secret b", "a b secret", "+switch-master secret":
+                self.assertRegex(str(app(command + " " + channels)), "^-NOPERM .* channels", (command, channels))
+            self.assertEqual([self.admin(publish, channel, "text") for channel in ("a", "b", "secret")], [0, 0, 0])
+            self.assertEqual(app(command + " a b"), [command.lower(), "a", 1])
+            self.assertEqual(app.read(), [command.lower(), "b", 2])
+            self.assertEqual(app(command.replace("SUB", "UNSUB") + " a b")[2], 1)
+            self.assertEqual(app.read()[2], 0)
+
     def test_only_administrators_publish_sentinel_events(self):
         server = self.start(1)[1]
         self.ok("ACL SETUSER app on >pw ~app:* &* +@read +@write")

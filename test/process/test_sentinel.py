@@ -90,6 +90,27 @@ class Protocol(Case):
         frozen.signal(signal.SIGSTOP)
         wait_until("it is marked", lambda: failed_ports(cluster.wait_for_leader(others)) == [frozen.port])
 
+    @pytest.mark.skipif(SLOW > 1, reason="a sanitizer must be loaded before the faulty disk")
+    def test_a_stalled_leader_does_not_name_itself(self):
+        """A sole voter stays the leader, so only the stall can mark it."""
+        cluster = self.cluster(1, CALM)
+        cluster.init()
+        server = cluster[1]
+        server.start_on_faulty_disk()
+        self.addCleanup(server.disk.order)
+        client = cluster.wait_for_leader().client(patient=False)
+        self.assertTrue(server.client().set("key", "old"))
+        self.assertEqual(client.sentinel_get_master_addr_by_name("test"), (HOST, server.port))
+        server.disk.order(stalled=1)
+        with server.raw() as writer:
+            writer.sendall(b"SET key new\r\n")
+            wait_until("the stall is reported", lambda: server.info().get("raft_stalled_ms"))
+            self.assertIsNone(client.sentinel_get_master_addr_by_name("test"))
+            self.assertTrue(client.sentinel_masters()["test"]["is_sdown"])
+            server.disk.order()
+            wait_until("it names itself again", lambda: (
+                server.client().sentinel_get_master_addr_by_name("test") == (HOST, server.port)))
+
     def test_clients_are_unaffected_until_sentinel_is_used(self):
         cluster = self.cluster(3, SHORT_WAITS)
         old = start(cluster)

@@ -160,6 +160,25 @@ START_TEST(watch__ignores_a_script_that_is_undone)
 }
 END_TEST
 
+START_TEST(watch__ignores_a_flush_that_is_undone)
+{
+    static const char *const scripts[] = {"redis.call('flushall') while true do end",
+                                          "redis.call('flushdb') while true do end"};
+    for (u32 i = 0; i < 2 * ARRAY_LENGTH(scripts); i++) {
+        bool flushed_before = i >= ARRAY_LENGTH(scripts);
+        begin(FEATURE_LIBRARIES);
+        watch("job");
+        if (flushed_before)
+            change("set job 1; flushall");
+        change("set other 1");
+        ck_assert_ptr_nonnull(strstr(eval(scripts[i % ARRAY_LENGTH(scripts)]), "script-max-steps"));
+        ck_assert_uint_eq(kv_key_count(store), 1);
+        expect_abort(flushed_before);
+        end();
+    }
+}
+END_TEST
+
 START_TEST(search__of_many_keys_stops_scanning)
 {
     static struct kv_removals removals;

@@ -257,6 +257,32 @@ START_TEST(insert__into_a_shared_tree_copies_one_path)
 }
 END_TEST
 
+/* Removals at the front leave inner nodes with one child, which the copy passes as its root sinks.
+ */
+START_TEST(remove__lowering_the_root_keeps_shared_nodes)
+{
+    enum { COUNT = 5000 };
+    struct kv_tree tree = {NULL, KV_BY_POSITION, &forest};
+    const struct kv_entry expected = {.value = {pool, 200}};
+    rng_init(&rng, 1);
+    for (u64 i = 0; i < COUNT; i++) /* at random, so that some nodes are too full for a merge */
+        kv_tree_insert(&tree, below(i + 1), &expected);
+    for (u64 first = 0; first + 1 < COUNT; first++) {
+        struct kv_tree copy = tree;
+        kv_tree_hold(&copy);
+        kv_tree_remove(&copy, 1, COUNT - first - 1);
+        kv_tree_replace(&copy, 0, &(struct kv_entry){.value = {(const u8 *)"changed", 7}});
+        kv_tree_release(&copy);
+        (void)kv_forest_free(&forest, UINT32_MAX);
+        const struct kv_entry found = kv_tree_at(&tree, 0);
+        REQUIRE(kv_tree_count(&tree) == COUNT - first && same(&found, &expected));
+        kv_tree_remove(&tree, 0, 1);
+    }
+    kv_tree_release(&tree);
+    (void)kv_forest_free(&forest, UINT32_MAX);
+}
+END_TEST
+
 START_TEST(free__large_entries_are_freed_a_few_at_a_time)
 {
     struct kv_tree tree = {NULL, KV_BY_POSITION, &forest};
