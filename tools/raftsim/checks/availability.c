@@ -101,10 +101,11 @@ static bool needs_snapshot(const struct cluster *cluster, server_id id, const st
     return cluster_log_term(cluster, id, leaders->base.index) != leaders->base.term;
 }
 
-static bool is_blocked_by_dispute(const struct cluster *cluster, cluster_set majority)
+bool availability_is_disputed(const struct cluster *cluster)
 {
     server_id id = cluster_leader(cluster);
-    if (id == SERVER_NONE)
+    cluster_set majority = availability_majority(cluster);
+    if (id == SERVER_NONE || majority == 0)
         return false;
     const struct raft *leader = &cluster->servers[id].server->raft;
     if (leader->divergence.own.verdict != DIGEST_DISPUTED)
@@ -202,7 +203,7 @@ enum availability availability_check(struct cluster *cluster)
         u64 now_ns = cluster->world.now_ns;
         if (cluster->failed || availability_majority(cluster) != majority)
             continue;
-        if (!is_blocked_by_dispute(cluster, majority))
+        if (!availability_is_disputed(cluster))
             unblocked_ns = now_ns;
         if (now_ns > unblocked_ns + checks_progress_bound_ns(cluster)) {
             cluster->checks.known_disputes++;

@@ -24,6 +24,9 @@ cluster_set availability_intact(const struct cluster *cluster);
  * be in force; 0 if there are none. */
 cluster_set availability_majority(const struct cluster *cluster);
 
+/* Whether AVAILABILITY_KNOWN_DISPUTE describes the cluster now. */
+bool availability_is_disputed(const struct cluster *cluster);
+
 /* Requires a write and a read to succeed on each voter of that majority, or on one of them if the
  * leader is not among them. Retries until the time to settle is over, and then fails the run with
  * "an intact majority serves". Lets time pass and adds log entries, unless there is no majority. */

@@ -3,6 +3,7 @@
  * stands below it. What the judge sees, and how it keeps it, is in checks_see.c. */
 #include "server/rules/lineage.h"
 #include "server/storage/inside.h"
+#include "tools/raftsim/checks/availability.h"
 #include "tools/raftsim/checks/checks_see.h"
 #include "tools/raftsim/faults/diverge.h"
 
@@ -569,11 +570,15 @@ static void progress(struct cluster *cluster)
     }
     u64 since = u64_max(checks->well_since_ns, checks->progress_ns);
     u64 bound = checks_progress_bound_ns(cluster);
-    if (now > since + bound)
+    if (now > since + bound && availability_is_disputed(cluster)) {
+        checks->known_disputes++;
+        checks->progress_ns = now;
+    } else if (now > since + bound) {
         cluster_fail(cluster, "progress", 0,
                      "a quorum has been healthy and connected for " U64
                      " ms, and there is no leader with an entry of its term committed",
                      (now - since) / NS_PER_MS);
+    }
 }
 
 void checks_time(struct cluster *cluster)

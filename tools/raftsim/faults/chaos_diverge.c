@@ -1,4 +1,6 @@
 /* chaos_diverge.c - corrupts one voter's state in whatever cluster the faults have left behind. */
+#include <string.h>
+
 #include "server/rules/membership.h"
 #include "tools/raftsim/checks/availability.h"
 #include "tools/raftsim/faults/chaos_fault.h"
@@ -161,10 +163,32 @@ static void disturb_repair(struct cluster *cluster, server_id id)
         cluster_restart(cluster, id);
 }
 
-/* The faulty host fails permanently during the dispute. The other voters are an intact majority. */
-static void lose_host(struct cluster *cluster, server_id id)
+/* Compacts the logs beyond what the killed voters have. A leader keeps entries for a silent
+ * follower for ten election timeouts. */
+static void compact_past(struct cluster *cluster, cluster_set killed)
+{
+    enum { VALUE_BYTES = 3500, WRITES = 48 }; /* more than the largest segment */
+    char value[VALUE_BYTES + 1] = "";
+    memset(value, 'x', VALUE_BYTES);
+    struct client *client = cluster_client(cluster, "filler");
+    client->unrecorded = true;
+    client_pipeline(client, 8);
+    for (u32 i = 0; i < WRITES; i++)
+        client_send(client,
+                    &(struct client_request){.op = CLIENT_SET, .key = "filler", .value = value});
+    client_send(client, &(struct client_request){.op = CLIENT_DEL, .key = "filler"});
+    cluster_client_wait(cluster, client);
+    cluster_run(cluster, 10 * cluster->config.election_timeout.max_ns);
+    chaos_each(cluster, cluster_voters(cluster) & ~killed, cluster_take_snapshot);
+    cluster_run(cluster, NS_PER_S);
+}
+
+/* The faulty host fails permanently during the dispute. Once the killed voters are back, the others
+ * are an intact majority, in which some may need a snapshot. */
+static void lose_host(struct cluster *cluster, server_id id, cluster_set killed)
 {
     cluster_kill(cluster, id);
+    chaos_each(cluster, killed, cluster_restart);
     cluster_timers(cluster, true);
     if (availability_check(cluster) != AVAILABILITY_FAILED)
         (void)bounded_commands_await(cluster);
@@ -182,6 +206,8 @@ void chaos_diverge(struct cluster *cluster)
     cluster_set killed = rng_chance(rng, 1, 3) ? kill_minority(cluster, id) : 0;
     if (killed == 0 && !write_everywhere(cluster))
         return;
+    if (killed != 0 && rng_chance(rng, 1, 2))
+        compact_past(cluster, killed);
     u64 digest = cluster_digest(cluster, id);
     u64 installs = installs_of(cluster, id);
     /* The checks of a new leader would report the extra key. */
@@ -192,11 +218,11 @@ void chaos_diverge(struct cluster *cluster)
     if (killed != 0) {
         chaos_await(cluster, id, is_disputed, property, "in dispute without a majority");
         admin_send_repair(&cluster->servers[id]);
-        chaos_each(cluster, killed, cluster_restart);
-        if (rng_chance(rng, 1, 3)) {
-            lose_host(cluster, id);
+        if (rng_chance(rng, 1, 2)) {
+            lose_host(cluster, id, killed);
             return;
         }
+        chaos_each(cluster, killed, cluster_restart);
     } else {
         demand_timely_report(cluster, id);
     }
