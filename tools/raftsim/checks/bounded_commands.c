@@ -3,8 +3,6 @@
 
 #include "tools/raftsim/checks/checks_see.h"
 
-enum { POLL_MS = 25 };
-
 static bool can_reply(const struct sim_server *server)
 {
     const struct disk *disk = &server->disk;
@@ -70,30 +68,9 @@ void bounded_commands_tick(struct cluster *cluster)
         check_server(cluster, &cluster->servers[id]);
 }
 
-/* Whether a client is waiting for a command that it sent by then. */
-static bool is_in_flight(const struct cluster *cluster, u64 time_ns)
+bool bounded_commands_owes(const struct cluster *cluster, server_id id, u64 submitted_ns)
 {
-    for (const struct client *client = cluster->clients; client != NULL; client = client->next) {
-        if (client->flights != NULL && client->flights->sent_ns <= time_ns)
-            return true;
-    }
-    return false;
-}
-
-bool bounded_commands_await(struct cluster *cluster)
-{
-    u64 began_ns = cluster->world.now_ns;
-    while (!cluster->failed && is_in_flight(cluster, began_ns))
-        cluster_run(cluster, POLL_MS * NS_PER_MS);
-    for (server_id id = 1; id <= cluster->count; id++) {
-        const struct sim_server *server = &cluster->servers[id];
-        u64 until_ns = local_now_ns(server);
-        while (!cluster->failed && can_reply(server)) {
-            const struct client_call *call = oldest_call(server);
-            if (call == NULL || call->submitted_ns > until_ns)
-                break;
-            cluster_run(cluster, POLL_MS * NS_PER_MS);
-        }
-    }
-    return !cluster->failed;
+    const struct sim_server *server = &cluster->servers[id];
+    const struct client_call *call = oldest_call(server);
+    return can_reply(server) && call != NULL && call->submitted_ns <= submitted_ns;
 }

@@ -19,6 +19,10 @@ struct bounded_commands {
 /* Called periodically. Fails the run with "commands end in bounded time" if one is overdue. */
 void bounded_commands_tick(struct cluster *cluster);
 
+/* Whether the server can reply, and has yet to for a command submitted by that time of its clock.
+ */
+bool bounded_commands_owes(const struct cluster *cluster, server_id id, u64 submitted_ns);
+
 /* Lets time pass until the commands sent so far have their replies, except on servers that cannot
  * reply now. Returns false if the run has failed. */
 bool bounded_commands_await(struct cluster *cluster);
