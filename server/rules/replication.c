@@ -404,7 +404,9 @@ static void conflicted(struct raft *raft, struct progress *progress,
      * its disk has lost says so: it no longer counts as holding that, and gets it again. */
     if (answer->repairing)
         progress->match_index = u64_min(progress->match_index, conflict.index - 1);
-    else if (progress->mode == PROGRESS_PROBE && progress->next_index == progress->match_index + 1)
+    else if (progress->mode == PROGRESS_PROBE &&
+             progress->next_index == progress->match_index + 1 &&
+             answer->committed.index < progress->match_index) /* else it refused a later entry */
         progress->lost_acked = true;
     next = u64_min(next, progress->next_index - 1);
     enter_probe(raft, progress, u64_max(next, progress->match_index + 1));

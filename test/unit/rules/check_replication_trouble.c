@@ -73,6 +73,23 @@ END_TEST
 
 /* ---- data that were set back ---- */
 
+/* A malformed entry can contradict one that the follower has committed. */
+START_TEST(set_back__not_if_it_has_committed_what_it_acknowledged)
+{
+    lead(3, "1 1 1", 2);
+    catch_up(2);
+    replicate_connected(&raft, peer(2));
+    struct message probe = sent_to(2, T_BEGIN);
+    struct message reply = reply_to(&probe, APPEND_REFUSED_CONFLICT);
+    reply.as.append_reply.committed = log_last(&raft.log);
+    reply.as.append_reply.conflict = (struct entry_id){0, raft.log.last_index + 1};
+    replicate_reply(&raft, peer(2), &reply, T_BEGIN);
+    ck_assert(!peer(2)->lost_acked);
+    ck_assert_uint_eq(peer(2)->match_index, 4);
+    release();
+}
+END_TEST
+
 START_TEST(set_back__lacks_what_it_acknowledged)
 {
     lead(3, "1 1 1", 2);
