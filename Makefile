@@ -367,7 +367,7 @@ bench-embedded: $(B)/embedded $(B)/embedded_raft ## compare libmailraft's write 
 bench: all bound ## fail on a slowdown relative to the baseline and Redis (two minutes; tools/setup bench)
 	tools/raftbench --build $(B) --only quick --seconds 0.5
 .PHONY: bench-disks
-bench-disks: all bound ## check the targets for slow and stopped disks, against release 0.1.0 (five minutes)
+bench-disks: all bound ## check the targets for slow and stopped disks, against release 63c6b6f (five minutes)
 	@test/build-release --optimised $(firstword $(RELEASE)) build/previous/$(firstword $(RELEASE))-optimised
 	tools/raftbench --build $(B) --only disk-targets --rounds 10 \
 	    --versus build/previous/$(firstword $(RELEASE))-optimised/build/release
