@@ -46,6 +46,14 @@ bool address_is_loopback(const char *address)
            (inet_pton(AF_INET6, host, &v6) == 1 && IN6_IS_ADDR_LOOPBACK(&v6));
 }
 
+bool address_is_ip(const char *address)
+{
+    char host[HOST_SIZE];
+    struct in6_addr bytes;
+    host_of(address, host);
+    return inet_pton(AF_INET, host, &bytes) == 1 || inet_pton(AF_INET6, host, &bytes) == 1;
+}
+
 bool address_is_wildcard(const char *address)
 {
     char host[HOST_SIZE];

@@ -12,6 +12,9 @@ bool address_is_valid(const char *address);
 /* Whether the host is "localhost" or a loopback address. */
 bool address_is_loopback(const char *address);
 
+/* Whether the host is an IPv4 or IPv6 address rather than a name. */
+bool address_is_ip(const char *address);
+
 /* Whether the host is 0.0.0.0 or ::, in any spelling: good for binding, useless to others. */
 bool address_is_wildcard(const char *address);
 

@@ -249,6 +249,7 @@ static enum error_code open_peers(struct mailraft *server, struct error *error)
                              ? making_seed_crc(options.configuration)
                              : metadata->seed_crc;
     hello_show(identity, &server->server->raft.trust.own);
+    options.origin = server->server->raft.trust.own.origin;
     options.newest = &server->server->raft.configuration;
     options.listen_address = server->bind.peer_address;
     options.transport = server->options.transport;

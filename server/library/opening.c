@@ -270,8 +270,8 @@ enum error_code opening_check(struct mailraft *server, struct error *error)
     const char *cluster_id = server->settings.values.cluster_id;
     if (strcmp(found->cluster_id, cluster_id) != 0)
         return error_set(error, ERROR_MISMATCH,
-                         "%s belongs to cluster %s, but %s specifies %s: use the correct "
-                         "directory, or create one with --init",
+                         "%s belongs to cluster %s, but %s specifies %s: correct cluster-id or "
+                         "the path of the data directory",
                          name_data(server), found->cluster_id, name_config(server), cluster_id);
     compare_members(server);
     compare_users(server);

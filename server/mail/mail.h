@@ -32,7 +32,7 @@ enum mail_kind {
     MAIL_COMMANDS = 32, /* from the client port: `commands` */
     MAIL_MET,           /* a peer has connected, and shown who it is: `met`. Comes before all
                            messages of that connection */
-    MAIL_JOIN,          /* a peer that shares no cluster with this server was met: `joining` */
+    MAIL_JOIN,          /* a handshake may change this server's origin: `joining` */
     MAIL_CONNECTED,     /* our connection to `peer` is new: what was on its way may be lost */
     MAIL_ROOM,          /* the way to `peer`, which was full, has room for answers again
                            (transport_ops.room) */

@@ -18,12 +18,16 @@ _Static_assert((int)mailraft_Kind_KIND_PRE_VOTE == (int)MESSAGE_PRE_VOTE &&
                    (int)_mailraft_Kind_MAX + 1 == (int)MESSAGE_KIND_END,
                "the kinds of raft.proto are those of message.h");
 /* The three versions and the feature level take one byte each, where nanopb allows for five. */
-enum { HELLO_SLACK = 4 * 4 };
+enum { HELLO_SLACK = 4 * 4, HELLO_LIMITS_SIZE = 4 * 12 };
+/* nanopb allows a tag for each address, but writes them packed. */
+enum { HELLO_BYTES = mailraft_Hello_size - HELLO_SLACK - (2 * ADDRESS_LIST_MAX - 3) };
 _Static_assert(mailraft_Message_size + PAYLOAD_MARK_MAX <= FRAME_HEADER_MAX &&
-                   mailraft_Hello_size - (int)ADDRESS_SIZE - 2 - HELLO_SLACK <= FRAME_HEADER_MAX,
-               "the head of every message fits into a frame_head; who refuses says no address");
+                   HELLO_BYTES - (int)HELLO_REFUSAL_SIZE - 2 <= FRAME_HEADER_MAX &&
+                   HELLO_BYTES - (int)ADDRESS_SIZE - 2 - HELLO_LIMITS_SIZE <= FRAME_HEADER_MAX,
+               "every head fits into a frame_head; a refusal has neither address nor limits");
 _Static_assert(sizeof(((mailraft_Hello *)0)->cluster_id) == CLUSTER_ID_SIZE &&
                    sizeof(((mailraft_Hello *)0)->address) == ADDRESS_SIZE &&
+                   sizeof(((mailraft_Hello *)0)->addresses) == ADDRESS_LIST_MAX * sizeof(u32) &&
                    sizeof(((mailraft_Hello *)0)->refusal) == HELLO_REFUSAL_SIZE,
                "raft.options has the sizes of codec.h");
 

@@ -138,12 +138,13 @@ struct hello {
     u64 joined_through;
     u32 restore_id; /* as in struct origin */
     u64 provisional_index;
+    struct address_list addresses;
     u64 to_directory_id;        /* what the sender's log names for `to`; 0: nothing */
     char address[ADDRESS_SIZE]; /* where it listens for its peers; "": it does not say,
                                    as in every refusal */
     u32 version_min;            /* range of protocol versions that it speaks */
     u32 version_max;
-    struct member_limits limits;      /* all 0: a server from before they were told */
+    struct member_limits limits;      /* all 0: a refusal, or an older release */
     u8 challenge[CHALLENGE_SIZE];     /* to be answered by a proof (secret.h); all 0: none */
     struct digest proof;              /* the same */
     u32 version;                      /* answer: the highest common one; 0: refused */

@@ -7,7 +7,9 @@
 #include <inttypes.h>
 #include <sys/socket.h>
 
+#include "common/address.h"
 #include "server/peers/secure.h"
+#include "server/rules/bootstrap.h"
 #include "server/rules/trust.h"
 
 bool said_anew(struct said *said, const char *text)
@@ -71,6 +73,8 @@ struct hello handshake_hello(struct peers *peers, server_id to)
 {
     mutex_lock(&peers->lock);
     struct hello hello = peers->identity;
+    const struct address_book book = peers_address_book(peers);
+    hello.addresses = addresses_show(&book, &peers->origin, hello.address, to);
     bool is_member = false;
     for (u32 p = 0; p < peers->kin.count && !is_member; p++) {
         is_member = peers->kin.members[p].id == to;
@@ -93,57 +97,109 @@ static enum kinship kinship_of(struct peers *peers, const struct hello *hello)
     return kinship;
 }
 
-/* The server decides whether to join the peer's cluster or to bootstrap one (rules/bootstrap.h). */
-static void introduce(struct peers *peers, const struct hello *hello)
+/* `dialled` is where this server called the peer; NULL: the peer called. */
+static struct introduction introduction_of(const struct peers *peers, const struct hello *hello,
+                                           const char *dialled)
+{
+    struct introduction from = {.peer = hello->from,
+                                .identity = hello_identity(hello),
+                                .named_directory = hello->to_directory_id,
+                                .same_members = hello->seed_crc == peers->options.identity.seed_crc,
+                                .addresses = hello->addresses};
+    if (from.addresses.count == 0 && hello->address[0] != '\0') /* an older release */
+        from.addresses =
+            (struct address_list){.count = 1, .crcs = {addresses_crc(hello->from, hello->address)}};
+    if (dialled != NULL) {
+        from.dialled_crc = addresses_crc(hello->from, dialled);
+        from.dialled_ip = address_is_ip(dialled);
+    }
+    return from;
+}
+
+/* The server decides what follows from it (replica/founding.h). */
+static void introduce(struct peers *peers, const struct introduction *from)
 {
     struct mail *mail = mail_create(MAIL_JOIN);
-    mail->as.joining =
-        (struct introduction){.peer = hello->from,
-                              .identity = hello_identity(hello),
-                              .named_directory = hello->to_directory_id,
-                              .same_members = hello->seed_crc == peers->options.identity.seed_crc};
+    mail->as.joining = *from;
     /* Nobody waits for room here: it is said again with the next try. */
     if (!mail_try_post(peers->slot, mail))
         mail_destroy(mail);
 }
 
+static bool may_join(struct peers *peers, const struct introduction *from)
+{
+    mutex_lock(&peers->lock);
+    const struct address_book book = peers_address_book(peers);
+    bool may = addresses_allow_join(&book, &peers->origin, from);
+    mutex_unlock(&peers->lock);
+    return may;
+}
+
+/* The peer has accepted this server's call. Posted before MAIL_CONNECTED, and so before any reply
+ * can let the log advance. */
+static void introduce_kin(struct peer *peer, const struct hello *answer)
+{
+    struct peers *peers = peer->peers;
+    struct introduction from = introduction_of(peers, answer, peer->called);
+    from.is_kin = true;
+    mutex_lock(&peers->lock);
+    const struct address_book book = peers_address_book(peers);
+    bool must = addresses_must_relocate(&book, &peers->origin, &from);
+    mutex_unlock(&peers->lock);
+    if (!must)
+        return;
+    struct mail *mail = mail_create(MAIL_JOIN);
+    mail->as.joining = from;
+    (void)mail_post(peers->slot, mail); /* waits for room: this handshake is not repeated */
+}
+
+/* Either side may be the wrong one, so no refusal tells the operator which directory to replace. */
+#define SEE_RUNBOOK "; delete nothing, see \"Two clusters share a name\" in backup-recovery.md"
+
 /* Whether the two may talk to each other. The sentence is read on both sides: "here" is the server
  * that says it; and it must fit into a hello, whatever the cluster is called. */
 static enum error_code compare_clusters(struct peers *peers, const struct hello *hello,
-                                        bool *joining, struct error *error)
+                                        const char *dialled, bool *joining, struct error *error)
 {
     const struct hello own = handshake_hello(peers, hello->from);
+    const struct identity shown = hello_identity(&own);
+    const struct introduction from = introduction_of(peers, hello, dialled);
     enum kinship kinship = kinship_of(peers, hello);
     *joining = kinship == KIN_WE_JOIN || kinship == KIN_IT_JOINS || kinship == KIN_BOTH_BLANK;
     if (kinship == KIN_WE_JOIN || kinship == KIN_BOTH_BLANK || kinship == KIN_OTHER_CLUSTER)
-        introduce(peers, hello);
+        introduce(peers, &from);
     switch (kinship) {
     case KIN:
         return ERROR_NONE;
     case KIN_OTHER_CLUSTER:
-        if (own.restore_id == hello->restore_id && own.provisional_index != 0 &&
-            hello->provisional_index != 0) {
-            *joining = true;
+        *joining = bootstrap_yields(&shown, &from.identity, hello->to_directory_id) ||
+                   bootstrap_yields(&from.identity, &shown, own.to_directory_id);
+        if (*joining)
             return error_set(error, ERROR_MISMATCH,
-                             "both were restored from one backup; the older restore yields");
-        }
+                             "both were restored from one backup; one is about to join the other");
+        return error_set(error, ERROR_MISMATCH,
+                         "two clusters share this name: %016" PRIx64 " here, %016" PRIx64
+                         " there" SEE_RUNBOOK,
+                         own.incarnation, hello->incarnation);
+    case KIN_NOT_MET:
         return error_set(
             error, ERROR_MISMATCH,
-            "two clusters share this name: %016" PRIx64 " here, %016" PRIx64
-            " there; put that server's own directory back, or create a new one with raftd --init",
-            own.incarnation, hello->incarnation);
-    case KIN_NOT_MET:
-        return error_set(error, ERROR_MISMATCH,
-                         "its directory is from an older cluster of this name, not from %016" PRIx64
-                         "; put its own back, or create a new one with raftd --init",
-                         own.incarnation);
+            "its directory is from an older cluster of this name, not from %016" PRIx64 SEE_RUNBOOK,
+            own.incarnation);
     case KIN_WE_JOIN:
+        *joining = may_join(peers, &from);
+        if (!*joining)
+            return error_set(error, ERROR_MISMATCH,
+                             "not joining cluster %016" PRIx64 ": none of its addresses matches a "
+                             "server line here; check DNS, or copy a member's server lines",
+                             hello->incarnation);
         return error_set(error, ERROR_MISMATCH,
                          "this server is still joining cluster %016" PRIx64 ": try again",
                          hello->incarnation);
     case KIN_IT_JOINS:
         return error_set(error, ERROR_MISMATCH,
-                         "the peer must first join cluster %016" PRIx64 ": try again",
+                         "the peer must first join cluster %016" PRIx64
+                         ": try again; if this persists, see its log",
                          own.incarnation);
     case KIN_BOTH_BLANK:
         return error_set(error, ERROR_MISMATCH,
@@ -177,7 +233,7 @@ static enum error_code judge(struct peers *peers, const struct hello *hello, boo
                          own->from, hello->to);
     /* Other members, too, are told apart as other clusters. */
     if (kinship_of(peers, hello) == KIN_OTHER_CLUSTER)
-        return compare_clusters(peers, hello, joining, error);
+        return compare_clusters(peers, hello, NULL, joining, error);
     /* Once there is an incarnation it says who belongs together, and members may change: who is not
      * known here may have been added just now, or removed and not have heard of it (thesis §4.1).
      */
@@ -195,7 +251,7 @@ static enum error_code judge(struct peers *peers, const struct hello *hello, boo
             error, ERROR_MISMATCH,
             "no common protocol version: %d to %d here, %" PRIu32 " to %" PRIu32 " there",
             PROTOCOL_VERSION_MIN, PROTOCOL_VERSION_MAX, hello->version_min, hello->version_max);
-    return compare_clusters(peers, hello, joining, error);
+    return compare_clusters(peers, hello, NULL, joining, error);
 }
 
 struct peer *handshake_judge(struct peers *peers, const struct hello *hello, struct hello *answer,
@@ -232,7 +288,7 @@ enum error_code handshake_judge_answer(struct peer *peer, const struct hello *an
     enum error_code code = ERROR_NONE;
     peer->joining = false;
     if (same_id && answer->from == peer->id)
-        code = compare_clusters(peers, answer, &peer->joining, error);
+        code = compare_clusters(peers, answer, peer->called, &peer->joining, error);
     if (peer->joining || code != ERROR_NONE)
         return code;
     if (answer->version == 0)
@@ -244,5 +300,6 @@ enum error_code handshake_judge_answer(struct peer *peer, const struct hello *an
     if (answer->version < PROTOCOL_VERSION_MIN || answer->version > PROTOCOL_VERSION_MAX)
         return error_set(error, ERROR_MISMATCH, "the peer replied with protocol version %" PRIu32,
                          answer->version);
-    return code;
+    introduce_kin(peer, answer);
+    return ERROR_NONE;
 }

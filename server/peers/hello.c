@@ -58,17 +58,21 @@ void hello_encode(const struct hello *hello, bool answer, struct frame_head *hea
         .version_min = hello->version_min,
         .version_max = hello->version_max,
         .version = hello->version,
-        .command_bytes_max = hello->limits.command_bytes,
-        .key_bytes_max = hello->limits.key_bytes,
-        .value_bytes_max = hello->limits.value_bytes,
-        .frame_bytes_max = hello->limits.frame_bytes,
+        .prefers_lines = hello->addresses.prefers_lines,
+        .addresses_count = (pb_size_t)hello->addresses.count,
     };
     memcpy(wire.cluster_id, hello->cluster_id, sizeof(wire.cluster_id));
     memcpy(wire.starts, hello->starts, sizeof(hello->starts));
     memcpy(wire.challenge, hello->challenge, sizeof(hello->challenge));
     memcpy(wire.proof, hello->proof.bytes, sizeof(hello->proof.bytes));
-    if (hello->refusal[0] == '\0') /* for both there is no room */
+    memcpy(wire.addresses, hello->addresses.crcs, sizeof(wire.addresses));
+    if (hello->refusal[0] == '\0') { /* a refusal needs the space */
         memcpy(wire.address, hello->address, sizeof(wire.address));
+        wire.command_bytes_max = hello->limits.command_bytes;
+        wire.key_bytes_max = hello->limits.key_bytes;
+        wire.value_bytes_max = hello->limits.value_bytes;
+        wire.frame_bytes_max = hello->limits.frame_bytes;
+    }
     memcpy(wire.refusal, hello->refusal, sizeof(wire.refusal));
     pb_ostream_t stream =
         pb_ostream_from_buffer(head->bytes + FRAME_PREFIX_SIZE_1, FRAME_HEADER_MAX);
@@ -123,6 +127,7 @@ enum error_code hello_decode(const u8 *frame, u32 size, bool answer, struct hell
         .restore_id = wire.restore_id,
         .provisional_index = wire.provisional_index,
         .to_directory_id = wire.to_directory_id,
+        .addresses = {.count = wire.addresses_count, .prefers_lines = wire.prefers_lines},
         .version_min = wire.version_min,
         .version_max = wire.version_max,
         .version = wire.version,
@@ -135,6 +140,7 @@ enum error_code hello_decode(const u8 *frame, u32 size, bool answer, struct hell
     memcpy(hello->challenge, wire.challenge, sizeof(hello->challenge));
     memcpy(hello->proof.bytes, wire.proof, sizeof(hello->proof.bytes));
     memcpy(hello->starts, wire.starts, wire.starts_count * sizeof(wire.starts[0]));
+    memcpy(hello->addresses.crcs, wire.addresses, wire.addresses_count * sizeof(wire.addresses[0]));
     if (wire.refusal[0] == '\0' && !text_has_controls(wire.address))
         memcpy(hello->address, wire.address, sizeof(hello->address));
     memcpy(hello->refusal, wire.refusal, sizeof(hello->refusal));

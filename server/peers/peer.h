@@ -18,6 +18,7 @@
 #include "server/peers/faults.h"
 #include "server/peers/peers.h"
 #include "server/peers/pulse.h"
+#include "server/rules/addresses.h"
 #include "server/rules/trust.h"
 
 enum {
@@ -52,6 +53,12 @@ struct frame_out {
     struct span spans[]; /* hold references */
 };
 
+/* Which addresses may be dialled (rules/addresses.h), and since when. */
+struct dialling {
+    enum address_use use;
+    u64 since_ns;
+};
+
 struct peer {
     struct peers *peers;
     server_id id;
@@ -78,7 +85,9 @@ struct peer {
      * its own word or this server's file; "": not known. They are tried by turns. */
     char address[2][ADDRESS_SIZE];
     char configured[2][ADDRESS_SIZE]; /* its newest and previous address as a member */
-    struct member_limits limits;      /* from its last handshake; in force while it is a member */
+    char announced[ADDRESS_SIZE]; /* by its last accepted handshake, else its line; "": neither */
+    struct dialling dialling;     /* as of when it was last a member */
+    struct member_limits limits;  /* from its last handshake; in force while it is a member */
     u32 turn;
     char dialled[ADDRESS_SIZE]; /* it is called here, and nowhere else (struct dials); "": it is not
                                  */
@@ -144,6 +153,9 @@ struct peers {
     struct mutex lock;            /* a leaf, too */
     struct hello identity;        /* Guarded by lock, as all below: what this server shows */
     struct kin kin;               /* what the log says of the members' directories */
+    struct origin origin;
+    struct configuration logged; /* the newest; no members: none yet */
+    struct dialling dialling;
     struct dials dials;
     struct faults faults;
     struct said crowd; /* that a server cannot be called */
@@ -176,7 +188,13 @@ struct peer *peers_find(struct peers *peers, server_id id);
  * have been too many, or the system gives no more threads, which is said. Thread: any. */
 struct peer *peers_find_or_add(struct peers *peers, server_id id, const char *address);
 
-/* Where it is to be called now: the caller's copy. */
+/* Locks: that of the peers is held while the result is used. */
+static inline struct address_book peers_address_book(const struct peers *peers)
+{
+    return (struct address_book){peers->options.identity.from, &peers->file, &peers->logged};
+}
+
+/* Where it is to be called now: the caller's copy. "": no address may be dialled. */
 void peer_address(struct peer *peer, char address[ADDRESS_SIZE]);
 /* It says where it listens, or somebody wants to talk to it. */
 void peer_note_address(struct peer *peer, const char *address);

@@ -24,6 +24,11 @@ static bool transport_send(struct transport *transport, struct message *message)
 static void take_configuration(struct peers *peers, const struct configuration *configuration)
 {
     kin_take(&peers->kin, configuration);
+    peers->logged = *configuration;
+    const struct address_book book = peers_address_book(peers);
+    enum address_use use = addresses_use(&book, &peers->origin);
+    if (use != peers->dialling.use)
+        peers->dialling = (struct dialling){use, clock_monotonic_ns()};
     if (peers->kin.feature >= FEATURE_IDENTITY && peers->options.limits != NULL)
         limits_allow_wide(peers->options.limits);
 }
@@ -59,8 +64,22 @@ void peer_learn_limits(struct peer *peer, const struct hello *hello)
     apply_limits(peer);
 }
 
+/* An address that was once void stays so: it may be that of the original of a copy. */
+static void note_dialling_locked(struct peer *peer, const struct dialling *dialling)
+{
+    bool was_void = peer->dialling.use == ADDRESSES_LINES_ONLY;
+    if (was_void && !peer->member)
+        return;
+    if (was_void)
+        memcpy(peer->address[1], peer->announced, ADDRESS_SIZE);
+    peer->dialling = *dialling;
+}
+
 static void note_member(struct peer *peer, const struct member *member)
 {
+    mutex_lock(&peer->peers->lock);
+    const struct dialling dialling = peer->peers->dialling;
+    mutex_unlock(&peer->peers->lock);
     mutex_lock(&peer->lock);
     peer->member = member != NULL;
     if (member != NULL && strcmp(peer->address[0], member->peer_address) != 0) {
@@ -74,6 +93,7 @@ static void note_member(struct peer *peer, const struct member *member)
         memcpy(peer->configured[1], peer->configured[0], ADDRESS_SIZE);
         memcpy(peer->configured[0], member->peer_address, ADDRESS_SIZE);
     }
+    note_dialling_locked(peer, &dialling);
     mutex_unlock(&peer->lock);
     apply_limits(peer);
 }
@@ -104,6 +124,7 @@ static void transport_identify(struct transport *transport, const struct identit
     mutex_lock(&peers->lock);
     bool anew = own->readmitted != peers->identity.readmitted;
     hello_show(&peers->identity, own);
+    peers->origin = own->origin;
     take_configuration(peers, configuration);
     mutex_unlock(&peers->lock);
     follow_members(peers, configuration);
@@ -159,10 +180,18 @@ struct peer *peers_find(struct peers *peers, server_id id)
 
 void peer_address(struct peer *peer, char address[ADDRESS_SIZE])
 {
+    const struct member *line = configuration_member(&peer->peers->file, peer->id);
     mutex_lock(&peer->lock);
-    bool other = peer->address[0][0] == '\0' || (peer->turn != 0 && peer->address[1][0] != '\0');
-    const char *chosen = peer->dialled[0] != '\0' ? peer->dialled : peer->address[other ? 1 : 0];
-    memcpy(address, chosen, ADDRESS_SIZE);
+    const char *first = peer->address[0];
+    const char *second = peer->address[1];
+    if (!addresses_may_dial_logged(peer->dialling.use,
+                                   clock_monotonic_ns() - peer->dialling.since_ns)) {
+        first = line != NULL ? line->peer_address : "";
+        second = peer->announced;
+    }
+    bool other = first[0] == '\0' || (peer->turn != 0 && second[0] != '\0');
+    const char *chosen = peer->dialled[0] != '\0' ? peer->dialled : other ? second : first;
+    (void)snprintf(address, ADDRESS_SIZE, "%s", chosen);
     mutex_unlock(&peer->lock);
 }
 
@@ -170,6 +199,8 @@ void peer_note_address(struct peer *peer, const char *address)
 {
     mutex_lock(&peer->lock);
     peer->wanted_ns = clock_monotonic_ns();
+    if (address[0] != '\0')
+        memcpy(peer->announced, address, ADDRESS_SIZE);
     if (address[0] != '\0' && strcmp(address, peer->address[0]) != 0)
         memcpy(peer->address[1], address, ADDRESS_SIZE);
     mutex_unlock(&peer->lock);
@@ -254,6 +285,7 @@ static struct peer *peer_create(struct peers *peers, server_id id, const char *a
     peer->id = id;
     memcpy(peer->address[0], address, ADDRESS_SIZE);
     (void)snprintf(peer->dialled, ADDRESS_SIZE, "%s", dialled_address(&peers->dials, id));
+    peer->dialling = peers->dialling;
     peer->fault = faults_to(&peers->faults, id);
     rng_init(&peer->chance, clock_monotonic_ns() + id);
     peer->wanted_ns = clock_monotonic_ns();
@@ -363,6 +395,7 @@ static struct peers *peers_alloc(const struct peers_options *options, struct mai
     peers->options.identity.refusal[0] = '\0';
     mutex_init(&peers->lock);
     peers->identity = peers->options.identity;
+    peers->origin = options->origin;
     memcpy(peers->identity.address,
            configuration_member(options->configuration, options->identity.from)->peer_address,
            ADDRESS_SIZE);

@@ -46,6 +46,7 @@ struct dials {
 struct peers_options {
     struct hello identity; /* cluster_id, from, seed_crc, and what hello_show fills in (start_count:
                               1 and up), as it is at the start */
+    struct origin origin;  /* of this server's directory at the start */
     const struct configuration *configuration; /* this server's file: where it listens, and who the
                                                   members are if the log does not say; copied */
     const struct configuration *newest;        /* the log's; copied; NULL: none yet */

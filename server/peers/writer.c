@@ -104,7 +104,6 @@ static enum error_code open_connection(struct peer *peer, int *socket, struct he
                                        struct error *error)
 {
     u64 deadline_ns = clock_monotonic_ns() + peer->peers->options.handshake_ns_max;
-    peer_address(peer, peer->called);
     enum error_code code = door_call(&peer->peers->door, &peer->resolver, peer->called, peer->wake,
                                      deadline_ns, socket, error);
     if (code != ERROR_NONE)
@@ -255,6 +254,11 @@ void writer_run(void *argument)
     while (!peers_stopping(peer->peers)) {
         if (!is_wanted(peer)) {
             (void)socket_wait(-1, 0, peer->wake, UINT64_MAX);
+            continue;
+        }
+        peer_address(peer, peer->called);
+        if (peer->called[0] == '\0') {
+            (void)socket_wait(-1, 0, peer->wake, clock_monotonic_ns() + options->reconnect_ns_max);
             continue;
         }
         int socket;

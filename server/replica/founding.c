@@ -10,6 +10,7 @@
 #include "server/replica/apply.h"
 #include "server/replica/identity.h"
 #include "server/replica/persist.h"
+#include "server/rules/addresses.h"
 #include "server/rules/install.h"
 #include "server/rules/lineage.h"
 #include "server/storage/snapshot.h"
@@ -100,13 +101,13 @@ static void bootstrap(struct server *server)
         finish_bootstrap(server);
 }
 
-/* Saves the identity of the next start, without showing it to peers. */
-static bool save_for_next_start(struct server *server, const struct identity *next)
+/* Saves an identity without showing it to peers. */
+static bool save_origin(struct server *server, const struct identity *next)
 {
     const struct raft *raft = &server->raft;
     return storage_save_own(server->storage, next, raft->current_term, raft->voted_for,
                             &server->failure) == ERROR_NONE ||
-           server_disk_failed(server, "save which cluster this server belongs to");
+           server_disk_failed(server, "save this server's origin");
 }
 
 static void yield(struct server *server, const struct introduction *to)
@@ -115,7 +116,7 @@ static void yield(struct server *server, const struct introduction *to)
     next.incarnation = to->identity.incarnation;
     next.origin.provisional_index = to->identity.origin.provisional_index;
     next.origin.discard = true;
-    if (!save_for_next_start(server, &next))
+    if (!save_origin(server, &next))
         return;
     server->must_reopen = true;
     (void)error_set(&server->failure, ERROR_BUSY,
@@ -138,23 +139,43 @@ static void stop_superseded(struct server *server)
 {
     struct identity next = server->raft.trust.own;
     next.origin.superseded = true;
-    if (!save_for_next_start(server, &next))
+    if (!save_origin(server, &next))
         return;
     (void)refuse_superseded(server, &server->failure);
     REPORT(server->world.report, REPORT_ERROR, "server", "stopping: %s", server->failure.text);
+}
+
+static void relocate(struct server *server, server_id peer)
+{
+    server->raft.trust.own.origin.relocated = true;
+    if (!save_origin(server, &server->raft.trust.own))
+        return;
+    REPORT(server->world.report, REPORT_WARN, "server",
+           "server %" PRIu32
+           " answered at its configured address, and the log has other addresses: "
+           "this server is a copy, or its cluster has moved. It will not dial logged addresses "
+           "until the log has every member at its server line event=relocated",
+           peer);
+    server->identity_changed = true;
+    identity_show(server);
 }
 
 void founding_meet(struct server *server, const struct introduction *from, u64 now_ns)
 {
     const struct raft *raft = &server->raft;
     const struct configuration *members = server->world.initial_members;
+    const struct address_book book = {raft->self, members, &raft->configuration};
     if (server->failure.code != ERROR_NONE)
         return;
-    if (from->identity.blank) {
+    if (from->is_kin) {
+        if (members != NULL && addresses_must_relocate(&book, &raft->trust.own.origin, from))
+            relocate(server, from->peer);
+    } else if (from->identity.blank) {
         if (members != NULL && bootstrap_roll_call(&server->roll_call, raft, members, from, now_ns))
             bootstrap(server);
     } else if (raft->trust.own.blank) {
-        identity_join(server, &from->identity);
+        if (members == NULL || addresses_allow_join(&book, &raft->trust.own.origin, from))
+            identity_join(server, &from->identity);
     } else if (bootstrap_must_yield(raft, from)) {
         yield(server, from);
     } else if (bootstrap_is_superseded(raft, from)) {
@@ -171,7 +192,7 @@ static void confirm_bootstrap(struct server *server)
                "cluster of its own");
     origin->automatic = false;
     origin->superseded = false;
-    (void)save_for_next_start(server, &server->raft.trust.own);
+    (void)save_origin(server, &server->raft.trust.own);
 }
 
 enum error_code founding_recover(struct server *server, struct error *error)

@@ -5,6 +5,7 @@
 
 #include "server/replica/persist.h"
 #include "server/replica/replica.h"
+#include "server/rules/addresses.h"
 #include "server/rules/peer_identity.h"
 #include "server/rules/trust.h"
 
@@ -46,8 +47,8 @@ void identity_log(const struct server *server)
                server->raft.self);
     if (own->blank)
         REPORT(server->world.report, REPORT_INFO, "server",
-               "this server has not joined a cluster yet: it joins that of the first member it "
-               "connects to. %s",
+               "this server has not joined a cluster yet: it joins that of the first configured "
+               "server it connects to. %s",
                own->origin.automatic ? "If no configured server has joined one, the lowest ID "
                                        "bootstraps once all are running"
                                      : "Waiting for a member of the existing cluster");
@@ -176,6 +177,21 @@ static void save_announced_line(struct server *server)
     }
 }
 
+static void end_relocation(struct server *server)
+{
+    struct raft *raft = &server->raft;
+    const struct address_book book = {raft->self, server->world.initial_members,
+                                      &raft->configuration};
+    if (!raft->trust.own.origin.relocated || book.lines == NULL ||
+        server->failure.code != ERROR_NONE || raft->configuration.index > raft->commit_index ||
+        !addresses_are_recorded(&book))
+        return;
+    raft->trust.own.origin.relocated = false;
+    REPORT(server->world.report, REPORT_INFO, "server",
+           "the log has every member at its server line: dialling logged addresses again");
+    save_own(server, "save that the logged addresses are current");
+}
+
 void identity_show(struct server *server)
 {
     const struct raft *raft = &server->raft;
@@ -187,6 +203,7 @@ void identity_show(struct server *server)
     if (!news || server->transport == NULL)
         return;
     save_announced_line(server);
+    end_relocation(server);
     server->identity_changed = false;
     server->shown_configuration = raft->trust.settled;
     if (server->transport->ops->identify != NULL)

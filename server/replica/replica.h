@@ -109,7 +109,7 @@ struct server_world {
     void (*tell)(void *context, const struct mailraft_event *event);
     void *tell_context;
     bool serves_when_diverged; /* only raise the alarm (rules/divergence.h) */
-    /* The members with which a blank server may bootstrap. Borrowed. NULL: it never does. */
+    /* The `server` lines. Borrowed. NULL: it never bootstraps, and joins any cluster. */
     const struct configuration *initial_members;
     bool confirms_bootstrap; /* a cluster that this server created alone is meant to exist */
     /* Puts a new cluster's initial state into an empty machine. NULL: it starts empty. */

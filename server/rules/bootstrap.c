@@ -59,19 +59,23 @@ bool bootstrap_is_provisional(const struct raft *raft)
            raft->acked_through.index <= base;
 }
 
-bool bootstrap_must_yield(const struct raft *raft, const struct introduction *from)
+bool bootstrap_yields(const struct identity *own, const struct identity *other, u64 named_directory)
 {
-    const struct identity *own = &raft->trust.own;
-    const struct identity *other = &from->identity;
-    if (!bootstrap_is_provisional(raft) || other->origin.restore_id != own->origin.restore_id ||
+    if (own->origin.provisional_index == 0 || other->origin.restore_id != own->origin.restore_id ||
         other->incarnation == own->incarnation)
         return false;
     /* A cluster that knew this server on another directory stems from an earlier restore. */
     if (other->origin.provisional_index == 0)
-        return from->named_directory == 0 || from->named_directory == own->directory_id;
+        return named_directory == 0 || named_directory == own->directory_id;
     if (other->origin.provisional_index == own->origin.provisional_index)
         return other->incarnation > own->incarnation;
     return other->origin.provisional_index > own->origin.provisional_index;
+}
+
+bool bootstrap_must_yield(const struct raft *raft, const struct introduction *from)
+{
+    return bootstrap_is_provisional(raft) &&
+           bootstrap_yields(&raft->trust.own, &from->identity, from->named_directory);
 }
 
 bool bootstrap_is_unconfirmed(const struct raft *raft)

@@ -48,6 +48,11 @@ u32 bootstrap_address_crc(const struct member *member);
 /* Whether this server may still yield. Once false, origin.provisional_index must be cleared. */
 bool bootstrap_is_provisional(const struct raft *raft);
 
+/* Whether `own` yields to `other`, judging by their handshakes. The log of `other` names
+ * `named_directory` for it. */
+bool bootstrap_yields(const struct identity *own, const struct identity *other,
+                      u64 named_directory);
+
 /* Whether this server is to discard its restored state and join the peer's incarnation. */
 bool bootstrap_must_yield(const struct raft *raft, const struct introduction *from);
 

@@ -8,6 +8,7 @@
 #include "server/rules/configuration.h"
 
 enum {
+    ADDRESS_LIST_MAX = 7,             /* what fits into the hello frame of older releases */
     IDENTITY_STARTS = 8,              /* of how many starts a directory remembers the ids */
     KNOWN_PEERS_MAX = SERVERS_MAX * 2 /* members, and some that are members no more */
 };
@@ -17,6 +18,7 @@ enum {
 struct origin {
     u64 provisional_index; /* base index of a restored cluster not known to have had a leader */
     u32 restore_id;        /* checksum of the backup and the member list; 0: not restored */
+    bool relocated;        /* it does not dial the addresses in its log (addresses.h) */
     u32 address_crc;       /* of its last `server` line that needs no announcement; 0: unknown */
     bool automatic;        /* it may bootstrap, or did, without an explicit --bootstrap */
     bool discard;          /* it has yielded: its log and snapshots are deleted at the next open */
@@ -42,12 +44,23 @@ struct identity {
     struct origin origin;
 };
 
-/* The handshake of an authenticated peer that shares no cluster with this server yet. */
+/* Where a server has the members of its cluster, as addresses_crc. The first is its own line. */
+struct address_list {
+    u32 count;
+    u32 crcs[ADDRESS_LIST_MAX];
+    bool prefers_lines; /* it does not trust the addresses in its log */
+};
+
+/* The handshake of an authenticated peer that may change this server's origin. */
 struct introduction {
     server_id peer;
     struct identity identity;
     u64 named_directory; /* the directory that the peer's log names for this server; 0: none */
     bool same_members;   /* both were given the same `server` lines */
+    bool is_kin;         /* both belong to one cluster already */
+    struct address_list addresses;
+    u32 dialled_crc; /* addresses_crc of where this server dialled it; 0: the peer dialled */
+    bool dialled_ip; /* that was a literal IP address */
 };
 
 /* X(NAME, words for people). Why nothing of a server counts. The order is the number on the wire;

@@ -14,8 +14,8 @@
  *      104    8  current term
  *      112    4  voted for, 0: nobody
  *      116    4  checksum of what cluster.conf said of the members when it was made
- *      120    4  flags; bit 0: it may not vote; bit 1: it is blank; bits 2, 3, 4: automatic,
- *               discard, superseded (struct origin); the others are zero
+ *      120    4  flags; bit 0: it may not vote; bit 1: it is blank; bits 2 to 5: automatic,
+ *               discard, superseded, relocated (struct origin); the others are zero
  *      124    4  address checksum (struct origin)
  *      128    8  promised: term
  *      136    8  promised: index; both 0: the log has lost nothing
@@ -82,7 +82,8 @@ enum {
     FLAG_BLANK = 2,
     FLAG_AUTOMATIC = 4,
     FLAG_DISCARD = 8,
-    FLAG_SUPERSEDED = 16
+    FLAG_SUPERSEDED = 16,
+    FLAG_RELOCATED = 32
 };
 
 bool metadata_cluster_id_valid(const char *cluster_id)
@@ -118,6 +119,7 @@ void metadata_slot_encode(const struct metadata *metadata, u64 version, u8 to[ME
                                  (metadata->blank ? FLAG_BLANK : 0U) |
                                  (metadata->origin.automatic ? FLAG_AUTOMATIC : 0U) |
                                  (metadata->origin.discard ? FLAG_DISCARD : 0U) |
+                                 (metadata->origin.relocated ? FLAG_RELOCATED : 0U) |
                                  (metadata->origin.superseded ? FLAG_SUPERSEDED : 0U));
     store_u64(to + AT_PROMISED, metadata->acked_through.term);
     store_u64(to + AT_PROMISED + 8, metadata->acked_through.index);
@@ -156,6 +158,7 @@ static void decode_identity(const u8 *data, struct metadata *metadata)
                                        .address_crc = load_u32(data + AT_ADDRESS_CRC),
                                        .automatic = (flags & FLAG_AUTOMATIC) != 0,
                                        .discard = (flags & FLAG_DISCARD) != 0,
+                                       .relocated = (flags & FLAG_RELOCATED) != 0,
                                        .superseded = (flags & FLAG_SUPERSEDED) != 0};
 }
 

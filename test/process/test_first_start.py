@@ -98,6 +98,8 @@ class FirstStart(Case):
             cluster[3].start("--design", design)
             self.wait_for_voters(cluster)
             self.assertEqual(len(set(cluster.wait_until_equal())), 1)
+            for server in cluster.servers:
+                self.assertNotIn("two clusters share this name", server.log())
             cluster[2].kill()
             with cluster[3].client() as client:
                 self.assertEqual(client.mget("key", "later"), ["saved", "kept"])

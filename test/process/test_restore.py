@@ -138,7 +138,7 @@ class Restore(Case):
         for server in new.servers:
             wait_until("server %d says so" % server.number,
                        lambda: "two clusters share this name" in server.log())
-        self.assertRegex(new[2].log(), "create a new one with raftd --init")
+        self.assertRegex(new[2].log(), "delete nothing, see .*Two clusters share a name")
         new[2].kill()
         shutil.rmtree(new[2].data)
         new[2].init()

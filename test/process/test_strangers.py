@@ -1,14 +1,18 @@
 """Another cluster of the same name changes nothing: standalone servers, empty servers and copies."""
 import os
+import re
+import shutil
 import subprocess
 import unittest
 
-from cluster import PATIENCE, RAFTD, Case, die_with_parent, run, wait_until
+from cluster import PATIENCE, RAFTCTL, RAFTD, Case, die_with_parent, run, wait_until
 from conftest import can_unshare
+from test_peers import FlippingProxy
 
 SMALL = ("--segment-bytes=2MiB", "--client-input-bytes=1MiB", "--max-value-bytes=512KiB")
 FIRST = "--server=1 127.0.0.1:7001 client=127.0.0.1:6001"
 SECOND = "--server=2 127.0.0.1:7002 client=127.0.0.1:6002"
+RECORDED = "dialling logged addresses again"
 
 
 @unittest.skipUnless(can_unshare(), "a private loopback for the default ports needs root")
@@ -22,8 +26,9 @@ class SingleServer(Case):
         self.assertEqual(self.call(*self.stranger, "--bootstrap")[0], 0)
         first = self.start(FIRST, SECOND, "--id=1", "--data=former", "--auto-init")
         second = self.spawn(*self.inside, *self.stranger)
-        wait_until("the other cluster has recorded server 1", lambda: self.call(
-            "redis-cli", "-p", "6002", "info", "raft")[1].count("directory=") == 2 and self.ask("set", "a", "1") == "OK")
+        wait_until("server 1 has joined", lambda: self.ask("set", "a", "1") == "OK")
+        wait_until("its directory is logged", lambda: re.search(
+            "raft_member_1:.*directory=0*[1-9a-f]", self.call("redis-cli", "-p", "6002", "info", "raft")[1]))
         self.end(first, second)
 
     def spawn(self, *words):
@@ -82,3 +87,115 @@ class SingleServer(Case):
         code, text = self.call(RAFTD, *SMALL, FIRST, "--data=new", "--force-new-cluster=data/1", "--yes")
         self.assertEqual(code, 0, text)
         self.assert_serves_beside_the_stranger(FIRST, "--data=new")
+
+
+def edit(path, old, new):
+    with open(path, encoding="utf-8") as file:
+        text = file.read()
+    assert old in text, text
+    with open(path, "w", encoding="utf-8") as file:
+        file.write(text.replace(old, new))
+
+
+def read_key(server):
+    wait_until("server %d has a leader" % server.number, lambda: server.info().get("raft_leader_id"))
+    with server.client() as client:
+        return client.get("owner")
+
+
+class SameName(Case):
+    def setUp(self):
+        super().setUp()
+        self.production = self.cluster(name="production").start()
+        with self.production[1].client() as client:
+            client.set("owner", "production")
+        self.production.wait_until_equal()
+        self.other = self.cluster(name="other")
+
+    def misdirect(self, number, host):
+        """The other cluster's line for this server leads to production's address."""
+        port = self.production[number].peer_port
+        edit(self.other.config, "127.0.0.1:%d " % self.other[number].peer_port, "%s:%d " % (host, port))
+
+    def assert_does_not_join(self, server):
+        server.start("--auto-init", *SMALL)
+        wait_until("it refuses", lambda: "not joining cluster" in server.log())
+        self.assertEqual(wait_until("it answers", server.info)["raft_blank"], 1)
+
+    def test_an_empty_server_does_not_join_a_cluster_that_dials_it(self):
+        self.production[1].kill()
+        self.misdirect(1, "localhost")
+        self.assert_does_not_join(self.other[1])
+        for server in self.other.servers[1:]:
+            server.start("--auto-init")
+        self.assertIsNone(read_key(self.other[1]))
+
+    def test_an_empty_server_does_not_join_where_a_name_leads_it(self):
+        self.misdirect(2, "localhost")
+        self.assert_does_not_join(self.other[1])
+
+    def test_an_empty_server_joins_at_a_new_address(self):
+        self.production[1].kill()
+        shutil.rmtree(self.production[1].data)
+        self.production.move_server(self.production[1])
+        self.production[1].start("--auto-init")
+        self.assertEqual(read_key(self.production[1]), "production")
+
+    def test_an_empty_server_joins_through_proxies(self):
+        self.production[1].kill()
+        for server in self.production.servers[1:]:
+            self.addCleanup(FlippingProxy(self.other[server.number].peer_port, server.peer_port).close)
+        self.other[1].start("--auto-init")
+        self.assertEqual(read_key(self.other[1]), "production")
+
+    def start_drill(self, *numbers):
+        """Returns once their new addresses are logged. Production is stopped, so a call to it fails visibly."""
+        self.production.end_all()
+        for number in numbers:
+            shutil.copytree(self.production[number].data, self.other[number].data)
+        for number in numbers:
+            self.other[number].start()
+        for number in numbers:
+            self.wait_until_recorded(self.other[number], self.other)
+
+    def wait_until_recorded(self, moved, cluster):
+        wait_until("the new address is logged", lambda: all(
+            server.info().get("raft_member_%d" % moved.number, {}).get("peer") == "127.0.0.1:%d" % moved.peer_port
+            for server in cluster.running()))
+
+    def assert_never_dials_production(self, text):
+        for original in self.production.servers:
+            self.assertNotIn("at 127.0.0.1:%d, retrying" % original.peer_port, text)
+
+    def test_copies_leave_an_absent_members_address_alone(self):
+        self.start_drill(1, 2)
+        for server in self.other.running():
+            server.kill()
+            os.remove(server.log_path)
+            server.start()
+        leader = self.other.wait_for_leader()
+        code, text = run(RAFTCTL, "-s", "127.0.0.1:%d" % leader.port, "member", "remove", "3")
+        self.assertEqual(code, 0, text)
+        for server in self.other.running():
+            wait_until("its log matches its lines", lambda: RECORDED in server.log())
+        with leader.client() as client:
+            client.set("owner", "drill")
+        for server in self.other.running():
+            self.assert_never_dials_production(server.log())
+
+    def test_a_move_of_all_addresses_forgets_the_old_ones(self):
+        self.start_drill(1, 2, 3)
+        wait_until("its log matches its lines", lambda: RECORDED in self.other[1].log())
+        self.other[3].kill()
+        wait_until("it dials again", lambda: "no connection to server 3" in self.other[1].log().split(RECORDED)[-1])
+        self.other[3].start()
+        self.assertEqual(read_key(self.other[3]), "production")
+        self.assert_never_dials_production(self.other[1].log().split(RECORDED)[-1])
+
+    def test_all_lines_change_one_server_at_a_time(self):
+        for old, new in zip(self.production.servers, self.other.servers):
+            old.kill()
+            shutil.move(old.data, new.data)
+            new.start()
+            self.wait_until_recorded(new, self.production)
+            self.assertEqual(read_key(new), "production")

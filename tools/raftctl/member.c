@@ -111,8 +111,8 @@ static void progress_words(const struct target *leader, server_id id, char words
                        offset / KIB, bytes / KIB);
     else if (match == 0)
         (void)snprintf(words, SENTENCE_SIZE,
-                       "server %u has not replied yet: start it on a directory created with raftd "
-                       "--init --id %u",
+                       "server %u has not replied yet: start it. If it has never run, first create "
+                       "its directory with raftd --init --id %u",
                        id, id);
     else if (contact_ms > 1000)
         (void)snprintf(words, SENTENCE_SIZE, "server %u has not replied for %" PRIu64 " s", id,

@@ -132,6 +132,7 @@ static struct hello hello_sample(void)
         .readmitted = 1234567,
         .address = "[::1]:7003",
         .joined_through = 0xfedcba9876543211,
+        .addresses = {ADDRESS_LIST_MAX, {1, 2, 3, 4, 5, 6, 0xffffffff}, true},
         .version_min = 1,
         .version_max = 3,
         .limits = {UINT64_MAX, UINT64_MAX - 1, UINT64_MAX - 2, UINT64_MAX - 3},
@@ -169,6 +170,25 @@ START_TEST(message_encode_for__the_first_protocol_version)
 }
 END_TEST
 
+/* Older releases close a connection whose first frame is larger. */
+START_TEST(hello_encode__fits_with_every_field_at_its_largest)
+{
+    struct hello hello;
+    memset(&hello, 0xff, sizeof(hello));
+    hello.non_voter = hello.blank = hello.addresses.prefers_lines = true;
+    hello.addresses.count = ADDRESS_LIST_MAX;
+    hello.version_min = hello.version_max = hello.version = hello.feature = 127;
+    hello.cluster_id[CLUSTER_ID_SIZE - 1] = hello.address[ADDRESS_SIZE - 1] = '\0';
+    for (u32 size = 0; size < HELLO_REFUSAL_SIZE; size += HELLO_REFUSAL_SIZE - 1) {
+        struct frame_head head;
+        memset(hello.refusal, 'r', sizeof(hello.refusal));
+        hello.refusal[size] = '\0';
+        hello_encode(&hello, true, &head);
+        ck_assert_uint_le(head.size, 528);
+    }
+}
+END_TEST
+
 START_TEST(hello_encode__comes_back)
 {
     for (int answer = 0; answer < 2; answer++) {
@@ -197,11 +217,15 @@ START_TEST(hello_encode__comes_back)
         ck_assert_uint_eq(got.incarnation, sent.incarnation);
         ck_assert_uint_eq(got.feature, sent.feature);
         ck_assert_uint_eq(got.readmitted, sent.readmitted);
+        ck_assert(got.addresses.prefers_lines && got.addresses.count == ADDRESS_LIST_MAX);
+        ck_assert_mem_eq(got.addresses.crcs, sent.addresses.crcs, sizeof(got.addresses.crcs));
         ck_assert_str_eq(got.address, sent.refusal[0] != 0 ? "" : sent.address);
         ck_assert_uint_eq(got.joined_through, sent.joined_through);
         ck_assert_uint_eq(got.version_min, sent.version_min);
         ck_assert_uint_eq(got.version_max, sent.version_max);
         ck_assert_uint_eq(got.version, sent.version);
+        if (sent.refusal[0] != '\0')
+            sent.limits = (struct member_limits){0};
         ck_assert_mem_eq(&got.limits, &sent.limits, sizeof(sent.limits));
         ck_assert_int_eq(hello_decode(head.bytes, head.size, answer == 0, &got, &error),
                          ERROR_FORMAT);

@@ -66,6 +66,7 @@ void clusters_print(const struct raftctl *raftctl)
         if (is_first(raftctl, i))
             print_one(raftctl, &raftctl->targets[i]);
     }
-    printf("Choose the cluster to keep. Stop the other cluster's servers, then put their own "
-           "directories back or create new ones with raftd --init.\n");
+    printf(
+        "Each may hold writes that the other lacks: delete nothing, and see \"Two clusters share a "
+        "name\" in backup-recovery.md.\n");
 }

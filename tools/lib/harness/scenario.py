@@ -20,6 +20,7 @@ COUNTED = "their calls are not counted"
 REFUSED = {"timers": TIMERS, "timeout": TIMERS, "log": EMPTY, "term": EMPTY, "feature": BUILD,
            "founded": BUILD, "upgrade": BUILD, "crash-at-write": COUNTED, "kill-at-write": COUNTED,
            "exhaust": "memory, threads and descriptors belong to the host",
+           "relocate": "their addresses are fixed",
            "full": "the kernel manages the queues between them", "swap": "data directories cannot be moved"}
 POSITION = "an entry's position depends on the load"
 MESSAGES = "their messages are not counted"

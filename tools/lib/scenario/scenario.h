@@ -107,6 +107,7 @@ enum comparison { COMPARE_AT_LEAST, COMPARE_AT_MOST, COMPARE_EQUAL, COMPARE_LESS
     X(UPGRADE, "upgrade")               \
     X(RESTORE, "restore")               \
     X(FORCE_NEW, "force-new-cluster")   \
+    X(RELOCATE, "relocate")             \
     X(SWAP, "swap")                     \
     X(DISK, "disk")                     \
     X(CRASH_AT_WRITE, "crash-at-write") \

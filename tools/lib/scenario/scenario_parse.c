@@ -32,6 +32,7 @@
  *               | ( "crash" | "kill" | "stop" | "restart" | "pause" | "resume" | "wipe"
  *                 | "upgrade" ) , servers
  *               | "reset" , servers , ( "-" | "->" ) , servers | "swap" , servers
+ *               | "relocate" , servers , [ "stale-dns" ]
  *               | ( "restore" | "force-new-cluster" ) , server
  *               | "config" , servers , text , text
  *               | "timers" , ( "on" | "off" )

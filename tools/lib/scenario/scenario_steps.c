@@ -217,6 +217,14 @@ static bool parse_exhaust(struct line_reader *reader, struct statement *statemen
     return true;
 }
 
+static bool parse_relocate(struct line_reader *reader, struct statement *statement)
+{
+    if (!take_servers(reader, &statement->who))
+        return false;
+    statement->on = line_accept(reader, "stale-dns");
+    return true;
+}
+
 static bool parse_clock(struct line_reader *reader, struct statement *statement)
 {
     if (!take_servers(reader, &statement->who))
@@ -368,6 +376,7 @@ static const struct step_rule step_rules[] = {
     {"upgrade", STATEMENT_UPGRADE, parse_servers},
     {"restore", STATEMENT_RESTORE, parse_server},
     {"force-new-cluster", STATEMENT_FORCE_NEW, parse_server},
+    {"relocate", STATEMENT_RELOCATE, parse_relocate},
     {"swap", STATEMENT_SWAP, parse_servers},
     {"disk", STATEMENT_DISK, parse_disk},
     {"crash-at-write", STATEMENT_CRASH_AT_WRITE, parse_crash_at_write},

@@ -10,6 +10,15 @@ void cluster_upgrade(struct cluster *cluster, server_id id)
     story_note(cluster, id, "Upgraded");
 }
 
+void cluster_relocate(struct cluster *cluster, server_id id, bool stale_dns)
+{
+    cluster_kill(cluster, id);
+    cluster->servers[id].relocated = true;
+    cluster->servers[id].stale_dns = stale_dns;
+    story_note(cluster, id, "Relocated");
+    checks_faults_changed(cluster);
+}
+
 bool cluster_is_founded(const struct cluster *cluster)
 {
     return cluster->config.founding == CLUSTER_FOUNDED ||

@@ -177,6 +177,14 @@ static void act_config(struct player *player, const struct statement *statement,
                   error.text);
 }
 
+static void act_clock(struct cluster *cluster, const struct statement *statement, server_id id)
+{
+    if (statement->jump_ns != 0)
+        cluster_clock_jump(cluster, id, statement->jump_ns);
+    else
+        cluster_clock_rate(cluster, id, statement->ppm);
+}
+
 static void act_on_server(struct player *player, const struct statement *statement, server_id id)
 {
     struct cluster *cluster = player->cluster;
@@ -205,6 +213,9 @@ static void act_on_server(struct player *player, const struct statement *stateme
     case STATEMENT_UPGRADE:
         cluster_upgrade(cluster, id);
         break;
+    case STATEMENT_RELOCATE:
+        cluster_relocate(cluster, id, statement->on);
+        break;
     case STATEMENT_CONFIG:
         act_config(player, statement, id);
         break;
@@ -230,10 +241,7 @@ static void act_on_server(struct player *player, const struct statement *stateme
         act_exhaust(cluster, statement, id);
         break;
     case STATEMENT_CLOCK:
-        if (statement->jump_ns != 0)
-            cluster_clock_jump(cluster, id, statement->jump_ns);
-        else
-            cluster_clock_rate(cluster, id, statement->ppm);
+        act_clock(cluster, statement, id);
         break;
     case STATEMENT_TIMEOUT:
         cluster_timeout(cluster, id);

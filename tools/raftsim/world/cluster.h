@@ -259,6 +259,10 @@ void cluster_resume(struct cluster *cluster, server_id server);
 void cluster_wipe(struct cluster *cluster, server_id server);
 /* From its next start on it runs the newest build (cluster_config.feature). */
 void cluster_upgrade(struct cluster *cluster, server_id server);
+
+/* Kills the server and moves it to another host. All its `server` lines then name other hosts. With
+ * `stale_dns`, the name of its old host leads to the new one. */
+void cluster_relocate(struct cluster *cluster, server_id server, bool stale_dns);
 /* Whether more than the one server that founds the cluster holds what it is: before that its disk
  * is the only one, and nobody can make good what it loses. */
 bool cluster_is_founded(const struct cluster *cluster);

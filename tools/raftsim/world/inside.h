@@ -23,8 +23,11 @@
 #ifndef MAILRAFT_TEST_SIM_INSIDE_H
 #define MAILRAFT_TEST_SIM_INSIDE_H
 
+#include <stdio.h>
+
 #include "common/report.h"
 #include "server/clients/ordering.h"
+#include "server/rules/addresses.h"
 #include "server/server.h"
 #include "tools/lib/history/history.h"
 #include "tools/raftsim/checks/checks.h"
@@ -177,7 +180,11 @@ struct sim_server {
     struct transport transport;
     struct identity shown;                    /* in its handshakes */
     struct configuration shown_configuration; /* that it judges those of others by */
-    struct configuration initial_members;
+    struct configuration initial_members;     /* its `server` lines */
+    bool relocated;                           /* by cluster_relocate, as the one below */
+    bool stale_dns;
+    enum address_use address_use;
+    u64 address_use_since_ns;
     struct command_sink sink;
     struct command_sink hand_over_sink; /* of the order to hand leadership over before it stops */
     struct witness witness;             /* of what its machines are given */
@@ -460,9 +467,13 @@ void network_drop_all(struct cluster *cluster);
 void network_link_clear(struct link *link);
 void network_link_stall(struct link *link, bool stalled);
 /* The transport's send, for this server. */
-/* handshake.c: what `server` shows from now on, and whether it talks to `peer`. Who is blank is
- * told to join. */
-bool network_is_kin(struct sim_server *server, const struct sim_server *peer);
+/* Whether `from` reaches `to` at an address that it may dial, and both accept the handshake. */
+bool network_shake_hands(struct sim_server *from, struct sim_server *to);
+/* The peer address on a server's own line, or on that of a relocated server. */
+static inline void network_address(server_id id, bool relocated, char address[ADDRESS_SIZE])
+{
+    (void)snprintf(address, ADDRESS_SIZE, "%s-%u:7000", relocated ? "new" : "sim", id);
+}
 /* Its own connections end and are made anew, so that all see what it shows now. */
 void network_connect_anew(struct sim_server *server);
 void network_identify(struct transport *transport, const struct identity *own,

@@ -156,6 +156,9 @@ struct span members_order(struct cluster *cluster, const struct cluster_change *
                    7000 + (unsigned long long)moves);
     (void)snprintf(order.client_address, sizeof(order.client_address), "sim-%u:%llu",
                    change->server, 16379 + (unsigned long long)moves);
+    if (order.kind == MEMBERSHIP_MOVE && change->server <= cluster->count &&
+        cluster->servers[change->server].relocated)
+        network_address(change->server, true, order.peer_address);
     if (change->naming != NAMING_USUAL)
         vary_naming(&order, change->naming);
     return command_member_body(&order);

@@ -81,8 +81,7 @@ static void connect_attempt(void *object, u64 argument)
         connect_begin(link, RECONNECT_NS);
         return;
     }
-    bool kin_here = network_is_kin(from, to); /* each of the two judges */
-    if (!network_is_kin(to, from) || !kin_here) {
+    if (!network_shake_hands(from, to)) {
         connect_begin(link, RECONNECT_NS);
         return;
     }
