@@ -229,17 +229,20 @@ struct connection {
     u32 completed;      /* places in PLACE_COMPLETED */
     u64 stored_bytes;   /* answers in places */
     u64 answer_typical; /* bytes: rises at once, falls slowly */
-    u8 wait;            /* enum connection_wait; the port alone changes it, and reads it at will */
-    u8 protocol;        /* 2 or 3 */
     bool port_sends;    /* the server thread keeps its hands off the socket */
-    bool leaving;       /* the port drains: it sends all answers, since each may be the last */
-    bool closing;       /* to be closed when all answers are out */
     bool broken;        /* the socket failed, or an answer had to be dropped */
-    bool closed;
-    bool in_dirty; /* is in that list, which holds a reference */
+    bool in_dirty;      /* is in that list, which holds a reference */
     bool in_port;
     struct connection *dirty_next; /* Guarded by the lists' lock, as port_next. */
     struct connection *port_next;
+
+    /* Only the port changes these, under the lock, and it reads them without. They have a word to
+     * themselves, because the compiler may read neighbouring flags with one load. */
+    _Alignas(u64) u8 wait; /* enum connection_wait */
+    u8 protocol;           /* 2 or 3 */
+    bool leaving;          /* the port drains: it sends all answers, since each may be the last */
+    bool closing;          /* to be closed when all answers are out */
+    bool closed;
 };
 
 /* With one reference, the port's. */
