@@ -350,4 +350,27 @@ START_TEST(scenario_play_file__exit_codes)
 }
 END_TEST
 
+START_TEST(run__stops_at_a_state_change)
+{
+    holds("elect 1\nrun 1s\nasync A set k v\nrun 1s changes 1\nnot expect answer A OK\n"
+          "run 1s changes 99\nexpect answer A OK");
+    fails("elect 1\nrun 1s\nasync A set k v\nrun 1s changes 1\nexpect value k v on 1", "nothing");
+}
+END_TEST
+
+START_TEST(fail_start__reaches_no_peer)
+{
+    holds("elect 1\nrun 1s\nwipe 3\nfail-start 3\nrun 1s\nnot expect unrecognised 3 on 1\n"
+          "not expect state 3 follower\nrestart 3\nrun 1s\nexpect unrecognised 3 on 1");
+}
+END_TEST
+
+START_TEST(async__sends_admin_requests_without_waiting)
+{
+    holds("elect 1\nrun 1s\nasync A transfer 2\nexpect leader 1\nrun 1s\nexpect leader 2\n"
+          "async B member demote 3\nexpect members 1,2,3\nrun 1s\nexpect answer B OK\n"
+          "expect members 1,2");
+}
+END_TEST
+
 UNIT_MAIN("sim_play")

@@ -101,6 +101,7 @@ enum comparison { COMPARE_AT_LEAST, COMPARE_AT_MOST, COMPARE_EQUAL, COMPARE_LESS
     X(STOP, "stop")                     \
     X(TIMERS, "timers")                 \
     X(RESTART, "restart")               \
+    X(FAIL_START, "fail-start")         \
     X(PAUSE, "pause")                   \
     X(RESUME, "resume")                 \
     X(WIPE, "wipe")                     \
@@ -263,7 +264,7 @@ struct statement {
     enum statement_kind kind;
     struct statement *inner; /* AT, AFTER, UNTIL: the one; REPEAT: the first of the list */
     u64 time_ns;    /* RUN, AT, AFTER, UNTIL, DISK slow, read and mib, LOAD, LEASES, CHAOS */
-    u64 count;      /* REPEAT, DISK flip log, CRASH/KILL_AT_WRITE, EXHAUST (0: off) */
+    u64 count;      /* REPEAT, DISK flip log, CRASH/KILL_AT_WRITE, EXHAUST, RUN changes (0: off) */
     u64 per_second; /* LOAD */
     u32 ppm;        /* LOSS ... CORRUPT: chance; CLOCK rate: 1,000,000 is right */
     i64 jump_ns;    /* CLOCK jump; 0: the statement sets the rate */
@@ -280,7 +281,7 @@ struct statement {
     enum cluster_place place;
     enum member_action member;
     struct server_list by;           /* MEMBER replace: the new one */
-    const char *client;              /* ASYNC, PIPE: which */
+    const char *client;              /* ASYNC, PIPE, an async admin request: which */
     struct scenario_command command; /* COMMAND, ASYNC, PIPE; CONFIG: key and value */
     struct expectation expectation;
 };

@@ -16,7 +16,7 @@
  *               | "option" , text , text
  *               | "log" , server , terms | "term" , server , number ;
  *
- *   statement   = "run" , time
+ *   statement   = "run" , time , [ "changes" , number ]
  *               | "at" , time , step | "after" , time , step
  *               | "repeat" , number , "{" , { statement } , "}"
  *               | "until" , judgement , "within" , time
@@ -30,7 +30,7 @@
  *               | ( "loss" | "full" | "duplicate" | "reorder" | "corrupt" ) , links , percent
  *               | "hold" , arrow , kind | "release" , arrow , [ "reverse" ]
  *               | ( "crash" | "kill" | "stop" | "restart" | "pause" | "resume" | "wipe"
- *                 | "upgrade" ) , servers
+ *                 | "upgrade" | "fail-start" ) , servers
  *               | "reset" , servers , ( "-" | "->" ) , servers | "swap" , servers
  *               | "relocate" , servers , [ "stale-dns" ]
  *               | ( "restore" | "force-new-cluster" ) , server
@@ -52,11 +52,12 @@
  *   work        = "elect" , server | "timeout" , servers
  *               | command | ( "async" | "pipe" ) , name , command
  *               | "load" , number "/s" , "for" , time | "leases" , "for" , time
- *               | "transfer" , server | "readmit" , server
+ *               | [ "async" , name ] , admin
+ *               | ( "snapshot" | "diverge" | "repair" ) , servers ;
+ *   admin       = "transfer" , server | "readmit" , server
  *               | "member" , ( "add" , server , [ "learner" ] | "remove" , server , [ "force" ]
  *                   | ( "promote" | "demote" | "move" ) , server
- *                   | "replace" , server , "by" , server | "set" , servers )
- *               | ( "snapshot" | "diverge" | "repair" ) , servers ;
+ *                   | "replace" , server , "by" , server | "set" , servers ) ;
  *   command     = ( "set" , text , text | "cas" , text , text , text
  *                 | ( "get" | "incr" | "del" | "do" ) , text ) , [ "via" , server ] ;
  *
@@ -387,6 +388,7 @@ static bool parse_timed(struct parser *parser, struct statement *statement)
     bool waits = inner->kind == STATEMENT_ELECT || inner->kind == STATEMENT_CHAOS ||
                  (inner->kind == STATEMENT_EXPECT &&
                   (expectation->kind == EXPECT_AVAILABLE || expectation->kind == EXPECT_REPLIED)) ||
+                 inner->kind == STATEMENT_FAIL_START ||
                  (inner->kind == STATEMENT_EXPECT && expectation->kind == EXPECT_VALUE &&
                   server_list_is_empty(&expectation->who));
     return !waits ||
@@ -428,7 +430,10 @@ static bool parse_statement(struct parser *parser, struct statement *statement)
     bool parsed;
     if (line_accept(reader, "run")) {
         statement->kind = STATEMENT_RUN;
-        parsed = take_time(reader, &statement->time_ns);
+        parsed = take_time(reader, &statement->time_ns) &&
+                 (!line_accept(reader, "changes") ||
+                  take_number(reader, "a number of state changes, 1 or more", 1, UINT32_MAX,
+                              &statement->count));
     } else if (line_accept(reader, "at")) {
         statement->kind = STATEMENT_AT;
         parsed = parse_timed(parser, statement);

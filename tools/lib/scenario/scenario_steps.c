@@ -285,8 +285,14 @@ static bool parse_command(struct line_reader *reader, struct statement *statemen
 
 static bool parse_async(struct line_reader *reader, struct statement *statement)
 {
-    return take_text(reader, "the name of a client", &statement->client) &&
-           parse_client_command(reader, &statement->command);
+    if (!take_text(reader, "the name of a client", &statement->client))
+        return false;
+    const char *word = line_peek(reader);
+    bool admin = strcmp(word, "transfer") == 0 || strcmp(word, "readmit") == 0 ||
+                 strcmp(word, "member") == 0;
+    if (admin && statement->kind == STATEMENT_ASYNC)
+        return parse_step(reader, statement);
+    return parse_client_command(reader, &statement->command);
 }
 
 static bool parse_leases(struct line_reader *reader, struct statement *statement)
@@ -370,6 +376,7 @@ static const struct step_rule step_rules[] = {
     {"stop", STATEMENT_STOP, parse_servers},
     {"timers", STATEMENT_TIMERS, parse_timers},
     {"restart", STATEMENT_RESTART, parse_servers},
+    {"fail-start", STATEMENT_FAIL_START, parse_servers},
     {"pause", STATEMENT_PAUSE, parse_servers},
     {"resume", STATEMENT_RESUME, parse_servers},
     {"wipe", STATEMENT_WIPE, parse_servers},

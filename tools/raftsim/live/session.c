@@ -82,6 +82,7 @@ static const char *objection_to(const struct statement *statement)
     case STATEMENT_UNTIL:
     case STATEMENT_EXPECT:
     case STATEMENT_ELECT:
+    case STATEMENT_FAIL_START:
     case STATEMENT_CHAOS:
         return "waits and expectations are not allowed, expected a fault or a command";
     case STATEMENT_EXHAUST: /* questions to a server use its memory, and would change the run */
@@ -318,7 +319,8 @@ static enum error_code read_orders(const struct scenario *scenario, struct scrip
     for (const struct statement *next = scenario->first; next != NULL; next = next->next) {
         if (next->kind == STATEMENT_EXPECT)
             continue;
-        if (next->kind == STATEMENT_RUN && next->time_ns < INT64_MAX - script->end_ns) {
+        if (next->kind == STATEMENT_RUN && next->count == 0 &&
+            next->time_ns < INT64_MAX - script->end_ns) {
             script->end_ns += next->time_ns;
             after_run = true;
             continue;

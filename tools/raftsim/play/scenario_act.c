@@ -201,6 +201,9 @@ static void act_on_server(struct player *player, const struct statement *stateme
     case STATEMENT_RESTART:
         cluster_restart(cluster, id);
         break;
+    case STATEMENT_FAIL_START:
+        cluster_fail_start(cluster, id);
+        break;
     case STATEMENT_PAUSE:
         cluster_pause(cluster, id);
         break;
@@ -345,6 +348,18 @@ static void act_command(struct player *player, const struct statement *statement
         cluster_client_wait(player->cluster, client);
 }
 
+static void send_admin(struct player *player, const struct statement *statement,
+                       const struct client_request *request, bool wait)
+{
+    if (statement->client != NULL) {
+        client_send(cluster_client(player->cluster, statement->client), request);
+        return;
+    }
+    client_send(player->waiter, request);
+    if (wait)
+        cluster_client_wait(player->cluster, player->waiter);
+}
+
 /* The order goes to whoever leads, and its answer is the server that leads then. */
 static void act_transfer(struct player *player, const struct statement *statement, bool wait)
 {
@@ -356,9 +371,7 @@ static void act_transfer(struct player *player, const struct statement *statemen
     for (server_id id = 1; id <= cluster_server_count(player->cluster); id++)
         if (cluster_set_has(target, id))
             request.target = id;
-    client_send(player->waiter, &request);
-    if (wait)
-        cluster_client_wait(player->cluster, player->waiter);
+    send_admin(player, statement, &request, wait);
 }
 
 static server_id only_one(cluster_set set)
@@ -387,9 +400,7 @@ static void act_member(struct player *player, const struct statement *statement,
         request.change.replaced = only_one(who);
     if (replaces || statement->member == MEMBER_ADD)
         cluster_start_spare(player->cluster, request.change.server);
-    client_send(player->waiter, &request);
-    if (wait)
-        cluster_client_wait(player->cluster, player->waiter);
+    send_admin(player, statement, &request, wait);
 }
 
 static void act_as_client(struct player *player, const struct statement *statement, bool wait)

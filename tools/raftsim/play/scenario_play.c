@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "tools/raftsim/play/scenario_player.h"
+#include "tools/raftsim/world/state_change.h"
 #include "tools/raftsim/world/world.h"
 
 enum { READ_AGAIN_MS = 10 };
@@ -182,6 +183,18 @@ static void plan(struct player *player, const struct statement *statement, u64 t
     cluster_at(player->cluster, time_ns, act_timed, timed);
 }
 
+static void run(struct cluster *cluster, const struct statement *statement)
+{
+    u64 deadline_ns = cluster_now_ns(cluster) + statement->time_ns;
+    struct state_change change;
+    if (statement->count == 0)
+        cluster_run(cluster, statement->time_ns);
+    for (u64 seen = 0; seen < statement->count; seen++) {
+        if (!state_change_await(cluster, deadline_ns, &change))
+            break;
+    }
+}
+
 static void play_statement(struct player *player, const struct statement *statement)
 {
     u64 now_ns = cluster_now_ns(player->cluster);
@@ -200,7 +213,7 @@ static void play_statement(struct player *player, const struct statement *statem
     }
     cluster_say(player->cluster, statement->text);
     if (statement->kind == STATEMENT_RUN)
-        cluster_run(player->cluster, statement->time_ns);
+        run(player->cluster, statement);
     else if (statement->kind == STATEMENT_UNTIL)
         judge_until(player, statement);
     else if (statement->kind == STATEMENT_EXPECT)
@@ -245,6 +258,7 @@ static enum error_code set_up(const struct scenario *scenario, const struct play
     config->disk_sync =
         (struct cluster_range){scenario->disk_sync.min_ns, scenario->disk_sync.max_ns};
     config->guest = options->guest;
+    config->skip_protobuf = options->skip_protobuf;
     config->trace = options->trace != NULL ? options->trace : options->look.trace;
     config->trace_context = options->trace != NULL ? options->trace_context : options->look.context;
     config->story = options->story;

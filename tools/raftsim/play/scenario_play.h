@@ -24,6 +24,7 @@ struct play_options {
     const char *replay;        /* the command line that repeats this play, told with it */
     const struct guest *guest; /* the machine (guest.h); NULL: the key-value store */
     struct cluster_look look;
+    bool skip_protobuf; /* faster, and the run is the same */
 };
 
 struct play_result {

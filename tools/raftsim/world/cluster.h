@@ -239,6 +239,9 @@ void cluster_kill(struct cluster *cluster, server_id server);  /* the process di
 /* Asks it to end, after it has handed leadership over if it leads; takes time. */
 void cluster_stop(struct cluster *cluster, server_id server);
 void cluster_restart(struct cluster *cluster, server_id server); /* kills it first if it is alive */
+/* Restarts it, and kills it once it has opened its directory, before it reaches a peer. Lets time
+ * pass, at most a second. */
+void cluster_fail_start(struct cluster *cluster, server_id server);
 enum cluster_resource {
     CLUSTER_MEMORY,     /* a process that lacks it stops at once: "out of memory" */
     CLUSTER_THREADS,    /* cannot be made */

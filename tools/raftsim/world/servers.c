@@ -420,6 +420,20 @@ void cluster_restart(struct cluster *cluster, server_id id)
     checks_faults_changed(cluster);
 }
 
+static bool has_opened(void *context)
+{
+    const struct sim_server *server = context;
+    return server->server != NULL || server->process == NULL;
+}
+
+void cluster_fail_start(struct cluster *cluster, server_id id)
+{
+    cluster_restart(cluster, id);
+    (void)cluster_run_until(cluster, has_opened, &cluster->servers[id],
+                            cluster->world.now_ns + NS_PER_S);
+    cluster_kill(cluster, id);
+}
+
 void cluster_pause(struct cluster *cluster, server_id id)
 {
     struct sim_server *server = &cluster->servers[id];
