@@ -157,8 +157,11 @@ static struct fiber_stack *stack_top(u8 *stack)
 bool fiber_pool_reserve(struct fiber_pool *pool)
 {
     u8 *stack = pool->free == NULL ? stack_map() : NULL;
-    if (stack != NULL)
+    if (stack != NULL) {
         pool->free = stack_top(stack); /* zeroed, so it ends the list */
+        pool->free->older = pool->newest;
+        pool->newest = pool->free;
+    }
     return pool->free != NULL;
 }
 
@@ -175,6 +178,26 @@ void fiber_pool_deinit(struct fiber_pool *pool)
     while (pool->free != NULL) {
         u8 *stack = stack_take(pool);
         ASSERT(munmap(stack - GUARD_SIZE, GUARD_SIZE + FIBER_STACK_SIZE) == 0);
+    }
+    pool->newest = NULL;
+}
+
+void fiber_pool_each_region(struct fiber_pool *pool,
+                            void (*each)(void *context, void *address, size_t size), void *context)
+{
+    each(context, &pool->free, sizeof(pool->free));
+    for (struct fiber_stack *top = pool->newest; top != NULL; top = top->older) {
+        u8 *begin = top->owner != NULL ? top->owner->stack_pointer : (u8 *)top;
+        each(context, begin, (size_t)((u8 *)(top + 1) - begin));
+    }
+}
+
+void fiber_pool_reclaim(struct fiber_pool *pool, const struct fiber_stack *newest)
+{
+    for (struct fiber_stack *top = pool->newest; top != newest; top = top->older) {
+        top->owner = NULL;
+        top->next = pool->free;
+        pool->free = top;
     }
 }
 
@@ -218,6 +241,7 @@ void fiber_init(struct fiber *fiber, struct fiber_pool *pool, void (*run)(void *
 {
     *fiber = (struct fiber){.run = run, .argument = argument};
     fiber->stack = stack_take(pool);
+    stack_top(fiber->stack)->owner = fiber;
     u8 *top = (u8 *)stack_top(fiber->stack);
     top -= (uintptr_t)top % 16;
 #if FIBER_BY_HAND
@@ -247,6 +271,7 @@ void fiber_deinit(struct fiber *fiber, struct fiber_pool *pool)
 #endif
     free(fiber->context);
     struct fiber_stack *top = stack_top(fiber->stack);
+    top->owner = NULL;
     top->next = pool->free;
     pool->free = top;
     *fiber = (struct fiber){0};

@@ -16,12 +16,23 @@
 
 enum { FIBER_STACK_SIZE = 1024 * 1024 };
 
+/* Whether a copy of its stack is all that a waiting fiber needs. */
+#if (defined(__x86_64__) || defined(__aarch64__)) && !defined(__SANITIZE_ADDRESS__) && \
+    !defined(__SANITIZE_THREAD__)
+#define FIBER_CAN_BE_COPIED true
+#else
+#define FIBER_CAN_BE_COPIED false
+#endif
+
 struct fiber_stack {
-    struct fiber_stack *next; /* in the pool; lies at the top of the stack itself */
+    struct fiber_stack *next;  /* in the pool; lies at the top of the stack itself */
+    struct fiber_stack *older; /* mapped before this one */
+    struct fiber *owner;       /* NULL: it is free */
 };
 
 struct fiber_pool {
     struct fiber_stack *free;
+    struct fiber_stack *newest; /* of those mapped since the last fiber_pool_deinit */
 };
 
 struct fiber {
@@ -55,5 +66,12 @@ void fiber_switch(struct fiber *from, struct fiber *to, bool last);
 void fiber_pool_deinit(struct fiber_pool *pool);
 /* Makes sure that the next fiber_init finds a stack. Returns false when out of memory. */
 bool fiber_pool_reserve(struct fiber_pool *pool);
+
+/* For checkpoints: the memory that holds the state of the pool and of its fibers, none of which may
+ * be running. After that is restored, fiber_pool_reclaim frees the stacks that are newer than
+ * `newest`. */
+void fiber_pool_each_region(struct fiber_pool *pool,
+                            void (*each)(void *context, void *address, size_t size), void *context);
+void fiber_pool_reclaim(struct fiber_pool *pool, const struct fiber_stack *newest);
 
 #endif

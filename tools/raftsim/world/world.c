@@ -8,6 +8,7 @@
 #include <sys/resource.h>
 
 #include "common/memory_limit.h"
+#include "tools/raftsim/world/arena.h"
 
 /* The simulator's counterpart of "the operating system this thread runs on". */
 _Thread_local struct world *current_world;
@@ -61,6 +62,8 @@ static _Thread_local struct {
     size_t bytes;
 } cache;
 
+static _Thread_local struct arena *arena; /* NULL: malloc is used */
+
 static bool is_cached(size_t size)
 {
     return CACHED_BYTES_MAX > 0 && size <= (CLASSES - 1) * CLASS_BYTES;
@@ -85,7 +88,7 @@ void *sim_alloc(size_t size)
         }
     }
     check_limit(size);
-    void *pointer = malloc(size);
+    void *pointer = arena != NULL ? arena_resize(arena, NULL, size) : malloc(size);
     if (pointer == NULL)
         out_of_memory();
     return pointer;
@@ -94,6 +97,8 @@ void *sim_alloc(size_t size)
 void *sim_alloc_zero(size_t count, size_t size)
 {
     if (is_cached(count) && is_cached(size) && is_cached(count * size))
+        return memset(sim_alloc(count * size), 0, count * size);
+    if (arena != NULL)
         return memset(sim_alloc(count * size), 0, count * size);
     check_limit(count * size);
     void *pointer = calloc(count == 0 ? 1 : count, size == 0 ? 1 : size);
@@ -105,7 +110,8 @@ void *sim_alloc_zero(size_t count, size_t size)
 void *sim_resize(void *pointer, size_t size)
 {
     check_limit(size);
-    void *resized = realloc(pointer, class_bytes(size == 0 ? 1 : size));
+    size = class_bytes(size == 0 ? 1 : size);
+    void *resized = arena != NULL ? arena_resize(arena, pointer, size) : realloc(pointer, size);
     if (resized == NULL)
         out_of_memory();
     return resized;
@@ -126,14 +132,24 @@ void *sim_grow(void *table, u64 *capacity, u64 index, size_t size)
 
 void sim_free(void *pointer)
 {
-    sim_free_sized(pointer, malloc_usable_size(pointer) / CLASS_BYTES * CLASS_BYTES);
+    size_t size =
+        arena != NULL && pointer != NULL ? arena_size_of(pointer) : malloc_usable_size(pointer);
+    sim_free_sized(pointer, size / CLASS_BYTES * CLASS_BYTES);
+}
+
+static void release(void *pointer)
+{
+    if (arena != NULL && pointer != NULL)
+        arena_free(arena, pointer);
+    else
+        free(pointer);
 }
 
 void sim_free_sized(void *pointer, size_t size)
 {
     size = class_bytes(size);
     if (pointer == NULL || size == 0 || !is_cached(size) || cache.bytes + size > CACHED_BYTES_MAX) {
-        free(pointer);
+        release(pointer);
         return;
     }
     *(void **)pointer = cache.first[size / CLASS_BYTES];
@@ -147,7 +163,7 @@ static void empty_cache(void)
         while (cache.first[rank] != NULL) {
             void **block = cache.first[rank];
             cache.first[rank] = *block;
-            free(block);
+            release(block);
         }
     }
     cache.bytes = 0;
@@ -162,6 +178,26 @@ void sim_keep_memory(void)
     keeps_stacks = true;
     (void)mallopt(M_TRIM_THRESHOLD, 256 * MIB);
     (void)mallopt(M_MMAP_THRESHOLD, 16 * MIB);
+}
+
+void sim_use_arena(void)
+{
+    empty_cache();
+    arena = arena_create();
+    if (arena == NULL)
+        out_of_memory();
+}
+
+void sim_each_region(void (*each)(void *context, void *address, size_t size), void *context)
+{
+    each(context, arena, arena->used);
+    each(context, &cache, sizeof(cache));
+    each(context, &current_world, sizeof(current_world));
+}
+
+struct fiber_pool *sim_stacks(void)
+{
+    return &stacks;
 }
 
 /* ---- the world ---- */

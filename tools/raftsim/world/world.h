@@ -39,6 +39,12 @@ void sim_free_sized(void *pointer, size_t size);
  * instead of faulting them in again for each. */
 void sim_keep_memory(void);
 
+/* For checkpoint.c: allocates from one arena from now on; lists the memory that then holds this
+ * thread's worlds, apart from stacks; and gives the stacks. */
+void sim_use_arena(void);
+void sim_each_region(void (*each)(void *context, void *address, size_t size), void *context);
+struct fiber_pool *sim_stacks(void);
+
 /* ---- clocks ---- */
 
 /* 2020-01-01T00:00:00Z: some day, the same in every run. */
