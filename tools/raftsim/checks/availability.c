@@ -3,12 +3,13 @@
 
 #include "server/rules/trust.h"
 #include "tools/raftsim/checks/checks_see.h"
+#include "tools/raftsim/faults/diverge.h"
 
 /* ---- the majority ---- */
 
-/* A state that cannot be compared with an intact server's counts as corrupt. */
-static bool has_corrupt_state(const struct cluster *cluster, const struct sim_server *server)
+bool availability_is_corrupt(const struct cluster *cluster, server_id id)
 {
+    const struct sim_server *server = &cluster->servers[id];
     const struct checks *checks = &cluster->checks;
     if (!server->corrupted)
         return false;
@@ -46,11 +47,13 @@ static bool is_intact(const struct cluster *cluster, server_id id)
 {
     const struct sim_server *server = &cluster->servers[id];
     const struct judged *judged = &cluster->checks.servers[id];
+    /* A restart rebuilds the state, but the verdict stays until a majority has compared it. */
+    bool quarantined = server->corrupted && cluster_verdict(cluster, id) == DIGEST_DIVERGED;
     bool repairing = judged->damaged || (judged->ever_damaged && judged->owed.index != 0);
     return server->state == PROCESS_RUNNING && !server->asked_to_stop &&
            sim_host_is_healthy(server) && server->disk.size == 0 && !server->stray &&
-           !server->swapped && !judged->lost && !judged->forgiven && !repairing &&
-           !has_corrupt_state(cluster, server) && !is_excluded_by_log(cluster, server);
+           !server->swapped && !judged->lost && !judged->forgiven && !repairing && !quarantined &&
+           !availability_is_corrupt(cluster, id) && !is_excluded_by_log(cluster, server);
 }
 
 /* Uninitialised servers wait for the one that bootstraps the cluster. */

@@ -18,6 +18,10 @@ enum availability {
     AVAILABILITY_FAILED /* this check or another has failed the run */
 };
 
+/* Whether an injected divergence remains. A state that cannot be compared with an intact server's
+ * counts as corrupt. */
+bool availability_is_corrupt(const struct cluster *cluster, server_id id);
+
 cluster_set availability_intact(const struct cluster *cluster);
 
 /* Intact servers without a faulty link between them that are a majority of every voter set that may

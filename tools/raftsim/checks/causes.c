@@ -48,6 +48,9 @@ void causes_received(struct sim_server *server, const struct message *message)
         message->term != causes->term || at >= causes->request_capacity)
         return;
     const struct leader_request *request = &causes->requests[at];
+    u64 substitute_ns = server->cluster->checks.causes[message->from].substitute_ns;
+    if (substitute_ns != 0 && request->sent_ns >= substitute_ns)
+        return; /* it knows nothing of the votes in the original directory */
     u64 until_ns = request->sent_ns;
     if (appends && message->as.append_reply.promised)
         until_ns += request->lease_ns;
@@ -135,6 +138,7 @@ void causes_started(struct sim_server *server)
 {
     struct causes *causes = causes_of(server);
     causes->term = 0;
+    causes->substitute_ns = server->stray ? server->cluster->world.now_ns : 0;
     causes->starts = sim_grow(causes->starts, &causes->start_capacity, server->incarnation,
                               sizeof(*causes->starts));
     causes->starts[server->incarnation] = server->server->raft.trust.own.starts[0];

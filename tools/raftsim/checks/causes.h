@@ -30,6 +30,8 @@ struct causes {
     u64 configuration_index;
     cluster_set voters[2]; /* new and old, in that configuration */
 
+    u64 substitute_ns; /* since when it runs on a directory that is not its own; 0: it does not */
+
     u64 *starts; /* start IDs by incarnation */
     u64 start_capacity;
     u64 session;    /* its latest registration */
