@@ -436,6 +436,11 @@ DESIGNS ?=
 scenarios: all ## play every scenario file; in some designs only: DESIGNS="per-state step"
 	@test/run-scenarios $(B) $(DESIGNS)
 
+EXPLORE_TIME ?= 60s
+.PHONY: explore
+explore: $(B)/raftsim ## search sequences of faults and operator actions (EXPLORE_TIME=60s)
+	$(B)/raftsim explore --time $(EXPLORE_TIME) -j $(JOBS) $(EXPLORE)
+
 SEEDS ?= 1..2000
 # One event at a time, and in piles; a second each.
 DIFFER_SEEDS ?= 1..300

@@ -159,6 +159,26 @@ class Raftsim(unittest.TestCase):
             self.assertEqual(raftsim("predict", *wrong)[0], 64)
         self.assertEqual(raftsim("predict", "--costs", "/nowhere")[0], 66)
 
+    def test_explore_states_what_it_has_covered(self):
+        code, text, _ = raftsim("explore", "--start", "1,grown", "--depth", "1", "-j", "2", "--time", "9m")
+        self.assertEqual(code, 0, text)
+        self.assertRegex(text, r"(?m)^grown +\d+ +\d+ +0 +1 +1$")
+        self.assertNotRegex(text, r"(?m)^5 ")
+        self.assertRegex(text, r"wipe [1-9]")
+        self.assertIn("This is no proof", text)
+
+    def test_explore_stops_when_its_time_is_over(self):
+        code, text, _ = raftsim("explore", "--start", "3", "--time", "300ms")
+        self.assertEqual(code, 0, text)
+        self.assertRegex(text, r"(?m)^3 +\d+ +\d+ +[1-9]")
+
+    def test_explore_refuses_bad_options(self):
+        for wrong in (("--start", "3,4"), ("--start", ""), ("--time", "5"), ("--depth", "33"), ("--jobs", "0"),
+                      ("--design", "all"), ("--seed", "1..2"), ("--output", "/nowhere/failure.scn")):
+            code, _, text = raftsim("explore", *wrong)
+            self.assertEqual(code, 64, wrong)
+            self.assertIn(" ".join(wrong), text)
+
     def test_several_stories_have_titles(self):
         file = os.path.join("test", "scenarios", "01-first-leader.scn")
         code, text, _ = raftsim("play", "--story", "--design", "step", "--seeds", "1..3", file)

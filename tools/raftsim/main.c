@@ -13,14 +13,15 @@
 #include "common/quantity.h"
 #include "server/include/mailraft.h"
 #include "tools/page/page.h"
+#include "tools/raftsim/checks/availability.h"
 #include "tools/raftsim/clients/again.h"
 #include "tools/raftsim/differ/differential.h"
+#include "tools/raftsim/explore/command.h"
 #include "tools/raftsim/live/live.h"
 #include "tools/raftsim/play/scenario_play.h"
 #include "tools/raftsim/play/sweep.h"
 #include "tools/raftsim/predict.h"
 #include "tools/raftsim/why.h"
-#include "tools/raftsim/checks/availability.h"
 #include "tools/raftsim/world/guest.h"
 #include "tools/raftsim/world/world.h"
 
@@ -288,6 +289,7 @@ static const char description[] =
     "  play       run scenario files (see docs/scenarios.md)\n"
     "  chaos      inject random faults under load, then heal and check\n"
     "  replay     repeat one chaos run, as printed by a failure\n"
+    "  explore    search sequences of faults (see raftsim explore --help)\n"
     "  why        diagnose a scenario or a chaos run (see raftctl why --help)\n"
     "  differ     check that the three designs behave identically\n"
     "  live       interactive cluster in a browser (see raftsim live --help)\n"
@@ -300,15 +302,16 @@ static const char description[] =
     "Exit status: 0 all checks passed; 1 a check failed; 64 usage error; 65 invalid scenario; 130 "
     "interrupted before any failure.";
 
-static const struct argp parser = {options,
-                                   parse_option,
-                                   "play FILE...\nwhy [FILE] [QUESTION...]\nchaos "
-                                   "[OPTION...]\nreplay [OPTION...]\ndiffer [OPTION...]\n"
-                                   "predict [OPTION...]\nlive [OPTION...] [FILE]",
-                                   description,
-                                   NULL,
-                                   NULL,
-                                   NULL};
+static const struct argp parser = {
+    options,
+    parse_option,
+    "play FILE...\nwhy [FILE] [QUESTION...]\nchaos "
+    "[OPTION...]\nreplay [OPTION...]\ndiffer [OPTION...]\n"
+    "explore [OPTION...]\npredict [OPTION...]\nlive [OPTION...] [FILE]",
+    description,
+    NULL,
+    NULL,
+    NULL};
 
 /* ---- what it does ---- */
 
@@ -496,6 +499,8 @@ int main(int argc, char **argv)
     const char *command = argc > 1 ? argv[1] : "";
     if (strcmp(command, "predict") == 0)
         return predict_main(argc - 1, argv + 1);
+    if (strcmp(command, "explore") == 0)
+        return explore_main(argc - 1, argv + 1);
     if (strcmp(command, "live") == 0)
         return live_main(argc - 1, argv + 1);
     arguments.word_count = argc;

@@ -1,0 +1,53 @@
+/* exceptions.h - the moves that the search leaves out because the guarantees do not cover them.
+ *
+ * A move that has no meaning in a state, such as the repair of a healthy server, is not offered at
+ * all (moves.c). Every other precondition is here, and quotes its sentence of docs/guarantees.md.
+ */
+#ifndef MAILRAFT_SIM_EXPLORE_EXCEPTIONS_H
+#define MAILRAFT_SIM_EXPLORE_EXCEPTIONS_H
+
+#include "tools/raftsim/explore/situation.h"
+
+/* X(NAME, what is left out, words of docs/guarantees.md) */
+#define EXCEPTIONS(X)                                                                       \
+    X(UNRECORDED, "losing a directory that no log records",                                 \
+      "A server is wiped before the log has recorded its directory")                        \
+    X(MISSED_RECORD, "losing a directory whose record a member has missed",                 \
+      "A voter has been down or cut off since before the log recorded")                     \
+    X(SAME_RUN, "a rollback within one run",                                                \
+      "A directory is copied and put back within one run of the server")                    \
+    X(NO_WITNESS, "a stale copy beside a member that has not met its later run",            \
+      "A stale copy reaches only servers that never connected to its later run")            \
+    X(SOLE_VOTER, "a stale or foreign directory in which its server is the only voter",     \
+      "A stale or foreign directory lists its server as the only voter")                    \
+    X(COPY_HAS_RUN, "the return of an original after its copy has run",                     \
+      "peers that accepted the copy refuse the original")                                   \
+    X(SUBSTITUTE_RECORDED, "readmitting a temporary empty directory",                       \
+      "neither recorded in the log nor readmitted")                                         \
+    X(JOINS_ANY, "an uninitialised directory beside a second cluster of the same name",     \
+      "An uninitialised directory joins, once, the first cluster of its name")              \
+    X(INCOMPLETE_SOURCE, "a restore from a server that lacks committed entries",            \
+      "keeps only the writes that its source contains")                                     \
+    X(UNDETECTED_DIVERGENCE, "a divergence that goes unreported, or into a snapshot first", \
+      "Until then it can return wrong replies or send a wrong snapshot")
+
+enum exception {
+    EXCEPTION_NONE,
+#define X(name, what, quotation) EXCEPTION_##name,
+    EXCEPTIONS(X)
+#undef X
+        EXCEPTION_END
+};
+
+struct exception_text {
+    const char *what;
+    const char *quotation;
+};
+
+extern const struct exception_text exception_texts[EXCEPTION_END];
+
+/* The exception that excludes this move, or EXCEPTION_NONE. */
+enum exception exception_of(const struct situation *situation, struct move move);
+enum exception exception_of_rollback(const struct situation *situation, server_id id);
+
+#endif
