@@ -155,6 +155,10 @@ START_TEST(exceptions__each_excludes_its_move_and_no_more)
         {PATH("3", MOVE(ISOLATE, S(3)), MOVE(WRITE, S(1))), MOVE(RESTORE, S(3)),
          EXCEPTION_INCOMPLETE_SOURCE},
         {PATH("3", MOVE(ISOLATE, S(3))), MOVE(DIVERGE, S(3)), EXCEPTION_UNDETECTED_DIVERGENCE},
+        {PATH("new", MOVE(WRITE, S(1))), MOVE(MOUNT_EMPTY, S(1)), EXCEPTION_MISSED_RECORD},
+        {PATH("1", MOVE(ADD, 0), MOVE(DIVERGE, S(1))), MOVE(DEMOTE, S(2)),
+         EXCEPTION_DIVERGED_MAJORITY},
+        {PATH("1", MOVE(ADD, 0), MOVE(DIVERGE, S(1))), MOVE(DEMOTE, S(1)), EXCEPTION_NONE},
     };
     for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         const struct outcome *outcome = outcome_of(&usual, cases[i].path, cases[i].next);

@@ -70,10 +70,10 @@ static enum exception of_empty_directory(const struct situation *situation, serv
     bool unknown = false;
     FOR_SERVERS(other, peers_of(situation, id))
     {
-        const struct directory *directory = &situation->hosts[other].directory;
-        const struct directory_peer *peer = &directory->peers[id];
+        const struct host *host = &situation->hosts[other];
+        const struct directory_peer *peer = &host->directory.peers[id];
         recorded |= peer->named != 0;
-        unknown |= cluster_set_has(directory->members, id) && peer->named == 0 && peer->met == 0;
+        unknown |= host->loss == LOSS_NONE && peer->named == 0 && peer->met == 0;
     }
     if (unknown)
         return recorded ? EXCEPTION_MISSED_RECORD : EXCEPTION_UNRECORDED;
@@ -141,6 +141,8 @@ static enum exception of_restore(const struct situation *situation, server_id id
 static enum exception of_divergence(const struct situation *situation, server_id id)
 {
     cluster_set connected = situation->running & ~situation->minority;
+    if (cluster_set_has(situation->voters, id) && cluster_fewest_voters(situation->cluster) == 1)
+        return EXCEPTION_DIVERGED_MAJORITY;
     if (!cluster_set_has(connected, situation->leader) || !cluster_set_has(connected, id))
         return EXCEPTION_UNDETECTED_DIVERGENCE;
     FOR_SERVERS(other, connected)
@@ -156,6 +158,18 @@ static enum exception of_divergence(const struct situation *situation, server_id
             return EXCEPTION_NONE;
     }
     return EXCEPTION_UNDETECTED_DIVERGENCE;
+}
+
+static enum exception of_demotion(const struct situation *situation, server_id id)
+{
+    if (!cluster_set_has(situation->voters, id) || cluster_fewest_voters(situation->cluster) > 2)
+        return EXCEPTION_NONE;
+    FOR_SERVERS(other, situation->voters & ~cluster_set_of(id))
+    {
+        if (situation->hosts[other].corrupt)
+            return EXCEPTION_DIVERGED_MAJORITY;
+    }
+    return EXCEPTION_NONE;
 }
 
 static enum exception of_snapshot(const struct situation *situation)
@@ -193,6 +207,9 @@ enum exception exception_of(const struct situation *situation, struct move move)
         return of_restore(situation, id);
     case MOVE_DIVERGE:
         return of_divergence(situation, id);
+    case MOVE_DEMOTE:
+    case MOVE_REMOVE:
+        return of_demotion(situation, id);
     case MOVE_BULK_WRITE:
     case MOVE_SNAPSHOT:
         return of_snapshot(situation);

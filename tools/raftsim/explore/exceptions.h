@@ -28,6 +28,8 @@
       "An uninitialised directory joins, once, the first cluster of its name")              \
     X(INCOMPLETE_SOURCE, "a restore from a server that lacks committed entries",            \
       "keeps only the writes that its source contains")                                     \
+    X(DIVERGED_MAJORITY, "leaving a diverged server as the only voter",                     \
+      "A sole voter is therefore always trusted over its learners")                         \
     X(UNDETECTED_DIVERGENCE, "a divergence that goes unreported, or into a snapshot first", \
       "Until then it can return wrong replies or send a wrong snapshot")
 

@@ -31,7 +31,8 @@ static void note_cut(void *context, u32 number)
     struct view view;
     move.cut = (u8)number;
     view_take(&view, &expansion->walk.situation, expansion->task->path.start);
-    if (number <= CUTS_MAX && !graph_knows(expansion->batch->graph, &view, expansion->depth))
+    if (number <= CUTS_MAX && walk_known_fault(&expansion->walk) == KNOWN_NONE &&
+        !graph_knows(expansion->batch->graph, &view, expansion->depth))
         add_successor(expansion, move)->view = view;
 }
 
@@ -42,7 +43,7 @@ static void check(struct expansion *expansion)
     struct walk *walk = &expansion->walk;
     struct successor *successor = expansion->successor;
     const struct cluster *cluster = walk->situation.cluster;
-    if (cluster_failure(cluster) == NULL) {
+    if (cluster_failure(cluster) == NULL && walk_known_fault(walk) == KNOWN_NONE) {
         view_take(&successor->view, &walk->situation, expansion->task->path.start);
         if (successor->move.cut != 0 ||
             !graph_knows(expansion->batch->graph, &successor->view, expansion->depth))

@@ -19,7 +19,7 @@ enum {
 struct successor {
     u32 task; /* position in the batch */
     struct move move;
-    struct view view; /* hash 0: the move has failed */
+    struct view view; /* hash 0: the search ends here, at a failure or a known fault */
     enum known_fault known;
     char property[PROPERTY_SIZE]; /* that is violated; "": none */
 };

@@ -174,14 +174,17 @@ bool graph_add(struct graph *graph, u32 parent, struct move move, const struct v
     }
     if (graph_knows(graph, view, node.depth))
         return false;
-    coverage->full |= graph->count == NODES_MAX;
-    if (coverage->full)
-        return false;
     u32 slot = slot_of(graph, view->hash);
     bool is_new = graph->slots[slot] == 0;
+    node.novelty =
+        (u8)(is_new ? novelty_of(&graph->novelty, view, group_of(node.topics)) : NOVELTY_NONE);
+    /* The last quarter is kept for novel states. */
+    if (graph->count >= (node.novelty == NOVELTY_NONE ? NODES_MAX / 4 * 3 : NODES_MAX)) {
+        graph->frontiers[view->start].open[node.depth]++; /* it is never expanded */
+        coverage->full = true;
+        return false;
+    }
     if (is_new) {
-        u32 group = group_of(node.topics);
-        node.novelty = (u8)novelty_of(&graph->novelty, view, group);
         *(move_is_unfinished(move) ? &coverage->cuts : &coverage->states) += 1;
         coverage->deepest = (u32)u64_max(coverage->deepest, node.depth);
     } else {

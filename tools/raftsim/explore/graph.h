@@ -3,7 +3,8 @@
  * Plain breadth-first search ends at depth 2 or 3, while known faults take up to 9 moves. So most
  * of the work goes by rank, and is breadth-first within a rank. A state ranks lower, and so comes
  * earlier, the more novel it is (novelty.h) and the fewer themes its path mixes (moves.h). The rest
- * of the work takes the shallowest state, whatever its rank. No state or move is dropped.
+ * of the work takes the shallowest state, whatever its rank. No state is dropped until 12 million
+ * are stored.
  *
  * The tables are shared memory: forking does not copy them, and children can call graph_knows. */
 #ifndef MAILRAFT_SIM_EXPLORE_GRAPH_H
@@ -46,7 +47,7 @@ struct graph_coverage {
     u64 waiting;
     u32 deepest;
     u32 complete_depth; /* every path of so many moves has been played, or merged */
-    bool full;          /* there is no space for more states */
+    bool full;          /* states were dropped for lack of space */
 };
 
 struct graph_coverage graph_coverage(const struct graph *graph, u32 start);

@@ -178,7 +178,7 @@ static void recover(struct walk *walk, struct move move)
 
 void walk_close(struct walk *walk)
 {
-    if (has_failed(walk))
+    if (has_failed(walk) || walk_known_fault(walk) == KNOWN_STALE_COPY)
         return;
     walk->at_change = NULL;
     script_add(walk->script, "\n# The checks of every state.\n");
@@ -191,6 +191,7 @@ void walk_close(struct walk *walk)
         return;
     script_add(walk->script, "expect replied\n");
     play(walk);
+    situation_update(&walk->situation);
     cluster_finish(walk->situation.cluster);
 }
 
@@ -198,10 +199,11 @@ enum known_fault walk_known_fault(struct walk *walk)
 {
     if (walk->options.strict)
         return KNOWN_NONE;
-    if (!has_failed(walk))
-        return walk->disputed ? KNOWN_DISPUTE : KNOWN_NONE;
-    situation_update(&walk->situation);
-    return walk->situation.stale_copy_accepted ? KNOWN_STALE_COPY : KNOWN_NONE;
+    if (has_failed(walk)) /* it may have stopped in the middle of a statement */
+        situation_update(&walk->situation);
+    if (walk->situation.stale_copy_accepted)
+        return KNOWN_STALE_COPY;
+    return walk->disputed && !has_failed(walk) ? KNOWN_DISPUTE : KNOWN_NONE;
 }
 
 const char *known_fault_text(enum known_fault fault)

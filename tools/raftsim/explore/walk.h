@@ -58,7 +58,8 @@ bool walk_path(struct walk *walk, const struct walk_options *options, const stru
  * after every server is back; every command ends; the history is linearizable. */
 void walk_close(struct walk *walk);
 
-/* The known fault that explains the failure of this walk or, without a failure, that it has met. */
+/* The known fault that this walk has met. Only KNOWN_STALE_COPY excuses a failure: no guarantee
+ * holds after it. */
 enum known_fault walk_known_fault(struct walk *walk);
 
 const char *known_fault_text(enum known_fault fault);
