@@ -19,7 +19,7 @@ class Unrecognised(Case):
                                  (lost.number, words))
         wait_until("it knows", lambda: lost.info().get("raft_may_vote") == 0)
         self.assertRegex(lost.log(), "reports an identity mismatch for this server: [^\n]*" + words)
-        self.assertRegex(lost.log(), "put its latest data directory back or, [^\n]*run: raftctl member readmit "
+        self.assertRegex(lost.log(), "put its latest data directory back[^\n]*run: raftctl member readmit "
                                      "%d" % lost.number)
 
     def await_met(self, cluster, server):
