@@ -445,7 +445,7 @@ SEEDS ?= 1..2000
 # One event at a time, and in piles; a second each.
 DIFFER_SEEDS ?= 1..300
 sim: all ## all scenarios in all designs, the designs compared, and a sweep of seeds (SEEDS=1..2000)
-	@test/run-scenarios $(B) per-state dispatch step mixed
+	@test/run-scenarios $(B) per-state dispatch dispatch-mailbox step mixed
 	$(B)/raftsim differ --seeds $(DIFFER_SEEDS)
 	$(B)/raftsim differ --seeds $(DIFFER_SEEDS) --servers 5
 	$(B)/raftsim differ --seeds $(DIFFER_SEEDS) --pile 8
@@ -521,6 +521,10 @@ nightly: ## all that CI omits: every mutant, labs, examples, packages, long swee
 .PHONY: compare
 compare: all ## the designs side by side: build/compare/report.md and report.html
 	tools/raftcompare --build $(B)
+
+.PHONY: mistakes
+mistakes: all ## plant the same mistakes in each design, and regenerate their table in docs/designs.md
+	@PYTHONPATH=tools python3 -B -m compare.mistakes $(B)
 
 .PHONY: pages
 pages: all ## generate slides and HTML timelines: build/pages/index.html

@@ -25,6 +25,7 @@ static const struct design *const designs[] = {
     [DESIGN_PER_STATE] = &per_state_design,
     [DESIGN_DISPATCH] = &dispatch_design,
     [DESIGN_STEP] = &step_design,
+    [DESIGN_DISPATCH_MAILBOX] = &dispatch_mailbox_design,
 };
 
 /* ---- building ---- */

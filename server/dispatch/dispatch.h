@@ -23,9 +23,18 @@
 #include "server/replica/extensions.h"
 
 struct dispatch {
-    struct mail_slot slot; /* posting is calling the handler */
     struct server *server;
-    struct mutex lock;        /* the server's one lock; guards all of `server` and all below */
+    u64 now_ns;      /* when the handler or the timer began */
+    u64 deadline_ns; /* the election timer, of followers and candidates */
+
+    /* What belongs to one state. */
+    struct election election;   /* candidate: votes received */
+    bool election_begins;       /* candidate: the requests are about to go out */
+    struct leader_pending lead; /* leader: progress of the peers, clients who wait */
+
+    /* For many threads (dispatch.c). one_thread.c uses none of this. */
+    struct mail_slot slot;    /* posting is calling the handler */
+    struct mutex lock;        /* the server's one lock; guards all of `server` and of this struct */
     struct condition changed; /* it has started, a deadline came nearer, or it is to stop */
     _Atomic u32 waiting;      /* threads that wait for the lock with mail in hand */
     u32 unflushed;            /* messages handled since the last flush */
@@ -34,23 +43,19 @@ struct dispatch {
     void *overtaker;          /* the thread that flushed while others waited; NULL: none */
     bool running;
     bool stopped;
-    u64 now_ns;      /* when the handler or the timer took the lock */
-    u64 armed_ns;    /* until when the timers' thread sleeps */
-    u64 deadline_ns; /* the election timer, of followers and candidates */
-
-    /* What belongs to one state. */
-    struct election election;   /* candidate: votes received */
-    bool election_begins;       /* candidate: the requests are about to go out */
-    struct leader_pending lead; /* leader: progress of the peers, clients who wait */
+    u64 armed_ns; /* until when the timers' thread sleeps */
 };
 
 /* What runs are the timers. Before that, mail waits. */
 extern const struct design dispatch_design;
 
+/* The variant in which the server thread calls the handler for all mail. */
+extern const struct design dispatch_mailbox_design;
+
 /* What a server of this design keeps. */
 struct dispatch *dispatch_of(const struct server *server);
 
-/* ---- inside the room; all with the lock held ---- */
+/* ---- inside the room; with the lock held, if there is one ---- */
 
 /* handler.c: deals with one message. */
 void dispatch_handle(struct dispatch *dispatch, struct mail *mail);

@@ -152,7 +152,7 @@ struct mailraft_options {
     enum mailraft_founding founding; /* what to do if the directory does not exist */
     const char *from;                /* RESTORE, SALVAGE: the file, or the directory */
     unsigned consent;                /* SALVAGE: MAILRAFT_MAY_LOSE, MAILRAFT_MAY_LACK */
-    const char *design;              /* "dispatch" or "step"; NULL: "per-state" */
+    const char *design;              /* as for raftd --design; NULL: "per-state" */
 
     /* Both are borrowed. The defaults are TCP and the built-in key-value store, which serves the
      * Redis protocol at the address in "server N HOST:PORT client=HOST:PORT". */

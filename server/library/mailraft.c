@@ -142,7 +142,8 @@ static enum error_code read_settings(struct mailraft *server, struct error *erro
         return error_add(error, "no configuration (specify --config FILE)");
     if (code == ERROR_NONE && options->design != NULL &&
         !server_design_parse(options->design, &settings->design))
-        code = error_set(error, ERROR_CONFIG, "design \"%s\": expected per-state, dispatch or step",
+        code = error_set(error, ERROR_CONFIG,
+                         "design \"%s\": expected per-state, dispatch, dispatch-mailbox or step",
                          options->design);
     return code;
 }

@@ -76,7 +76,8 @@ static const struct argp_option argp_options[] = {
      "create the data directory if it is empty, as --init does, and run. Safe on every server at "
      "every start. Can be combined with --join, or for a single server with --bootstrap",
      0},
-    {"design", OPTION_DESIGN, "NAME", 0, "control flow: per-state (default), dispatch or step", 0},
+    {"design", OPTION_DESIGN, "NAME", 0,
+     "control flow: per-state (default), dispatch, dispatch-mailbox or step", 0},
     {NULL, 0, NULL, 0, "Creating a data directory (raftd exits afterwards):", 2},
     {"bootstrap", OPTION_BOOTSTRAP, NULL, 0, "create a new cluster; use on ONE server only", 0},
     {"init", OPTION_INIT, NULL, 0,
@@ -253,8 +254,9 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         return 0;
     case OPTION_DESIGN:
         if (strcmp(value, "per-state") != 0 && strcmp(value, "dispatch") != 0 &&
-            strcmp(value, "step") != 0)
-            argp_error(state, "--design %s: expected per-state, dispatch or step", value);
+            strcmp(value, "dispatch-mailbox") != 0 && strcmp(value, "step") != 0)
+            argp_error(state, "--design %s: expected per-state, dispatch, dispatch-mailbox or step",
+                       value);
         arguments->design = value;
         return 0;
     case ARGP_KEY_ARG:

@@ -39,7 +39,8 @@
 #define SERVER_DESIGNS(X)            \
     X(DESIGN_PER_STATE, "per-state") \
     X(DESIGN_DISPATCH, "dispatch")   \
-    X(DESIGN_STEP, "step")
+    X(DESIGN_STEP, "step")           \
+    X(DESIGN_DISPATCH_MAILBOX, "dispatch-mailbox")
 
 enum server_design {
 #define X(name, word) name,

@@ -41,9 +41,7 @@ class Page(html.parser.HTMLParser):
             self.faults.append("</%s> at %s" % (tag, self.getpos()))
 
 
-def designs():
-    with open(os.path.join(TOP, "server", "replica", "replica.h")) as header:
-        return re.findall(r'X\(DESIGN_\w+, "([\w-]+)"\)', header.read())
+DESIGNS = ["per-state", "dispatch", "step"]
 
 
 class Compare(Case):
@@ -63,7 +61,7 @@ class Compare(Case):
         with open(os.path.join(out, "report.md"), encoding="utf-8") as report:
             text = report.read()
         pictures = re.findall(r"\]\(([\w-]+\.svg)\)", text)
-        self.assertEqual(pictures[:3], ["control-flow-of-%s.svg" % design for design in designs()])
+        self.assertEqual(pictures[:3], ["control-flow-of-%s.svg" % design for design in DESIGNS])
         self.assertLessEqual(set(pictures), set(os.listdir(out)))
         self.assertIn("| places that check a message's term | 3<br>", text)
         self.assertRegex(text, r"places that set the election timer [^\n]*`follower_run`")
@@ -72,7 +70,7 @@ class Compare(Case):
         self.assertRegex(leader, r"\| AppendEntries \|( [^|]*→ stopped[^|]*\|){3}")
         self.assertRegex(leader, r"\| a newer term \|( `adopt_term`[^|]*→ follower[^|]*\|){3}")
         self.assertRegex(text, r"\| AppendEntries \|( `append_entries`[^|]*resets the election timer[^|]*\|){3}")
-        for design in designs():
+        for design in DESIGNS:
             self.assertIn("\n### %s\n" % design, text)
         for path, line in re.findall(r"\(\.\./\.\./([^)#]+)#L(\d+)\)", text):
             with open(os.path.join(TOP, path)) as source:
@@ -114,7 +112,7 @@ class Compare(Case):
     def test_slides_are_the_real_files(self):
         code, text = run(sys.executable, RAFTCOMPARE, "--slides")
         self.assertEqual(code, 0, text)
-        self.assertEqual(re.findall(r"^==== (.*)", text, re.M), ["per-state", "dispatch", "step"])
+        self.assertEqual(re.findall(r"^==== (.*)", text, re.M), DESIGNS)
         paths = re.findall(r"^server/.*", text, re.M)
         self.assertEqual([os.path.basename(path) for path in paths[:4]],
                          ["follower.c", "candidate.c", "leader.c", "handler.c"])

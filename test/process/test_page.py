@@ -96,7 +96,7 @@ class Page(Case):
             self.assertIn("5 follower 1", told["logs"])
             self.assertEqual(told["vote"][:21], "RequestVote, server 1")
             self.assertIn("[RequestVote 2, §5.4.1] … and candidate's log", told["rule"])
-            self.assertIn("case MAIL_REQUEST_VOTE:", told["rule"])
+            self.assertIn("case INPUT_REQUEST_VOTE:", told["rule"])
             self.assertNotEqual(told["next"], told["vote"])
             self.assertEqual(told["back"], told["vote"])
             self.assertIn("deliverylost", told["fate"])

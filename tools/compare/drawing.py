@@ -108,7 +108,7 @@ def control_flows(flows):
 
 def bar_chart(title, bars):
     """`bars`: [(name, value or None, (lowest, highest) or None)]. The scale starts at zero."""
-    width, left, length, top = 280, 68, 155, 38
+    width, left, length, top = 310, 98, 155, 38
     height = top + 20 * len(bars) + 4
     scale = length / (max(spread[1] if spread else value or 0 for _, value, spread in bars) or 1)
     parts = [rect("ground", 0, 0, width, height)]

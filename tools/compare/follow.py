@@ -24,7 +24,8 @@ INPUT_OF = {alias: name for name, (_, *aliases) in INPUTS.items() for alias in a
 TRANSITIONS = {"to_follower": "RAFT_FOLLOWER", "to_candidate": "RAFT_CANDIDATE", "to_leader": "RAFT_LEADER",
                "to_stopped": "RAFT_STOPPED", "protocol_violation": "RAFT_STOPPED"}
 # Calls that say nothing about Raft, or nothing that a transition does not say.
-UNSHOWN = {"extensions_observe", "dispatch_become", "dispatch_role", "step_become", "step_role", "server_room"}
+UNSHOWN = {"extensions_observe", "role_note_sender", "dispatch_become", "dispatch_role", "step_become", "step_role",
+           "server_room"}
 DEPTH_MAX = 8
 
 
@@ -323,6 +324,9 @@ class Walk:
                 bound = dict(known.bound)
                 bound[str(tokens[1])] = "true" if truth else "false"
                 return Known(known.state, known.kind, known.conditions, bound)
+        if tokens[1:2] == ["="]:
+            bound = {name: value for name, value in known.bound.items() if name != tokens[0]}
+            return Known(known.state, known.kind, known.conditions, bound)
         return known
 
     def step_if(self, statement, known, function):

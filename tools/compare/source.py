@@ -179,8 +179,10 @@ class Source:
                 if name.endswith((".c", ".h")):
                     path = os.path.relpath(os.path.join(directory, name), top)
                     self.files[path] = File(top, path)
-        self.designs = re.findall(r'X\(DESIGN_\w+,\s*"([\w-]+)"\)', self.files[
+        self.variants = re.findall(r'X\(DESIGN_\w+,\s*"([\w-]+)"\)', self.files[
             "server/replica/replica.h"].text)
+        # A variant without a folder, such as dispatch-mailbox, is only measured.
+        self.designs = [name for name in self.variants if self.files_of(name)]
         if not self.designs:
             raise SystemExit("raftcompare: server/replica/replica.h names no design in SERVER_DESIGNS")
         self.functions = {}

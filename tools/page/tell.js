@@ -93,9 +93,11 @@ function functionLines(lines, name) {
   return begin < 0 ? null : [begin, end];
 }
 
+const folderOf = design => (design || "").replace("-mailbox", "").replace("-", "_");
+
 function handlers(design, role) {
-  return {"per-state": ["server/per_state/" + role + ".c", "server/replica/extensions.c"], dispatch: ["server/dispatch/handler.c", "server/replica/extensions.c"],
-    step: ["server/step/" + role + ".c", "server/step/extensions.c"]}[design] || [];
+  return {per_state: ["server/per_state/" + role + ".c", "server/replica/extensions.c"], dispatch: ["server/dispatch/handler.c", "server/replica/extensions.c"],
+    step: ["server/step/" + role + ".c", "server/step/extensions.c"]}[folderOf(design)] || [];
 }
 
 // Of a message that a server has received: [path, first line, last line], ...
@@ -123,7 +125,7 @@ function handledBy(run, event) {
 
 // Of a change of state: the line that gives its reason.
 function decidedBy(run, event) {
-  const folder = "server/" + (run.lanes.get(event.id).design || "").replace("-", "_") + "/";
+  const folder = "server/" + folderOf(run.lanes.get(event.id).design) + "/";
   for (const [path, lines] of sources) {
     const at = (path.startsWith(folder) || path.startsWith("server/rules/extensions.")) && event.why ? lines.findIndex(text => text.includes('"' + event.why + '"')) : -1;
     if (at < 0) continue;

@@ -62,7 +62,7 @@ enum {
 };
 
 static const struct argp_option options[] = {
-    {"design", OPTION_DESIGN, "D", 0, "per-state (default), dispatch or step", 0},
+    {"design", OPTION_DESIGN, "D", 0, "per-state (default), dispatch, dispatch-mailbox or step", 0},
     {"heartbeat", OPTION_HEARTBEAT, "TIME", 0, "heartbeat interval (default: 100ms)", 0},
     {"election-timeout", OPTION_ELECTION_TIMEOUT, "LOW..HIGH", 0,
      "election timeout range (default: 400ms..900ms)", 0},
@@ -77,7 +77,8 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
     switch (key) {
     case OPTION_DESIGN:
         if (!server_design_parse(value, &arguments->design))
-            argp_error(state, "--design %s: expected per-state, dispatch or step", value);
+            argp_error(state, "--design %s: expected per-state, dispatch, dispatch-mailbox or step",
+                       value);
         return 0;
     case OPTION_HEARTBEAT:
         if (!quantity_parse_duration(value, &arguments->heartbeat_ns) ||

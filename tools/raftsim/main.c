@@ -43,7 +43,7 @@ struct arguments {
     struct play_request play;
     struct differ_sweep differ;
     const char *command;
-    bool designs[CLUSTER_MIXED + 1]; /* chaos, replay: which */
+    bool designs[CLUSTER_DESIGNS]; /* chaos, replay: which */
     const char *trace;
     const char *html;
     const char *machine; /* a shared object; NULL: the key-value store */
@@ -102,17 +102,21 @@ static void parse_design(struct argp_state *state, struct arguments *arguments, 
 {
     arguments->play.design_given = true;
     if (!scenario_design_parse(word, &arguments->play.design))
-        argp_error(state, "\"%s\" is not a design: per-state, dispatch, step, mixed or all", word);
+        argp_error(
+            state,
+            "\"%s\" is not a design: per-state, dispatch, dispatch-mailbox, step, mixed or all",
+            word);
     bool all = strcmp(word, "all") == 0; /* as in a scenario: each by itself */
-    for (u32 design = 0; design <= CLUSTER_MIXED; design++)
+    for (u32 design = 0; design < CLUSTER_DESIGNS; design++)
         arguments->designs[design] =
-            all ? design != CLUSTER_MIXED
+            all ? design < CLUSTER_MIXED
                 : strcmp(word, play_design_word((enum cluster_design)design)) == 0;
 }
 
 static const struct argp_option options[] = {
     {"design", 'd', "D", 0,
-     "per-state (default for chaos and replay), dispatch, step, mixed, or all to run each design "
+     "per-state (default for chaos and replay), dispatch, dispatch-mailbox, step, mixed, or all to "
+     "run each design "
      "in turn",
      0},
     {"seeds", 's', "A..B", 0, "a seed or range of seeds", 0},
@@ -390,9 +394,9 @@ static int in_designs(struct arguments *arguments, bool replays, FILE *trace)
     u32 count = 0;
     int worst = 0;
     bool interrupted = false;
-    for (u32 design = 0; design <= CLUSTER_MIXED; design++)
+    for (u32 design = 0; design < CLUSTER_DESIGNS; design++)
         count += arguments->designs[design];
-    for (u32 design = 0; design <= CLUSTER_MIXED && !interrupted; design++) {
+    for (u32 design = 0; design < CLUSTER_DESIGNS && !interrupted; design++) {
         if (!arguments->designs[design] || (worst != 0 && !replays && !arguments->sweep.keep_going))
             continue;
         arguments->sweep.chaos.design = (enum cluster_design)design;
@@ -467,7 +471,7 @@ static int why(struct arguments *arguments)
     struct chaos_result result;
     chaos->seed = arguments->sweep.seed_first;
     chaos->look = *look;
-    for (u32 design = 0; design <= CLUSTER_MIXED; design++) {
+    for (u32 design = 0; design < CLUSTER_DESIGNS; design++) {
         if (arguments->designs[design])
             chaos->design = (enum cluster_design)design;
     }

@@ -112,12 +112,14 @@ static void parse_list(struct argp_state *state, enum swept what, char *text, st
 
 static void parse_design(struct argp_state *state, const char *word, enum cluster_design *design)
 {
-    for (u32 each = 0; each <= CLUSTER_MIXED; each++) {
+    for (u32 each = 0; each < CLUSTER_DESIGNS; each++) {
         *design = (enum cluster_design)each;
         if (strcmp(word, play_design_word(*design)) == 0)
             return;
     }
-    argp_error(state, "\"%s\" is not a design: per-state, dispatch, step or mixed", word);
+    argp_error(state,
+               "\"%s\" is not a design: per-state, dispatch, dispatch-mailbox, step or mixed",
+               word);
 }
 
 static error_t parse_option(int key, char *value, struct argp_state *state)
@@ -196,7 +198,7 @@ static const struct argp_option known_options[] = {
     {"processors", OPTION_PROCESSORS, "N", 0, "CPUs per host (default: 2)", 0},
     {"one-machine", OPTION_ONE_MACHINE, NULL, 0,
      "put all servers and clients on one host, as raftbench does", 0},
-    {"design", 'd', "D", 0, "per-state (default), dispatch, step or mixed", 0},
+    {"design", 'd', "D", 0, "per-state (default), dispatch, dispatch-mailbox, step or mixed", 0},
     {NULL, 0, NULL, 0, "Simulation:", 3},
     {"costs", OPTION_COSTS, "FILE", 0, "cost table from raftbench --only costs", 0},
     {"duration", OPTION_MILLISECONDS, "TIME", 0, "virtual time to measure (default: 500ms)", 0},

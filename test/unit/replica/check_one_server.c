@@ -6,8 +6,8 @@
 #include "server/dispatch/dispatch.h"
 #include "test/unit/support/one_server.h"
 
-#define EACH_DESIGN(design)                                                   \
-    for (enum server_design design = DESIGN_PER_STATE; design <= DESIGN_STEP; \
+#define EACH_DESIGN(design)                                                               \
+    for (enum server_design design = DESIGN_PER_STATE; design <= DESIGN_DISPATCH_MAILBOX; \
          design = (enum server_design)(design + 1))
 
 static const struct entry_id nothing = {1, 1}; /* the log's end at the beginning */

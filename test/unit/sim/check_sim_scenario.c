@@ -95,8 +95,8 @@ START_TEST(head__mistakes)
             "t.scn:2: 33 servers are too many, expected at most 32 with spares");
     refuses("log 1 \"1\"\ncluster 5", "t.scn:2: the number of servers comes too late, expected it "
                                       "before log and term");
-    refuses("design loops",
-            "t.scn:1: \"loops\" is not a design, expected per-state, dispatch, step, mixed or all");
+    refuses("design loops", "t.scn:1: \"loops\" is not a design, expected per-state, dispatch, "
+                            "dispatch-mailbox, step, mixed or all");
     refuses("seed x", "t.scn:1: \"x\" is not a valid number, expected a seed");
     refuses("seeds 20..1", "t.scn:1: \"20..1\" is not a range of seeds, expected one like 1..20");
     refuses("seeds 5", "t.scn:1: \"5\" is not a range of seeds, expected one like 1..20");

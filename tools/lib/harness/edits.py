@@ -5,7 +5,7 @@ they are indented or broken; not finding them exactly once is an error."""
 import os
 import re
 
-DESIGNS = ("per-state", "dispatch", "step", "mixed")
+DESIGNS = ("per-state", "dispatch", "dispatch-mailbox", "step", "mixed")
 
 
 class EditError(Exception):

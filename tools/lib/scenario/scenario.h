@@ -23,7 +23,8 @@ enum scenario_design {
     SCENARIO_DISPATCH,
     SCENARIO_STEP,
     SCENARIO_MIXED,
-    SCENARIO_ALL
+    SCENARIO_ALL,
+    SCENARIO_DISPATCH_MAILBOX
 };
 
 /* Words that stand for servers. They are looked up when their statement is carried out. */

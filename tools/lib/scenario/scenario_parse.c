@@ -8,7 +8,8 @@
  *   scenario    = { head } , { statement } ;
  *
  *   head        = "cluster" , number | "spares" , number
- *               | "design" , ( "per-state" | "dispatch" | "step" | "mixed" | "all" )
+ *               | "design" , ( "per-state" | "dispatch" | "dispatch-mailbox" | "step"
+ *                            | "mixed" | "all" )
  *               | "seed" , number | "seeds" , number , ".." , number
  *               | "election-timeout" , times | "heartbeat" , time
  *               | "founded" , ( "now" | "before" | "auto" | "standalone" ) | "feature" , number
@@ -188,7 +189,8 @@ static bool head_design(struct parser *parser)
         return false;
     return scenario_design_parse(word, &reader->scenario->design) ||
            line_fail(reader,
-                     "\"%s\" is not a design, expected per-state, dispatch, step, mixed or all",
+                     "\"%s\" is not a design, expected per-state, dispatch, dispatch-mailbox, "
+                     "step, mixed or all",
                      word);
 }
 
@@ -484,7 +486,8 @@ static bool parse_block(struct parser *parser, struct statement **list, u32 open
 /* ---- the whole ---- */
 
 static const char *const design_words[] = {
-    [SCENARIO_PER_STATE] = "per-state", [SCENARIO_DISPATCH] = "dispatch", [SCENARIO_STEP] = "step",
+    [SCENARIO_PER_STATE] = "per-state", [SCENARIO_DISPATCH] = "dispatch",
+    [SCENARIO_STEP] = "step",           [SCENARIO_DISPATCH_MAILBOX] = "dispatch-mailbox",
     [SCENARIO_MIXED] = "mixed",         [SCENARIO_ALL] = "all",
 };
 

@@ -147,7 +147,7 @@ struct arguments {
 };
 
 static const struct argp_option options[] = {
-    {"design", 'd', "D", 0, "per-state (default), dispatch, step or mixed", 0},
+    {"design", 'd', "D", 0, "per-state (default), dispatch, dispatch-mailbox, step or mixed", 0},
     {"servers", 'n', "N", 0, "number of servers, 1 to 9 (default: 5)", 0},
     {"seed", 's', "N", 0, "random seed (default: 1)", 0},
     {"port", 'p', "PORT", 0, "port on 127.0.0.1 (default: any free port)", 0},
@@ -161,7 +161,9 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
     switch (key) {
     case 'd':
         if (!scenario_design_parse(value, &arguments->design) || arguments->design == SCENARIO_ALL)
-            argp_error(state, "--design %s: expected per-state, dispatch, step or mixed", value);
+            argp_error(state,
+                       "--design %s: expected per-state, dispatch, dispatch-mailbox, step or mixed",
+                       value);
         return 0;
     case 'n':
         if (!quantity_parse_u64(value, &arguments->servers) || arguments->servers < 1 ||

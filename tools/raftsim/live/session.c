@@ -130,6 +130,8 @@ static enum error_code start_over(struct live_session *session, struct error *er
 {
     static const enum cluster_design designs[] = {[SCENARIO_PER_STATE] = CLUSTER_PER_STATE,
                                                   [SCENARIO_DISPATCH] = CLUSTER_DISPATCH,
+                                                  [SCENARIO_DISPATCH_MAILBOX] =
+                                                      CLUSTER_DISPATCH_MAILBOX,
                                                   [SCENARIO_STEP] = CLUSTER_STEP,
                                                   [SCENARIO_MIXED] = CLUSTER_MIXED,
                                                   [SCENARIO_ALL] = CLUSTER_PER_STATE};

@@ -9,6 +9,7 @@ static const char *const play_designs[] = {
     [CLUSTER_DISPATCH] = "dispatch",
     [CLUSTER_STEP] = "step",
     [CLUSTER_MIXED] = "mixed",
+    [CLUSTER_DISPATCH_MAILBOX] = "dispatch-mailbox",
 };
 
 const char *play_design_word(enum cluster_design design)
@@ -25,7 +26,7 @@ static enum error_code choose_designs(const struct scenario *scenario,
     *designs = 0;
     for (u32 i = 0; i < ARRAY_LENGTH(play_designs); i++) {
         bool asked = design == SCENARIO_ALL
-                         ? i != CLUSTER_MIXED
+                         ? i < CLUSTER_MIXED
                          : strcmp(scenario_design_word(design), play_designs[i]) == 0;
         if (asked && cluster_design_supported((enum cluster_design)i))
             *designs |= 1U << i;

@@ -66,7 +66,15 @@ struct cluster_range {
     u64 max_ns;
 };
 
-enum cluster_design { CLUSTER_PER_STATE, CLUSTER_DISPATCH, CLUSTER_STEP, CLUSTER_MIXED };
+/* "all" and "mixed" stand for the designs before CLUSTER_MIXED. */
+enum cluster_design {
+    CLUSTER_PER_STATE,
+    CLUSTER_DISPATCH,
+    CLUSTER_STEP,
+    CLUSTER_MIXED,
+    CLUSTER_DISPATCH_MAILBOX
+};
+enum { CLUSTER_DESIGNS = CLUSTER_DISPATCH_MAILBOX + 1 };
 
 /* The design's word, to be told to people and on command lines. */
 const char *play_design_word(enum cluster_design design);

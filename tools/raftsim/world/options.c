@@ -22,7 +22,7 @@ void cluster_config_init(struct cluster_config *config)
 
 bool cluster_design_supported(enum cluster_design design)
 {
-    return design <= CLUSTER_MIXED;
+    return design <= CLUSTER_DISPATCH_MAILBOX;
 }
 
 /* A real server asks the operating system for this. */

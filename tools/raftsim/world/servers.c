@@ -187,6 +187,8 @@ static enum server_design design_of_server(const struct sim_server *server)
         return DESIGN_PER_STATE;
     case CLUSTER_DISPATCH:
         return DESIGN_DISPATCH;
+    case CLUSTER_DISPATCH_MAILBOX:
+        return DESIGN_DISPATCH_MAILBOX;
     case CLUSTER_STEP:
         return DESIGN_STEP;
     case CLUSTER_MIXED: /* each of its servers has one of the others */
