@@ -494,6 +494,12 @@ static void set_defaults(struct arguments *arguments)
     arguments->differ.options = (struct differ_options){.servers = 3, .events = 300, .pile_max = 1};
 }
 
+/* Commands that parse their own options. */
+static const struct {
+    const char *command;
+    int (*run)(int argc, char **argv);
+} separate[] = {{"explore", explore_main}, {"live", live_main}, {"predict", predict_main}};
+
 int main(int argc, char **argv)
 {
     static struct arguments arguments; /* large, and zero */
@@ -501,12 +507,10 @@ int main(int argc, char **argv)
     process_begin("raftsim");
     argp_err_exit_status = 64;
     const char *command = argc > 1 ? argv[1] : "";
-    if (strcmp(command, "predict") == 0)
-        return predict_main(argc - 1, argv + 1);
-    if (strcmp(command, "explore") == 0)
-        return explore_main(argc - 1, argv + 1);
-    if (strcmp(command, "live") == 0)
-        return live_main(argc - 1, argv + 1);
+    for (size_t i = 0; i < ARRAY_LENGTH(separate); i++) {
+        if (strcmp(command, separate[i].command) == 0)
+            return separate[i].run(argc - 1, argv + 1);
+    }
     arguments.word_count = argc;
     arguments.words = calloc((size_t)argc + 1, sizeof(*arguments.words));
     ASSERT(arguments.words != NULL);

@@ -187,38 +187,23 @@ static void act_clock(struct cluster *cluster, const struct statement *statement
 
 static void act_on_server(struct player *player, const struct statement *statement, server_id id)
 {
+    static void (*const plain[])(struct cluster *, server_id) = {
+        [STATEMENT_CRASH] = cluster_crash,
+        [STATEMENT_KILL] = cluster_kill,
+        [STATEMENT_STOP] = cluster_stop,
+        [STATEMENT_RESTART] = cluster_restart,
+        [STATEMENT_FAIL_START] = cluster_fail_start,
+        [STATEMENT_PAUSE] = cluster_pause,
+        [STATEMENT_RESUME] = cluster_resume,
+        [STATEMENT_WIPE] = cluster_wipe,
+        [STATEMENT_UPGRADE] = cluster_upgrade,
+    };
     struct cluster *cluster = player->cluster;
+    if (statement->kind < ARRAY_LENGTH(plain) && plain[statement->kind] != NULL) {
+        plain[statement->kind](cluster, id);
+        return;
+    }
     switch ((int)statement->kind) {
-    case STATEMENT_CRASH:
-        cluster_crash(cluster, id);
-        break;
-    case STATEMENT_KILL:
-        cluster_kill(cluster, id);
-        break;
-    case STATEMENT_STOP:
-        cluster_stop(cluster, id);
-        break;
-    case STATEMENT_RESTART:
-        cluster_restart(cluster, id);
-        break;
-    case STATEMENT_FAIL_START:
-        cluster_fail_start(cluster, id);
-        break;
-    case STATEMENT_PAUSE:
-        cluster_pause(cluster, id);
-        break;
-    case STATEMENT_RESUME:
-        cluster_resume(cluster, id);
-        break;
-    case STATEMENT_WIPE:
-        cluster_wipe(cluster, id);
-        break;
-    case STATEMENT_UPGRADE:
-        cluster_upgrade(cluster, id);
-        break;
-    case STATEMENT_RELOCATE:
-        cluster_relocate(cluster, id, statement->on);
-        break;
     case STATEMENT_CONFIG:
         act_config(player, statement, id);
         break;
