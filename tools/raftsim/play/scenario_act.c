@@ -204,6 +204,9 @@ static void act_on_server(struct player *player, const struct statement *stateme
         return;
     }
     switch ((int)statement->kind) {
+    case STATEMENT_RELOCATE:
+        cluster_relocate(cluster, id, statement->on);
+        break;
     case STATEMENT_CONFIG:
         act_config(player, statement, id);
         break;
