@@ -101,7 +101,7 @@ class InC(Lab):
         file = self.lab / "server/per_state/follower.c"
         file.write_text("".join(line for line in file.read_text().splitlines(True) if "placeholder" not in line))
         self.fails("first-election", "progress", "no leader")
-        self.edit("server/per_state/follower.c", "case INPUT_APPEND_REPLY:", "case INPUT_APPEND_REPLY: why = 0;")
+        self.edit("server/per_state/follower.c", "case INPUT_COMMANDS:", "case INPUT_COMMANDS: why = 0; default:")
         self.fails("first-election", "compile error", "fall through")
 
     def test_a_copied_string_can_be_freed(self):

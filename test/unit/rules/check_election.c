@@ -226,9 +226,9 @@ START_TEST(election_begin__without_a_place_in_the_newest_set)
     configuration_remove(&raft.configuration, 0);
     struct election election = {0};
     election_begin(&raft, &election, false);
-    count_answer(&election, 2, true);
-    ck_assert(!election_is_won(&raft, &election));
     count_answer(&election, 3, true);
+    ck_assert(!election_is_won(&raft, &election));
+    count_answer(&election, 2, true);
     ck_assert(election_is_won(&raft, &election));
     release();
 }
