@@ -110,7 +110,7 @@ static void expand_kind(struct expansion *expansion, const struct view *view, en
 {
     const struct situation *situation = &expansion->walk.situation;
     struct batch_counts *counts = &expansion->batch->counts;
-    u64 seen[1 << EXPLORE_SERVERS_MAX];
+    u64 seen[1 << EXPLORE_SERVERS_MAX] = {0};
     u32 count = 0;
     for (u32 set = 0; set < 2U << cluster_server_count(situation->cluster); set += 2) {
         struct move move = {.kind = (u8)kind, .servers = (u8)set};
