@@ -220,6 +220,19 @@ static void give_up_transfer(struct server *server, struct leader_pending *lead,
     take_held(server, lead, now_ns);
 }
 
+/* Whether the command needs nothing more from other servers. A backlog of slow commands delays it,
+ * but it will get its reply. */
+static bool awaits_only_execution(const struct server *server, const struct command_list *commands,
+                                  const struct command *command)
+{
+    const struct leader_pending *lead = server->lead;
+    if (commands == &lead->held || command->forwarded ||
+        command->wait_index > server->raft.commit_index)
+        return false;
+    return commands == &lead->writes ||
+           command->wait_round <= reads_confirmed_round(&server->raft, &lead->leadership);
+}
+
 /* Forwarded writes stay, in the order of their stream: they time out where they came from. */
 static void fail_overdue(struct server *server, struct command_list *commands,
                          enum command_failure why, u64 now_ns)
@@ -229,7 +242,8 @@ static void fail_overdue(struct server *server, struct command_list *commands,
     *commands = (struct command_list){0};
     while ((command = command_list_take(&waiting)) != NULL) {
         if ((command->forwarded && commands != &server->lead->reads) ||
-            now_ns < command->arrived_ns + server->options.forward_timeout_ns)
+            now_ns < command->arrived_ns + server->options.forward_timeout_ns ||
+            awaits_only_execution(server, commands, command))
             command_list_put(commands, command);
         else
             server_fail(server, command, why);

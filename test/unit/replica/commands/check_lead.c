@@ -566,4 +566,26 @@ START_TEST(lead_look_for_room__times_out_commands_that_nothing_commits)
 }
 END_TEST
 
+START_TEST(lead_look_for_room__keeps_commands_that_wait_only_to_be_executed)
+{
+    begin_leading("1");
+    struct command *write = numbered(command_of('A', COMMAND_WRITE, 1, "x"), 1);
+    struct command *read = command_of('A', COMMAND_READ, 2, "y");
+    write->arrived_ns = read->arrived_ns = begun_ns;
+    take(write);
+    take(read);
+    server->raft.commit_index = write->wait_index;
+    server->raft.heartbeat_ns = NS_PER_MS;
+    server->options.forward_timeout_ns = NS_PER_S;
+    lead_look_for_room(server, &lead, begun_ns + 10 * NS_PER_S);
+    leadership_peer(&lead.leadership, 2)->round_acked = read->wait_round;
+    lead_look_for_room(server, &lead, begun_ns + 20 * NS_PER_S);
+    ck_assert_uint_eq(lead.writes.count + lead.reads.count, 2);
+    leadership_peer(&lead.leadership, 2)->round_acked = 0;
+    lead_look_for_room(server, &lead, begun_ns + 30 * NS_PER_S);
+    ck_assert(lead.writes.count == 1 && lead.reads.count == 0);
+    end_leading();
+}
+END_TEST
+
 UNIT_MAIN("lead")
