@@ -1,5 +1,6 @@
 /* check_lost_commit.c - a follower that is ahead of its leader. */
 #include "server/rules/lost_commit.h"
+#include "server/rules/trust.h"
 #include "test/unit/support/leader_unit.h"
 
 static const struct append_request older = {.checks_commit = false};
@@ -55,6 +56,21 @@ START_TEST(append_entries__stops_on_the_word_of_the_leader_or_under_an_older_one
     raft.ahead_of_leader = false;
     ck_assert(!receive((struct entry_id){2, 2}, "3", older, &answer));
     ck_assert(raft.ahead_of_leader);
+    release();
+}
+END_TEST
+
+START_TEST(append_entries__does_not_stop_for_a_leader_that_is_a_stale_copy)
+{
+    struct append_reply answer;
+    follow_with_compacted_log();
+    (void)trust_meet(&raft, 2, &(struct identity){.directory_id = 7, .start_count = 2});
+    (void)trust_meet(&raft, 2, &(struct identity){.directory_id = 7, .start_count = 1});
+    ck_assert(receive((struct entry_id){2, 2}, "3", older, &answer));
+    ck_assert_int_eq(answer.result, APPEND_REFUSED_CONFLICT);
+    ck_assert(receive((struct entry_id){2, 2}, "", confirming, &answer));
+    ck_assert_int_eq(answer.result, APPEND_REFUSED_CONFLICT);
+    ck_assert(!raft.ahead_of_leader);
     release();
 }
 END_TEST
