@@ -155,6 +155,8 @@ VARIATIONS = {
     "opaque-one-way": OPAQUE_ONE_WAY,
     "sends-before-saving": [("        self.persist()  # the leader's copy\n", ""),
                             ("self.broadcast()  # the new entry", "self.broadcast()\n        self.persist()")],
+    "records-the-leader-as-its-vote": [("self.reset_election_timer()  # the leader is alive",
+                                        "self.reset_election_timer(); self.vote = sender; self.persist()")],
     "imported-clock": [("import time\n", "import time\nfrom time import monotonic\n"),
                        ("self.election_due = time.monotonic()", "self.election_due = monotonic()")],
 }

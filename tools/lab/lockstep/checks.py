@@ -14,7 +14,7 @@ class History:
     """What is known about one server, across its restarts."""
     view: View = View()
     promised: View = View()  # its state when it last sent a message
-    votes: dict[int, int] = field(default_factory=dict)  # by term
+    votes: dict[int, int | None] = field(default_factory=dict)  # its first vote, by term
     terms_heard: dict[int, int] = field(default_factory=dict)  # by sender: its highest term in a delivered message
     newest_input: int = 0  # the frame number at which its newest message or command was created
 
@@ -46,9 +46,12 @@ class Checks:
     def sent(self, number: int) -> None:
         history = self.servers[number]
         view = history.promised = history.view
-        if view.vote is not None and history.votes.setdefault(view.term, view.vote) != view.vote:
+        first = history.votes[view.term] = history.votes.get(view.term) or view.vote
+        if view.vote is None and first is not None:
+            fail(number, "one vote a term", f"cleared its vote for server {first} within term {view.term}")
+        if view.vote not in (first, self.leaders.get(view.term)):  # recording the winner is harmless
             fail(number, "one vote a term", f"voted for server {view.vote} in term {view.term}, after voting for "
-                 f"server {history.votes[view.term]}")
+                 f"server {first}")
 
     def applied(self, number: int, index: int, proposed: int) -> None:
         """`proposed`: the frame number at which the command was created."""

@@ -77,6 +77,8 @@ class Server(bench.Server):
         if self.term > term and any(frame["type"] == "Q" for frame in frames):
             self.campaigns_ms.append(self.clock_ms)
         self.cluster.dispatch(self)
+        if any(frame["type"] in ("Q", "r") for frame in frames):  # also a reply whose requester has restarted
+            self.cluster.checks.sent(self.number)
 
     def observe(self, status: Frame, starts: bool) -> None:
         before = self.view
@@ -164,8 +166,6 @@ class Cluster(bench.Bench):
             self.behaviour.append((self.ms, sender.number, f"sends to server {target.number} in term {sender.term}"))
             self.route(Message(sender, target, body, label, text, request is not None,
                                (target if request else sender).process, sender.term, self.frames))
-        if outbox:
-            self.checks.sent(sender.number)
 
     def route(self, message: Message) -> None:
         if self.held is not None:

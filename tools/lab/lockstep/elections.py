@@ -4,7 +4,7 @@ from lab.lockstep.checks import fail
 from lab.lockstep.cluster import TICK_MS
 from lab.lockstep.stage import TIMER_MS_MAX, Stage
 
-SHORTER_THAN_ANY_TIMEOUT_MS = 50
+SHORTER_THAN_ANY_TIMEOUT_MS, TIMEOUT_MS_MAX = 50, 2000
 TIMEOUTS_COMPARED = 16
 
 
@@ -47,16 +47,19 @@ def late_vote_request(stage: Stage) -> None:
     stage.request(first)
     stage.replicate(1, [3])
     stage.say("the request of server 2 reaches server 3")
-    stage.request(late)
+    for _ in range(TIMEOUT_MS_MAX // SHORTER_THAN_ANY_TIMEOUT_MS):  # a voter may refuse all candidates for a while
+        stage.request(late)
+        if stage.sends_within(3, SHORTER_THAN_ANY_TIMEOUT_MS):
+            break
 
 
 def stale_votes(stage: Stage) -> None:
-    """A vote counts only in the term in which it was granted. Ignore a reply of an older term, and start each
-    election with an empty tally."""
-    stage.say("server 1 campaigns; the vote of 2 arrives, and those of 3 and 4 are delayed")
+    """A vote counts once, and only in the term in which it was granted. Ignore a reply of an older term, and start
+    each election with an empty tally."""
+    stage.say("server 1 campaigns; the vote of 2 arrives twice, and those of 3 and 4 are delayed")
     stage.campaign(1, [2, 3])
     stage.deliver(stage.take(1, 2, 3, 4))
-    stage.deliver(stage.take(2, 1))
+    stage.deliver(stage.take(2, 1) * 2)
     late = stage.take(3, 1) + stage.take(4, 1)
     stage.say("server 1 campaigns again, and only server 5 votes for it")
     stage.campaign(1, [2, 3])
@@ -96,7 +99,7 @@ def voter_timer(stage: Stage) -> None:
     else:
         fail(3, "election timer", f"did not time out in {TIMER_MS_MAX // 1000} s, in which it only refused votes")
     stage.say("server 1 campaigns again and again; server 3 votes for it, but the replies are lost")
-    for _ in range(25):
+    for _ in range(TIMEOUT_MS_MAX // SHORTER_THAN_ANY_TIMEOUT_MS + 2):
         stage.lose_messages()
         stage.campaign(1, [3])
         if stage[1].term <= stage[3].term:

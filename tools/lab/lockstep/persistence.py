@@ -36,12 +36,20 @@ def candidate_restarts(stage: Stage) -> None:
     stage.say("server 1 restarts, and receives the request of server 2")
     stage.restart(1)
     stage.request(second)
+    stage.say("server 2 restarts")
+    stage.restart(2)
 
 
 def term_survives(stage: Stage) -> None:
     """Save a new term before any reply, also if you grant no vote and append no entry."""
     stage.begin()
-    stage.say("server 3 elects 2; server 1 learns the new term from a heartbeat, and restarts")
+    stage.say("server 1 learns a new term from a candidate whose log is shorter, and restarts")
+    stage.propose(1, "a")
+    stage.lose_messages()
+    stage.campaign(2, [3])
+    stage.deliver(stage.take(2, 1))
+    stage.restart(1)
+    stage.say("server 3 elects 2 in a later term; server 1 learns it from a heartbeat, and restarts")
     stage.elect(2, [3])
     stage.replicate(2, [1, 3])
     stage.restart(1)

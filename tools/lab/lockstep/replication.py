@@ -14,12 +14,13 @@ def up_to_date(stage: Stage) -> None:
     stage.say("server 1, whose log is longer but older, asks server 3 for its vote")
     if stage.try_election(1, [3]):
         return
-    stage.say("server 2 is elected again, and commits one more entry with server 3 than with server 1")
-    stage.elect(2, [3])
-    stage.spread(2, [1, 3], "y")
-    stage.commit(2, [3], "z")
-    stage.say("server 1, whose log is shorter, asks server 3 for its vote")
-    stage.try_election(1, [3])
+    stage.say("server 3, whose log is shorter but newer, asks server 1 for its vote")
+    stage.elect(3, [1])
+    stage.say("server 3 repairs the log of server 1, and commits one more entry with server 2 alone")
+    stage.spread(3, [1, 2], "y")
+    stage.commit(3, [2], "z")
+    stage.say("server 1, whose log is shorter, asks server 2 for its vote")
+    stage.try_election(1, [2])
 
 
 def figure_7(stage: Stage) -> None:
