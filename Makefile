@@ -408,7 +408,7 @@ process: all $(if $(filter release,$(VARIANT)),library) $(B)/load $(B)/count.so 
 .PHONY: labs
 labs: all ## test the course: solutions get full marks, and mutants lose points (tools/setup examples)
 	tools/raftlab check --grade 1 2 3 4
-	@ALL_LABS=yes test/run-process -j 1 --tier extended --tier nightly --tier separate $(B) test_lab
+	@ALL_LABS=yes test/run-process -j 1 --tier extended --tier nightly --tier separate $(B) test_lab test_lab_grades
 
 .PHONY: examples
 examples: all ## the clients of tools/examples in all languages, while servers are killed (tools/setup examples)

@@ -143,6 +143,13 @@ def test_a_starter_runs_in_virtual_time_and_gets_no_points(tmp_path, language):
 
 
 @pytest.mark.nightly
+def test_python_with_a_thread_runs_in_real_time(tmp_path):
+    edits = [("import time\n", "import threading\nimport time\nthreading.Timer(600, print).start()\n")]
+    result = grade_python(tmp_path, edits, 1, "no-majority")
+    assert result["real_time"] and result["points"] == result["of"]
+
+
+@pytest.mark.nightly
 def test_go_runs_in_virtual_time_only_if_it_describes_its_state(tmp_path):
     raftlab("new", 1, "--language", "go", tmp_path)
     shutil.copy(SOLUTIONS / "raft.go", tmp_path)

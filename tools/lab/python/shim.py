@@ -106,4 +106,5 @@ class Server:
         elif kind in ("S", "G"):
             term, leader = self.status()
             index = self.on_command(frame["command"]) if kind == "S" and leader else 0
-            self._write("s", id=frame["id"], index=index, term=term, leader=leader, lockstep=True)
+            has_threads = "threading" in sys.modules and sys.modules["threading"].active_count() > 1
+            self._write("s", id=frame["id"], index=index, term=term, leader=leader, lockstep=not has_threads)
