@@ -4,7 +4,10 @@
 #include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <libgen.h>
+#include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -484,11 +487,38 @@ static enum error_code refuse_in_place(const struct making *making, struct error
                      making->data);
 }
 
+/* The source must stay as it is, so the new directory cannot be a part of it. */
+static enum error_code refuse_inside_source(const struct making *making, struct error *error)
+{
+    char path[PATH_BYTES];
+    struct stat source;
+    struct stat found;
+    if (stat(making->from, &source) != 0)
+        return ERROR_NONE; /* reading it reports that */
+    (void)snprintf(path, sizeof(path), "%s", making->data);
+    char resolved[PATH_MAX];
+    char *existing = path;
+    while (realpath(existing, resolved) == NULL) {
+        if (strcmp(existing, ".") == 0 || strcmp(existing, "/") == 0)
+            return ERROR_NONE;
+        existing = dirname(existing);
+    }
+    for (char *at = resolved; strcmp(at, "/") != 0; at = dirname(at)) {
+        if (stat(at, &found) == 0 && found.st_dev == source.st_dev && found.st_ino == source.st_ino)
+            return error_set(error, ERROR_USAGE,
+                             "%s is inside the source: choose another place for the new directory",
+                             making->data);
+    }
+    return ERROR_NONE;
+}
+
 static enum error_code force_new_cluster(struct making *making, struct error *error)
 {
     struct salvage salvage = {0};
     struct vfs *from = NULL;
     enum error_code code = refuse_in_place(making, error);
+    if (code == ERROR_NONE)
+        code = refuse_inside_source(making, error);
     if (code == ERROR_NONE)
         code = machine_owner_check(&making->owner, making->from, NULL, error);
     if (code == ERROR_NONE)

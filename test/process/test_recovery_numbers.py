@@ -54,6 +54,16 @@ class RecoveryNumbers(Case):
         self.servers.wait_for_leader()
         self.check_recovery("--force-new-cluster", stale, "--yes")
 
+    def test_force_new_cluster_creates_nothing_inside_its_source(self):
+        self.server.kill()
+        source = self.server.data
+        os.symlink(source, source + ".link")
+        for inside in source + "/new", source + ".link/log/a/b":
+            code, text = run(*self.server.words("--data", inside, "--force-new-cluster", source, "--yes"))
+            self.assertEqual(code, 64, text)
+            self.assertIn("is inside the source", text)
+            self.assertFalse(os.path.exists(inside))
+
     def test_the_index_jump_is_not_reported_as_lag(self):
         backup = os.path.join(self.directory, "backup.snap")
         self.assertEqual(run(RAFTCTL, "backup", backup, "-c", self.servers.config)[0], 0)
