@@ -19,24 +19,25 @@ static struct next_state run_loop(struct server *server, struct next_state curre
     UNREACHABLE();
 }
 
-struct next_state per_state_advance(struct server *server, struct next_state current)
+void per_state_advance(struct server *server, struct next_state *next)
 {
-    struct next_state next = run_loop(server, current);
-    if (current.state == RAFT_FOLLOWER)
-        follow_end(server, next.state, clock_monotonic_ns());
-    if (next.state == RAFT_STOPPED)
-        return next;
-    server_enter(server, next.state, next.why);
+    enum raft_state left = next->state;
+    *next = run_loop(server, *next);
+    if (left == RAFT_FOLLOWER)
+        follow_end(server, next->state, clock_monotonic_ns());
+    if (next->state == RAFT_STOPPED)
+        return;
+    server_enter(server, next->state, next->why);
     /* A former leader owes its clients replies, and without mail the follower would wait first. */
-    bool owes_replies = current.state == RAFT_LEADER && mail_pile_is_empty(&server->pile);
-    return owes_replies && !server_flush(server, NULL) ? DISK_FAILED : next;
+    if (left == RAFT_LEADER && mail_pile_is_empty(&server->pile) && !server_flush(server, NULL))
+        *next = DISK_FAILED;
 }
 
 static void run(struct server *server)
 {
     struct next_state next = {.state = RAFT_FOLLOWER}; /* §5.2: servers start as followers */
     while (next.state != RAFT_STOPPED)
-        next = per_state_advance(server, next);
+        per_state_advance(server, &next);
     server_enter(server, RAFT_STOPPED,
                  server->failure.code == ERROR_NONE ? STOP_REQUESTED.why : "an error");
 }

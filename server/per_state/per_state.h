@@ -17,8 +17,8 @@
 
 extern const struct design per_state_design;
 
-/* Runs the loop of `current`, then enters and returns the state that follows. */
-struct next_state per_state_advance(struct server *server, struct next_state current);
+/* Runs the loop of `*next`, enters the state that it returns, and stores that in `*next`. */
+void per_state_advance(struct server *server, struct next_state *next);
 
 /* Each blocks until the server leaves its state. */
 struct next_state follower_run(struct server *server);

@@ -27,7 +27,9 @@ static void begin_campaign(void)
 
 static void ck_leaves(enum raft_state next, const char *why)
 {
-    ck_assert_int_eq(per_state_advance(server, to_candidate(campaign, "a test")).state, next);
+    struct next_state state = to_candidate(campaign, "a test");
+    per_state_advance(server, &state);
+    ck_assert_int_eq(state.state, next);
     ck_assert_int_eq(server->state, next);
     CK_SAID(why);
 }

@@ -20,7 +20,8 @@ static struct next_state left_as;
 
 static enum raft_state follow(void)
 {
-    left_as = per_state_advance(server, to_follower("a test"));
+    left_as = to_follower("a test");
+    per_state_advance(server, &left_as);
     return left_as.state;
 }
 

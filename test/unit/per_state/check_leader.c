@@ -26,9 +26,16 @@ static void begin_leading(void)
     begin_leading_with("1 1");
 }
 
+static enum raft_state run_leader(void)
+{
+    struct next_state next = to_leader("a test");
+    per_state_advance(server, &next);
+    return next.state;
+}
+
 static void ck_leaves(enum raft_state next, const char *why)
 {
-    ck_assert_int_eq(per_state_advance(server, to_leader("a test")).state, next);
+    ck_assert_int_eq(run_leader(), next);
     ck_assert_int_eq(server->state, next);
     CK_SAID(why);
     ck_assert_uint_eq(server->raft.leader, SERVER_NONE);
@@ -40,7 +47,7 @@ static void ck_stays(void)
 {
     tell(MAIL_CONNECTED, 9);
     tell(MAIL_STOP, SERVER_NONE);
-    ck_assert_int_eq(per_state_advance(server, to_leader("a test")).state, RAFT_STOPPED);
+    ck_assert_int_eq(run_leader(), RAFT_STOPPED);
     ck_assert_int_eq(server->state, RAFT_LEADER);
     ck_assert_int_eq(server->failure.code, ERROR_NONE);
 }
@@ -213,7 +220,7 @@ START_TEST(leader_run__is_told_to_stop)
     begin_leading();
     ask(command_of('A', COMMAND_WRITE, 1, "w"));
     tell(MAIL_STOP, SERVER_NONE);
-    ck_assert_int_eq(per_state_advance(server, to_leader("a test")).state, RAFT_STOPPED);
+    ck_assert_int_eq(run_leader(), RAFT_STOPPED);
     CK_TAPE(BEGINS ", write log, sync log, answer A1:-TIMEOUT outcome unknown: the command ma");
     ck_assert_int_eq(server->failure.code, ERROR_NONE);
     end();
@@ -227,7 +234,7 @@ START_TEST(leader_run__stops_when_the_disk_fails)
     disk_fails = "sync log";
     ask(command_of('A', COMMAND_WRITE, 1, "w"));
     hand_acceptance(4);
-    ck_assert_int_eq(per_state_advance(server, to_leader("a test")).state, RAFT_STOPPED);
+    ck_assert_int_eq(run_leader(), RAFT_STOPPED);
     CK_TAPE(BEGINS);
     ck_assert_int_eq(server->failure.code, ERROR_IO);
     ck_assert_ptr_null(server->lead);
@@ -239,7 +246,7 @@ static void ck_second_leader(struct message message)
 {
     begin_leading();
     hand(message);
-    ck_assert_int_eq(per_state_advance(server, to_leader("a test")).state, RAFT_STOPPED);
+    ck_assert_int_eq(run_leader(), RAFT_STOPPED);
     ck_assert_int_eq(server->failure.code, ERROR_MISMATCH);
     CK_SAID("stopping: server 3: a second leader of the same term");
     CK_TAPE(BEGINS);

@@ -234,6 +234,17 @@ START_TEST(election_begin__without_a_place_in_the_newest_set)
 }
 END_TEST
 
+START_TEST(election_begin__an_outsider_needs_the_vote_of_a_sole_member)
+{
+    raft_of(&raft, 2, 1, "1 4");
+    configuration_remove(&raft.configuration, 0);
+    struct election election = {0};
+    election_begin(&raft, &election, false);
+    ck_assert(!election_is_won(&raft, &election));
+    release();
+}
+END_TEST
+
 START_TEST(election_begin_pre_vote__changes_nothing)
 {
     raft_of(&raft, 3, 2, "1 4");

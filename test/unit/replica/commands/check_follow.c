@@ -319,4 +319,18 @@ START_TEST(follow_forward__nothing_while_it_is_about_to_take_over)
 }
 END_TEST
 
+/* A candidate would drop the leader's reply, and the write's outcome would be unknown. */
+START_TEST(follow_begin_takeover__waits_for_forwarded_commands)
+{
+    begin_following(2);
+    ck_assert(follow_begin_takeover(server, T_MS));
+    take('A', COMMAND_WRITE, 1, "w");
+    forward(T_MS);
+    ck_assert(!follow_begin_takeover(server, T_MS));
+    ck_assert(!follow_finish_takeover(server, T_MS));
+    ck_assert(follow_finish_takeover(server, T_MS + server->raft.election_timeout_ns_min));
+    end_following();
+}
+END_TEST
+
 UNIT_MAIN("follow")
