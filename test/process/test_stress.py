@@ -27,9 +27,10 @@ LENIENT = ("--least", "5", "--progress", "%ds" % PATIENCE)  # the host may be ov
 def ledger(*operations):
     """What the check says of (word, what) pairs: done, unknown and refused appends, and reads."""
     states = {"done": "ok", "unknown": "unknown", "refused": "fail"}
+    anybody = {"c": 1, "t0": 0, "t1": 1}
     return checks.ledgers(
-        {"op": "get", "k": "ledger1.0", "st": "ok", "out": what} if word == "read" else
-        {"op": "append", "k": "ledger1.0", "st": states[word], "v": what}
+        {"op": "get", "k": "ledger1.0", "st": "ok", "out": what, **anybody} if word == "read" else
+        {"op": "append", "k": "ledger1.0", "st": states[word], "v": what, **anybody}
         for word, what in operations)
 
 
@@ -312,6 +313,10 @@ expect value k "two words"
             verdict = ledger(*good, ("read", held))
             self.assertEqual(verdict.state, "BROKEN" if sentence else "kept", held)
             self.assertTrue(re.search(sentence or "3 appends|2 appends", verdict.words), verdict)
+
+    def test_a_write_that_one_server_lacks_is_not_lost(self):
+        verdict = ledger(("done", "1,"), ("read", "1,"), ("read", None), ("read", "1,"))
+        self.assertEqual(verdict[1:], ("BROKEN", "ledger1.0: 1 was acknowledged, but is missing on 1 of 3 servers"))
 
     def test_what_a_server_may_hold_in_the_end(self):
         """An idle process, in a server's place."""

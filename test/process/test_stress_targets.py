@@ -81,15 +81,29 @@ class Descriptions(WithFiles):
                             ("start \u201cx\u201d", "typographic quote"),
                             ("start # later", ":1: start needs a value"),
                             ("start x\nleader-reply y", "must be set together"),
+                            ("start x {timeout-ms}", "needs a default"),
+                            ("start x\ntimeout-ms 1s", ":2: timeout-ms must be a whole number"),
                             ("", "start is missing")):
             with self.assertRaises(inputs.BadInput) as caught:
                 description.Described(self.file(text))
             self.assertIn(words, str(caught.exception))
 
+    def test_a_described_timeout(self):
+        nodes = [SimpleNamespace(number=1, host="h", data="d")]
+        target = description.Described(self.file("start x -t {timeout-ms}\ntimeout-ms 300"))
+        self.assertEqual(target.commands(nodes[0], nodes), ["x -t 300"])
+        target.set_election_timeout(1000)
+        self.assertEqual((target.commands(nodes[0], nodes), target.timeouts()), (["x -t 1000"], "timeout-ms 1000"))
+        code, text = self.raftstress("compare", "--target", self.file("start x"), "--election-timeout", "1s")
+        self.assertEqual(code, 64, text)
+        self.assertIn("must pass {timeout-ms}", text)
+
     def test_usage(self):
         for words, status, sentence in ((["--target", "etdc"], 66, "expected mailraft, etcd"),
                                         (["--target", self.file("x")], 65, "mine.target:1: unknown key"),
                                         (["--target", "etcd", "--nemesis", "disk"], 64, "not available with --target"),
+                                        (["--election-timeout", "1s"], 64, "requires --target"),
+                                        (["--target", "etcd", "--election-timeout", "1ms"], 64, "100ms to 20s"),
                                         (["--target", "etcd", "--network", "inside"], 64, "only netns")):
             code, text = self.raftstress("run", *words)
             self.assertEqual(code, status, text)
@@ -105,7 +119,22 @@ class Measures(Case):
         writes = [operation("set", f"insert{n}", "v", 0, status)
                   for n, status in enumerate(("ok", "ok", "ok", "unknown", "fail"))]
         reads = [operation("get", f"insert{n}", value, 9) for n, value in enumerate(("v", None, "w", None, None))]
-        self.assertEqual(target_run.lost_writes(writes + reads), (writes[1:3], 3))
+        self.assertEqual(target_run.missing_writes(writes + reads),
+                         ([[writes[1], reads[1]], [writes[2], reads[2]]], [], 3))
+        elsewhere = operation("get", "insert1", "v", 12)
+        self.assertEqual(target_run.missing_writes([*writes, *reads, elsewhere]),
+                         ([[writes[2], reads[2]]], [[writes[1], reads[1]]], 3))
+
+    def test_equal_timeouts(self):
+        targets = [kind(BUILD, []) for kind in (systems.Mailraft, systems.Etcd, systems.RedisSentinel)]
+        self.assertEqual([target.timeouts() for target in targets], [
+            "election-timeout 150ms..300ms", "election-timeout 1000ms..2000ms", "down-after-milliseconds 5000"])
+        for target, lines in zip(targets, (["election-timeout 400ms..800ms", "heartbeat 40ms"],
+                                           ["--election-timeout=400", "--heartbeat-interval=40"],
+                                           ["sentinel down-after-milliseconds stress 400"])):
+            target.set_election_timeout(400)
+            self.assertIn(" 400", target.timeouts())
+            self.assertLessEqual(set(lines), set(target.settings().splitlines()))
 
     def test_stale_reads(self):
         writes = [operation("set", "key", "a", 0), operation("set", "key", "b", 10), operation("set", "key", "c", 11),
@@ -170,8 +199,17 @@ class Clusters(WithFiles):
         code, text = self.raftstress("compare", "--target", str(good), "--target", self.file(UNREPLICATED), "--nemesis",
                                      "kill:leader,pause:one", "--interval", "1s", "--out", "out", *LENIENT)
         self.assertEqual(code, 1, text)
-        self.assertRegex(text, r"\| good \| 0 of [1-9][\d,]* \| 0 of [1-9][\d,]* \| [\d.]+ s \| passes \|")
-        self.assertRegex(text, r"\| Unreplicated Redis \| [1-9][\d,]* of .*BROKEN; the history is linearizable")
+        self.assertRegex(text, r"\| good \| 0 of [1-9][\d,]* \| 0 of [1-9][\d,]* \| [\d.]+ s \| "
+                               r"not stated \| passes \|")
+        self.assertRegex(text, r"\| Unreplicated Redis \| 0 of [\d,]+; [1-9][\d,]* are missing on some servers .*"
+                               r"BROKEN; the history is linearizable")
+        failure = browser.look(os.path.join(self.directory, "out/2-mine/report.html"), """
+            told.marks = [...document.querySelectorAll(".mark title")].map(title => title.textContent.split(":")[0]);
+            told.rows = [...document.querySelectorAll("tr")].map(row => [...row.cells].map(cell => cell.textContent))
+                .filter(([label]) => /^[A-Z][0-9]+$/.test(label));""")
+        self.assertEqual(sorted(failure["marks"]), sorted(row[0] for row in failure["rows"]))
+        self.assertGreater(len({row[3] for row in failure["rows"]}), 1)
+        self.assertLessEqual({row[3] for row in failure["rows"]}, {"1", "2", "3"})
         self.assertNotIn("Not every system", text)
         self.assertEqual(self.writers(), [])
         seen = browser.look(os.path.join(self.directory, "out/1-good/report.html"), """

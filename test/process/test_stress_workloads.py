@@ -71,7 +71,7 @@ class Checkers(Case):
                 ([one], 1, [two], one, "the highest seen was 2"),
                 ([one, one], 0, [], two, "2 scripts were executed as transfer 1"),
                 ([one], 0, [scripts.State(0, (90, 100, 100, 100))], one, "after transfer 0 the balances"),
-                ([one], 0, [two._replace(transfers=1)], one, "transfer 1 left both")):
+                ([one], 0, [scripts.State(1, two.balances)], one, "transfer 1 left both")):
             self.expect(scripts.violations(results, unknown, reads, final), words)
 
 

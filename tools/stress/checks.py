@@ -9,6 +9,7 @@ import subprocess
 from lib.harness import history, resp
 from lib.harness.patience import ANSWER_SECONDS, Patience, Stuck
 from stress import vitals
+from stress.counterexample import Finding, Step, finding, from_raftcheck, steps_of
 
 KEPT, BROKEN, UNCLEAR = "kept", "BROKEN", "unclear"
 SKIPPED = "skipped"  # the check does not apply to this cluster; the report says why
@@ -30,7 +31,7 @@ def verdict(promise, wrong, words):
     """`wrong`: sentences about what is not as it must be."""
     if wrong:
         more = "; and %d more" % (len(wrong) - 3) if len(wrong) > 3 else ""
-        return Verdict(promise, BROKEN, "; ".join(wrong[:3]) + more)
+        return Verdict(promise, BROKEN, Finding("; ".join(wrong[:3]) + more, steps_of(*wrong[:3])))
     return Verdict(promise, KEPT, words)
 
 
@@ -58,6 +59,7 @@ def read_all(cluster, keys, path):
                     connections[number] = resp.Connection(cluster.servers[number].address,
                                                           ANSWER_SECONDS)
                 answer = connections[number].ask("get", cluster.prefix + key)
+                recorder.via = cluster.servers[number].address
                 return recorder.add(history.CLIENTS_END, ("get", key), t0, resp.DONE, answer)
             except (OSError, resp.Refusal) as error:
                 connections[number] = None
@@ -75,7 +77,8 @@ def read_all(cluster, keys, path):
         recorder.close()
 
 
-def linearizable(build, path):
+def linearizable(build, path, began_ns=0):
+    """A counterexample's times count from `began_ns`."""
     promise = LINEARIZABLE
     done = subprocess.run([os.path.join(build, "raftcheck"), "--verbose", "--max-seconds",
                            str(RAFTCHECK_SECONDS), "--max-memory", str(RAFTCHECK_MIB), path],
@@ -83,47 +86,53 @@ def linearizable(build, path):
     if done.returncode == 0:
         return Verdict(promise, KEPT, done.stderr.partition(": ")[2].strip())
     if done.returncode == 1:
-        return Verdict(promise, BROKEN, done.stdout.partition("\n")[2].strip())
+        return Verdict(promise, BROKEN, from_raftcheck(done.stdout.partition("\n")[2].strip(),
+                                                       list(history.read(path)), began_ns))
     return Verdict(promise, UNCLEAR, (done.stdout + done.stderr).strip())
 
 
 def ledgers(operations):
     """Each client appends numbers to a key that is nobody else's. Judged without any search: all that
     were acknowledged are there, once, in their order; none that was refused is."""
-    told = collections.defaultdict(lambda: {resp.DONE: [], resp.UNKNOWN: [], resp.REFUSED: []})
-    read = []
+    appends, reads = collections.defaultdict(dict), collections.defaultdict(list)
     for operation in operations:
         if operation["k"].startswith("ledger"):
             if operation["op"] == "append":
-                told[operation["k"]][operation["st"]].append(operation["v"][:-1])
+                appends[operation["k"]][operation["v"][:-1]] = operation
             elif operation["st"] == resp.DONE:
-                read.append((operation["k"], (operation["out"] or "").split(",")[:-1]))
-    wrong = []
-    for key, found in read:
-        wrong += ledger_faults(key, found, told[key])
-    acknowledged = sum(len(lists[resp.DONE]) for lists in told.values())
+                reads[operation["k"]].append(operation)
+    wrong = [sentence for key in reads for sentence in ledger_faults(key, reads[key], appends[key])]
+    acknowledged = sum(append["st"] == resp.DONE for some in appends.values() for append in some.values())
     promise = "acknowledged writes appear once, rejected writes never"
-    unread = set(told) - {key for key, _ in read}
+    unread = set(appends) - set(reads)
     if unread and not wrong:
         return Verdict(promise, UNCLEAR, "%d ledgers were not read" % len(unread))
     return decided(promise, sorted(set(wrong)), acknowledged, "%d appends, read through every server" % acknowledged)
 
 
-def ledger_faults(key, found, told):
-    there = collections.Counter(found)
-    for number in told[resp.DONE]:
-        if there[number] == 0:
-            yield "%s: %s was acknowledged, but is lost" % (key, number)
-    for number, times in there.items():
-        if times > 1:
-            yield "%s: %s was executed %d times" % (key, number, times)
-    for number in told[resp.REFUSED]:
-        if there[number]:
-            yield "%s: %s was refused, but was executed" % (key, number)
-    known = set(told[resp.DONE])
-    order = [number for number in found if number in known]
-    if sorted(order, key=int) != order:
-        yield "%s: acknowledged writes are out of order" % key
+def ledger_faults(key, reads, appends):
+    """`reads`: one through each server. `appends`: {number: operation}. A write is lost only if no read has it."""
+    found = [(read["out"] or "").split(",")[:-1] for read in reads]
+    counts = list(map(collections.Counter, found))
+    known = {number for number, append in appends.items() if append["st"] == resp.DONE}
+    for number in known:
+        lacking = [read for read, there in zip(reads, counts) if there[number] == 0]
+        if len(lacking) == len(reads):
+            yield finding("%s: %s was acknowledged, but is lost" % (key, number), appends[number], reads[0])
+        elif lacking:
+            yield finding("%s: %s was acknowledged, but is missing on %d of %d servers" % (
+                key, number, len(lacking), len(reads)), appends[number], *lacking)
+    for read, numbers, there in zip(reads, found, counts):
+        for number, times in there.items():
+            shown = [appends[number], read] if number in appends else [read]
+            if times > 1:
+                yield finding("%s: %s was executed %d times" % (key, number, times), *shown)
+            if number in appends and appends[number]["st"] == resp.REFUSED:
+                yield finding("%s: %s was refused, but was executed" % (key, number), *shown)
+        order = [number for number in numbers if number in known]
+        swapped = [pair for pair in zip(order, order[1:]) if int(pair[0]) > int(pair[1])]
+        if swapped:
+            yield finding("%s: acknowledged writes are out of order" % key, *map(appends.get, swapped[0]), read)
 
 
 # ---- the servers ----
@@ -161,8 +170,9 @@ def progress(healings, operations, shortage, limit=PROGRESS_SECONDS):
         seconds, pressure = (end - since) / 1e9, shortage.seconds(since, end)
         longest = max(longest, seconds)
         if seconds > limit:
-            (wrong if seconds - pressure > limit else undecided).append(
-                "no write for %.1f s, including %.1f s of CPU or disk pressure on the host" % (seconds, pressure))
+            (wrong if seconds - pressure > limit else undecided).append(Finding(
+                "no write for %.1f s, including %.1f s of CPU or disk pressure on the host" % (seconds, pressure),
+                [Step(since, end, "", "", "no server acknowledges a write")]))
         elif first > until:
             undecided.append("no write in the %.1f s that were observed" % seconds)
     if undecided and not wrong:

@@ -109,6 +109,7 @@ class Client:
         try:
             address = self.random.choice(self.load.addresses)
             self.connection = resp.Connection(address, self.load.timeout)
+            self.record.via = address
             self.stay = self.random.randrange(2 * STAY_OPERATIONS)
             return True
         except OSError:

@@ -18,10 +18,11 @@ from stress import checks, picture, summary
 from stress.target import Target
 
 Table = tuple[list[str], list[list[str]]]
-NOTES = ("Lost writes are counted among keys that are written once. A read is stale if its value had been overwritten "
+NOTES = ("Lost writes are counted among keys that are written once; a key is lost if no server returns it after "
+         "healing. A read is stale if its value had been overwritten "
          "by an acknowledged write before the read began. Time without service adds up each fault's longest time "
          "without an acknowledged write, even if that write was lost later; it depends mostly on each system's "
-         "timeouts.")
+         "timeouts, which --election-timeout makes equal.")
 
 
 class Result(NamedTuple):
@@ -54,8 +55,11 @@ class Result(NamedTuple):
         system = self.facts["system"]
         counts = [f"{system[part]:,} of {system[whole]:,}" if part in system else "not measured"
                   for part, whole in (("lost", "inserts"), ("stale", "reads"))]
+        if system.get("partial"):
+            counts[0] += f"; {system['partial']:,} are missing on some servers"
         downtime = sum(fault["silence_s"] for fault in self.facts["faults"])
-        return [self.title(), *counts, f"{downtime:.1f} s" if self.facts["faults"] else "not measured", self.outcome()]
+        return [self.title(), *counts, f"{downtime:.1f} s" if self.facts["faults"] else "not measured",
+                system["timeouts"], self.outcome()]
 
 
 class Comparison:
@@ -84,7 +88,7 @@ class Comparison:
         rows = [[f"{place + 1}. {fault}", *(column[place] if place < len(column) else "not run" for column in pauses)]
                 for place, fault in enumerate(self.schedule)]
         baseline = ["no fault", *(f"{result.facts['baseline_silence_s']:.2f} s" for result in self.results)]
-        return [(["system", "acknowledged writes lost", "stale reads", "time without service", "verdict"],
+        return [(["system", "acknowledged writes lost", "stale reads", "time without service", "timeouts", "verdict"],
                  [result.row() for result in self.results]),
                 (["longest time without a write", *(result.target.title for result in self.results)],
                  [baseline, *rows])]

@@ -11,10 +11,10 @@ from lib.harness.resp import STATUS_SECONDS, ask
 from stress.target import Target
 
 NODE_FIELDS = ("id", "index", "host", "port", "peer-port")
-COMMAND_FIELDS = (*NODE_FIELDS, "data", "peers", "others")
+COMMAND_FIELDS = (*NODE_FIELDS, "data", "peers", "others", "timeout-ms")
 # Each key, and the placeholders that its value may contain.
 KEYS = {"name": (), "start": COMMAND_FIELDS, "init": COMMAND_FIELDS, "port": (), "peer-port": (), "peer": NODE_FIELDS,
-        "leader-command": (), "leader-reply": (), "rejected": ()}
+        "leader-command": (), "leader-reply": (), "rejected": (), "timeout-ms": ()}
 SHELL_KEYS = ("start", "init")  # they may repeat, and the shell interprets their quotes and comments
 PLACEHOLDER = re.compile(r"(?<!\$)\{([\w-]+)\}")
 QUOTED = r"""\\.|'[^']*'|"(?:\\.|[^"\\])*\""""
@@ -79,6 +79,8 @@ def parse_statement(statement: str) -> tuple[str, str]:
     value = shlex.join(words) if key == "leader-command" and len(words) > 1 else " ".join(words)
     if key.endswith("port") and not (re.fullmatch(r"[0-9]{1,5}", value) and 0 < int(value) < 65536):
         raise ValueError(f'{key} must be a number from 1 to 65535, not "{value}"')
+    if key == "timeout-ms" and not re.fullmatch(r"[1-9][0-9]{0,8}", value):
+        raise ValueError(f'timeout-ms must be a whole number of milliseconds, such as 300, not "{value}"')
     return key, value
 
 
@@ -96,7 +98,13 @@ def parse(path: str) -> dict[str, list[str]]:
         raise inputs.BadInput(f'{path}: start is missing; add a line such as "start ./server --port {{port}}"')
     if ("leader-command" in values) != ("leader-reply" in values):
         raise inputs.BadInput(f"{path}: leader-command and leader-reply must be set together")
+    if uses_timeout(values) and "timeout-ms" not in values:
+        raise inputs.BadInput(f'{path}: {{timeout-ms}} needs a default; add a line such as "timeout-ms 300"')
     return values
+
+
+def uses_timeout(values: dict[str, list[str]]) -> bool:
+    return any("timeout-ms" in PLACEHOLDER.findall(line) for key in SHELL_KEYS for line in values.get(key, []))
 
 
 def flatten(reply: object) -> str:
@@ -123,6 +131,14 @@ class Described(Target):
     def settings(self) -> str:
         return "".join(f"{key} {value}\n" for key in KEYS for value in self.values.get(key, []))
 
+    def timeouts(self) -> str:
+        return f"timeout-ms {self.value('timeout-ms')}" if "timeout-ms" in self.values else "not stated"
+
+    def set_election_timeout(self, ms: int) -> None:
+        if not uses_timeout(self.values):
+            raise ValueError("its start or init command must pass {timeout-ms} to the server")
+        self.values["timeout-ms"] = [str(ms)]
+
     def fields(self, node: Any) -> dict[str, object]:
         return {"id": node.number, "index": node.number - 1, "host": node.host, "port": self.port,
                 "peer-port": self.peer_port}
@@ -133,7 +149,7 @@ class Described(Target):
                                             self.value("peer", "{host}:{peer-port}")) for each in some)
 
         fields = {**self.fields(node), "data": node.data, "peers": peers(nodes),
-                  "others": peers([each for each in nodes if each is not node])}
+                  "others": peers([each for each in nodes if each is not node]), "timeout-ms": self.value("timeout-ms")}
         return [PLACEHOLDER.sub(lambda field: quote_within(field.string[:field.start()], str(fields[field[1]])), line)
                 for line in self.values.get(key, [])]
 

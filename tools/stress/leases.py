@@ -10,6 +10,7 @@ import threading
 from lib.harness import history, resp
 from lib.harness.patience import ANSWER_SECONDS, Patience
 from stress import checks
+from stress.counterexample import Finding, Step
 
 HOLDERS = 4
 LIFE_MS = (200, 2000)
@@ -81,8 +82,9 @@ class Leases:
         for lease in self.ended:
             passed_ms = self.clocks.passed_ns(lease.since_ns, lease.gone_ns) / 1e6
             if passed_ms < PROMISED * lease.life_ms:
-                wrong.append("%s had a TTL of %d ms, but expired after %.1f" % (
-                    lease.key, lease.life_ms, passed_ms))
+                wrong.append(Finding("%s had a TTL of %d ms, but expired after %.1f" % (
+                    lease.key, lease.life_ms, passed_ms),
+                    [Step(lease.since_ns, lease.gone_ns, "", "", "lifetime of " + lease.key)]))
         promise = "keys expire, and never early"
         if not wrong and not self.ended and self.unsupported:
             return checks.Verdict(promise, checks.SKIPPED, "the servers lack key expiry: " + self.unsupported)

@@ -6,6 +6,7 @@ import time
 from typing import Any, Callable
 
 from lib.harness import history, resp
+from stress.counterexample import Finding, Step
 from stress.leases import PROMISED
 from stress.workload import Client, Workload
 
@@ -21,24 +22,26 @@ class Hold:
     granted_ns: int  # and when its reply arrived
     renewed_ns: int  # when the last successful renewal was sent
     released_ns: int | None = None  # when the release was sent
+    step: Step | None = None  # the read that showed this holder
 
 
 def violations(holds: list[Hold], passed_ns: Callable[[int, int], float]) -> list[str]:
     """`passed_ns` measures an interval by the fastest server clock."""
-    wrong = []
+    wrong: list[str] = []
     ordered = sorted(holds, key=lambda hold: hold.token)
     for earlier, later in zip(ordered, ordered[1:]):
         if earlier.token == later.token:
-            wrong.append(f"two holders got token {later.token}")
+            wrong.append(Finding(f"two holders got token {later.token}", (earlier.step, later.step)))
     successor = None  # of the holders with higher tokens, the one that was granted first
     for hold in reversed(ordered):
         if successor and successor.granted_ns < hold.asked_ns:
-            wrong.append(f"token {hold.token} was granted after token {successor.token}")
+            wrong.append(Finding(f"token {hold.token} was granted after token {successor.token}",
+                                 (successor.step, hold.step)))
         elif successor and (hold.released_ns is None or successor.granted_ns < hold.released_ns):
             elapsed_ms = passed_ns(hold.renewed_ns, successor.granted_ns) / 1e6
             if elapsed_ms < PROMISED * TTL_MS:
-                wrong.append(f"token {successor.token} was granted while token {hold.token} held the lock, "
-                             f"{elapsed_ms:.0f} ms into its TTL of {TTL_MS} ms")
+                wrong.append(Finding(f"token {successor.token} was granted while token {hold.token} held the lock, "
+                                     f"{elapsed_ms:.0f} ms into its TTL of {TTL_MS} ms", (hold.step, successor.step)))
         if successor is None or hold.granted_ns < successor.granted_ns:
             successor = hold
     return wrong
@@ -78,7 +81,7 @@ class Locks(Workload):
             client.ask("set", self.lock, owner, "nx", "session", session)
             read = client.ask("raft.get", self.lock)
             if read.status == resp.DONE and read.value and read.value[0] == owner.encode():
-                return Hold(read.value[1], read.t0, read.t1, opened_ns)
+                return Hold(read.value[1], read.t0, read.t1, opened_ns, step=read.step)
             if self.over.wait(0.05):
                 break
         return None

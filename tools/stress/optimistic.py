@@ -6,6 +6,7 @@ import time
 from typing import Any, NamedTuple
 
 from lib.harness import resp
+from stress.counterexample import Finding, Step
 from stress.workload import Client, Workload
 
 ABORTED = "aborted"
@@ -16,6 +17,7 @@ class Attempt(NamedTuple):
     read: str
     written: str  # "VERSION UNIQUE"
     status: str  # ABORTED, or a status of resp
+    steps: tuple[Step | None, ...] = ()
 
 
 def version(value: str) -> int:
@@ -28,19 +30,22 @@ def newest(values: list[bytes | None]) -> str:
 
 def violations(attempts: list[Attempt], final: str) -> list[str]:
     writers = {attempt.written: attempt for attempt in attempts}
-    chain, wrong = {INITIAL}, []
+    chain = {INITIAL}
+    wrong: list[str] = []
     while final not in chain:
         if final not in writers:
             return [f'version "{final}" was never written']
         chain.add(final)
         final = writers[final].read
     for attempt in attempts:
+        sentences = []
         if attempt.status == resp.DONE and attempt.written not in chain:
-            wrong.append(f'EXEC committed "{attempt.written}", but the final version does not descend from it')
+            sentences.append(f'EXEC committed "{attempt.written}", but the final version does not descend from it')
         if attempt.status in (ABORTED, resp.REFUSED) and attempt.written in chain:
-            wrong.append(f'EXEC of "{attempt.written}" was aborted or rejected, but took effect')
+            sentences.append(f'EXEC of "{attempt.written}" was aborted or rejected, but took effect')
         if attempt.read not in chain:
-            wrong.append(f'version "{attempt.read}" was read, but the final version does not descend from it')
+            sentences.append(f'version "{attempt.read}" was read, but the final version does not descend from it')
+        wrong += [Finding(sentence, attempt.steps) for sentence in sentences]
     return wrong
 
 
@@ -67,7 +72,8 @@ class Optimistic(Workload):
         written = f"{version(read) + 1} {client.unique()}"
         time.sleep(client.dice.choice((0, 0.005, 0.02, 0.2)))  # leaves time for conflicts and failovers
         reply = client.transaction(("set", client.dice.choice(self.keys), written))
-        self.attempts.append(Attempt(read, written, ABORTED if reply.value is None else reply.status))
+        self.attempts.append(Attempt(read, written, ABORTED if reply.value is None else reply.status,
+                                     (values.step, reply.step)))
 
     def count(self, status: str) -> int:
         return sum(attempt.status == status for attempt in self.attempts)

@@ -18,13 +18,15 @@ text { fill: var(--ink); font: 11px system-ui, "DejaVu Sans", sans-serif; } .dim
 .skipped td { color: var(--dim); } .short { white-space: nowrap; } pre:last-child { white-space: pre-wrap; }
 rect.fault { fill: var(--dim); opacity: .16; } .work { fill: var(--work); } .lost { fill: var(--lost); }
 .hit { fill: var(--fault); fill-opacity: .22; stroke: var(--fault); } a { color: inherit; }
+.mark { fill: var(--ink); stroke: var(--paper); } .marked { stroke: var(--ink); stroke-width: 2; }
+text.label { font-weight: 700; paint-order: stroke; stroke: var(--paper); stroke-width: 3; }
 .grid { stroke: var(--line); }
 </style></head><body>
 %s
 </body></html>
 """
 
-WIDTH, LEFT, LANE, WORK = 1140, 70, 24, 120
+WIDTH, LEFT, LANE, WORK, LABEL = 1140, 70, 24, 120, 21
 TERMS = ("#4f6bd0", "#c98a2b", "#8f55b5", "#2a9aa8", "#7d8a2e")
 LEGEND = (("", "leader (a colour for each term)"), ("fault", "fault, numbered as in the table"),
           ("hit", "server hit by the fault"), ("work", "operations done per second"),
@@ -91,8 +93,32 @@ def draw_legend(canvas, y):
         canvas.text(x + 22, y, words, "legend")
 
 
-def svg(run, operations):
-    """`run` has been healed."""
+def draw_marks(canvas, marks, lanes, no_lane):
+    """A diamond on its server's lane for each step of a counterexample. Close ones share a label. The final reads
+    come after the end of the chart, and are drawn at its edge."""
+    groups = []
+    for y, x, mark in sorted((lanes.get(mark.server, no_lane) + LANE // 2, canvas.x(mark.step.t0), mark)
+                             for mark in marks):
+        canvas.parts.append('<line class="marked" x1="%.1f" x2="%.1f" y1="%d" y2="%d"/>'
+                            '<path class="mark" d="M%.1f %dl6 6l-6 6l-6 -6z"><title>%s: %s</title></path>' % (
+                                x, canvas.x(mark.step.t1), y, y, x, y - 6, mark.label, html.escape(mark.step.words)))
+        if not groups or groups[-1][0] != y or x - groups[-1][2] > 12:
+            groups.append([y, x, x, []])
+        groups[-1][2] = x
+        groups[-1][3].append(mark.label)
+    free, waiting = {}, []  # where each lane's last label ends; labels that had no space
+    for (y, first, last, labels), following in zip(groups, groups[1:] + [[None]]):
+        waiting += labels
+        size, is_last = LABEL * len(waiting), following[0] != y
+        fits_right = last + 9 + size < (WIDTH if is_last else following[1] - 9)
+        if fits_right or is_last or first - 9 - size > free.get(y, LEFT):
+            canvas.text(last + 9 if fits_right else first - 9 - size, y + 4, " ".join(waiting), "label")
+            waiting = []
+        free[y] = last + 9 + (size if fits_right else 0)
+
+
+def svg(run, operations, marks=()):
+    """`run` has been healed. `marks`: of counterexample.py."""
     canvas = Canvas(run)
     servers = run.cluster.everybody
     top = 18
@@ -116,8 +142,11 @@ def svg(run, operations):
     for second in range(0, int(canvas.seconds) + 1, step):
         canvas.text(canvas.x(canvas.began_ns + second * 10**9), bottom + 14, "%d s" % second, "dim")
     draw_legend(canvas, bottom + 38)
+    draw_marks(canvas, marks, lanes, top + LANE * len(servers))
+    if marks:
+        canvas.text(LEFT, bottom + 58, "\u25c6 an operation of a counterexample, labelled as in its table")
     return '<svg viewBox="0 0 %d %d" role="img" aria-label="leaders, faults and work over time">%s</svg>' % (
-        WIDTH, bottom + 46, "\n".join(canvas.parts))
+        WIDTH, bottom + (66 if marks else 46), "\n".join(canvas.parts))
 
 
 def silences(found, designs):

@@ -4,6 +4,7 @@ import math
 from typing import Any, Iterator, NamedTuple
 
 from lib.harness import resp
+from stress.counterexample import Finding, steps_of
 from stress.workload import Client, Reply, Workload
 
 OPERATIONS_PER_KEY = 300
@@ -15,19 +16,24 @@ class Push(NamedTuple):
     reply: Reply  # its value is the new length
 
 
+def shown(sentence: str, *replies: Reply | None) -> Finding:
+    return Finding(sentence, (reply.step for reply in replies if reply))
+
+
 def content_violations(pushes: list[Push], elements: list[bytes], may_lack: int = 0) -> Iterator[str]:
     """Compares the pushes with all elements that were delivered or remain."""
     found = collections.Counter(elements)
     statuses = {push.element: push.reply.status for push in pushes}
+    replies = {push.element: push.reply for push in pushes}
     for element, times in found.items():
         if times > 1:
-            yield f"{element.decode()} appeared {times} times"
+            yield shown(f"{element.decode()} appeared {times} times", replies.get(element))
         if statuses.get(element, resp.REFUSED) == resp.REFUSED:
-            yield f"{element.decode()} appeared, but its push was rejected or never sent"
+            yield shown(f"{element.decode()} appeared, but its push was rejected or never sent", replies.get(element))
     lost = [element for element, status in statuses.items() if status == resp.DONE and element not in found]
     if len(lost) > may_lack:
-        yield (f"{len(lost)} acknowledged elements are lost, such as {lost[0].decode()}" +
-               (f"; pops without a reply explain at most {may_lack}" if may_lack else ""))
+        yield shown(f"{len(lost)} acknowledged elements are lost, such as {lost[0].decode()}" +
+                    (f"; pops without a reply explain at most {may_lack}" if may_lack else ""), replies[lost[0]])
 
 
 def order_violations(pushes: list[Push], elements: list[bytes]) -> Iterator[str]:
@@ -36,7 +42,8 @@ def order_violations(pushes: list[Push], elements: list[bytes]) -> Iterator[str]
     latest = None  # of the elements so far, the one whose push began last
     for element in filter(replies.__contains__, elements):
         if latest and replies[element].status == resp.DONE and replies[element].t1 < replies[latest].t0:
-            yield f"{element.decode()} was pushed before {latest.decode()}, but follows it"
+            yield shown(f"{element.decode()} was pushed before {latest.decode()}, but follows it",
+                        replies[element], replies[latest])
         if latest is None or replies[element].t0 > replies[latest].t0:
             latest = element
 
@@ -59,7 +66,8 @@ def queue_violations(pushes: list[Push], pops: list[Reply], remaining: list[byte
         since = pop.t0 if pop.value is None else sent.get(pop.value, 0)
         for push in queued:
             if push.reply.t1 < since and pop.t1 < queued_until[push.element]:
-                yield f"a pop returned {(pop.value or b'nothing').decode()} while {push.element.decode()} was ahead"
+                yield shown(f"a pop returned {(pop.value or b'nothing').decode()} while {push.element.decode()} was "
+                            "ahead", pop, push.reply)
                 break
 
 
@@ -69,15 +77,16 @@ def list_violations(pushes: list[Push], reads: list[Reply], final: list[bytes]) 
     lengths = [(push.reply, push.reply.value) for push in pushes if push.reply.status == resp.DONE]
     for push in pushes:
         if push.reply.status == resp.DONE and final[push.reply.value - 1:push.reply.value] != [push.element]:
-            yield f"{push.element.decode()} is not at its acknowledged position {push.reply.value}"
+            yield shown(f"{push.element.decode()} is not at its acknowledged position {push.reply.value}", push.reply)
     reads = [read for read in reads if read.status == resp.DONE]
     lengths += [(read, len(read.value)) for read in reads]
     for read in reads:
         if read.value != final[:len(read.value)]:
-            yield f"a read of {len(read.value)} elements is not a prefix of the final list"
+            yield shown(f"a read of {len(read.value)} elements is not a prefix of the final list", read)
         known = max((length for reply, length in lengths if reply.t1 < read.t0), default=0)
         if len(read.value) < known:
-            yield f"a read returned {len(read.value)} elements after the list had {known}"
+            yield shown(f"a read returned {len(read.value)} elements after the list had {known}", read,
+                        next(reply for reply, length in lengths if length == known and reply.t1 < read.t0))
 
 
 class ListWorkload(Workload):
@@ -140,11 +149,11 @@ class Queues(ListWorkload):
         self.others.append((key, reply))
 
     def check(self, client: Client) -> tuple[list[str], str]:
-        wrong = []
+        wrong: list[str] = []
         for key, (pushes, pops) in self.by_key().items():
             remaining, moved = client.insist(
                 lambda: client.transaction(("lrange", key, 0, -1), ("lrange", key + ".to", 0, -1)))
-            wrong += [f"{key}: {violation}" for violation in
+            wrong += [Finding(f"{key}: {violation}", steps_of(violation)) for violation in
                       queue_violations(pushes, pops, remaining, None if key.endswith("pop") else moved)]
         left_out = f"; blocking pops were skipped: {self.no_blocking}" if self.no_blocking else ""
         return wrong, f"{self.pushed()} pushed, {self.received()} delivered{left_out}"
@@ -166,8 +175,9 @@ class ListAppend(ListWorkload):
             self.others.append((key, client.ask("lrange", key, 0, -1)))
 
     def check(self, client: Client) -> tuple[list[str], str]:
-        wrong = []
+        wrong: list[str] = []
         for key, (pushes, reads) in self.by_key().items():
             final = client.insist(lambda: client.ask("lrange", key, 0, -1))
-            wrong += [f"{key}: {violation}" for violation in list_violations(pushes, reads, final)]
+            wrong += [Finding(f"{key}: {violation}", steps_of(violation))
+                      for violation in list_violations(pushes, reads, final)]
         return wrong, f"{self.pushed()} appends, {self.received()} reads"

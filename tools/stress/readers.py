@@ -28,6 +28,7 @@ class Reader:
             try:
                 address = self.load.addresses[self.place % len(self.load.addresses)]
                 with resp.Connection(address, self.load.patience) as connection:
+                    self.record.via = address
                     self.converse(connection)
             except OSError:
                 self.load.over.wait(PAUSE_SECONDS)

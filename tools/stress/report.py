@@ -4,7 +4,7 @@ import html
 import json
 
 from lib.harness import history
-from stress import checks, picture, summary
+from stress import checks, counterexample, picture, summary
 from stress.summary import TITLES
 
 WRITES = {"set", "append", "cas", "incr", "del"}
@@ -29,6 +29,7 @@ class Report:
         done = sorted((o for o in run.operations if o["st"] == "ok" and o["c"] < history.CLIENTS_END),
                       key=lambda o: o["t1"])
         self.done, self.system = done, run.system()
+        self.counterexamples = counterexample.Counterexamples(run)
         begins = [run.began_ns] + [fault.began_ns for fault in run.faults if fault.first]
         self.phases = [Phase(a, max(a, b), done) for a, b in zip(begins, begins[1:] + [run.healed_ns])]
 
@@ -52,8 +53,11 @@ class Report:
                              "schedule": " + ".join("%s:%s" % (fault.name, fault.target) for fault in faults)}
                             for faults, phase in zip(rounds, self.phases[1:])]}
         if self.system:
-            facts.update(system=self.system, timeline=picture.svg(self.run, self.operations))
+            facts.update(system=self.system, timeline=self.chart())
         return facts
+
+    def chart(self):
+        return picture.svg(self.run, self.operations, self.counterexamples.all_marks())
 
     def summary(self):
         counts = [sum(o["st"] == state for o in self.operations) for state in ("ok", "unknown", "fail")]
@@ -95,7 +99,7 @@ class Report:
 
     def markdown(self):
         lines = ["# " + self.title(), "", self.summary()]
-        for table in self.tables():
+        for table in (*self.tables(), *self.counterexamples.tables()):
             lines += ["", *summary.markdown_table(*table)]
         for title, words in self.evidence():
             lines += ["", title, "", *("    " + line for line in words.split("\n"))]
@@ -103,7 +107,7 @@ class Report:
 
     def page(self):
         parts = ["<h1>%s</h1><p>%s</p>" % (html.escape(self.title()), html.escape(self.summary())),
-                 picture.svg(self.run, self.operations)]
+                 self.chart(), *(summary.html_table(*table) for table in self.counterexamples.tables())]
         parts += ["<p>%s</p><pre>%s</pre>" % (html.escape(title), html.escape(words))
                   for title, words in self.evidence()]
         parts += [summary.html_table(*table) for table in self.tables()]

@@ -351,7 +351,7 @@ class Run:
         return self.check_history()
 
     def check_history(self):
-        return [checks.linearizable(self.options.build, self.history), checks.ledgers(self.operations)]
+        return [checks.linearizable(self.options.build, self.history, self.began_ns), checks.ledgers(self.operations)]
 
     def judge(self):
         self.say("checking")

@@ -2,11 +2,13 @@
 
 The amount comes from math.random, so servers that execute the script differently disagree on the balances."""
 import collections
+import dataclasses
 import hashlib
-from typing import Any, NamedTuple
+from typing import Any
 
 from lib.harness import resp
-from stress.workload import Client, Workload
+from stress.counterexample import Finding, Step
+from stress.workload import Client, Reply, Workload
 
 ACCOUNTS = 4
 OPENING_BALANCE = 100
@@ -23,29 +25,37 @@ return redis.call('mget', unpack(KEYS))
 SHA = hashlib.sha1(TRANSFER.encode()).hexdigest()
 
 
-class State(NamedTuple):
+@dataclasses.dataclass
+class State:
     transfers: int
     balances: tuple[int, ...]
+    step: Step | None = dataclasses.field(default=None, compare=False)  # that returned it
 
 
 def parse(values: list[bytes | None]) -> State:
     return State(int(values[-1] or 0), tuple(int(value or OPENING_BALANCE) for value in values[:-1]))
 
 
+def seen_in(reply: Reply) -> State:
+    return dataclasses.replace(parse(reply.value), step=reply.step)
+
+
 def violations(results: list[State], unknown: int, reads: list[State], final: State) -> list[str]:
     """`results` are the replies of the acknowledged transfers; `unknown` counts those without a reply."""
-    wrong = []
+    wrong: list[str] = []
     seen: dict[int, State] = {}
     for state in (*results, *reads, final):
         if sum(state.balances) != ACCOUNTS * OPENING_BALANCE or min(state.balances) < 0:
-            wrong.append(f"after transfer {state.transfers} the balances are {state.balances}")
-        if seen.setdefault(state.transfers, state) != state:
-            wrong.append(f"transfer {state.transfers} left both {seen[state.transfers].balances} and {state.balances}")
-    wrong += [f"{times} scripts were executed as transfer {number}"
+            wrong.append(Finding(f"after transfer {state.transfers} the balances are {state.balances}", [state.step]))
+        if (other := seen.setdefault(state.transfers, state)) != state:
+            wrong.append(Finding(f"transfer {state.transfers} left both {other.balances} and {state.balances}",
+                                 (other.step, state.step)))
+    wrong += [Finding(f"{times} scripts were executed as transfer {number}",
+                      (state.step for state in results if state.transfers == number))
               for number, times in collections.Counter(state.transfers for state in results).items() if times > 1]
     if not max(len(results), *seen) <= final.transfers <= len(results) + unknown:
-        wrong.append(f"{final.transfers} transfers remain of {len(results)} acknowledged and {unknown} unknown ones; "
-                     f"the highest seen was {max(seen)}")
+        wrong.append(Finding(f"{final.transfers} transfers remain of {len(results)} acknowledged and {unknown} unknown "
+                             f"ones; the highest seen was {max(seen)}", [seen[max(seen)].step]))
     return wrong
 
 
@@ -68,14 +78,14 @@ class Scripts(Workload):
         if client.dice.randrange(2):
             reply = client.ask("mget", *self.keys)
             if reply.status == resp.DONE:
-                self.reads.append(parse(reply.value))
+                self.reads.append(seen_in(reply))
             return
         arguments = (len(self.keys), *self.keys, *client.dice.sample(range(1, ACCOUNTS + 1), 2))
         reply = client.ask("evalsha", SHA, *arguments)
         if reply.status == resp.REFUSED and reply.value.startswith(b"NOSCRIPT"):
             reply = client.ask("eval", TRANSFER, *arguments)
         if reply.status == resp.DONE:
-            self.results.append(parse(reply.value))
+            self.results.append(seen_in(reply))
         elif reply.status == resp.UNKNOWN:
             self.unknown.append(reply.t0)
 

@@ -10,6 +10,8 @@ from lib.harness import etcd, resp, sentinel
 from lib.harness.resp import STATUS_SECONDS, ask
 from stress.target import RespStore, Store, Target, overridden
 
+HEARTBEATS = 10  # in one election timeout, as in etcd's defaults
+
 
 def version_of(program: str) -> str:
     output = subprocess.run([program, "--version"], capture_output=True, text=True).stdout
@@ -35,6 +37,13 @@ class Mailraft(Target):
 
     def settings(self) -> str:
         return lines(overridden(self.DEFAULTS, self.given))
+
+    def timeouts(self) -> str:
+        return "election-timeout " + overridden(self.DEFAULTS, self.given)["election-timeout"]
+
+    def set_election_timeout(self, ms: int) -> None:
+        """The range and the heartbeat are those that etcd has with this timeout."""
+        self.given = [f"election-timeout {ms}ms..{2 * ms}ms", f"heartbeat {ms // HEARTBEATS}ms", *self.given]
 
     def raftd(self, node: Any, *more: str) -> str:
         return command(os.path.join(self.build, "raftd"), "--config", f"{node.data}/cluster.conf", "--id", node.number,
@@ -70,6 +79,14 @@ class Etcd(Target):
 
     def settings(self) -> str:
         return "\n".join([*self.flags(), f"# reads: serializable={str(self.serializable).lower()}\n"])
+
+    def timeouts(self) -> str:
+        """etcd draws each timeout from one to two times its setting."""
+        given = dict(flag.partition("=")[::2] for flag in self.flags())["--election-timeout"]
+        return f"election-timeout {given}ms..{2 * int(given)}ms" if given.isdigit() else f"election-timeout {given}"
+
+    def set_election_timeout(self, ms: int) -> None:
+        self.given = [f"election-timeout {ms}", f"heartbeat-interval {ms // HEARTBEATS}", *self.given]
 
     def commands(self, node: Any, nodes: list[Any]) -> list[str]:
         peers = {f"etcd{each.number}": f"{each.host}:{self.peer_port}" for each in nodes}
@@ -114,6 +131,12 @@ class RedisSentinel(Target):
     def settings(self) -> str:
         return f"{self.server_settings()}{self.sentinel_settings()}# quorum: a majority of the sentinels\n"
 
+    def timeouts(self) -> str:
+        return "down-after-milliseconds " + overridden(self.SENTINEL, self.given)["down-after-milliseconds"]
+
+    def set_election_timeout(self, ms: int) -> None:
+        self.given = [f"down-after-milliseconds {ms}", *self.given]
+
     def prepare(self, node: Any, nodes: list[Any]) -> list[str]:
         master = nodes[0].address
         Path(node.data, "redis.conf").write_text(sentinel.server_config(node.address, master) + self.server_settings())
@@ -138,6 +161,9 @@ class RedisSentinel(Target):
             store.close()
             raise
         return store
+
+    def connect_to_replica(self, node: Any, seconds: float) -> Store:
+        return RespStore(node.address, seconds)
 
     def leads(self, node: Any) -> int | None:
         return 0 if ask(node.address, "ROLE")[0] == b"master" else None

@@ -7,6 +7,7 @@ from lib.harness import resp
 
 class Store(Protocol):
     """A client connection. Its methods raise OSError or resp.Refusal."""
+    address: str  # of the server that it talks to
 
     def get(self, key: str) -> bytes | None: ...
 
@@ -17,6 +18,7 @@ class Store(Protocol):
 
 class RespStore:
     def __init__(self, address: str, seconds: float) -> None:
+        self.address = address
         self.connection = resp.Connection(address, seconds)
 
     def get(self, key: str) -> bytes | None:
@@ -57,6 +59,14 @@ class Target:
         """For the report: everything that differs from the system's defaults."""
         raise NotImplementedError
 
+    def timeouts(self) -> str:
+        """For the report: the timeouts that decide how soon a failed leader is replaced."""
+        raise NotImplementedError
+
+    def set_election_timeout(self, ms: int) -> None:
+        """Makes a server suspect its leader after `ms` of silence. Raises ValueError if the target cannot."""
+        raise NotImplementedError
+
     def prepare(self, node: Any, nodes: list[Any]) -> list[str]:
         """Writes the node's configuration. Returns the shell commands to run before its first start."""
         return []
@@ -71,6 +81,10 @@ class Target:
     def connect_for_audit(self, node: Any, seconds: float) -> Store:
         """A connection with the system's strongest reads."""
         return self.connect(node, seconds)
+
+    def connect_to_replica(self, node: Any, seconds: float) -> Store:
+        """A connection to this very node, whatever its role."""
+        return self.connect_for_audit(node, seconds)
 
     def write(self, node: Any, seconds: float) -> None:
         with contextlib.closing(self.connect(node, seconds)) as store:

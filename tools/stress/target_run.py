@@ -1,10 +1,11 @@
 """A run against a target, with the same clients for every system. They use only GET and SET.
 
 Each client stays with one node. It reads and overwrites shared registers, and inserts keys that are never overwritten.
-An inserted key that is missing at the end is a lost write."""
+An inserted key that no server returns at the end is a lost write."""
 import collections
 import contextlib
 import math
+import operator
 import os
 import random
 import threading
@@ -14,6 +15,7 @@ from typing import Any
 from lib.harness import history, resp
 from lib.harness.patience import ANSWER_SECONDS, Patience, Stuck
 from stress import checks
+from stress.counterexample import finding
 from stress.run import OPERATIONS_A_KEY, Run
 from stress.target import Store
 from stress.target_cluster import TargetCluster
@@ -22,34 +24,54 @@ FAULTS = ("kill", "crashes", "pause", "stutter", "partition", "flap", "stall", "
           "reset", "vanish")
 TIMEOUT_SECONDS = 1
 RETRY_SECONDS = 0.05
+REPLICA_SECONDS = 10
 INSERTED = "insert"  # the prefix of keys
 Operation = dict[str, Any]
+Example = list[Operation]  # the offending operation, then those that prove it
 
 
 def acknowledged(operations: list[Operation], kind: str) -> list[Operation]:
     return [operation for operation in operations if operation["op"] == kind and operation["st"] == resp.DONE]
 
 
-def lost_writes(operations: list[Operation]) -> tuple[list[Operation], int]:
-    """The acknowledged inserts that the final read did not find, and the number that it looked for."""
-    final = {read["k"]: read["out"] for read in acknowledged(operations, "get") if read["k"].startswith(INSERTED)}
-    inserts = [write for write in acknowledged(operations, "set") if write["k"] in final]
-    return [write for write in inserts if final[write["k"]] != write["v"]], len(inserts)
+def missing_writes(operations: list[Operation]) -> tuple[list[Example], list[Example], int]:
+    """The acknowledged inserts that no final read found, and those that only some found, each with the reads that
+    missed it. Also returns the number of inserts that were looked for."""
+    final = collections.defaultdict(list)
+    for read in acknowledged(operations, "get"):
+        if read["k"].startswith(INSERTED):
+            final[read["k"]].append(read)
+    inserts = sorted((write for write in acknowledged(operations, "set") if write["k"] in final),
+                     key=operator.itemgetter("t0"))
+    lost: list[Example] = []
+    partial: list[Example] = []
+    for write in inserts:
+        misses = [read for read in final[write["k"]] if read["out"] != write["v"]]
+        if misses:
+            (lost if len(misses) == len(final[write["k"]]) else partial).append([write, *misses])
+    return lost, partial, len(inserts)
 
 
-def stale_reads(operations: list[Operation]) -> tuple[list[Operation], int]:
-    """The register reads whose value had certainly been overwritten before they began, and the number of all."""
+def stale_reads(operations: list[Operation]) -> tuple[list[Example], int]:
+    """The register reads whose value had certainly been overwritten before they began, each with the write that
+    replaced the value and the one that wrote it. Also returns the number of all register reads."""
     writes = collections.defaultdict(list)
     for write in acknowledged(operations, "set"):
         writes[write["k"]].append(write)
-    reads = [read for read in acknowledged(operations, "get") if not read["k"].startswith(INSERTED)]
+    reads = sorted((read for read in acknowledged(operations, "get") if not read["k"].startswith(INSERTED)),
+                   key=operator.itemgetter("t0"))
+    stale = []
+    for read in reads:
+        source = [write for write in writes[read["k"]] if write["v"] == read["out"]][:1]
+        written = source[0]["t1"] if source else -math.inf if read["out"] is None else math.inf
+        newer = [write for write in writes[read["k"]] if written < write["t0"] and write["t1"] < read["t0"]]
+        if newer:
+            stale.append([read, newer[0], *source])
+    return stale, len(reads)
 
-    def is_stale(read: Operation) -> bool:
-        written = -math.inf if read["out"] is None else next(
-            (write["t1"] for write in writes[read["k"]] if write["v"] == read["out"]), math.inf)
-        return any(written < write["t0"] and write["t1"] < read["t0"] for write in writes[read["k"]])
 
-    return list(filter(is_stale, reads)), len(reads)
+def first_of(examples: list[Example], sentence: str) -> list[str]:
+    return [finding(f"{len(examples)} of {sentence} {example[0]['k']}", *example) for example in examples[:1]]
 
 
 class Clients:
@@ -110,6 +132,7 @@ class Clients:
 
     def execute(self, store: Store, operation: tuple[str, ...], recorder: Any, client: int) -> str:
         t0, value = history.now_ns(), None
+        recorder.via = store.address
         status: str = resp.DONE
         try:
             if operation[0] == "get":
@@ -144,19 +167,43 @@ class TargetRun(Run):
         self.cluster.wait_for_leader()
 
     def read_all(self, keys: set[str], path: str) -> None:
+        """Reads every key through the leader, then asks the other nodes for the inserts that it lacks."""
         with contextlib.closing(history.Recorder(path)) as recorder:
             left, patience = sorted(keys), Patience(60)
+            missing: list[str] = []
             while left:
+                node = self.cluster.leader() or self.dice.choice(self.cluster.servers)
                 try:
-                    node = self.cluster.leader() or self.dice.choice(self.cluster.servers)
-                    with contextlib.closing(self.cluster.target.connect_for_audit(node, ANSWER_SECONDS)) as store:
-                        while left:
-                            t0 = history.now_ns()
-                            recorder.add(history.CLIENTS_END, ("get", left[-1]), t0, resp.DONE, store.get(left[-1]))
-                            left.pop()
+                    self.read_each(self.cluster.target.connect_for_audit(node, ANSWER_SECONDS), left, recorder, missing)
                 except (OSError, resp.Refusal) as error:
                     if not patience.is_left():
                         raise Stuck(f"after healing, {len(left)} keys cannot be read: {error}") from None
+            for other in [other for other in self.cluster.servers if missing and other is not node]:
+                self.read_replica(other, list(missing), recorder)
+
+    def read_replica(self, node: Any, left: list[str], recorder: Any) -> None:
+        patience = Patience(REPLICA_SECONDS)
+        while left:
+            try:
+                self.read_each(self.cluster.target.connect_to_replica(node, ANSWER_SECONDS), left, recorder, [])
+            except resp.Refusal:
+                return  # a follower may refuse reads
+            except OSError:
+                if not patience.is_left():
+                    self.say(f"server {node.number} does not reply to the final reads")
+                    return
+
+    @staticmethod
+    def read_each(store: Store, left: list[str], recorder: Any, missing: list[str]) -> None:
+        """Removes each key from `left` once it is read, and adds absent inserts to `missing`. Closes the store."""
+        with contextlib.closing(store):
+            recorder.via = store.address
+            while left:
+                t0, value = history.now_ns(), store.get(left[-1])
+                recorder.add(history.CLIENTS_END, ("get", left[-1]), t0, resp.DONE, value)
+                key = left.pop()
+                if key.startswith(INSERTED) and value != key.removeprefix(INSERTED).encode():
+                    missing.append(key)
 
     def judge(self) -> None:
         self.cluster.look_for_ends()
@@ -167,14 +214,15 @@ class TargetRun(Run):
         self.check([self.progress])
 
     def check_history(self) -> list[Any]:
-        (lost, inserts), (stale, reads) = lost_writes(self.operations), stale_reads(self.operations)
-        self.measures = {"lost": len(lost), "inserts": inserts, "stale": len(stale), "reads": reads}
-        return [checks.linearizable(self.options.build, self.history),
-                checks.decided("no acknowledged write is lost",
-                               [f"{len(lost)} of {inserts} inserted keys, such as {write['k']}" for write in lost[:1]],
+        (lost, partial, inserts), (stale, reads) = missing_writes(self.operations), stale_reads(self.operations)
+        self.measures = {"lost": len(lost), "partial": len(partial), "inserts": inserts, "stale": len(stale),
+                         "reads": reads}
+        return [checks.linearizable(self.options.build, self.history, self.began_ns),
+                checks.decided("no acknowledged write is lost", first_of(lost, f"{inserts} inserted keys, such as"),
                                inserts, f"{inserts} inserted keys"),
                 checks.decided("no read is stale",
-                               [f"{len(stale)} of {reads} reads, such as one of {read['k']}" for read in stale[:1]],
+                               first_of(stale, f"{reads} reads, such as one of")
+                               + first_of(partial, f"{inserts} inserted keys are missing on some servers, such as"),
                                reads, f"{reads} reads")]
 
     def complaints(self) -> list[Any]:
@@ -188,4 +236,5 @@ class TargetRun(Run):
 
     def system(self) -> dict[str, object]:
         target = self.cluster.target
-        return {"title": target.title, "version": target.version(), "settings": target.settings(), **self.measures}
+        return {"title": target.title, "version": target.version(), "settings": target.settings(),
+                "timeouts": target.timeouts(), **self.measures}

@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from lib.harness import history, resp
 from lib.harness.patience import Patience
+from stress.counterexample import Finding, Step
 from stress.workload import Client, Workload
 
 RESUME_TRIES = 3  # a server may have compacted the history that another one still has
@@ -17,21 +18,25 @@ class Event(NamedTuple):
     revision: int
     values: tuple[int, ...]  # of both counters; fewer if a change lacks one
     floor: int | None = None  # only for an initial state: the value acknowledged before the watch began
+    step: Step | None = None  # its arrival
 
 
 def stream_violations(events: list[Event], final: int) -> list[str]:
-    wrong, last = [], Event(0, (0, 0))
+    wrong: list[str] = []
+    last = Event(0, (0, 0))
     for event in events:
         if len(event.values) != 2 or event.values[0] != event.values[1]:
-            return [f"revision {event.revision} shows part of a transaction: {event.values}"]
+            return [Finding(f"revision {event.revision} shows part of a transaction: {event.values}", [event.step])]
         value, previous = event.values[0], last.values[0]
         if event.floor is not None and value < max(event.floor, previous):
-            wrong.append(f"a new watch began with value {value}, after {max(event.floor, previous)}")
+            wrong.append(Finding(f"a new watch began with value {value}, after {max(event.floor, previous)}",
+                                 (last.step, event.step)))
         if event.floor is None and (value != previous + 1 or event.revision <= last.revision):
-            wrong.append(f"value {value} at revision {event.revision} followed {previous} at {last.revision}")
+            wrong.append(Finding(f"value {value} at revision {event.revision} followed {previous} at {last.revision}",
+                                 (last.step, event.step)))
         last = event
     if last.values[0] < final:
-        wrong.append(f"a watch stopped at value {last.values[0]} of {final}")
+        wrong.append(Finding(f"a watch stopped at value {last.values[0]} of {final}", [last.step]))
     return wrong
 
 
@@ -41,9 +46,10 @@ def violations(streams: list[list[Event]], final: int, attempted: int) -> list[s
     revisions: dict[tuple[int, ...], int] = {}
     for event in (event for events in streams for event in events):
         if max(event.values, default=0) > attempted:
-            wrong.append(f"a watch showed {event.values} after only {attempted} increments")
+            wrong.append(Finding(f"a watch showed {event.values} after only {attempted} increments", [event.step]))
         if event.floor is None and revisions.setdefault(event.values, event.revision) != event.revision:
-            wrong.append(f"values {event.values} have revisions {revisions[event.values]} and {event.revision}")
+            wrong.append(Finding(f"values {event.values} have revisions {revisions[event.values]} and "
+                                 f"{event.revision}", [event.step]))
     return wrong
 
 
@@ -53,6 +59,7 @@ class Watcher:
         self.revision: int | None = None  # to resume from
         self.compactions = 0  # in a row
         self.resumes = 0
+        self.client: Client | None = None  # that follows the watch
         self.floor = 0
         self.state: dict[bytes, int] = {}  # the initial state, while it is incomplete
 
@@ -86,6 +93,10 @@ class Watcher:
                 self.record(Event(payload[0], tuple(changed.values())))
 
     def record(self, event: Event) -> None:
+        if self.client:
+            now = history.now_ns()
+            event = event._replace(step=Step(now, now, self.client.address, self.client.name,
+                                             f"watch: revision {event.revision}, values {event.values}"))
         self.events.append(event)
         self.revision, self.compactions = event.revision, 0
 
@@ -118,7 +129,7 @@ class Watches(Workload):
             self.unknown.append(history.now_ns())
 
     def follow(self, client: Client, watcher: Watcher, seconds: float) -> None:
-        floor = self.acknowledged[-1]
+        floor, watcher.client = self.acknowledged[-1], client
         with contextlib.closing(client):
             client.attempt(lambda connection: watcher.follow(connection, self.key(""), floor, seconds))
 

@@ -7,6 +7,7 @@ from typing import Any, Callable, NamedTuple
 from lib.harness import history, resp
 from lib.harness.patience import Patience, Stuck
 from stress import checks
+from stress.counterexample import OUTCOMES, Step, shorten
 
 TIMEOUT_SECONDS = 2
 SWITCH_ONE_IN = 30  # turns, on average, before a client changes its server
@@ -18,6 +19,7 @@ class Reply(NamedTuple):
     value: Any  # the error, unless the status is DONE
     t0: int
     t1: int
+    step: Step | None = None  # for a counterexample
 
 
 class Client:
@@ -27,6 +29,7 @@ class Client:
         self.cluster, self.name = cluster, name
         self.dice = random.Random(f"{seed} {name}")
         self.connection: resp.Connection | None = None
+        self.address = ""  # of its latest connection
         self.serial = 0
 
     def unique(self) -> str:
@@ -42,8 +45,8 @@ class Client:
         t0 = history.now_ns()
         try:
             if self.connection is None:
-                address = self.dice.choice(self.cluster.servers).address
-                self.connection = resp.Connection(address, TIMEOUT_SECONDS * self.cluster.slow)
+                self.address = self.dice.choice(self.cluster.servers).address
+                self.connection = resp.Connection(self.address, TIMEOUT_SECONDS * self.cluster.slow)
             return Reply(resp.DONE, request(self.connection), t0, history.now_ns())
         except resp.Refusal as refusal:
             status, error = refusal.outcome(), refusal.args[0]
@@ -53,10 +56,15 @@ class Client:
         return Reply(status, error, t0, history.now_ns())
 
     def ask(self, *words: object) -> Reply:
-        return self.attempt(lambda connection: connection.ask(*words))
+        return self.described(self.attempt(lambda connection: connection.ask(*words)), words)
 
     def transaction(self, *commands: tuple[object, ...]) -> Reply:
-        return self.attempt(lambda connection: connection.ask_as_one(commands))
+        return self.described(self.attempt(lambda connection: connection.ask_as_one(commands)), *commands)
+
+    def described(self, reply: Reply, *commands: tuple[object, ...]) -> Reply:
+        request = "; ".join(" ".join(shorten(word).strip('"') for word in words[:4]) for words in commands)
+        outcome = OUTCOMES.get(reply.status) or shorten(reply.value)
+        return reply._replace(step=Step(reply.t0, reply.t1, self.address, self.name, f"{request}: {outcome}"))
 
     def insist(self, request: Callable[[], Reply]) -> Any:
         """Repeats an idempotent request to a healthy cluster until it succeeds."""

@@ -34,7 +34,7 @@ class Client:
     """Uses etcd's JSON gateway. Every error is ambiguous."""
 
     def __init__(self, address: str, seconds: float, serializable: bool = False) -> None:
-        self.serializable = serializable
+        self.address, self.serializable = address, serializable
         self.connection = http.client.HTTPConnection(address, timeout=seconds)
         self.connection.connect()
 

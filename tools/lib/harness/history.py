@@ -4,7 +4,7 @@ import time
 
 CLIENTS_END = 1 << 32  # those that have higher numbers only read
 
-FORMAT = '{"c":%d,"op":"%s","k":%s,%s%s%s"t0":%d,"t1":%d,"st":"%s"}\n'
+FORMAT = '{"c":%d,"op":"%s","k":%s,%s%s%s%s"t0":%d,"t1":%d,"st":"%s"}\n'
 
 
 def now_ns():
@@ -28,6 +28,7 @@ class Recorder:
 
     def __init__(self, path):
         self.file = open(path, "w", encoding="ascii", buffering=1 << 16)
+        self.via = None  # the address of the server that the next operations go to; None: not recorded
 
     def add(self, client, operation, t0, status, answer=None, t1=None, transaction=None):
         """`operation`: get K, set K V, append K V, cas K OLD V, incr K [BY], del K. `answer` counts only
@@ -38,7 +39,8 @@ class Recorder:
             asked += '"old":%s,' % text(rest[0])
         told = self.told(kind, answer) if status == "ok" else ""
         whole = "" if transaction is None else '"tx":%d,' % transaction
-        self.file.write(FORMAT % (client, kind, text(key), asked, told, whole, t0, t1 or now_ns(), status))
+        via = "" if self.via is None else '"via":%s,' % text(self.via)
+        self.file.write(FORMAT % (client, kind, text(key), asked, told, whole, via, t0, t1 or now_ns(), status))
 
     def add_transaction(self, client, number, operations, t0, status, answers):
         t1 = now_ns()
