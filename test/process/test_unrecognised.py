@@ -58,7 +58,7 @@ class Unrecognised(Case):
         self.assertEqual(rest[0].info()["raft_leader_id"], 0)
         code, text = run(RAFTCTL, "status", "-c", cluster.config)
         self.assertEqual(code, 69)
-        self.assertIn("no leader; 1 of 3 voters are reachable and eligible; a quorum is 2", text)
+        self.assertIn("no leader; 1 of 3 voters are running and eligible; a quorum is 2", text)
         self.assertRegex(text, r"\n +%d .* identity mismatch, its vote does not count" % lost.number)
         self.assertEqual(rest[0].info()["raft_current_term"], elections)
         needed.start()

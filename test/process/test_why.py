@@ -49,7 +49,7 @@ class Why(Case):
         self.ask_until(cluster, (), "silent", first.number)
         self.ask_until(cluster, ("lag", str(first.number)), "lags", first.number, "it lacks", "§5.3")
         second.kill()
-        self.ask_until(cluster, (), "no-quorum", 0, "1 of 3 voters are reachable and eligible", "§5.2")
+        self.ask_until(cluster, (), "no-quorum", 0, "1 of 3 voters are running and eligible", "§5.2")
         self.ask_until(cluster, ("why", "is", "there", "no", "leader"), "silent", second.number)
         self.ask_until(cluster, ("refused", "CLUSTERDOWN"), "refusal", 0, "was not executed")
         self.ask_until(cluster, ("vote %d %d" % (first.number, leader.number),), "silent",
@@ -70,7 +70,7 @@ class Why(Case):
         self.ask_until(cluster, ("refused", str(refused.exception)), "health", leader.number)
         # Nobody hears anybody: all answer us, and yet no vote arrives.
         self.fault(cluster, "partition", "1", "/", "2", "/", "3")
-        self.ask_until(cluster, ("leader",), "no-leader", 0, "3 of 3 voters are reachable and eligible")
+        self.ask_until(cluster, ("leader",), "no-quorum", 0, "eligible, but cut links leave at most 1 connected")
         wait_until("it is said that no request comes", lambda: any(
             row["reason"] == "unheard" and "no vote request" in row["text"]
             for row in self.ask(cluster, "leader")))

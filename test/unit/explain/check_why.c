@@ -143,7 +143,7 @@ START_TEST(explain__no_quorum)
     begin();
     status[2].raft_leader_id = 0;
     ck_assert(why("2", "leader"));
-    CK_SAYS("no leader; 1 of 3 voters are reachable and eligible; a quorum is 2 [§5.2");
+    CK_SAYS("no leader; 1 of 3 voters are running and eligible; a quorum is 2 [§5.2");
     CK_SAYS("server 1: unreachable at host:1: Connection refused");
     CK_SAYS("server 3: unreachable at host:3: Connection refused");
     ck_assert(why("", "leader"));

@@ -167,6 +167,21 @@ static void explain_all(const struct raftctl *raftctl, const struct verdict *ver
 
 /* ---- who leads ---- */
 
+/* That a server replies to us does not mean that its peers can reach it. */
+static void explain_no_leader(const struct verdict *verdict, struct reasons *reasons)
+{
+    char cuts[80] = "";
+    if (verdict->linked < verdict->counted)
+        (void)snprintf(cuts, sizeof(cuts), ", but cut links leave at most %" PRIu32 " connected",
+                       verdict->linked);
+    (void)reasons_add(reasons,
+                      verdict->linked * 2 > verdict->voters ? REASON_NO_LEADER : REASON_NO_QUORUM,
+                      SERVER_NONE,
+                      "no leader; %" PRIu32 " of %" PRIu32
+                      " voters are running and eligible%s; a quorum is %" PRIu32,
+                      verdict->counted, verdict->voters, cuts, verdict->voters / 2 + 1);
+}
+
 void explain_cluster(const struct verdict *verdict, struct reasons *reasons)
 {
     const struct target *leader = verdict->leader;
@@ -180,12 +195,7 @@ void explain_cluster(const struct verdict *verdict, struct reasons *reasons)
     else if (verdict->voters == 0)
         (void)reasons_add(reasons, REASON_NO_LEADER, SERVER_NONE, "no leader");
     else
-        (void)reasons_add(
-            reasons, verdict->counted * 2 > verdict->voters ? REASON_NO_LEADER : REASON_NO_QUORUM,
-            SERVER_NONE,
-            "no leader; %" PRIu32 " of %" PRIu32
-            " voters are reachable and eligible; a quorum is %" PRIu32,
-            verdict->counted, verdict->voters, verdict->voters / 2 + 1);
+        explain_no_leader(verdict, reasons);
     if (verdict->agreed && !verdict->writable && verdict->out_of_descriptors)
         (void)reasons_add(reasons, REASON_NOT_WRITABLE, SERVER_NONE, "%s", HEALTH_NO_DESCRIPTORS);
     else if (verdict->agreed && !verdict->writable)
@@ -249,9 +259,9 @@ static void explain_campaigns(const struct raftctl *raftctl, const struct verdic
                 explain_campaign(candidate, &raftctl->targets[j], reasons);
         }
     }
-    if (candidates == 0 && verdict->counted * 2 > verdict->voters)
+    if (candidates == 0 && verdict->linked * 2 > verdict->voters)
         (void)reasons_add(reasons, REASON_ELECTION, SERVER_NONE,
-                          "a quorum is reachable, but no server is campaigning yet: waiting for an "
+                          "a quorum is running, but no server is campaigning yet: waiting for an "
                           "election timeout");
 }
 
@@ -426,11 +436,13 @@ static void explain_index(const struct raftctl *raftctl, const struct verdict *v
                           target->commit);
         return;
     }
-    if (verdict->leader == NULL || !verdict->agreed) {
+    u64 last = verdict->leader != NULL ? info_number(verdict->leader, "raft_last_index") : 0;
+    if (verdict->leader == NULL || (!verdict->agreed && last < index)) {
         explain_leader(raftctl, verdict, reasons);
         return;
     }
-    u64 last = info_number(verdict->leader, "raft_last_index");
+    if (!verdict->agreed)
+        explain_whole(verdict, reasons);
     if (last < index) {
         (void)reasons_add(reasons, REASON_NO_ENTRY, verdict->leader->answered_id,
                           "there is no entry %" PRIu64 ": the leader's log ends at %" PRIu64, index,

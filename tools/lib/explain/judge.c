@@ -88,12 +88,30 @@ bool answers_leader(const struct target *target, const struct target *leader)
            contact_ms <= patience_ms;
 }
 
+/* Whether an injected fault drops everything that `from` sends to that server. The text is that of
+ * faults_format(), such as "2 cut 3 loss=5% 4 cut only=vote". */
+static bool has_cut(const struct target *from, server_id to)
+{
+    char cut[24];
+    size_t size = (size_t)snprintf(cut, sizeof(cut), "%u cut", to);
+    for (const char *at = from->faults; at != NULL && (at = strstr(at, cut)) != NULL; at += size) {
+        if (at == from->faults || at[-1] == ' ')
+            return strncmp(at + size, " only=", strlen(" only=")) != 0;
+    }
+    return false;
+}
+
+static bool are_linked(const struct target *one, const struct target *other)
+{
+    return !has_cut(one, other->answered_id) && !has_cut(other, one->answered_id);
+}
+
 /* Who hears the leader and cannot answer it names it, too, and does not count for a commit. */
 static bool follows(const struct target *target, const struct target *leader)
 {
     return target_is_valid(target) && stalled_ms(target) == 0 && target->term == leader->term &&
            target->leader == leader->answered_id && !clusters_differ(target, leader) &&
-           answers_leader(target, leader);
+           answers_leader(target, leader) && are_linked(target, leader);
 }
 
 bool is_voting(const struct target *target)
@@ -141,17 +159,24 @@ bool progress_of(const struct verdict *verdict, const struct target *target, u64
 static void count(const struct raftctl *raftctl, struct verdict *verdict,
                   const struct target *members)
 {
+    const struct target *counted[ARRAY_LENGTH(raftctl->targets)];
     for (u32 i = 0; i < raftctl->target_count; i++) {
         const struct target *target = &raftctl->targets[i];
         if (!target_is_valid(target) || !is_voter(members, target->answered_id) ||
             !is_recognised(raftctl, verdict, target) || stalled_ms(target) != 0)
             continue;
-        verdict->counted++;
+        counted[verdict->counted++] = target;
         if (verdict->leader == NULL || !follows(target, verdict->leader))
             continue;
         verdict->following++;
         verdict->full += is_full(target);
         verdict->out_of_descriptors |= info_number(target, "raft_out_of_descriptors") != 0;
+    }
+    for (u32 i = 0; i < verdict->counted; i++) {
+        u32 linked = 0;
+        for (u32 j = 0; j < verdict->counted; j++)
+            linked += are_linked(counted[i], counted[j]);
+        verdict->linked = linked > verdict->linked ? linked : verdict->linked;
     }
 }
 

@@ -13,6 +13,7 @@ struct verdict {
     u32 voters;                   /* by the leader's list of members, or else by somebody's; 0: not
                                      known */
     u32 counted;                  /* voters that answer, and whose votes count */
+    u32 linked;                   /* the most of those that one can reach despite injected cuts */
     u32 following;                /* of those, the ones that follow the leader, itself included */
     u32 full;                     /* of those, the ones that have no room for writes */
     u32 healthy;                  /* voters that pass is_healthy_voter */

@@ -42,7 +42,9 @@ static void take_stall(struct server *server, u64 now_ns, struct server_status *
 static void take_world(const struct cluster *cluster, server_id id, struct health_world *world)
 {
     for (server_id other = 1; other <= cluster->count; other++) {
-        if (other != id && cluster_link(cluster, id, other)->connected &&
+        const struct link *link = cluster_link(cluster, id, other);
+        bool is_cut = link->cut || cluster_link(cluster, other, id)->cut;
+        if (other != id && link->connected && !is_cut &&
             cluster->servers[other].state != PROCESS_DEAD)
             world->connected[world->connected_count++] = other;
     }
@@ -60,7 +62,7 @@ static void take_faults(const struct cluster *cluster, server_id id, struct buff
                                    .duplicate = link->duplicate_ppm,
                                    .reorder = link->reorder_ppm,
                                    .corrupt = link->corrupt_ppm};
-        if (other != id && fault_is_any(&fault))
+        if (other != id && cluster_set_has(cluster_all(cluster), other) && fault_is_any(&fault))
             faults.links[faults.count++] = fault;
     }
     faults_format(&faults, to);
