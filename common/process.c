@@ -12,6 +12,8 @@
 
 #include "common/error.h"
 
+static mode_t inherited_umask = S_IRWXG | S_IRWXO;
+
 /* Occupies the lowest number that is free: what reads or writes it is refused, as if it were
  * closed. */
 static int open_nothing(void)
@@ -51,7 +53,15 @@ void process_begin(const char *program)
             _exit(error_exit_code(ERROR_SYSTEM));
         }
     }
-    (void)umask(S_IRWXG | S_IRWXO);
+    inherited_umask = umask(S_IRWXG | S_IRWXO);
     if (prints && on_exit(check_output, (void *)(uintptr_t)program) != 0)
         abort();
+}
+
+FILE *process_create_shared(const char *path)
+{
+    mode_t own = umask(inherited_umask);
+    FILE *file = fopen(path, "we");
+    (void)umask(own);
+    return file;
 }

@@ -36,7 +36,8 @@ void server_apply_options(struct server *server)
     raft->election_timeout_ns_min = server->options.election_timeout_ns_min;
     raft->election_timeout_ns_max = server->options.election_timeout_ns_max;
     raft->heartbeat_ns = server->options.heartbeat_ns;
-    raft->lease_ns = server->options.read_lease_ns;
+    raft->paper_only = server->options.paper_only;
+    raft->lease_ns = raft->paper_only ? 0 : server->options.read_lease_ns;
     raft->capacity.memory_bytes = server->options.memory_bytes;
     raft->capacity.maxmemory = server->options.maxmemory;
     raft->message_entries_max = server->options.message_entries_max;

@@ -213,7 +213,7 @@ bool election_is_lost(const struct raft *raft, const struct election *election)
 {
     member_set may_still =
         (member_set) ~(positions_of(raft, &election->refused) & ~granted(raft, election));
-    return !trust_quorum(raft, may_still);
+    return !raft->paper_only && !trust_quorum(raft, may_still);
 }
 
 /* ---- for people ---- */

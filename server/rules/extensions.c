@@ -10,7 +10,7 @@
 bool role_hears_leader(const struct raft *raft, const struct role *role, u64 now_ns)
 {
     if (role->state == RAFT_LEADER)
-        return leadership_has_quorum(raft, role->leadership, now_ns);
+        return !raft->paper_only && leadership_has_quorum(raft, role->leadership, now_ns);
     return raft_hears_leader(raft, now_ns);
 }
 
@@ -83,7 +83,7 @@ void role_peer_disconnected(struct raft *raft, const struct role *role, server_i
     struct progress *progress = progress_of(role, peer);
     if (progress != NULL)
         replicate_disconnected(progress);
-    if (role->state != RAFT_FOLLOWER || peer != raft->leader)
+    if (role->state != RAFT_FOLLOWER || peer != raft->leader || raft->paper_only)
         return;
     election_leader_gone(raft, now_ns);
     u64 soon_ns = election_follower_deadline_ns(raft, rng, now_ns);

@@ -94,6 +94,8 @@ bool raft_is_bound(const struct raft *raft, u64 now_ns)
 
 bool raft_hears_leader(const struct raft *raft, u64 now_ns)
 {
+    if (raft->paper_only)
+        return false;
     return raft_is_bound(raft, now_ns) ||
            (raft->leader != SERVER_NONE && raft->leader_heard_ns != 0 &&
             now_ns < raft->leader_heard_ns + raft->election_timeout_ns_min);

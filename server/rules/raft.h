@@ -138,6 +138,10 @@ struct raft {
     u64 sync_ns;       /* how long its batches take (slow_disk.h); 0: unknown */
     u64 writing_ns;    /* when the log writer was given its batch; 0: none is in flight */
 
+    /* For teaching: elections follow Figure 2 alone, without pre-vote, leader stickiness, fast
+     * failover, backoff or withdrawal. Read leases need stickiness, so they are off too. */
+    bool paper_only;
+
     /* Settings, changed only between messages. */
     u64 election_timeout_ns_min; /* §5.2; also how long stickiness lasts */
     u64 election_timeout_ns_max;

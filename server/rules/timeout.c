@@ -12,6 +12,8 @@ enum { CAMPAIGNS_FREE = 2 };
 static u64 range_end_ns(const struct raft *raft)
 {
     enum { DOUBLINGS_MAX = 2 };
+    if (raft->paper_only)
+        return raft->election_timeout_ns_max;
     u32 in_vain = raft->campaigns > CAMPAIGNS_FREE ? raft->campaigns - CAMPAIGNS_FREE : 0;
     return raft->election_timeout_ns_max << (in_vain < DOUBLINGS_MAX ? in_vain : DOUBLINGS_MAX);
 }

@@ -27,10 +27,10 @@ void votes_begin_campaign(struct raft *raft, struct election *election, enum cam
 {
     raft->leader = SERVER_NONE;
     raft->leader_heard_ns = 0;
-    if (campaign == CAMPAIGN_PRE_VOTE)
+    if (campaign == CAMPAIGN_PRE_VOTE && !raft->paper_only)
         election_begin_pre_vote(raft, election, now_ns);
     else
-        election_begin(raft, election, campaign == CAMPAIGN_FORCED);
+        election_begin(raft, election, campaign == CAMPAIGN_FORCED && !raft->paper_only);
     const struct configuration *configuration = &raft->configuration;
     for (u32 position = 0; position < configuration->count; position++)
         votes_request_again(raft, election, configuration->members[position].id, outbox);

@@ -71,6 +71,20 @@ FOLLOW = HANDS + """
   }
   told.locks = runs.map(run => { run.flow.boxes.get("server save").onclick(); return by("about").querySelector("p").textContent; });
 """
+# Labels that overlap each other, leave the picture, or are crossed by an arrow.
+LABELS = """
+  draw();
+  const run = runs[0], meet = (a, b) => a.x < b.x + b.width && b.x < a.x + a.width && Math.abs(a.y - b.y) < 12;
+  const crosses = ([xa, ya, xb, yb], label) => [label.y - 9, label.y + 2].some(y => {
+    const px = xa + (xb - xa) * (y - ya) / (yb - ya);
+    return (y - ya) * (y - yb) < 0 && px > label.x && px < label.x + label.width;
+  });
+  const lines = run.messages.filter(one => shown[one.kind]).map(one => lineOf(run, one));
+  told.overlaps = labels.filter(a => a.x < SIDE || a.x + a.width > width || labels.some(b => a !== b && meet(a, b))).map(a => a.text);
+  told.crossed = labels.filter(label => label.text.includes("term") && lines.some(line => crosses(line, label))).map(a => a.text);
+  told.texts = labels.map(label => label.text); told.omitted = omittedSteps;
+  told.types = [...new Set(run.messages.map(one => one.event.msg.type))];
+"""
 
 
 @unittest.skipUnless(browser.BROWSER, "chromium is missing: tools/setup look installs it")
@@ -107,6 +121,41 @@ class Page(Case):
             self.assertNotEqual(told["hidden"], told["clicked"])
             self.assertGreater(told["colours"], 20)
             self.assertEqual(told["tags"], [])
+
+    def test_labels_can_be_read(self):
+        path = self.play("17-figure-8.scn", "--design", "per-state", "--paper")
+        with open(os.path.join(TOP, "test/scenarios/17-figure-8.scn")) as file:
+            lines = [line.partition("#")[0].strip() for line in file]
+        actions = [line for line in lines[lines.index("timers off"):]
+                   if line and not line.startswith(("run", "expect", "not", "until"))]
+        told = self.look(path, LABELS)
+        self.assertEqual((told["overlaps"], told["crossed"], told["omitted"]), ([], [], 0))
+        self.assertEqual([text for text in told["texts"] if text in actions], actions)
+        self.assertIn("leader, term 5", told["texts"])
+        self.assertNotIn("pre-vote", told["types"])
+        told = self.look(path, LABELS, size=(400, 800))
+        self.assertEqual((told["overlaps"], told["crossed"]), ([], []))
+        self.assertEqual(told["omitted"], len(actions) - sum(text in actions for text in told["texts"]))
+
+    def test_only_dropped_messages_are_lost(self):
+        """The links from the leader are cut, slow, held and stalled; server 6 is paused, and server 7 crashes."""
+        scenario = os.path.join(self.directory, "fates.scn")
+        with open(scenario, "w") as file:
+            file.write("cluster 7\npaper\ntimers off\nelect 1\nrun 100ms\ncut 1 -> 2\ndelay 1 -> 3 900ms\n"
+                       "hold 1 -> 4 append\nstall 1 -> 5\npause 6,7\nasync A set k v\nrun 90ms\ncrash 7\nrun 1ms\n")
+        told = self.look(self.play(scenario), """told.fates = runs[0].messages
+          .filter(one => one.event.msg.entries && one.event.msg.index === 2).map(one => one.to + " " + one.fate);""")
+        self.assertEqual(sorted(set(told["fates"])),
+                         ["2 lost", "3 in flight", "4 in flight", "5 in flight", "6 in flight", "7 lost"])
+
+    def test_pages_follow_the_umask(self):
+        self.addCleanup(os.umask, os.umask(0o027))
+        trace, page = os.path.join(self.directory, "run.jsonl"), os.path.join(self.directory, "real.html")
+        for words in (["raftsim", "play", TOP + "/test/scenarios/17-figure-8.scn", "--trace", trace],
+                      ["raftctl", "trace", "--html", page, trace]):
+            self.assertEqual(run(os.path.join(BUILD, words[0]), *words[1:])[0], 0)
+        self.assertEqual([os.stat(path).st_mode & 0o777 for path in (self.play("17-figure-8.scn"), trace, page)],
+                         [0o640] * 3)
 
     def test_a_run_that_fails_shows_where(self):
         scenario = os.path.join(self.directory, "wrong.scn")

@@ -75,6 +75,31 @@ class Requests(Session):
             self.assertEqual(self.post("save"), saved)
             self.assert_replays(scenario)
 
+    def test_paper_mode_has_no_pre_votes_and_no_registrations(self):
+        self.start("--paper")
+        self.post("run", "2s")
+        self.post("order", "set color blue")
+        state = self.post("run", "1s")
+        self.assertEqual([server["last"] for server in state["servers"]], [3] * 5)
+        self.assertFalse([line for line in events(self.trace) if "pre-vote" in line])
+        self.assertIn("\npaper\n", self.post("save"))
+        self.assertIn("paper mode excludes feature 3", self.post("open", "paper\nfeature 3\n")["error"])
+
+    def test_why_knows_who_is_cut_off(self):
+        def why():
+            return "\n".join(reason["text"] for reason in self.post("why")["reasons"])
+
+        self.start()
+        self.post("run", "50ms")
+        self.post("order", "isolate 1")
+        self.assertIn("5 of 5 voters are running and eligible, but cut links leave at most 4 connected", why())
+        self.assertIn(": 2 cut 3 cut 4 cut 5 cut\n", why())  # not the spares
+        self.post("run", "50ms")
+        self.assertIn("of 5 voters 1 can be reached", why())
+        self.post("order", "heal")
+        self.post("order", "isolate %d" % (self.post("run", "2s")["leader"] % 5 + 1))
+        self.assertIn("4 of 5 voters follow it", why())
+
     def test_the_timers_shown_are_the_real_ones(self):
         for design in DESIGNS[:3]:
             self.start("--design", design)
@@ -191,7 +216,18 @@ class Browser(Session):
             self.elect()
             self.disturb()
             self.save_and_open()
+            self.elect_as_in_the_paper()
             self.assertEqual(self.page.errors(), [])
+
+    def elect_as_in_the_paper(self):
+        self.click("#paper")
+        self.let_pass("100ms")
+        self.click("#server2")
+        self.press("t")
+        self.let_pass("6ms")
+        self.assertIn("candidate, term 2, voted for S2", self.text("chosen"))
+        self.click("#paper")
+        self.assertFalse(self.value("state.paper"))
 
     def elect(self):
         self.press(" ", "+")
@@ -203,6 +239,7 @@ class Browser(Session):
         self.press("t")
         self.let_pass("6ms")
         self.assertEqual(self.count(".message.votes"), 4)
+        self.assertIn("candidate, term 1, asks for pre-votes", self.text("chosen"))
         self.click(".message circle")
         self.assertRegex(self.text("chosen"), r"S3 sent: pre-vote to S\d, term 2")
         self.picture("election")

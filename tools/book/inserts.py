@@ -146,18 +146,25 @@ class Inserts:
         return figure(sheet.block(page.figures(size.charts(self.source, size.groups(self.source)))),
                       "Counted in each design's own folder. Complexity is McCabe's, with a whole switch counted once.")
 
+    def insert_paper(self, sheet, scenario):
+        return self.timeline(sheet, scenario, None, None, paper=True)
+
     def insert_run(self, sheet, scenario, design=None, walk=None):
+        return self.timeline(sheet, scenario, design, walk, paper=False)
+
+    def timeline(self, sheet, scenario, design, walk, paper):
         read(scenario)
         name = os.path.basename(scenario)[:-len(".scn")].split("-", 1)[-1]
-        address = "runs/%s.html" % "-".join(filter(None, (name, design)))
+        address = "runs/%s.html" % "-".join(filter(None, (name, design, "paper" if paper else None)))
         with contextlib.redirect_stdout(io.StringIO()) as said:
             if not pages.write(self.source, self.build, scenario, 1, os.path.join(self.out, address),
-                               design or self.source.designs[0], drawings=design is not None):
+                               design or self.source.designs[0], drawings=design is not None, paper=paper):
                 raise Mistake("the scenario fails: " + said.getvalue())
         address += "?" + walk if walk else ""
         return figure('<iframe src="%s" title="Timeline: %s" loading="lazy"></iframe>' % (address, name),
-                      'A run of <a href="%s">%s</a>. <a href="%s">Open it in the full window.</a>' % (
-                          sheet.link(scenario), scenario, address), "broad tall" if design else "broad")
+                      'A run of <a href="%s">%s</a>%s. <a href="%s">Open it in the full window.</a>' % (
+                          sheet.link(scenario), scenario, " in paper mode" if paper else "", address),
+                      "broad tall" if design else "broad")
 
     def insert_raftsim(self, sheet, *words):
         done = subprocess.run([os.path.join(self.build, "raftsim"), *words], stdout=subprocess.PIPE,

@@ -53,9 +53,10 @@ def flows(source):
             for design, picture in drawing.control_flows(found).items()}
 
 
-def write(source, build, scenario, seed, path, design="all", drawings=True):
+def write(source, build, scenario, seed, path, design="all", drawings=True, paper=False):
     """Makes one page. Returns whether the scenario held; a page is there also when it did not."""
     words = [os.path.join(build, "raftsim"), "play", scenario, "--design", design, "--seed", str(seed), "--html", path]
+    words += ["--paper"] if paper else []
     done = subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     if done.returncode != 0:
         print("raftcompare: %s\n%s" % (" ".join(words), done.stdout))

@@ -57,7 +57,7 @@ function setPlaces(run) {
   for (const one of run.messages) {
     one.a = one.event.x; one.b = one.end === null ? one.a + run.delay : one.heard.x;
     run.longest = Math.max(run.longest, one.b - one.a);
-    (run.kinds[one.fate === "lost" ? "lost" : one.kind] ??= []).push(one);
+    (run.kinds[{lost: "lost", "in flight": "pending"}[one.fate] ?? one.kind] ??= []).push(one);
   }
   run.idle = [];
   for (i = 1; i < times.length - 1; i++)

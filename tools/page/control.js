@@ -11,7 +11,7 @@ function zoom(factor, around = cursor) {
   scale = Math.min(4000, Math.max((width - SIDE) / (last - first || 1) / 1.1, scale * factor));
   left = around - (px - SIDE) / scale; wake();
 }
-function seeAll() { scale = (width - SIDE - 12) / (last - first || 1); left = first; wake(); }
+function seeAll() { scale = wholeScale(); left = first; wake(); }
 
 const isSeen = event => shown[event.kind] !== false && !(event.msg && !isSent(event));
 const runOf = event => runs.find(run => run.events[event.order] === event) || runs[0];
@@ -52,6 +52,8 @@ function toggle() {
 // The nearest thing to a point: a message's line, or a mark.
 function pick(px, py) {
   const place = placeOf(px), reach = 8 / scale, run = runs.find(one => py < one.bottom) || runs[runs.length - 1];
+  const label = runs[0].steps.find(one => one.row === Math.floor((py - 3) / STEP_ROW) && one.row >= 0 && px >= one.begin && px <= one.begin + one.size);
+  if (label) return [runs[0], label.step];
   let best = null, least = 10;
   for (const list of Object.values(run.kinds)) {
     for (let i = lower(list, place - run.longest - reach, "a"); i < list.length && list[i].a <= place + reach; i++) {
@@ -65,7 +67,7 @@ function pick(px, py) {
   for (const [kind, list] of Object.entries(run.marks)) {
     if (shown[kind] === false) continue;
     for (let i = lower(list, place - reach, "x"); i < list.length && list[i].x <= place + reach; i++) {
-      const y = kind === "steps" ? 10 : list[i].id ? run.lanes.get(list[i].id).y : run.top + 8;
+      const y = kind === "steps" ? head - AXIS : markY(run, list[i]);
       const far = Math.hypot(x(list[i].x) - px, Math.max(0, Math.abs(y - py) - run.thick / 2));
       if (far < least) { least = far; best = list[i]; }
     }
@@ -82,7 +84,7 @@ canvas.onpointermove = event => {
     const other = [...pointers.values()].find(p => p !== one), before = Math.abs(one.x - other.x), now = Math.abs(event.offsetX - other.x);
     if (before > 10 && now > 10) zoom(now / before, placeOf((event.offsetX + other.x) / 2));
   } else if (one.moved || Math.abs(event.offsetX - one.x) > 3) {
-    if (event.offsetY < HEAD) moveTo(placeOf(event.offsetX), true); else left -= (event.offsetX - one.x) / scale;
+    if (event.offsetY < head) moveTo(placeOf(event.offsetX), true); else left -= (event.offsetX - one.x) / scale;
   } else return;
   one.moved = true; one.x = event.offsetX; wake();
 };
@@ -121,14 +123,18 @@ function addKind(words, sign, colour, checked, change) {
 }
 function layOutAgain() { // what was under the cursor stays there
   const at = timeAt(runs[0], cursor);
-  layOut(); cursor = placeAt(runs[0], at); seeAll();
+  layOut(); fit(); cursor = placeAt(runs[0], at); seeAll();
 }
 function begin() {
   read(by("trace").textContent);
   for (const state of STATES) { const one = make("span", "", by("kinds")); make("i", "", one).style.background = "var(--" + state + ")"; one.append(state); }
   for (const [kind, words] of Object.entries(KINDS))
     addKind(words, SIGNS[kind], kind === "steps" ? "" : kind === "fault" ? "var(--mark)" : "var(--" + kind + ", currentcolor)", shown[kind],
-      on => { shown[kind] = on; if (kind === "heartbeat") layOutAgain(); });
+      on => { shown[kind] = on; if (kind === "heartbeat" || kind === "steps") layOutAgain(); });
+  for (const [sign, words, colour] of [["✕", "lost", "mark"], ["┄", "in flight", "soft"]]) {
+    const one = make("span", "", by("kinds"));
+    make("strong", sign, one).style.color = "var(--" + colour + ")"; one.append(words);
+  }
   if (isCompared()) addKind("differences", "◯", "var(--focus)", shown.differs = true, on => { shown.differs = on; });
   addKind("idle time shortened", "", "", shorten, on => { shorten = on; layOutAgain(); });
   for (const [value, words] of [[.0002, "slower"], [.001, "slow"], [.005, "fast"], [.03, "faster"]]) by("speed").add(new Option(words, value, value === .001, value === .001));

@@ -5,6 +5,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "common/process.h"
+
 /* The linker makes these of timeline.html. */
 extern const char _binary_tools_page_timeline_html_start[];
 extern const char _binary_tools_page_timeline_html_end[];
@@ -40,7 +42,7 @@ enum error_code page_open(const char *path, FILE **page, struct error *error)
     const char *at = memmem(begin, (size_t)(end - begin), place, sizeof(place) - 1);
     ASSERT(at != NULL);
     *page = NULL;
-    FILE *file = fopen(path, "we");
+    FILE *file = process_create_shared(path);
     if (file == NULL)
         return error_set_errno(error, ERROR_IO, errno, "make %s", path);
     (void)fwrite(begin, 1, (size_t)(at - begin), file);

@@ -3,7 +3,8 @@ const runs = [];
 const GONE = ["PowerLost", "ProcessKilled", "ProcessStopped", "Stop"];
 
 function beginRun(event) {
-  const run = {design: event.design, name: event.text || "", seed: event.seed, events: [], messages: [], lanes: new Map(), servers: []};
+  const run = {design: event.design, name: event.text || "", seed: event.seed, events: [], messages: [], lanes: new Map(), servers: [],
+    losses: event.losses ? new Set() : null}; // null: the trace does not report dropped messages
   runs.push(run);
   return run;
 }
@@ -15,6 +16,7 @@ function read(text) {
     let event;
     try { event = JSON.parse(line); } catch { continue; } // a server was killed while it wrote
     if (event.name === "Run") { run = beginRun(event); continue; }
+    if (event.name === "MessageLost") { run?.losses?.add(key(event.lost)); continue; }
     if (event.name === undefined || event.name === "Vote") continue; // a vote is drawn as its reply
     event.id = +event.nid;
     (run ??= beginRun({})).events.push(event);
@@ -119,6 +121,7 @@ function kindOf(event) {
     return type;
   }
   if (event.name === "Persist") return "save";
+  if (event.name === "ProcessStarted" && event.at === 0) return "state";
   if (["Commit", "Apply", "Replicate", "LogChanged"].includes(event.name)) return "commit";
   return event.name.startsWith("Become") || event.name === "InitState" ? "state" : "fault";
 }
@@ -172,12 +175,24 @@ function understand(run) {
     if (event.msg) takeMessage(run, event, open);
     event.kind = kindOf(event);
   }
-  const end = run.events[run.events.length - 1].at;
-  for (const message of run.messages) message.fate = fateOf(run, message, end);
+  setFates(run);
 }
 
-// Of who has no trace here nobody can say what it received.
-function fateOf(run, message, end) {
-  if (message.end !== null) return "arrived";
-  return !run.lanes.has(message.to) ? "not known" : end - message.begin < 20 ? "in flight" : "lost";
+// A message that was not received is lost only on evidence. Otherwise it was still in flight, or unread, at the end.
+function setFates(run) {
+  const lastArrived = new Map(), link = message => message.from + ">" + message.to;
+  let slowest = 2;
+  for (const message of run.messages.filter(one => one.end !== null)) {
+    lastArrived.set(link(message), message.event.order);
+    slowest = Math.max(slowest, message.end - message.begin);
+  }
+  const lastDown = new Map([...run.lanes.values()].map(lane => [lane, lane.events.findLast(event => GONE.includes(event.name))]));
+  for (const message of run.messages) {
+    const receiver = run.lanes.get(message.to);
+    if (message.end !== null || !receiver) { message.fate = receiver ? "arrived" : "not known"; continue; }
+    // Without reports of losses: a connection keeps its order, and a running receiver reads what arrives.
+    const dropped = run.losses ? run.losses.has(key(message.event.msg)) :
+      lastArrived.get(link(message)) > message.event.order || receiver.down || receiver.events.at(-1).at > message.begin + 10 * slowest;
+    message.fate = dropped || lastDown.get(receiver)?.order > message.event.order ? "lost" : "in flight";
+  }
 }

@@ -124,6 +124,8 @@ static const struct argp_option options[] = {
     {"trace", 't', "FILE", 0, "play, replay: write the event trace as JSON lines", 0},
     {"html", 'H', "FILE", 0, "play, replay: write an HTML timeline of the first seed", 0},
     {"story", 'S', NULL, 0, "play, replay, differ: print a text trace", 0},
+    {"paper", 'P', NULL, 0,
+     "play, why FILE: run Raft as in the paper, without pre-vote or session entries", 0},
     {NULL, 0, NULL, 0, "Random faults (chaos, replay):", 1},
     {"servers", 'n', "N", 0, "number of servers (default: 5; for differ: 3)", 1},
     {"seconds", 'T', "N", 0, "virtual seconds of faults (default: 30)", 1},
@@ -151,8 +153,8 @@ static const struct {
     const char *keys; /* those below 256 */
     bool load, shrink, schedule, without, machine, at;
 } uses[] = {
-    {"play", "dstSH", false, false, false, false, true, false},
-    {"why", "dsJnT", true, false, false, true, false, true},
+    {"play", "dstSHP", false, false, false, false, true, false},
+    {"why", "dsJnTP", true, false, false, true, false, true},
     {"chaos", "dsnTjk", true, true, false, false, true, false},
     {"replay", "dstSnTH", true, false, false, true, true, false},
     {"differ", "sSnep", false, true, true, false, false, false},
@@ -200,12 +202,14 @@ static void check_use(struct argp_state *state, const struct arguments *argument
     }
 }
 
-/* The options that only why has. */
+/* The options of why; play shares --paper. */
 static error_t parse_why(int key, const char *value, struct argp_state *state)
 {
     struct arguments *arguments = state->input;
     if (key == 'J')
         arguments->json = true;
+    else if (key == 'P')
+        arguments->play.paper = true;
     else if (key != OPTION_AT)
         return ARGP_ERR_UNKNOWN;
     else if (!quantity_parse_duration(value, &arguments->play.look.time_ns))
@@ -467,6 +471,10 @@ static int why(struct arguments *arguments)
     arguments->play.complaints = stderr;
     if (files > 0)
         return why_end(scenario_play_file(arguments->files[0], &arguments->play));
+    if (arguments->play.paper) {
+        (void)fprintf(stderr, "raftsim why: --paper needs a scenario FILE\n");
+        return error_exit_code(ERROR_USAGE);
+    }
     struct chaos_options *chaos = &arguments->sweep.chaos;
     struct chaos_result result;
     chaos->seed = arguments->sweep.seed_first;
@@ -551,7 +559,7 @@ int main(int argc, char **argv)
         (void)fprintf(stderr, "raftsim: --trace and --html are mutually exclusive\n");
         return 64;
     }
-    if (arguments.trace != NULL && (trace = fopen(arguments.trace, "we")) == NULL) {
+    if (arguments.trace != NULL && (trace = process_create_shared(arguments.trace)) == NULL) {
         (void)fprintf(stderr, "raftsim: cannot write %s\n", arguments.trace);
         return 74;
     }

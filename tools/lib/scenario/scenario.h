@@ -313,6 +313,7 @@ struct scenario {
     struct duration_range election_timeout;
     enum cluster_founding founding;
     u32 feature; /* as in cluster_config */
+    bool paper;  /* as in cluster_config */
     u64 heartbeat_ns;
     struct duration_range latency;
     struct duration_range disk_sync;

@@ -13,7 +13,7 @@
  *               | "seed" , number | "seeds" , number , ".." , number
  *               | "election-timeout" , times | "heartbeat" , time
  *               | "founded" , ( "now" | "before" | "auto" | "standalone" ) | "feature" , number
- *               | "latency" , times | "disk-sync" , times
+ *               | "latency" , times | "disk-sync" , times | "paper"
  *               | "option" , text , text
  *               | "log" , server , terms | "term" , server , number ;
  *
@@ -311,9 +311,10 @@ static bool head_heartbeat(struct line_reader *reader, u64 *ns)
 
 static enum head_result parse_head(struct parser *parser)
 {
-    static const char *const words[] = {
-        "cluster", "spares",    "design", "seed", "seeds", "election-timeout", "heartbeat",
-        "latency", "disk-sync", "option", "log",  "term",  "founded",          "feature"};
+    static const char *const words[] = {"cluster",   "spares",           "design",    "seed",
+                                        "seeds",     "election-timeout", "heartbeat", "latency",
+                                        "disk-sync", "option",           "log",       "term",
+                                        "founded",   "feature",          "paper"};
     struct line_reader *reader = &parser->reader;
     struct scenario *scenario = reader->scenario;
     size_t which = 0;
@@ -363,6 +364,9 @@ static enum head_result parse_head(struct parser *parser)
         break;
     case 13:
         done = head_feature(parser);
+        break;
+    case 14:
+        done = scenario->paper = true;
         break;
     default:
         UNREACHABLE();

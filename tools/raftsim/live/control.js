@@ -85,8 +85,9 @@ function draw() {
   by("undo").disabled = state.orders === 0;
   by("now").textContent = ms(state.now);
   if (!scrubbing) update(by("scrub"), {max: state.end}).value = state.now;
-  if (changed("head", state.head))
-    for (const word in HEAD_DEFAULTS) by(word).value = state.head.match(new RegExp(`^${word} +(\\S+)`, "m"))?.[1] ?? HEAD_DEFAULTS[word];
+  if (!changed("head", state.head)) return;
+  by("paper").checked = state.paper;
+  for (const word in HEAD_DEFAULTS) by(word).value = state.head.match(new RegExp(`^${word} +(\\S+)`, "m"))?.[1] ?? HEAD_DEFAULTS[word];
 }
 
 function changeSpeed(steps) {
@@ -126,7 +127,8 @@ function wireOrders() {
   submit("ordering", async () => { if (await order(by("order").value)) by("order").value = ""; });
   submit("asking", () => ask(by("question").value));
   submit("setup", () => send("open", Object.keys(HEAD_DEFAULTS).map(word => `${word} ${by(word).value}\n`).join("") +
-    state.head.replace(/^\s*(design|cluster|seeds?) .*\n/gm, "")));
+    (by("paper").checked ? "paper\n" : "") + state.head.replace(/^\s*(design|cluster|seeds?|paper)\b.*\n/gm, "")));
+  by("paper").onchange = () => by("setup").requestSubmit();
 }
 
 function wireFiles() {

@@ -41,6 +41,7 @@ static void write_state(const struct live_session *session, struct buffer *to)
     trace_bool(&line, "full", session_is_full(session));
     trace_bool(&line, "failed", cluster_failure(session->cluster) != NULL);
     trace_string(&line, "head", session->script.head);
+    trace_bool(&line, "paper", scenario->paper);
     trace_u64(&line, "timeout", scenario->election_timeout.max_ns);
     trace_u64(&line, "latencyMin", scenario->latency.min_ns);
     trace_u64(&line, "latencyMax", scenario->latency.max_ns);
@@ -142,7 +143,7 @@ static void respond(void *context, const char *path, const char *text, struct si
 struct arguments {
     u64 port, servers, seed;
     enum scenario_design design;
-    bool head_given;
+    bool paper, head_given;
     const char *file, *trace;
 };
 
@@ -150,6 +151,7 @@ static const struct argp_option options[] = {
     {"design", 'd', "D", 0, "per-state (default), dispatch, dispatch-mailbox, step or mixed", 0},
     {"servers", 'n', "N", 0, "number of servers, 1 to 9 (default: 5)", 0},
     {"seed", 's', "N", 0, "random seed (default: 1)", 0},
+    {"paper", 'P', NULL, 0, "run Raft as in the paper, without pre-vote or session entries", 0},
     {"port", 'p', "PORT", 0, "port on 127.0.0.1 (default: any free port)", 0},
     {"trace", 't', "FILE", 0, "write the session's event trace to FILE", 0},
     {0}};
@@ -157,7 +159,7 @@ static const struct argp_option options[] = {
 static error_t parse_option(int key, char *value, struct argp_state *state)
 {
     struct arguments *arguments = state->input;
-    arguments->head_given |= key == 'd' || key == 'n' || key == 's';
+    arguments->head_given |= key == 'd' || key == 'n' || key == 's' || key == 'P';
     switch (key) {
     case 'd':
         if (!scenario_design_parse(value, &arguments->design) || arguments->design == SCENARIO_ALL)
@@ -178,12 +180,16 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         if (!quantity_parse_u64(value, &arguments->port) || arguments->port > UINT16_MAX)
             argp_error(state, "--port %s: expected 0 to 65535", value);
         return 0;
+    case 'P':
+        arguments->paper = true;
+        return 0;
     case 't':
         arguments->trace = value;
         return 0;
     case ARGP_KEY_ARG:
         if (arguments->file != NULL || arguments->head_given)
-            argp_error(state, "expected one FILE, which brings its own design, servers and seed");
+            argp_error(state,
+                       "expected one FILE, which brings its own design, servers, seed and mode");
         arguments->file = value;
         return 0;
     default:
@@ -199,9 +205,9 @@ static enum error_code open_first(const struct arguments *arguments, struct live
         /* The network is slow enough to watch a message and a timer at the same speed. */
         (void)snprintf(text, sizeof(text),
                        "cluster %" PRIu64 "\nspares %d\ndesign %s\nseed %" PRIu64
-                       "\nlatency 10ms..15ms\ndisk-sync 1ms..3ms\n",
+                       "\nlatency 10ms..15ms\ndisk-sync 1ms..3ms\n%s",
                        arguments->servers, SPARES, scenario_design_word(arguments->design),
-                       arguments->seed);
+                       arguments->seed, arguments->paper ? "paper\n" : "");
         return session_open(session, text, "live", error);
     }
     FILE *file = fopen(arguments->file, "re");

@@ -15,7 +15,7 @@ function drawLogs() {
       const index = state.first + i, term = server.log[i];
       if (term === undefined) { add(row, "td", {class: "empty"}); continue; }
       const kind = index <= server.snapshot ? "committed snapshotted" : index <= server.commit ? "committed" : index > server.durable ? "unsynced" : "durable";
-      add(row, "td", {class: kind, style: "--hue:" + (term * 137 + 290) % 360, title: `entry ${index}, term ${term}: ${kind}`}, term)
+      add(row, "td", {class: kind, style: "--hue:" + (term * 137 + 290) % 360, title: `entry ${index}${index === 1 ? " (the initial configuration)" : ""}, term ${term}: ${kind}`}, term)
         .onclick = () => ask("index " + index);
     }
   }
@@ -71,5 +71,5 @@ function drawHeadline() {
 }
 
 const aboutServer = server => `S${server.id} (${server.design}): ` + [server.state, "term " + server.term,
-  server.vote && "voted for S" + server.vote, `${server.commit} of ${server.last} committed`,
+  voteOf(server), `${server.commit} of ${server.last} committed`,
   server.deadline > state.now && "times out in " + ms(server.deadline - state.now)].filter(Boolean).join(", ");

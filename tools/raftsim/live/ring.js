@@ -56,6 +56,10 @@ function buildRing() {
   }
 }
 
+// During a pre-vote, a candidate still has the term and the vote that it had as a follower.
+const voteOf = server => server.state === "candidate" && server.vote !== server.id ? "asks for pre-votes" :
+  server.vote ? "voted for S" + server.vote : "";
+
 function drawServer(server) {
   const group = by("server" + server.id), part = name => group.querySelector("." + name);
   const role = server.paused ? "paused" : server.state, mixed = state.servers.some(other => other.design !== server.design);
@@ -64,7 +68,7 @@ function drawServer(server) {
   update(part("timer"), {"stroke-dasharray": left + " 1", class: left < .15 ? "timer soon" : "timer"});
   update(part("role"), {}, role);
   update(part("term"), {}, server.term ? "term " + server.term : "");
-  update(part("caption"), {}, !state.leader && server.vote ? "voted for S" + server.vote : mixed ? server.design : "");
+  update(part("caption"), {}, !state.leader && voteOf(server) || (mixed ? server.design : ""));
 }
 
 function drawLink(link) {

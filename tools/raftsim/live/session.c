@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/process.h"
 #include "common/text.h"
 
 enum { LOAD_PER_SECOND_MAX = 1000, WORD_SIZE_MAX = 100 };
@@ -344,7 +345,7 @@ static enum error_code read_orders(const struct scenario *scenario, struct scrip
 enum error_code session_keep_trace(struct live_session *session, const char *path,
                                    struct error *error)
 {
-    session->trace = fopen(path, "we");
+    session->trace = process_create_shared(path);
     return session->trace != NULL ? ERROR_NONE
                                   : error_set_errno(error, ERROR_IO, errno, "write %s", path);
 }

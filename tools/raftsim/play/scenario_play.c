@@ -241,6 +241,9 @@ static void look(void *context)
 
 /* ---- set-up and end ---- */
 
+/* From the next level on, servers register in the log. */
+enum { PAPER_FEATURE = FEATURE_SESSIONS - 1 };
+
 static enum error_code set_up(const struct scenario *scenario, const struct play_options *options,
                               struct cluster_config *config, struct error *error)
 {
@@ -254,6 +257,13 @@ static enum error_code set_up(const struct scenario *scenario, const struct play
     config->heartbeat_ns = scenario->heartbeat_ns;
     config->founding = scenario->founding;
     config->feature = scenario->feature;
+    config->paper = scenario->paper || options->paper;
+    if (config->paper && config->feature > PAPER_FEATURE)
+        return error_set(error, ERROR_FORMAT,
+                         "%s: paper mode excludes feature %u, expected at most feature %d",
+                         scenario->file, config->feature, PAPER_FEATURE);
+    if (config->paper && config->feature == 0)
+        config->feature = PAPER_FEATURE;
     config->latency = (struct cluster_range){scenario->latency.min_ns, scenario->latency.max_ns};
     config->disk_sync =
         (struct cluster_range){scenario->disk_sync.min_ns, scenario->disk_sync.max_ns};

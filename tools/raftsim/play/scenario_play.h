@@ -15,6 +15,7 @@
 struct play_options {
     enum cluster_design design;
     u64 seed;
+    bool paper; /* even if the scenario's header does not ask for it */
     /* As in struct cluster_config; each may be NULL. */
     void (*trace)(void *context, const char *line, size_t size);
     void (*story)(void *context, const char *line, size_t size);
@@ -53,7 +54,8 @@ void player_play(struct player *player, const struct statement *statement);
 struct cluster *player_cluster(const struct player *player);
 void player_destroy(struct player *player);
 
-/* Writes the line "Run": what follows in the trace belongs to this run. */
+/* Writes the line "Run": what follows in the trace belongs to this run. Its field "losses"
+ * says that the trace reports every message that the network drops. */
 void play_trace_begin(FILE *trace, const char *name, enum cluster_design design, u64 seed);
 
 /* What a command line asks for; it beats the head. */
@@ -63,6 +65,7 @@ struct play_request {
     bool seed_given;
     u64 seed_first; /* both inclusive */
     u64 seed_last;
+    bool paper;
     bool one_seed;    /* only the first of them */
     FILE *trace;      /* JSON lines, behind a line "Run" for each play; NULL: none */
     FILE *story;      /* columns; NULL: none */

@@ -54,7 +54,7 @@ void play_trace_begin(FILE *trace, const char *name, enum cluster_design design,
 {
     fprintf(trace, "{\"name\":\"Run\",\"nid\":\"0\",\"t\":0,\"design\":\"%s\",\"seed\":%" PRIu64,
             play_designs[design], seed);
-    fprintf(trace, ",\"text\":\"");
+    fprintf(trace, ",\"losses\":true,\"text\":\"");
     for (; *name != '\0'; name++) {
         if (*name == '"' || *name == '\\')
             putc('\\', trace);
@@ -69,11 +69,12 @@ static int play_once(const struct scenario *scenario, struct play_request *reque
 {
     char replay[4096];
     const char *machine = request->guest != NULL ? request->guest->words : "";
-    snprintf(replay, sizeof(replay), "raftsim play%s %s --design %s --seed %" PRIu64, machine,
-             scenario->file, play_designs[design], seed);
+    snprintf(replay, sizeof(replay), "raftsim play%s%s %s --design %s --seed %" PRIu64, machine,
+             request->paper ? " --paper" : "", scenario->file, play_designs[design], seed);
     struct play_options options = {
         .design = design,
         .seed = seed,
+        .paper = request->paper,
         .trace = request->trace == NULL ? NULL : write_line,
         .trace_context = request->trace,
         .story = request->story == NULL ? NULL : write_line,

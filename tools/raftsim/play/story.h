@@ -47,6 +47,9 @@ void story_trace(struct cluster *cluster, const char *thread, const char *line, 
 
 /* A note, in the story and in the trace. `name` is static, and the event's name in the trace. */
 void story_note(struct cluster *cluster, server_id server, const char *name);
+/* The network has dropped a message: the event "MessageLost", only in the trace. */
+void story_loss(struct cluster *cluster, server_id from, server_id to, enum message_kind kind,
+                u64 call);
 /* What broke, in the trace: the event "Failed". */
 void story_failure(struct cluster *cluster, const struct cluster_failure *failure);
 void story_message(struct cluster *cluster, server_id server, enum story_kind kind,

@@ -19,6 +19,7 @@ struct frame *frame_encode(struct link *link, const struct message *message)
                             .epoch = link->epoch,
                             .number = ++link->cluster->next_frame,
                             .sent_ns = link->cluster->world.now_ns,
+                            .call = message->call,
                             .kind = message->kind,
                             .serialized = serialized,
                             .size = size};

@@ -47,6 +47,7 @@ struct frame {
     struct link *link;
     u64 epoch;  /* of the connection it was sent on; 0: whatever connection there is */
     u64 number; /* names its events in traces */
+    u64 call;   /* of its message */
     u64 sent_ns;
     enum message_kind kind;
     bool corrupted;

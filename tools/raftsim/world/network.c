@@ -39,6 +39,13 @@ static void post_met(struct sim_server *server, const struct sim_server *peer)
 
 /* ---- connections ---- */
 
+static void lose_backlog(struct link *link)
+{
+    for (const struct frame *frame = link->backlog.first; frame != NULL; frame = frame->next)
+        story_loss(link->cluster, link->from, link->to, frame->kind, frame->call);
+    frames_clear(&link->backlog);
+}
+
 static void connect_attempt(void *object, u64 argument);
 
 static void connect_begin(struct link *link, u64 delay_ns)
@@ -88,7 +95,7 @@ static void connect_attempt(void *object, u64 argument)
     if (link->standing)
         post_peer(to, MAIL_DISCONNECTED, link->from);
     post_met(to, from);
-    frames_clear(&link->backlog);
+    lose_backlog(link);
     link->epoch++;
     link->connected = true;
     link->standing = true;
@@ -112,7 +119,7 @@ static void connection_reset(struct link *link)
     if (!link->connected && !link->standing)
         return;
     struct cluster *cluster = link->cluster;
-    frames_clear(&link->backlog);
+    lose_backlog(link);
     link->epoch++;
     link->connected = false;
     if (link->standing) {
@@ -142,7 +149,7 @@ void network_server_up(struct sim_server *server)
             in->connected = false;
             in->standing = false;
             in->epoch++;
-            frames_clear(&in->backlog);
+            lose_backlog(in);
         }
         connect_begin(in, connect_time(in));
         out->connected = false;
@@ -158,7 +165,7 @@ void network_server_down(struct sim_server *server, bool closed)
             continue;
         struct link *in = cluster_link(cluster, peer, server->id);
         struct link *out = cluster_link(cluster, server->id, peer);
-        frames_clear(&in->backlog);
+        lose_backlog(in);
         in->standing = false;
         out->connected = false;
         if (!closed)
@@ -192,6 +199,7 @@ static bool deliver(struct link *link, const struct frame *frame)
             cluster_fail(cluster, "frames", cluster_set_of(to->id),
                          "an intact frame was rejected: %s", error.text);
         story_note(cluster, to->id, "FrameRefused");
+        story_loss(cluster, link->from, link->to, frame->kind, frame->call);
         connection_reset(link);
         return true;
     }
@@ -263,6 +271,7 @@ static void drop(struct link *link, struct frame *frame)
     bool is_forward = frame->kind == MESSAGE_FORWARD || frame->kind == MESSAGE_FORWARD_REPLY;
     if (is_forward && frame->epoch == link->epoch)
         link->forward_dropped_ns = link->cluster->world.now_ns;
+    story_loss(link->cluster, link->from, link->to, frame->kind, frame->call);
     sim_free(frame);
 }
 
@@ -350,6 +359,7 @@ bool network_send(struct transport *transport, struct message *message)
     if (!link->connected || is_queue_full(link)) {
         if (message->kind == MESSAGE_FORWARD_REPLY) /* a FORWARD's sender notices, and retries */
             link->forward_dropped_ns = cluster->world.now_ns;
+        story_loss(cluster, link->from, link->to, message->kind, message->call);
         message_release(message);
         return false;
     }

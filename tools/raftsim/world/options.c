@@ -136,6 +136,7 @@ enum error_code options_of(const struct cluster_config *config, struct server_op
     options->election_timeout_ns_max = config->election_timeout.max_ns;
     options->heartbeat_ns = config->heartbeat_ns;
     options->answer_bytes_max = 64 * KIB;
+    options->paper_only = config->paper;
     const struct server_options header = *options;
     for (u32 i = 0; i < config->option_count; i++) {
         if (option_set(options, config->options[i].key, config->options[i].value, error) !=
