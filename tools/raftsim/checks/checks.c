@@ -545,6 +545,18 @@ static u64 entries_held(const struct server *leader)
     return entries;
 }
 
+/* A diverged voter may not campaign, and refuses candidates with a shorter log than its own. */
+static bool is_blocked_by_quarantine(const struct cluster *cluster)
+{
+    if (cluster_leader(cluster) != SERVER_NONE || availability_majority(cluster) != 0)
+        return false;
+    for (server_id id = 1; id <= cluster->count; id++) {
+        if (cluster->servers[id].corrupted && cluster_verdict(cluster, id) == DIGEST_DIVERGED)
+            return true;
+    }
+    return false;
+}
+
 /* While nothing stands in the way, there is a leader and its entries are committed. The quorum may
  * first need a snapshot, or the entries of earlier terms: that counts while it comes further than
  * before. */
@@ -573,7 +585,7 @@ static void progress(struct cluster *cluster)
     if (now > since + bound && availability_is_disputed(cluster)) {
         checks->known_disputes++;
         checks->progress_ns = now;
-    } else if (now > since + bound) {
+    } else if (now > since + bound && !is_blocked_by_quarantine(cluster)) {
         cluster_fail(cluster, "progress", 0,
                      "a quorum has been healthy and connected for " U64
                      " ms, and there is no leader with an entry of its term committed",
