@@ -46,6 +46,10 @@ class Counterexamples(Case):
         self.assertEqual([(int(line.get("y1")) - 18) // picture.LANE + 1 for line in lines], [1, 3])
         self.assertAlmostEqual(float(lines[1].get("x1")), picture.Canvas(run).x(at(3)), 0)
 
+    def test_the_final_reads_do_not_set_the_scale(self):
+        operations = [{"t1": at(1), "st": "ok"}] * 2 + [{"t1": at(6.5), "st": "ok"}] * 900
+        self.assertIn(">2/s<", picture.svg(run_with(), operations))
+
     def test_workloads_show_their_operations(self):
         client = workload.Client(None, "c", 0)
         client.address = "host2:1"

@@ -137,7 +137,8 @@ def svg(run, operations, marks=()):
         words = "server %d led%s, %.2f s" % (number, " in term %d" % term if term else "", (until - since) / 1e9)
         canvas.box("", since, until, lanes[number] + 7, LANE - 14, words,
                    TERMS[term % len(TERMS)])
-    draw_work(canvas, operations, top + LANE * len(servers) + 14)
+    # The burst of final reads would dwarf the other columns.
+    draw_work(canvas, [o for o in operations if o["t1"] <= run.healed_ns], top + LANE * len(servers) + 14)
     step = next(s for s in (1, 5, 10, 30, 60, 300, 600, 3600) if canvas.seconds / s <= 20 or s == 3600)
     for second in range(0, int(canvas.seconds) + 1, step):
         canvas.text(canvas.x(canvas.began_ns + second * 10**9), bottom + 14, "%d s" % second, "dim")
