@@ -285,6 +285,12 @@ START_TEST(head__options_are_written_as_in_the_configuration_file)
 }
 END_TEST
 
+START_TEST(head__the_largest_maxmemory_is_no_limit)
+{
+    holds("option maxmemory 18446744073709551615\nelect 1\nset a 1\nexpect answer OK\n");
+}
+END_TEST
+
 START_TEST(head__every_default_of_the_table_is_a_valid_option)
 {
     const struct config_table *table = settings_table();

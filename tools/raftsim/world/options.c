@@ -68,6 +68,8 @@ static enum error_code option_set(struct server_options *options, const char *na
     /* Released scenarios write 0 for the default, whereas cluster.conf writes it for no limit. */
     if (strcmp(key->name, "maxmemory") == 0 && strcmp(value, "0") == 0)
         value = "auto";
+    else if (strcmp(key->name, "maxmemory") == 0 && strcmp(value, "18446744073709551615") == 0)
+        value = "0"; /* their way to write no limit */
     /* Scenarios reach rare cases with sizes and timeouts that raftd refuses. */
     struct config_key unlimited = *key;
     unlimited.min = key->type == CONFIG_BYTES ? u64_min(key->min, 1) : 0;
