@@ -13,6 +13,7 @@ static void serve_mailbox(struct server *server)
     struct dispatch dispatch = {.server = server};
     dispatch.deadline_ns = elections_follower_timer_ns(server, clock_monotonic_ns());
     while (server->state != RAFT_STOPPED) {
+        u64 term = server->raft.current_term;
         u64 wake_ns = dispatch_next_deadline_ns(&dispatch);
         u64 heard_ns = server_collect(server, wake_ns, &dispatch.now_ns);
         if (server->state == RAFT_LEADER) {
@@ -22,7 +23,8 @@ static void serve_mailbox(struct server *server)
         struct mail *mail;
         while (server->state != RAFT_STOPPED && (mail = server_next_mail(server)) != NULL)
             dispatch_handle(&dispatch, mail);
-        if (heard_ns >= wake_ns)
+        /* A new term has its own deadlines, and its leader gets the waiting commands first. */
+        if (heard_ns >= wake_ns && server->raft.current_term == term)
             dispatch_timers(&dispatch, heard_ns);
         if (server->state != RAFT_STOPPED)
             dispatch_flush(&dispatch);

@@ -139,6 +139,9 @@ class Stop(Case):
     def test_answers_everybody_dispatch(self):
         self.in_turn("dispatch", signal.SIGTERM)
 
+    def test_answers_everybody_dispatch_mailbox(self):
+        self.in_turn("dispatch-mailbox", signal.SIGTERM)
+
     def test_answers_everybody_step(self):
         self.in_turn("step", signal.SIGINT)
 

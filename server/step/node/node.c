@@ -440,6 +440,7 @@ static void run(struct server *server)
     while (!has_stopped(node)) {
         elections_note_timer(server, node->step.deadline_ns, node->now_ns);
         const struct role role = step_role(&node->step);
+        u64 term = server->raft.current_term;
         u64 until_ns = server_wake_ns(server, &role);
         u64 heard_ns = server_collect(server, until_ns, &node->now_ns);
         tell_room(node);
@@ -451,8 +452,8 @@ static void run(struct server *server)
                (mail = server_next_mail(server)) != NULL)
             tell_mail(node, mail);
         /* An alarm that this mail has set for an instant in the past waits for the next look: what
-         * set it may be forwarded until then. */
-        if (heard_ns >= until_ns && !has_stopped(node))
+         * set it may be forwarded until then. So may the commands of a deposed leader. */
+        if (heard_ns >= until_ns && server->raft.current_term == term && !has_stopped(node))
             mind_time(node, heard_ns, silence);
         if (server_take_change(server))
             tell_kind(node, ON_SETTINGS);
