@@ -100,11 +100,25 @@ static bool needs_snapshot(const struct cluster *cluster, server_id id, const st
     return cluster_log_term(cluster, id, leaders->base.index) != leaders->base.term;
 }
 
+static cluster_set diverged(const struct cluster *cluster)
+{
+    cluster_set set = 0;
+    for (server_id id = 1; id <= cluster->count; id++) {
+        if (cluster->servers[id].corrupted && sim_server_is_live(&cluster->servers[id]))
+            set |= cluster_set_of(id);
+    }
+    return set;
+}
+
 bool availability_is_disputed(const struct cluster *cluster)
 {
     server_id id = cluster_leader(cluster);
     cluster_set majority = availability_majority(cluster);
-    if (id == SERVER_NONE || majority == 0)
+    if (id == SERVER_NONE)
+        return false;
+    if (majority == 0) /* `progress` also expects a quorum with diverged voters to commit */
+        majority = connected_majority(cluster, availability_intact(cluster) | diverged(cluster));
+    if (majority == 0)
         return false;
     const struct raft *leader = &cluster->servers[id].server->raft;
     if (leader->divergence.own.verdict != DIGEST_DISPUTED)
