@@ -2,7 +2,7 @@
 The test must also fail if the program reports no log."""
 import collections
 
-from variations import FAST_BACKTRACKING, NO_OP, ONE_ENTRY, PRE_VOTE
+from variations import FAST_BACKTRACKING, NO_OP, ONE_ENTRY, PIPELINING, PRE_VOTE
 
 # `base`: the correct variation that the mistake is made in. Some mistakes are harmless in the plain solution.
 Mistake = collections.namedtuple("Mistake", "lab test rule old new base", defaults=[[]])
@@ -11,6 +11,8 @@ UP_TO_DATE = 'up_to_date = request["last"] >= self.last_entry()'
 OWN_TERM = " and self.term_at(index) == self.term:"
 KEEP_SUFFIX = "self.log[index - self.base:] if self.term_at(index) == term else []"
 LEADER_ALIVE = "self.reset_election_timer()  # the leader is alive"
+OLD_REQUEST = 'if request["term"] < self.term:'
+INSTALL = 'self.compact(index, term, request["data"])'
 CONSISTENT = 'if prev >= self.base and self.term_at(prev) != request["prev_term"]:'
 
 MISTAKES = {
@@ -37,7 +39,12 @@ MISTAKES = {
                                 "self.reset_election_timer()  # the candidate gets time to win", "pass"),
     "refusal-resets-timer": Mistake(1, "voter-timer", "election timer",
                                     "return False", "self.reset_election_timer(); return False"),
-    "obeys-old-leader": Mistake(1, "old-leader", "newer term wins", 'if request["term"] < self.term:',
+    "votes-in-old-term": Mistake(1, "voter-timer", "election timer",
+                                 OLD_REQUEST, OLD_REQUEST[:-1] + ' and request["type"] != "vote":'),
+    "old-leader-resets-timer": Mistake(1, "voter-timer", "election timer", OLD_REQUEST,
+                                       'if request["type"] != "vote": self.reset_election_timer()\n        '
+                                       + OLD_REQUEST),
+    "obeys-old-leader": Mistake(1, "old-leader", "newer term wins", OLD_REQUEST,
                                 'if request["term"] < self.term and request["type"] == "vote":'),
     "ignores-term-of-reply": Mistake(1, "old-leader", "newer term wins", 'self.observe_term(reply["term"])', "pass"),
     "own-random-numbers": Mistake(1, "repeatable", "determinism", "random.uniform(", "random.SystemRandom().uniform("),
@@ -62,6 +69,9 @@ MISTAKES = {
                                      "self.match = self.match or dict.fromkeys("),
     "reply-acknowledges-everything": Mistake(2, "late-reply", "commit needs a quorum",
                                              'max(self.match[peer], reply["match"])', "self.last_index()"),
+    "follower-acknowledges-its-whole-log": Mistake(
+        2, "late-reply", "commit needs a quorum", '"match": verified', '"match": self.last_index()',
+        [('reply["match"])', 'min(reply["match"], self.last_index()))')]),
     "heartbeat-skips-check": Mistake(2, "follower-commit", "state machine safety",
                                      "if prev >= self.base and", "if entries and prev >= self.base and"),
     "commits-unverified-entries": Mistake(2, "follower-commit", "state machine safety", '"commit"], verified)',
@@ -89,8 +99,9 @@ MISTAKES = {
     "installs-old-snapshot": Mistake(4, "late-snapshot", "applied in order", "if index > self.commit:", "if True:"),
     "compacts-backwards": Mistake(4, "late-snapshot", "committed entries stay", "if index > self.base:", "if True:"),
     "snapshot-discards-suffix": Mistake(4, "snapshot-prefix", "committed entries stay",
-                                        'self.compact(index, term, request["data"])',
-                                        'self.log = []; self.compact(index, term, request["data"])'),
+                                        INSTALL, "self.log = []; " + INSTALL),
+    "snapshot-discards-pipelined-suffix": Mistake(4, "snapshot-prefix", "committed entries stay",
+                                                  INSTALL, "self.log = []; " + INSTALL, PIPELINING),
     "snapshot-keeps-conflicts": Mistake(4, "snapshot-conflict", "log matching",
                                         KEEP_SUFFIX, "self.log[index - self.base:]"),
     "installation-not-saved": Mistake(4, "snapshot-conflict", "progress", "self.persist()  # the snapshot", "pass"),

@@ -1,7 +1,7 @@
 """The staged tests of lab 1. A student sees a test's docstring as the hint when it fails."""
 from lab.course import Failure
 from lab.lockstep.checks import fail
-from lab.lockstep.cluster import TICK_MS
+from lab.lockstep.cluster import TICK_MS, Message
 from lab.lockstep.stage import TIMER_MS_MAX, Stage
 
 SHORTER_THAN_ANY_TIMEOUT_MS, TIMEOUT_MS_MAX = 50, 2000
@@ -84,20 +84,25 @@ def old_leader(stage: Stage) -> None:
     stage.depose(1, 3)
 
 
+def times_out_despite(stage: Stage, requests: list[Message], kind: str) -> None:
+    """Repeats requests that server 3 must refuse, until it starts an election."""
+    for _ in range(TIMER_MS_MAX // SHORTER_THAN_ANY_TIMEOUT_MS):
+        stage.deliver(requests)
+        if stage.sends_within(3, SHORTER_THAN_ANY_TIMEOUT_MS):
+            return
+    fail(3, "election timer", f"did not time out in {TIMER_MS_MAX // 1000} s, in which it received only {kind}")
+
+
 def voter_timer(stage: Stage) -> None:
-    """Reset the election timer when you grant a vote, and not when you refuse one."""
+    """Reset the election timer when you grant a vote, and not when you refuse one. Refuse any request of an older
+    term, without resetting the timer."""
     stage.say("server 3 votes for 1, and then refuses server 2 again and again")
     stage.campaign(1, [3])
     first = stage.take(1, 3)
     stage.campaign(2, [3])
     second = stage.take(2, 3)
     stage.deliver(first)
-    for _ in range(TIMER_MS_MAX // SHORTER_THAN_ANY_TIMEOUT_MS):
-        stage.deliver(second)
-        if stage.sends_within(3, SHORTER_THAN_ANY_TIMEOUT_MS):
-            break
-    else:
-        fail(3, "election timer", f"did not time out in {TIMER_MS_MAX // 1000} s, in which it only refused votes")
+    times_out_despite(stage, second, "vote requests that it had to refuse")
     stage.say("server 1 campaigns again and again; server 3 votes for it, but the replies are lost")
     for _ in range(TIMEOUT_MS_MAX // SHORTER_THAN_ANY_TIMEOUT_MS + 2):
         stage.lose_messages()
@@ -108,6 +113,14 @@ def voter_timer(stage: Stage) -> None:
         if stage.sends_within(3, SHORTER_THAN_ANY_TIMEOUT_MS):
             fail(3, "election timer", f"started an election within {SHORTER_THAN_ANY_TIMEOUT_MS} ms of a vote "
                  "request that it had to grant")
+    stage.say("the first request of server 1 reaches server 3 again and again")
+    times_out_despite(stage, [one for one in first if one.term < stage[3].term], "vote requests of an older term")
+    stage.say("server 1 is elected, and then 2; a heartbeat of server 1 reaches server 3 again and again")
+    stage.elect(1, [3])
+    stage.heartbeat(1, [3])
+    heartbeat = stage.take(1, 3)
+    stage.elect(2, [3])
+    times_out_despite(stage, heartbeat, "heartbeats of an older term")
 
 
 def split_votes(stage: Stage) -> None:

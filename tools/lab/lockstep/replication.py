@@ -92,8 +92,8 @@ def late_append(stage: Stage) -> None:
 
 
 def late_reply(stage: Stage) -> None:
-    """A reply acknowledges the entries of its request, not the leader's log when the reply arrives. A second copy
-    of a reply acknowledges nothing new."""
+    """A reply acknowledges the entries of its request, not the leader's log when the reply arrives, and not the
+    rest of the follower's log. A second copy of a reply acknowledges nothing new."""
     stage.begin()
     stage.say("servers 2 and 3 receive an entry; their replies are delayed")
     stage.exchange(1, [2, 3])
@@ -107,6 +107,15 @@ def late_reply(stage: Stage) -> None:
     stage.deliver(second * 3)
     stage.say("the reply of server 3 arrives twice")
     stage.deliver(third * 2)
+    stage.say("server 2 is elected; server 1, whose log is longer, answers a heartbeat, and its reply is delayed")
+    stage.elect(2, [3, 4])
+    stage.heartbeat(2, [1])
+    stage.deliver(stage.take(2, 1))
+    first = stage.take(1, 2)
+    stage.say("server 2 replicates a new entry to server 3 alone, and then receives the reply of server 1")
+    stage.propose(2, "x")
+    stage.replicate(2, [3])
+    stage.deliver(first)
 
 
 def stale_reply(stage: Stage) -> None:

@@ -5,6 +5,7 @@ from lab.lockstep.checks import fail
 from lab.lockstep.stage import Stage
 
 COMMANDS, COMMAND_BYTES, SAVED_BYTES_MAX = 200, 200, 25000
+REFUSALS_MAX = 2  # one for each entry in flight
 
 
 def compaction(stage: Stage) -> None:
@@ -51,6 +52,20 @@ def late_snapshot(stage: Stage) -> None:
 def snapshot_prefix(stage: Stage) -> None:
     """If the log has the snapshot's last entry, keep the entries after it: the leader may have counted them."""
     stage.begin()
+    for refusals in range(REFUSALS_MAX + 1):
+        overtake_snapshot(stage, refusals)
+        stage.say("server 1 is cut off, and server 3 campaigns")
+        if not stage.try_election(3, [2]):
+            return
+        stage.say("server 1 catches up, and is elected again")
+        stage.spread(3, [1, 2], "c")
+        stage.elect(1, [2, 3])
+        stage.spread(1, [2, 3], "d")
+
+
+def overtake_snapshot(stage: Stage, refusals: int) -> None:
+    """Delays what server 1 sends to server 3 after this many refusals. Messages are opaque, and a leader that
+    pipelines sends its snapshot only after the follower has refused the entries in flight."""
     stage.exchange(1, [2, 3])
     stage.say("server 1 sends one entry to server 2, and two entries to server 3, which are delayed")
     stage.propose(1, "a")
@@ -63,12 +78,14 @@ def snapshot_prefix(stage: Stage) -> None:
     stage.request(first)
     stage.compact(1)
     stage.heartbeat(1, [3])
+    for _ in range(refusals):
+        stage.request(stage.take(1, 3))
+        if not stage.between(1, 3):
+            stage.heartbeat(1, [3])
     snapshot = stage.take(1, 3)
     stage.say("server 3 acknowledges both entries, and then receives the snapshot")
     stage.request(both)
     stage.deliver(snapshot)
-    stage.say("server 1 is cut off, and server 3 campaigns")
-    stage.try_election(3, [2])
 
 
 def snapshot_conflict(stage: Stage) -> None:
