@@ -572,8 +572,8 @@ bool cluster_is_well_known(const struct cluster *cluster, server_id server);
 /* Servers that have lost their disk, or run on an older copy. */
 cluster_set cluster_lost(const struct cluster *cluster);
 
-/* Whether all live servers have the same log through the same commit index and the same machine.
- * When not, `why` is given a sentence. */
+/* Whether there are live servers, none is still starting, and all have the same log through the
+ * same commit index and the same machine. When not, `why` is given a sentence. */
 bool cluster_agrees(struct cluster *cluster, struct buffer *why);
 
 /* Messages of these kinds given to the link since the start, whether they arrived or not. */

@@ -322,7 +322,13 @@ bool cluster_agrees(struct cluster *cluster, struct buffer *why)
 {
     server_id first = SERVER_NONE;
     for (server_id id = 1; id <= cluster->count; id++) {
-        if (!cluster_is_live(cluster, id) || !cluster_set_has(cluster->members.all, id))
+        if (!cluster_set_has(cluster->members.all, id))
+            continue;
+        if (cluster->servers[id].state == PROCESS_RUNNING && cluster->servers[id].server == NULL) {
+            buffer_append_format(why, "server %u is still starting", id);
+            return false;
+        }
+        if (!cluster_is_live(cluster, id))
             continue;
         if (first == SERVER_NONE) {
             first = id;
@@ -351,5 +357,7 @@ bool cluster_agrees(struct cluster *cluster, struct buffer *why)
             return false;
         }
     }
-    return true;
+    if (first == SERVER_NONE)
+        buffer_append_format(why, "no member is running");
+    return first != SERVER_NONE;
 }
