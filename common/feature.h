@@ -15,6 +15,7 @@ enum {
     FEATURE_OWNERS = 6,     /* client sessions belong to users */
     FEATURE_QUOTAS = 7,     /* quotas, databases, collections, scripts, the extended header */
     FEATURE_LIBRARIES = 8,  /* what further client libraries need */
+    FEATURE_REFUSALS = 9,   /* a refused command undoes its transaction or script */
     FEATURE_END,
     FEATURE_NEWEST = FEATURE_END - 1
 };

@@ -10,7 +10,7 @@
 #define MAILRAFT_MACHINE_KV_EXECUTE_H
 
 #include "common/value.h"
-#include "server/kv/kv_store.h"
+#include "server/kv/kv_refusal.h"
 
 #define KV_WRONG_TYPE "WRONGTYPE Operation against a key holding the wrong kind of value"
 #define KV_PATTERN_TAKES_TOO_LONG                                                  \
@@ -71,8 +71,8 @@ void kv_answer_value(struct buffer *answer, const struct kv_item *item);
 struct kv_session *kv_session_use(struct kv *kv, u64 number, u64 serial, struct buffer *answer);
 
 /* Whether the session may own this key (NULL: a new one). If not, replies with an error. */
-bool kv_session_can_bind(const struct kv_session *session, const struct kv_item *item,
-                         struct buffer *answer);
+bool kv_session_can_bind(struct kv *kv, const struct kv_session *session,
+                         const struct kv_item *item, struct buffer *answer);
 
 /* The command table declares the handlers. */
 #define X(NAME, name, min, max, keys, acl, flags, cost, level, handler, ...) \

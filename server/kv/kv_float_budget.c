@@ -5,12 +5,12 @@ enum { ORDINARY_FLOAT_WORK = 4096 }; /* up to this is paid for by the size of th
 
 bool kv_afford_float(const struct execution *execution)
 {
-    const struct kv *kv = execution->kv;
+    struct kv *kv = execution->kv;
     if (kv->budget.float_work < KV_BUDGET_WORK_MAX || kv->now.level < FEATURE_QUOTAS)
         return true;
-    value_error(execution->answer,
-                "ERR not executed: this command or transaction has too many floats with extreme "
-                "exponents or lengths; split it into smaller ones");
+    kv_refuse(kv, execution->answer,
+              "ERR not executed: this command or transaction has too many floats with extreme "
+              "exponents or lengths; split it into smaller ones");
     return false;
 }
 

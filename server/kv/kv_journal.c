@@ -1,4 +1,4 @@
-/* kv_journal.c - undoes an entry whose scripts exceed a limit.
+/* kv_journal.c - undoes an entry whose commands or scripts exceed a limit.
  *
  * While the journal is active, the key space records each key's state before its first change, and
  * the tables of each flushed database. Change events and published messages are held back, so that
@@ -28,6 +28,7 @@ struct event {
 void kv_journal_begin(struct kv *kv)
 {
     kv->journal.active = true;
+    kv->journal.flushes = 0;
     kv->journal.cleared = kv->cleared;
 }
 
@@ -62,6 +63,7 @@ void kv_journal_unbound(struct kv *kv, struct kv_item *item)
 void kv_journal_flushed(struct kv *kv, u8 number)
 {
     kv->journal.bytes += KV_TABLES * 32;
+    kv->journal.flushes++;
     record(kv, &(struct undo){
                    .kind = UNDO_FLUSHED, .number = number, .database = kv->databases[number]});
 }
@@ -71,6 +73,14 @@ void kv_journal_renewed(struct kv *kv, struct kv_session *session)
     record(kv, &(struct undo){.kind = UNDO_RENEWED,
                               .session = session,
                               .renewed_ns = session->due_ns - session->ttl_ns});
+}
+
+void kv_journal_scripts(struct kv *kv)
+{
+    if (kv->journal.has_scripts || kv->now.level < FEATURE_REFUSALS)
+        return;
+    kv->journal.has_scripts = true;
+    kv->journal.scripts = kv_scripts_copy(&kv->scripts);
 }
 
 static void deliver(struct kv *kv, const struct kv_change *change, struct block *block)
@@ -149,6 +159,16 @@ static void commit_removals(struct kv *kv)
         kv_removals_add(&kv->removals, (struct kv_removal){names[i], kv->now.id.index});
 }
 
+static void end_scripts(struct kv *kv, bool commits)
+{
+    if (!kv->journal.has_scripts)
+        return;
+    kv->journal.has_scripts = false;
+    kv_scripts_clear(commits ? &kv->journal.scripts : &kv->scripts);
+    if (!commits)
+        kv->scripts = kv->journal.scripts;
+}
+
 static void reset(struct buffer *buffer)
 {
     buffer_clear(buffer);
@@ -172,6 +192,7 @@ void kv_journal_end(struct kv *kv, bool commits)
         commit_removals(kv);
     else
         kv->cleared = journal->cleared;
+    end_scripts(kv, commits);
     end_events(kv, commits);
     (void)kv_garbage_free(kv, (u32)u64_min(2 * count, UINT32_MAX));
     reset(&journal->undo);

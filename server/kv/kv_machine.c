@@ -200,6 +200,7 @@ static void begin_entry(struct kv *kv, const struct machine_context *context)
 {
     kv->now = *context;
     kv->budget = KV_BUDGET_UNUSED;
+    kv->refusal.aborts = false;
     kv->picks = 0;
     if (context->level < FEATURE_QUOTAS)
         kv->quota.logged.advisory = true;
@@ -391,6 +392,7 @@ static void kv_read(struct machine *machine, const struct machine_context *conte
     struct kv *kv = kv_of(machine);
     kv->now = *context;
     kv->budget = KV_BUDGET_UNUSED;
+    kv->refusal.aborts = false;
     kv->picks = ++kv->draws << 32;
     if (size == 1 && data[0] == KV_USERS_PROBE) {
         value_integer(answer, kv_users_version(kv->users));

@@ -27,7 +27,7 @@ const char *kv_quota_error(const struct kv_quota *quota)
     if (memory_bytes != 0 && quota->used_bytes > memory_bytes)
         return "OOM command not allowed when used memory > 'maxmemory'.";
     if (quota_lacks_disk(&quota->logged, quota->used_bytes))
-        return "NOSPACE the data exceeds the cluster's disk quota; delete keys or add disk space";
+        return KV_NO_SPACE;
     return NULL;
 }
 

@@ -15,6 +15,7 @@
 
 enum {
     SIGNIFICANT_DIGITS = 17,
+    PLAIN_SIZE_MAX = 32,
     EXACT_DIGITS = 15 /* every integer with so many digits is a double */
 };
 
@@ -69,6 +70,16 @@ static bool parse(const struct kv_argument *text, bool saturating, double *score
 bool kv_score_parse(const struct kv_argument *text, double *score, u64 *work)
 {
     return parse(text, false, score, work);
+}
+
+bool kv_score_is_plain(const struct kv_argument *text)
+{
+    if (text->size > PLAIN_SIZE_MAX)
+        return false;
+    for (u32 i = 0; i < text->size; i++)
+        if ((text->data[i] | 0x20) == 'e' || (text->data[i] | 0x20) == 'p')
+            return false;
+    return true;
 }
 
 bool kv_score_parse_bound(const struct kv_argument *text, double *score, u64 *work)

@@ -33,4 +33,7 @@ double kv_score_load(const u8 from[KV_SCORE_SIZE]);
 /* Whether kv_score_store can have written these bytes. */
 bool kv_score_is_stored(const struct kv_argument *bytes);
 
+/* Whether the text is short and has no exponent, so that parsing it is cheap. */
+bool kv_score_is_plain(const struct kv_argument *text);
+
 #endif

@@ -80,6 +80,8 @@ static const char *check_write(const struct kv_script_caller *caller,
         return "ERR Write commands are not allowed from read-only scripts.";
     if (scripting->quota_error != NULL && kv_command_grows(info, arguments, count)) {
         scripting->refused = true;
+        if (strcmp(scripting->quota_error, KV_NO_SPACE) == 0) /* Redis has only -OOM */
+            kv_refuse(caller->kv, NULL, KV_NO_SPACE);
         return scripting->quota_error;
     }
     scripting->wrote = true;
@@ -115,8 +117,11 @@ static const char *run_store_command(struct kv_script_caller *caller,
         return WRONG_ARITY;
     if ((info->flags & (KV_NO_MULTI | KV_SCRIPTING)) != 0 || info->command == KV_STATE)
         return NOT_ALLOWED;
-    if (!kv_command_check_sizes(&limits, info, arguments, count, &caller->reply))
+    if (!kv_command_check_sizes(&limits, info, arguments, count, &caller->reply)) {
+        const struct buffer *line = &caller->reply; /* '-', the error, CRLF */
+        kv_refuse(kv, NULL, "%.*s", (int)line->size - 3, (const char *)line->data + 1);
         return NULL;
+    }
     const char *error = check_user(kv, info, arguments, count);
     if (error == NULL && info->writes)
         error = check_write(caller, info, arguments, count);
@@ -192,6 +197,8 @@ const struct buffer *kv_script_execute(void *context, const struct kv_argument *
     kv->journal.bytes += kv->forest.written_bytes - before.written_bytes;
     if (error != NULL)
         value_error(&caller->reply, "%s", error);
+    if (kv_is_aborted(kv))
+        scripting->budget.exceeded = SCRIPT_REFUSED;
     if (scripting->budget.exceeded != SCRIPT_WITHIN_LIMITS)
         return NULL;
     scripting->written_bytes += kv->journal.bytes;

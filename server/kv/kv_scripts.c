@@ -48,11 +48,17 @@ const struct kv_script *kv_scripts_find(const struct kv_scripts *scripts,
     return find(scripts, lower);
 }
 
+static void release(struct kv_script *script)
+{
+    if (--script->references == 0)
+        memory_free(script);
+}
+
 static void remove_at(struct kv_scripts *scripts, u32 at)
 {
     scripts->bytes -= scripts->sorted[at]->size;
     scripts->digest -= digest_of(scripts->sorted[at]);
-    memory_free(scripts->sorted[at]);
+    release(scripts->sorted[at]);
     scripts->count--;
     memmove(scripts->sorted + at, scripts->sorted + at + 1,
             (scripts->count - at) * sizeof(*scripts->sorted));
@@ -61,9 +67,20 @@ static void remove_at(struct kv_scripts *scripts, u32 at)
 void kv_scripts_clear(struct kv_scripts *scripts)
 {
     for (u32 i = 0; i < scripts->count; i++)
-        memory_free(scripts->sorted[i]);
+        release(scripts->sorted[i]);
     memory_free(scripts->sorted);
     *scripts = (struct kv_scripts){0};
+}
+
+struct kv_scripts kv_scripts_copy(const struct kv_scripts *scripts)
+{
+    struct kv_scripts copy = *scripts;
+    copy.sorted = memory_alloc((scripts->count + 1) * sizeof(*copy.sorted));
+    for (u32 i = 0; i < scripts->count; i++) {
+        copy.sorted[i] = scripts->sorted[i];
+        copy.sorted[i]->references++;
+    }
+    return copy;
 }
 
 static bool has_space(const struct kv_scripts *scripts, u32 size)
@@ -100,7 +117,8 @@ u32 kv_scripts_add(struct kv_scripts *scripts, const char *sha, const struct kv_
         remove_at(scripts, victim);
     }
     struct kv_script *script = memory_alloc(sizeof(*script) + source->size);
-    *script = (struct kv_script){.index = index, .loaded = loaded, .size = source->size};
+    *script =
+        (struct kv_script){.index = index, .loaded = loaded, .references = 1, .size = source->size};
     memcpy(script->sha, sha, SCRIPT_SHA_SIZE);
     memcpy(script->source, source->data, source->size);
     u32 at = position_of(scripts, sha);

@@ -20,8 +20,9 @@ enum {
 
 struct kv_script {
     char sha[SCRIPT_SHA_SIZE];
-    u64 index;   /* of the entry that added it */
-    bool loaded; /* by SCRIPT LOAD */
+    u64 index;      /* of the entry that added it */
+    bool loaded;    /* by SCRIPT LOAD */
+    u32 references; /* from copies of the cache */
     u32 size;
     u8 source[];
 };
@@ -35,6 +36,8 @@ struct kv_scripts {
 };
 
 void kv_scripts_clear(struct kv_scripts *scripts);
+/* The copy shares the sources. Free it with kv_scripts_clear. */
+struct kv_scripts kv_scripts_copy(const struct kv_scripts *scripts);
 /* `sha` may be in either case. The result is borrowed until the next change; NULL: not cached. */
 const struct kv_script *kv_scripts_find(const struct kv_scripts *scripts,
                                         const struct kv_argument *sha);

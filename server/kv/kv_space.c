@@ -96,6 +96,12 @@ static void resize_item(struct kv *kv, struct kv_item *item, u32 size)
     item->size = size & INT32_MAX;
 }
 
+static u32 *name_class_of(const struct kv *kv, const struct kv_item *item)
+{
+    u32 bits = item->key_size == 0 ? 0 : 32 - (u32)__builtin_clz(item->key_size);
+    return &kv->databases[item->database].tables->names[bits];
+}
+
 static void add_item(struct kv *kv, u64 hash, struct kv_item *item)
 {
     if (kv_garbage_is_any(kv))
@@ -105,6 +111,7 @@ static void add_item(struct kv *kv, u64 hash, struct kv_item *item)
         kv_table_reserve(table, (u32)u64_min(kv->table_keys_expected, EXPECTED_MAX));
     if (kv_table_add(table, hash, item))
         kv_snapshot_note_moved(kv, item->database, kv_table_of(hash));
+    ++*name_class_of(kv, item);
     kv->count++;
     kv->databases[item->database].count++;
 }
@@ -461,6 +468,7 @@ static void unlink_item(struct kv *kv, struct kv_item *item, u64 hash)
     forget_due(kv, item, kv_item_due(item));
     if (kv_table_remove(table_of(kv, item->database, hash), hash, item))
         kv_snapshot_note_moved(kv, item->database, kv_table_of(hash));
+    --*name_class_of(kv, item);
     kv->count--;
     kv->databases[item->database].count--;
     add_bytes(kv, item->database, 0 - logical_size(item));

@@ -73,7 +73,10 @@ struct kv_value {
     u64 hash; /* of them */
 };
 
+enum { KV_NAME_CLASSES = 33 };
+
 struct kv_tables {
+    u32 names[KV_NAME_CLASSES]; /* number of keys, by the bit width of their name's size */
     struct kv_table tables[KV_TABLES];
     struct kv_dues dues;    /* of the items in them; stale once they are not in use */
     struct kv_dues dates;   /* the same of items with an expiry date */
@@ -100,6 +103,9 @@ struct kv_journal {
     struct buffer events;
     struct buffer removed; /* u64 names, for kv->removals once the entry commits */
     u64 cleared;           /* kv->cleared before the entry */
+    u32 flushes;           /* databases whose tables are kept for undo */
+    bool has_scripts;
+    struct kv_scripts scripts; /* the cache before the entry, if has_scripts */
     /* What the command that a script is calling has cost, the same on every server. */
     u64 bytes; /* stored, or kept for undo */
     u64 work;  /* bytes touched by arithmetic */
@@ -120,12 +126,19 @@ struct kv_scripting {
 
 /* What commands may still do; see kv_afford. */
 struct kv_budget {
-    u64 work;        /* reserved by this entry, read, or call from a script */
-    u64 float_work;  /* likewise spent on extreme floats; see kv_afford_float */
-    u64 reply_bytes; /* reserved by the current command */
-    u64 reply_room;  /* what its transaction has left; UINT64_MAX outside one */
+    u64 work;              /* reserved by this entry, read, or call from a script */
+    u64 float_work;        /* likewise spent on extreme floats; see kv_afford_float */
+    u64 reply_bytes;       /* reserved by the current command */
+    u64 reply_room;        /* what its transaction has left; UINT64_MAX outside one */
+    bool charges_listings; /* see kv_listing_cost.h */
 };
 #define KV_BUDGET_UNUSED ((struct kv_budget){.reply_room = UINT64_MAX})
+
+/* See kv_refusal.h. */
+struct kv_refusal {
+    bool aborts;     /* the current entry or read */
+    char error[200]; /* without '-' and line end */
+};
 
 /* A snapshot that is being taken. */
 struct kv_taking {
@@ -209,6 +222,7 @@ struct kv {
     u64 picks;                       /* input of the next kv_pick_seed; reset for each entry */
     struct kv_forest forest;
     struct kv_budget budget;
+    struct kv_refusal refusal;
     bool announced; /* view->ready was told that this is a new state */
 };
 
@@ -317,6 +331,8 @@ void kv_journal_save(struct kv *kv, const struct kv_argument *key, const struct 
 void kv_journal_unbound(struct kv *kv, struct kv_item *item);
 void kv_journal_flushed(struct kv *kv, u8 number);
 void kv_journal_renewed(struct kv *kv, struct kv_session *session);
+/* Likewise before the script cache changes. */
+void kv_journal_scripts(struct kv *kv);
 /* Passes a change to the history, or a message (kind 0) to subscribers, unless it is undone. */
 void kv_emit(struct kv *kv, const struct kv_change *change, struct block *block);
 
@@ -329,13 +345,16 @@ void kv_retire_tables(struct kv *kv, u8 number, struct kv_tables *tables);
 /* The item's element of kv->removals.groups. */
 u64 *kv_removal_of(struct kv *kv, const struct kv_item *item);
 
-/* These enclose an entry that contains scripts. If it exceeds a limit, the end undoes it and
- * replaces its reply with an error. */
+/* These enclose an entry that contains scripts. If it exceeds a limit or is aborted, the end undoes
+ * it and replaces its reply with an error. `unit` is as for kv_reply_aborted. */
 void kv_scripting_begin(struct kv *kv, const struct kv_script_limits *limits,
                         const struct buffer *answer);
-void kv_scripting_end(struct kv *kv, struct buffer *answer);
+void kv_scripting_end(struct kv *kv, const char *unit, struct buffer *answer);
 
 /* ---- quotas ---- */
+
+#define KV_NO_SPACE \
+    "NOSPACE the data exceeds the cluster's disk quota; delete keys or add disk space"
 
 /* The error for a write that can enlarge the state, or NULL if no quota is exceeded. */
 const char *kv_quota_error(const struct kv_quota *quota);

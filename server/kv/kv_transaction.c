@@ -5,9 +5,11 @@
 #include "server/kv/kv_lives.h"
 
 enum {
-    SMALL_ANSWER = 128,     /* what a command answers at most that answers no value */
-    WATCHED_HEAD_SIZE = 13, /* of a watched key */
-    WATCHED_LOOKED_AT = 32  /* keys that a new one is compared with */
+    OVERRUN_MAX = 32 * 1024, /* by which the first value may take the reply beyond its limit */
+    SMALL_ANSWER = 128,      /* what a command answers at most that answers no value */
+    FLUSHES_MAX = 1024,      /* while the journal keeps their tables, of over 100 KiB each */
+    WATCHED_HEAD_SIZE = 13,  /* of a watched key */
+    WATCHED_LOOKED_AT = 32   /* keys that a new one is compared with */
 };
 
 /* ---- the encoding ---- */
@@ -206,13 +208,17 @@ static bool has_changed(struct kv *kv, struct kv_removal_search *search,
 struct transaction {
     const u8 *data;
     size_t size;
-    size_t first;     /* where its first command begins */
-    u32 count;        /* of its commands */
-    u32 level;        /* the highest that one of them needs */
-    u64 values_left;  /* bytes of values that may still be answered or copied */
-    bool any_value;   /* one was: the first always may be, for it was set in one piece */
-    u64 names;        /* bytes of keys' names that were answered */
-    const u8 *script; /* its first script, whose limits cover them all; NULL: none */
+    size_t first;      /* where its first command begins */
+    u32 count;         /* of its commands */
+    u32 level;         /* the highest that one of them needs */
+    u64 values_left;   /* bytes of values that may still be answered or copied */
+    bool any_value;    /* one was: the first always may be, for it was set in one piece */
+    u64 names;         /* bytes of keys' names that were answered */
+    const u8 *script;  /* its first script, whose limits cover them all; NULL: none */
+    u64 small_answers; /* bytes reserved for replies without values */
+    bool writes;
+    bool has_limited;   /* a command that counts against a limit */
+    bool needs_journal; /* a refusal can follow a change */
 };
 
 static bool is_answered(const struct kv_argument *part)
@@ -229,12 +235,37 @@ static bool is_sound(const struct kv_argument *part)
            kv_transaction_takes(command);
 }
 
+static bool returns_one_value(const struct kv_argument *part)
+{
+    enum kv_command command = kv_opcode_of(part->data);
+    struct kv_argument arguments[2];
+    if (command == KV_LPOP || command == KV_RPOP)
+        return kv_command_decode(part->data, part->size, &command, arguments, 2) == 1;
+    return command == KV_GET || command == KV_GETDEL || command == KV_HGET;
+}
+
+static void plan_command(struct transaction *transaction, const struct kv_argument *part)
+{
+    const struct kv_command_info *info = kv_command_info(kv_opcode_of(part->data));
+    transaction->level = (u32)u64_max(transaction->level, kv_encoding_level(part->data));
+    if (transaction->script == NULL && (info->flags & KV_SCRIPTING) != 0)
+        transaction->script = part->data;
+    /* These two renew a session before they can be refused. */
+    bool follows_change =
+        transaction->writes || info->command == KV_SET || info->command == KV_RAFT_BIND;
+    if (!transaction->needs_journal && kv_can_be_refused(part)) {
+        bool is_exempt = !transaction->has_limited && returns_one_value(part);
+        transaction->needs_journal = follows_change && !is_exempt;
+        transaction->has_limited = true;
+    }
+    transaction->writes |= info->writes;
+}
+
 /* Looks at all of it before anything is executed. Returns false when it is no transaction. */
 static bool begin(struct transaction *transaction, const u8 *data, size_t size)
 {
     struct kv_argument part;
     struct watched watched;
-    u64 answers = 0;
     size_t first = kv_transaction_first(data, size);
     size_t at = KV_TRANSACTION_HEAD_SIZE;
     *transaction =
@@ -246,16 +277,15 @@ static bool begin(struct transaction *transaction, const u8 *data, size_t size)
     while (kv_transaction_next(data, size, &at, &part)) {
         if (!is_sound(&part))
             return false;
-        answers += is_answered(&part) ? part.size : SMALL_ANSWER;
+        transaction->small_answers += is_answered(&part) ? part.size : SMALL_ANSWER;
         if (!is_answered(&part))
-            transaction->level = (u32)u64_max(transaction->level, kv_encoding_level(part.data));
-        if (!is_answered(&part) && transaction->script == NULL &&
-            (kv_command_info(kv_opcode_of(part.data))->flags & KV_SCRIPTING) != 0)
-            transaction->script = part.data;
+            plan_command(transaction, &part);
         transaction->count++;
     }
+    if (transaction->small_answers > OVERRUN_MAX) /* the first value is not exempt */
+        transaction->needs_journal |= transaction->has_limited;
     u64 max = load_u32(data + 4);
-    transaction->values_left = max - u64_min(max, answers);
+    transaction->values_left = max - u64_min(max, transaction->small_answers);
     return at == size && load_u32(data) == KV_TRANSACTION &&
            transaction->count <= KV_TRANSACTION_COMMANDS_MAX;
 }
@@ -359,21 +389,21 @@ static u64 bytes_wanted(struct kv *kv, enum kv_command command, u32 limit,
     case KV_COST_SET:
         return bytes_of_set(kv, arguments, count);
     case KV_COST_SCAN:
-        return bytes_of_scan(kv, arguments, count);
+        return kv->budget.charges_listings ? 0 : bytes_of_scan(kv, arguments, count);
     case KV_COST_KEYS:
-        return bytes_of_keys(kv, KV_KEYS_MAX);
+        return kv->budget.charges_listings ? 0 : bytes_of_keys(kv, KV_KEYS_MAX);
     case KV_COST_CHUNK:
-        return KV_STATE_BYTES_MAX;
+        return kv->budget.charges_listings ? 0 : KV_STATE_BYTES_MAX;
     }
     UNREACHABLE();
 }
 
-static void refuse(const struct transaction *transaction, struct buffer *answer)
+static void refuse(struct kv *kv, const struct transaction *transaction, struct buffer *answer)
 {
-    value_error(answer,
-                "ERR not executed: what this transaction answers and copies would have more than "
-                "%u bytes (max-answer-bytes)",
-                load_u32(transaction->data + 4));
+    kv_refuse(kv, answer,
+              "ERR not executed: what this transaction answers and copies would have more than "
+              "%u bytes (max-answer-bytes)",
+              load_u32(transaction->data + 4));
 }
 
 /* Whether the command may do what it wants so many bytes for. */
@@ -386,10 +416,10 @@ static bool may_execute(struct transaction *transaction, u64 size)
     return true;
 }
 
-/* The answer begins at `start`. What names of keys it has is known only where somebody waits for
- * it; and may be decided there, since such a command changes nothing. */
-static void bound_names(struct transaction *transaction, enum kv_command command, size_t start,
-                        struct buffer *answer)
+/* Before FEATURE_REFUSALS, only the server that builds the reply limits the key names in it. That
+ * is safe because a refusal then undoes nothing. The command's reply begins at `start`. */
+static void bound_names(struct kv *kv, struct transaction *transaction, enum kv_command command,
+                        size_t start, struct buffer *answer)
 {
     enum kv_cost cost = kv_command_info(command)->cost;
     if (answer == NULL || (cost != KV_COST_NAME && cost != KV_COST_SCAN && cost != KV_COST_KEYS &&
@@ -399,7 +429,23 @@ static void bound_names(struct transaction *transaction, enum kv_command command
     if (transaction->names <= load_u32(transaction->data + 4))
         return;
     answer->size = start;
-    refuse(transaction, answer);
+    refuse(kv, transaction, answer);
+}
+
+/* The replies of scripts and of other commands share one limit, since together they must fit a
+ * message between servers. */
+static void execute_script(struct kv *kv, const struct transaction *transaction,
+                           enum kv_command command, u32 limit, u32 count, struct buffer *answer)
+{
+    u64 *left = &kv->scripting.budget.reply_bytes;
+    u64 own = *left;
+    u64 allowed =
+        transaction->any_value ? u64_min(own, transaction->values_left + SMALL_ANSWER) : own;
+    *left = allowed;
+    kv_execute(kv, command, limit, kv->arguments, count, answer);
+    u64 used = allowed - *left;
+    *left = own - used;
+    kv->budget.reply_bytes = used - u64_min(used, SMALL_ANSWER);
 }
 
 static void execute_part(struct kv *kv, struct transaction *transaction,
@@ -407,8 +453,6 @@ static void execute_part(struct kv *kv, struct transaction *transaction,
 {
     enum kv_command command;
     u32 count;
-    if (kv->journal.active && kv->scripting.budget.exceeded != SCRIPT_WITHIN_LIMITS)
-        return;
     if (is_answered(part)) {
         if (answer != NULL)
             buffer_append(answer, part->data + 1, part->size - 1);
@@ -421,19 +465,70 @@ static void execute_part(struct kv *kv, struct transaction *transaction,
     if (may_execute(transaction, bytes_wanted(kv, command, limit, kv->arguments, count))) {
         kv->budget.reply_bytes = 0;
         kv->budget.reply_room = transaction->any_value ? transaction->values_left : UINT64_MAX;
-        kv_execute(kv, command, limit, kv->arguments, count, answer);
+        if (transaction->script != NULL && kv->now.level >= FEATURE_REFUSALS &&
+            (kv_command_info(command)->flags & KV_SCRIPTING) != 0)
+            execute_script(kv, transaction, command, limit, count, answer);
+        else
+            kv_execute(kv, command, limit, kv->arguments, count, answer);
         (void)may_execute(transaction, kv->budget.reply_bytes);
-        bound_names(transaction, command, start, answer);
+        if (!kv->budget.charges_listings)
+            bound_names(kv, transaction, command, start, answer);
     } else {
-        refuse(transaction, answer);
+        refuse(kv, transaction, answer);
     }
+    if (kv->journal.active && kv->journal.flushes > FLUSHES_MAX &&
+        kv->now.level >= FEATURE_REFUSALS)
+        kv_refuse(kv, answer, "ERR a transaction may flush at most %d times", FLUSHES_MAX);
     (void)kv_garbage_free(kv, KV_GARBAGE_EACH_COMMAND);
+}
+
+static bool has_stopped(const struct kv *kv, const struct transaction *transaction)
+{
+    return kv_is_aborted(kv) ||
+           (transaction->script != NULL && kv->scripting.budget.exceeded != SCRIPT_WITHIN_LIMITS);
+}
+
+static void execute_parts(struct kv *kv, struct transaction *transaction, struct buffer *answer)
+{
+    struct kv_argument part;
+    bool wrote = false;
+    kv->budget.charges_listings = kv->now.level >= FEATURE_REFUSALS;
+    transaction->any_value =
+        kv->now.level >= FEATURE_REFUSALS && transaction->small_answers > OVERRUN_MAX;
+    value_array(answer, transaction->count);
+    for (size_t at = transaction->first;
+         !has_stopped(kv, transaction) &&
+         kv_transaction_next(transaction->data, transaction->size, &at, &part);) {
+        execute_part(kv, transaction, &part, answer);
+        ASSERT(!kv_is_aborted(kv) || kv->journal.active || !wrote);
+        wrote = wrote || (!is_answered(&part) && kv_command_info(kv_opcode_of(part.data))->writes);
+    }
+}
+
+/* Executes all commands or, if one aborts the entry, none. */
+static void execute_atomically(struct kv *kv, struct transaction *transaction,
+                               struct buffer *answer)
+{
+    if (transaction->script != NULL) {
+        const struct kv_origin origin = kv_origin_of(transaction->script);
+        kv_scripting_begin(kv, &origin.script, answer);
+        execute_parts(kv, transaction, answer);
+        kv_scripting_end(kv, "transaction", answer);
+        return;
+    }
+    size_t start = answer != NULL ? answer->size : 0;
+    if (transaction->needs_journal && kv->now.level >= FEATURE_REFUSALS)
+        kv_journal_begin(kv);
+    execute_parts(kv, transaction, answer);
+    if (kv->journal.active)
+        kv_journal_end(kv, !kv_is_aborted(kv));
+    if (kv_is_aborted(kv))
+        kv_reply_aborted(kv, "transaction", start, answer);
 }
 
 void kv_execute_transaction(struct kv *kv, const u8 *data, size_t size, struct buffer *answer)
 {
     struct transaction transaction;
-    struct kv_argument part;
     if (!begin(&transaction, data, size)) {
         value_error(answer, "ERR the committed bytes are no transaction");
         return;
@@ -450,13 +545,5 @@ void kv_execute_transaction(struct kv *kv, const u8 *data, size_t size, struct b
         value_null_array(answer);
         return;
     }
-    if (transaction.script != NULL) {
-        const struct kv_origin origin = kv_origin_of(transaction.script);
-        kv_scripting_begin(kv, &origin.script, answer);
-    }
-    value_array(answer, transaction.count);
-    for (size_t at = transaction.first; kv_transaction_next(data, size, &at, &part);)
-        execute_part(kv, &transaction, &part, answer);
-    if (transaction.script != NULL)
-        kv_scripting_end(kv, answer);
+    execute_atomically(kv, &transaction, answer);
 }

@@ -107,10 +107,10 @@ bool kv_afford(const struct execution *execution, u64 visits, u64 updates)
         budget->work += work;
         return true;
     }
-    value_error(execution->answer,
-                "ERR not executed: a command or transaction may scan at most %d elements, or look "
-                "up or change %d; work on smaller ranges",
-                KV_BUDGET_WORK_MAX / KV_VISIT_WORK, KV_BUDGET_WORK_MAX / KV_UPDATE_WORK);
+    kv_refuse(execution->kv, execution->answer,
+              "ERR not executed: a command or transaction may scan at most %d elements, or look "
+              "up or change %d; work on smaller ranges",
+              KV_BUDGET_WORK_MAX / KV_VISIT_WORK, KV_BUDGET_WORK_MAX / KV_UPDATE_WORK);
     return false;
 }
 
@@ -121,15 +121,18 @@ bool kv_afford_reply(const struct execution *execution, u64 strings, u64 bytes)
     u64 size = budget->reply_bytes + bytes + u64_min(strings, UINT32_MAX) * VALUE_AROUND_SIZE;
     if (size > execution->limit && (strings > 1 || budget->reply_bytes > 0)) {
         bool writes = kv_command_info(execution->kv->executing)->writes;
-        value_error(execution->answer,
-                    "ERR not executed: the reply would have about %" PRIu64
-                    " bytes, and the limit is %u (%s); ask for fewer elements at a time",
-                    size, execution->limit, writes ? "max-value-bytes" : "max-answer-bytes");
+        kv_refuse(execution->kv, execution->answer,
+                  "ERR not executed: the reply would have about %" PRIu64
+                  " bytes, and the limit is %u (%s); ask for fewer elements at a time",
+                  size, execution->limit, writes ? "max-value-bytes" : "max-answer-bytes");
         return false;
     }
-    if (size > budget->reply_room)
-        return kv_passes(execution, "ERR not executed: the replies of this transaction would "
-                                    "exceed max-answer-bytes");
+    if (size > budget->reply_room) {
+        kv_refuse(
+            execution->kv, execution->answer,
+            "ERR not executed: the replies of this transaction would exceed max-answer-bytes");
+        return false;
+    }
     budget->reply_bytes = size;
     return true;
 }
@@ -279,8 +282,11 @@ void kv_reply_scan(const struct execution *execution, enum kv_type type,
     /* One call is bounded by itself, so it is charged afterwards. */
     u64 work = kv->forest.work - work_before + kv->gathered.size;
     kv->budget.work = u64_min(KV_BUDGET_WORK_MAX, kv->budget.work + work);
-    if (!kv_passes(execution, scan.steps_left == 0 ? KV_PATTERN_TAKES_TOO_LONG : NULL) ||
-        !kv_afford_reply(execution, 1, kv->gathered.size) || execution->answer == NULL)
+    if (scan.steps_left == 0) {
+        kv_refuse(kv, execution->answer, KV_PATTERN_TAKES_TOO_LONG);
+        return;
+    }
+    if (!kv_afford_reply(execution, 1, kv->gathered.size) || execution->answer == NULL)
         return;
     u8 digits[VALUE_NUMBER_SIZE];
     value_array(execution->answer, 2);

@@ -42,8 +42,10 @@ static void execute_first(const struct execution *execution, const struct kv_do 
     size_t before = to->size;
     kv->scripting.refused = kv->scripting.wrote = false;
     kv_execute(kv, call->info->command, execution->limit, call->arguments, call->count, to);
-    /* A script that failed with -OOM or -NOSCRIPT before any write can be sent again. */
-    if (!kv->scripting.refused || kv->scripting.wrote || to->data[before] != '-')
+    /* A refused command, and a script that failed with -OOM or -NOSCRIPT before any write, can be
+     * sent again. */
+    if (!kv_is_aborted(kv) &&
+        (!kv->scripting.refused || kv->scripting.wrote || to->data[before] != '-'))
         kv_sessions_keep(&kv->sessions, session, call->serial, to->data + before,
                          to->size - before);
     kv_note_work(kv, to->size - before);

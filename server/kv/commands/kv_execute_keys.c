@@ -1,6 +1,6 @@
 /* kv_execute_keys.c - the commands on keys, whatever their values: other names for them, copies,
  * what type they are, any of them. */
-#include "server/kv/kv_execute.h"
+#include "server/kv/commands/kv_listing_cost.h"
 
 /* Selects another database, and looks up a key there. */
 static struct kv_place place_in(struct execution *execution, u8 database, u32 argument)
@@ -119,6 +119,8 @@ void kv_execute_randomkey(struct execution *execution)
         value_null(execution->answer);
         return;
     }
+    if (!kv_afford_random_key(execution))
+        return;
     u64 skipped = kv_hash_pair(kv->now.time_ns, kv->draws++) % database->count;
     u32 number = 0;
     while (skipped >= database->tables->tables[number].items)

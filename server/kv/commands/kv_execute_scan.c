@@ -13,7 +13,7 @@
  * missed.
  *
  * COUNT is a hint in Redis, too: here it is bounded, so that no client stops the server thread. */
-#include "server/kv/kv_execute.h"
+#include "server/kv/commands/kv_listing_cost.h"
 
 struct scan {
     const struct kv_scan_options *options;
@@ -56,10 +56,10 @@ static u64 kv_cursor_of(const struct kv *kv, u64 table)
     return table < KV_TABLES ? mark_of(kv->machine.seed) << KV_TABLE_BITS | table : 0;
 }
 
-static void note_scan(struct kv *kv, const struct scan *scan)
+static void note_scan(struct kv *kv, const struct scan *scan, u64 steps_max)
 {
     kv_note_work(kv, scan->seen * KV_KEY_WORK);
-    kv_note_work(kv, (KV_SCAN_STEPS_MAX - scan->steps_left) * KV_GLOB_WORK);
+    kv_note_work(kv, (steps_max - scan->steps_left) * KV_GLOB_WORK);
 }
 
 void kv_execute_scan(struct execution *execution)
@@ -72,22 +72,24 @@ void kv_execute_scan(struct execution *execution)
         value_error(answer, "%s", error);
         return;
     }
-    if (answer == NULL)
+    if (!kv_afford_scan(execution, &options) || answer == NULL)
         return;
 
+    /* A page that is paid for must not fail. */
+    u64 steps_max = kv->budget.charges_listings ? UINT64_MAX : KV_SCAN_STEPS_MAX;
     u64 keys_wanted = u64_min(options.count, KV_SCAN_KEYS_MAX);
     struct scan scan = {.options = &options,
                         .gathered = &kv->gathered,
-                        .steps_left = KV_SCAN_STEPS_MAX,
+                        .steps_left = steps_max,
                         .bytes_max = UINT64_MAX};
     buffer_clear(&kv->gathered);
     u64 table = kv_cursor_table(kv, options.cursor);
     while (table < KV_TABLES && scan.seen < keys_wanted && kv->gathered.size < KV_SCAN_BYTES_MAX &&
-           scan.steps_left > KV_SCAN_STEPS_MAX / 2) {
+           steps_max - scan.steps_left < KV_SCAN_STEPS_MAX / 2) {
         kv_table_visit(kv, (u32)table, scan_key, &scan);
         table++;
     }
-    note_scan(kv, &scan);
+    note_scan(kv, &scan, steps_max);
     if (scan.steps_left == 0) {
         value_error(answer, KV_PATTERN_TAKES_TOO_LONG);
         return;
@@ -107,29 +109,32 @@ static void answer_keys(struct execution *execution, struct scan *scan)
 {
     for (u32 table = 0; table < KV_TABLES; table++)
         kv_table_visit(execution->kv, table, scan_key, scan);
-    note_scan(execution->kv, scan);
+    note_scan(execution->kv, scan, KV_SCAN_STEPS_MAX);
     if (scan->steps_left == 0) {
-        value_error(execution->answer, KV_PATTERN_TAKES_TOO_LONG);
+        kv_refuse(execution->kv, execution->answer, KV_PATTERN_TAKES_TOO_LONG);
         return;
     }
     if (scan->gathered->size > scan->bytes_max) {
-        value_error(execution->answer,
-                    "ERR the answer would have more than %llu bytes (max-answer-bytes): use SCAN",
-                    (unsigned long long)scan->bytes_max);
+        kv_refuse(execution->kv, execution->answer,
+                  "ERR the answer would have more than %llu bytes (max-answer-bytes): use SCAN",
+                  (unsigned long long)scan->bytes_max);
         return;
     }
+    if (!kv_afford_keys(execution, KV_SCAN_STEPS_MAX - scan->steps_left, scan->gathered->size) ||
+        execution->answer == NULL)
+        return;
     value_array(execution->answer, scan->matches);
     buffer_append(execution->answer, scan->gathered->data, scan->gathered->size);
 }
 
 void kv_execute_keys(struct execution *execution)
 {
-    if (execution->answer == NULL)
+    if (execution->answer == NULL && !execution->kv->budget.charges_listings)
         return;
     if (kv_selected(execution->kv)->count > KV_KEYS_MAX) {
-        value_error(execution->answer,
-                    "ERR there are %llu keys, and KEYS looks through no more than %d: use SCAN",
-                    (unsigned long long)kv_selected(execution->kv)->count, KV_KEYS_MAX);
+        kv_refuse(execution->kv, execution->answer,
+                  "ERR there are %llu keys, and KEYS looks through no more than %d: use SCAN",
+                  (unsigned long long)kv_selected(execution->kv)->count, KV_KEYS_MAX);
         return;
     }
     const struct kv_scan_options options = {.match = &execution->arguments[0]};
@@ -209,7 +214,7 @@ void kv_execute_state(struct execution *execution)
         value_error(execution->answer, "ERR invalid cursor");
         return;
     }
-    if (execution->answer == NULL)
+    if (!kv_afford_state_chunk(execution) || execution->answer == NULL)
         return;
     struct buffer gathered; /* of its own, since it may be large */
     buffer_init(&gathered);
@@ -217,7 +222,7 @@ void kv_execute_state(struct execution *execution)
         .kv = kv, .prefix = &execution->arguments[1], .gathered = &gathered};
     u64 next = gather(&piece, kv_cursor_table(kv, (u64)number), execution->limit);
     kv_note_work(kv, piece.seen * KV_KEY_WORK + gathered.size);
-    if (gathered.size > execution->limit) {
+    if (gathered.size > execution->limit && !kv->budget.charges_listings) {
         value_error(execution->answer,
                     "ERR keys that stand together have more than %u bytes (max-answer-bytes)",
                     execution->limit);

@@ -33,32 +33,43 @@ static const char *growth_error(const struct kv *kv)
     return kv_quota_error(&discounted);
 }
 
-void kv_scripting_end(struct kv *kv, struct buffer *answer)
+static void refuse_for_limit(struct kv *kv, struct buffer *answer)
 {
-    static const char *const settings[] = {[SCRIPT_STEPS] = "script-max-steps",
-                                           [SCRIPT_MEMORY] = "script-max-memory",
-                                           [SCRIPT_REPLY] = "max-answer-bytes"};
-    struct kv_scripting *scripting = &kv->scripting;
+    static const char *const names[] = {[SCRIPT_STEPS] = "script-max-steps",
+                                        [SCRIPT_MEMORY] = "script-max-memory",
+                                        [SCRIPT_REPLY] = "max-answer-bytes",
+                                        [SCRIPT_DEPTH] = "on nesting in patterns and cmsgpack"};
+    const struct kv_scripting *scripting = &kv->scripting;
     const u32 values[] = {[SCRIPT_STEPS] = scripting->limits.steps,
                           [SCRIPT_MEMORY] = scripting->limits.memory_bytes,
-                          [SCRIPT_REPLY] = scripting->limits.reply_bytes};
+                          [SCRIPT_REPLY] = scripting->limits.reply_bytes,
+                          [SCRIPT_DEPTH] = SCRIPT_DEPTH_MAX};
     enum script_limit exceeded = scripting->budget.exceeded;
+    kv_refuse(kv, answer, "ERR script exceeded the limit %s (%u)%s", names[exceeded],
+              values[exceeded], kv->now.level < FEATURE_REFUSALS ? "; no key was changed" : "");
+}
+
+void kv_scripting_end(struct kv *kv, const char *unit, struct buffer *answer)
+{
+    struct kv_scripting *scripting = &kv->scripting;
     kv_note_work(kv, (scripting->limits.steps - scripting->budget.steps) * WORK_PER_STEP);
-    const char *quota_error = exceeded == SCRIPT_WITHIN_LIMITS ? growth_error(kv) : NULL;
-    bool commits = exceeded == SCRIPT_WITHIN_LIMITS && quota_error == NULL;
+    bool finished = scripting->budget.exceeded == SCRIPT_WITHIN_LIMITS && !kv_is_aborted(kv);
+    const char *quota_error = finished ? growth_error(kv) : NULL;
+    bool commits = finished && quota_error == NULL;
     kv_journal_end(kv, commits);
     if (commits)
         return;
     if (answer != NULL)
         answer->size = scripting->answer_start;
-    if (quota_error == NULL) {
-        value_error(answer, "ERR script exceeded the limit %s (%u); no key was changed",
-                    settings[exceeded], values[exceeded]);
-        return;
+    if (quota_error != NULL) {
+        scripting->refused = true;
+        scripting->wrote = false;
+        kv_refuse(kv, answer, "%s", quota_error);
+    } else if (!kv_is_aborted(kv)) {
+        refuse_for_limit(kv, answer);
     }
-    scripting->refused = true;
-    scripting->wrote = false;
-    value_error(answer, "%s", quota_error);
+    if (kv_is_aborted(kv))
+        kv_reply_aborted(kv, unit, scripting->answer_start, answer);
 }
 
 /* ---- "#!lua flags=..." ---- */
@@ -135,7 +146,7 @@ static void run(const struct execution *execution, struct script_call call)
     struct kv *kv = execution->kv;
     const struct kv_argument source = call.source;
     if (source.size > KV_SCRIPT_BYTES_MAX) {
-        value_error(execution->answer, "ERR script is larger than %d bytes", KV_SCRIPT_BYTES_MAX);
+        kv_refuse(kv, execution->answer, "ERR script is larger than %d bytes", KV_SCRIPT_BYTES_MAX);
         return;
     }
     bool writes = kv_command_info(kv->executing)->writes;
@@ -161,6 +172,10 @@ static void run(const struct execution *execution, struct script_call call)
     call.context = &caller;
     if (parse_shebang(&call, &caller.read_only, reply) && script_run(&call, reply) && caches &&
         call.budget->exceeded == SCRIPT_WITHIN_LIMITS) {
+        if (call.compile_only ||
+            kv_scripts_find(&kv->scripts, &(struct kv_argument){(const u8 *)sha, sizeof(sha)}) ==
+                NULL)
+            kv_journal_scripts(kv);
         u64 evicted =
             kv_scripts_add(&kv->scripts, sha, &source, kv->now.id.index, call.compile_only);
         call.budget->steps -= u64_min(call.budget->steps, evicted * EVICTION_STEPS);
@@ -168,7 +183,7 @@ static void run(const struct execution *execution, struct script_call call)
             value_bytes(reply, sha, sizeof(sha));
     }
     if (is_whole_entry)
-        kv_scripting_end(kv, reply);
+        kv_scripting_end(kv, "script", reply);
     kv_script_caller_deinit(&caller);
     buffer_deinit(&unused);
 }
@@ -246,6 +261,8 @@ void kv_execute_script(struct execution *execution)
     } else if (kv_flushall_parse(words + 1, execution->count - 1) != NULL) {
         value_error(answer, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
     } else {
+        if (kv->journal.active)
+            kv_journal_scripts(kv);
         kv_scripts_clear(&kv->scripts);
         value_ok(answer);
     }

@@ -181,14 +181,14 @@ void kv_execute_session(struct execution *execution)
 
 /* ---- RAFT.BIND ---- */
 
-bool kv_session_can_bind(const struct kv_session *session, const struct kv_item *item,
-                         struct buffer *answer)
+bool kv_session_can_bind(struct kv *kv, const struct kv_session *session,
+                         const struct kv_item *item, struct buffer *answer)
 {
     if (session->bound.count < KV_BOUND_KEYS_MAX ||
         (item != NULL && kv_item_due(item) == KV_DUE_BOUND + session->number))
         return true;
-    value_error(answer, "ERR session %llu has %d keys, and may have no more",
-                (unsigned long long)session->number, KV_BOUND_KEYS_MAX);
+    kv_refuse(kv, answer, "ERR session %llu has %d keys, and may have no more",
+              (unsigned long long)session->number, KV_BOUND_KEYS_MAX);
     return false;
 }
 
@@ -208,7 +208,7 @@ void kv_execute_bind(struct execution *execution)
     const struct kv_place place = kv_place_of(execution, 0);
     u64 due_ms = KV_DUE_BOUND + number;
     bool is_new = place.item != NULL && kv_item_due(place.item) != due_ms;
-    if (is_new && !kv_session_can_bind(session, place.item, execution->answer))
+    if (is_new && !kv_session_can_bind(kv, session, place.item, execution->answer))
         return;
     if (is_new)
         kv_set_due(kv, place.hash, place.item, due_ms);

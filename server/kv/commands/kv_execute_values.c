@@ -45,16 +45,16 @@ static u64 look_up_all(struct execution *execution)
 /* A single value may always be answered: it was set in one piece. */
 void kv_execute_mget(struct execution *execution)
 {
-    if (execution->answer == NULL)
-        return;
     u64 size = look_up_all(execution);
     if (size > execution->limit && execution->count > 1) {
-        value_error(execution->answer,
-                    "ERR the answer would have %llu bytes, and may have %llu "
-                    "(max-answer-bytes): ask for fewer keys at a time",
-                    (unsigned long long)size, (unsigned long long)execution->limit);
+        kv_refuse(execution->kv, execution->answer,
+                  "ERR the answer would have %llu bytes, and may have %llu "
+                  "(max-answer-bytes): ask for fewer keys at a time",
+                  (unsigned long long)size, (unsigned long long)execution->limit);
         return;
     }
+    if (execution->answer == NULL)
+        return;
     (void)buffer_reserve(execution->answer, size);
     value_array(execution->answer, execution->count);
     for (u32 i = 0; i < execution->count; i++)
@@ -76,7 +76,8 @@ static bool check_session(const struct execution *execution, u64 number, const s
     if (!kv_knows(execution->kv, FEATURE_QUOTAS, execution->answer))
         return false;
     const struct kv_session *session = kv_session_use(execution->kv, number, 0, execution->answer);
-    return session != NULL && (!sets || kv_session_can_bind(session, item, execution->answer));
+    return session != NULL &&
+           (!sets || kv_session_can_bind(execution->kv, session, item, execution->answer));
 }
 
 /* With GET the answer is the old value, whether or not it was replaced. */
@@ -189,6 +190,19 @@ static void execute_add_argument(struct execution *execution, bool negated)
     add(execution, negated ? -by : by);
 }
 
+/* Above 512 MiB Redis fails too, so there it is an ordinary error. */
+static bool is_too_large(const struct execution *execution, u64 size)
+{
+    static const char error[] = "ERR string exceeds maximum allowed size (max-value-bytes)";
+    if (size <= u64_min(execution->limit, KV_VALUE_SIZE_MAX))
+        return false;
+    if (size > 512 * MIB)
+        value_error(execution->answer, "%s", error);
+    else
+        kv_refuse(execution->kv, execution->answer, "%s", error);
+    return true;
+}
+
 void kv_execute_append(struct execution *execution)
 {
     const struct kv_argument *key = &execution->arguments[0];
@@ -198,10 +212,8 @@ void kv_execute_append(struct execution *execution)
     if (!kv_has_type(execution, item, KV_TYPE_STRING))
         return;
     u64 size = (item == NULL ? 0 : (u64)item->size) + tail->size;
-    if (size > u64_min(execution->limit, KV_VALUE_SIZE_MAX)) {
-        value_error(execution->answer, "ERR string exceeds maximum allowed size (max-value-bytes)");
+    if (is_too_large(execution, size))
         return;
-    }
     kv_append(execution->kv, key, hash, item, tail, execution->limit);
     value_integer(execution->answer, (i64)size);
 }
@@ -241,14 +253,6 @@ void kv_execute_incrby(struct execution *execution)
 void kv_execute_decrby(struct execution *execution)
 {
     execute_add_argument(execution, true);
-}
-
-static bool is_too_large(const struct execution *execution, u64 size)
-{
-    if (size <= u64_min(execution->limit, KV_VALUE_SIZE_MAX))
-        return false;
-    value_error(execution->answer, "ERR string exceeds maximum allowed size (max-value-bytes)");
-    return true;
 }
 
 void kv_execute_getset(struct execution *execution)

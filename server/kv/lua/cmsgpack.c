@@ -6,7 +6,7 @@
 
 #include "server/kv/lua/libraries.h"
 
-enum { PACK_DEPTH_MAX = 16, UNPACK_DEPTH_MAX = 1000 };
+enum { PACK_DEPTH_MAX = 16 };
 
 /* ---- encoding ---- */
 
@@ -141,8 +141,11 @@ static double take_number(struct decoder *decoder, u32 tag)
 
 static void unpack_table(struct decoder *decoder, bool is_map, u64 count, u32 depth)
 {
-    if (depth == UNPACK_DEPTH_MAX)
+    if (depth == SCRIPT_DEPTH_MAX) {
+        if (sandbox.level >= FEATURE_REFUSALS)
+            sandbox_abort(SCRIPT_DEPTH);
         (void)luaL_error(decoder->lua, "Input is nested too deeply.");
+    }
     lua_newtable(decoder->lua);
     for (u64 i = 1; i <= count; i++) {
         if (is_map)

@@ -7,7 +7,7 @@
 
 #include "server/kv/lua/libraries.h"
 
-enum { DEPTH_MAX = 1000, NO_MATCH = -1, CAPTURE_OPEN = -1, CAPTURE_POSITION = -2 };
+enum { NO_MATCH = -1, CAPTURE_OPEN = -1, CAPTURE_POSITION = -2 };
 
 struct capture {
     i64 start;
@@ -179,8 +179,11 @@ static i64 match_reference(const struct matcher *matcher, int number, i64 at)
 
 static i64 match(struct matcher *matcher, const char *pattern, i64 at, u32 depth)
 {
-    if (++depth > DEPTH_MAX)
+    if (++depth > SCRIPT_DEPTH_MAX) {
+        if (sandbox.level >= FEATURE_REFUSALS)
+            sandbox_abort(SCRIPT_DEPTH);
         fail(matcher, "pattern too complex");
+    }
     while (at != NO_MATCH && pattern[0] != '\0') {
         u8 escaped = pattern[0] == '%' ? (u8)pattern[1] : 0;
         sandbox_charge(1);

@@ -14,7 +14,17 @@ enum { SCRIPT_SHA_SIZE = 40, SCRIPT_HEAP_MAX = 128 * 1024 * 1024 };
 /* No script needs more C stack, in any build; see unwind.c. */
 enum { SCRIPT_STACK_BYTES = 2 * 1024 * 1024 };
 
-enum script_limit { SCRIPT_WITHIN_LIMITS, SCRIPT_STEPS, SCRIPT_MEMORY, SCRIPT_REPLY };
+/* Of a pattern match, and of the input of cmsgpack.unpack. */
+enum { SCRIPT_DEPTH_MAX = 1000 };
+
+enum script_limit {
+    SCRIPT_WITHIN_LIMITS,
+    SCRIPT_STEPS,
+    SCRIPT_MEMORY,
+    SCRIPT_REPLY,
+    SCRIPT_DEPTH,  /* from FEATURE_REFUSALS on; before, an ordinary error */
+    SCRIPT_REFUSED /* a command has aborted the entry */
+};
 
 /* Shared by all scripts of one log entry. */
 struct script_budget {

@@ -61,11 +61,12 @@ START_TEST(snapshot_next__looks_at_a_bounded_number_of_keys)
     struct buffer state;
     buffer_init(&state);
     machine->ops->snapshot_begin(machine);
+    const size_t head_size = KV_STATE_HEAD_SIZE + 16 + QUOTA_SIZE; /* with the quota section */
     bool more = true;
     while (more) {
         buffer_clear(&state);
         more = take_piece(machine, UINT64_MAX, &state);
-        ck_assert_uint_le(state.size, KV_STATE_HEAD_SIZE + KV_SNAPSHOT_KEYS_MAX * (16 + 5));
+        ck_assert_uint_le(state.size, head_size + KV_SNAPSHOT_KEYS_MAX * (16 + 5));
     }
     ck_assert(!take_piece(machine, 1, &state));
     machine->ops->snapshot_end(machine);

@@ -143,8 +143,9 @@ static struct machine *with_large_values(void)
     return machine;
 }
 
-START_TEST(transaction__answers_no_more_than_it_may_and_then_does_nothing)
+START_TEST(transaction__at_level_8_only_the_command_beyond_the_limit_fails)
 {
+    context.level = FEATURE_LIBRARIES;
     static const char *const takes[] = {"getdel y",       "set y 1 get",    "get y",
                                         "mget y",         "copy y v",       "rename y v",
                                         "setrange y 5 x", "getrange y 0 -1"};
@@ -171,17 +172,22 @@ START_TEST(transaction__answers_no_more_than_it_may_and_then_does_nothing)
         waits->ops->destroy(waits);
         other->ops->destroy(other);
     }
+    context.level = FEATURE_NEWEST;
 }
 END_TEST
 
 START_TEST(transaction__a_single_value_may_always_be_answered)
 {
     struct machine *machine = kv_create();
-    struct buffer encoded = encode("set a 12345678; get a; get a");
+    struct buffer encoded = encode("set a 12345678; get a");
+    store_u32(encoded.data + 4, 4);
+    ck_assert_str_eq(apply(machine, &context, &encoded), "*2 +OK $8 12345678");
+    buffer_deinit(&encoded);
+    encoded = encode("get a; get a");
     store_u32(encoded.data + 4, 4);
     ck_assert_str_eq(apply(machine, &context, &encoded),
-                     "*3 +OK $8 12345678 -ERR not executed: what this transaction answers and "
-                     "copies would have more than 4 bytes (max-answer-bytes)");
+                     "-ERR not executed: what this transaction answers and copies would have more "
+                     "than 4 bytes (max-answer-bytes); nothing in this transaction was executed");
     buffer_deinit(&encoded);
     machine->ops->destroy(machine);
 }

@@ -21,10 +21,10 @@ enum { WATCH_EXISTED = 8, WATCH_KEY_SIZE = 9, WATCH_KEY = 13 };
 static struct model_answer admit(const struct model *model, enum kv_command code)
 {
     static const bool grows[KV_COMMAND_END] = {
-        [KV_SET] = true,     [KV_MSET] = true,      [KV_GETSET] = true,    [KV_APPEND] = true,
-        [KV_INCR] = true,    [KV_CAS] = true,       [KV_RAFT_CAS] = true,  [KV_LPUSH] = true,
-        [KV_RPUSH] = true,   [KV_RPOPLPUSH] = true, [KV_HSET] = true,      [KV_SADD] = true,
-        [KV_ZINCRBY] = true, [KV_XADD] = true,      [KV_BRPOPLPUSH] = true};
+        [KV_SET] = true,     [KV_MSET] = true,      [KV_GETSET] = true,     [KV_APPEND] = true,
+        [KV_INCR] = true,    [KV_CAS] = true,       [KV_RAFT_CAS] = true,   [KV_LPUSH] = true,
+        [KV_RPUSH] = true,   [KV_RPOPLPUSH] = true, [KV_HSET] = true,       [KV_SADD] = true,
+        [KV_ZINCRBY] = true, [KV_XADD] = true,      [KV_BRPOPLPUSH] = true, [KV_SETRANGE] = true};
     const struct quota *quota = &model->quota;
     u64 limit = model->maxmemory != MAXMEMORY_AUTO ? model->maxmemory : quota->configured_bytes;
     if (limit == MAXMEMORY_AUTO && !quota->advisory)
@@ -208,6 +208,16 @@ static struct model_answer eval_scan(struct model *model)
     return model_number(model_answer_add(model_answer_add(0, crc32c(0, "0", 1)), keys));
 }
 
+/* Earlier levels let the script catch the refusal. */
+static struct model_answer eval_oversized_key(struct model *model, const struct model_call *call)
+{
+    if (model->now.level >= FEATURE_REFUSALS)
+        return model_error("ERR");
+    return model_key_command(
+        model,
+        &(const struct model_call){.code = KV_DEL, .arguments = &call->arguments[2], .count = 1});
+}
+
 static struct model_answer eval(struct model *model, const struct model_call *call)
 {
     if (is_script(call, MODEL_SCRIPT_PACK))
@@ -216,6 +226,8 @@ static struct model_answer eval(struct model *model, const struct model_call *ca
         return eval_usage(model, call);
     if (is_script(call, MODEL_SCRIPT_SCAN))
         return eval_scan(model);
+    if (is_script(call, MODEL_SCRIPT_OVERSIZED_KEY))
+        return eval_oversized_key(model, call);
     if (is_script(call, MODEL_SCRIPT_RUNAWAY) || is_script(call, MODEL_SCRIPT_RUNAWAY_LISTS))
         return model_error("ERR"); /* and its writes are undone */
     struct model_call inner = *call;
@@ -224,6 +236,12 @@ static struct model_answer eval(struct model *model, const struct model_call *ca
     inner.count -= 2;
     struct model_answer admitted = admit(model, inner.code);
     return admitted.refused ? admitted : model_key_command(model, &inner);
+}
+
+/* Simulated clients send SETRANGE only for a missing key, with an offset above max-value-bytes. */
+static bool is_oversized(const u8 *command)
+{
+    return kv_opcode_of(command) == KV_SETRANGE;
 }
 
 static struct model_answer execute(struct model *model, const u8 *command, size_t size)
@@ -239,6 +257,8 @@ static struct model_answer execute(struct model *model, const u8 *command, size_
     model_reserve(model);
     if (model->now.level < FEATURE_LIVES && call.code > KV_FLUSHALL &&
         (call.code == KV_WATCH || kv_command_info(call.code)->writes))
+        return model_error("ERR");
+    if (is_oversized(command))
         return model_error("ERR");
     if (call.code == KV_EVAL)
         return eval(model, &call);
@@ -276,6 +296,9 @@ struct model_answer model_apply(struct model *model, const u8 *command, size_t s
     }
     if (watched_key_changed(model, command + KV_TRANSACTION_HEAD_SIZE, command + at))
         return model_number(MODEL_ABORTED);
+    for (size_t next = at; kv_transaction_next(command, size, &next, &part);)
+        if (is_oversized(part.data) && model->now.level >= FEATURE_REFUSALS)
+            return model_error("ERR");
     i64 all = 0;
     while (kv_transaction_next(command, size, &at, &part))
         all = model_answer_add(all, execute(model, part.data, part.size).number);

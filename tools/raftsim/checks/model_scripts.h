@@ -11,7 +11,8 @@ enum model_script {
     MODEL_SCRIPT_RUNAWAY_LISTS,
     MODEL_SCRIPT_PACK,
     MODEL_SCRIPT_USAGE,
-    MODEL_SCRIPT_SCAN
+    MODEL_SCRIPT_SCAN,
+    MODEL_SCRIPT_OVERSIZED_KEY
 };
 
 enum { MODEL_SCRIPT_STEPS = 10000 };
@@ -33,7 +34,9 @@ static inline struct kv_argument model_script_source(enum model_script script)
         [MODEL_SCRIPT_USAGE] = "local bytes = redis.call('memory', 'usage', KEYS[1]) "
                                "return bytes and math.min(bytes, redis.call('strlen', KEYS[1]))",
         /* The cursor is 2^45, the middle of its range. */
-        [MODEL_SCRIPT_SCAN] = "return redis.call('scan', '35184372088832', 'match', 'api[1-9]')"};
+        [MODEL_SCRIPT_SCAN] = "return redis.call('scan', '35184372088832', 'match', 'api[1-9]')",
+        [MODEL_SCRIPT_OVERSIZED_KEY] = "local deleted = redis.call('del', KEYS[1]) "
+                                       "redis.pcall('get', ('k'):rep(2000)) return deleted"};
     return (struct kv_argument){(const u8 *)sources[script], (u32)strlen(sources[script])};
 }
 

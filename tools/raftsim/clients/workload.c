@@ -77,6 +77,15 @@ static const char *const library_scripts[] = {
     "set K V px T;eval @6 0;del L;eval @5 1 L;eval @6 0",
 };
 
+/* Each exceeds a limit. From FEATURE_REFUSALS on, that undoes the commands around it. */
+static const char *const refused_scripts[] = {
+    "exec set K V,del L,setrange huge 99999999 x,incr counter;mget K L;get counter",
+    "watch K;exec rpush log V,lpop jobs,hdel hash M,setrange huge 99999999 x;lrange log 0 -1",
+    "exec setrange huge 99999999 x,del K;get K",
+    "exec pexpire K T,raft.bind L S,setrange huge 99999999 x;pttl K;pttl L",
+    "set K V;eval @7 1 K;get K",
+};
+
 static const char open_script[] = "raft.session open ttl T";
 static const char *const users[CLIENTS] = {"", "ada", "bob"};
 
@@ -167,6 +176,8 @@ static void begin_script(struct actor *actor, struct cluster *cluster)
         actor->script = open_script;
     else if (actor->uses_libraries && rng_chance(rng, 1, 6))
         actor->script = library_scripts[rng_range(rng, 0, ARRAY_LENGTH(library_scripts) - 1)];
+    else if (rng_chance(rng, 1, 16))
+        actor->script = refused_scripts[rng_range(rng, 0, ARRAY_LENGTH(refused_scripts) - 1)];
     else if (rng_chance(rng, 1, 12))
         actor->script = rare_scripts[rng_range(rng, 0, ARRAY_LENGTH(rare_scripts) - 1)];
     else if (rng_chance(rng, 1, 3))
