@@ -204,6 +204,12 @@ static bool has_changed(struct kv *kv, struct kv_removal_search *search,
 
 /* ---- executing ---- */
 
+/* Bytes of values that a transaction may still use. */
+struct allowance {
+    u64 left;
+    bool is_used; /* until then any size fits, since a value was set in one piece */
+};
+
 /* One transaction being executed. */
 struct transaction {
     const u8 *data;
@@ -211,11 +217,11 @@ struct transaction {
     size_t first;      /* where its first command begins */
     u32 count;         /* of its commands */
     u32 level;         /* the highest that one of them needs */
-    u64 values_left;   /* bytes of values that may still be answered or copied */
-    bool any_value;    /* one was: the first always may be, for it was set in one piece */
     u64 names;         /* bytes of keys' names that were answered */
     const u8 *script;  /* its first script, whose limits cover them all; NULL: none */
     u64 small_answers; /* bytes reserved for replies without values */
+    struct allowance replies;
+    struct allowance copies; /* before FEATURE_REFUSALS, they count as replies */
     bool writes;
     bool has_limited;   /* a command that counts against a limit */
     bool needs_journal; /* a refusal can follow a change */
@@ -285,7 +291,8 @@ static bool begin(struct transaction *transaction, const u8 *data, size_t size)
     if (transaction->small_answers > OVERRUN_MAX) /* the first value is not exempt */
         transaction->needs_journal |= transaction->has_limited;
     u64 max = load_u32(data + 4);
-    transaction->values_left = max - u64_min(max, transaction->small_answers);
+    transaction->replies.left = max - u64_min(max, transaction->small_answers);
+    transaction->copies.left = max;
     return at == size && load_u32(data) == KV_TRANSACTION &&
            transaction->count <= KV_TRANSACTION_COMMANDS_MAX;
 }
@@ -407,13 +414,22 @@ static void refuse(struct kv *kv, const struct transaction *transaction, struct 
 }
 
 /* Whether the command may do what it wants so many bytes for. */
-static bool may_execute(struct transaction *transaction, u64 size)
+static bool may_execute(struct allowance *allowance, u64 size)
 {
-    if (size > transaction->values_left && transaction->any_value)
+    if (size > allowance->left && allowance->is_used)
         return false;
-    transaction->any_value |= size > 0;
-    transaction->values_left -= u64_min(size, transaction->values_left);
+    allowance->is_used |= size > 0;
+    allowance->left -= u64_min(size, allowance->left);
     return true;
+}
+
+static struct allowance *allowance_of(const struct kv *kv, struct transaction *transaction,
+                                      enum kv_command command)
+{
+    bool copies = command == KV_COPY || command == KV_RENAME || command == KV_RENAMENX ||
+                  command == KV_MOVE || command == KV_SETRANGE;
+    return copies && kv->now.level >= FEATURE_REFUSALS ? &transaction->copies
+                                                       : &transaction->replies;
 }
 
 /* Before FEATURE_REFUSALS, only the server that builds the reply limits the key names in it. That
@@ -439,8 +455,8 @@ static void execute_script(struct kv *kv, const struct transaction *transaction,
 {
     u64 *left = &kv->scripting.budget.reply_bytes;
     u64 own = *left;
-    u64 allowed =
-        transaction->any_value ? u64_min(own, transaction->values_left + SMALL_ANSWER) : own;
+    const struct allowance *replies = &transaction->replies;
+    u64 allowed = replies->is_used ? u64_min(own, replies->left + SMALL_ANSWER) : own;
     *left = allowed;
     kv_execute(kv, command, limit, kv->arguments, count, answer);
     u64 used = allowed - *left;
@@ -462,15 +478,16 @@ static void execute_part(struct kv *kv, struct transaction *transaction,
     ASSERT(decoded);
     u32 limit = load_u32(part->data + 4);
     size_t start = answer == NULL ? 0 : answer->size;
-    if (may_execute(transaction, bytes_wanted(kv, command, limit, kv->arguments, count))) {
+    struct allowance *allowance = allowance_of(kv, transaction, command);
+    if (may_execute(allowance, bytes_wanted(kv, command, limit, kv->arguments, count))) {
         kv->budget.reply_bytes = 0;
-        kv->budget.reply_room = transaction->any_value ? transaction->values_left : UINT64_MAX;
+        kv->budget.reply_room = allowance->is_used ? allowance->left : UINT64_MAX;
         if (transaction->script != NULL && kv->now.level >= FEATURE_REFUSALS &&
             (kv_command_info(command)->flags & KV_SCRIPTING) != 0)
             execute_script(kv, transaction, command, limit, count, answer);
         else
             kv_execute(kv, command, limit, kv->arguments, count, answer);
-        (void)may_execute(transaction, kv->budget.reply_bytes);
+        (void)may_execute(allowance, kv->budget.reply_bytes);
         if (!kv->budget.charges_listings)
             bound_names(kv, transaction, command, start, answer);
     } else {
@@ -493,7 +510,7 @@ static void execute_parts(struct kv *kv, struct transaction *transaction, struct
     struct kv_argument part;
     bool wrote = false;
     kv->budget.charges_listings = kv->now.level >= FEATURE_REFUSALS;
-    transaction->any_value =
+    transaction->replies.is_used =
         kv->now.level >= FEATURE_REFUSALS && transaction->small_answers > OVERRUN_MAX;
     value_array(answer, transaction->count);
     for (size_t at = transaction->first;

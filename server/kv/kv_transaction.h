@@ -20,10 +20,11 @@
  * machine (PING). If any of that is not so, nothing is executed.
  *
  * What the commands may cost. A few bytes may ask for a large value, or copy it, many times. So the
- * values that a transaction answers and copies may have the size of the largest answer together;
- * the command that goes beyond is refused, which aborts the transaction (kv_refusal.h). That is
- * decided by the sizes of the values, before it does anything, so that all servers decide it alike,
- * also those where nobody waits. */
+ * values that a transaction answers may have the size of the largest answer together, and so may
+ * those that it copies (before FEATURE_REFUSALS, both share one limit); the command that goes
+ * beyond is refused, which aborts the transaction (kv_refusal.h). That is decided by the sizes of
+ * the values, before it does anything, so that all servers decide it alike, also those where nobody
+ * waits. */
 #ifndef MAILRAFT_MACHINE_KV_TRANSACTION_H
 #define MAILRAFT_MACHINE_KV_TRANSACTION_H
 

@@ -184,7 +184,7 @@ static const char *const refused_commands[] = {
     "get big;get big",
     "get big;set big x get",
     "get big;set big x xx xx xx xx xx xx xx get",
-    "get big;copy big other",
+    "copy big one;copy big other",
     "get big;lindex list 0",
     "hget hash f;rpop list",
     "get big;scan 0",
@@ -235,6 +235,18 @@ START_TEST(transaction__all_its_replies_share_one_limit)
     ck_assert_str_eq(apply(&ample, "exists 0"), ":0");
     ck_assert(is_abort(apply_repeated("lrange queue 0 -1;", "incr %u;", 60000, "del queue")));
     ck_assert_int_eq(apply(&ample, "lrange queue 0 -1;del queue")[0], '*');
+    stop();
+}
+END_TEST
+
+/* These succeed at level 8 and in Redis. */
+START_TEST(transaction__a_copy_does_not_count_as_a_reply)
+{
+    start(FEATURE_NEWEST);
+    (void)apply(&ample, "rpush queue x#6000000 x#6000000 x#6000000");
+    ck_assert_int_eq(apply_repeated("copy queue a;", "incr %u;", 300, "")[0], '*');
+    ck_assert_int_eq(apply(&ample, "copy queue b;eval return~('x'):rep(200) 0")[0], '*');
+    assert_undone(&ample, "copy queue c;copy queue d");
     stop();
 }
 END_TEST
