@@ -218,7 +218,8 @@ void checks_readmission(struct cluster *cluster, const struct sim_server *server
 {
     const struct raft *raft = &server->server->raft;
     u64 index = raft->trust.own.readmitted;
-    if (index <= judged->readmitted)
+    bool unsaved = server->server->identity_changed && !judged->recovering; /* a crash undoes it */
+    if (index <= judged->readmitted || unsaved)
         return;
     judged->readmitted = index;
     judged->told = false;

@@ -11,13 +11,20 @@ const struct exception_text exception_texts[EXCEPTION_END] = {
 #undef X
 };
 
-/* Members, and servers that a change in progress may make members. */
+/* Members, servers that a change in progress may make members, and removed servers that have not
+ * learnt of their removal. */
 static cluster_set peers_of(const struct situation *situation, server_id id)
 {
     cluster_set peers = situation->members;
     FOR_SERVERS(member, situation->members)
     {
         peers |= situation->hosts[member].directory.members;
+    }
+    FOR_SERVERS(other, situation->started & ~peers)
+    {
+        cluster_set both = cluster_set_of(other) | cluster_set_of(id);
+        if ((situation->hosts[other].directory.members & both) == both)
+            peers |= cluster_set_of(other);
     }
     return peers & ~cluster_set_of(id);
 }
@@ -147,7 +154,9 @@ static enum exception of_divergence(const struct situation *situation, server_id
         return EXCEPTION_UNDETECTED_DIVERGENCE;
     FOR_SERVERS(other, connected)
     {
-        if ((situation->hosts[other].pending >> COMMAND_WRITE & 1) != 0)
+        const struct host *host = &situation->hosts[other];
+        if ((host->pending >> COMMAND_WRITE & 1) != 0 ||
+            host->directory.last.index > host->directory.commit_index)
             return EXCEPTION_UNDETECTED_DIVERGENCE; /* the writes may cause a snapshot */
     }
     FOR_SERVERS(other, connected & situation->voters & ~cluster_set_of(id))
