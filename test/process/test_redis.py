@@ -298,6 +298,14 @@ def all_as_meant(commands, answers):
     return meant
 
 
+def is_undone_for_size(ours, theirs):
+    """Redis is given our size limit, but executes the rest of a transaction or script that exceeds it. We undo all
+    of it (test_limits_undo.py), so the two states differ from there on."""
+    too_large = "string exceeds maximum allowed size"
+    return (ours[0] == "-" and too_large.encode() in ours[1] and b"; nothing in this " in ours[1]
+            and too_large in repr(theirs))
+
+
 def first_difference(sides, hello, commands):
     """Plays the commands on both sides. The place of the first one that is answered differently, and
     both answers; or None."""
@@ -310,7 +318,7 @@ def first_difference(sides, hello, commands):
     ours, theirs = all_as_meant(commands, ours), all_as_meant(commands, theirs)
     for place, (one, other) in enumerate(zip(ours, theirs)):
         if one != other:
-            return place, one, other
+            return None if is_undone_for_size(one, other) else (place, one, other)
     return None
 
 
