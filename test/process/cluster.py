@@ -218,6 +218,14 @@ class Cluster(launcher.Cluster):
             config.write(server.config_line())
         return server
 
+    def claim_next_ports(self):
+        """raftcluster gives new servers the ports after the highest ones. Claims those for two servers."""
+        while not all(claim(max(ports) + step) for step in (1, 2)
+                      for ports in zip(*((server.peer_port, server.port) for server in self.servers))):
+            for server in self.servers:
+                self.move_server(server)
+        return self
+
     def move_server(self, server):
         """To other ports, which only this file knows."""
         before = "127.0.0.1:%d client=127.0.0.1:%d\n" % (server.peer_port, server.port)

@@ -222,7 +222,7 @@ class Clients(Tls):
 class Trial(Case):
     def test_one_word(self):
         """raftcluster start --tls: an authority, certificates, and all speak TLS."""
-        cluster = self.cluster(3, CALM)
+        cluster = self.cluster(3, CALM).claim_next_ports()
         data = os.path.join(self.directory, "data")
 
         def raftcluster(*words):
@@ -249,7 +249,7 @@ class Trial(Case):
 class Tools(Tls):
     def test_one_certificate_for_all(self):
         """Where clients have to show one: it is named once, in the environment."""
-        cluster = self.prepare(3, "client-tls require\ntls-auth-clients yes\npeer-tls require\n")
+        cluster = self.prepare(3, "client-tls require\ntls-auth-clients yes\npeer-tls require\n").claim_next_ports()
         self.authority.sign("operator", "DNS:operator")
         names = {"MAILRAFT_CERT": self.authority.path("operator.crt"),
                  "MAILRAFT_KEY": self.authority.path("operator.key")}

@@ -131,7 +131,7 @@ class Raftcluster(Case):
 
     def setUp(self):
         super().setUp()
-        self.servers = self.cluster(settings=CALM)
+        self.servers = self.cluster(settings=CALM).claim_next_ports()
         for name in ("raftd", "raftctl"):
             os.symlink(os.path.join(BUILD, name), os.path.join(self.directory, name))
         self.script = shutil.copy(RAFTCLUSTER, os.path.join(self.directory, "raftcluster"))
@@ -242,6 +242,11 @@ class Raftcluster(Case):
         for words in (["add"], ["replace", "4"]):
             self.assertIn("there is no leader", self.do(*words, code=69))
         self.assertEqual(self.made(), before)
+
+    def test_add_ends_if_the_new_server_does_not_start(self):
+        self.do("start", code=0)
+        with socket.create_server(("127.0.0.1", max(server.peer_port for server in self.servers.servers) + 1)):
+            self.assertIn("server 4 did not start", self.do("add"))
 
     def test_a_member_for_a_cluster_with_a_password(self):
         with open(self.servers.config, "a") as config:
