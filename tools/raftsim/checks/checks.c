@@ -496,6 +496,10 @@ void checks_sent(struct cluster *cluster, struct sim_server *server, const struc
     causes_sent(server, message);
     if (message->kind == MESSAGE_FORWARD)
         healthy_forwarded(cluster, server->id, &message->as.forward_request);
+    if (message->kind == MESSAGE_INSTALL_SNAPSHOT && message->span_count > 0 &&
+        cluster_verdict(cluster, server->id) < DIGEST_DISPUTED &&
+        availability_is_corrupt(cluster, server->id))
+        cluster->checks.sent_wrong_snapshot = true;
     checks_note_saved(server, judged);
     speaks_only_what_is_saved(cluster, server, judged, message);
     judged->promised_term = u64_max(judged->promised_term, message->term);

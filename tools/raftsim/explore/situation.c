@@ -100,6 +100,7 @@ void situation_update(struct situation *situation)
     situation->voters = cluster_voters(cluster);
     situation->leader = cluster_leader(cluster);
     situation->running = 0;
+    situation->sent_wrong_snapshot = cluster->checks.sent_wrong_snapshot;
     cluster_set spares = everybody(cluster) & ~situation->started;
     situation->spare = spares != 0 ? cluster_set_first(spares) : SERVER_NONE;
     FOR_SERVERS(id, situation->started)

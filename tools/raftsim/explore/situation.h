@@ -63,6 +63,7 @@ struct situation {
     struct state_change change; /* at a cut; otherwise its server is SERVER_NONE */
     bool restored;
     bool stale_copy_accepted; /* the known fault: see exceptions.h */
+    bool sent_wrong_snapshot; /* as in struct checks */
 };
 
 void situation_init(struct situation *situation, struct cluster *cluster);

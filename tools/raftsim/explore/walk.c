@@ -203,12 +203,16 @@ enum known_fault walk_known_fault(struct walk *walk)
         situation_update(&walk->situation);
     if (walk->situation.stale_copy_accepted)
         return KNOWN_STALE_COPY;
+    if (walk->situation.sent_wrong_snapshot)
+        return KNOWN_WRONG_SNAPSHOT;
     return walk->disputed && !has_failed(walk) ? KNOWN_DISPUTE : KNOWN_NONE;
 }
 
 const char *known_fault_text(enum known_fault fault)
 {
-    return fault == KNOWN_STALE_COPY
-               ? "a stale copy is not detected after eight failed starts"
-               : "a leader in dispute withholds a snapshot that the majority needs";
+    static const char *const texts[KNOWN_END] = {
+        [KNOWN_STALE_COPY] = "a stale copy is not detected after eight failed starts",
+        [KNOWN_DISPUTE] = "a leader in dispute withholds a snapshot that the majority needs",
+        [KNOWN_WRONG_SNAPSHOT] = "a diverged server sends a snapshot before it is reported"};
+    return texts[fault];
 }

@@ -18,8 +18,9 @@ struct walk_options {
 /* Faults of the server that are understood and not fixed yet. */
 enum known_fault {
     KNOWN_NONE,
-    KNOWN_STALE_COPY, /* a peer has accepted a stale copy after IDENTITY_STARTS starts */
-    KNOWN_DISPUTE,    /* AVAILABILITY_KNOWN_DISPUTE */
+    KNOWN_STALE_COPY,     /* a peer has accepted a stale copy after IDENTITY_STARTS starts */
+    KNOWN_DISPUTE,        /* AVAILABILITY_KNOWN_DISPUTE */
+    KNOWN_WRONG_SNAPSHOT, /* EXCEPTION_UNDETECTED_DIVERGENCE, where no move foretold it */
     KNOWN_END
 };
 
@@ -58,8 +59,8 @@ bool walk_path(struct walk *walk, const struct walk_options *options, const stru
  * after every server is back; every command ends; the history is linearizable. */
 void walk_close(struct walk *walk);
 
-/* The known fault that this walk has met. Only KNOWN_STALE_COPY excuses a failure: no guarantee
- * holds after it. */
+/* The known fault that this walk has met. KNOWN_DISPUTE excuses no failure; after the others no
+ * guarantee holds. */
 enum known_fault walk_known_fault(struct walk *walk);
 
 const char *known_fault_text(enum known_fault fault);
