@@ -26,7 +26,7 @@ int meter_luaH_next(lua_State *lua, struct vm_table *table, struct vm_value *key
 int meter_luaH_getn(struct vm_table *table);
 void *meter_table_vector(lua_State *lua, void *block, size_t old_size, size_t size);
 
-/* Strings and numbers. */
+/* Strings and numbers. The first is in intern.c. */
 struct vm_string *meter_luaS_newlstr(lua_State *lua, const char *data, size_t size);
 int meter_luaO_str2d(const char *text, double *number);
 int meter_strcoll(const char *one, const char *other);

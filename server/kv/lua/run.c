@@ -49,7 +49,7 @@ static int describe_error(lua_State *lua)
 /* Each level has its own libraries, and so its own heap layout. */
 static void create_state(u32 level)
 {
-    struct script_budget unlimited = {.steps = UINT64_MAX, .heap_bytes = SCRIPT_HEAP_MAX};
+    struct script_budget unlimited = {.steps = UINT64_MAX, .heap_bytes = SANDBOX_LIBRARY_BYTES};
     sandbox.budget = &unlimited;
     sandbox.level = level;
     sandbox.used = 0;
@@ -196,8 +196,7 @@ static __attribute__((noinline)) void run_within_limits(struct buffer *reply)
 
 bool script_run(const struct script_call *call, struct buffer *reply)
 {
-    if (sandbox.memory == NULL)
-        sandbox_map();
+    sandbox_map(sandbox_heap_limit(call->budget, call->level));
     locale_t locale = uselocale(sandbox.memory->locale); /* an embedding program may have its own */
     sandbox.inserting = NULL;
     sandbox.sealed = false;

@@ -25,6 +25,7 @@ static void unmap(void *mapping)
 {
     struct sandbox_memory *memory = mapping;
     freelocale(memory->locale);
+    (void)munmap(memory->heap, memory->reserved);
     (void)munmap(memory, sizeof(*memory));
 }
 
@@ -47,41 +48,64 @@ static void make_writable(void *start, size_t size)
         exit_without_memory();
 }
 
+static size_t whole_chunks(size_t size)
+{
+    return (size + HEAP_KEPT - 1) / HEAP_KEPT * HEAP_KEPT;
+}
+
 /* Only writable pages count against RLIMIT_DATA, so the heap gets them as it grows. */
 static void extend_heap(size_t size)
 {
-    sandbox.writable = (size + HEAP_KEPT - 1) / HEAP_KEPT * HEAP_KEPT;
+    sandbox.writable = whole_chunks(size);
     make_writable(sandbox.memory->heap, sandbox.writable);
 }
 
 /* Probes aligned addresses. Reserving 4 GiB to align within them would fail under RLIMIT_AS. */
-static struct sandbox_memory *map_aligned(void)
+static u8 *map_aligned(size_t size)
 {
     u8 *hint = NULL;
     do {
-        u8 *mapping = mmap(hint, sizeof(struct sandbox_memory), PROT_NONE,
-                           MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+        u8 *mapping =
+            mmap(hint, size, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
         if (mapping == MAP_FAILED)
             break;
         uintptr_t excess = (uintptr_t)mapping % HEAP_ALIGNMENT;
         if (excess == 0)
-            return (void *)mapping;
-        (void)munmap(mapping, sizeof(struct sandbox_memory));
+            return mapping;
+        (void)munmap(mapping, size);
         hint = hint == NULL ? mapping - excess : hint - HEAP_ALIGNMENT;
     } while ((uintptr_t)hint > HEAP_ALIGNMENT);
     exit_without_memory();
 }
 
-void sandbox_map(void)
+static void map_images(void)
 {
     static pthread_once_t once = PTHREAD_ONCE_INIT;
     (void)pthread_once(&once, create_key);
-    sandbox.memory = map_aligned();
-    make_writable(sandbox.memory->libraries, sizeof(*sandbox.memory) - SCRIPT_HEAP_MAX);
-    extend_heap(HEAP_KEPT);
+    void *mapping = mmap(NULL, sizeof(*sandbox.memory), PROT_READ | PROT_WRITE,
+                         MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    if (mapping == MAP_FAILED)
+        exit_without_memory();
+    sandbox.memory = mapping;
     sandbox.memory->locale = newlocale(LC_ALL_MASK, "C", NULL);
     ASSERT(sandbox.memory->locale != NULL);
     (void)pthread_setspecific(memory_key, sandbox.memory);
+}
+
+void sandbox_map(size_t heap_bytes)
+{
+    if (sandbox.memory == NULL)
+        map_images();
+    struct sandbox_memory *memory = sandbox.memory;
+    size_t size = whole_chunks(u64_max(heap_bytes, HEAP_KEPT));
+    if (size <= memory->reserved)
+        return;
+    if (memory->heap != NULL)
+        (void)munmap(memory->heap, memory->reserved);
+    memory->heap = map_aligned(size);
+    memory->reserved = size;
+    extend_heap(HEAP_KEPT);
+    sandbox.lua = NULL;
 }
 
 void sandbox_trim(void)
@@ -119,7 +143,7 @@ void *sandbox_resize(void *block, size_t old_size, size_t size)
     u8 *heap = sandbox.memory->heap;
     bool is_last = block != NULL && (u8 *)block + aligned(old_size) == heap + sandbox.used;
     size_t offset = is_last ? sandbox.used - aligned(old_size) : sandbox.used;
-    u64 limit = u64_min(sandbox.budget->heap_bytes, SCRIPT_HEAP_MAX);
+    u64 limit = sandbox_heap_limit(sandbox.budget, sandbox.level);
     if (size > limit || offset + aligned(size) > limit)
         sandbox_abort(SCRIPT_MEMORY);
     sandbox_charge(2 + (offset + aligned(size) - sandbox.used) / 16);

@@ -34,7 +34,8 @@ struct sandbox_image {
 };
 
 struct sandbox_memory {
-    u8 heap[SCRIPT_HEAP_MAX];
+    u8 *heap;
+    size_t reserved;                     /* bytes of address space at `heap` */
     u8 libraries[SANDBOX_LIBRARY_BYTES]; /* the heap before any script */
     struct sandbox_image images[SANDBOX_SCRIPT_IMAGES];
     locale_t locale; /* "C" */
@@ -63,10 +64,17 @@ struct sandbox {
 
 extern _Thread_local struct sandbox sandbox;
 
-/* Maps this thread's memory. Exits like memory_alloc if there is none. */
-void sandbox_map(void);
+/* Maps this thread's memory, with address space for a heap of this limit. If that moves the heap,
+ * sandbox.lua becomes NULL. Exits like memory_alloc if there is no memory. */
+void sandbox_map(size_t heap_bytes);
 /* Returns the pages of a large heap to the system. */
 void sandbox_trim(void);
+
+static inline size_t sandbox_heap_limit(const struct script_budget *budget, u32 level)
+{
+    return u64_min(budget->heap_bytes,
+                   level < FEATURE_REFUSALS ? SCRIPT_HEAP_MAX_LEVEL_8 : SCRIPT_HEAP_MAX);
+}
 
 _Noreturn void sandbox_abort(enum script_limit limit);
 

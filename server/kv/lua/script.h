@@ -9,7 +9,13 @@
 
 #include "server/kv/kv.h"
 
-enum { SCRIPT_SHA_SIZE = 40, SCRIPT_HEAP_MAX = 128 * 1024 * 1024 };
+enum { SCRIPT_SHA_SIZE = 40 };
+
+/* A larger script_budget.heap_bytes has no effect. */
+enum {
+    SCRIPT_HEAP_MAX = 1024 * 1024 * 1024,
+    SCRIPT_HEAP_MAX_LEVEL_8 = 128 * 1024 * 1024 /* below FEATURE_REFUSALS */
+};
 
 /* No script needs more C stack, in any build; see unwind.c. */
 enum { SCRIPT_STACK_BYTES = 2 * 1024 * 1024 };

@@ -407,6 +407,56 @@ START_TEST(libraries__results_and_costs_are_pinned_at_level_8)
 }
 END_TEST
 
+static u64 steps_of(const char *source)
+{
+    struct machine *store = kv_create();
+    ck_assert_str_eq(eval(store, source), ":2000");
+    u64 steps = origin.script.steps - kv_of(store)->scripting.budget.steps;
+    store->ops->destroy(store);
+    return steps;
+}
+
+/* The stock hash reads the last byte of a string, and skips most of those at its start. */
+START_TEST(eval__similar_strings_cost_no_more_than_others)
+{
+    static const u32 sizes[] = {20, 26, 27, 28, 60, 1000, 4000};
+    level = FEATURE_REFUSALS;
+    use_default_limits();
+    for (size_t i = 0; i < ARRAY_LENGTH(sizes); i++) {
+        u64 steps[2];
+        for (u32 similar = 0; similar < 2; similar++) {
+            char source[512];
+            (void)snprintf(source, sizeof(source),
+                           "local same, seen, n = ('x'):rep(%u), {}, 0 for i = 1, 4000 do "
+                           "local id = 10000 + i %% 2000 local job = %s "
+                           "if not seen[job] then seen[job] = true n = n + 1 end end return n",
+                           sizes[i], similar ? "id .. same" : "same .. id");
+            steps[similar] = steps_of(source);
+        }
+        ck_assert_uint_lt(steps[1], steps[0] + steps[0] / 50);
+        ck_assert_uint_lt(steps[1], 4000 * (200 + sizes[i] / 8));
+    }
+}
+END_TEST
+
+/* The second limit moves the heap, which must not change what the first script costs. */
+START_TEST(eval__level_9_allows_a_larger_heap)
+{
+    static const char small[] = "return #tostring({}) - 17 + 2000";
+    static const char large[] = "return #('x'):rep(7e7)";
+    struct machine *store = kv_create();
+    origin.script.steps = 50000000;
+    level = FEATURE_REFUSALS;
+    u64 steps = steps_of(small);
+    origin.script.memory_bytes = 200 * MIB;
+    ck_assert_uint_eq(steps_of(small), steps);
+    ck_assert_str_eq(eval(store, large), ":70000000");
+    level = FEATURE_LIBRARIES;
+    ck_assert_ptr_nonnull(strstr(eval(store, large), "script-max-memory"));
+    store->ops->destroy(store);
+}
+END_TEST
+
 /* One thread's sandbox serves both levels, and has compiled each script at the other one. */
 START_TEST(eval__follows_the_level_of_its_entry)
 {
