@@ -269,10 +269,12 @@ enum replicate_verdict install_replicate(struct raft *raft, struct leadership *l
 {
     take_newest(raft, progress);
     if (progress->snapshot_ready && progress->reading == 0 && !progress->probe_sent &&
-        progress->snapshot_offset < progress->snapshot.size && window_is_open(raft, progress) &&
-        !waits_for_another(raft, progress)) {
-        progress->reading = raft_order(raft);
-        return REPLICATE_READ_SNAPSHOT;
+        progress->snapshot_offset < progress->snapshot.size && window_is_open(raft, progress)) {
+        progress_begin_wait(progress, now_ns);
+        if (!waits_for_another(raft, progress)) {
+            progress->reading = raft_order(raft);
+            return REPLICATE_READ_SNAPSHOT;
+        }
     }
     /* The first message asks how much of the file is there already, as does one that is due:
      * perhaps the pieces before it, or their replies, were lost. */
@@ -306,6 +308,7 @@ bool install_read_done(struct raft *raft, struct leadership *leadership, struct 
         return false; /* since the read was ordered */
     begin_install(raft, leadership, progress, now_ns, message);
     note_piece(progress, message->call, piece->size);
+    progress->waits_ns = 0;
     message->spans[message->span_count++] = span_of(piece->block, piece->data, piece->size);
     return true;
 }
@@ -327,8 +330,10 @@ static void go_on(struct raft *raft, struct progress *progress, u64 call, u64 of
     progress->snapshot_ready = true;
     progress->probe_sent = false;
     turn(raft, progress);
-    if (refused_whole)
+    if (refused_whole) {
+        progress->rejections++;
         spoil(raft, progress);
+    }
 }
 
 void install_reply(struct raft *raft, struct progress *progress, const struct message *reply,
@@ -363,6 +368,7 @@ void install_reply(struct raft *raft, struct progress *progress, const struct me
     case INSTALL_NO_SPACE: /* it is asked again with the next heartbeat */
         progress->snapshot_offset = u64_min(answer->next_offset, progress->snapshot.size);
         progress->snapshot_held = progress->snapshot_offset;
+        progress->waits_ns = 0;
         progress->snapshot_ready = false;
         progress->probe_sent = true;
         turn(raft, progress);

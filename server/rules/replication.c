@@ -116,6 +116,12 @@ bool progress_has_replied(const struct leadership *leadership, const struct prog
     return progress->match_index != 0 || progress->contact_ns > leadership->began_ns;
 }
 
+void progress_begin_wait(struct progress *progress, u64 now_ns)
+{
+    if (progress->waits_ns == 0)
+        progress->waits_ns = now_ns;
+}
+
 bool progress_is_silent(const struct raft *raft, const struct progress *progress, u64 now_ns)
 {
     return now_ns >= progress->contact_ns + raft->election_timeout_ns_min;
@@ -274,6 +280,7 @@ enum replicate_verdict replicate(struct raft *raft, struct leadership *leadershi
                          (!progress->no_space || due) && window_is_open(raft, progress);
     if (wants_entries && !log_in_memory(&raft->log, progress->next_index)) {
         progress->reading = raft_order(raft);
+        progress_begin_wait(progress, now_ns);
         return REPLICATE_READ;
     }
     if (!wants_entries && !due)
@@ -341,6 +348,7 @@ bool replicate_read_done(struct raft *raft, struct leadership *leadership,
     message->as.append_request.count = count;
     message->spans[message->span_count++] = span_of(records->block, records->data, size);
     note_flight(progress, first + count - 1, size);
+    progress->waits_ns = 0;
     return true;
 }
 

@@ -101,6 +101,8 @@ struct progress {
     struct catch_up catch_up;
     struct digest_progress digests;
     u64 repair_index; /* a repair needs a snapshot through at least here; 0: no repair */
+    u64 waits_ns;     /* since when it has waited for this server's disk (supply.h); 0: no wait */
+    u32 rejections;   /* of complete snapshots, since it last followed the log */
     /* SNAPSHOT: */
     struct snapshot_name snapshot; /* what it is being sent */
     u64 snapshot_offset;           /* of the next piece */
@@ -173,6 +175,9 @@ struct progress *leadership_peer(struct leadership *leadership, server_id id);
 
 /* Whether the peer has replied to a request of this leadership, or was added during it. */
 bool progress_has_replied(const struct leadership *leadership, const struct progress *progress);
+
+/* The peer needs data from this server's disk. The wait ends when some is sent (supply.h). */
+void progress_begin_wait(struct progress *progress, u64 now_ns);
 
 /* Whether the peer has not answered for an election timeout. */
 bool progress_is_silent(const struct raft *raft, const struct progress *progress, u64 now_ns);

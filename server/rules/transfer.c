@@ -2,6 +2,7 @@
 #include "server/rules/transfer.h"
 
 #include "server/rules/slow_disk.h"
+#include "server/rules/supply.h"
 #include "server/rules/trust.h"
 
 enum {
@@ -19,6 +20,9 @@ enum {
 
 const char transfer_words_slow_disk[] =
     "transferring leadership to it: the local disk is stalled, or much slower than a majority's";
+
+static const char words_no_supply[] =
+    "transferring leadership to it: the local disk does not deliver what a follower needs";
 
 const char *transfer_words_no_room(const struct raft *raft)
 {
@@ -252,6 +256,26 @@ bool transfer_from_slow_disk(const struct raft *raft, const struct leadership *l
     return transfer_begin(raft, leadership, transfer, who, now_ns, &who) == TRANSFER_BEGUN;
 }
 
+/* The successor is the next suitable member in turn: it may have the same fault, and two such
+ * servers must not pass leadership back and forth. */
+static bool transfer_without_supply(const struct raft *raft, const struct leadership *leadership,
+                                    struct transfer *transfer, u64 now_ns)
+{
+    if (transfer_goes_on(transfer) || !supply_has_failed(raft, leadership) ||
+        (now_ns < transfer->rests_ns && !supply_blocks_commit(raft, leadership)))
+        return false;
+    u32 after = (u32)(configuration_position(&raft->configuration, raft->self) + 1);
+    for (u32 i = 0; i < leadership->count; i++) {
+        server_id who = leadership->peers[(after + i) % leadership->count].id;
+        if (who != raft->self &&
+            transfer_begin(raft, leadership, transfer, who, now_ns, &who) == TRANSFER_BEGUN) {
+            transfer->rests_ns = now_ns + REST_TIMEOUTS * raft->election_timeout_ns_min;
+            return true;
+        }
+    }
+    return false;
+}
+
 bool transfer_must_part(const struct raft *raft, const struct transfer *transfer)
 {
     const struct configuration *newest = &raft->configuration;
@@ -277,12 +301,14 @@ bool transfer_without_vote(const struct raft *raft, const struct leadership *lea
 
 /* Whether the target has all there is. So must a quorum, and this server's machine: that is not
  * needed for the election, but whose write is committed and applied by this leader is answered, and
- * is not told that its outcome is unknown. */
-static bool is_ready(const struct raft *raft, const struct progress *progress)
+ * is not told that its outcome is unknown. A leader that starves a follower may never commit. */
+static bool is_ready(const struct raft *raft, const struct leadership *leadership,
+                     const struct progress *progress)
 {
     u64 last_index = raft->log.last_index;
     return progress != NULL && progress->match_index == last_index &&
-           raft->commit_index == last_index && raft->last_applied == last_index;
+           ((raft->commit_index == last_index && raft->last_applied == last_index) ||
+            supply_has_failed(raft, leadership));
 }
 
 enum transfer_verdict transfer_go_on(struct raft *raft, struct leadership *leadership,
@@ -311,7 +337,7 @@ enum transfer_verdict transfer_go_on(struct raft *raft, struct leadership *leade
     (void)commit_advance(raft, leadership);
     /* It is told again with the heartbeats: the message may be lost, and twice does no harm. */
     bool due = transfer->told_ns == 0 || now_ns >= transfer->told_ns + raft->heartbeat_ns;
-    if (!is_ready(raft, progress) || !due)
+    if (!is_ready(raft, leadership, progress) || !due)
         return TRANSFER_WAIT;
     transfer->told_ns = now_ns;
     leadership->hands_over = true;
@@ -324,7 +350,10 @@ struct transfer_news transfer_advance(struct raft *raft, struct leadership *lead
                                       struct message *order)
 {
     struct transfer_news news = {0};
-    if (transfer_without_room(raft, leadership, transfer, refused, now_ns))
+    supply_settle(raft, leadership);
+    if (transfer_without_supply(raft, leadership, transfer, now_ns))
+        news.why_begun = words_no_supply;
+    else if (transfer_without_room(raft, leadership, transfer, refused, now_ns))
         news.why_begun = transfer_words_no_room(raft);
     else if (transfer_from_slow_disk(raft, leadership, transfer, now_ns))
         news.why_begun = transfer_words_slow_disk;
@@ -343,7 +372,7 @@ u64 transfer_next_ns(const struct raft *raft, const struct leadership *leadershi
     if (!transfer_goes_on(transfer))
         return UINT64_MAX;
     /* A target that was told may be behind again: its disk may have lost what it had. */
-    if (!is_ready(raft, find_peer(leadership, transfer->target)))
+    if (!is_ready(raft, leadership, find_peer(leadership, transfer->target)))
         return transfer->deadline_ns;
     u64 due_ns = transfer->told_ns != 0 ? transfer->told_ns + raft->heartbeat_ns : 0;
     return u64_min(transfer->deadline_ns, due_ns);

@@ -154,8 +154,8 @@ static inline bool transfer_has_news(const struct transfer_news *news)
     return news->why_begun != NULL || news->verdict != TRANSFER_WAIT;
 }
 
-/* Begins a transfer if the leader's disk or its membership calls for one, then calls
- * transfer_go_on. `refused`: a command has found no log space since the last call. */
+/* Begins a transfer if the leader's disk (see also supply.h) or its membership calls for one, then
+ * calls transfer_go_on. `refused`: a command has found no log space since the last call. */
 struct transfer_news transfer_advance(struct raft *raft, struct leadership *leadership,
                                       struct transfer *transfer, bool refused, u64 now_ns,
                                       struct message *order);
