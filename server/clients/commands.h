@@ -72,6 +72,8 @@ static inline bool command_has(const struct local_command *command, enum local_f
 
 /* The port's own command of that name in any case, or NULL. */
 const struct local_command *command_table_find(const struct kv_argument *name);
+/* The port's commands in order; NULL after the last. */
+const struct local_command *command_table_at(size_t position);
 /* Whether an admin port has this command. None of them reaches the state machine. */
 bool command_is_administrative(const struct local_command *command);
 #define ADMIN_ONLY_ERROR \
@@ -88,7 +90,6 @@ bool command_arity_fits(int arity, u32 count);
  * told. */
 void command_put_doc(struct reply *reply, const char *name, const char *summary, const char *group,
                      const char *arguments);
-void command_put_machine_doc(struct reply *reply, const struct kv_command_info *info);
 
 /* ---- small helpers for all commands ---- */
 
@@ -170,7 +171,7 @@ void command_run_acl(struct call *call);
 bool command_is_allowed(struct clients *clients, const struct connection *connection,
                         const struct kv_command_info *info, const struct local_command *local,
                         const struct kv_argument *arguments, u32 count, struct reply *reply);
-/* command_table.c: the names of all commands that need this right. */
+/* command_info.c: the names of all commands that need this right. */
 void command_put_category(struct reply *reply, u8 right);
 /* Whether the client is that user from now on; if not, the reply says so. */
 bool call_authenticate(struct call *call, const struct kv_argument *user,

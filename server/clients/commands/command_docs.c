@@ -59,8 +59,3 @@ void command_put_doc(struct reply *reply, const char *name, const char *summary,
     reply_string(reply, "arguments");
     put_arguments(reply, arguments);
 }
-
-void command_put_machine_doc(struct reply *reply, const struct kv_command_info *info)
-{
-    command_put_doc(reply, info->name, info->summary, info->group, info->syntax);
-}

@@ -131,13 +131,10 @@ START_TEST(local__command)
 {
     struct rig *rig = rig_create_usual();
     int fd = dial(rig);
-    ask(fd, "COMMAND INFO get nothing\r\n",
-        "*2\r\n*10\r\n$3\r\nget\r\n:2\r\n*1\r\n+readonly\r\n:1\r\n:1\r\n:1\r\n*0\r\n*0\r\n*0\r\n*0"
-        "\r\n$-1\r\n");
-    ask(fd, "COMMAND INFO mset ping\r\n",
-        "*2\r\n*10\r\n$4\r\nmset\r\n:-3\r\n*1\r\n+write\r\n:1\r\n:-1\r\n:2\r\n*0\r\n*0\r\n*0\r\n*0"
-        "\r\n*10\r\n$4\r\nping\r\n:-1\r\n*1\r\n+fast\r\n:0\r\n:0\r\n:0\r\n*0\r\n*0\r\n*0\r\n*"
-        "0\r\n");
+    ask(fd, "COMMAND INFO multi nothing\r\n",
+        "*2\r\n*10\r\n$5\r\nmulti\r\n:1\r\n*5\r\n+noscript\r\n+loading\r\n+stale\r\n+fast\r\n"
+        "+allow_busy\r\n:0\r\n:0\r\n:0\r\n*2\r\n+@fast\r\n+@transaction\r\n*0\r\n*0\r\n*0\r\n"
+        "$-1\r\n");
     ask(fd, "COMMAND GETKEYS MSET a 1 b 2\r\n", "*2\r\n$1\r\na\r\n$1\r\nb\r\n");
     ask(fd, "COMMAND GETKEYS SET a 1\r\n", "*1\r\n$1\r\na\r\n");
     ask(fd, "COMMAND GETKEYS DEL a b\r\n", "*2\r\n$1\r\na\r\n$1\r\nb\r\n");
@@ -149,13 +146,13 @@ START_TEST(local__command)
         "*1\r\n*4\r\n$4\r\nname\r\n$7\r\nmessage\r\n$4\r\ntype\r\n$6\r\nstring\r\n");
     ask(fd, "COMMAND GETKEYS RENAME a b\r\n", "*2\r\n$1\r\na\r\n$1\r\nb\r\n");
     ask(fd, "COMMAND GETKEYS COPY a b REPLACE\r\n", "*2\r\n$1\r\na\r\n$1\r\nb\r\n");
-    /* As many as there are names. */
+    /* As many as there are entries. */
     char count[8] = "";
     say(fd, "COMMAND COUNT\r\n");
     for (int i = 0; i < 7 && strchr(count, '\n') == NULL; i++)
         hear_bytes(fd, count + i, 1);
     count[0] = '*';
-    ask(fd, "COMMAND LIST\r\n", count);
+    ask(fd, "COMMAND\r\n", count);
     close(fd);
     rig_destroy(rig);
 }

@@ -1,0 +1,97 @@
+/* kv_traits.h - Redis' flags, ACL categories, key positions and tips for every command.
+ *
+ * One table covers the store's commands, the client port's and their subcommands, by name. It is
+ * in this module so that scripts can use it too. test_command_table.py compares it with
+ * redis-server. The store finds the keys of a call with kv_command_is_key, not with this table.
+ *
+ * Thread: any. */
+#ifndef MAILRAFT_KV_TRAITS_H
+#define MAILRAFT_KV_TRAITS_H
+
+#include "server/kv/kv.h"
+
+/* Each list is X(NAME, Redis' name), in Redis' order. */
+
+/* clang-format off */
+#define KV_CATEGORIES(X) \
+    X(KEYSPACE, "keyspace") X(READ, "read") X(WRITE, "write") X(SET, "set") \
+    X(SORTEDSET, "sortedset") X(LIST, "list") X(HASH, "hash") X(STRING, "string") \
+    X(BITMAP, "bitmap") X(HYPERLOGLOG, "hyperloglog") X(GEO, "geo") X(STREAM, "stream") \
+    X(PUBSUB, "pubsub") X(ADMIN, "admin") X(FAST, "fast") X(SLOW, "slow") X(BLOCKING, "blocking") \
+    X(DANGEROUS, "dangerous") X(CONNECTION, "connection") X(TRANSACTION, "transaction") \
+    X(SCRIPTING, "scripting")
+
+#define KV_TRAITS(X) \
+    X(WRITE, "write") X(READONLY, "readonly") X(DENYOOM, "denyoom") X(ADMIN, "admin") \
+    X(PUBSUB, "pubsub") X(NOSCRIPT, "noscript") X(BLOCKING, "blocking") X(LOADING, "loading") \
+    X(STALE, "stale") X(SKIP_MONITOR, "skip_monitor") X(SKIP_SLOWLOG, "skip_slowlog") \
+    X(FAST, "fast") X(NO_AUTH, "no_auth") X(NO_MANDATORY_KEYS, "no_mandatory_keys") \
+    X(MOVABLEKEYS, "movablekeys") X(ALLOW_BUSY, "allow_busy")
+
+#define KV_KEY_USES(X) \
+    X(RO, "RO") X(RW, "RW") X(OW, "OW") X(RM, "RM") X(ACCESS, "access") X(UPDATE, "update") \
+    X(INSERT, "insert") X(DELETE, "delete") X(NOT_KEY, "not_key") X(VARIABLE, "variable_flags")
+
+#define KV_TIPS(X) \
+    X(VARIES, "nondeterministic_output") X(UNORDERED, "nondeterministic_output_order") \
+    X(ALL_NODES, "request_policy:all_nodes") X(ALL_SHARDS, "request_policy:all_shards") \
+    X(MULTI_SHARD, "request_policy:multi_shard") X(OWN_REQUEST, "request_policy:special") \
+    X(ALL_OK, "response_policy:all_succeeded") X(ONE_OK, "response_policy:one_succeeded") \
+    X(SUM, "response_policy:agg_sum") X(MIN, "response_policy:agg_min") \
+    X(AND, "response_policy:agg_logical_and") X(OWN_RESPONSE, "response_policy:special")
+
+/* The values of these four are bit numbers. */
+#define X(NAME, name) KV_CATEGORY_##NAME,
+enum kv_category { KV_CATEGORIES(X) KV_CATEGORY_COUNT };
+#undef X
+#define X(NAME, name) KV_TRAIT_##NAME,
+enum kv_trait { KV_TRAITS(X) };
+#undef X
+#define X(NAME, name) KV_USE_##NAME,
+enum kv_key_use { KV_KEY_USES(X) };
+#undef X
+#define X(NAME, name) KV_TIP_##NAME,
+enum kv_tip { KV_TIPS(X) };
+#undef X
+/* clang-format on */
+
+enum kv_key_search {
+    KV_SEARCH_NONE,
+    KV_SEARCH_RANGE,   /* every `step`th word from `first` to `last` */
+    KV_SEARCH_COUNTED, /* the word at `first` is the number of keys that follow it */
+    KV_SEARCH_STREAMS  /* the first half of the words after STREAMS, which is at `first` or later */
+};
+
+/* A group of keys. Positions count from the command's name, which is 0. */
+struct kv_key_spec {
+    enum kv_key_search search;
+    int first;
+    int last; /* inclusive; negative: counted from the end, where -1 is the last word */
+    int step;
+    u32 uses; /* enum kv_key_use */
+};
+
+enum { KV_KEY_SPECS_MAX = 2 };
+
+struct kv_traits {
+    const char *name; /* lower case; "client|id" for a subcommand */
+    u32 categories;   /* those that the flags do not imply; see kv_traits_categories */
+    u32 flags;        /* see kv_traits_flags */
+    struct kv_key_spec keys[KV_KEY_SPECS_MAX];
+    u32 tips;  /* enum kv_tip */
+    int arity; /* of a subcommand, with both words; 0 for a command */
+};
+
+/* The row with this name in any case, or NULL. Takes time linear in the size of the table. */
+const struct kv_traits *kv_traits_find(const struct kv_argument *name);
+/* The number of subcommands. They are the rows that follow the command's own. */
+u32 kv_traits_subcommands(const struct kv_traits *traits);
+
+/* All flags (enum kv_trait) and all ACL categories (enum kv_category). */
+u32 kv_traits_flags(const struct kv_traits *traits);
+u32 kv_traits_categories(const struct kv_traits *traits);
+
+/* The category with this name in any case, or KV_CATEGORY_COUNT. */
+enum kv_category kv_category_find(const struct kv_argument *name);
+
+#endif

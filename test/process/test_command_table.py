@@ -1,0 +1,96 @@
+"""COMMAND, for every command that the server has: against redis-server, and against what the server does."""
+import re
+from types import SimpleNamespace
+
+from beside_redis import BesideRedis
+from wire import Wire
+
+# These flags describe mailraft's own behaviour.
+OWN_FLAGS = {"+denyoom", "+noscript"}
+
+
+def pairs(flat):
+    return dict(zip(flat[::2], flat[1::2]))
+
+
+def table(wire):
+    """Commands and subcommands by name."""
+    return {entry[0]: entry for command in wire("COMMAND") for entry in (command, *command[9])}
+
+
+def comparable(entry):
+    specs = [{name: value for name, value in pairs(spec).items() if name != "notes"} for spec in entry[8]]
+    return {"arity": entry[1], "flags": set(entry[2]) - OWN_FLAGS, "positions": entry[3:6],
+            "categories": entry[6], "tips": set(entry[7]), "key specs": specs}
+
+
+def example(entry):
+    """A call with the right number of words, and its keys according to the key specs."""
+    name = entry[0].split("|")
+    words = name + [f"w{i}" for i in range(len(name), abs(entry[1]) + (2 if entry[1] < 0 else 0))]
+    keys = []
+    for spec in map(pairs, entry[8]):
+        begin, find = (pairs(pairs(spec[part])["spec"]) for part in ("begin_search", "find_keys"))
+        if "keyword" in begin:
+            words[begin["startfrom"]:] = [begin["keyword"], "a", "b", "0", "0"]
+            keys += ["a", "b"]
+        elif "keynumidx" in find:
+            words[begin["index"]] = "2"
+            keys += words[begin["index"] + 1:][:2]
+        elif "+not_key" not in spec["flags"]:
+            last = find["lastkey"] + (len(words) if find["lastkey"] < 0 else begin["index"])
+            keys += words[begin["index"]:last + 1:find["keystep"]]
+    return words, keys
+
+
+class CommandTable(BesideRedis):
+    settings = ""
+
+    def setUp(self):
+        super().setUp()
+        self.ours = Wire(self, self.one)
+        self.table = table(self.ours)
+
+    def test_it_equals_redis(self):
+        reference = Wire(self, SimpleNamespace(port=self.redis_port))
+        theirs = table(reference)
+        shared = self.table.keys() & theirs.keys()
+        self.assertGreater(len(shared), 200)
+        self.assertEqual({name: (comparable(self.table[name]), comparable(theirs[name])) for name in shared
+                          if comparable(self.table[name]) != comparable(theirs[name])}, {})
+        categories = reference("ACL CAT")
+        self.assertIn("dangerous", categories)
+        for category in categories:
+            listed = [set(wire("COMMAND LIST FILTERBY ACLCAT " + category)) & shared for wire in (self.ours, reference)]
+            self.assertEqual(*listed, category)
+
+    def test_every_command_and_subcommand_has_a_row(self):
+        self.assertEqual(set(self.ours("COMMAND LIST")), set(self.table), "add a row to kv_traits.c")
+        for name, entry in self.table.items():
+            self.assertEqual(self.ours("COMMAND", "INFO", name.upper()), [entry])
+            if entry[9]:
+                lines = self.ours(name, "HELP")[1:]
+                helped = {f"{name}|{word.lower()}" for line in lines for word in re.findall(r"^\+([A-Z-]+)", line)}
+                # SCRIPT KILL never finds a script to kill, so HELP omits it.
+                self.assertEqual({sub[0] for sub in entry[9]} - {"script|kill"}, helped)
+
+    def test_key_specs_name_the_keys_that_the_server_checks(self):
+        for name, entry in self.table.items():
+            words, keys = example(entry)
+            if not entry[9] and len(words) > 1 and not name.endswith("|help"):
+                self.assertEqual(self.ours("COMMAND", "GETKEYS", *words),
+                                 keys or "-ERR The command has no key arguments", words)
+
+    def test_noscript_marks_what_scripts_cannot_call(self):
+        script = "local reply = redis.pcall(unpack(ARGV)) return type(reply) == 'table' and reply.err or ''"
+        for name, entry in self.table.items():
+            if not entry[9]:
+                reply = self.ours("EVAL", script, 0, *example(entry)[0][:abs(entry[1])])
+                refused = "not allowed from script" in reply or "Unknown Redis command" in reply
+                self.assertEqual(refused, "+noscript" in entry[2], (name, reply))
+
+    def test_denyoom_marks_what_the_quota_refuses(self):
+        self.assertEqual(self.ours.pipeline("SET large " + "x" * 100000, "CONFIG SET maxmemory 1"), ["+OK", "+OK"])
+        for command in "SET a b", "SMOVE a b c", "RENAME large larger", "LPOP a", "DEL a":
+            flags = self.table[command.split()[0].lower()][2]
+            self.assertEqual(str(self.ours(command)).startswith("-OOM"), "+denyoom" in flags, command)
