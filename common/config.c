@@ -57,6 +57,10 @@ static bool parse_bool(const char *text, bool *yes)
 /* Says whether `text` is a value that the key may have. */
 static bool parse_value(const struct config_key *key, const char *text, union value *value)
 {
+    if ((key->flags & CONFIG_AUTO) != 0 && strcasecmp(text, "auto") == 0) {
+        value->number = 0;
+        return true;
+    }
     switch (key->type) {
     case CONFIG_U64:
         return quantity_parse_u64(text, &value->number) && is_within(key, value->number);
@@ -521,6 +525,10 @@ void config_format(const struct config_key *key, const void *values, struct buff
     bool yes;
     u32 word;
     char *string;
+    if ((key->flags & CONFIG_AUTO) != 0 && number_in(key, field) == 0) {
+        buffer_append_string(text, "auto");
+        return;
+    }
     switch (key->type) {
     case CONFIG_U64:
         buffer_append_format(text, "%llu", (unsigned long long)number_in(key, field));
@@ -591,6 +599,8 @@ static void describe_words(const struct config_key *key, struct buffer *text)
 
 void config_describe(const struct config_key *key, struct buffer *text)
 {
+    if ((key->flags & CONFIG_AUTO) != 0)
+        buffer_append_string(text, "auto or ");
     switch (key->type) {
     case CONFIG_U64:
         buffer_append_string(text, "a whole number");

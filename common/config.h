@@ -44,7 +44,8 @@ enum {
     CONFIG_RUNTIME = 1 << 0,  /* may be set while the server runs */
     CONFIG_REPEATED = 1 << 1, /* may stand in several lines; for CONFIG_LINE */
     CONFIG_REQUIRED = 1 << 2, /* the file must have it */
-    CONFIG_SECRET = 1 << 3    /* the value is shown nowhere, in no error either */
+    CONFIG_SECRET = 1 << 3,   /* the value is shown nowhere, in no error either */
+    CONFIG_AUTO = 1 << 4      /* a number or size may be "auto", which is stored as 0 */
 };
 
 /* One line of a file, while it is parsed. */

@@ -40,6 +40,9 @@ void clients_tell_keyspace(struct clients *clients, u32 classes);
 /* All connections together may hold so many bytes from now on. Thread: any. */
 void clients_bound_memory(struct clients *clients, u64 bytes_max);
 
+/* Sets the budgets of later commands. Thread: any. */
+void clients_set_budgets(struct clients *clients, const struct budget_settings *settings);
+
 /* From now on SLOWLOG has these bounds. Thread: any. */
 void clients_bound_slow_log(struct clients *clients, const struct slow_log_bounds *bounds);
 /* From now on who connects is served so. Whoever is connected stays so. Thread: any. */

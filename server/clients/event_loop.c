@@ -134,6 +134,7 @@ static size_t parse(struct clients *clients, struct connection *connection, cons
     struct resp_parser *parser = borrow_parser(clients, connection);
     size_t done = 0;
     take_limits(clients);
+    budgets_refresh(clients);
     users_take(clients);
     while (done < size) {
         if (connection->blocked != NULL) {

@@ -5,6 +5,7 @@
 #include "common/liveness.h"
 #include "common/tls.h"
 #include "server/clients/access.h"
+#include "server/clients/budgets.h"
 #include "server/clients/slow_log.h"
 #include "server/kv/kv_history.h"
 #include "server/mail/command.h"
@@ -21,8 +22,8 @@ struct clients_options {
     const char *listen_address;                /* "host:port" */
     char sentinel_name[CLUSTER_ID_SIZE];
     struct kv_limits limits;
-    u32 script_steps_max;
-    u32 script_memory_max;       /* bytes */
+    struct budget_settings budgets;
+    u64 reply_bytes_min;         /* limits.answer_bytes_max follows the budgets, down to this */
     const struct limits *agreed; /* with the other members; borrowed; NULL: the own ones hold */
     u32 connections_max;
     u32 host_connections_max; /* of one address; 0: no bound but that */

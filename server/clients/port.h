@@ -65,8 +65,7 @@ struct batch {
     struct chunk reads;          /* separate, so that the log does not keep them alive */
 };
 
-/* What other threads hand to the port or ask of it. All fields but the last are guarded by `lock`.
- */
+/* What other threads hand to the port or ask of it. `lock` guards all but the atomics. */
 struct clients_shared {
     struct mutex lock;              /* never held together with a connection's lock */
     struct condition changed;       /* of `drained`, `input_stopped` or `figures` */
@@ -82,6 +81,8 @@ struct clients_shared {
     bool end_asked;                  /* close everything and exit */
     struct clients_figures *figures; /* where a caller wants them; NULL: there is no caller */
     _Atomic bool figures_asked;
+    struct budget_settings budgets;
+    _Atomic bool budgets_changed; /* since the port last copied them */
 };
 
 /* drain.c */
@@ -160,6 +161,7 @@ struct clients {
     bool stopping;                      /* no more input is read */
     struct configuration configuration; /* options.configuration points here */
     struct resp_limits limits;
+    struct budget_settings budgets; /* in effect */
     struct listeners listeners;
     int spare_fd;   /* released to accept and refuse a client when descriptors run out */
     bool listening; /* epoll watches the listeners */

@@ -4,6 +4,7 @@
 #include "common/clock.h"
 #include "common/memory.h"
 #include "common/value.h"
+#include "server/clients/transaction.h"
 
 enum {
     READS_SIZE = 64 * 1024,   /* a chunk that the bodies of small reads share */
@@ -48,16 +49,28 @@ static bool needs_extended_header(struct clients *clients, const struct kv_comma
            kv_command_level(info, arguments, count) >= FEATURE_QUOTAS;
 }
 
+/* One command carries the budget of a whole transaction. */
+static bool needs_budget(const struct clients *clients, const struct transaction *transaction,
+                         const struct kv_command_info *info, const struct kv_argument *arguments,
+                         u32 count)
+{
+    if (clients->configuration.feature < FEATURE_REFUSALS ||
+        (transaction != NULL && transaction->has_budget))
+        return false;
+    return kv_command_needs_budget(info, arguments, count) ||
+           (transaction != NULL && transaction->words + count > KV_UNBUDGETED_ARGUMENTS_MAX);
+}
+
 void dispatch_prepare(struct clients *clients, const struct connection *connection, u8 database,
                       const struct kv_command_info *info, const struct kv_argument *arguments,
                       u32 count, struct prepared *prepared)
 {
-    const struct clients_options *options = &clients->options;
     const struct kv_user *user = connection->user;
     struct kv_origin *origin = &prepared->origin;
     *origin =
         (struct kv_origin){.user = access_name(&clients->access, user, info, arguments, count)};
-    if (database == 0 && !needs_extended_header(clients, info, arguments, count)) {
+    bool is_budgeted = needs_budget(clients, connection->transaction, info, arguments, count);
+    if (database == 0 && !is_budgeted && !needs_extended_header(clients, info, arguments, count)) {
         u64 wall_ms = kv_command_needs_time(info, count) ? clock_wall_ns() / NS_PER_MS : 0;
         kv_command_time(info, arguments, count, wall_ms, &prepared->timed);
         return;
@@ -66,12 +79,10 @@ void dispatch_prepare(struct clients *clients, const struct connection *connecti
     origin->extended = true;
     origin->database = database;
     origin->wall_us = clock_wall_ns() / NS_PER_US;
-    if (!kv_command_is_script(info, arguments, count))
-        return;
-    origin->script =
-        (struct kv_script_limits){options->limits.key_bytes_max, options->limits.answer_bytes_max,
-                                  options->script_steps_max, options->script_memory_max};
-    if (user != NULL && !access_is_rescuer(&clients->access, user)) {
+    bool is_script = kv_command_is_script(info, arguments, count);
+    if (is_script || is_budgeted)
+        origin->script = budgets_of(clients, is_script);
+    if (is_script && user != NULL && !access_is_rescuer(&clients->access, user)) {
         origin->user = user->name;
         origin->any_session = (user->rights & KV_MAY_ADMIN) != 0;
     }

@@ -215,7 +215,8 @@ void kv_show_users(struct machine *machine, struct kv_users_board *board);
  * borrowed and outlives both. Thread: the machine's. */
 struct kv_quota_view {
     _Atomic u64 used_bytes;
-    _Atomic u64 maxmemory; /* as enforced; 0: no limit */
+    _Atomic u64 maxmemory;   /* as enforced; 0: no limit */
+    _Atomic u64 spare_bytes; /* the memory that the quota leaves the smallest voter; 0: unknown */
 };
 void kv_show_quota(struct machine *machine, struct kv_quota_view *view);
 

@@ -151,6 +151,33 @@ bool kv_command_needs_origin(const struct kv_command_info *info,
     return (info->flags & (KV_CLOCK | KV_SCRIPTING)) != 0 || (u32)info->command >= KV_SHORT_OPCODES;
 }
 
+bool kv_command_needs_budget(const struct kv_command_info *info,
+                             const struct kv_argument *arguments, u32 count)
+{
+    /* Common commands on collections whose work their arguments bound. Omitting one only costs a
+     * longer header. */
+    static const bool bounded[KV_COMMAND_END] = {
+        [KV_LPUSH] = true,      [KV_RPUSH] = true, [KV_LLEN] = true,      [KV_LTRIM] = true,
+        [KV_LINDEX] = true,     [KV_LMOVE] = true, [KV_RPOPLPUSH] = true, [KV_BLMOVE] = true,
+        [KV_BRPOPLPUSH] = true, [KV_BLPOP] = true, [KV_BRPOP] = true,     [KV_HSET] = true,
+        [KV_HMSET] = true,      [KV_HGET] = true,  [KV_HDEL] = true,      [KV_HLEN] = true,
+        [KV_HINCRBY] = true,    [KV_SADD] = true,  [KV_SREM] = true,      [KV_SCARD] = true,
+        [KV_SISMEMBER] = true,  [KV_ZADD] = true,  [KV_ZINCRBY] = true,   [KV_ZREM] = true,
+        [KV_ZCARD] = true,      [KV_ZSCORE] = true};
+    struct kv_do call;
+    enum kv_command command = info->command;
+    if (count > KV_UNBUDGETED_ARGUMENTS_MAX)
+        return true;
+    if (command == KV_RAFT_DO && kv_do_parse(arguments, count, &call) == NULL)
+        return kv_command_needs_budget(call.info, call.arguments, call.count);
+    if (command == KV_LPOP || command == KV_RPOP || command == KV_SPOP)
+        return count > 1;
+    if (info->level >= FEATURE_QUOTAS)
+        return !bounded[command];
+    return command == KV_SCAN || command == KV_KEYS || command == KV_STATE ||
+           command == KV_INCRBYFLOAT;
+}
+
 bool kv_command_grows(const struct kv_command_info *info, const struct kv_argument *arguments,
                       u32 count)
 {

@@ -10,12 +10,10 @@
 #define MAILRAFT_MACHINE_KV_EXECUTE_H
 
 #include "common/value.h"
+#include "server/kv/kv_budget.h"
 #include "server/kv/kv_refusal.h"
 
 #define KV_WRONG_TYPE "WRONGTYPE Operation against a key holding the wrong kind of value"
-#define KV_PATTERN_TAKES_TOO_LONG                                                  \
-    "ERR this pattern takes too long to be compared with the keys that are here; " \
-    "make it shorter, or give it fewer '*'"
 
 /* One command being executed. */
 struct execution {
@@ -55,13 +53,6 @@ static inline bool kv_has_type(const struct execution *execution, const struct k
     value_error(execution->answer, KV_WRONG_TYPE);
     return false;
 }
-
-/* Converting a float with thousands of digits takes milliseconds, and its cost is known only
- * afterwards. Call the first function before a conversion, and pass its work to the second. Once a
- * command or transaction has spent its budget, the first replies with an error and returns false.
- */
-bool kv_afford_float(const struct execution *execution);
-void kv_charge_float(const struct execution *execution, u64 work);
 
 /* Answers the item's string, or null for none or another type. */
 void kv_answer_value(struct buffer *answer, const struct kv_item *item);

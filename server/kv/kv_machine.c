@@ -1,6 +1,6 @@
 /* kv_machine.c - the key-value store as a machine (machine.h): commands in, answers out. */
 #include "common/value.h"
-#include "server/kv/kv_store.h"
+#include "server/kv/kv_budget.h"
 #include "server/kv/kv_transaction.h"
 
 enum {
@@ -219,6 +219,13 @@ static struct quota_usage kv_usage(const struct machine *machine)
     return kv_quota_usage(&kv_of_const(machine)->quota);
 }
 
+static bool begin_budget(struct kv *kv, enum kv_command command, u32 count, struct buffer *answer)
+{
+    bool is_script =
+        kv->origin.extended && kv_command_is_script(kv_command_info(command), kv->arguments, count);
+    return kv_budget_begin(kv, &kv->origin.script, is_script, count, answer);
+}
+
 static void kv_apply(struct machine *machine, const struct machine_context *context, const u8 *data,
                      size_t size, struct buffer *answer)
 {
@@ -239,7 +246,8 @@ static void kv_apply(struct machine *machine, const struct machine_context *cont
     }
     /* RAFT.DO checks the quotas itself: a retry must get its cached reply. */
     if (kv_knows(kv, kv_encoding_level(data), answer) &&
-        (command == KV_RAFT_DO || kv_admit(kv, command, kv->arguments, count, answer)))
+        (command == KV_RAFT_DO || kv_admit(kv, command, kv->arguments, count, answer)) &&
+        begin_budget(kv, command, count, answer))
         kv_execute(kv, command, load_u32(data + 4), kv->arguments, count, answer);
     (void)kv_garbage_free(kv, KV_GARBAGE_EACH_COMMAND);
 }
@@ -408,7 +416,8 @@ static void kv_read(struct machine *machine, const struct machine_context *conte
         value_error(answer, "ERR a command that writes came as a read");
         return;
     }
-    kv_execute(kv, command, load_u32(data + 4), kv->arguments, count, answer);
+    if (begin_budget(kv, command, count, answer))
+        kv_execute(kv, command, load_u32(data + 4), kv->arguments, count, answer);
 }
 
 static const char *kv_name(const u8 *data, size_t size)

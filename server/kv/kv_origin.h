@@ -9,7 +9,8 @@
  *   10  u8     database
  *   11  u8     flags: 1 the user may use any session; all other bits are 0
  *   12  u64    wall clock, in microseconds since 1970
- *   20  u32[4] limits for scripts: key bytes, reply bytes, steps, memory bytes
+ *   20  u32[4] limits: key bytes, reply bytes, steps, memory bytes. Scripts have them, and from
+ *              FEATURE_REFUSALS on so do commands that can be costly. Otherwise they are 0
  *   36         the user's name if there is one, and the arguments, as in kv.h
  *
  * Thread: any. */
@@ -25,6 +26,12 @@ enum {
     KV_EXTENDED_HEADER_SIZE = 36,
     KV_ORIGIN_WALL_OFFSET = 12
 };
+
+/* The limits of an entry that carries none, which are also the least defaults (kv_budget.h). */
+enum { KV_STEPS_LEAST = 25000000, KV_COMMAND_MEMORY_LEAST = 128 * 1024 * 1024 };
+
+/* A command or transaction with more arguments carries limits, whatever it does. */
+enum { KV_UNBUDGETED_ARGUMENTS_MAX = 512 };
 
 struct kv_script_limits {
     u32 key_bytes;
@@ -47,6 +54,9 @@ bool kv_command_needs_origin(const struct kv_command_info *info,
                              const struct kv_argument *arguments, u32 count);
 bool kv_command_is_script(const struct kv_command_info *info, const struct kv_argument *arguments,
                           u32 count);
+/* Whether a call should carry limits, from FEATURE_REFUSALS on. */
+bool kv_command_needs_budget(const struct kv_command_info *info,
+                             const struct kv_argument *arguments, u32 count);
 
 size_t kv_origin_encoded_size(const struct kv_origin *origin, const struct kv_argument *arguments,
                               u32 count);

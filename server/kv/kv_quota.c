@@ -55,12 +55,20 @@ struct quota_usage kv_quota_usage(const struct kv_quota *quota)
     return usage;
 }
 
+/* The derived quota is half of the memory that a server has for its state. */
+static u64 spare_bytes(const struct kv_quota *quota)
+{
+    u64 half = quota->logged.derived_bytes;
+    return 2 * half - u64_min(2 * half, u64_max(half, enforced_limit(quota)));
+}
+
 void kv_quota_publish(const struct kv_quota *quota)
 {
     if (quota->view == NULL)
         return;
     atomic_store_explicit(&quota->view->used_bytes, quota->used_bytes, memory_order_relaxed);
     atomic_store_explicit(&quota->view->maxmemory, enforced_limit(quota), memory_order_relaxed);
+    atomic_store_explicit(&quota->view->spare_bytes, spare_bytes(quota), memory_order_relaxed);
 }
 
 u64 kv_quota_digest(const struct kv_quota *quota)

@@ -190,7 +190,7 @@ const struct buffer *kv_script_execute(void *context, const struct kv_argument *
     kv->journal.work = 0;
     const struct kv_forest before = kv->forest;
     const struct kv_budget outer = kv->budget;
-    kv->budget = KV_BUDGET_UNUSED; /* the script's steps limit the sum */
+    kv->budget = kv_budget_of_call(kv); /* the script's steps limit the sum */
     const char *error = run_command(caller, words, count);
     kv->budget = outer;
     kv->journal.work += kv->forest.work - before.work;

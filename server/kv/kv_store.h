@@ -60,7 +60,8 @@ enum {
      * but that time passes. All servers have to have the same numbers. */
     KV_END_EACH_COMMAND = 32,
     KV_END_EACH_TICK = 1000,
-    /* The limit of kv_budget.work, and the cost of a lookup, insertion or removal there. */
+    /* The limit of kv_budget.work before FEATURE_REFUSALS, and the cost of a lookup, insertion or
+     * removal there. */
     KV_BUDGET_WORK_MAX = 128 * 1024 * 1024,
     KV_UPDATE_WORK = 2 * KV_DESCENT_WORK
 };
@@ -124,15 +125,21 @@ struct kv_scripting {
     bool wrote;              /* a write command was called */
 };
 
-/* What commands may still do; see kv_afford. */
+/* See kv_budget.h. */
 struct kv_budget {
-    u64 work;              /* reserved by this entry, read, or call from a script */
-    u64 float_work;        /* likewise spent on extreme floats; see kv_afford_float */
-    u64 reply_bytes;       /* reserved by the current command */
-    u64 reply_room;        /* what its transaction has left; UINT64_MAX outside one */
-    bool charges_listings; /* see kv_listing_cost.h */
+    struct kv_script_limits limits; /* all zeros before FEATURE_REFUSALS */
+    u64 work_max;                   /* of this entry, read, or call from a script */
+    u64 work;                       /* reserved so far, in bytes touched */
+    u64 float_work;                 /* counted apart before FEATURE_REFUSALS */
+    u64 memory_left;                /* bytes */
+    u64 reply_bytes;                /* reserved by the current command */
+    u64 reply_room;                 /* what its transaction has left; UINT64_MAX outside one */
+    bool has_script;                /* so the limits are those of scripts */
+    bool charges_listings;          /* see kv_listing_cost.h */
 };
-#define KV_BUDGET_UNUSED ((struct kv_budget){.reply_room = UINT64_MAX})
+#define KV_BUDGET_UNUSED \
+    ((struct kv_budget){ \
+        .work_max = KV_BUDGET_WORK_MAX, .memory_left = UINT64_MAX, .reply_room = UINT64_MAX})
 
 /* See kv_refusal.h. */
 struct kv_refusal {

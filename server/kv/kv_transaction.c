@@ -5,11 +5,11 @@
 #include "server/kv/kv_lives.h"
 
 enum {
-    OVERRUN_MAX = 32 * 1024, /* by which the first value may take the reply beyond its limit */
-    SMALL_ANSWER = 128,      /* what a command answers at most that answers no value */
-    FLUSHES_MAX = 1024,      /* while the journal keeps their tables, of over 100 KiB each */
-    WATCHED_HEAD_SIZE = 13,  /* of a watched key */
-    WATCHED_LOOKED_AT = 32   /* keys that a new one is compared with */
+    OVERRUN_MAX = 32 * 1024,  /* by which the first value may take the reply beyond its limit */
+    SMALL_ANSWER = 128,       /* what a command answers at most that answers no value */
+    FLUSH_BYTES = 128 * 1024, /* of the tables that the journal keeps for a flushed database */
+    WATCHED_HEAD_SIZE = 13,   /* of a watched key */
+    WATCHED_LOOKED_AT = 32    /* keys that a new one is compared with */
 };
 
 /* ---- the encoding ---- */
@@ -214,12 +214,14 @@ struct allowance {
 struct transaction {
     const u8 *data;
     size_t size;
-    size_t first;      /* where its first command begins */
-    u32 count;         /* of its commands */
-    u32 level;         /* the highest that one of them needs */
-    u64 names;         /* bytes of keys' names that were answered */
-    const u8 *script;  /* its first script, whose limits cover them all; NULL: none */
-    u64 small_answers; /* bytes reserved for replies without values */
+    size_t first;       /* where its first command begins */
+    u32 count;          /* of its commands */
+    u32 level;          /* the highest that one of them needs */
+    u64 names;          /* bytes of keys' names that were answered */
+    const u8 *script;   /* its first script, whose limits cover them all; NULL: none */
+    const u8 *budgeted; /* otherwise its first command that carries limits; NULL: none */
+    u64 arguments;      /* of all commands, and their names */
+    u64 small_answers;  /* bytes reserved for replies without values */
     struct allowance replies;
     struct allowance copies; /* before FEATURE_REFUSALS, they count as replies */
     bool writes;
@@ -256,6 +258,10 @@ static void plan_command(struct transaction *transaction, const struct kv_argume
     transaction->level = (u32)u64_max(transaction->level, kv_encoding_level(part->data));
     if (transaction->script == NULL && (info->flags & KV_SCRIPTING) != 0)
         transaction->script = part->data;
+    if (transaction->budgeted == NULL && part->data[0] == KV_EXTENDED &&
+        kv_origin_of(part->data).script.steps != 0)
+        transaction->budgeted = part->data;
+    transaction->arguments += 1 + (u64)kv_command_count(part->data);
     /* These two renew a session before they can be refused. */
     bool follows_change =
         transaction->writes || info->command == KV_SET || info->command == KV_RAFT_BIND;
@@ -293,8 +299,7 @@ static bool begin(struct transaction *transaction, const u8 *data, size_t size)
     u64 max = load_u32(data + 4);
     transaction->replies.left = max - u64_min(max, transaction->small_answers);
     transaction->copies.left = max;
-    return at == size && load_u32(data) == KV_TRANSACTION &&
-           transaction->count <= KV_TRANSACTION_COMMANDS_MAX;
+    return at == size && load_u32(data) == KV_TRANSACTION;
 }
 
 static bool may_begin(struct kv *kv, const struct transaction *transaction)
@@ -458,7 +463,9 @@ static void execute_script(struct kv *kv, const struct transaction *transaction,
     const struct allowance *replies = &transaction->replies;
     u64 allowed = replies->is_used ? u64_min(own, replies->left + SMALL_ANSWER) : own;
     *left = allowed;
+    u64 steps = kv_budget_enter_script(kv);
     kv_execute(kv, command, limit, kv->arguments, count, answer);
+    kv_budget_leave_script(kv, steps);
     u64 used = allowed - *left;
     *left = own - used;
     kv->budget.reply_bytes = used - u64_min(used, SMALL_ANSWER);
@@ -479,11 +486,12 @@ static void execute_part(struct kv *kv, struct transaction *transaction,
     u32 limit = load_u32(part->data + 4);
     size_t start = answer == NULL ? 0 : answer->size;
     struct allowance *allowance = allowance_of(kv, transaction, command);
+    u32 flushes_before = kv->journal.flushes;
+    bool is_script = (kv_command_info(command)->flags & KV_SCRIPTING) != 0;
     if (may_execute(allowance, bytes_wanted(kv, command, limit, kv->arguments, count))) {
         kv->budget.reply_bytes = 0;
         kv->budget.reply_room = allowance->is_used ? allowance->left : UINT64_MAX;
-        if (transaction->script != NULL && kv->now.level >= FEATURE_REFUSALS &&
-            (kv_command_info(command)->flags & KV_SCRIPTING) != 0)
+        if (is_script && kv->now.level >= FEATURE_REFUSALS)
             execute_script(kv, transaction, command, limit, count, answer);
         else
             kv_execute(kv, command, limit, kv->arguments, count, answer);
@@ -493,9 +501,10 @@ static void execute_part(struct kv *kv, struct transaction *transaction,
     } else {
         refuse(kv, transaction, answer);
     }
-    if (kv->journal.active && kv->journal.flushes > FLUSHES_MAX &&
-        kv->now.level >= FEATURE_REFUSALS)
-        kv_refuse(kv, answer, "ERR a transaction may flush at most %d times", FLUSHES_MAX);
+    if (kv->journal.flushes > flushes_before && !is_script) {
+        (void)kv_afford_memory(&(struct execution){.kv = kv, .answer = answer},
+                               (u64)(kv->journal.flushes - flushes_before) * FLUSH_BYTES);
+    }
     (void)kv_garbage_free(kv, KV_GARBAGE_EACH_COMMAND);
 }
 
@@ -526,14 +535,21 @@ static void execute_parts(struct kv *kv, struct transaction *transaction, struct
 static void execute_atomically(struct kv *kv, struct transaction *transaction,
                                struct buffer *answer)
 {
+    size_t start = answer != NULL ? answer->size : 0;
+    const u8 *carrier = transaction->script != NULL ? transaction->script : transaction->budgeted;
+    const struct kv_script_limits limits =
+        carrier != NULL ? kv_origin_of(carrier).script : (struct kv_script_limits){0};
+    if (!kv_budget_begin(kv, &limits, transaction->script != NULL, transaction->arguments,
+                         answer)) {
+        kv_reply_aborted(kv, "transaction", start, answer);
+        return;
+    }
     if (transaction->script != NULL) {
-        const struct kv_origin origin = kv_origin_of(transaction->script);
-        kv_scripting_begin(kv, &origin.script, answer);
+        kv_scripting_begin(kv, &limits, answer);
         execute_parts(kv, transaction, answer);
         kv_scripting_end(kv, "transaction", answer);
         return;
     }
-    size_t start = answer != NULL ? answer->size : 0;
     if (transaction->needs_journal && kv->now.level >= FEATURE_REFUSALS)
         kv_journal_begin(kv);
     execute_parts(kv, transaction, answer);
@@ -546,7 +562,8 @@ static void execute_atomically(struct kv *kv, struct transaction *transaction,
 void kv_execute_transaction(struct kv *kv, const u8 *data, size_t size, struct buffer *answer)
 {
     struct transaction transaction;
-    if (!begin(&transaction, data, size)) {
+    if (!begin(&transaction, data, size) ||
+        (transaction.count > KV_TRANSACTION_COMMANDS_MAX && kv->now.level < FEATURE_REFUSALS)) {
         value_error(answer, "ERR the committed bytes are no transaction");
         return;
     }

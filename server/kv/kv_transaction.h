@@ -34,7 +34,7 @@ enum {
     KV_TRANSACTION = 255, /* no command has this number */
     KV_ANSWERED = KV_NONE,
     KV_TRANSACTION_HEAD_SIZE = 12,
-    KV_TRANSACTION_COMMANDS_MAX = 64 * 1024
+    KV_TRANSACTION_COMMANDS_MAX = 64 * 1024 /* before FEATURE_REFUSALS */
 };
 
 /* Whether the command may be among those of a transaction. */

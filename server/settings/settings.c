@@ -141,13 +141,6 @@ static u64 largest_payload(const struct settings_values *values)
     return values->clients.input_bytes_max + 64 * KIB;
 }
 
-/* A follower gets what it hands on to a client in one message, and what can be set can be read. */
-static u64 largest_answer(const struct settings_values *values)
-{
-    u64 fits = u64_min(values->max_answer_bytes, values->clients.input_bytes_max);
-    return u64_max(fits, values->clients.limits.value_bytes_max + KIB);
-}
-
 /* But a server takes what its log's files can hold, whatever its own clients may send. */
 static u64 largest_frame(const struct settings_values *values)
 {
@@ -370,6 +363,7 @@ enum error_code settings_set(void *context, const char *change, size_t size,
             clients_tell_keyspace(clients, changed.clients.keyspace_classes);
         clients_protect(clients, changed.clients.is_protected);
         clients_bound_slow_log(clients, &changed.clients.slow_log);
+        clients_set_budgets(clients, &changed.clients.budgets);
         clients_bound_memory(clients, changed.clients.memory_bytes_max);
     }
     return ERROR_NONE;
@@ -380,7 +374,8 @@ void settings_clients_options(struct settings *settings, struct clients_options 
     const struct settings_values *values = &settings->values;
     *options = values->clients;
     options->configuration = &values->configuration;
-    options->limits.answer_bytes_max = (u32)largest_answer(values);
+    options->reply_bytes_min = values->clients.limits.value_bytes_max + KIB;
+    options->limits.answer_bytes_max = (u32)options->reply_bytes_min;
     options->written_users = values->users;
     options->password =
         (struct password){values->requirepass[0] != '\0',

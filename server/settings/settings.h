@@ -37,7 +37,6 @@ struct settings_values {
     bool no_clients;      /* `server` lines need no client= */
     u64 stop_timeout;
     u64 stop_grace;
-    u64 max_answer_bytes;
     u64 watch_history_bytes;
     bool admin_port;
     bool is_insecure; /* `insecure` */

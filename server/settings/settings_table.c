@@ -8,7 +8,7 @@
 #include "server/settings/settings.h"
 #include "server/settings/settings_lines.h"
 
-enum { RUNTIME = CONFIG_RUNTIME, PATH_LENGTH_MAX = 4095 };
+enum { RUNTIME = CONFIG_RUNTIME, BUDGET = CONFIG_RUNTIME | CONFIG_AUTO, PATH_LENGTH_MAX = 4095 };
 
 static const char *const level_words[] = {"error", "warn", "info", "debug", NULL};
 static const char *const tls_words[] = {"off", "offer", "require", NULL}; /* enum tls_mode */
@@ -82,9 +82,13 @@ static const struct config_key keys[] = {
     LINE("maxmemory-policy", RUNTIME, settings_policy_syntax),
     BYTES("max-key-bytes", 0, clients.limits.key_bytes_max, "64KiB", 1, 16 * MIB),
     BYTES("max-value-bytes", 0, clients.limits.value_bytes_max, "8MiB", 1, 32 * MIB),
-    BYTES("max-answer-bytes", 0, max_answer_bytes, "16MiB", KIB, 1024 * MIB),
-    NUMBER("script-max-steps", 0, clients.script_steps_max, "5000000", 10000, 1000000000),
-    BYTES("script-max-memory", 0, clients.script_memory_max, "64MiB", MIB, 128 * MIB),
+    BYTES("max-answer-bytes", BUDGET, clients.budgets.reply_bytes, "auto", KIB, 1024 * MIB),
+    NUMBER("command-max-steps", BUDGET, clients.budgets.command_steps, "auto", 10000, 4000000000),
+    BYTES("command-max-memory", BUDGET, clients.budgets.command_memory_bytes, "auto", MIB,
+          4095 * MIB),
+    NUMBER("script-max-steps", BUDGET, clients.budgets.script_steps, "auto", 10000, 4000000000),
+    BYTES("script-max-memory", BUDGET, clients.budgets.script_memory_bytes, "auto", MIB,
+          1024 * MIB),
     BYTES("client-input-bytes", 0, clients.input_bytes_max, "16MiB", KIB, 1024 * MIB),
     BYTES("client-output-bytes", 0, clients.output_bytes_max, "128MiB", KIB, 1024 * MIB),
     BYTES("clients-memory-bytes", RUNTIME, clients.memory_bytes_max, "512MiB", MIB,

@@ -157,6 +157,16 @@ static void write_clients(struct clients *clients, const struct server_status *s
                          (unsigned long long)clients->limits.bytes_max,
                          (unsigned long long)clients->options.limits.key_bytes_max,
                          (unsigned long long)clients->options.limits.value_bytes_max);
+    const struct budget_settings *budgets = &clients->budgets;
+    buffer_append_format(to,
+                         "max_answer_bytes:%u\r\n"
+                         "command_max_steps:%u\r\n"
+                         "command_max_memory:%u\r\n"
+                         "script_max_steps:%u\r\n"
+                         "script_max_memory:%u\r\n",
+                         clients->options.limits.answer_bytes_max, budgets->command_steps,
+                         budgets->command_memory_bytes, budgets->script_steps,
+                         budgets->script_memory_bytes);
 }
 
 static void write_memory(struct clients *clients, const struct server_status *status,

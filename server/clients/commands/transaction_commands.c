@@ -53,10 +53,14 @@ bool command_is_queued(const struct connection *connection, const struct kv_argu
 static bool has_room(const struct transaction *transaction, const struct clients *clients,
                      u32 words, struct reply *reply)
 {
-    if (transaction->count == KV_TRANSACTION_COMMANDS_MAX ||
-        transaction->words + words > clients->limits.arguments_max)
-        reply_error(reply, "ERR a transaction is limited to %d commands and %u arguments",
-                    KV_TRANSACTION_COMMANDS_MAX, clients->limits.arguments_max);
+    if (transaction->count == KV_TRANSACTION_COMMANDS_MAX &&
+        clients->configuration.feature < FEATURE_REFUSALS)
+        reply_error(reply,
+                    "ERR a transaction is limited to %d commands until every server is upgraded",
+                    KV_TRANSACTION_COMMANDS_MAX);
+    else if (transaction->words + words > clients->limits.arguments_max)
+        reply_error(reply, "ERR a transaction is limited to %u arguments",
+                    clients->limits.arguments_max);
     else if (transaction->commands.size > clients->limits.bytes_max)
         reply_error(reply, "ERR a transaction is limited to %llu bytes (client-input-bytes)",
                     (unsigned long long)clients->limits.bytes_max);
@@ -83,6 +87,7 @@ static bool queue_machine(struct clients *clients, const struct connection *conn
         return false;
     struct prepared prepared;
     dispatch_prepare(clients, connection, transaction->database, info, arguments, count, &prepared);
+    transaction->has_budget |= prepared.origin.script.steps != 0;
     kv_transaction_add_from(&transaction->commands, limits, &prepared.origin,
                             prepared.timed.info->command, prepared.timed.arguments,
                             prepared.timed.count);

@@ -1,8 +1,6 @@
 /* kv_execute_collections.c - see kv_execute_collections.h. */
 #include "server/kv/commands/kv_execute_collections.h"
 
-#include <inttypes.h>
-
 bool kv_passes(const struct execution *execution, const char *error)
 {
     if (error != NULL)
@@ -96,47 +94,6 @@ void kv_delete_entries(const struct execution *execution, enum kv_type type, con
     value_integer(execution->answer, deleted);
 }
 
-/* ---- cost ---- */
-
-bool kv_afford(const struct execution *execution, u64 visits, u64 updates)
-{
-    struct kv_budget *budget = &execution->kv->budget;
-    u64 work = u64_min(visits, KV_BUDGET_WORK_MAX) * KV_VISIT_WORK +
-               u64_min(updates, KV_BUDGET_WORK_MAX) * KV_UPDATE_WORK;
-    if (work <= KV_BUDGET_WORK_MAX - budget->work) {
-        budget->work += work;
-        return true;
-    }
-    kv_refuse(execution->kv, execution->answer,
-              "ERR not executed: a command or transaction may scan at most %d elements, or look "
-              "up or change %d; work on smaller ranges",
-              KV_BUDGET_WORK_MAX / KV_VISIT_WORK, KV_BUDGET_WORK_MAX / KV_UPDATE_WORK);
-    return false;
-}
-
-/* A single element is always within the command's limit: it was written in one piece. */
-bool kv_afford_reply(const struct execution *execution, u64 strings, u64 bytes)
-{
-    struct kv_budget *budget = &execution->kv->budget;
-    u64 size = budget->reply_bytes + bytes + u64_min(strings, UINT32_MAX) * VALUE_AROUND_SIZE;
-    if (size > execution->limit && (strings > 1 || budget->reply_bytes > 0)) {
-        bool writes = kv_command_info(execution->kv->executing)->writes;
-        kv_refuse(execution->kv, execution->answer,
-                  "ERR not executed: the reply would have about %" PRIu64
-                  " bytes, and the limit is %u (%s); ask for fewer elements at a time",
-                  size, execution->limit, writes ? "max-value-bytes" : "max-answer-bytes");
-        return false;
-    }
-    if (size > budget->reply_room) {
-        kv_refuse(
-            execution->kv, execution->answer,
-            "ERR not executed: the replies of this transaction would exceed max-answer-bytes");
-        return false;
-    }
-    budget->reply_bytes = size;
-    return true;
-}
-
 /* ---- replies ---- */
 
 void kv_write_key(struct buffer *to, const struct kv_entry *entry)
@@ -222,7 +179,8 @@ bool kv_reply_span(const struct execution *execution, const struct kv_tree *tree
 
 struct entry_scan {
     struct kv_scan_options options;
-    u64 steps_left; /* of matching */
+    u64 steps_max; /* of matching */
+    u64 steps_left;
     u64 seen;
     u64 matches;
 };
@@ -247,7 +205,8 @@ static u64 gather(const struct execution *execution, const struct kv_tree *tree,
         u64 hash = kv_tree_hash(&entry.key);
         bytes += (u64)entry.key.size + entry.value.size + format->strings * VALUE_AROUND_SIZE;
         if (scan->seen > 0 && hash != previous &&
-            (scan->seen >= wanted || bytes > bytes_max || scan->steps_left < KV_SCAN_STEPS_MAX / 2))
+            (scan->seen >= wanted || bytes > bytes_max ||
+             scan->steps_max - scan->steps_left > KV_SCAN_STEPS_MAX / 2))
             return hash;
         previous = hash;
         tree->forest->work += entry.key.size;
@@ -264,7 +223,7 @@ void kv_reply_scan(const struct execution *execution, enum kv_type type,
 {
     struct kv *kv = execution->kv;
     struct kv_handle handle;
-    struct entry_scan scan = {.steps_left = KV_SCAN_STEPS_MAX};
+    struct entry_scan scan = {0};
     const struct kv_argument *arguments = execution->arguments + 1;
     if (!kv_passes(execution, kv_scan_options_parse(arguments, 1, &scan.options)) ||
         !kv_open(execution, 0, type, &handle))
@@ -276,14 +235,14 @@ void kv_reply_scan(const struct execution *execution, enum kv_type type,
          !kv_afford(execution, 0, 1)))
         return;
     buffer_clear(&kv->gathered);
+    scan.steps_left = scan.steps_max = kv_glob_steps_left(kv);
     u64 work_before = kv->forest.work;
     u64 next = gather(execution, &handle.value.entries, format, &scan);
-    kv->forest.work += (KV_SCAN_STEPS_MAX - scan.steps_left) * KV_GLOB_WORK;
+    kv->forest.work += (scan.steps_max - scan.steps_left) * KV_GLOB_WORK;
     /* One call is bounded by itself, so it is charged afterwards. */
-    u64 work = kv->forest.work - work_before + kv->gathered.size;
-    kv->budget.work = u64_min(KV_BUDGET_WORK_MAX, kv->budget.work + work);
+    kv_charge(kv, kv->forest.work - work_before + kv->gathered.size);
     if (scan.steps_left == 0) {
-        kv_refuse(kv, execution->answer, KV_PATTERN_TAKES_TOO_LONG);
+        kv_refuse_pattern(execution);
         return;
     }
     if (!kv_afford_reply(execution, 1, kv->gathered.size) || execution->answer == NULL)
@@ -316,6 +275,11 @@ static struct moved *moved_at(struct moved *cells, u64 size, u64 position)
     if (cells[at].position == 0)
         cells[at] = (struct moved){position + 1, position};
     return &cells[at];
+}
+
+bool kv_afford_picks(const struct execution *execution, u64 count)
+{
+    return kv_afford_memory(execution, count * (sizeof(u64) + 3 * sizeof(struct moved)));
 }
 
 /* The first steps of a Fisher-Yates shuffle of all ranks. */
@@ -360,7 +324,7 @@ static void reply_picks(const struct execution *execution, const struct kv_tree 
         (void)kv_reply_span(execution, tree, (struct kv_span){.count = total}, format);
         return;
     }
-    if (!kv_afford(execution, 0, count))
+    if (!kv_afford(execution, 0, count) || !kv_afford_picks(execution, count))
         return;
     u64 seed = kv_pick_seed(execution->kv);
     u64 *ranks = memory_alloc((count + 1) * sizeof(*ranks));

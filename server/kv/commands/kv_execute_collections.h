@@ -4,8 +4,8 @@
  * so that a refused command changes nothing. Every function that returns bool returns false after
  * replying with an error.
  *
- * The commands of a transaction share one budget. A handler must therefore make the same kv_afford
- * and kv_pick_seed calls whether or not execution->answer is NULL.
+ * A handler must make the same calls to kv_pick_seed and to kv_budget.h whether or not
+ * execution->answer is NULL.
  *
  * Thread: the state machine's. */
 #ifndef MAILRAFT_KV_EXECUTE_COLLECTIONS_H
@@ -63,15 +63,6 @@ static inline struct kv_collection kv_scratch(const struct execution *execution,
 void kv_overwrite(const struct execution *execution, u32 argument, struct kv_collection *value,
                   const char *event);
 
-/* ---- cost ---- */
-
-/* Reserves work that the number of arguments does not bound: entries to iterate over, and lookups,
- * insertions or removals. May be called repeatedly, but only before the first change. Scripts are
- * charged by the trees themselves. */
-bool kv_afford(const struct execution *execution, u64 visits, u64 updates);
-/* Reserves a reply with so many strings, of so many bytes in total. */
-bool kv_afford_reply(const struct execution *execution, u64 strings, u64 bytes);
-
 /* ---- replies ---- */
 
 /* How an entry appears in a reply. */
@@ -127,6 +118,8 @@ void kv_reply_random(const struct execution *execution, enum kv_type type, const
 
 /* A random number that is the same on every server that applies this entry. */
 u64 kv_pick_seed(struct kv *kv);
+/* Reserves the memory to pick so many ranks, and to reply with them. */
+bool kv_afford_picks(const struct execution *execution, u64 count);
 /* Fills `ranks` with `count` distinct ranks below `total`, in random order. */
 void kv_pick_distinct(u64 seed, u64 total, u64 count, u64 *ranks);
 

@@ -76,7 +76,7 @@ void kv_execute_scan(struct execution *execution)
         return;
 
     /* A page that is paid for must not fail. */
-    u64 steps_max = kv->budget.charges_listings ? UINT64_MAX : KV_SCAN_STEPS_MAX;
+    u64 steps_max = kv->budget.charges_listings ? UINT64_MAX : kv_glob_steps_left(kv);
     u64 keys_wanted = u64_min(options.count, KV_SCAN_KEYS_MAX);
     struct scan scan = {.options = &options,
                         .gathered = &kv->gathered,
@@ -91,7 +91,7 @@ void kv_execute_scan(struct execution *execution)
     }
     note_scan(kv, &scan, steps_max);
     if (scan.steps_left == 0) {
-        value_error(answer, KV_PATTERN_TAKES_TOO_LONG);
+        kv_refuse_pattern(execution);
         return;
     }
     u8 cursor[VALUE_NUMBER_SIZE];
@@ -107,11 +107,12 @@ void kv_execute_scan(struct execution *execution)
 
 static void answer_keys(struct execution *execution, struct scan *scan)
 {
+    u64 steps_max = scan->steps_left;
     for (u32 table = 0; table < KV_TABLES; table++)
         kv_table_visit(execution->kv, table, scan_key, scan);
-    note_scan(execution->kv, scan, KV_SCAN_STEPS_MAX);
+    note_scan(execution->kv, scan, steps_max);
     if (scan->steps_left == 0) {
-        kv_refuse(execution->kv, execution->answer, KV_PATTERN_TAKES_TOO_LONG);
+        kv_refuse_pattern(execution);
         return;
     }
     if (scan->gathered->size > scan->bytes_max) {
@@ -120,7 +121,7 @@ static void answer_keys(struct execution *execution, struct scan *scan)
                   (unsigned long long)scan->bytes_max);
         return;
     }
-    if (!kv_afford_keys(execution, KV_SCAN_STEPS_MAX - scan->steps_left, scan->gathered->size) ||
+    if (!kv_afford_found_keys(execution, steps_max - scan->steps_left, scan->gathered->size) ||
         execution->answer == NULL)
         return;
     value_array(execution->answer, scan->matches);
@@ -131,18 +132,22 @@ void kv_execute_keys(struct execution *execution)
 {
     if (execution->answer == NULL && !execution->kv->budget.charges_listings)
         return;
-    if (kv_selected(execution->kv)->count > KV_KEYS_MAX) {
+    /* Outside a transaction, the client port continues with SCAN. */
+    if (kv_selected(execution->kv)->count > KV_KEYS_MAX &&
+        !execution->kv->budget.charges_listings) {
         kv_refuse(execution->kv, execution->answer,
                   "ERR there are %llu keys, and KEYS looks through no more than %d: use SCAN",
                   (unsigned long long)kv_selected(execution->kv)->count, KV_KEYS_MAX);
         return;
     }
+    if (!kv_afford_all_keys(execution))
+        return;
     const struct kv_scan_options options = {.match = &execution->arguments[0]};
     struct buffer gathered; /* of its own, since it may be large, and what is scratch stays */
     buffer_init(&gathered);
     struct scan scan = {.options = &options,
                         .gathered = &gathered,
-                        .steps_left = KV_SCAN_STEPS_MAX,
+                        .steps_left = kv_glob_steps_left(execution->kv),
                         .bytes_max = execution->limit};
     answer_keys(execution, &scan);
     buffer_deinit(&gathered);
@@ -214,18 +219,20 @@ void kv_execute_state(struct execution *execution)
         value_error(execution->answer, "ERR invalid cursor");
         return;
     }
+    u64 bytes_max = kv_state_chunk_limit(execution);
     if (!kv_afford_state_chunk(execution) || execution->answer == NULL)
         return;
     struct buffer gathered; /* of its own, since it may be large */
     buffer_init(&gathered);
     struct state_piece piece = {
         .kv = kv, .prefix = &execution->arguments[1], .gathered = &gathered};
-    u64 next = gather(&piece, kv_cursor_table(kv, (u64)number), execution->limit);
+    u64 next = gather(&piece, kv_cursor_table(kv, (u64)number), bytes_max);
     kv_note_work(kv, piece.seen * KV_KEY_WORK + gathered.size);
-    if (gathered.size > execution->limit && !kv->budget.charges_listings) {
+    if (gathered.size > bytes_max) {
         value_error(execution->answer,
-                    "ERR keys that stand together have more than %u bytes (max-answer-bytes)",
-                    execution->limit);
+                    "ERR keys that stand together have more than %llu bytes (max-answer-bytes%s)",
+                    (unsigned long long)bytes_max,
+                    bytes_max < execution->limit ? ", an eighth of it in a transaction" : "");
     } else {
         value_array(execution->answer, 2 + 3 * (size_t)piece.matches);
         value_integer(execution->answer, (i64)kv_cursor_of(kv, next));

@@ -98,7 +98,7 @@ static int compare_descending(const void *first, const void *second)
 static void pop_some(const struct execution *execution, struct kv_handle *set, u64 count,
                      const struct kv_format *format)
 {
-    if (!kv_afford(execution, 0, 2 * count))
+    if (!kv_afford(execution, 0, 2 * count) || !kv_afford_picks(execution, count))
         return;
     u64 *ranks = memory_alloc((count + 1) * sizeof(*ranks));
     kv_pick_distinct(kv_pick_seed(execution->kv), kv_collection_count(&set->value), count, ranks);
@@ -157,11 +157,18 @@ static bool afford_update(const struct operands *operands, const struct kv_entry
     return kv_afford(operands->execution, entry->key.size / KV_VISIT_WORK, 1);
 }
 
+static bool afford_member(const struct operands *operands, const struct kv_entry *entry)
+{
+    return afford_update(operands, entry) &&
+           kv_afford_memory(operands->execution, (u64)entry->key.size + KV_ENTRY_OVERHEAD);
+}
+
 /* Sharing is free, but the quotas count the result again, so its size must be bounded. */
 static bool start_with(const struct operands *operands, u32 operand, struct kv_collection *result)
 {
     u64 size = kv_collection_size(&operands->sets[operand]);
-    if (!kv_afford(operands->execution, size / KV_VISIT_WORK, 0))
+    if (!kv_afford(operands->execution, size / KV_VISIT_WORK, 0) ||
+        !kv_afford_memory(operands->execution, size))
         return false;
     operands->execution->kv->journal.bytes += size;
     *result = operands->sets[operand];
@@ -186,7 +193,7 @@ static bool intersect(const struct operands *operands, struct kv_collection *res
         }
         if (!in_all)
             continue;
-        if (!afford_update(operands, &entry))
+        if (!afford_member(operands, &entry))
             return false;
         kv_tree_insert(&result->entries, count++, &entry); /* all sets have the same order */
     }
@@ -202,7 +209,7 @@ static bool unite(const struct operands *operands, struct kv_collection *result)
     for (u32 i = 0; i < operands->count; i++) {
         kv_cursor_open(&cursor, &operands->sets[i].entries, 0, false);
         while (i != operands->largest && kv_cursor_next(&cursor, &entry)) {
-            if (!afford_update(operands, &entry))
+            if (!afford_member(operands, &entry))
                 return false;
             (void)kv_collection_put(result, &entry);
         }

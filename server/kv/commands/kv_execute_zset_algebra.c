@@ -151,12 +151,14 @@ static bool take_member(struct request *request, const struct kv_argument *membe
         return false;
     if (request->operation != UNION && !matches(request, member, &score))
         return true;
-    if (request->operation == UNION && kv_zset_find(&request->result, member, &total))
+    bool exists = request->operation == UNION && kv_zset_find(&request->result, member, &total);
+    if (exists)
         score = aggregate(request->aggregate, total, score);
     request->matches++;
     if (request->output == COUNT)
         return true;
-    if (!kv_zset_afford_changes(request->execution, 1, member->size))
+    if (!kv_zset_afford_changes(request->execution, 1, member->size) ||
+        (!exists && !kv_zset_afford_memory(request->execution, 1, member->size)))
         return false;
     kv_zset_put(&request->result, member, score);
     return true;

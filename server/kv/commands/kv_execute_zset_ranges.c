@@ -197,8 +197,9 @@ void kv_execute_zrevrangebylex(struct execution *execution)
 static bool afford_changes(const struct execution *execution, const struct kv_tree *index,
                            struct kv_span span)
 {
-    return kv_zset_afford_changes(execution, span.count,
-                                  kv_tree_range_bytes(index, span.first, span.count));
+    u64 bytes = kv_tree_range_bytes(index, span.first, span.count);
+    return kv_zset_afford_changes(execution, span.count, bytes) &&
+           kv_zset_afford_memory(execution, span.count, bytes - span.count * KV_SCORE_SIZE);
 }
 
 void kv_execute_zrangestore(struct execution *execution)
@@ -255,11 +256,18 @@ static u64 cost_of(struct portion portion)
     return portion.members * (KV_VISIT_WORK + 2 * KV_UPDATE_WORK) + 2 * portion.bytes;
 }
 
+static u64 memory_of(struct portion portion)
+{
+    return portion.bytes + portion.members * KV_ENTRY_OVERHEAD;
+}
+
 /* A script also pays for what is written, so to keep a member costs it up to three times as much as
  * to remove one. That is ignored if removal exceeds the work limit anyway. */
-static bool is_rebuilding_cheaper(struct portion kept, struct portion removed)
+static bool is_rebuilding_cheaper(const struct kv_budget *budget, struct portion kept,
+                                  struct portion removed)
 {
-    return cost_of(kept) * (cost_of(removed) > KV_BUDGET_WORK_MAX ? 1 : 3) < cost_of(removed);
+    return memory_of(kept) <= budget->memory_left &&
+           cost_of(kept) * (cost_of(removed) > budget->work_max ? 1 : 3) < cost_of(removed);
 }
 
 /* Removes the span's members, or rebuilds the set from the others. */
@@ -271,9 +279,10 @@ static bool remove_span(const struct execution *execution, struct kv_handle *han
     const struct portion kept = {kv_tree_count(index) - removed.members,
                                  kv_tree_bytes(index) - removed.bytes};
     bool rebuilds = execution->kv->now.level >= FEATURE_LIBRARIES && kept.members > 0 &&
-                    is_rebuilding_cheaper(kept, removed);
+                    is_rebuilding_cheaper(&execution->kv->budget, kept, removed);
     const struct portion paid = rebuilds || kept.members == 0 ? kept : removed;
-    if (!kv_zset_afford_changes(execution, paid.members, paid.bytes))
+    if (!kv_zset_afford_changes(execution, paid.members, paid.bytes) ||
+        (rebuilds && !kv_afford_memory(execution, memory_of(kept))))
         return false;
     if (rebuilds)
         kv_collection_rebuild_without(kv_edit(handle), span.first, span.count);

@@ -62,6 +62,11 @@ bool kv_zset_afford_changes(const struct execution *execution, u64 members, u64 
     return kv_afford(execution, members + 2 * bytes / KV_VISIT_WORK, 2 * members);
 }
 
+bool kv_zset_afford_memory(const struct execution *execution, u64 members, u64 bytes)
+{
+    return kv_afford_memory(execution, 2 * (bytes + members * (KV_SCORE_SIZE + KV_ENTRY_OVERHEAD)));
+}
+
 /* ---- ZADD and ZINCRBY ---- */
 
 enum { ADD_NX = 1, ADD_XX = 2, ADD_GT = 4, ADD_LT = 8, ADD_CH = 16, ADD_INCR = 32 };

@@ -33,5 +33,7 @@ bool kv_zset_parse_score(const struct execution *execution, const struct kv_argu
 
 /* Reserves the cost of adding or removing so many members, with so many bytes in total. */
 bool kv_zset_afford_changes(const struct execution *execution, u64 members, u64 bytes);
+/* Reserves the memory for new members, whose names have so many bytes in total. */
+bool kv_zset_afford_memory(const struct execution *execution, u64 members, u64 bytes);
 
 #endif

@@ -54,17 +54,26 @@ bool kv_afford_random_key(const struct execution *execution)
            kv_afford_reply(execution, 1, name_sizes_of(kv_selected(execution->kv)).longest);
 }
 
-/* A chunk holds values, so it can be as large as a whole reply. */
+u64 kv_state_chunk_limit(const struct execution *execution)
+{
+    return execution->limit / (execution->kv->budget.charges_listings ? STATE_CHUNKS_MAX : 1);
+}
+
 bool kv_afford_state_chunk(const struct execution *execution)
 {
     const struct kv_database *database = kv_selected(execution->kv);
     return !execution->kv->budget.charges_listings ||
            afford(execution, u64_min(database->count, KV_SCAN_KEYS_MAX), 0,
-                  u64_min(database->used_bytes, execution->limit / STATE_CHUNKS_MAX));
+                  u64_min(database->used_bytes, kv_state_chunk_limit(execution)));
 }
 
-bool kv_afford_keys(const struct execution *execution, u64 steps, u64 bytes)
+bool kv_afford_all_keys(const struct execution *execution)
 {
     return !execution->kv->budget.charges_listings ||
-           afford(execution, kv_selected(execution->kv)->count, steps, bytes);
+           kv_afford(execution, 0, kv_selected(execution->kv)->count);
+}
+
+bool kv_afford_found_keys(const struct execution *execution, u64 steps, u64 bytes)
+{
+    return !execution->kv->budget.charges_listings || afford(execution, 0, steps, bytes);
 }

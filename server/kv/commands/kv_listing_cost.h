@@ -2,8 +2,8 @@
  *
  * The results of SCAN, RANDOMKEY and RAFT.SCAN depend on the layout of the tables, which differs
  * between servers. So they are charged in advance, from the number and lengths of the database's
- * keys, and then cannot fail. KEYS visits all keys, so every server runs it and finds the same
- * cost.
+ * keys, and never abort the entry afterwards. KEYS visits all keys, so every server runs it and
+ * finds the same cost.
  *
  * Each function returns false after refusing the command. Outside a transaction, and at earlier
  * levels, they return true.
@@ -17,7 +17,12 @@
 bool kv_afford_scan(const struct execution *execution, const struct kv_scan_options *options);
 bool kv_afford_random_key(const struct execution *execution);
 bool kv_afford_state_chunk(const struct execution *execution);
-/* After KEYS has matched its pattern in so many steps, and gathered so many bytes. */
-bool kv_afford_keys(const struct execution *execution, u64 steps, u64 bytes);
+/* Before KEYS, and after it has matched its pattern in so many steps and gathered so many bytes. */
+bool kv_afford_all_keys(const struct execution *execution);
+bool kv_afford_found_keys(const struct execution *execution, u64 steps, u64 bytes);
+
+/* The size of a chunk of RAFT.SCAN that is paid for. If the values of one table exceed it, the
+ * command fails. Only the server that builds the reply notices, so that undoes nothing. */
+u64 kv_state_chunk_limit(const struct execution *execution);
 
 #endif

@@ -10,6 +10,7 @@ static const struct kv_limits ample = {64 * KIB, 8 * MIB, 16 * MIB};
 static const struct kv_limits tight = {32, 200, 1000};
 static struct buffer watched;
 static u32 messages;
+static u32 command_steps;
 
 /* The first builds replies. The second does not, and has its keys in other tables. */
 static struct machine *servers[2];
@@ -33,6 +34,7 @@ static struct machine *create_store(u64 seed)
 static void start(u32 level)
 {
     context.level = level;
+    command_steps = KV_BUDGET_WORK_MAX / KV_VISIT_WORK;
     for (u32 i = 0; i < 2; i++)
         servers[i] = create_store(11 + i);
 }
@@ -73,10 +75,11 @@ static void add_command(struct buffer *commands, const struct kv_limits *sizes, 
         arguments[count] = expand(word, &words[count]);
     const struct kv_command_info *info = kv_command_find((const u8 *)name, strlen(name));
     ck_assert_msg(info != NULL, "%s", name);
+    u32 steps = (info->flags & KV_SCRIPTING) != 0 ? 1000000 : command_steps;
     const struct kv_origin origin = {
         .extended = true,
         .wall_us = 5000000,
-        .script = {sizes->key_bytes_max, sizes->answer_bytes_max, 1000000, 8 * MIB}};
+        .script = {sizes->key_bytes_max, sizes->answer_bytes_max, steps, 8 * MIB}};
     kv_transaction_add_from(commands, sizes, &origin, info->command, arguments, count);
     for (u32 i = 0; i < count; i++)
         buffer_deinit(&words[i]);
@@ -269,18 +272,38 @@ START_TEST(transaction__lists_keys_of_a_large_database)
     ck_assert_int_eq(apply_repeated("", "randomkey;exists %u;", 10000, "")[0], '*');
     ck_assert_int_eq(apply_repeated("", "scan %u match key:* count 1000;", 30, "")[0], '*');
     (void)apply_repeated("", "set more:%u 1;", 30000, "");
-    assert_undone(&ample, "keys key:7;del key:7");
+    ck_assert_str_eq(apply(&ample, "keys key:7;del key:7"), "*2\r\n*1\r\n$5\r\nkey:7\r\n:1");
+    command_steps = 1000000;
+    assert_undone(&ample, "keys key:8;del key:8");
     stop();
 }
 END_TEST
 
-/* Outside a transaction these fail, for a reason that depends on the tables. */
-START_TEST(transaction__a_listing_that_is_paid_for_does_not_fail)
+/* Level 8 runs 32 of these. */
+START_TEST(transaction__scans_with_a_pattern_fit_the_least_steps)
+{
+    start(FEATURE_NEWEST);
+    command_steps = KV_STEPS_LEAST;
+    (void)apply_repeated("", "set k#100:%u 1;", 40000, "");
+    ck_assert_int_eq(apply_repeated("", "scan %u match k#20* count 1000;", 32, "")[0], '*');
+    stop();
+}
+END_TEST
+
+/* Whether a chunk fits depends on the tables, so its failure cannot undo the entry. */
+START_TEST(transaction__a_listing_stays_within_what_was_paid)
 {
     start(FEATURE_NEWEST);
     (void)apply(&ample, "set a#8000 x#2000");
     ck_assert_ptr_null(strstr(apply(&ample, "scan 0 match *[a]a#900b;"), "-ERR"));
-    ck_assert_ptr_null(strstr(apply(&tight, "raft.scan 0 a;"), "-ERR"));
+    ck_assert_ptr_null(strstr(apply(&ample, "raft.scan 0 a;"), "-ERR"));
+    char text[64];
+    u32 cursor = (u32)strtoul(strchr(apply(&tight, "raft.scan 0 a;"), ':') + 1, NULL, 10);
+    (void)snprintf(text, sizeof(text), "raft.scan %u a;incr count", cursor);
+    const char *reply = apply(&tight, text);
+    ck_assert_uint_lt(strlen(reply), tight.answer_bytes_max);
+    ck_assert_ptr_nonnull(
+        strstr(reply, "(max-answer-bytes, an eighth of it in a transaction)\r\n:1"));
     stop();
 }
 END_TEST

@@ -108,6 +108,7 @@ START_TEST(transaction__no_more_commands_than_it_may_have)
     struct buffer commands;
     struct buffer encoded;
     buffer_init(&commands);
+    context.level = FEATURE_LIBRARIES; /* later, only its arguments are limited */
     for (int more = 0; more < 2; more++) {
         for (u32 i = 0; i < KV_TRANSACTION_COMMANDS_MAX + (u32)more; i++)
             add(&commands, "incr a");
@@ -120,6 +121,7 @@ START_TEST(transaction__no_more_commands_than_it_may_have)
         buffer_clear(&commands);
     }
     ck_assert_str_eq(run(machine, "get a"), "$5 65536");
+    context.level = FEATURE_NEWEST;
     buffer_deinit(&commands);
     machine->ops->destroy(machine);
 }

@@ -1,0 +1,83 @@
+/* budgets.c - see budgets.h. */
+#include "server/clients/budgets.h"
+
+#include "server/clients/clients.h"
+#include "server/clients/submit.h"
+
+/* A script can hold its heap, its writes, a command's reply and its own reply at once, and the last
+ * is copied when it is sent. These shares of the spare memory add up to five sixths of it. */
+enum { SCRIPT_MEMORY_SHARE = 5, COMMAND_MEMORY_SHARE = 3, REPLY_SHARE = 7 };
+
+/* Steps also bound the tree nodes that an entry copies for its undo journal. The most take about
+ * three seconds. */
+enum { SPARE_BYTES_PER_STEP = 8, SCRIPT_STEPS_MOST = 100000000, COMMAND_STEPS_MOST = 120000000 };
+
+enum { SCRIPT_STEPS_BEFORE_REFUSALS = 5000000 };
+
+static u32 choose(u32 setting, u64 scaled, u64 least, u64 most)
+{
+    return setting != 0 ? setting : (u32)u64_min(u64_max(scaled, least), most);
+}
+
+struct budget_settings budgets_resolve(const struct budget_settings *settings, u64 spare_bytes,
+                                       u32 level)
+{
+    bool scales = level >= FEATURE_REFUSALS;
+    u64 spare = scales ? spare_bytes : 0;
+    u64 steps = spare / SPARE_BYTES_PER_STEP;
+    return (struct budget_settings){
+        .command_steps = choose(settings->command_steps, steps, KV_STEPS_LEAST, COMMAND_STEPS_MOST),
+        .command_memory_bytes = choose(settings->command_memory_bytes, spare / COMMAND_MEMORY_SHARE,
+                                       KV_COMMAND_MEMORY_LEAST, 1024 * MIB),
+        .script_steps =
+            choose(settings->script_steps, steps,
+                   scales ? KV_STEPS_LEAST : SCRIPT_STEPS_BEFORE_REFUSALS, SCRIPT_STEPS_MOST),
+        .script_memory_bytes =
+            choose(settings->script_memory_bytes, spare / SCRIPT_MEMORY_SHARE, 64 * MIB, 512 * MIB),
+        .reply_bytes = choose(settings->reply_bytes, spare / REPLY_SHARE, 16 * MIB, 128 * MIB)};
+}
+
+void clients_set_budgets(struct clients *clients, const struct budget_settings *settings)
+{
+    mutex_lock(&clients->shared.lock);
+    clients->shared.budgets = *settings;
+    atomic_store(&clients->shared.budgets_changed, true);
+    mutex_unlock(&clients->shared.lock);
+}
+
+static void take_settings(struct clients *clients)
+{
+    mutex_lock(&clients->shared.lock);
+    clients->options.budgets = clients->shared.budgets;
+    atomic_store(&clients->shared.budgets_changed, false);
+    mutex_unlock(&clients->shared.lock);
+}
+
+/* A reply must fit a message between servers, and a value that can be set can be read. */
+static u32 fit_reply(const struct clients_options *options, u64 bytes)
+{
+    return (u32)u64_max(u64_min(bytes, options->input_bytes_max), options->reply_bytes_min);
+}
+
+void budgets_refresh(struct clients *clients)
+{
+    struct clients_options *options = &clients->options;
+    if (atomic_load(&clients->shared.budgets_changed))
+        take_settings(clients);
+    if (clients->configuration.feature < FEATURE_REFUSALS)
+        dispatch_take_members(clients);
+    u64 spare_bytes = options->quota != NULL ? atomic_load(&options->quota->spare_bytes) : 0;
+    clients->budgets =
+        budgets_resolve(&options->budgets, spare_bytes, clients->configuration.feature);
+    options->limits.answer_bytes_max = fit_reply(options, clients->budgets.reply_bytes);
+}
+
+struct kv_script_limits budgets_of(const struct clients *clients, bool is_script)
+{
+    const struct budget_settings *budgets = &clients->budgets;
+    return (struct kv_script_limits){
+        .key_bytes = clients->options.limits.key_bytes_max,
+        .reply_bytes = clients->options.limits.answer_bytes_max,
+        .steps = is_script ? budgets->script_steps : budgets->command_steps,
+        .memory_bytes = is_script ? budgets->script_memory_bytes : budgets->command_memory_bytes};
+}
