@@ -193,9 +193,10 @@ struct connection {
     bool redirect;                   /* answer -MOVED instead of forwarding */
     const struct kv_user *user;      /* of clients->access.users; NULL: it has not said who it is */
     struct login login;
+    struct saved_login *saved_login; /* from before an AUTH inside MULTI; NULL: none */
     struct key_listing listing;
     u8 database;  /* selected */
-    bool selects; /* the previous command may select another, and the next must wait for it */
+    bool selects; /* the previous command may select another or log in, so the next waits */
     bool end_of_input;
     bool hung_up;    /* the client has closed its side, after input that is not read yet */
     bool quiet;      /* CLIENT REPLY OFF */
@@ -215,6 +216,7 @@ struct connection {
     struct output output;
     struct buffer watched; /* what WATCH has answered (kv/kv_transaction.h) */
     bool watch_failed;     /* or has not: then no transaction may rely on it */
+    bool was_executed;     /* the transaction that `selects` */
     u8 next_database;      /* once the command that `selects` has completed */
     u64 sent;              /* bytes */
     u64 input_memory;      /* bytes of input, parser and transaction */

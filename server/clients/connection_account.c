@@ -80,6 +80,8 @@ void connection_drop_input(struct connection *connection)
     connection->input_start = 0;
     transaction_destroy(connection->transaction);
     connection->transaction = NULL;
+    memory_free(connection->saved_login);
+    connection->saved_login = NULL;
     if (connection->parser != NULL) {
         resp_parser_deinit(connection->parser);
         memory_free(connection->parser);

@@ -1,6 +1,15 @@
 /* login.c - see login.h. */
 #include "server/clients/login.h"
 
+#include "common/memory.h"
+
+/* By name, because the table of users can change in the meantime. */
+struct saved_login {
+    struct digest password;
+    u32 name_size;
+    u8 name[KV_USER_NAME_MAX];
+};
+
 void login_begin(struct connection *connection, const struct kv_user *user,
                  const struct digest *password)
 {
@@ -8,6 +17,34 @@ void login_begin(struct connection *connection, const struct kv_user *user,
     connection->login = (struct login){0};
     if (password != NULL)
         connection->login.password = *password;
+}
+
+void login_save(struct connection *connection)
+{
+    const struct kv_user *user = connection->user;
+    if (connection->saved_login != NULL)
+        return;
+    struct saved_login *saved = connection->saved_login = memory_alloc_zero(1, sizeof(*saved));
+    saved->password = connection->login.password;
+    if (user != NULL) {
+        saved->name_size = user->name.size;
+        memcpy(saved->name, user->name.data, user->name.size);
+    }
+}
+
+void login_end_transaction(struct clients *clients, struct connection *connection,
+                           bool was_executed)
+{
+    struct saved_login *saved = connection->saved_login;
+    if (saved != NULL && !was_executed) {
+        const struct kv_argument name = {saved->name, saved->name_size};
+        login_begin(connection, access_admit(&clients->access, &name, &saved->password),
+                    &saved->password);
+        if (connection->user == NULL)
+            bounds_note(clients, connection); /* starts the timeout for AUTH */
+    }
+    memory_free(saved);
+    connection->saved_login = NULL;
 }
 
 bool login_has_caught_up(struct clients *clients)

@@ -20,6 +20,13 @@
 void login_begin(struct connection *connection, const struct kv_user *user,
                  const struct digest *password);
 
+/* AUTH inside MULTI takes effect at once, so that the commands after it are checked as that user's.
+ * Call the first function before it, and the second once the transaction's outcome is known. Unless
+ * it was executed, the connection logs in again with its earlier credentials. */
+void login_save(struct connection *connection);
+void login_end_transaction(struct clients *clients, struct connection *connection,
+                           bool was_executed);
+
 /* Whether the command needs a confirmation first. `local`: NULL for a command of the store. */
 bool login_is_due(struct clients *clients, const struct connection *connection,
                   const struct local_command *local, const struct kv_argument *arguments,

@@ -268,7 +268,9 @@ static enum dispatched dispatch_one(struct clients *clients, struct connection *
         connection->selects = false;
         mutex_lock(&connection->lock);
         connection->database = connection->next_database;
+        bool was_executed = connection->was_executed;
         mutex_unlock(&connection->lock);
+        login_end_transaction(clients, connection, was_executed);
     }
     if (connection->commands == 0 && is_http_request(arguments, count))
         port_close(clients, connection);

@@ -121,6 +121,15 @@ class OutdatedServer(Logins):
 
 
 class Rules(Logins):
+    def test_auth_inside_multi_lasts_only_if_it_is_executed(self):
+        self.start(1, "pw")
+        self.ok("ACL SETUSER app on >one ~* +@all")
+        for before, after, user in (([], ["DISCARD"], "default"), ([], ["NOSUCH", "EXEC"], "default"),
+                                    (["WATCH k", "SET k 1"], ["EXEC"], "default"),
+                                    ([], ["SETRANGE k 9999999 x", "EXEC"], "default"), ([], ["EXEC"], "app")):
+            replies = Wire(self, self.leader, "pw").pipeline(*before, "MULTI", "AUTH app one", *after, "ACL WHOAMI")
+            self.assertEqual(replies[-1], user, replies)
+
     def test_a_pipeline_acts_like_single_commands(self):
         cluster = self.start(3)
         for server in cluster.servers:

@@ -176,6 +176,7 @@ void command_run_reset(struct call *call)
     (void)connection_take_watched(connection, &watched);
     buffer_deinit(&watched);
     connection_put_name(connection, NULL);
+    login_end_transaction(call->clients, connection, false);
     login_begin(connection, call->clients->access.first, NULL);
     connection->redirect = call->clients->options.redirect;
     transaction_destroy(connection->transaction);

@@ -12,6 +12,7 @@
 #include "common/clock.h"
 #include "common/value.h"
 #include "server/clients/commands.h"
+#include "server/clients/login.h"
 #include "server/clients/transaction.h"
 #include "server/kv/kv_transaction.h"
 
@@ -170,9 +171,12 @@ void command_queue(struct clients *clients, struct connection *connection,
 /* ---- its begin and its end ---- */
 
 /* Ends the transaction, and with it what was watched. */
-static void drop(struct connection *connection)
+static void drop(const struct call *call)
 {
+    struct connection *connection = call->connection;
     struct buffer watched;
+    if (!connection->selects)
+        login_end_transaction(call->clients, connection, false);
     (void)connection_take_watched(connection, &watched);
     buffer_deinit(&watched);
     transaction_destroy(connection->transaction);
@@ -204,15 +208,16 @@ void command_run_discard(struct call *call)
         reply_error(&call->reply, "ERR DISCARD without MULTI");
         return;
     }
-    drop(call->connection);
+    drop(call);
     reply_simple(&call->reply, "OK");
 }
 
-/* A queued SELECT takes effect only if the transaction is executed. */
+/* A queued SELECT or AUTH lasts only if the transaction is executed. */
 static void select_if_executed(struct connection *connection, u32 database,
                                struct filtered_reply *reply)
 {
-    if (reply->size > 1 && reply->value[0] == '*' && reply->value[1] != '-')
+    connection->was_executed = reply->size > 1 && reply->value[0] == '*' && reply->value[1] != '-';
+    if (connection->was_executed)
         connection->next_database = (u8)database;
 }
 
@@ -221,10 +226,12 @@ static void submit_transaction(struct call *call, const struct buffer *watched)
     static const struct continuation select = {.filter = select_if_executed};
     struct connection *connection = call->connection;
     struct transaction *transaction = connection->transaction;
-    connection->selects = transaction->database != connection->database;
+    connection->selects =
+        transaction->database != connection->database || connection->saved_login != NULL;
     if (connection->selects) {
         mutex_lock(&connection->lock);
         connection->next_database = connection->database;
+        connection->was_executed = false;
         mutex_unlock(&connection->lock);
     }
     kv_transaction_set_clock(&transaction->commands, clock_wall_ns() / NS_PER_US);
@@ -259,7 +266,7 @@ void command_run_exec(struct call *call)
         submit_transaction(call, &watched);
     }
     buffer_deinit(&watched);
-    drop(call->connection);
+    drop(call);
 }
 
 void command_refuse_arity(struct call *call, const char *name)
@@ -268,7 +275,7 @@ void command_refuse_arity(struct call *call, const char *name)
     if (strcmp(name, "exec") == 0) {
         reply_error(&call->reply, "EXECABORT Transaction discarded because of: wrong number of "
                                   "arguments for 'exec' command");
-        drop(call->connection);
+        drop(call);
         return;
     }
     call_wrong_arity(call, name);

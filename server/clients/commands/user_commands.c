@@ -48,8 +48,11 @@ bool call_authenticate(struct call *call, const struct kv_argument *user,
     const struct kv_user *admitted = access_admit(&clients->access, user, &digest);
     /* Subscriptions end when their user loses the right to them, so they must stay with that user.
      */
-    if (admitted != NULL && !connection_is_streaming(connection))
+    if (admitted != NULL && !connection_is_streaming(connection)) {
+        if (connection->transaction != NULL)
+            login_save(connection);
         login_begin(connection, admitted, &digest);
+    }
     if (admitted != NULL && admitted != connection->user) {
         reply_error(&call->reply,
                     "ERR a connection cannot change its user while it subscribes or watches");
