@@ -4,8 +4,8 @@
 #include "server/clients/clients.h"
 #include "server/clients/submit.h"
 
-/* A script can hold its heap, its writes, a command's reply and its own reply at once, and the last
- * is copied when it is sent. These shares of the spare memory add up to five sixths of it. */
+/* A script can hold its heap, twice as much in writes and undo copies, a command's reply and its
+ * own reply. These shares of the spare memory add up to eight ninths of it. */
 enum { SCRIPT_MEMORY_SHARE = 5, COMMAND_MEMORY_SHARE = 3, REPLY_SHARE = 7 };
 
 /* Steps also bound the tree nodes that an entry copies for its undo journal. The most take about

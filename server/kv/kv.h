@@ -109,7 +109,11 @@ u32 kv_command_level(const struct kv_command_info *info, const struct kv_argumen
                      u32 count);
 bool kv_command_grows(const struct kv_command_info *info, const struct kv_argument *arguments,
                       u32 count);
-/* Whether an encoded command or transaction can enlarge the state. Thread: any. */
+/* The key to which a call such as LMOVE moves an element, or NULL for any other call. */
+const struct kv_argument *kv_command_move_target(const struct kv_command_info *info,
+                                                 const struct kv_argument *arguments, u32 count);
+/* Whether an encoded command or transaction can enlarge the state, other than by moving elements.
+ * Thread: any. */
 bool kv_can_grow(const u8 *data, size_t size);
 
 /* Whether the argument at that position is a key. */

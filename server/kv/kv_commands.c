@@ -189,6 +189,15 @@ bool kv_command_grows(const struct kv_command_info *info, const struct kv_argume
     return (info->flags & KV_GROWS) != 0;
 }
 
+const struct kv_argument *kv_command_move_target(const struct kv_command_info *info,
+                                                 const struct kv_argument *arguments, u32 count)
+{
+    struct kv_do call;
+    if (info->command == KV_RAFT_DO && kv_do_parse(arguments, count, &call) == NULL)
+        return kv_command_move_target(call.info, call.arguments, call.count);
+    return (info->flags & (KV_MOVES | KV_RENAMES)) == KV_MOVES && count >= 2 ? &arguments[1] : NULL;
+}
+
 /* ---- what only checking needs ---- */
 
 static bool refuse_size(struct buffer *answer, const char *what, u32 limit, const char *setting)

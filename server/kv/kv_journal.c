@@ -9,6 +9,8 @@
 
 enum { RECORD_BYTES = 128, CAPACITY_KEPT = 64 * 1024 };
 
+enum { LEAF_BYTES = 2048 }; /* at most; a change needs a feature level */
+
 struct undo {
     enum { UNDO_CHANGED, UNDO_CREATED, UNDO_UNBOUND, UNDO_FLUSHED, UNDO_RENEWED } kind;
     struct kv_item *item;        /* CHANGED: a copy; CREATED: its key alone; UNBOUND: borrowed */
@@ -29,6 +31,8 @@ void kv_journal_begin(struct kv *kv)
 {
     kv->journal.active = true;
     kv->journal.flushes = 0;
+    kv->journal.shared_bytes = kv->journal.copies_charged = 0;
+    kv->journal.changes_before = kv->forest.changes;
     kv->journal.cleared = kv->cleared;
 }
 
@@ -73,6 +77,19 @@ void kv_journal_renewed(struct kv *kv, struct kv_session *session)
     record(kv, &(struct undo){.kind = UNDO_RENEWED,
                               .session = session,
                               .renewed_ns = session->due_ns - session->ttl_ns});
+}
+
+/* Which leaves are copied depends on the shape of a tree, so each change counts as one. Half of
+ * this bound is charged: changes often share a leaf, and clients/budgets.c allows for the rest. */
+u64 kv_journal_copies(struct kv *kv)
+{
+    struct kv_journal *journal = &kv->journal;
+    if (!journal->active || kv->now.level < FEATURE_REFUSALS)
+        return 0;
+    u64 changes = kv->forest.changes - journal->changes_before;
+    u64 before = journal->copies_charged;
+    journal->copies_charged = u64_min(journal->shared_bytes, changes * LEAF_BYTES) / 2;
+    return journal->copies_charged - before;
 }
 
 void kv_journal_scripts(struct kv *kv)

@@ -6,6 +6,8 @@
  * Thread: the state machine's. */
 #include "server/kv/kv_execute.h"
 
+enum { MOVE_NAME_BYTES_MAX = 256, MOVE_KEYS_BYTES_MIN = 1024 * 1024 };
+
 /* What the operator has chosen, or MAXMEMORY_AUTO. */
 static u64 chosen_limit(const struct kv_quota *quota)
 {
@@ -31,11 +33,37 @@ const char *kv_quota_error(const struct kv_quota *quota)
     return NULL;
 }
 
+const char *kv_quota_margin_error(const struct kv_quota *quota, u64 used_bytes)
+{
+    struct kv_quota discounted = *quota;
+    discounted.used_bytes = used_bytes - used_bytes / 9;
+    return kv_quota_error(&discounted);
+}
+
+/* A move adds no element, so a full queue can drain. It can create a key, though. That is allowed
+ * up to an eighth above the quota, and beyond it while keys are a small part of the data. */
+static bool allows_move(const struct kv *kv, const struct kv_argument *target)
+{
+    u64 used = kv->quota.used_bytes;
+    u64 keys_bytes = kv->count * (KV_KEY_OVERHEAD + MOVE_NAME_BYTES_MAX);
+    return kv_quota_margin_error(&kv->quota, used) == NULL ||
+           (target->size <= MOVE_NAME_BYTES_MAX && keys_bytes <= MOVE_KEYS_BYTES_MIN + used / 8);
+}
+
+bool kv_quota_refuses(const struct kv *kv, const struct kv_command_info *info,
+                      const struct kv_argument *arguments, u32 count)
+{
+    const struct kv_argument *target = kv_command_move_target(info, arguments, count);
+    if (target != NULL && kv->now.level >= FEATURE_REFUSALS)
+        return !allows_move(kv, target);
+    return kv_command_grows(info, arguments, count);
+}
+
 bool kv_admit(const struct kv *kv, enum kv_command command, const struct kv_argument *arguments,
               u32 count, struct buffer *answer)
 {
     const char *error = kv_quota_error(&kv->quota);
-    if (error == NULL || !kv_command_grows(kv_command_info(command), arguments, count))
+    if (error == NULL || !kv_quota_refuses(kv, kv_command_info(command), arguments, count))
         return true;
     value_error(answer, "%s", error);
     return false;

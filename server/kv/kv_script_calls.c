@@ -78,7 +78,7 @@ static const char *check_write(const struct kv_script_caller *caller,
     struct kv_scripting *scripting = &caller->kv->scripting;
     if (caller->read_only)
         return "ERR Write commands are not allowed from read-only scripts.";
-    if (scripting->quota_error != NULL && kv_command_grows(info, arguments, count)) {
+    if (scripting->quota_error != NULL && kv_quota_refuses(caller->kv, info, arguments, count)) {
         scripting->refused = true;
         if (strcmp(scripting->quota_error, KV_NO_SPACE) == 0) /* Redis has only -OOM */
             kv_refuse(caller->kv, NULL, KV_NO_SPACE);
@@ -201,7 +201,7 @@ const struct buffer *kv_script_execute(void *context, const struct kv_argument *
         scripting->budget.exceeded = SCRIPT_REFUSED;
     if (scripting->budget.exceeded != SCRIPT_WITHIN_LIMITS)
         return NULL;
-    scripting->written_bytes += kv->journal.bytes;
+    scripting->written_bytes += kv->journal.bytes + kv_journal_copies(kv);
     bytes = kv->journal.bytes + kv->journal.work + caller->reply.size;
     if (script_spend(&scripting->budget, bytes / BYTES_PER_STEP) &&
         scripting->written_bytes > scripting->budget.heap_bytes)

@@ -364,6 +364,7 @@ void kv_put_copy(struct kv *kv, const struct kv_argument *key, u64 hash, struct 
     if (from->type != KV_TYPE_STRING) {
         const struct kv_collection collection = kv_item_collection(from, &kv->forest);
         kv_collection_hold(&collection);
+        kv->journal.shared_bytes += kv_collection_size(&collection);
         kv_put_collection(kv, key, hash, item, &collection, due_ms, "");
     } else if (kv_item_is_apart(from)) {
         put_taken(kv, key, hash, item, block_hold(kv_item_block(from)), from->size, due_ms);

@@ -105,6 +105,9 @@ struct kv_journal {
     struct buffer removed; /* u64 names, for kv->removals once the entry commits */
     u64 cleared;           /* kv->cleared before the entry */
     u32 flushes;           /* databases whose tables are kept for undo */
+    u64 shared_bytes;      /* of collections that the entry may copy, node by node */
+    u64 changes_before;    /* forest.changes before the entry */
+    u64 copies_charged;    /* see kv_journal_copies */
     bool has_scripts;
     struct kv_scripts scripts; /* the cache before the entry, if has_scripts */
     /* What the command that a script is calling has cost, the same on every server. */
@@ -338,7 +341,10 @@ void kv_journal_save(struct kv *kv, const struct kv_argument *key, const struct 
 void kv_journal_unbound(struct kv *kv, struct kv_item *item);
 void kv_journal_flushed(struct kv *kv, u8 number);
 void kv_journal_renewed(struct kv *kv, struct kv_session *session);
-/* Likewise before the script cache changes. */
+/* The memory to charge for the copies that the journal has caused since the last call. It is the
+ * same on every server, and 0 before FEATURE_REFUSALS. */
+u64 kv_journal_copies(struct kv *kv);
+/* Call this before the script cache changes. */
 void kv_journal_scripts(struct kv *kv);
 /* Passes a change to the history, or a message (kind 0) to subscribers, unless it is undone. */
 void kv_emit(struct kv *kv, const struct kv_change *change, struct block *block);
@@ -365,6 +371,13 @@ void kv_scripting_end(struct kv *kv, const char *unit, struct buffer *answer);
 
 /* The error for a write that can enlarge the state, or NULL if no quota is exceeded. */
 const char *kv_quota_error(const struct kv_quota *quota);
+
+/* The same once the data is an eighth above a quota. */
+const char *kv_quota_margin_error(const struct kv_quota *quota, u64 used_bytes);
+
+/* Whether this call counts as enlarging the state while a quota is exceeded. */
+bool kv_quota_refuses(const struct kv *kv, const struct kv_command_info *info,
+                      const struct kv_argument *arguments, u32 count);
 
 struct quota_usage kv_quota_usage(const struct kv_quota *quota);
 

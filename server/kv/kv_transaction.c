@@ -87,7 +87,7 @@ bool kv_transaction_next(const u8 *data, size_t size, size_t *at, struct kv_argu
     return true;
 }
 
-static bool encoding_grows(const u8 *data, size_t size, bool scripts_grow)
+static bool encoding_can_grow(const u8 *data, size_t size)
 {
     enum kv_command command;
     struct kv_argument arguments[5]; /* enough for a RENAME inside RAFT.DO */
@@ -95,27 +95,38 @@ static bool encoding_grows(const u8 *data, size_t size, bool scripts_grow)
     if (count < 0)
         return false;
     if (command == KV_SCRIPT) /* SCRIPT FLUSH may be the only way to free the disk */
-        return scripts_grow && count > 0 && kv_word_is(&arguments[0], "load");
+        return count > 0 && kv_word_is(&arguments[0], "load");
     const struct kv_command_info *info = kv_command_info(command);
-    return kv_command_grows(info, arguments, (u32)count) ||
-           (scripts_grow && info->writes && kv_command_is_script(info, arguments, (u32)count));
+    if (kv_command_grows(info, arguments, (u32)count))
+        return kv_command_move_target(info, arguments, (u32)count) == NULL;
+    /* What a script does is unknown before apply. */
+    return info->writes && kv_command_is_script(info, arguments, (u32)count);
 }
 
-static bool entry_grows(const u8 *data, size_t size, bool scripts_grow)
+bool kv_can_grow(const u8 *data, size_t size)
 {
     struct kv_argument part;
     if (!kv_transaction_is(data, size))
-        return encoding_grows(data, size, scripts_grow);
+        return encoding_can_grow(data, size);
     for (size_t at = kv_transaction_first(data, size); kv_transaction_next(data, size, &at, &part);)
-        if (encoding_grows(part.data, part.size, scripts_grow))
+        if (encoding_can_grow(part.data, part.size))
             return true;
     return false;
 }
 
-/* What a script does is unknown before apply. */
-bool kv_can_grow(const u8 *data, size_t size)
+static bool is_refused_by_quota(const struct kv *kv, const u8 *data, size_t size)
 {
-    return entry_grows(data, size, true);
+    struct kv_argument part;
+    for (size_t at = kv_transaction_first(data, size);
+         kv_transaction_next(data, size, &at, &part);) {
+        enum kv_command command;
+        struct kv_argument arguments[5];
+        int count =
+            kv_command_decode(part.data, part.size, &command, arguments, ARRAY_LENGTH(arguments));
+        if (count >= 0 && kv_quota_refuses(kv, kv_command_info(command), arguments, (u32)count))
+            return true;
+    }
+    return false;
 }
 
 /* ---- watched keys ---- */
@@ -501,9 +512,10 @@ static void execute_part(struct kv *kv, struct transaction *transaction,
     } else {
         refuse(kv, transaction, answer);
     }
-    if (kv->journal.flushes > flushes_before && !is_script) {
+    if (kv->journal.active && !is_script) {
+        u64 flushes = kv->journal.flushes - flushes_before;
         (void)kv_afford_memory(&(struct execution){.kv = kv, .answer = answer},
-                               (u64)(kv->journal.flushes - flushes_before) * FLUSH_BYTES);
+                               flushes * FLUSH_BYTES + kv_journal_copies(kv));
     }
     (void)kv_garbage_free(kv, KV_GARBAGE_EACH_COMMAND);
 }
@@ -571,7 +583,7 @@ void kv_execute_transaction(struct kv *kv, const u8 *data, size_t size, struct b
     if (!kv_knows(kv, transaction.level, answer))
         return;
     const char *error = kv_quota_error(&kv->quota);
-    if (error != NULL && entry_grows(data, size, false)) {
+    if (error != NULL && is_refused_by_quota(kv, data, size)) {
         value_error(answer, "%s", error);
         return;
     }

@@ -908,16 +908,19 @@ static void write_rank(struct kv_tree *tree, u64 rank, const struct kv_entry *en
 
 void kv_tree_insert(struct kv_tree *tree, u64 rank, const struct kv_entry *entry)
 {
+    tree->forest->changes++;
     write_rank(tree, rank, entry, false);
 }
 
 void kv_tree_replace(struct kv_tree *tree, u64 rank, const struct kv_entry *entry)
 {
+    tree->forest->changes++;
     write_rank(tree, rank, entry, true);
 }
 
 void kv_tree_put_at(struct kv_tree *tree, const struct kv_path *path, const struct kv_entry *entry)
 {
+    tree->forest->changes++;
     write_at(tree, path, entry, path->found);
 }
 
@@ -969,6 +972,7 @@ void kv_tree_remove(struct kv_tree *tree, u64 first, u64 count)
         return;
     ASSERT(tree->root != NULL && first + count <= tree->root->count);
     tree->forest->work += KV_DESCENT_WORK;
+    tree->forest->changes++;
     if (count == tree->root->count) {
         kv_tree_release(tree);
         return;
@@ -987,6 +991,7 @@ void kv_tree_remove_at(struct kv_tree *tree, const struct kv_path *path)
         kv_tree_remove(tree, kv_tree_rank_at(tree, path), 1);
         return;
     }
+    tree->forest->changes++;
     tree->forest->work += KV_DESCENT_WORK;
     (void)edit_below(tree->order, &tree->root, &(const struct edit){path, true, NULL, false});
     lower_root(tree);

@@ -41,6 +41,7 @@ struct kv_forest {
     struct kv_node *garbage; /* unreferenced nodes, to be freed a few at a time */
     u64 work;                /* of all calls so far; independent of the trees' shapes */
     u64 written_bytes;       /* likewise, of keys and values */
+    u64 changes;             /* likewise; each copies at most one path of a shared tree */
 };
 
 struct kv_tree {

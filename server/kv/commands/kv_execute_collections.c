@@ -29,6 +29,8 @@ struct kv_collection *kv_edit(struct kv_handle *handle)
         return &handle->value;
     handle->editing = true;
     handle->size_before = kv_collection_size(&handle->value);
+    if (handle->place.item != NULL && handle->place.item->revision != handle->kv->now.id.index)
+        handle->kv->journal.shared_bytes += handle->size_before;
     handle->in_place =
         handle->place.item != NULL && kv_may_edit_in_place(handle->kv, handle->place.item);
     if (!handle->in_place)

@@ -20,17 +20,14 @@ void kv_scripting_begin(struct kv *kv, const struct kv_script_limits *limits,
     kv_journal_begin(kv);
 }
 
-/* A script that begins by deleting may add data above a quota, so that a queue can drain. That ends
- * an eighth above the quota. Returns the error for an entry that adds data there; otherwise NULL.
+/* A script that begins by deleting or moving may add data above a quota, so that a queue can drain.
+ * That ends an eighth above the quota. Returns the error for an entry that adds data there;
+ * otherwise NULL.
  */
 static const char *growth_error(const struct kv *kv)
 {
     u64 before = kv->scripting.used_before;
-    if (kv->quota.used_bytes <= before)
-        return NULL;
-    struct kv_quota discounted = kv->quota;
-    discounted.used_bytes = before - before / 9;
-    return kv_quota_error(&discounted);
+    return kv->quota.used_bytes > before ? kv_quota_margin_error(&kv->quota, before) : NULL;
 }
 
 static void refuse_for_limit(struct kv *kv, struct buffer *answer)

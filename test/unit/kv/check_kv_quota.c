@@ -180,7 +180,11 @@ START_TEST(random_entries__keep_the_accounts_and_grow_only_if_declared)
         context.time_ns += NS_PER_MS;
         store->ops->apply(store, &context, entry.data, entry.size, NULL);
         if (used() > before) {
-            ck_assert_msg(kv_can_grow(entry.data, entry.size), "opcode %u", entry.data[0]);
+            bool moves =
+                (kv_command_info(entry.data[0])->flags & (KV_MOVES | KV_RENAMES)) == KV_MOVES;
+            ck_assert_msg(moves ? used() - before <= KV_KEY_OVERHEAD + entry.size
+                                : kv_can_grow(entry.data, entry.size),
+                          "opcode %u", entry.data[0]);
             grew++;
         }
         if (i % 40 == 0)

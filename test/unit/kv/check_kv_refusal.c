@@ -11,6 +11,7 @@ static const struct kv_limits tight = {32, 200, 1000};
 static struct buffer watched;
 static u32 messages;
 static u32 command_steps;
+static u32 memory_bytes;
 
 /* The first builds replies. The second does not, and has its keys in other tables. */
 static struct machine *servers[2];
@@ -34,6 +35,7 @@ static struct machine *create_store(u64 seed)
 static void start(u32 level)
 {
     context.level = level;
+    memory_bytes = 8 * MIB;
     command_steps = KV_BUDGET_WORK_MAX / KV_VISIT_WORK;
     for (u32 i = 0; i < 2; i++)
         servers[i] = create_store(11 + i);
@@ -79,7 +81,7 @@ static void add_command(struct buffer *commands, const struct kv_limits *sizes, 
     const struct kv_origin origin = {
         .extended = true,
         .wall_us = 5000000,
-        .script = {sizes->key_bytes_max, sizes->answer_bytes_max, steps, 8 * MIB}};
+        .script = {sizes->key_bytes_max, sizes->answer_bytes_max, steps, memory_bytes}};
     kv_transaction_add_from(commands, sizes, &origin, info->command, arguments, count);
     for (u32 i = 0; i < count; i++)
         buffer_deinit(&words[i]);
@@ -223,6 +225,142 @@ START_TEST(transaction__budgets_of_work_undo_it)
     assert_undone(&ample, "del job;scan 0 match ?#20000");
     ck_assert_uint_eq(digest(servers[0]), before);
     stop();
+}
+END_TEST
+
+static void assert_refused(const char *text, const char *setting)
+{
+    u64 before = digest(servers[0]);
+    const char *reply = apply(&ample, text);
+    ck_assert_msg(reply[0] == '-' && strstr(reply, setting) != NULL, "%.200s: %.200s", text, reply);
+    ck_assert_msg(digest(servers[0]) == before, "not undone: %.200s", text);
+}
+
+static void fill_collections(void)
+{
+    (void)apply_repeated("", "zadd z 1 m#200:%u;", 10000, "");
+    (void)apply_repeated("", "sadd s m#200:%u;", 10000, "");
+}
+
+START_TEST(budget__its_errors_name_the_setting_that_lifts_them)
+{
+    static const char *const costly[] = {"zunionstore d 2 z s",   "zinterstore d 2 z s",
+                                         "zdiffstore d 2 z none", "zrangestore d z 0 -1",
+                                         "sunionstore d s s",     "sinterstore d s s",
+                                         "sdiffstore d s none",   "srandmember s -30000;"};
+    start(FEATURE_NEWEST);
+    fill_collections();
+    for (size_t i = 0; i < ARRAY_LENGTH(costly); i++) {
+        command_steps = 10000;
+        assert_refused(costly[i], "command-max-steps (10000)");
+        command_steps = KV_STEPS_LEAST;
+        memory_bytes = MIB;
+        assert_refused(costly[i], "command-max-memory (1048576)");
+        memory_bytes = 8 * MIB;
+        ck_assert_msg(apply(&ample, costly[i])[0] != '-', "%s", costly[i]);
+    }
+    memory_bytes = MIB;
+    assert_refused("eval redis.pcall('sunionstore','e','s') 0", "script-max-memory (1048576)");
+    stop();
+}
+END_TEST
+
+START_TEST(budget__arguments_are_charged)
+{
+    start(FEATURE_NEWEST);
+    command_steps = 3 * 16;
+    ck_assert_str_eq(apply(&ample, "sadd s a b"), ":2");
+    assert_refused("sadd s c d e", "command-max-steps");
+    assert_refused("incr a;incr b", "nothing in this transaction was executed");
+    stop();
+}
+END_TEST
+
+START_TEST(budget__scripts_and_commands_share_it)
+{
+    start(FEATURE_NEWEST);
+    fill_collections();
+    command_steps += 1000000; /* as much as a transaction with a script has */
+    const char *loop = "eval for~i=1,600000~do~end 0;";
+    ck_assert_int_eq(apply(&ample, loop)[0], '*');
+    ck_assert_int_eq(apply_repeated("", "zintercard 2 z s limit 9999%u;", 21, "")[0], '*');
+    ck_assert(is_abort(apply_repeated(loop, "zintercard 2 z s limit 9999%u;", 21, "")));
+    ck_assert(is_abort(apply_repeated("", "zintercard 2 z s limit 9999%u;", 21, loop)));
+    stop();
+}
+END_TEST
+
+/* The journal keeps the old leaves of a collection, however few bytes are written. */
+START_TEST(budget__undo_copies_count_as_memory)
+{
+    start(FEATURE_NEWEST);
+    fill_collections();
+    memory_bytes = MIB;
+    const char *text = "eval for~i=1,1100~do~redis.call('sadd','s',i)~end 0";
+    assert_refused(text, "script-max-memory");
+    ck_assert(is_abort(apply_repeated("", "sadd s %u;", 1100, "lrange none 0 -1")));
+    (void)apply(&ample, "del s");
+    ck_assert_int_ne(apply(&ample, text)[0], '-');
+    stop();
+}
+END_TEST
+
+START_TEST(budget__a_transaction_may_have_more_commands_than_before)
+{
+    start(FEATURE_NEWEST);
+    ck_assert_int_eq(apply_repeated("", "exists %u;", KV_TRANSACTION_COMMANDS_MAX + 1, "")[0], '*');
+    stop();
+}
+END_TEST
+
+static void set_quota(struct quota quota)
+{
+    for (u32 i = 0; i < 2; i++)
+        servers[i]->ops->set_quota(servers[i], &context, &quota);
+}
+
+START_TEST(quota__a_full_queue_drains)
+{
+    static const char *const moves[] = {"lmove q r left right",
+                                        "blmove q r left right 0",
+                                        "rpoplpush q r",
+                                        "brpoplpush q r 0",
+                                        "smove s t a",
+                                        "lmove q r left right;lrem r 1 x",
+                                        "eval return~redis.call('rpoplpush','q','r') 0"};
+    for (u32 run = 0; run < 4; run++) {
+        start(run < 2 ? FEATURE_LIBRARIES : FEATURE_REFUSALS);
+        (void)apply(&ample, "rpush q 1 2 3 4 5 6 x#9000 7 8;sadd s a");
+        set_quota(run % 2 == 0 ? (struct quota){.derived_bytes = 1000}
+                               : (struct quota){.disk_bytes = 1000});
+        for (size_t i = 0; i < ARRAY_LENGTH(moves); i++)
+            ck_assert_msg((apply(&ample, moves[i])[0] == '-') == (run < 2), "%u: %s", run,
+                          moves[i]);
+        ck_assert_int_eq(apply(&ample, "lmove q r left right;rpush q 9")[0], '-');
+        stop();
+    }
+    struct buffer entry = encode(&ample, moves[5]);
+    ck_assert(!kv_can_grow(entry.data, entry.size));
+    buffer_deinit(&entry);
+}
+END_TEST
+
+START_TEST(quota__moves_cannot_create_keys_without_limit)
+{
+    for (u32 name_size = 250; name_size <= 1000; name_size += 750) {
+        char text[64];
+        u32 moved = 0;
+        start(FEATURE_NEWEST);
+        (void)apply_repeated("", "rpush q %u;", 20000, "");
+        set_quota((struct quota){.derived_bytes = 240000});
+        do
+            (void)snprintf(text, sizeof(text), "rpoplpush q k#%u:%u", name_size, moved++);
+        while (apply(&ample, text)[0] == '$');
+        ck_assert_uint_gt(moved, 10);
+        ck_assert_uint_lt(servers[0]->ops->usage(servers[0]).used_bytes,
+                          name_size == 250 ? 3 * MIB / 2 : 272000);
+        stop();
+    }
 }
 END_TEST
 

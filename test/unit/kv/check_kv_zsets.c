@@ -71,7 +71,7 @@ START_TEST(cost__a_refused_command_changes_nothing)
         (void)run_extended(machine, command);
     }
     u64 digest = machine->ops->digest(machine);
-    context.level = FEATURE_LIBRARIES; /* check_kv_budget.c has the later limits */
+    context.level = FEATURE_LIBRARIES; /* check_kv_refusal.c has the later limits */
     for (size_t i = 0; i < ARRAY_LENGTH(costly); i++) {
         ck_assert_ptr_nonnull(strstr(run_extended(machine, costly[i]), "-ERR not executed"));
         ck_assert_uint_eq(machine->ops->digest(machine), digest);

@@ -25,6 +25,9 @@ static struct model_answer admit(const struct model *model, enum kv_command code
         [KV_INCR] = true,    [KV_CAS] = true,       [KV_RAFT_CAS] = true,   [KV_LPUSH] = true,
         [KV_RPUSH] = true,   [KV_RPOPLPUSH] = true, [KV_HSET] = true,       [KV_SADD] = true,
         [KV_ZINCRBY] = true, [KV_XADD] = true,      [KV_BRPOPLPUSH] = true, [KV_SETRANGE] = true};
+    /* Simulated clients have too few keys to reach the limit on keys that moves create. */
+    if ((code == KV_RPOPLPUSH || code == KV_BRPOPLPUSH) && model->now.level >= FEATURE_REFUSALS)
+        return model_number(MODEL_OK);
     const struct quota *quota = &model->quota;
     u64 limit = model->maxmemory != MAXMEMORY_AUTO ? model->maxmemory : quota->configured_bytes;
     if (limit == MAXMEMORY_AUTO && !quota->advisory)
