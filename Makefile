@@ -470,6 +470,10 @@ PLANTED_JOBS ?= 1
 planted: all ## mutation tests: fail if a mutant survives (PLANTED=names, PLANTED_JOBS=1)
 	@test/planted/run -j $(PLANTED_JOBS) $(B) $(PLANTED)
 
+.PHONY: model
+model: ## check the identity rules exhaustively with Spin (tools/setup model; MODEL=names or --nightly)
+	@test/model/run $(MODEL)
+
 # One run for each design and network: eight, or twelve as root. A violation does not stop the other runs.
 STRESS_SECONDS ?= 450
 STRESS_DESIGNS ?= mixed per-state dispatch step
