@@ -637,6 +637,10 @@ install-library: library
 	    echo ".so man3/$$(basename "$$header" .h).3" >$(DESTDIR)$(PREFIX)/share/man/man3/$$name.3 || exit; \
 	done
 
+.PHONY: check-lua
+check-lua: $(B)/raftd ## fail if this build of Lua differs from the one pinned for the platform
+	@tools/package/check-lua $<
+
 .PHONY: dist deb
 dist: ## build a reproducible source tarball in build/package
 	@tools/package/dist build/package $(VERSION)

@@ -5,19 +5,28 @@
 
 #include "common/quantity.h"
 
-void quota_encode(const struct quota *quota, u8 to[QUOTA_SIZE])
+u32 quota_encode(const struct quota *quota, u8 to[QUOTA_SIZE_MAX])
 {
     store_u64(to, quota->derived_bytes);
     store_u64(to + 8, quota->configured_bytes);
     store_u64(to + 16, quota->disk_bytes);
     to[24] = quota->advisory;
+    if (quota->lua.cluster == 0)
+        return QUOTA_SIZE;
+    store_u64(to + QUOTA_SIZE, quota->lua.cluster);
+    store_u32(to + QUOTA_SIZE + 8, quota->lua.fingerprint);
+    return QUOTA_SIZE_MAX;
 }
 
 bool quota_decode(const u8 *data, size_t size, struct quota *quota)
 {
-    if (size != QUOTA_SIZE || data[24] > 1)
+    struct lua_record lua = {0};
+    if (size == QUOTA_SIZE_MAX)
+        lua = (struct lua_record){load_u64(data + QUOTA_SIZE), load_u32(data + QUOTA_SIZE + 8)};
+    if ((size != QUOTA_SIZE && lua.cluster == 0) || data[24] > 1)
         return false;
-    *quota = (struct quota){load_u64(data), load_u64(data + 8), load_u64(data + 16), data[24] != 0};
+    *quota =
+        (struct quota){load_u64(data), load_u64(data + 8), load_u64(data + 16), data[24] != 0, lua};
     return true;
 }
 

@@ -9,6 +9,7 @@
 #define MAILRAFT_COMMON_QUOTA_H
 
 #include "common/bytes.h"
+#include "common/lua_record.h"
 
 /* Special values of maxmemory. Users write them as "auto" and "0". */
 #define MAXMEMORY_AUTO      ((u64)0)
@@ -22,6 +23,7 @@ struct capacity {
     u64 memory_bytes; /* available to the process (memory_limit.h) */
     u64 maxmemory;    /* from its configuration */
     u64 disk_bytes;   /* the largest state that its disk can carry */
+    u32 lua_fingerprint;
 };
 
 /* The payload of an ENTRY_QUOTA: these fields in order, little-endian. 0: none. */
@@ -30,9 +32,10 @@ struct quota {
     u64 configured_bytes; /* the smallest maxmemory in a voter's configuration */
     u64 disk_bytes;
     bool advisory; /* the state predates quotas, so derived_bytes and disk_bytes only warn */
+    struct lua_record lua; /* from FEATURE_REFUSALS on; omitted if there is none */
 };
 
-enum { QUOTA_SIZE = 25 };
+enum { QUOTA_SIZE = 25, QUOTA_SIZE_MAX = QUOTA_SIZE + LUA_RECORD_SIZE };
 
 /* A state machine's report. All zeros: it does not support quotas. */
 struct quota_usage {
@@ -41,6 +44,7 @@ struct quota_usage {
     u64 used_bytes;
     u64 memory_bytes;          /* the memory quota, enforced or advisory; 0: none */
     const char *memory_source; /* "command", "configuration", "derived" or "advisory" */
+    u64 script_cluster; /* UUID of the last cluster that logged a script at level 9 or above */
 };
 
 /* Whether the disk quota refuses growth of a state of this size. */
@@ -49,7 +53,8 @@ static inline bool quota_lacks_disk(const struct quota *quota, u64 used_bytes)
     return !quota->advisory && quota->disk_bytes != 0 && used_bytes > quota->disk_bytes;
 }
 
-void quota_encode(const struct quota *quota, u8 to[QUOTA_SIZE]);
+/* Returns the size. */
+u32 quota_encode(const struct quota *quota, u8 to[QUOTA_SIZE_MAX]);
 WARN_UNUSED bool quota_decode(const u8 *data, size_t size, struct quota *quota);
 
 /* Accepts what MAXMEMORY_SYNTAX describes. */

@@ -51,6 +51,7 @@ enum error_code server_create(const struct server_options *options,
     liveness_init(&made->liveness);
     raft_init(&made->raft, SERVER_NONE, options->log_memory_bytes_max);
     server_apply_options(made);
+    made->raft.capacity.lua_fingerprint = world->lua_fingerprint;
     rng_init(&made->rng, options->seed);
     forwarding_init(&made->forwarding, &made->taker);
     mailbox_init(&made->mailbox, options->peer_mail_bytes_max, options->client_mail_bytes_max);

@@ -46,6 +46,10 @@ extern "C" {
 #define MAILRAFT_VERSION "0.2.0"
 /* The version that the program is linked with. */
 const char *mailraft_version(void);
+/* Identifies how this build of Lua runs scripts at a feature level. Servers that share a cluster
+ * with scripts must have equal fingerprints. Returns 0 if the level is unknown or has no scripts.
+ * Must not be called from a callback. */
+unsigned mailraft_lua_fingerprint(unsigned level);
 
 struct mailraft; /* one server */
 

@@ -71,8 +71,10 @@ bool kv_admit(const struct kv *kv, enum kv_command command, const struct kv_argu
 
 struct quota_usage kv_quota_usage(const struct kv_quota *quota)
 {
-    struct quota_usage usage = {
-        .supported = true, .quota = quota->logged, .used_bytes = quota->used_bytes};
+    struct quota_usage usage = {.supported = true,
+                                .quota = quota->logged,
+                                .used_bytes = quota->used_bytes,
+                                .script_cluster = quota->script_cluster};
     if (chosen_limit(quota) == MAXMEMORY_AUTO) {
         usage.memory_bytes = quota->logged.derived_bytes;
         usage.memory_source = quota->logged.advisory ? "advisory" : "derived";

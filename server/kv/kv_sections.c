@@ -13,6 +13,7 @@
  *   6 for each database, u64 index of its last FLUSHDB
  *   7 the script cache: kv_scripts.h
  *   8 recent removals, from FEATURE_LIBRARIES on, oldest first: u64 name, u64 index
+ *   9 u64 UUID of the last cluster that logged a script, from FEATURE_REFUSALS on
  *
  * A kind that is not known makes the state one that cannot be read: it would be lost. */
 #include "server/kv/kv_snapshot.h"
@@ -44,7 +45,8 @@ enum section_kind {
     SECTION_QUOTA = 5,
     SECTION_FLUSHES = 6,
     SECTION_SCRIPTS = 7,
-    SECTION_RECENT = 8
+    SECTION_RECENT = 8,
+    SECTION_SCRIPT_CLUSTER = 9
 };
 
 struct section {
@@ -156,12 +158,11 @@ static bool read_users(struct kv *kv, const u8 *data, size_t size)
 
 static void write_quota(const struct kv *kv, struct buffer *to)
 {
-    u8 bytes[8 + QUOTA_SIZE];
+    u8 bytes[8 + QUOTA_SIZE_MAX];
     if (kv->now.level < FEATURE_QUOTAS)
         return;
     store_u64(bytes, kv->quota.maxmemory);
-    quota_encode(&kv->quota.logged, bytes + 8);
-    buffer_append(to, bytes, sizeof(bytes));
+    buffer_append(to, bytes, 8 + quota_encode(&kv->quota.logged, bytes + 8));
 }
 
 static bool read_quota(struct kv *kv, const u8 *data, size_t size)
@@ -206,16 +207,32 @@ static bool read_scripts(struct kv *kv, const u8 *data, size_t size)
     return kv_scripts_decode(&kv->scripts, data, size);
 }
 
+static void write_script_cluster(const struct kv *kv, struct buffer *to)
+{
+    u8 bytes[8];
+    store_u64(bytes, kv->quota.script_cluster);
+    if (kv->quota.script_cluster != 0)
+        buffer_append(to, bytes, sizeof(bytes));
+}
+
+static bool read_script_cluster(struct kv *kv, const u8 *data, size_t size)
+{
+    kv->quota.script_cluster = size == 8 ? load_u64(data) : 0;
+    return kv->quota.script_cluster != 0;
+}
+
 /* ---- all of them ---- */
 
-static const struct section sections[] = {{SECTION_REMOVALS, write_removals, read_removals},
-                                          {SECTION_SESSIONS, write_sessions, read_sessions},
-                                          {SECTION_USERS, write_users, read_users},
-                                          {SECTION_OWNERS, write_owners, read_owners},
-                                          {SECTION_QUOTA, write_quota, read_quota},
-                                          {SECTION_FLUSHES, write_flushes, read_flushes},
-                                          {SECTION_SCRIPTS, write_scripts, read_scripts},
-                                          {SECTION_RECENT, write_recent, read_recent}};
+static const struct section sections[] = {
+    {SECTION_REMOVALS, write_removals, read_removals},
+    {SECTION_SESSIONS, write_sessions, read_sessions},
+    {SECTION_USERS, write_users, read_users},
+    {SECTION_OWNERS, write_owners, read_owners},
+    {SECTION_QUOTA, write_quota, read_quota},
+    {SECTION_FLUSHES, write_flushes, read_flushes},
+    {SECTION_SCRIPTS, write_scripts, read_scripts},
+    {SECTION_RECENT, write_recent, read_recent},
+    {SECTION_SCRIPT_CLUSTER, write_script_cluster, read_script_cluster}};
 
 _Static_assert(CONTENTS_SIZE_MAX + ARRAY_LENGTH(sections) * FIXED_SIZE_MAX <= KV_SECTIONS_SIZE_MAX,
                "a state that reaches all its limits at once must fit in a snapshot");

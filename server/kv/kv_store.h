@@ -187,6 +187,7 @@ struct kv_quota {
     struct quota logged;        /* by the leader */
     u64 maxmemory;              /* set by RAFT.MAXMEMORY; takes precedence unless MAXMEMORY_AUTO */
     u64 used_bytes;             /* of all keys; recomputed when a snapshot is loaded */
+    u64 script_cluster;         /* as in struct quota_usage */
     struct kv_quota_view *view; /* borrowed; may be NULL */
 };
 

@@ -15,7 +15,9 @@
 #include "common/crc32c.h"
 #include "common/rng.h"
 #include "server/clients/written_users.h"
+#include "server/kv/lua/script.h"
 #include "server/library/salvage.h"
+#include "server/replica/lua_build.h"
 #include "server/rules/bootstrap.h"
 #include "server/storage/snapshot.h"
 
@@ -512,6 +514,16 @@ static enum error_code refuse_inside_source(const struct making *making, struct 
     return ERROR_NONE;
 }
 
+/* Unlike a backup, the log holds scripts instead of their results. */
+static enum error_code check_lua(const struct salvage *salvage, struct error *error)
+{
+    if (salvage->machine->ops->usage == NULL)
+        return ERROR_NONE;
+    const struct quota_usage usage = salvage->machine->ops->usage(salvage->machine);
+    return lua_build_check(&usage.quota.lua, salvage->head.configuration.incarnation,
+                           script_fingerprint(SCRIPT_FINGERPRINT_LEVEL), error);
+}
+
 static enum error_code force_new_cluster(struct making *making, struct error *error)
 {
     struct salvage salvage = {0};
@@ -527,6 +539,8 @@ static enum error_code force_new_cluster(struct making *making, struct error *er
         code = salvage_read(&salvage, making->empty, from, making->settings->report, error);
     if (code == ERROR_NONE)
         code = making_check_owner(making, &salvage.metadata, error);
+    if (code == ERROR_NONE)
+        code = check_lua(&salvage, error);
     if (code == ERROR_NONE) {
         say_what_is_lost(making, &salvage);
         code = check_consent(making, &salvage, error);

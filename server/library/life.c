@@ -15,6 +15,7 @@
 #include "common/value.h"
 #include "server/kv/kv_history.h"
 #include "server/kv/kv_users.h"
+#include "server/kv/lua/script.h"
 #include "server/library/announce.h"
 #include "server/library/directory.h"
 #include "server/library/inside.h"
@@ -153,7 +154,8 @@ static const struct watcher_ops watcher_ops = {tell_stall, give_up};
 
 struct creation {
     const struct server_options *options;
-    const struct server_world *world;
+    bool runs_scripts;
+    struct server_world *world;
     struct machine *machine; /* NULL once server_create has consumed it */
     struct server **created;
 };
@@ -163,6 +165,8 @@ static enum error_code create_server(void *context, struct error *error)
     struct creation *creation = context;
     struct machine *machine = creation->machine;
     creation->machine = NULL;
+    if (creation->runs_scripts)
+        creation->world->lua_fingerprint = script_fingerprint(SCRIPT_FINGERPRINT_LEVEL);
     return server_create(creation->options, creation->world, machine, creation->created, error);
 }
 
@@ -218,7 +222,8 @@ static enum error_code open_server(struct mailraft *server, struct error *error)
     }
     world.serves_when_diverged =
         server->options.machine != NULL && !server->options.stop_when_diverged;
-    struct creation creation = {&options, &world, machine, &server->server};
+    struct creation creation = {&options, server->options.machine == NULL, &world, machine,
+                                &server->server};
     code = opening_replay(server, create_server, &creation, error);
     if (creation.machine != NULL)
         machine->ops->destroy(machine);
@@ -249,6 +254,8 @@ static enum error_code open_peers(struct mailraft *server, struct error *error)
                              ? making_seed_crc(options.configuration)
                              : metadata->seed_crc;
     hello_show(identity, &server->server->raft.trust.own);
+    identity->lua_fingerprint = server->server->raft.capacity.lua_fingerprint;
+    options.lua_required = &server->server->lua_required;
     options.origin = server->server->raft.trust.own.origin;
     options.newest = &server->server->raft.configuration;
     options.listen_address = server->bind.peer_address;

@@ -9,6 +9,7 @@
 #include "common/memory.h"
 #include "common/signal_guard.h"
 #include "server/include/mailraft_transport.h"
+#include "server/kv/lua/script.h"
 #include "server/library/misuse.h"
 #include "server/library/opening.h"
 #include "server/machine/adapter.h"
@@ -16,6 +17,11 @@
 const char *mailraft_version(void)
 {
     return MAILRAFT_VERSION;
+}
+
+unsigned mailraft_lua_fingerprint(unsigned level)
+{
+    return script_fingerprint(level);
 }
 
 void mailraft_on_fatal(void (*handler)(const char *sentence))

@@ -32,6 +32,7 @@ struct machine_context {
     server_id taker;  /* that took the command from its client; SERVER_NONE: nobody has said */
     u64 commit_index; /* of this server, so not deterministic; 0 at replay and in batches */
     u64 date_ms;      /* of a tick: a date that a majority's clocks have reached; otherwise 0 */
+    u64 cluster;      /* its UUID; 0 for a read */
 };
 
 /* Where a command goes in the machine's memory, so that the processor can be asked for it while

@@ -17,8 +17,9 @@ _Static_assert((int)mailraft_Kind_KIND_PRE_VOTE == (int)MESSAGE_PRE_VOTE &&
                    (int)mailraft_Kind_KIND_TIMEOUT_NOW == (int)MESSAGE_TIMEOUT_NOW &&
                    (int)_mailraft_Kind_MAX + 1 == (int)MESSAGE_KIND_END,
                "the kinds of raft.proto are those of message.h");
-/* The three versions and the feature level take one byte each, where nanopb allows for five. */
-enum { HELLO_SLACK = 4 * 4, HELLO_LIMITS_SIZE = 4 * 12 };
+/* The three versions and the feature level take one byte each, where nanopb allows for five. The
+ * limit on keys takes four instead of ten, which leaves six for the Lua fingerprint beside it. */
+enum { HELLO_SLACK = 4 * 4 + 6, HELLO_LIMITS_SIZE = 4 * 12 };
 /* nanopb allows a tag for each address, but writes them packed. */
 enum { HELLO_BYTES = mailraft_Hello_size - HELLO_SLACK - (2 * ADDRESS_LIST_MAX - 3) };
 _Static_assert(mailraft_Message_size + PAYLOAD_MARK_MAX <= FRAME_HEADER_MAX &&
@@ -117,6 +118,7 @@ static mailraft_AppendReply append_reply_to_wire(const struct append_reply *repl
         .memory_bytes = reply->capacity.memory_bytes,
         .maxmemory = reply->capacity.maxmemory,
         .disk_bytes = reply->capacity.disk_bytes,
+        .lua_fingerprint = reply->capacity.lua_fingerprint,
         .date_ms = reply->date_ms,
         .sync_ns = reply->sync_ns,
         .readmitted = reply->readmitted,
@@ -328,7 +330,7 @@ static enum error_code append_reply_from_wire(const mailraft_AppendReply *wire,
         .committed = id_from_wire(&wire->committed),
         .digest = digest_from_wire(&wire->digest),
         .repairing = wire->repairing,
-        .capacity = {wire->memory_bytes, wire->maxmemory, wire->disk_bytes},
+        .capacity = {wire->memory_bytes, wire->maxmemory, wire->disk_bytes, wire->lua_fingerprint},
         .date_ms = wire->date_ms,
         .sync_ns = wire->sync_ns,
         .full = wire->full,

@@ -144,6 +144,7 @@ struct hello {
                                    as in every refusal */
     u32 version_min;            /* range of protocol versions that it speaks */
     u32 version_max;
+    u32 lua_fingerprint;              /* 0: a refusal, an older release or another state machine */
     struct member_limits limits;      /* all 0: a refusal, or an older release */
     u8 challenge[CHALLENGE_SIZE];     /* to be answered by a proof (secret.h); all 0: none */
     struct digest proof;              /* the same */

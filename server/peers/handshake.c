@@ -216,6 +216,19 @@ static enum error_code compare_clusters(struct peers *peers, const struct hello 
 
 /* ---- the judgement ---- */
 
+static enum error_code compare_lua(const struct peers *peers, const struct hello *hello,
+                                   struct error *error)
+{
+    u32 required =
+        peers->options.lua_required != NULL ? atomic_load(peers->options.lua_required) : 0;
+    if (!lua_fingerprints_differ(required, hello->lua_fingerprint))
+        return ERROR_NONE;
+    return error_set(error, ERROR_MISMATCH,
+                     "server %" PRIu32 " has the Lua fingerprint %08" PRIx32
+                     ", but the cluster's is %08" PRIx32 "; " LUA_RECORD_ADVICE,
+                     hello->from, hello->lua_fingerprint, required);
+}
+
 /* Why the hello is refused, in `error`; ERROR_NONE when it is not. */
 static enum error_code judge(struct peers *peers, const struct hello *hello, bool *joining,
                              struct error *error)
@@ -234,6 +247,8 @@ static enum error_code judge(struct peers *peers, const struct hello *hello, boo
     /* Other members, too, are told apart as other clusters. */
     if (kinship_of(peers, hello) == KIN_OTHER_CLUSTER)
         return compare_clusters(peers, hello, NULL, joining, error);
+    if (compare_lua(peers, hello, error) != ERROR_NONE)
+        return error->code;
     /* Once there is an incarnation it says who belongs together, and members may change: who is not
      * known here may have been added just now, or removed and not have heard of it (thesis §4.1).
      */
@@ -300,6 +315,8 @@ enum error_code handshake_judge_answer(struct peer *peer, const struct hello *an
     if (answer->version < PROTOCOL_VERSION_MIN || answer->version > PROTOCOL_VERSION_MAX)
         return error_set(error, ERROR_MISMATCH, "the peer replied with protocol version %" PRIu32,
                          answer->version);
+    if (compare_lua(peers, answer, error) != ERROR_NONE)
+        return error->code;
     introduce_kin(peer, answer);
     return ERROR_NONE;
 }

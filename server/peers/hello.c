@@ -72,6 +72,7 @@ void hello_encode(const struct hello *hello, bool answer, struct frame_head *hea
         wire.key_bytes_max = hello->limits.key_bytes;
         wire.value_bytes_max = hello->limits.value_bytes;
         wire.frame_bytes_max = hello->limits.frame_bytes;
+        wire.lua_fingerprint = hello->lua_fingerprint;
     }
     memcpy(wire.refusal, hello->refusal, sizeof(wire.refusal));
     pb_ostream_t stream =
@@ -131,6 +132,7 @@ enum error_code hello_decode(const u8 *frame, u32 size, bool answer, struct hell
         .version_min = wire.version_min,
         .version_max = wire.version_max,
         .version = wire.version,
+        .lua_fingerprint = wire.lua_fingerprint,
         .limits = {.command_bytes = wire.command_bytes_max,
                    .key_bytes = wire.key_bytes_max,
                    .value_bytes = wire.value_bytes_max,

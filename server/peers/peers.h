@@ -62,12 +62,14 @@ struct peers_options {
                               borrowed, outlives the peers; NULL: nothing is told */
     struct publications *publications; /* where what clients of others publish goes; borrowed,
                                           outlives the peers; NULL: nowhere */
-    struct tls *tls;                   /* borrowed; NULL: there are no certificates, */
-    enum tls_mode tls_mode;            /* and this is TLS_OFF */
-    u64 frame_bytes_max;  /* payload and FRAME_HEAD_SIZE_MAX, as this server takes and sends them;
-                             a peer that takes less is sent less */
-    u64 queue_bytes_max;  /* of each writer; one frame always fits into an empty queue */
-    u64 reconnect_ns_min; /* back-off doubles between these two */
+    const _Atomic u32
+        *lua_required;      /* the fingerprint that peers must have; borrowed; may be NULL */
+    struct tls *tls;        /* borrowed; NULL: there are no certificates, */
+    enum tls_mode tls_mode; /* and this is TLS_OFF */
+    u64 frame_bytes_max;    /* payload and FRAME_HEAD_SIZE_MAX, as this server takes and sends them;
+                               a peer that takes less is sent less */
+    u64 queue_bytes_max;    /* of each writer; one frame always fits into an empty queue */
+    u64 reconnect_ns_min;   /* back-off doubles between these two */
     u64 reconnect_ns_max;
     u64 pulse_ns;     /* who has nothing new to say yet tells the newest again (pulse.h); 0: not */
     u64 pulse_ns_max; /* but not for longer than this; both until transport_ops.pulse changes them

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/error.h"
+#include "common/feature.h"
 #include "common/quantity.h"
 #include "server/include/mailraft.h"
 #include "server/settings/overrides.h"
@@ -39,7 +40,7 @@ static const char doc[] =
     "Exit status: 0 success; 64 usage error; 65 corrupt data; 66 missing file; 69 address "
     "unavailable; 71 out of memory, threads or file descriptors; 73 data directory not empty; 74 "
     "disk failure; 75 data directory in use; 77 removed from the cluster; 78 invalid "
-    "configuration, or data of another cluster or server.";
+    "configuration, or data of another cluster, server or build of Lua.";
 
 enum {
     OPTION_INIT = 256,
@@ -61,6 +62,7 @@ enum {
     OPTION_RESCUE,
     OPTION_FULL_CORE,
     OPTION_AUTO_INIT,
+    OPTION_LUA_FINGERPRINT,
     OPTION_SETTING = 1024 /* plus the position in the table of settings */
 };
 
@@ -122,6 +124,8 @@ static const struct argp_option argp_options[] = {
     {"trace", OPTION_TRACE, "FILE", 0, "append an event trace to FILE as JSON lines", 0},
     {"allow-faults", OPTION_ALLOW_FAULTS, NULL, 0,
      "accept fault injection by raftctl fault; never use in production", 0},
+    {"lua-fingerprint", OPTION_LUA_FINGERPRINT, NULL, 0,
+     "print the fingerprint of this build of Lua for each feature level, and exit", 0},
     {"full-core", OPTION_FULL_CORE, NULL, 0,
      "include all memory in core dumps, exposing keys, values and passwords", 0},
     {0}};
@@ -174,6 +178,13 @@ static error_t parse_more(int key, const char *value, struct arguments *argument
     }
 }
 
+static _Noreturn void print_lua_fingerprints(void)
+{
+    for (u32 level = FEATURE_QUOTAS; level <= FEATURE_NEWEST; level++)
+        (void)printf("level %u: %08x\n", level, mailraft_lua_fingerprint(level));
+    exit(fflush(stdout) == 0 ? EXIT_SUCCESS : error_exit_code(ERROR_IO));
+}
+
 /* What only trials and searches for mistakes need. */
 static error_t parse_trial(int key, const char *value, struct arguments *arguments)
 {
@@ -184,6 +195,8 @@ static error_t parse_trial(int key, const char *value, struct arguments *argumen
     case OPTION_ALLOW_FAULTS:
         arguments->allow_faults = true;
         return 0;
+    case OPTION_LUA_FINGERPRINT:
+        print_lua_fingerprints();
     case OPTION_FULL_CORE:
         arguments->full_core = true;
         return 0;

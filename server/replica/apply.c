@@ -7,6 +7,7 @@
 #include "server/replica/commands/barrier.h"
 #include "server/replica/commands/own_writes.h"
 #include "server/replica/commands/pending.h"
+#include "server/replica/lua_build.h"
 #include "server/replica/reporting/events.h"
 #include "server/replica/round.h"
 #include "server/replica/snapshots/snapshot.h"
@@ -30,8 +31,10 @@ static void trim_answer(struct server *server)
 static struct machine_context context_of(const struct configuration *members,
                                          const struct entry *entry)
 {
-    return (struct machine_context){
-        .id = entry->id, .time_ns = entry->time_ns, .level = members->feature};
+    return (struct machine_context){.id = entry->id,
+                                    .time_ns = entry->time_ns,
+                                    .level = members->feature,
+                                    .cluster = members->incarnation};
 }
 
 /* The same of a command that is to be executed. */
@@ -285,7 +288,9 @@ static void note_usage(struct server *server)
 {
     struct quota_usage *usage = &server->raft.usage;
     u64 before = usage->memory_bytes;
+    const struct lua_record lua_before = usage->quota.lua;
     *usage = server->machine->ops->usage(server->machine);
+    lua_build_follow(server, &lua_before);
     if (usage->memory_bytes != before)
         REPORT(server->world.report, REPORT_INFO, "server", "maxmemory is %llu bytes (source: %s)",
                (unsigned long long)usage->memory_bytes, usage->memory_source);
@@ -326,7 +331,8 @@ void server_apply_committed(struct server *server, struct leader_pending *lead)
     u64 before = raft->last_applied;
     u64 began_ns = before < raft->commit_index ? latency_begin_apply(&server->latency) : 0;
     work_batch_begin(&batch, apply_work_max(raft, lead));
-    while (raft->last_applied < raft->commit_index && !work_batch_is_over(&batch)) {
+    while (raft->last_applied < raft->commit_index && !work_batch_is_over(&batch) &&
+           server->failure.code == ERROR_NONE) {
         sample_digest(server);
         if (apply_row(server, lead, &batch))
             continue;
@@ -339,6 +345,8 @@ void server_apply_committed(struct server *server, struct leader_pending *lead)
         work_batch_add(&batch, log_bytes(&raft->log, index, index) + work);
         raft->last_applied = index;
         events_applied(&server->events, index);
+        if (entry.type == ENTRY_QUOTA && server->machine->ops->usage != NULL)
+            note_usage(server); /* it may forbid this server to apply more */
     }
     sample_digest(server);
     latency_end_apply(&server->latency, began_ns);

@@ -84,5 +84,5 @@ bool server_flush(struct server *server, struct leader_pending *lead)
     raft->room_bytes = storage_room_soon(server->storage);
     server_compact(server, leadership);
     server_maintain(server, lead);
-    return true;
+    return server->failure.code == ERROR_NONE;
 }

@@ -209,6 +209,10 @@ enum error_code server_load(struct server *server, struct error *error)
                              (server->metadata.starts[0] >> (64 - CALL_BITS + 1));
     server->committed_seen = server->raft.commit_index;
     server_note_applied(server);
+    if (server->failure.code != ERROR_NONE) {
+        *error = server->failure;
+        return error->code;
+    }
     identity_recover(server, &recovering.recovery);
     if (repair_load(server, error) != ERROR_NONE)
         return error->code;

@@ -88,6 +88,7 @@ struct mailraft_event; /* mailraft.h */
 
 /* What the world gives to a server. All borrowed; all outlive it. */
 struct server_world {
+    u32 lua_fingerprint; /* of this build; 0: the state machine runs no scripts */
     struct vfs *vfs;
     struct report *report;
     struct trace *trace; /* NULL: no event trace */
@@ -297,8 +298,9 @@ struct server {
     u64 unlogged_timeout_ns; /* drawn at the leader's last message; 0: none */
     /* The end of a pile: leaves a copy of the status in `liveness`, if one is due. */
     void (*note_status)(struct server *server, const struct leader_pending *lead);
-    struct liveness liveness;                     /* for those who must not wait for this server */
-    struct error failure;                         /* why it stopped; ERROR_NONE: it was told to */
+    _Atomic u32 lua_required; /* the cluster's fingerprint, for the handshake; 0: none */
+    struct liveness liveness; /* for those who must not wait for this server */
+    struct error failure;     /* why it stopped; ERROR_NONE: it was told to */
     struct command_sink *sinks[SERVER_SINKS_MAX]; /* answered in this pile, flushed at its end */
     u32 sink_count;
     struct gathered_answers gathered; /* for one of those */

@@ -2,6 +2,7 @@
 #include "server/rules/quota.h"
 
 #include "server/rules/lineage.h"
+#include "server/rules/lua_agreement.h"
 #include "server/rules/reserve.h"
 #include "server/rules/trust.h"
 
@@ -72,6 +73,7 @@ static struct quota wanted_quota(const struct raft *raft, const struct leadershi
         tighten(&wanted.configured_bytes, limit.configured_bytes);
     }
     wanted.disk_bytes = disk_quota(raft, leadership);
+    wanted.lua = lua_agreement_wanted(raft, leadership);
     return wanted;
 }
 
@@ -88,11 +90,14 @@ bool quota_is_due(const struct raft *raft, const struct leadership *leadership)
         raft->room_bytes < ROOM_TO_LEAD ||
         lineage_at(raft, raft->last_applied)->feature < FEATURE_QUOTAS)
         return false;
-    if (reserve_check(raft, leadership, RECORD_HEADER_SIZE + QUOTA_SIZE, false) != SHORTAGE_NONE)
+    if (reserve_check(raft, leadership, RECORD_HEADER_SIZE + QUOTA_SIZE_MAX, false) !=
+        SHORTAGE_NONE)
         return false;
     const struct quota *logged = &raft->usage.quota;
     const struct quota wanted = wanted_quota(raft, leadership);
     return logged->configured_bytes != wanted.configured_bytes ||
+           logged->lua.cluster != wanted.lua.cluster ||
+           logged->lua.fingerprint != wanted.lua.fingerprint ||
            has_drifted(logged->derived_bytes, wanted.derived_bytes) ||
            has_drifted(logged->disk_bytes, wanted.disk_bytes);
 }
@@ -102,9 +107,8 @@ u64 quota_settle(struct raft *raft, struct leadership *leadership)
     if (!quota_is_due(raft, leadership))
         return 0;
     const struct quota wanted = wanted_quota(raft, leadership);
-    u8 payload[QUOTA_SIZE];
-    quota_encode(&wanted, payload);
-    leadership->quota_index =
-        leadership_append_own(raft, leadership, ENTRY_QUOTA, payload, sizeof(payload));
+    u8 payload[QUOTA_SIZE_MAX];
+    u32 size = quota_encode(&wanted, payload);
+    leadership->quota_index = leadership_append_own(raft, leadership, ENTRY_QUOTA, payload, size);
     return leadership->quota_index;
 }

@@ -6,7 +6,7 @@ RUN apt-get update && apt-get install -y --no-install-recommends \
     libjansson-dev libssl-dev libmicrohttpd-dev
 WORKDIR /src
 COPY . .
-RUN make -j"$(nproc)" build/release/raftd build/release/raftctl build/release/raftdump
+RUN make -j"$(nproc)" build/release/raftd build/release/raftctl build/release/raftdump check-lua
 
 FROM debian:bookworm-slim
 RUN apt-get update && apt-get install -y --no-install-recommends \

@@ -137,6 +137,21 @@ static bool parse_shebang(struct script_call *call, bool *read_only, struct buff
 
 /* ---- commands ---- */
 
+/* Notes that the cluster now depends on its build of Lua. Returns false after refusing the script
+ * because it has several. */
+static bool depend_on_lua(struct kv *kv, struct buffer *answer)
+{
+    if (lua_record_is_conflict(&kv->quota.logged.lua, kv->now.cluster)) {
+        kv_refuse(kv, answer,
+                  "ERR scripts are disabled because the servers have different builds of "
+                  "Lua: " LUA_RECORD_ADVICE);
+        return false;
+    }
+    if (kv->now.level >= FEATURE_REFUSALS)
+        kv->quota.script_cluster = kv->now.cluster;
+    return true;
+}
+
 /* Runs or loads a script. A call without a SHA-1 is not from the cache, and is added to it. */
 static void run(const struct execution *execution, struct script_call call)
 {
@@ -147,6 +162,8 @@ static void run(const struct execution *execution, struct script_call call)
         return;
     }
     bool writes = kv_command_info(kv->executing)->writes;
+    if (writes && !depend_on_lua(kv, execution->answer))
+        return;
     bool caches = writes && call.sha == NULL;
     char sha[SCRIPT_SHA_SIZE];
     if (call.sha == NULL) {

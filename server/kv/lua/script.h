@@ -74,6 +74,13 @@ struct script_call {
  * only an error. If the budget is exceeded, the caller must discard what was appended. */
 bool script_run(const struct script_call *call, struct buffer *reply);
 
+/* Runs a self-test, and returns a hash of its results and costs: never 0, or 0 if the level has no
+ * scripts or is unknown. Builds with equal fingerprints are taken to run all scripts alike. */
+u32 script_fingerprint(u32 level);
+
+/* The level whose fingerprint a cluster records. Later levels must keep computing it. */
+enum { SCRIPT_FINGERPRINT_LEVEL = FEATURE_REFUSALS };
+
 void script_sha(const struct kv_argument *source, char sha[SCRIPT_SHA_SIZE]);
 
 #endif

@@ -346,6 +346,7 @@ static void apply_and_answer(struct step_node *node)
     if (server->snapshot.state_freed)
         return;
     server_apply_committed(server, lead);
+    node->disk_failed = node->disk_failed || server->failure.code != ERROR_NONE;
     if (lead != NULL)
         server_answer_reads(server, lead);
     if (!server->raft.metadata_unsaved)

@@ -78,4 +78,49 @@ START_TEST(quota__is_not_logged_before_its_level)
 }
 END_TEST
 
+static void lead_with_lua(void)
+{
+    lead_at(FEATURE_REFUSALS);
+    raft.configuration.incarnation = 77;
+    raft.capacity.lua_fingerprint = 5;
+    ck_assert_uint_eq(settle().lua.cluster, 0);
+}
+
+static void report_lua(server_id id, u32 fingerprint)
+{
+    struct capacity capacity = raft.capacity;
+    capacity.lua_fingerprint = fingerprint;
+    report(id, capacity);
+}
+
+START_TEST(lua__is_recorded_after_a_script_of_this_cluster)
+{
+    lead_with_lua();
+    raft.usage.script_cluster = 66; /* before a restore */
+    raft.usage.quota.lua = (struct lua_record){66, 6};
+    ck_assert_uint_eq(settle().lua.cluster, 0);
+    raft.usage.script_cluster = 77;
+    ck_assert_uint_eq(settle().lua.fingerprint, 5);
+    report_lua(2, 6);
+    ck_assert(!quota_is_due(&raft, &leadership));
+    release();
+}
+END_TEST
+
+START_TEST(lua__a_conflict_lasts_until_all_members_agree)
+{
+    lead_with_lua();
+    raft.usage.script_cluster = 77;
+    raft.configuration.voters = 3; /* server 3 becomes a learner */
+    report_lua(3, 6);
+    const struct lua_record record = settle().lua;
+    ck_assert(lua_record_is_conflict(&record, 77));
+    report_lua(3, 5);
+    ck_assert(!quota_is_due(&raft, &leadership)); /* server 2 has not reported */
+    report_lua(2, 5);
+    ck_assert_uint_eq(settle().lua.fingerprint, 5);
+    release();
+}
+END_TEST
+
 UNIT_MAIN("quota")

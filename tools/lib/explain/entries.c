@@ -165,11 +165,17 @@ server_id takers_find(const struct takers *takers, u64 session)
 static void describe_quota(const struct entry *entry, char what[COMMAND_TEXT_SIZE])
 {
     struct quota quota;
-    if (quota_decode(entry->payload, entry->payload_size, &quota))
-        (void)snprintf(what, COMMAND_TEXT_SIZE,
-                       "%s %" PRIu64 ", configured %" PRIu64 ", disk %" PRIu64,
-                       quota.advisory ? "advisory" : "derived", quota.derived_bytes,
-                       quota.configured_bytes, quota.disk_bytes);
+    char lua[32] = "";
+    if (!quota_decode(entry->payload, entry->payload_size, &quota))
+        return;
+    if (quota.lua.fingerprint != 0)
+        (void)snprintf(lua, sizeof(lua), ", Lua %08" PRIx32, quota.lua.fingerprint);
+    else if (quota.lua.cluster != 0)
+        (void)snprintf(lua, sizeof(lua), ", Lua builds differ");
+    (void)snprintf(what, COMMAND_TEXT_SIZE,
+                   "%s %" PRIu64 ", configured %" PRIu64 ", disk %" PRIu64 "%s",
+                   quota.advisory ? "advisory" : "derived", quota.derived_bytes,
+                   quota.configured_bytes, quota.disk_bytes, lua);
 }
 
 static void describe_configuration(const struct entry *entry, char *to, size_t to_size)

@@ -208,6 +208,7 @@ static void run_server(struct sim_server *server)
         world_stream(&cluster->world, "server", server->id * 1000003ULL + server->incarnation);
     struct server_world world = {.vfs = &server->disk.vfs,
                                  .report = &server->report,
+                                 .lua_fingerprint = 1,
                                  .removed = members_removed,
                                  .removed_context = server,
                                  .trace = cluster->config.trace != NULL ? &server->trace : NULL};
