@@ -99,8 +99,10 @@ static const char *what_it_lacks(const struct salvage *salvage)
         return "its disk has lost entries that it had acknowledged";
     if (metadata->removed != 0 || self == NULL)
         return "its server had been removed from the cluster";
-    if (metadata->non_voter || self->readmission.entry.index > metadata->readmitted ||
-        (self->directory_id != 0 && self->directory_id != metadata->directory_id))
+    const struct identity own = {.directory_id = metadata->directory_id,
+                                 .readmitted = metadata->readmitted,
+                                 .voter_id = metadata->voter_id};
+    if (metadata->non_voter || (self->directory_id != 0 && !identity_is_named(&own, self)))
         return "its server had been wiped or rolled back, and its vote did not count";
     if (!configuration_is_voter(members, metadata->self))
         return "its server was a learner, and may have been far behind";

@@ -29,8 +29,6 @@
     X(READMIT_AGAIN, "ERR server %u is already readmitted and votes once it has caught up")       \
     X(READMIT_NOT_MET,                                                                            \
       "ERR server %u is not connected to the leader: start it first; nothing changed")            \
-    X(READMIT_EARLIER_START,                                                                      \
-      "ERR server %u also ran on a copy of its directory: stop the copy, then restart it")        \
     X(READMIT_WAIT, "BUSY server %u cannot be readmitted yet; nothing changed, try again")        \
     X(READMIT_TOO_OLD, "ERR server %u can be readmitted when all servers run this version")       \
     X(MEMBER_UNKNOWN, "ERR server %u is not a member of the cluster; nothing changed")            \

@@ -20,8 +20,13 @@ _Static_assert((int)mailraft_Kind_KIND_PRE_VOTE == (int)MESSAGE_PRE_VOTE &&
 /* The three versions and the feature level take one byte each, where nanopb allows for five. The
  * limit on keys takes four instead of ten, which leaves six for the Lua fingerprint beside it. */
 enum { HELLO_SLACK = 4 * 4 + 6, HELLO_LIMITS_SIZE = 4 * 12 };
+/* A hello with a voter ID has no joined_through. */
+enum { HELLO_VOTER_ID_SIZE = 10 };
 /* nanopb allows a tag for each address, but writes them packed. */
-enum { HELLO_BYTES = mailraft_Hello_size - HELLO_SLACK - (2 * ADDRESS_LIST_MAX - 3) };
+enum {
+    HELLO_BYTES =
+        mailraft_Hello_size - HELLO_SLACK - HELLO_VOTER_ID_SIZE - (2 * ADDRESS_LIST_MAX - 3)
+};
 _Static_assert(mailraft_Message_size + PAYLOAD_MARK_MAX <= FRAME_HEADER_MAX &&
                    HELLO_BYTES - (int)HELLO_REFUSAL_SIZE - 2 <= FRAME_HEADER_MAX &&
                    HELLO_BYTES - (int)ADDRESS_SIZE - 2 - HELLO_LIMITS_SIZE <= FRAME_HEADER_MAX,
@@ -135,12 +140,12 @@ static void body_to_wire(const struct message *message, mailraft_Message *wire)
             .has_last = true,
             .last = id_to_wire(message->as.vote_request.last),
             .transfer = message->as.vote_request.transfer,
+            .recorded = message->as.vote_request.recorded,
         };
         break;
     case mailraft_Message_vote_reply_tag:
         wire->body.vote_reply = (mailraft_VoteReply){
             .granted = message->as.vote_reply.granted,
-            .readmitted = message->as.vote_reply.readmitted,
         };
         break;
     case mailraft_Message_append_request_tag:
@@ -190,7 +195,9 @@ static void body_to_wire(const struct message *message, mailraft_Message *wire)
                                                           .why = told->why,
                                                           .readmitted = told->readmitted,
                                                           .start_id = told->start_id,
-                                                          .configuration = told->configuration};
+                                                          .configuration = told->configuration,
+                                                          .earlier_count = told->earlier.count,
+                                                          .earlier_id = told->earlier.id};
         break;
     default: /* TIMEOUT_NOW: the kind says it all */
         break;
@@ -441,8 +448,8 @@ static enum error_code install_reply_from_wire(const mailraft_InstallReply *wire
 static enum error_code vote_from_wire(const mailraft_VoteRequest *wire, struct message *message,
                                       struct error *error)
 {
-    message->as.vote_request =
-        (struct vote_request){.last = id_from_wire(&wire->last), .transfer = wire->transfer};
+    message->as.vote_request = (struct vote_request){
+        .last = id_from_wire(&wire->last), .transfer = wire->transfer, .recorded = wire->recorded};
     if (!id_is_sound(message->as.vote_request.last) ||
         message->as.vote_request.last.term > message->term)
         return refuse(error, message, "invalid last entry");
@@ -452,13 +459,17 @@ static enum error_code vote_from_wire(const mailraft_VoteRequest *wire, struct m
 static enum error_code unrecognised_from_wire(const mailraft_Unrecognised *wire,
                                               struct message *message, struct error *error)
 {
-    if (wire->why <= DISTRUST_NONE || wire->why >= DISTRUST_END)
+    if (wire->why >= DISTRUST_END)
         return refuse(error, message, "unknown reason");
     if (wire->readmitted > MESSAGE_NUMBER_MAX)
         return refuse(error, message, "readmission out of range");
-    message->as.unrecognised =
-        (struct unrecognised){wire->directory_id, wire->start_count, (enum distrust)wire->why,
-                              wire->readmitted,   wire->start_id,    wire->configuration};
+    message->as.unrecognised = (struct unrecognised){wire->directory_id,
+                                                     wire->start_count,
+                                                     (enum distrust)wire->why,
+                                                     wire->readmitted,
+                                                     wire->start_id,
+                                                     wire->configuration,
+                                                     {wire->earlier_count, wire->earlier_id}};
     return ERROR_NONE;
 }
 
@@ -489,10 +500,7 @@ static enum error_code message_from_wire(const mailraft_Message *wire,
     case mailraft_Message_vote_request_tag:
         return vote_from_wire(&wire->body.vote_request, message, error);
     case mailraft_Message_vote_reply_tag:
-        if (wire->body.vote_reply.readmitted > MESSAGE_NUMBER_MAX)
-            return refuse(error, message, "readmission out of range");
         message->as.vote_reply.granted = wire->body.vote_reply.granted;
-        message->as.vote_reply.readmitted = wire->body.vote_reply.readmitted;
         return ERROR_NONE;
     case mailraft_Message_append_request_tag:
         return append_from_wire(&wire->body.append_request, parts, message, error);

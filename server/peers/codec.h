@@ -135,6 +135,7 @@ struct hello {
     bool blank;
     u32 feature;
     u64 readmitted;
+    u64 voter_id;
     u64 joined_through;
     u32 restore_id; /* as in struct origin */
     u64 provisional_index;

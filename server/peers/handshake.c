@@ -10,7 +10,7 @@
 #include "common/address.h"
 #include "server/peers/secure.h"
 #include "server/rules/bootstrap.h"
-#include "server/rules/trust.h"
+#include "server/rules/kinship.h"
 
 bool said_anew(struct said *said, const char *text)
 {

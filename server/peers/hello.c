@@ -12,6 +12,7 @@ struct identity hello_identity(const struct hello *hello)
                                 .start_count = hello->start_count,
                                 .non_voter = hello->non_voter,
                                 .readmitted = hello->readmitted,
+                                .voter_id = hello->voter_id,
                                 .incarnation = hello->incarnation,
                                 .blank = hello->blank,
                                 .joined_through = hello->joined_through,
@@ -29,6 +30,7 @@ void hello_show(struct hello *hello, const struct identity *identity)
     memcpy(hello->starts, identity->starts, sizeof(hello->starts));
     hello->non_voter = identity->non_voter;
     hello->readmitted = identity->readmitted;
+    hello->voter_id = identity->voter_id;
     hello->incarnation = identity->incarnation;
     hello->blank = identity->blank;
     hello->joined_through = identity->joined_through;
@@ -51,7 +53,8 @@ void hello_encode(const struct hello *hello, bool answer, struct frame_head *hea
         .blank = hello->blank,
         .feature = hello->feature,
         .readmitted = hello->readmitted,
-        .joined_through = hello->joined_through,
+        .voter_id = hello->voter_id,
+        .joined_through = hello->voter_id == 0 ? hello->joined_through : 0,
         .restore_id = hello->restore_id,
         .provisional_index = hello->provisional_index,
         .to_directory_id = hello->to_directory_id,
@@ -124,6 +127,7 @@ enum error_code hello_decode(const u8 *frame, u32 size, bool answer, struct hell
         .blank = wire.blank,
         .feature = wire.feature,
         .readmitted = wire.readmitted,
+        .voter_id = wire.voter_id,
         .joined_through = wire.joined_through,
         .restore_id = wire.restore_id,
         .provisional_index = wire.provisional_index,

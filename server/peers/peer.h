@@ -19,7 +19,7 @@
 #include "server/peers/peers.h"
 #include "server/peers/pulse.h"
 #include "server/rules/addresses.h"
-#include "server/rules/trust.h"
+#include "server/rules/kinship.h"
 
 enum {
     /* Connections that have not said who they are. More are not worth a file descriptor each: an

@@ -65,8 +65,6 @@ bool elections_answer(struct server *server, const struct message *request, bool
 
 void elections_count(struct server *server, struct election *election, const struct message *reply)
 {
-    struct meeting meeting = identity_take_vote(&server->raft, reply);
-    identity_carry_out(server, reply->from, &meeting);
     struct election_news news;
     if (votes_count(&server->raft, election, reply, &news))
         elections_tell(server, &news);

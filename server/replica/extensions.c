@@ -72,7 +72,9 @@ struct next_state extensions_handle(struct server *server, const struct role *ro
         founding_meet(server, &mail->as.joining, now_ns);
         return STAY;
     case MAIL_UNRECOGNISED:
-        return identity_handle_unrecognised(server, message) ? role_lose_vote(role) : STAY;
+        return identity_handle_unrecognised(server, role->leadership, message)
+                   ? role_lose_vote(role)
+                   : STAY;
     case MAIL_INSTALL_SNAPSHOT_REPLY:
         replicate_take_install_reply(raft, role->leadership, message, now_ns);
         return STAY;

@@ -53,7 +53,7 @@ bool server_flush(struct server *server, struct leader_pending *lead)
 {
     struct raft *raft = &server->raft;
     /* What a committed configuration says of this server is saved before it speaks. */
-    identity_settle(server, lead);
+    identity_settle(server);
     /* That, or what had to be saved before the rest of the pile was read, could not be. */
     if (server->failure.code != ERROR_NONE || !server_take_synced(server, false))
         return false;

@@ -89,6 +89,8 @@ static void bootstrap(struct server *server)
         bootstrap_configuration(server->world.initial_members, raft->self, own->directory_id,
                                 own->feature, rng_next(&server->rng) | 1);
     first.index = first_entry.index;
+    for (u32 p = 1; p < first.count; p++) /* this server is the first */
+        first.members[p].directory_id = server->roll_call.directory_id[p];
     REPORT(server->world.report, REPORT_INFO, "server",
            "all %" PRIu32 " configured servers are uninitialised: bootstrapping a new cluster",
            first.count);

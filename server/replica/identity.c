@@ -20,6 +20,7 @@ void identity_recover(struct server *server, const struct storage_recovery *reco
                                    .start_count = metadata->start_count,
                                    .non_voter = metadata->non_voter,
                                    .readmitted = metadata->readmitted,
+                                   .voter_id = metadata->voter_id,
                                    .removed = metadata->removed,
                                    .incarnation = metadata->incarnation,
                                    .blank = metadata->blank,
@@ -29,6 +30,7 @@ void identity_recover(struct server *server, const struct storage_recovery *reco
     memcpy(trust->own.starts, metadata->starts, sizeof(trust->own.starts));
     memcpy(trust->met, recovery->met, recovery->met_count * sizeof(trust->met[0]));
     trust->count = recovery->met_count;
+    trust->earlier = recovery->earlier_starts;
 }
 
 /* The number that follows is the server's that is not recognised. */
@@ -148,11 +150,17 @@ void identity_save_own(struct server *server, enum own_standing standing)
         REPORT(report, REPORT_INFO, "server", "the cluster UUID is now %016" PRIx64,
                server->raft.trust.own.incarnation);
         break;
+    case STANDING_RENAMED:
+        REPORT(report, REPORT_INFO, "server",
+               "entry %" PRIu64 " begins this server's readmission: it votes once the leader has "
+               "recorded its new voter ID",
+               server->raft.trust.own.readmitted);
+        break;
     case STANDING_READMITTED:
         REPORT(report, REPORT_WARN, "server",
                "this server was readmitted by entry %" PRIu64 ": its vote is restored",
                server->raft.trust.own.readmitted);
-        break;
+        return;
     case STANDING_REMOVED:
         end_removed(server);
         return;
@@ -212,7 +220,7 @@ void identity_show(struct server *server)
         server->world.follow_members(server->world.follow_context, &raft->configuration);
 }
 
-void identity_settle(struct server *server, struct leader_pending *lead)
+void identity_settle(struct server *server)
 {
     struct raft *raft = &server->raft;
     if (!trust_is_settled(&raft->trust, &raft->configuration, raft->commit_index)) {
@@ -221,16 +229,19 @@ void identity_settle(struct server *server, struct leader_pending *lead)
         struct meeting meeting;
         while ((standing = trust_settle(raft)) != STANDING_SAME)
             identity_save_own(server, standing);
-        while (identity_next_change(raft, lead != NULL ? &lead->leadership : NULL, &peer, &meeting))
+        while (trust_next_change(raft, &peer, &meeting))
             identity_carry_out(server, peer, &meeting);
     }
     if (server->failure.code == ERROR_NONE)
         identity_show(server);
 }
 
-bool identity_handle_unrecognised(struct server *server, const struct message *message)
+bool identity_handle_unrecognised(struct server *server, struct leadership *leadership,
+                                  const struct message *message)
 {
-    if (!trust_unrecognised(&server->raft, message))
+    struct meeting meeting = identity_verify(&server->raft, leadership, message, &server->outbox);
+    identity_carry_out(server, message->from, &meeting);
+    if (!trust_take_report(&server->raft, message))
         return false;
     identity_save_non_voter(server, message->from, message->as.unrecognised.why);
     return true;
@@ -246,8 +257,7 @@ static void say(const struct server *server, server_id peer, enum distrust distr
                peer);
     else if (distrust == DISTRUST_READMITTED)
         REPORT(report, REPORT_WARN, "server",
-               "server %" PRIu32
-               " is being readmitted: its vote counts once it has replicated the readmission entry",
+               "server %" PRIu32 " is being readmitted: its vote counts once it has caught up",
                peer);
     else
         REPORT(report, REPORT_ERROR, "server",

@@ -30,9 +30,9 @@ WARN_UNUSED enum error_code identity_check_removed(const struct server *server,
 void identity_join(struct server *server, const struct identity *through);
 
 /* To be called when more is committed, and whenever a configuration may have come: what it says of
- * the others is said and saved, what it says of this very server is saved, and new connections show
- * it. `lead` is NULL in other states. Costs nothing when nothing has changed. */
-void identity_settle(struct server *server, struct leader_pending *lead);
+ * the others is said, what it says of this very server is saved, and new connections show
+ * it. Costs nothing when nothing has changed. */
+void identity_settle(struct server *server);
 
 /* The half of it that the step design asks for by an action. */
 void identity_save_own(struct server *server, enum own_standing standing);
@@ -49,7 +49,8 @@ void identity_handle_hello(struct server *server, struct leader_pending *lead,
 
 /* An UNRECOGNISED has come. Returns whether this server may not vote from now on: it must neither
  * lead nor campaign. */
-bool identity_handle_unrecognised(struct server *server, const struct message *message);
+bool identity_handle_unrecognised(struct server *server, struct leadership *leadership,
+                                  const struct message *message);
 
 /* Logs and saves a verdict about a peer, or that this server may not vote. */
 void identity_carry_out(struct server *server, server_id peer, const struct meeting *meeting);

@@ -3,7 +3,7 @@
 
 #include "server/rules/trust.h"
 
-enum { ROUNDS_MAX = 10 }; /* after so many they must get shorter */
+enum { ROUNDS_MAX = 10 }; /* after so many slow ones in a row they must get shorter */
 
 /* How long a round may take. What it takes to ask and be answered is nobody's fault: where that is
  * longer than an election timeout, elections wait for it, too (replication.h). */
@@ -29,6 +29,8 @@ void catch_up_look(const struct raft *raft, struct progress *progress, u64 now_n
     catch_up->before_ns = catch_up->took_ns;
     catch_up->took_ns = now_ns - catch_up->began_ns;
     catch_up->rounds++;
+    catch_up->slow_rounds =
+        catch_up->took_ns < round_ns_max(raft, progress) ? 0 : catch_up->slow_rounds + 1;
     begin_round(raft, catch_up, now_ns);
 }
 
@@ -45,9 +47,8 @@ bool catch_up_is_ready(const struct raft *raft, const struct progress *progress,
            !progress_is_silent(raft, progress, now_ns) && trust_counts(raft, progress->id);
 }
 
-bool catch_up_is_hopeless(const struct raft *raft, const struct progress *progress)
+bool catch_up_is_hopeless(const struct progress *progress)
 {
     const struct catch_up *catch_up = &progress->catch_up;
-    return catch_up->rounds >= ROUNDS_MAX && catch_up->took_ns >= round_ns_max(raft, progress) &&
-           catch_up->took_ns >= catch_up->before_ns;
+    return catch_up->slow_rounds >= ROUNDS_MAX && catch_up->took_ns >= catch_up->before_ns;
 }

@@ -22,7 +22,7 @@ void catch_up_look(const struct raft *raft, struct progress *progress, u64 now_n
  * recognised (trust.h), and has lost nothing and room for more on its disk. */
 bool catch_up_is_ready(const struct raft *raft, const struct progress *progress, u64 now_ns);
 
-/* Whether it never will: many rounds are over, and they do not get shorter. */
-bool catch_up_is_hopeless(const struct raft *raft, const struct progress *progress);
+/* Whether it never will: many rounds in a row were slow, and they do not get shorter. */
+bool catch_up_is_hopeless(const struct progress *progress);
 
 #endif

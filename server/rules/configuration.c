@@ -27,6 +27,13 @@ const struct member *configuration_member(const struct configuration *configurat
     return position < 0 ? NULL : &configuration->members[position];
 }
 
+u64 member_voter_id(const struct member *member)
+{
+    const struct readmission *readmission = &member->readmission;
+    bool draws = readmission->entry.index != 0 && readmission->start_count == 0;
+    return draws ? readmission->voter_id : member->directory_id;
+}
+
 bool configuration_is_voter(const struct configuration *configuration, server_id id)
 {
     int position = configuration_position(configuration, id);
@@ -257,7 +264,8 @@ static void append_identity(struct buffer *to, const struct member *member, bool
         append_u64(to, readmission->entry.index);
         append_u64(to, readmission->entry.term);
         append_u64(to, readmission->start_count);
-        append_u64(to, readmission->start_id);
+        append_u64(to,
+                   readmission->start_count != 0 ? readmission->start_id : readmission->voter_id);
     }
     if (may_change && member->plan.change != 0) {
         append_u64(to, member->plan.change);
@@ -373,7 +381,9 @@ static bool cursor_take_readmission(struct cursor *cursor, struct readmission *r
     return cursor_take_u64(cursor, &readmission->entry.index) &&
            cursor_take_u64(cursor, &readmission->entry.term) &&
            cursor_take_u64(cursor, &readmission->start_count) &&
-           cursor_take_u64(cursor, &readmission->start_id) && readmission->entry.index != 0;
+           cursor_take_u64(cursor, readmission->start_count != 0 ? &readmission->start_id
+                                                                 : &readmission->voter_id) &&
+           readmission->entry.index != 0;
 }
 
 static bool cursor_take_plan(struct cursor *cursor, struct member_plan *plan)

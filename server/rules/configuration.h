@@ -13,8 +13,8 @@
  *   by id:
  *   u32 id, u8 flags (1 voter, 2 voter of the old set, 4 readmitted), u64 directory id (0: it has
  *   not been met yet), if it was readmitted u64 index and u64 term of the entry that did it, and
- *   u64 number and u64 random id of the start that it named; u8 size + peer address, u8 size +
- *   client address (both "host:port")
+ *   u64 0 and u64 voter ID (below level 9: u64 number and u64 random id of the start that it
+ *   named); u8 size + peer address, u8 size + client address (both "host:port")
  * Version 1 has neither incarnation nor level, and of a member neither directory nor readmission:
  * it is what is written while the level is 0. Version 3, from level 2 on, can say how the members
  * change (membership.h). Behind the level it has:
@@ -45,10 +45,12 @@ enum { ADDRESS_SIZE = 128 }; /* "host:port" with its NUL */
 
 typedef u32 member_set; /* bit p: members[p] */
 
-/* A server that had forgotten promises was made a voter again (trust.h). */
+/* A member's last readmission (readmission.h). */
 struct readmission {
-    struct entry_id entry; /* the configuration entry that did it; {0, 0}: it never was */
-    u64 start_count;       /* which start of its directory it named */
+    struct entry_id entry; /* the configuration entry that began it; {0, 0}: there was none */
+    u64 voter_id;          /* 0: not recorded yet, so no directory counts */
+    /* Below level 9 a readmission was one entry, which named a start and kept the directory ID. */
+    u64 start_count; /* 0: this is not such a readmission */
     u64 start_id;
 };
 
@@ -121,6 +123,8 @@ struct configuration {
 int configuration_position(const struct configuration *configuration, server_id id);
 /* The member with this id, or NULL. */
 const struct member *configuration_member(const struct configuration *configuration, server_id id);
+/* The voter ID that counts for it (identity.h); 0: none. */
+u64 member_voter_id(const struct member *member);
 /* Whether it votes in one of the sets. */
 bool configuration_is_voter(const struct configuration *configuration, server_id id);
 /* Whether it votes in the set that is to stay: who does not, is not to be made the leader. */

@@ -20,16 +20,15 @@ static bool is_up_to_date(const struct raft *raft, struct entry_id candidate)
     return entry_id_is_up_to_date(candidate, raft_last_acked(raft));
 }
 
-/* Whether both are what they were when the others met them (trust.h). What has forgotten its votes
- * has none to give; and who has forgotten entries must not lead, though its log may look as good as
- * any: its own vote would be one of those that make the quorum. */
-static bool may_vote_for(const struct raft *raft, server_id candidate, const char **why)
+/* A server that has forgotten its votes has none to give. One that has forgotten entries must not
+ * lead, however good its log looks, since its own vote would be part of the quorum (trust.h). */
+static bool may_vote_for(const struct raft *raft, const struct message *request, const char **why)
 {
-    if (!trust_may_vote(raft)) {
+    if (raft->trust.own.non_voter) {
         *why = vote_reasons[VOTE_IS_VOID].words;
         return false;
     }
-    if (!trust_counts(raft, candidate)) {
+    if (!trust_accepts_candidate(raft, request)) {
         *why = vote_reasons[VOTE_STRANGER].words;
         return false;
     }
@@ -40,8 +39,7 @@ void election_answer_pre_vote(struct raft *raft, const struct message *request, 
                               struct message *reply, const char **why)
 {
     raft_message(raft, MESSAGE_PRE_VOTE_REPLY, request->from, request, reply);
-    reply->as.vote_reply.readmitted = raft->trust.own.readmitted;
-    if (!may_vote_for(raft, request->from, why))
+    if (!may_vote_for(raft, request, why))
         return;
     /* The refusal carries our term, which the sender then adopts (check_term). */
     if (request->term <= raft->current_term)
@@ -61,8 +59,7 @@ void election_answer_vote(struct raft *raft, const struct message *request, bool
 {
     ASSERT(request->term == raft->current_term);
     raft_message(raft, MESSAGE_REQUEST_VOTE_REPLY, request->from, request, reply);
-    reply->as.vote_reply.readmitted = raft->trust.own.readmitted;
-    if (!may_vote_for(raft, request->from, why))
+    if (!may_vote_for(raft, request, why))
         return;
     /* The term may have come by another message than this one, which check_term let pass. */
     if (hears_leader && !request->as.vote_request.transfer) {
@@ -156,6 +153,7 @@ void election_request(struct raft *raft, const struct election *election, server
         request->term = raft->current_term + 1;
     request->as.vote_request.last = log_last(&raft->log);
     request->as.vote_request.transfer = election->transfer;
+    request->as.vote_request.recorded = trust_is_recorded(raft);
 }
 
 /* Who has said yes to what it asks now. */
@@ -169,8 +167,9 @@ bool election_asks(const struct raft *raft, const struct election *election, ser
     const struct configuration *configuration = &raft->configuration;
     int position = configuration_position(configuration, id);
     member_set answered = granted(raft, election) | positions_of(raft, &election->refused);
+    /* A request to an unverified peer makes both repeat their questions (rollback.h). */
     return position >= 0 && id != raft->self && configuration_is_voter(configuration, id) &&
-           trust_counts(raft, id) && (answered >> position & 1) == 0;
+           trust_mismatch(raft, id) == DISTRUST_NONE && (answered >> position & 1) == 0;
 }
 
 /* [Candidates 2, §5.2] The votes of which a majority makes a leader. */

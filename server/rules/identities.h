@@ -1,6 +1,6 @@
 /* identities.h - what a leader writes into the log about who the servers are: the feature level,
- * the cluster's incarnation, the directory of each member (configuration.h), that a server is a
- * voter again (trust.h), and the session of each member's start (sessions.h).
+ * the cluster's incarnation, the directory of each member (configuration.h), and the session of
+ * each member's start (sessions.h).
  *
  * None of these entries changes who the members are, nor what a quorum of them is. One at a time:
  * the next is appended when the one before it, and an entry of the leader's own term, are
@@ -21,11 +21,5 @@ u64 identities_settle(struct raft *raft, struct leadership *leadership);
 u64 identities_register(struct raft *raft, struct leadership *leadership);
 /* Whether it would do so now. */
 bool identities_must_register(const struct raft *raft, const struct leadership *leadership);
-
-/* Appends the entry that makes the server a voter again, on the directory and start on which it is
- * connected now. TRANSFER_BEGUN: `*index` is the entry's; else nothing was done, and the result
- * says why. */
-enum transfer_result identities_readmit(struct raft *raft, struct leadership *leadership,
-                                        server_id who, u64 *index);
 
 #endif

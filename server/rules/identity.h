@@ -1,5 +1,8 @@
-/* identity.h - what a server shows of the data directory that it runs on, and what it remembers of
- * the others: the words of trust.h.
+/* identity.h - what a server shows of its data directory, and what it knows of its peers'
+ * (trust.h).
+ *
+ * A directory votes under a *name*: a voter ID, and the index of the readmission for which that was
+ * drawn (readmission.h). Until then the voter ID is the directory ID, and the index is 0.
  *
  * Thread: as raft.h. */
 #ifndef MAILRAFT_RULES_IDENTITY_H
@@ -9,9 +12,12 @@
 
 enum {
     ADDRESS_LIST_MAX = 7,             /* what fits into the hello frame of older releases */
-    IDENTITY_STARTS = 8,              /* of how many starts a directory remembers the ids */
+    IDENTITY_STARTS = 8,              /* the start IDs that a handshake shows */
     KNOWN_PEERS_MAX = SERVERS_MAX * 2 /* members, and some that are members no more */
 };
+
+/* Level 9 adds voter IDs, and builds that know it answer questions about their earlier starts. */
+enum { FEATURE_VOTER_IDS = FEATURE_REFUSALS };
 
 /* How a data directory came to belong to its cluster (bootstrap.h). Persistent; peers see only the
  * first two fields. */
@@ -31,8 +37,8 @@ struct identity {
     u64 start_count;             /* which start of it this is; 1 and up */
     u64 starts[IDENTITY_STARTS]; /* starts[i]: random id of start start_count - i; 0: it had none */
     bool non_voter;              /* it knows that it is unrecognised */
-    u64 readmitted; /* index of the newest entry that made it a voter again and that it has
-                       fulfilled; 0: none */
+    u64 readmitted;              /* index of the entry that began its last readmission; 0: none */
+    u64 voter_id;                /* drawn for that readmission; 0: it has drawn none */
     u64 removed; /* index of the committed entry after which it was no member any more; 0: none */
     u64 incarnation; /* of the cluster that it belongs to; 0: of one made before there were any, or
                         none yet */
@@ -42,6 +48,27 @@ struct identity {
     u64 joined_through;
     u32 feature; /* the newest feature level that the program knows */
     struct origin origin;
+};
+
+u64 identity_voter_id(const struct identity *identity);
+/* Whether the member's entry names this directory. */
+bool identity_is_named(const struct identity *identity, const struct member *member);
+bool identity_has_name_of(const struct identity *a, const struct identity *b);
+/* Whether both were shown by one process. */
+bool identity_is_same_start(const struct identity *a, const struct identity *b);
+/* A number, never 0, that only this start of this directory derives from `salt`. */
+u64 identity_draw(const struct identity *own, u64 salt);
+
+struct directory_start {
+    u64 count; /* 1 for the first start of a directory */
+    u64 id;    /* random; 0: unknown */
+};
+
+/* The starts of this server's directory before those in struct identity. A later one replaces an
+ * earlier one of the same count. */
+struct earlier_starts {
+    const struct directory_start *starts; /* borrowed from storage */
+    size_t count;
 };
 
 /* Where a server has the members of its cluster, as addresses_crc. The first is its own line. */
@@ -71,7 +98,9 @@ struct introduction {
     X(DISTRUST_SET_BACK, "its data directory was rolled back to an older copy") \
     X(DISTRUST_LOST_ENTRIES, "it lacks log entries that it had acknowledged")   \
     X(DISTRUST_TOLD, "it reports that another server detected a mismatch")      \
-    X(DISTRUST_READMITTED, "it was readmitted, but has not caught up yet")
+    X(DISTRUST_READMITTED, "it was readmitted, but has not caught up yet")      \
+    X(DISTRUST_UNVERIFIED, "its earlier starts are being verified")             \
+    X(DISTRUST_NEWER, "this server's log lacks its readmission")
 
 enum distrust {
 #define X(name, words) name,
@@ -89,32 +118,37 @@ struct met {
     struct identity identity;
 };
 
-/* What is remembered of another server. */
+/* The persistent record of one directory of a peer, under one name (rollback.h). */
 struct known_peer {
     server_id id;
-    /* Persistent: the newest of it that was believed. */
-    u64 directory_id;
-    u64 start_count;
+    u64 voter_id;
+    u64 readmitted;
+    u64 start_count; /* the newest start that descends from all that were met before */
     u64 start_id;
-    bool lost_entries; /* the directory lacks what it had acknowledged: no later start mends that */
-    u64 readmitted; /* index of the newest committed entry that readmitted it: what is believed is
-                       not older than that; 0: none */
-    /* Volatile: what it has shown since this server's start. start_count 0: nothing yet. */
-    struct identity shown;
-    enum distrust distrust;
-    bool knows;   /* that it is distrusted: it needs no telling */
-    u64 told_ns;  /* when it was told last; 0: never */
-    bool changed; /* the verdict is another since trust_next_change: so says the log */
-    bool save;    /* the same of what is persistent */
+    bool lost_entries; /* it lacks entries that it had acknowledged */
+};
+
+/* A peer that has connected since this server started. */
+struct peer_trust {
+    server_id id;
+    struct identity shown;  /* in its last handshake */
+    enum distrust evidence; /* against that start, whatever the configuration names */
+    enum distrust distrust; /* why it does not count */
+    u64 told_ns;            /* when it was last sent an UNRECOGNISED; 0: one is due */
+    bool changed;           /* trust_next_change has yet to return it */
 };
 
 struct trust {
     struct identity own;
+    struct earlier_starts earlier;
     struct known_peer met[KNOWN_PEERS_MAX];
     u32 count;
-    u32 distrusted; /* how many of them */
-    u32 changed;    /* in how many of them trust_next_change has something to tell */
-    u64 settled;    /* the configuration through this index has been looked at as committed */
+    struct peer_trust peers[KNOWN_PEERS_MAX];
+    u32 peer_count;
+    u32 excluded;             /* peers that do not count */
+    bool changed;             /* some peer's `changed` may be set */
+    bool readmission_pending; /* this server's, as of `settled` */
+    u64 settled;              /* index of the last configuration that trust_settle has applied */
 };
 
 #endif

@@ -468,13 +468,36 @@ static u64 next_change(const struct configuration *configuration, u64 before)
     return next != UINT64_MAX ? next : 0;
 }
 
-/* Whether the change can wait no longer for this server, and why. */
-static enum change_end gives_up(const struct raft *raft, const struct leadership *leadership,
-                                const struct progress *progress, const struct member *member)
+/* Why the change can wait no longer; `progress` is of the server that it waits for, if any. */
+static enum change_end gives_up(const struct leadership *leadership, const struct member *member,
+                                const struct progress *progress)
 {
     if (leadership_time_ns(leadership) >= member->plan.until_ns)
         return CHANGE_LATE;
-    return progress != NULL && catch_up_is_hopeless(raft, progress) ? CHANGE_TOO_SLOW : CHANGE_NONE;
+    return progress != NULL && catch_up_is_hopeless(progress) ? CHANGE_TOO_SLOW : CHANGE_NONE;
+}
+
+/* The first member that this change is about. */
+static const struct member *subject_of(const struct configuration *configuration, u64 change)
+{
+    const struct member *member = configuration->members;
+    while (member->plan.change != change)
+        member++;
+    return member;
+}
+
+/* The voter for whose sake a change is deferred: the first of the new set that is not ready. */
+static server_id first_absent(const struct raft *raft, struct leadership *leadership, u64 change,
+                              u64 now_ns)
+{
+    const struct configuration *configuration = &raft->configuration;
+    member_set after = voters_after(configuration, change);
+    for (u32 p = 0; p < configuration->count; p++) {
+        server_id id = configuration->members[p].id;
+        if ((after >> p & 1) != 0 && presence_of(raft, leadership, id, now_ns) != PRESENT)
+            return id;
+    }
+    return leaves_only_diverged(raft, leadership, configuration, change, now_ns);
 }
 
 /* Fills `changed` with what comes next in this change, and returns true; false: it waits. */
@@ -483,19 +506,21 @@ static bool advance(const struct raft *raft, struct leadership *leadership, u64 
 {
     const struct configuration *configuration = &raft->configuration;
     server_id who = waits_for(raft, leadership, configuration, change, now_ns);
-    if (who == SERVER_NONE) {
-        if (could_go_on(raft, leadership, configuration, change, now_ns) != PRESENT ||
-            leaves_only_diverged(raft, leadership, configuration, change, now_ns) != SERVER_NONE)
-            return false;
+    if (who == SERVER_NONE &&
+        could_go_on(raft, leadership, configuration, change, now_ns) == PRESENT &&
+        leaves_only_diverged(raft, leadership, configuration, change, now_ns) == SERVER_NONE) {
         *changed = *configuration;
         carry_on(changed, change);
         return true;
     }
-    const struct progress *progress = leadership_peer(leadership, who);
-    enum change_end how =
-        gives_up(raft, leadership, progress, configuration_member(configuration, who));
+    const struct progress *progress = who != SERVER_NONE ? leadership_peer(leadership, who) : NULL;
+    enum change_end how = gives_up(leadership, subject_of(configuration, change), progress);
     if (how == CHANGE_NONE)
         return false;
+    if (who == SERVER_NONE) {
+        who = first_absent(raft, leadership, change, now_ns);
+        progress = leadership_peer(leadership, who);
+    }
     *changed = *configuration;
     clear_plans(changed, change); /* it stays, as a learner */
     changed->ended = (struct ended_change){.change = change,

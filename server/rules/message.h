@@ -43,12 +43,12 @@ enum message_kind {
 struct vote_request {
     struct entry_id last; /* candidate's last log entry (§5.4.1) */
     bool transfer;        /* leadership was handed to it: voters put stickiness aside */
+    bool recorded;        /* its configuration names its directory (trust.h) */
 };
 
 /* PRE_VOTE_REPLY and REQUEST_VOTE_REPLY. message.term is the voter's own current term. */
 struct vote_reply {
     bool granted;
-    u64 readmitted; /* as in an append_reply */
 };
 
 /* APPEND_ENTRIES [AppendEntries arguments, §5.3]. The leader is message.from; the records are in
@@ -91,7 +91,7 @@ struct append_reply {
     u64 room_bytes; /* with a shortage: what its log can still take (reserve.h) */
     bool repairing; /* its log lost entries that it had acknowledged, and knows it (raft.h) */
     bool non_voter; /* it knows that it is unrecognised (trust.h): this is to count nowhere */
-    u64 readmitted; /* the newest readmission that it has fulfilled (trust.h) */
+    u64 readmitted; /* as in struct identity */
 
     struct capacity capacity; /* the sender's (quota.h) */
     u64 date_ms;              /* the sender's raft->date_ms */
@@ -166,6 +166,8 @@ struct unrecognised {
     u64 start_id;      /* random ID of that start; 0: not sent, by an older release */
     u64 configuration; /* index of the sender's committed configuration, of which it is a member;
                           0: not sent */
+    struct directory_start
+        earlier; /* the start that a question or its answer is about (rollback.h) */
 };
 
 enum {

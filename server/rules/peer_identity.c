@@ -1,6 +1,8 @@
 /* peer_identity.c - see peer_identity.h. */
 #include "server/rules/peer_identity.h"
 
+#include "server/rules/rollback.h"
+
 /* Another directory holds another log than the one that a leader knew of the peer. */
 static void forget_its_log(struct raft *raft, struct leadership *leadership, server_id peer,
                            const struct meeting *meeting)
@@ -25,32 +27,30 @@ struct meeting identity_take_acknowledgement(struct raft *raft, struct progress 
                                              const struct append_reply *reply)
 {
     struct meeting meeting = {0};
-    bool may_not_vote =
-        reply->non_voter && !trust_knows_later(raft, progress->id, reply->readmitted);
-    if (progress->lost_acked || may_not_vote)
-        meeting = trust_lost(raft, progress->id,
-                             progress->lost_acked ? DISTRUST_LOST_ENTRIES : DISTRUST_TOLD);
-    else if (!trust_counts(raft, progress->id))
-        meeting = trust_heard(raft, progress->id, reply->readmitted);
+    if (progress->lost_acked) {
+        meeting = trust_lost(raft, progress->id, DISTRUST_LOST_ENTRIES);
+    } else if (reply->non_voter) {
+        /* A reply that waited for the disk may be from before the peer's readmission. */
+        const struct peer_trust *peer = trust_peer(raft, progress->id);
+        if (peer == NULL || peer->shown.readmitted == reply->readmitted)
+            meeting = trust_lost(raft, progress->id, DISTRUST_TOLD);
+    }
     if (meeting.anew)
         replicate_anew(raft, progress);
     return meeting;
 }
 
-struct meeting identity_take_vote(struct raft *raft, const struct message *reply)
+struct meeting identity_verify(struct raft *raft, struct leadership *leadership,
+                               const struct message *message, struct outbox *outbox)
 {
-    if (trust_counts(raft, reply->from))
+    struct message answer;
+    if (rollback_answer(raft, message, &answer))
+        outbox_put(outbox, &answer);
+    if (message->as.unrecognised.why != DISTRUST_NONE)
         return (struct meeting){0};
-    return trust_heard(raft, reply->from, reply->as.vote_reply.readmitted);
-}
-
-bool identity_next_change(struct raft *raft, struct leadership *leadership, server_id *peer,
-                          struct meeting *meeting)
-{
-    if (!trust_next_change(raft, peer, meeting))
-        return false;
-    forget_its_log(raft, leadership, *peer, meeting);
-    return true;
+    struct meeting meeting = trust_take_answer(raft, message);
+    forget_its_log(raft, leadership, message->from, &meeting);
+    return meeting;
 }
 
 void identity_notify(struct raft *raft, server_id peer, u64 now_ns, struct outbox *outbox)

@@ -1,4 +1,4 @@
-/* peer_identity.h - who the others are: what a hello, a vote or an acknowledgement shows is judged
+/* peer_identity.h - who the others are: what a hello or an acknowledgement shows is judged
  * (trust.h), and who is not recognised is told.
  *
  * A `struct meeting` that is returned says what the caller has to save, before it reads anything
@@ -21,14 +21,9 @@ struct meeting identity_take_hello(struct raft *raft, struct leadership *leaders
 struct meeting identity_take_acknowledgement(struct raft *raft, struct progress *progress,
                                              const struct append_reply *reply);
 
-/* A vote, or the refusal of one, has come: perhaps the voter counts again. To be called before it
- * is counted. */
-struct meeting identity_take_vote(struct raft *raft, const struct message *reply);
-
-/* What a new configuration, or one that is committed by now, has changed: one server after the
- * other, until it returns false. */
-bool identity_next_change(struct raft *raft, struct leadership *leadership, server_id *peer,
-                          struct meeting *meeting);
+/* Takes an UNRECOGNISED if it is a question about an earlier start, or the answer (rollback.h). */
+struct meeting identity_verify(struct raft *raft, struct leadership *leadership,
+                               const struct message *message, struct outbox *outbox);
 
 /* A message of the peer has come: it is told that it is not recognised, if that is so and it does
  * not seem to know. */

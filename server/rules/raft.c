@@ -61,7 +61,7 @@ enum term_verdict check_term(const struct raft *raft, const struct message *mess
         return TERM_IGNORE;
 
     /* It would get no vote here; let it not depose anybody either. */
-    if (newer && message->kind == MESSAGE_REQUEST_VOTE && !trust_counts(raft, message->from))
+    if (newer && message->kind == MESSAGE_REQUEST_VOTE && !trust_accepts_candidate(raft, message))
         return TERM_IGNORE;
 
     /* Who hears a leader has no need of another: a server that was cut off, or removed, must not

@@ -34,12 +34,13 @@ enum { IN_FLIGHT_MAX = 64 }; /* messages with entries on their way to one peer *
 
 /* How a server catches up that is to get a vote: in rounds (catch_up.h). */
 struct catch_up {
-    u64 change;    /* the membership change that these rounds belong to */
-    u64 target;    /* the log's end when the round began; 0: none has begun */
-    u64 began_ns;  /* when that was */
-    u64 took_ns;   /* how long the last round took; 0: none is over */
-    u64 before_ns; /* and the one before that */
-    u32 rounds;    /* that are over */
+    u64 change;      /* the membership change that these rounds belong to */
+    u64 target;      /* the log's end when the round began; 0: none has begun */
+    u64 began_ns;    /* when that was */
+    u64 took_ns;     /* how long the last round took; 0: none is over */
+    u64 before_ns;   /* and the one before that */
+    u32 rounds;      /* that are over */
+    u32 slow_rounds; /* the last ones in a row that took too long */
 };
 
 struct in_flight {

@@ -4,6 +4,7 @@
 #include "server/rules/identities.h"
 #include "server/rules/quota.h"
 #include "server/rules/read_lease.h"
+#include "server/rules/readmission.h"
 #include "server/rules/ticks.h"
 
 static struct serve_answer hand_over(struct raft *raft, struct leadership *leadership,
@@ -22,7 +23,7 @@ static struct serve_answer readmit(struct raft *raft, struct leadership *leaders
 {
     struct serve_answer answer = {.result = READMIT_WAIT, .who = target};
     if (!transfer_goes_on(transfer))
-        answer.result = identities_readmit(raft, leadership, target, &answer.index);
+        answer.result = readmission_begin(raft, leadership, target, &answer.index);
     return answer;
 }
 
@@ -72,6 +73,8 @@ u64 serve_settle(struct raft *raft, struct leadership *leadership, const struct 
     if (transfer_goes_on(transfer))
         return 0;
     u64 index = identities_register(raft, leadership);
+    if (index == 0)
+        index = readmission_settle(raft, leadership);
     if (index == 0)
         index = identities_settle(raft, leadership);
     if (index == 0)

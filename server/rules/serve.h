@@ -13,7 +13,7 @@ enum serve_kind {
     SERVE_APPEND,   /* [Leaders 2, §5.3] append this command */
     SERVE_READ,     /* thesis §6.4 */
     SERVE_TRANSFER, /* thesis §3.10: hand leadership over */
-    SERVE_READMIT,  /* let a server vote again (trust.h) */
+    SERVE_READMIT,  /* let a server vote again (readmission.h) */
     SERVE_MEMBERS   /* change who the members are (membership.h) */
 };
 

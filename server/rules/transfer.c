@@ -79,7 +79,6 @@ bool transfer_may_succeed_later(enum transfer_result result)
     case READMIT_RECOGNISED:
     case READMIT_AGAIN:
     case READMIT_NOT_MET:
-    case READMIT_EARLIER_START:
     case READMIT_WAIT:
     case READMIT_TOO_OLD:
     case MEMBER_UNKNOWN:

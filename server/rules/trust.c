@@ -2,290 +2,345 @@
 #include "server/rules/trust.h"
 
 #include "server/rules/lineage.h"
+#include "server/rules/readmission.h"
+#include "server/rules/rollback.h"
 
-/* ---- the judgement ---- */
+/* ---- verdicts ---- */
 
-enum distrust trust_judge(const struct known_peer *met, const struct identity *shown)
+/* Compares a directory with a member's entry, which names one. */
+static enum distrust compare(const struct member *member, const struct identity *identity)
 {
-    if (shown->directory_id != met->directory_id)
-        return DISTRUST_OTHER_DIRECTORY;
-    if (shown->start_count < met->start_count)
-        return DISTRUST_SET_BACK;
-    /* A copy that was put back counts its starts on from where it was made. So it comes to a start
-     * of the same number as one that was seen, and that was another one. */
-    u64 since = shown->start_count - met->start_count;
-    if (since < IDENTITY_STARTS && met->start_id != 0 && shown->starts[since] != met->start_id)
-        return DISTRUST_SET_BACK;
-    if (met->lost_entries)
-        return DISTRUST_LOST_ENTRIES;
-    return shown->non_voter ? DISTRUST_TOLD : DISTRUST_NONE;
+    u64 readmitted = member->readmission.entry.index;
+    if (identity_is_named(identity, member))
+        return DISTRUST_NONE;
+    if (identity->readmitted > readmitted)
+        return DISTRUST_NEWER;
+    bool pending = identity->readmitted < readmitted || member_voter_id(member) == 0;
+    return pending && identity->directory_id == member->directory_id ? DISTRUST_READMITTED
+                                                                     : DISTRUST_OTHER_DIRECTORY;
 }
 
-/* ---- known_peers ---- */
+/* Rule 1. */
+static enum distrust judge_name(const struct raft *raft, const struct configuration *configuration,
+                                const struct peer_trust *peer)
+{
+    const struct member *member = configuration_member(configuration, peer->id);
+    if (member != NULL && member->directory_id != 0)
+        return compare(member, &peer->shown);
+    if (peer->shown.readmitted != 0)
+        return DISTRUST_NEWER;
+    return rollback_first_met(raft, peer->id) == peer->shown.directory_id
+               ? DISTRUST_NONE
+               : DISTRUST_OTHER_DIRECTORY;
+}
 
-static struct known_peer *find(struct raft *raft, server_id peer)
+static enum distrust mismatch_of(enum distrust distrust)
+{
+    return distrust == DISTRUST_NEWER || distrust == DISTRUST_UNVERIFIED ? DISTRUST_NONE : distrust;
+}
+
+/* Returns whether operators see another verdict now. */
+static bool judge(struct raft *raft, struct peer_trust *peer)
+{
+    enum distrust before = peer->distrust;
+    enum distrust name = judge_name(raft, &raft->configuration, peer);
+    bool name_decides = mismatch_of(name) != DISTRUST_NONE || peer->evidence == DISTRUST_NONE;
+    peer->distrust = name_decides ? name : peer->evidence;
+    raft->trust.excluded += (u32)(peer->distrust != DISTRUST_NONE) - (u32)(before != DISTRUST_NONE);
+    return mismatch_of(peer->distrust) != mismatch_of(before);
+}
+
+/* ---- peers ---- */
+
+static struct peer_trust *find(struct raft *raft, server_id id)
 {
     struct trust *trust = &raft->trust;
-    for (u32 i = 0; i < trust->count; i++) {
-        if (trust->met[i].id == peer)
-            return &trust->met[i];
+    for (u32 i = 0; i < trust->peer_count; i++) {
+        if (trust->peers[i].id == id)
+            return &trust->peers[i];
     }
     return NULL;
 }
 
-const struct known_peer *trust_known_peer(const struct raft *raft, server_id peer)
+const struct peer_trust *trust_peer(const struct raft *raft, server_id id)
 {
-    return find((struct raft *)(uintptr_t)raft, peer);
+    return find((struct raft *)(uintptr_t)raft, id);
 }
 
-/* A place for a new one: the table is larger than any configuration, so when it is full there is
- * one in it that is a member no more. */
-static struct known_peer *make_room(struct raft *raft)
+/* The table is larger than any configuration, so a full one contains a server that is no member. */
+static struct peer_trust *find_or_add(struct raft *raft, server_id id)
 {
     struct trust *trust = &raft->trust;
-    if (trust->count < KNOWN_PEERS_MAX)
-        return &trust->met[trust->count++];
-    for (u32 place = 0; place < trust->count; place++) {
-        if (configuration_position(&raft->configuration, trust->met[place].id) < 0)
-            return &trust->met[place];
+    struct peer_trust *peer = find(raft, id);
+    if (peer != NULL)
+        return peer;
+    if (trust->peer_count < KNOWN_PEERS_MAX) {
+        peer = &trust->peers[trust->peer_count++];
+    } else {
+        for (peer = trust->peers; configuration_position(&raft->configuration, peer->id) >= 0;)
+            peer++;
+        trust->excluded -= peer->distrust != DISTRUST_NONE;
     }
-    UNREACHABLE();
+    *peer = (struct peer_trust){.id = id};
+    return peer;
 }
 
-static void count_distrusted(struct trust *trust)
+static struct meeting conclude(struct raft *raft, struct peer_trust *peer, struct meeting meeting)
 {
-    trust->distrusted = 0;
-    trust->changed = 0;
-    for (u32 i = 0; i < trust->count; i++) {
-        trust->distrusted += trust->met[i].distrust != DISTRUST_NONE;
-        trust->changed += trust->met[i].changed || trust->met[i].save;
-    }
-}
-
-/* The newest of it that is believed. Returns whether that is news. */
-static bool remember(struct known_peer *met, const struct identity *shown)
-{
-    if (met->directory_id == shown->directory_id && met->start_count == shown->start_count &&
-        met->start_id == shown->starts[0])
-        return false;
-    met->directory_id = shown->directory_id;
-    met->start_count = shown->start_count;
-    met->start_id = shown->starts[0];
-    return true;
-}
-
-/* What the log believes of it, in place of what was seen before. */
-static void believe(struct known_peer *met, const struct member *member)
-{
-    met->directory_id = member->directory_id;
-    met->start_count = member->readmission.start_count;
-    met->start_id = member->readmission.start_id;
-    met->lost_entries = false;
-    met->readmitted = member->readmission.entry.index;
-}
-
-/* Whether the log says more of it than what was seen: it was readmitted since. */
-static bool is_superseded(const struct known_peer *met, const struct member *member)
-{
-    return member != NULL && member->readmission.entry.index > met->readmitted;
-}
-
-/* Whether the configuration in force is older than a readmission that is known of: a log that the
- * disk has damaged may hold only what was so before. Then it says nothing about who is on which
- * directory.
- */
-static bool is_outdated(const struct member *member, u64 readmitted)
-{
-    return member->readmission.entry.index < readmitted;
-}
-
-/* Whether the directory that this server met first is not the one that the log names. */
-static bool met_substitute(const struct known_peer *met, const struct member *member)
-{
-    return member != NULL && member->directory_id != 0 &&
-           member->directory_id != met->directory_id && !is_outdated(member, met->readmitted);
-}
-
-/* What was shown last, against what was seen and against what the log says. */
-static enum distrust judge(const struct raft *raft, const struct known_peer *met)
-{
-    const struct member *member = configuration_member(&raft->configuration, met->id);
-    struct known_peer known = *met;
-    if (is_superseded(met, member))
-        believe(&known, member);
-    else if (member != NULL && member->directory_id != 0 && !is_outdated(member, met->readmitted) &&
-             member->directory_id != met->shown.directory_id)
-        return DISTRUST_OTHER_DIRECTORY;
-    enum distrust distrust = trust_judge(&known, &met->shown);
-    if (distrust != DISTRUST_NONE)
-        return distrust;
-    return member != NULL && member->readmission.entry.index > met->shown.readmitted
-               ? DISTRUST_READMITTED
-               : DISTRUST_NONE;
-}
-
-/* Who is met for the first time is believed, unless the log knows better. */
-static struct known_peer *get_acquainted(struct raft *raft, server_id peer, u64 directory_id)
-{
-    struct known_peer *met = find(raft, peer);
-    if (met != NULL)
-        return met;
-    const struct member *member = configuration_member(&raft->configuration, peer);
-    met = make_room(raft);
-    *met = (struct known_peer){.id = peer, .directory_id = directory_id};
-    if (member != NULL && member->directory_id != 0)
-        met->directory_id = member->directory_id;
-    return met;
-}
-
-/* A server shows only readmissions that are committed. One that this server's log lacks replaces
- * whatever was known of the peer before. Returns whether there was one. */
-static bool believe_later_readmission(const struct raft *raft, struct known_peer *met)
-{
-    const struct member *member = configuration_member(&raft->configuration, met->id);
-    u64 logged = member != NULL ? member->readmission.entry.index : 0;
-    if (met->shown.readmitted <= u64_max(logged, met->readmitted))
-        return false;
-    (void)remember(met, &met->shown);
-    met->lost_entries = false;
-    met->readmitted = met->shown.readmitted;
-    return true;
-}
-
-struct meeting trust_meet(struct raft *raft, server_id peer, const struct identity *shown)
-{
-    struct meeting meeting = {.distrust = DISTRUST_NONE};
-    struct known_peer *met = get_acquainted(raft, peer, shown->directory_id);
-    enum distrust before = met->distrust;
-    u64 directory_before = met->shown.directory_id;
-    bool first = met->shown.start_count == 0;
-    bool same_start =
-        directory_before == shown->directory_id && met->shown.start_count == shown->start_count;
-    met->shown = *shown;
-    meeting.remember = believe_later_readmission(raft, met);
-    meeting.distrust = met->distrust = judge(raft, met);
-    /* Of a directory that lost entries the starts are believed all the same: it is told from one
-     * that is put back in its place. */
-    if (meeting.distrust != DISTRUST_OTHER_DIRECTORY && meeting.distrust != DISTRUST_SET_BACK &&
-        !is_superseded(met, configuration_member(&raft->configuration, peer)))
-        meeting.remember |= remember(met, shown);
-    met->knows = shown->non_voter;
-    met->told_ns = 0;
-    met->changed = false;
-    meeting.changed = meeting.distrust != before || (before != DISTRUST_NONE && !same_start);
-    meeting.anew = before != DISTRUST_NONE || meeting.distrust != DISTRUST_NONE ||
-                   (!first && directory_before != shown->directory_id);
-    count_distrusted(&raft->trust);
+    meeting.changed |= judge(raft, peer) || peer->changed;
+    meeting.distrust = mismatch_of(peer->distrust);
+    peer->changed = false;
     return meeting;
 }
 
-/* ---- what the log says ---- */
-
-static void judge_again(struct raft *raft, struct known_peer *met)
+struct meeting trust_meet(struct raft *raft, server_id id, const struct identity *shown)
 {
-    if (met->shown.start_count == 0)
-        return;
-    enum distrust before = met->distrust;
-    met->distrust = judge(raft, met);
-    met->changed = met->changed || met->distrust != before;
-    if (met->distrust == DISTRUST_OTHER_DIRECTORY && before != met->distrust)
-        met->knows = false;
+    struct peer_trust *peer = find_or_add(raft, id);
+    const struct peer_trust before = *peer;
+    struct meeting meeting = {0};
+    peer->shown = *shown;
+    peer->evidence = rollback_meet(raft, id, shown, &meeting.remember);
+    peer->told_ns = 0;
+    if (before.shown.start_count == 0 || identity_is_same_start(&before.shown, shown))
+        return conclude(raft, peer, meeting);
+    meeting.changed = mismatch_of(before.distrust) != DISTRUST_NONE;
+    /* After an ordinary restart the leader keeps the match index, and so detects lost entries. */
+    meeting.anew = !identity_has_name_of(&before.shown, shown) ||
+                   before.evidence != DISTRUST_NONE || mismatch_of(peer->evidence) != DISTRUST_NONE;
+    meeting = conclude(raft, peer, meeting);
+    if (meeting.distrust == DISTRUST_READMITTED && peer->evidence == DISTRUST_SET_BACK)
+        meeting.distrust = DISTRUST_SET_BACK; /* log a copy from before a readmission as such */
+    return meeting;
+}
+
+struct meeting trust_take_answer(struct raft *raft, const struct message *message)
+{
+    const struct unrecognised *answer = &message->as.unrecognised;
+    struct peer_trust *peer = find(raft, message->from);
+    struct meeting meeting = {0};
+    if (peer == NULL || peer->evidence != DISTRUST_UNVERIFIED ||
+        answer->start_id != peer->shown.starts[0])
+        return meeting;
+    peer->evidence =
+        rollback_verify(raft, peer->id, &peer->shown, answer->earlier, &meeting.remember);
+    peer->told_ns = 0;
+    meeting.anew = peer->evidence == DISTRUST_SET_BACK;
+    return conclude(raft, peer, meeting);
+}
+
+struct meeting trust_lost(struct raft *raft, server_id id, enum distrust evidence)
+{
+    struct peer_trust *peer = find_or_add(raft, id);
+    bool lost = evidence == DISTRUST_LOST_ENTRIES;
+    /* Until the start is verified, the loss may be a copy's: do not blame the original. */
+    struct meeting meeting = {.anew = lost && peer->evidence != DISTRUST_UNVERIFIED};
+    if (lost && peer->evidence == DISTRUST_NONE)
+        meeting.remember = rollback_note_loss(raft, id, &peer->shown);
+    if (peer->evidence == DISTRUST_NONE || (!lost && peer->evidence == DISTRUST_UNVERIFIED))
+        peer->evidence = evidence;
+    peer->shown.non_voter |= !lost;
+    return conclude(raft, peer, meeting);
 }
 
 void trust_reconsider(struct raft *raft)
 {
     struct trust *trust = &raft->trust;
-    for (u32 i = 0; i < trust->count; i++)
-        judge_again(raft, &trust->met[i]);
-    count_distrusted(trust);
+    for (u32 i = 0; i < trust->peer_count; i++) {
+        if (trust->peers[i].shown.start_count != 0 && judge(raft, &trust->peers[i]))
+            trust->changed = trust->peers[i].changed = true;
+    }
 }
 
-bool trust_next_change(struct raft *raft, server_id *peer, struct meeting *meeting)
+bool trust_next_change(struct raft *raft, server_id *id, struct meeting *meeting)
 {
     struct trust *trust = &raft->trust;
-    for (u32 i = 0; i < trust->count; i++) {
-        struct known_peer *met = &trust->met[i];
-        if (!met->changed && !met->save)
-            continue;
-        *peer = met->id;
-        *meeting = (struct meeting){.distrust = met->distrust,
-                                    .remember = met->save,
-                                    .changed = met->changed,
-                                    .anew = met->changed};
-        met->changed = met->save = false;
-        count_distrusted(trust);
-        return true;
+    for (u32 i = 0; i < trust->peer_count; i++) {
+        if (trust->peers[i].changed) {
+            *id = trust->peers[i].id;
+            *meeting = conclude(raft, &trust->peers[i], (struct meeting){0});
+            return true;
+        }
     }
+    trust->changed = false;
     return false;
 }
 
-bool trust_knows_later(const struct raft *raft, server_id peer, u64 readmitted)
+enum distrust trust_mismatch(const struct raft *raft, server_id id)
 {
-    const struct known_peer *met = trust_known_peer(raft, peer);
-    return met != NULL && met->shown.readmitted > readmitted;
+    const struct peer_trust *peer = trust_peer(raft, id);
+    return peer != NULL ? mismatch_of(peer->distrust) : DISTRUST_NONE;
 }
 
-struct meeting trust_heard(struct raft *raft, server_id peer, u64 readmitted)
+/* ---- counting ---- */
+
+bool trust_counts(const struct raft *raft, server_id id)
 {
-    struct known_peer *met = find(raft, peer);
-    if (met == NULL || readmitted <= met->shown.readmitted)
-        return (struct meeting){.distrust = met == NULL ? DISTRUST_NONE : met->distrust};
-    met->shown.readmitted = readmitted;
-    met->shown.non_voter = met->knows = false; /* whatever it was told before is over */
-    enum distrust before = met->distrust;
-    bool believed = believe_later_readmission(raft, met);
-    met->distrust = judge(raft, met);
-    count_distrusted(&raft->trust);
-    bool changed = met->distrust != before;
-    return (struct meeting){
-        .distrust = met->distrust, .remember = believed, .changed = changed, .anew = changed};
+    const struct peer_trust *peer = raft->trust.excluded != 0 ? trust_peer(raft, id) : NULL;
+    return peer == NULL || peer->distrust == DISTRUST_NONE;
 }
 
-/* What a committed entry says of the others needs no memory of one's own any more. */
-static void believe_all(struct raft *raft)
+bool trust_is_intact(const struct raft *raft, server_id id)
 {
-    struct trust *trust = &raft->trust;
-    for (u32 i = 0; i < trust->count; i++) {
-        struct known_peer *met = &trust->met[i];
-        const struct member *member = configuration_member(&raft->configuration, met->id);
-        if (!is_superseded(met, member) && !met_substitute(met, member))
-            continue;
-        believe(met, member);
-        met->save = true;
-        judge_again(raft, met);
-        if (met->shown.start_count != 0 && met->distrust != DISTRUST_OTHER_DIRECTORY &&
-            met->distrust != DISTRUST_SET_BACK)
-            (void)remember(met, &met->shown);
+    const struct peer_trust *peer = trust_peer(raft, id);
+    return peer == NULL || peer->distrust == DISTRUST_NONE || peer->distrust == DISTRUST_NEWER;
+}
+
+bool trust_accepts_candidate(const struct raft *raft, const struct message *request)
+{
+    const struct peer_trust *peer = trust_peer(raft, request->from);
+    if (peer == NULL)
+        return true;
+    return peer->evidence == DISTRUST_NONE &&
+           (request->as.vote_request.recorded || mismatch_of(peer->distrust) == DISTRUST_NONE);
+}
+
+/* The members that count, by position. */
+static member_set counting(const struct raft *raft)
+{
+    member_set set = ~(member_set)0;
+    for (u32 p = 0; raft->trust.excluded != 0 && p < raft->configuration.count; p++) {
+        if (!trust_counts(raft, raft->configuration.members[p].id))
+            set &= ~((member_set)1 << p);
     }
-    count_distrusted(trust);
+    return set;
 }
 
-bool trust_readmission_names(const struct member *member, const struct identity *identity)
+bool trust_quorum(const struct raft *raft, member_set set)
 {
-    const struct readmission *readmission = &member->readmission;
-    return member->directory_id == identity->directory_id &&
-           readmission->start_count == identity->start_count &&
-           readmission->start_id == identity->starts[0];
+    return quorum(&raft->configuration, set & counting(raft));
 }
 
-/* Whether a committed entry has readmitted this very start of this directory. */
-static bool is_readmitted(const struct identity *own, const struct member *member)
+u64 trust_quorum_value(const struct raft *raft, const u64 *values)
 {
-    return member->readmission.entry.index > own->readmitted &&
-           trust_readmission_names(member, own);
+    if (raft->trust.excluded == 0)
+        return quorum_value(&raft->configuration, values);
+    member_set set = counting(raft);
+    u64 counted[SERVERS_MAX];
+    for (u32 position = 0; position < raft->configuration.count; position++)
+        counted[position] = (set >> position & 1) != 0 ? values[position] : 0;
+    return quorum_value(&raft->configuration, counted);
 }
 
-static enum own_standing take_readmission(struct raft *raft, const struct readmission *readmission)
+/* ---- reports ---- */
+
+/* Entry 1 is written at bootstrap and never replaced, so it counts as committed. */
+static const struct configuration *committed_configuration(const struct raft *raft)
 {
+    return lineage_at(raft, u64_max(raft->commit_index, 1));
+}
+
+/* Sets the reason and its details. Returns false if there is nothing to report. */
+static bool make_report(const struct raft *raft, const struct peer_trust *peer,
+                        struct unrecognised *report)
+{
+    const struct configuration *committed = committed_configuration(raft);
+    const struct member *member = configuration_member(committed, peer->id);
+    report->configuration = committed->index;
+    report->why = peer->evidence;
+    report->readmitted = peer->shown.readmitted;
+    if (peer->evidence == DISTRUST_UNVERIFIED) {
+        const struct known_peer *met = rollback_find(raft, peer->id, &peer->shown);
+        report->earlier.count = met != NULL ? met->start_count : 0;
+        return true;
+    }
+    if (peer->distrust == DISTRUST_OTHER_DIRECTORY &&
+        judge_name(raft, committed, peer) == DISTRUST_OTHER_DIRECTORY) {
+        report->why = DISTRUST_OTHER_DIRECTORY;
+        report->readmitted = member != NULL ? member->readmission.entry.index : 0;
+    }
+    return report->why != DISTRUST_NONE && configuration_member(committed, raft->self) != NULL;
+}
+
+bool trust_tell(struct raft *raft, server_id id, u64 now_ns, struct message *message)
+{
+    struct peer_trust *peer = raft->trust.excluded != 0 ? find(raft, id) : NULL;
+    if (peer == NULL || peer->distrust == DISTRUST_NONE || peer->shown.non_voter ||
+        (peer->told_ns != 0 && now_ns < peer->told_ns + raft->heartbeat_ns))
+        return false;
+    struct unrecognised report = {.directory_id = peer->shown.directory_id,
+                                  .start_count = peer->shown.start_count,
+                                  .start_id = peer->shown.starts[0]};
+    if (!make_report(raft, peer, &report))
+        return false;
+    peer->told_ns = now_ns;
+    raft_message(raft, MESSAGE_UNRECOGNISED, id, NULL, message);
+    message->as.unrecognised = report;
+    return true;
+}
+
+void trust_tell_again(struct raft *raft, server_id id)
+{
+    struct peer_trust *peer = find(raft, id);
+    if (peer != NULL)
+        peer->told_ns = 0;
+}
+
+/* A server without any configuration must believe an older release, which sends no index. */
+static bool is_from_intact_member(const struct raft *raft, const struct message *report)
+{
+    const struct configuration *committed = committed_configuration(raft);
+    if (!trust_is_intact(raft, report->from))
+        return false;
+    return committed->index == 0 || report->as.unrecognised.configuration > committed->index ||
+           configuration_member(committed, report->from) != NULL;
+}
+
+/* A report may be delayed, or meant for a copy. Older releases send no start ID. */
+static bool is_about_this_start(const struct identity *own, const struct unrecognised *report)
+{
+    return report->directory_id == own->directory_id && report->start_count == own->start_count &&
+           (report->start_id == 0 || report->start_id == own->starts[0]) &&
+           report->readmitted >= own->readmitted;
+}
+
+/* Whether the committed log names this very directory. Only a later readmission can name another.
+ */
+static bool log_refutes(const struct raft *raft, const struct unrecognised *report)
+{
+    const struct member *member = configuration_member(committed_configuration(raft), raft->self);
+    return report->why == DISTRUST_OTHER_DIRECTORY && member != NULL &&
+           identity_is_named(&raft->trust.own, member) &&
+           report->readmitted <= member->readmission.entry.index;
+}
+
+bool trust_take_report(struct raft *raft, const struct message *message)
+{
+    const struct unrecognised *report = &message->as.unrecognised;
     struct identity *own = &raft->trust.own;
-    ASSERT(raft->current_term >= readmission->entry.term); /* the log holds it */
-    if (raft->current_term == readmission->entry.term && raft->voted_for == SERVER_NONE) {
-        raft->voted_for = raft->leader != SERVER_NONE ? raft->leader : raft->self;
-        raft->metadata_unsaved = true;
-    }
-    own->readmitted = readmission->entry.index;
-    own->non_voter = false;
-    return STANDING_READMITTED;
+    /* Older releases also echo the server's own statement, as DISTRUST_TOLD. */
+    bool is_evidence = report->why == DISTRUST_OTHER_DIRECTORY ||
+                       report->why == DISTRUST_SET_BACK || report->why == DISTRUST_LOST_ENTRIES;
+    if (own->non_voter || !is_evidence || !is_about_this_start(own, report) ||
+        !is_from_intact_member(raft, message) || log_refutes(raft, report))
+        return false;
+    own->non_voter = true;
+    return true;
+}
+
+/* ---- this server ---- */
+
+/* Its own entry, if that names a directory. */
+static const struct member *own_record(const struct raft *raft)
+{
+    const struct member *member = configuration_member(&raft->configuration, raft->self);
+    return member != NULL && member->directory_id != 0 ? member : NULL;
+}
+
+bool trust_is_recorded(const struct raft *raft)
+{
+    return own_record(raft) != NULL;
+}
+
+bool trust_may_vote(const struct raft *raft)
+{
+    const struct identity *own = &raft->trust.own;
+    const struct member *member = own_record(raft);
+    if (member != NULL)
+        return !own->non_voter && identity_is_named(own, member);
+    /* A log from before the cluster had a UUID may list this server as the only voter. */
+    bool replays = own->incarnation != 0 && raft->configuration.index != 0 &&
+                   raft->configuration.incarnation == 0;
+    return !own->non_voter && own->readmitted == 0 && !replays;
 }
 
 /* Only a committed configuration without it ends a server: another one may be truncated yet. A
@@ -295,6 +350,20 @@ static bool is_removed(const struct raft *raft)
 {
     return raft->leader != raft->self &&
            configuration_has_removed(&raft->configuration, raft->self);
+}
+
+static enum own_standing settle_name(struct trust *trust, const struct member *member)
+{
+    enum distrust verdict = compare(member, &trust->own);
+    bool was_pending = trust->readmission_pending;
+    trust->readmission_pending = verdict == DISTRUST_READMITTED;
+    if (readmission_draw(&trust->own, member))
+        return STANDING_RENAMED;
+    if (verdict == DISTRUST_OTHER_DIRECTORY && !trust->own.non_voter) {
+        trust->own.non_voter = true;
+        return STANDING_OTHER_DIRECTORY;
+    }
+    return was_pending && verdict == DISTRUST_NONE ? STANDING_READMITTED : STANDING_SAME;
 }
 
 enum own_standing trust_settle(struct raft *raft)
@@ -312,217 +381,11 @@ enum own_standing trust_settle(struct raft *raft)
         own->removed = configuration->index;
         return STANDING_REMOVED;
     }
-    const struct member *member = configuration_member(configuration, raft->self);
-    if (member != NULL && own->directory_id != 0 && member->directory_id != 0) {
-        /* Saved ahead of the log, the vote would survive a crash that the entries do not. */
-        if (is_readmitted(own, member) && raft->log.durable_index < member->readmission.entry.index)
-            return STANDING_SAME;
-        if (is_readmitted(own, member))
-            return take_readmission(raft, &member->readmission);
-        if (member->directory_id != own->directory_id && !own->non_voter &&
-            !is_outdated(member, own->readmitted)) {
-            own->non_voter = true;
-            return STANDING_OTHER_DIRECTORY;
-        }
-    }
-    believe_all(raft);
-    if (own->removed != 0 || !configuration_has_removed(configuration, raft->self))
-        trust->settled = configuration->index; /* else there is more to say when it leads no more */
-    return STANDING_SAME;
-}
-
-struct meeting trust_lost(struct raft *raft, server_id peer, enum distrust distrust)
-{
-    struct known_peer *met = get_acquainted(raft, peer, 0);
-    const struct member *member = configuration_member(&raft->configuration, peer);
-    if (distrust == DISTRUST_LOST_ENTRIES && is_superseded(met, member))
-        believe(met, member); /* what it lost, it lost after that */
-    if (distrust == DISTRUST_TOLD)
-        met->shown.non_voter = true;
-    struct meeting meeting = {.distrust = met->distrust};
-    meeting.anew = distrust == DISTRUST_LOST_ENTRIES;
-    met->knows = met->knows || distrust == DISTRUST_TOLD;
-    if (met->distrust != DISTRUST_NONE)
-        return meeting;
-    meeting.distrust = met->distrust = distrust;
-    meeting.changed = meeting.anew = true;
-    if (distrust == DISTRUST_LOST_ENTRIES)
-        meeting.remember = met->lost_entries = true;
-    count_distrusted(&raft->trust);
-    return meeting;
-}
-
-/* ---- what counts ---- */
-
-bool trust_may_vote(const struct raft *raft)
-{
-    const struct identity *own = &raft->trust.own;
-    if (own->non_voter)
-        return false;
-    const struct member *member = configuration_member(&raft->configuration, raft->self);
-    if (member == NULL || member->directory_id == 0 || own->directory_id == 0 ||
-        is_outdated(member, own->readmitted))
-        return true;
-    return member->directory_id == own->directory_id &&
-           member->readmission.entry.index <= own->readmitted;
-}
-
-bool trust_counts(const struct raft *raft, server_id peer)
-{
-    if (raft->trust.distrusted == 0)
-        return true;
-    const struct known_peer *met = trust_known_peer(raft, peer);
-    return met == NULL || met->distrust == DISTRUST_NONE;
-}
-
-/* The members that count, by position. */
-static member_set counting(const struct raft *raft)
-{
-    if (raft->trust.distrusted == 0)
-        return ~(member_set)0;
-    member_set set = 0;
-    for (u32 position = 0; position < raft->configuration.count; position++) {
-        if (trust_counts(raft, raft->configuration.members[position].id))
-            set |= (member_set)1 << position;
-    }
-    return set;
-}
-
-bool trust_quorum(const struct raft *raft, member_set set)
-{
-    return quorum(&raft->configuration, set & counting(raft));
-}
-
-u64 trust_quorum_value(const struct raft *raft, const u64 *values)
-{
-    if (raft->trust.distrusted == 0)
-        return quorum_value(&raft->configuration, values);
-    member_set set = counting(raft);
-    u64 counted[SERVERS_MAX];
-    for (u32 position = 0; position < raft->configuration.count; position++)
-        counted[position] = (set >> position & 1) != 0 ? values[position] : 0;
-    return quorum_value(&raft->configuration, counted);
-}
-
-/* ---- telling ---- */
-
-/* Entry 1 is written at bootstrap and never replaced, so it counts as committed. */
-static const struct configuration *committed_configuration(const struct raft *raft)
-{
-    return lineage_at(raft, u64_max(raft->commit_index, 1));
-}
-
-bool trust_tell(struct raft *raft, server_id peer, u64 now_ns, struct message *message)
-{
-    if (raft->trust.distrusted == 0)
-        return false;
-    struct known_peer *met = find(raft, peer);
-    if (met == NULL || met->distrust == DISTRUST_NONE || met->distrust == DISTRUST_READMITTED ||
-        met->knows || (met->told_ns != 0 && now_ns < met->told_ns + raft->heartbeat_ns))
-        return false;
-    const struct configuration *committed = committed_configuration(raft);
-    if (configuration_member(committed, raft->self) == NULL)
-        return false;
-    met->told_ns = now_ns;
-    raft_message(raft, MESSAGE_UNRECOGNISED, peer, NULL, message);
-    message->as.unrecognised = (struct unrecognised){
-        .directory_id = met->shown.directory_id,
-        .start_count = met->shown.start_count,
-        .why = met->distrust,
-        .readmitted = met->readmitted,
-        .start_id = met->shown.starts[0],
-        .configuration = committed->index,
-    };
-    return true;
-}
-
-void trust_tell_again(struct raft *raft, server_id peer)
-{
-    struct known_peer *met = find(raft, peer);
-    if (met != NULL)
-        met->told_ns = 0;
-}
-
-/* Whether the sender is a member by the newer of the two committed configurations. A server without
- * any must believe an older release, which sends no index: it may well have been wiped. */
-static bool is_from_member(const struct raft *raft, const struct message *report)
-{
-    const struct configuration *committed = committed_configuration(raft);
-    return committed->index == 0 || report->as.unrecognised.configuration > committed->index ||
-           configuration_member(committed, report->from) != NULL;
-}
-
-/* Whether the log names this very directory. Only a later readmission can name another. */
-static bool log_refutes(const struct raft *raft, const struct unrecognised *told)
-{
-    const struct member *member = configuration_member(committed_configuration(raft), raft->self);
-    return told->why == DISTRUST_OTHER_DIRECTORY && member != NULL &&
-           member->directory_id == raft->trust.own.directory_id &&
-           told->readmitted <= member->readmission.entry.index;
-}
-
-bool trust_unrecognised(struct raft *raft, const struct message *message)
-{
-    const struct unrecognised *told = &message->as.unrecognised;
-    struct identity *own = &raft->trust.own;
-    /* Who is a stranger here has met strangers only; and who was readmitted since is another. */
-    if (!trust_counts(raft, message->from) || told->readmitted < own->readmitted)
-        return false;
-    if (!is_from_member(raft, message) || log_refutes(raft, told))
-        return false;
-    /* An echo of this server's own statement, which a readmission may have ended. */
-    if (told->why == DISTRUST_TOLD)
-        return false;
-    if (told->start_id != 0 && told->start_id != own->starts[0])
-        return false; /* about a copy of this directory that was started equally often */
-    /* One that was on its way for long is about an earlier start, perhaps of another directory. */
-    if (own->non_voter || told->directory_id != own->directory_id ||
-        told->start_count != own->start_count)
-        return false;
-    own->non_voter = true;
-    return true;
-}
-
-/* ---- clusters ---- */
-
-void kin_take(struct kin *kin, const struct configuration *configuration)
-{
-    kin->feature = configuration->feature;
-    kin->count = configuration->count;
-    for (u32 p = 0; p < configuration->count; p++) {
-        kin->members[p].id = configuration->members[p].id;
-        kin->members[p].directory_id = configuration->members[p].directory_id;
-    }
-}
-
-/* Whether a directory without an incarnation was in this cluster before that had one: the
- * configuration names it, or the one through which it joined. It may have come back empty, and have
- * joined again, while the entry that says which cluster this is was on its way. */
-static bool was_in(const struct kin *kin, server_id peer, const struct identity *shown)
-{
-    for (u32 p = 0; p < kin->count; p++) {
-        u64 named = kin->members[p].directory_id;
-        if (named != 0 && (named == shown->joined_through ||
-                           (kin->members[p].id == peer && named == shown->directory_id)))
-            return true;
-    }
-    return false;
-}
-
-enum kinship kinship_judge(const struct identity *own, const struct kin *kin, server_id peer,
-                           const struct identity *shown)
-{
-    if (shown->feature < kin->feature)
-        return KIN_TOO_OLD;
-    if (own->blank || shown->blank)
-        return own->blank && shown->blank ? KIN_BOTH_BLANK
-               : own->blank               ? KIN_WE_JOIN
-                                          : KIN_IT_JOINS;
-    if (own->incarnation == shown->incarnation)
-        return KIN;
-    if (own->incarnation != 0 && shown->incarnation != 0)
-        return KIN_OTHER_CLUSTER;
-    /* One of them has not heard yet that its cluster has an incarnation. The other one knows which
-     * directories were in it then. */
-    return shown->incarnation != 0 || was_in(kin, peer, shown) ? KIN : KIN_NOT_MET;
+    const struct member *member = own_record(raft);
+    enum own_standing standing = member != NULL ? settle_name(trust, member) : STANDING_SAME;
+    /* A removed leader has more to settle when it steps down. */
+    bool will_stop = own->removed == 0 && configuration_has_removed(configuration, raft->self);
+    if (standing == STANDING_SAME && !will_stop)
+        trust->settled = configuration->index;
+    return standing;
 }

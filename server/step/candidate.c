@@ -7,9 +7,7 @@
 
 static void vote_resp(struct step *step, const struct message *reply)
 {
-    struct meeting meeting = identity_take_vote(step->raft, reply);
     struct election_news news;
-    step_recognise(step, reply->from, &meeting);
     if (votes_count(step->raft, &step->election, reply, &news))
         step_do(step, DO_TELL_ELECTION)->as.news = news;
     step_judge(step);

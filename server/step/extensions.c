@@ -31,13 +31,15 @@ void step_settle_trust(struct step *step)
     struct meeting meeting;
     while ((standing = trust_settle(raft)) != STANDING_SAME)
         step_do(step, DO_STANDING)->as.standing = standing;
-    while (identity_next_change(raft, step_role(step).leadership, &peer, &meeting))
+    while (trust_next_change(raft, &peer, &meeting))
         step_recognise(step, peer, &meeting);
 }
 
 static void unrecognised(struct step *step, const struct role *role, const struct message *message)
 {
-    if (!trust_unrecognised(step->raft, message))
+    struct meeting meeting = identity_verify(step->raft, role->leadership, message, &step->outbox);
+    step_recognise(step, message->from, &meeting);
+    if (!trust_take_report(step->raft, message))
         return;
     step_do(step, DO_NON_VOTER)->as.non_voter =
         (struct step_non_voter){message->from, message->as.unrecognised.why};

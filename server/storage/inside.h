@@ -10,6 +10,7 @@
 #include "server/storage/preparer.h"
 #include "server/storage/recovery.h"
 #include "server/storage/segment.h"
+#include "server/storage/starts.h"
 
 /* The batch that the writer has been given. */
 struct batch_in_flight {
@@ -26,7 +27,8 @@ struct storage {
     struct report *report;
     struct metadata_file metadata;       /* server thread only */
     struct known_peers_file known_peers; /* server thread only */
-    bool read_only;                      /* storage_inspect: repairs are made in memory only */
+    struct starts starts;
+    bool read_only; /* storage_inspect: repairs are made in memory only */
     u64 directory_id;
     u64 record_bytes_max; /* storage_options' */
 

@@ -6,16 +6,16 @@
  *   offset size
  *        0    8  magic "mrPEERSv"
  *        8    4  format version, 2
- *       12    4  n: how many servers, 0 .. 64
+ *       12    4  n: how many records, 0 .. 64
  *       16    8  version: higher is newer
  *       24    8  id of the directory that the file is in
- *       32 40*n  for each server:
- *                  0  4  its id
+ *       32 40*n  for each directory that was met, oldest first:
+ *                  0  4  its server's id
  *                  4  4  flags; bit 0: it lacks entries that it had acknowledged
- *                  8  8  id of its data directory
+ *                  8  8  its voter ID
  *                 16  8  the newest start of that directory that was seen
  *                 24  8  random id of that start; 0: it had none
- *                 32  8  index of the newest committed readmission of it; 0: none
+ *                 32  8  index of the readmission that it showed; 0: none
  *  32+40*n    4  crc32c of all before it
  *           -    zeros, without meaning
  *
@@ -85,7 +85,7 @@ static void encode(u64 version, u64 directory_id, const struct known_peer *met, 
     for (u32 i = 0; i < count; i++, item += earlier ? ITEM_SIZE_EARLIER : ITEM_SIZE) {
         store_u32(item, met[i].id);
         store_u32(item + 4, met[i].lost_entries ? FLAG_LOST_ENTRIES : 0);
-        store_u64(item + 8, met[i].directory_id);
+        store_u64(item + 8, met[i].voter_id);
         store_u64(item + 16, met[i].start_count);
         store_u64(item + 24, met[i].start_id);
         if (!earlier)
@@ -100,7 +100,7 @@ static bool decode_items(const u8 *item, bool earlier, struct slot *slot)
         slot->met[i] = (struct known_peer){
             .id = load_u32(item),
             .lost_entries = (load_u32(item + 4) & FLAG_LOST_ENTRIES) != 0,
-            .directory_id = load_u64(item + 8),
+            .voter_id = load_u64(item + 8),
             .start_count = load_u64(item + 16),
             .start_id = load_u64(item + 24),
             .readmitted = earlier ? 0 : load_u64(item + 32),

@@ -5,7 +5,7 @@
  *
  *   offset size
  *        0    8  magic "mrMETADT"
- *        8    4  format version, 3 or 4
+ *        8    4  format version, 3 to 5
  *       12    4  server id
  *       16    8  version: higher is newer
  *       24   64  cluster id, NUL-terminated and filled up with NULs
@@ -21,14 +21,16 @@
  *      136    8  promised: index; both 0: the log has lost nothing
  *      144   64  random ids of the last 8 starts, newest first; 0: there was none
  *      208    8  incarnation of its cluster; 0: not known
- *      216    8  index of the newest readmission that it has fulfilled; 0: none
+ *      216    8  index of the entry that began its last readmission; 0: none
  *      224    8  directory id of the member through which it joined a cluster that had no
  *               incarnation yet; 0: it did not
  *      232    8  index of the committed entry that removed it from the cluster; 0: none has
  *      240    8  provisional index (struct origin)
  *      248    4  restore ID (struct origin)
  *      252    4  crc32c of bytes 0 .. 251
- *      256    -  zeros, without meaning
+ *      256    8  version 5: voter ID
+ *      264    4  version 5: crc32c of bytes 0 .. 263
+ *      268    -  zeros, without meaning
  *
  * A slot is valid if and only if magic, checksum and format version are right, version and server
  * id are not 0 and the cluster id is one. The metadata are those of the valid slot with the highest
@@ -42,7 +44,8 @@
  * again; and what stands at 224, which that one neither reads nor keeps.
  *
  * Version 4 is written only for a server that was removed: an older program, which would not know
- * that, must not start it.
+ * that, must not start it. Version 5 is written only once the server has drawn a voter ID, which
+ * needs feature level 9.
  *
  * A change raises the version and writes both slots: one, sync, the other, sync. Only then may
  * anybody be told. The first to be written is the one that is not relied upon: older, or damaged.
@@ -63,6 +66,7 @@
 static const u8 slot_magic[8] = {'m', 'r', 'M', 'E', 'T', 'A', 'D', 'T'};
 
 enum {
+    FORMAT_VOTER_ID = 5,
     FORMAT_REMOVED = 4, /* with an index at AT_REMOVED */
     FORMAT_VERSION = 3,
     FORMAT_EARLIER = 2, /* without identities */
@@ -76,7 +80,9 @@ enum {
     AT_REMOVED = 232,
     AT_PROVISIONAL = 240,
     AT_RESTORE_ID = 248,
-    AT_CRC = METADATA_SLOT_SIZE - 4,
+    AT_CRC = 252,
+    AT_VOTER_ID = 256,
+    AT_CRC_5 = METADATA_SLOT_SIZE - 4,
     AT_CRC_1 = 124, /* in format version 1 */
     FLAG_NON_VOTER = 1,
     FLAG_BLANK = 2,
@@ -104,9 +110,10 @@ void metadata_slot_encode(const struct metadata *metadata, u64 version, u8 to[ME
     memset(to, 0, METADATA_SLOT_SIZE);
     memcpy(to, slot_magic, sizeof(slot_magic));
     bool has_identity = metadata->blank || metadata->incarnation != 0 || metadata->readmitted != 0;
-    store_u32(to + 8, metadata->removed != 0 ? FORMAT_REMOVED
-                      : has_identity         ? FORMAT_VERSION
-                                             : FORMAT_EARLIER);
+    store_u32(to + 8, metadata->voter_id != 0  ? FORMAT_VOTER_ID
+                      : metadata->removed != 0 ? FORMAT_REMOVED
+                      : has_identity           ? FORMAT_VERSION
+                                               : FORMAT_EARLIER);
     store_u32(to + 12, metadata->self);
     store_u64(to + 16, version);
     memcpy(to + 24, metadata->cluster_id, strnlen(metadata->cluster_id, CLUSTER_ID_SIZE - 1));
@@ -133,6 +140,10 @@ void metadata_slot_encode(const struct metadata *metadata, u64 version, u8 to[ME
     store_u32(to + AT_ADDRESS_CRC, metadata->origin.address_crc);
     store_u32(to + AT_RESTORE_ID, metadata->origin.restore_id);
     store_u32(to + AT_CRC, crc32c(0, to, AT_CRC));
+    if (metadata->voter_id == 0)
+        return;
+    store_u64(to + AT_VOTER_ID, metadata->voter_id);
+    store_u32(to + AT_CRC_5, crc32c(0, to, AT_CRC_5));
 }
 
 /* What format version 1 does not have. */
@@ -171,12 +182,12 @@ enum error_code metadata_slot_decode(const u8 *data, struct metadata *metadata, 
     if (memcmp(data, slot_magic, sizeof(slot_magic)) != 0)
         return ERROR_CORRUPT;
     u32 format = load_u32(data + 8);
-    size_t at_crc = format == 1 ? AT_CRC_1 : AT_CRC;
+    size_t at_crc = format == 1 ? AT_CRC_1 : format == FORMAT_VOTER_ID ? AT_CRC_5 : AT_CRC;
     *why = "bad checksum";
     if (load_u32(data + at_crc) != crc32c(0, data, at_crc))
         return ERROR_CORRUPT;
     *why = "an unsupported format version";
-    if (format < 1 || format > FORMAT_REMOVED)
+    if (format < 1 || format > FORMAT_VOTER_ID)
         return ERROR_MISMATCH;
     metadata->self = load_u32(data + 12);
     *version = load_u64(data + 16);
@@ -190,8 +201,10 @@ enum error_code metadata_slot_decode(const u8 *data, struct metadata *metadata, 
         decode_later_fields(data, metadata);
     if (format > FORMAT_EARLIER)
         decode_identity(data, metadata);
-    if (format == FORMAT_REMOVED)
+    if (format >= FORMAT_REMOVED)
         metadata->removed = load_u64(data + AT_REMOVED);
+    if (format >= FORMAT_VOTER_ID)
+        metadata->voter_id = load_u64(data + AT_VOTER_ID);
     *why = "a field that is out of bounds";
     if (*version == 0 || metadata->self == SERVER_NONE ||
         !metadata_cluster_id_valid(metadata->cluster_id))

@@ -74,7 +74,10 @@ static enum error_code count_start(struct storage *storage, u64 start_id, struct
     for (u32 i = METADATA_STARTS - 1; i > 0; i--)
         changed.starts[i] = changed.starts[i - 1];
     changed.starts[0] = start_id;
-    enum error_code code = metadata_save(&storage->metadata, &changed, error);
+    enum error_code code = starts_open(&storage->starts, storage->vfs, &storage->metadata.current,
+                                       storage->report, error);
+    if (code == ERROR_NONE)
+        code = metadata_save(&storage->metadata, &changed, error);
     if (code == ERROR_NONE)
         code = vfs_sync_directory(storage->vfs, ".", error);
     return code;
@@ -488,6 +491,8 @@ static enum error_code open_contents(struct storage *storage, const struct stora
         code = count_start(storage, options->start_id, error);
     if (code != ERROR_NONE)
         return code;
+    recovery->earlier_starts =
+        (struct earlier_starts){storage->starts.items, storage->starts.count};
     code = open_segments(storage, options, &recovered, error);
     if (code != ERROR_NONE)
         return code;
@@ -529,6 +534,7 @@ enum error_code storage_open(struct vfs *vfs, const struct storage_options *opti
     }
     vfs_close(opened->file);
     known_peers_close(&opened->known_peers);
+    starts_deinit(&opened->starts);
     metadata_close(&opened->metadata);
     log_index_deinit(&opened->index);
     mutex_deinit(&opened->lock);

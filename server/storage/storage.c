@@ -63,6 +63,7 @@ void storage_close(struct storage *storage)
     preparer_deinit(&storage->preparer);
     vfs_close(storage->file);
     known_peers_close(&storage->known_peers);
+    starts_deinit(&storage->starts);
     metadata_close(&storage->metadata);
     log_index_deinit(&storage->index);
     mutex_deinit(&storage->lock);
@@ -243,6 +244,7 @@ enum error_code storage_save_own(struct storage *storage, const struct identity 
     changed.blank = own->blank;
     changed.incarnation = own->incarnation;
     changed.readmitted = own->readmitted;
+    changed.voter_id = own->voter_id;
     changed.removed = own->removed;
     changed.joined_through = own->joined_through;
     changed.origin = own->origin;

@@ -4,6 +4,7 @@
  *   DIR/metadata      two checksummed slots; format in metadata.c
  *   DIR/machine       which state machine owns the data; see library/machine_owner.h
  *   DIR/peers         what was seen of other servers; format in known_peers.c
+ *   DIR/starts        the IDs of earlier starts; format in starts.c
  *   DIR/log/NNN.seg   segments, their space reserved; format in segment.c
  *   DIR/snapshots/    the machine's state as of some entry; see snapshot.h
  *
@@ -57,7 +58,8 @@ struct metadata {
     bool blank; /* it belongs to no cluster yet: its log is empty, and it has promised nothing */
     u64 incarnation;    /* of its cluster (rules/configuration.h); 0: not known */
     u64 removed;        /* index of the entry that removed it from the cluster; 0: none has */
-    u64 readmitted;     /* index of the newest readmission that it has fulfilled (rules/trust.h) */
+    u64 readmitted;     /* as in struct identity */
+    u64 voter_id;       /* the same */
     u64 joined_through; /* as in struct identity (rules/trust.h) */
     struct origin origin;
 };
@@ -95,7 +97,8 @@ struct storage_recovery {
     u64 commit_hint;               /* every entry through here was known to be committed */
     struct known_peer met[KNOWN_PEERS_MAX]; /* what was seen of others */
     u32 met_count;
-    u64 torn_bytes; /* cut from the tail; 0 after an orderly stop */
+    struct earlier_starts earlier_starts; /* valid until the storage is closed */
+    u64 torn_bytes;                       /* cut from the tail; 0 after an orderly stop */
     struct storage_opening opening;
 };
 

@@ -34,7 +34,7 @@ static u32 read_all(struct memory_vfs *memory, u64 directory_id,
 static void check_same(const struct known_peer *a, const struct known_peer *b, u32 count)
 {
     for (u32 i = 0; i < count; i++)
-        ASSERT(a[i].id == b[i].id && a[i].directory_id == b[i].directory_id &&
+        ASSERT(a[i].id == b[i].id && a[i].voter_id == b[i].voter_id &&
                a[i].start_count == b[i].start_count && a[i].start_id == b[i].start_id &&
                a[i].lost_entries == b[i].lost_entries);
 }

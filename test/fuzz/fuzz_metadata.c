@@ -17,7 +17,8 @@ static void check_same(const struct metadata *a, const struct metadata *b)
     ASSERT(a->acked_through.term == b->acked_through.term &&
            a->acked_through.index == b->acked_through.index);
     ASSERT(a->joined_through == b->joined_through && a->blank == b->blank);
-    ASSERT(a->incarnation == b->incarnation && a->readmitted == b->readmitted);
+    ASSERT(a->incarnation == b->incarnation && a->readmitted == b->readmitted &&
+           a->voter_id == b->voter_id);
     ASSERT(memcmp(a->starts, b->starts, sizeof(a->starts)) == 0);
 }
 
@@ -99,7 +100,9 @@ static size_t repair(u8 *data, size_t size, size_t capacity, u32 choice)
     (void)capacity;
     for (size_t at = 0; at + METADATA_SLOT_SIZE <= size && (choice & 3) != 0;
          at += METADATA_SLOT_SIZE, choice >>= 2) {
-        size_t crc_at = load_u32(data + at + 8) == 1 ? 124 : METADATA_SLOT_SIZE - 4;
+        size_t crc_at = load_u32(data + at + 8) == 1   ? 124
+                        : load_u32(data + at + 8) == 5 ? 264
+                                                       : 252;
         store_u32(data + at + crc_at, crc32c(0, data + at, crc_at));
     }
     return size;

@@ -77,7 +77,9 @@ enum { SLOTS = 2, PEERS_HEAD = 32, PEERS_ITEM = 32 };
 static void repair_metadata(u8 *content, size_t size)
 {
     for (size_t at = 0; at + METADATA_SLOT_SIZE <= size; at += METADATA_SLOT_PLACE) {
-        size_t crc_at = load_u32(content + at + 8) == 1 ? 124 : METADATA_SLOT_SIZE - 4;
+        size_t crc_at = load_u32(content + at + 8) == 1   ? 124
+                        : load_u32(content + at + 8) == 5 ? 264
+                                                          : 252;
         store_u32(content + at + crc_at, crc32c(0, content + at, crc_at));
     }
 }

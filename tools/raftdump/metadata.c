@@ -20,6 +20,8 @@ static void show_slot(const struct dump *dump, int slot, const struct metadata *
             {"incarnation", json_hex(metadata->incarnation, 16)},
             {"blank", json_boolean(metadata->blank)},
             {"readmitted", json_u64(metadata->readmitted)},
+            {"voter_id",
+             json_hex(metadata->voter_id != 0 ? metadata->voter_id : metadata->directory_id, 16)},
             {"joined_through", json_hex(metadata->joined_through, 16)}));
     else
         printf("metadata  slot %c: version %" PRIu64 ", cluster %s (%016" PRIx64

@@ -8,6 +8,7 @@
 #include "server/replica/commands/own_writes.h"
 #include "server/replica/commands/parked.h"
 #include "server/replica/commands/pending.h"
+#include "server/replica/commands/readmit_reply.h"
 #include "server/replica/commands/transfer.h"
 #include "server/replica/identity.h"
 #include "server/replica/persist.h"
@@ -56,6 +57,7 @@ static void pass_on_others(struct server *server, struct command_list *commands)
 void lead_end(struct server *server, struct leader_pending *lead)
 {
     server->lead = NULL;
+    readmit_reply_end(server, lead);
     struct command_list again = {0};
     struct command *command;
     while ((command = command_list_take(&lead->writes)) != NULL) {
@@ -296,6 +298,7 @@ void lead_look_for_room(struct server *server, struct leader_pending *lead, u64 
 {
     fail_blocked(server, lead, now_ns);
     time_out_commands(server, lead, now_ns);
+    readmit_reply_check(server, lead, now_ns);
     if (!lead->awaits_room)
         return;
     lead_begin_pile(server, lead);

@@ -2,6 +2,7 @@
 #include "server/replica/commands/pending.h"
 
 #include "server/rules/membership.h"
+#include "server/rules/readmission.h"
 #include "server/rules/reserve.h"
 
 void pending_begin(struct raft *raft, struct leader_pending *lead, u64 now_ns)
@@ -21,6 +22,7 @@ void pending_open(struct raft *raft, struct leader_pending *lead)
     streams_begin(&raft->streams, raft->current_term);
     lead->held = (struct command_list){0};
     lead->order = NULL;
+    lead->readmission = NULL;
     lead->short_of_room = false;
     lead->awaits_room = false;
     lead->awaits_session = false;
@@ -158,7 +160,12 @@ enum transfer_result pending_take_order(struct raft *raft, struct leader_pending
     *who = answer.who;
     if (answer.result != TRANSFER_BEGUN)
         return answer.result;
-    if (request.kind != SERVE_TRANSFER) {
+    if (request.kind == SERVE_READMIT && lead->readmission == NULL &&
+        readmission_is_quick(raft, &lead->leadership, request.target, now_ns)) {
+        command->wait_index = answer.index;
+        lead->readmission = command;
+        lead->readmission_committed = false;
+    } else if (request.kind != SERVE_TRANSFER) {
         command->wait_index = answer.index;
         command_list_put(&lead->writes, command);
     } else {

@@ -31,7 +31,9 @@ struct leader_pending {
     struct command_list held; /* came during the transfer, or while the log's next place was being
                                * made: writes, not appended, and the reads that must see them */
     struct command *order;    /* who ordered the transfer and waits for its end; NULL: nobody */
-    bool reads_left;          /* more could be answered at once, but heartbeats come between */
+    struct command *readmission; /* waits for its last step (readmit_reply.h); NULL: none */
+    bool readmission_committed;  /* its first entry, as seen while leading */
+    bool reads_left;             /* more could be answered at once, but heartbeats come between */
     u64 room_bytes;           /* what storage can take in this pile, less what was appended in it */
     u64 room_soon_bytes;      /* what it can take in a later pile, when the log's next segment is
                                * made; what needs more finds the disk full */

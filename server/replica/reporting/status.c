@@ -309,17 +309,18 @@ static void take_trust(const struct raft *raft, struct server_status *status)
     status->raft_incarnation = trust->own.incarnation;
     status->raft_blank = trust->own.blank;
     status->raft_feature_level = raft->configuration.feature;
-    status->raft_readmitted = trust->own.readmitted;
+    status->raft_readmitted = trust_may_vote(raft) ? trust->own.readmitted : 0;
     status->raft_session = raft_own_session(raft);
     status->raft_may_vote = trust_may_vote(raft);
     status->raft_voting = tolerance_is_voting(raft);
-    status->raft_unrecognised_servers = trust->distrusted;
-    for (u32 i = 0; i < trust->count; i++) {
-        const struct known_peer *met = &trust->met[i];
-        if (met->distrust != DISTRUST_NONE)
-            status->strangers[status->stranger_count++] = (struct status_stranger){
-                .head = {.server = met->id}, .why = distrust_words(met->distrust)};
+    for (u32 i = 0; i < trust->peer_count; i++) {
+        server_id id = trust->peers[i].id;
+        enum distrust mismatch = trust_mismatch(raft, id);
+        if (mismatch != DISTRUST_NONE)
+            status->strangers[status->stranger_count++] =
+                (struct status_stranger){.head = {.server = id}, .why = distrust_words(mismatch)};
     }
+    status->raft_unrecognised_servers = status->stranger_count;
 }
 
 static void take_votes(const struct votes_given *given, struct server_status *status)
@@ -356,8 +357,7 @@ static u64 lag_of(const struct raft *raft, const struct progress *progress)
 static struct status_peer peer_of(const struct raft *raft, const struct progress *progress,
                                   u64 now_ns)
 {
-    const struct known_peer *met = trust_known_peer(raft, progress->id);
-    enum distrust distrust = met != NULL ? met->distrust : DISTRUST_NONE;
+    enum distrust distrust = trust_mismatch(raft, progress->id);
     bool snapshot = progress->mode == PROGRESS_SNAPSHOT;
     return (struct status_peer){
         .head = {.server = progress->id, .parts = snapshot ? STATUS_SNAPSHOT : 0},

@@ -5,11 +5,7 @@
 
 bool tolerance_is_voting(const struct raft *raft)
 {
-    const struct member *member = configuration_member(&raft->configuration, raft->self);
-    if (member == NULL || !configuration_keeps_vote(&raft->configuration, raft->self))
-        return false;
-    /* A wiped server may not have been told yet that it lost its vote. */
-    if (member->directory_id != 0 && member->directory_id != raft->trust.own.directory_id)
+    if (!configuration_keeps_vote(&raft->configuration, raft->self))
         return false;
     /* The session is registered after the start, so having applied it proves catching up. */
     bool caught_up = raft->configuration.feature >= FEATURE_SESSIONS

@@ -24,7 +24,7 @@ static void begin_shown(const char *terms)
     static struct transport shows = {&ops};
     begin(terms);
     server->transport = &shows;
-    identity_settle(server, NULL);
+    identity_settle(server);
     shown = 0;
 }
 
@@ -137,16 +137,16 @@ START_TEST(identity_handle_unrecognised__is_saved_before_anything_else)
 {
     begin_shown("1");
     struct message another = told(server->raft.trust.own.directory_id + 1);
-    ck_assert(!identity_handle_unrecognised(server, &another));
+    ck_assert(!identity_handle_unrecognised(server, NULL, &another));
     CK_TAPE("");
     struct message own = told(server->raft.trust.own.directory_id);
-    ck_assert(identity_handle_unrecognised(server, &own));
+    ck_assert(identity_handle_unrecognised(server, NULL, &own));
     CK_TAPE(METADATA);
     CK_SAID("server 2 reports an identity mismatch for this server");
     ck_assert(!raft_may_campaign(&server->raft));
-    identity_settle(server, NULL);
-    ck_assert_uint_eq(shown, 1);                            /* so do new connections */
-    ck_assert(!identity_handle_unrecognised(server, &own)); /* it knows */
+    identity_settle(server);
+    ck_assert_uint_eq(shown, 1);                                  /* so do new connections */
+    ck_assert(!identity_handle_unrecognised(server, NULL, &own)); /* it knows */
     restart();
     ck_assert(!raft_may_campaign(&server->raft));
     identity_log(server);
@@ -158,8 +158,8 @@ END_TEST
 START_TEST(identity_settle__nothing_new_is_not_shown_again)
 {
     begin_shown("1 1");
-    identity_settle(server, NULL);
-    identity_settle(server, NULL);
+    identity_settle(server);
+    identity_settle(server);
     CK_TAPE("");
     ck_assert_uint_eq(shown, 0);
     end();

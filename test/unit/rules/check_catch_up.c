@@ -80,6 +80,18 @@ START_TEST(catch_up_is_ready__only_who_is_there_and_whole)
 }
 END_TEST
 
+START_TEST(catch_up_is_hopeless__not_after_one_slow_round)
+{
+    lead(3, "1", 2);
+    u64 now_ns = T_BEGIN;
+    for (u32 round = 0; round < 20; round++)
+        comes_to(raft.log.last_index, now_ns += T_MS);
+    comes_to(raft.log.last_index, now_ns + 400 * T_MS);
+    ck_assert(!catch_up_is_hopeless(peer(3)));
+    release();
+}
+END_TEST
+
 START_TEST(catch_up_is_hopeless__when_rounds_get_no_shorter)
 {
     lead(3, "1", 2);
@@ -87,13 +99,13 @@ START_TEST(catch_up_is_hopeless__when_rounds_get_no_shorter)
     comes_to(0, now_ns);
     for (u32 round = 0; round < 10; round++) {
         u64 end = raft.log.last_index;
-        ck_assert(!catch_up_is_hopeless(&raft, peer(3)));
+        ck_assert(!catch_up_is_hopeless(peer(3)));
         append_commands(5);
         comes_to(end, now_ns += (400 - round) * T_MS); /* it comes nearer, slowly */
     }
-    ck_assert(!catch_up_is_hopeless(&raft, peer(3)));
+    ck_assert(!catch_up_is_hopeless(peer(3)));
     comes_to(raft.log.last_index, now_ns + 400 * T_MS);
-    ck_assert(catch_up_is_hopeless(&raft, peer(3)));
+    ck_assert(catch_up_is_hopeless(peer(3)));
     release();
 }
 END_TEST

@@ -2,7 +2,9 @@
  * recognised becomes a voter again. */
 #include "server/rules/identities.h"
 
+#include "server/rules/kinship.h"
 #include "server/rules/lineage.h"
+#include "server/rules/readmission.h"
 #include "server/rules/trust.h"
 #include "test/unit/support/leader_unit.h"
 
@@ -199,188 +201,156 @@ START_TEST(identities_settle__no_incarnation_before_all_directories_are_known)
 }
 END_TEST
 
-START_TEST(identities_readmit__refusals)
+/* ---- readmission ---- */
+
+static enum transfer_result readmit(server_id id)
 {
     u64 index;
+    return readmission_begin(&raft, &leadership, id, &index);
+}
+
+START_TEST(readmission_begin__refusals)
+{
     lead_three();
-    ck_assert_int_eq(identities_readmit(&raft, &leadership, 9, &index), READMIT_NO_MEMBER);
-    ck_assert_int_eq(identities_readmit(&raft, &leadership, 1, &index), READMIT_RECOGNISED);
-    ck_assert_int_eq(identities_readmit(&raft, &leadership, 3, &index), READMIT_TOO_OLD);
+    ck_assert_int_eq(readmit(9), READMIT_NO_MEMBER);
+    ck_assert_int_eq(readmit(1), READMIT_RECOGNISED);
+    ck_assert_int_eq(readmit(3), READMIT_TOO_OLD);
     release();
     lead_identified();
-    ck_assert_int_eq(identities_readmit(&raft, &leadership, 3, &index), READMIT_RECOGNISED);
-    meet(3, 103, 7, FEATURE_NEWEST);
-    meet(3, 103, 6, FEATURE_NEWEST);
-    ck_assert_int_eq(identities_readmit(&raft, &leadership, 3, &index), READMIT_EARLIER_START);
     u64 before = raft.log.last_index;
+    ck_assert_int_eq(readmit(3), READMIT_RECOGNISED);
+    meet(3, 999, 1, FEATURE_NEWEST);
+    raft.configuration.feature = FEATURE_LIBRARIES;
+    ck_assert_int_eq(readmit(3), READMIT_TOO_OLD);
+    raft.configuration.feature = FEATURE_NEWEST;
+    meet(2, 888, 1, FEATURE_NEWEST); /* the demotion could never commit */
+    ck_assert_int_eq(readmit(3), READMIT_WAIT);
+    meet(2, 102, 2, FEATURE_NEWEST);
     raft.commit_index--;
-    ck_assert_int_eq(identities_readmit(&raft, &leadership, 3, &index), READMIT_WAIT);
+    ck_assert_int_eq(readmit(3), READMIT_WAIT);
     ck_assert_uint_eq(raft.log.last_index, before);
     release();
 }
 END_TEST
 
-START_TEST(identities_readmit__it_counts_when_it_has_shown_that_it_got_so_far)
+static const struct identity wiped = {.directory_id = 999,
+                                      .start_count = 1,
+                                      .starts = {999001},
+                                      .incarnation = 7,
+                                      .feature = FEATURE_NEWEST};
+
+START_TEST(readmission__only_a_voter_id_drawn_after_the_demotion_counts)
 {
-    u64 index = 0;
     lead_identified();
-    meet(3, 999, 1, FEATURE_NEWEST);
-    ck_assert(!trust_counts(&raft, 3));
-    ck_assert_int_eq(identities_readmit(&raft, &leadership, 3, &index), TRANSFER_BEGUN);
-    ck_assert_uint_eq(index, raft.log.last_index);
-    const struct readmission *named = &raft.configuration.members[2].readmission;
-    ck_assert_uint_eq(named->entry.index, index);
-    ck_assert_uint_eq(named->entry.term, 2);
-    ck_assert_uint_eq(named->start_id, 999001);
-    /* The entry that says so is not committed by its word. */
-    ck_assert(!trust_counts(&raft, 3));
-    peer(3)->match_index = index;
-    log_saved(&raft.log, index);
+    const struct member *member = &raft.configuration.members[2];
+    (void)trust_meet(&raft, 3, &wiped);
+    ck_assert_int_eq(readmit(3), TRANSFER_BEGUN);
+    u64 demotion = raft.log.last_index;
+    peer(3)->match_index = demotion;
+    log_saved(&raft.log, demotion);
     ck_assert(!commit_advance(&raft, &leadership));
-    peer(2)->match_index = index;
-    ck_assert(commit_advance(&raft, &leadership));
     commit_all();
-    ck_assert_int_eq(trust_known_peer(&raft, 3)->distrust, DISTRUST_READMITTED);
-    ck_assert_uint_eq(trust_known_peer(&raft, 3)->directory_id, 999); /* to be saved */
-    ck_assert_int_eq(identities_readmit(&raft, &leadership, 3, &index), READMIT_AGAIN);
-    ck_assert(!trust_heard(&raft, 3, index - 1).changed); /* an older one */
+    ck_assert_int_eq(trust_mismatch(&raft, 3), DISTRUST_READMITTED);
+    ck_assert_int_eq(readmit(3), READMIT_AGAIN);
+    ck_assert_uint_eq(readmission_settle(&raft, &leadership), 0);
+
+    struct identity drawn = wiped;
+    ck_assert(readmission_draw(&drawn, member));
+    ck_assert(!readmission_draw(&drawn, member));
+    (void)trust_meet(&raft, 3, &drawn);
     ck_assert(!trust_counts(&raft, 3));
-    struct meeting meeting = trust_heard(&raft, 3, index);
-    ck_assert(meeting.changed && meeting.anew);
+    const struct member demoted = *member;
+    ck_assert_uint_eq(readmission_settle(&raft, &leadership), demotion + 1);
     ck_assert(trust_counts(&raft, 3));
-    /* Now its old directory is the stranger, and a copy that goes on from another start. */
-    meet(3, 103, 9, FEATURE_NEWEST);
+    commit_all();
+    ck_assert_uint_eq(readmission_settle(&raft, &leadership), 0);
+
+    meet(3, 103, 2, FEATURE_NEWEST); /* the original directory */
     ck_assert(!trust_counts(&raft, 3));
+    ck_assert_uint_eq(readmission_settle(&raft, &leadership), 0);
+
+    struct identity copy = wiped; /* it replays the demotion in another start */
+    copy.start_count = 2;
+    copy.starts[0] = 999002;
+    ck_assert(readmission_draw(&copy, &demoted));
+    (void)trust_meet(&raft, 3, &copy);
+    ck_assert(!trust_counts(&raft, 3));
+    ck_assert_uint_eq(readmission_settle(&raft, &leadership), demotion + 2);
+    ck_assert_uint_eq(member_voter_id(member), 0);
     release();
 }
 END_TEST
 
-/* Server 2's side of it. */
-static struct configuration readmitting(u64 directory_id, u64 start_count, u64 start_id)
+/* Gives server 2 a newest configuration with this entry for itself. */
+static void configure(u64 index, u64 directory_id, struct readmission readmission)
 {
     struct configuration configuration = raft.configuration;
     configuration.feature = FEATURE_NEWEST;
     configuration.incarnation = 7;
-    configuration.index = raft.log.last_index;
+    configuration.index = index;
     configuration.members[1].directory_id = directory_id;
-    configuration.members[1].readmission = (struct readmission){
-        .entry = log_last(&raft.log), .start_count = start_count, .start_id = start_id};
-    return configuration;
+    configuration.members[1].readmission = readmission;
+    lineage_replace(&raft, &configuration, true);
 }
 
-START_TEST(trust_settle__its_vote_is_spent_before_it_votes_again)
+START_TEST(trust_settle__draws_after_the_commit_and_campaigns_after_the_record)
 {
-    raft_of(&raft, 3, 2, "1 3");
-    raft.trust.own = (struct identity){.directory_id = 999,
-                                       .start_count = 1,
-                                       .starts = {999001},
-                                       .incarnation = 7,
-                                       .non_voter = true};
-    raft.leader = 1;
-    struct configuration named = readmitting(999, 1, 999001);
-    lineage_replace(&raft, &named, true);
-    ck_assert(!trust_may_vote(&raft));
-    raft.commit_index = 1; /* it holds the entry, and does not know that it is committed */
-    ck_assert_int_eq(trust_settle(&raft), STANDING_SAME);
-    ck_assert(!trust_may_vote(&raft));
-    raft.commit_index = 2;
-    ck_assert_int_eq(trust_settle(&raft), STANDING_READMITTED);
-    ck_assert(trust_may_vote(&raft));
-    ck_assert_uint_eq(raft.voted_for, 1);
-    ck_assert(raft.metadata_unsaved);
-    ck_assert_uint_eq(raft.trust.own.readmitted, 2);
-    ck_assert_int_eq(trust_settle(&raft), STANDING_SAME);
-    /* Who does not know of it yet has nothing to say any more; who does may have. */
-    struct message told = {.kind = MESSAGE_UNRECOGNISED, .from = 3, .to = 2};
-    told.as.unrecognised = (struct unrecognised){999, 1, DISTRUST_SET_BACK, 0, 0, 0};
-    ck_assert(!trust_unrecognised(&raft, &told));
-    told.as.unrecognised.readmitted = 2;
-    ck_assert(trust_unrecognised(&raft, &told));
-    release();
-}
-END_TEST
-
-START_TEST(trust_settle__in_a_later_term_no_vote_is_lost)
-{
-    raft_of(&raft, 3, 2, "1 3");
-    adopt_term(&raft, 5);
-    raft.trust.own = (struct identity){
-        .directory_id = 999, .start_count = 2, .starts = {999002, 999001}, .incarnation = 7};
-    struct configuration named = readmitting(999, 2, 999002);
-    lineage_replace(&raft, &named, true);
-    raft.commit_index = 2;
-    ck_assert_int_eq(trust_settle(&raft), STANDING_READMITTED);
-    ck_assert_uint_eq(raft.voted_for, SERVER_NONE);
-    release();
-}
-END_TEST
-
-/* The log readmits start 1 of directory 999, and this is another start of that directory. */
-static void assert_is_not_readmitted(struct identity own)
-{
-    raft_of(&raft, 3, 2, "1 3");
-    raft.trust.own = own;
-    struct configuration named = readmitting(999, 1, 999001);
-    lineage_replace(&raft, &named, true);
-    raft.commit_index = 2;
-    ck_assert_int_eq(trust_settle(&raft), STANDING_SAME);
-    ck_assert(!trust_may_vote(&raft));
-    release();
-}
-
-START_TEST(trust_settle__a_later_start_does_not_take_a_readmission)
-{
-    assert_is_not_readmitted((struct identity){
-        .directory_id = 999, .start_count = 2, .starts = {999002, 999001}, .incarnation = 7});
-}
-END_TEST
-
-START_TEST(trust_settle__the_log_names_another_directory_or_start)
-{
-    raft_of(&raft, 3, 2, "1 3");
-    raft.trust.own = (struct identity){
-        .directory_id = 102, .start_count = 9, .starts = {102009}, .incarnation = 7};
-    struct configuration named = readmitting(999, 1, 999001);
-    lineage_replace(&raft, &named, true);
-    ck_assert(!raft_may_campaign(&raft)); /* at once, committed or not */
+    raft_of(&raft, 3, 2, "1 3 3 3");
+    raft.trust.own = wiped;
+    configure(2, 102, (struct readmission){0});
+    ck_assert(!raft_may_campaign(&raft));
     raft.commit_index = 2;
     ck_assert_int_eq(trust_settle(&raft), STANDING_OTHER_DIRECTORY);
-    ck_assert(raft.trust.own.non_voter);
+    configure(3, 999, (struct readmission){.entry = {3, 3}});
     ck_assert_int_eq(trust_settle(&raft), STANDING_SAME);
+    ck_assert(raft.trust.own.non_voter);
+    raft.commit_index = 3;
+    ck_assert_int_eq(trust_settle(&raft), STANDING_RENAMED);
+    ck_assert_int_eq(trust_settle(&raft), STANDING_SAME);
+    ck_assert(!raft.trust.own.non_voter && !raft_may_campaign(&raft));
+    configure(4, 999, (struct readmission){.entry = {3, 3}, .voter_id = raft.trust.own.voter_id});
+    ck_assert(raft_may_campaign(&raft));
+    raft.commit_index = 4;
+    ck_assert_int_eq(trust_settle(&raft), STANDING_READMITTED);
+    ck_assert_int_eq(trust_settle(&raft), STANDING_SAME);
+    /* A report about its former name is void. */
+    struct message told = {.kind = MESSAGE_UNRECOGNISED, .from = 3, .to = 2};
+    told.as.unrecognised =
+        (struct unrecognised){.directory_id = 999, .start_count = 1, .why = DISTRUST_SET_BACK};
+    ck_assert(!trust_take_report(&raft, &told));
+    told.as.unrecognised.readmitted = 3;
+    ck_assert(trust_take_report(&raft, &told));
     release();
-    /* A copy of the directory that was readmitted, which goes on from another start. */
-    assert_is_not_readmitted((struct identity){
-        .directory_id = 999, .start_count = 1, .starts = {777}, .incarnation = 7});
 }
 END_TEST
 
-/* What a disk has lost of the log does not bring back what was so before. */
-START_TEST(trust__a_readmission_is_known_without_its_entry)
+/* It saved its voter ID, and a crash cost it the end of its log. */
+START_TEST(trust_settle__an_older_log_neither_voids_nor_names_a_new_voter_id)
+{
+    for (u64 named = 0; named <= 102; named += 102) {
+        raft_of(&raft, 3, 2, "1 3");
+        raft.trust.own = wiped;
+        raft.trust.own.readmitted = 9;
+        raft.trust.own.voter_id = 555;
+        configure(2, named, (struct readmission){0});
+        raft.commit_index = 2;
+        ck_assert_int_eq(trust_settle(&raft), STANDING_SAME);
+        ck_assert(!raft.trust.own.non_voter && !raft_may_campaign(&raft));
+        release();
+    }
+}
+END_TEST
+
+START_TEST(trust_settle__a_readmission_of_an_older_release_is_shown_but_never_taken)
 {
     raft_of(&raft, 3, 2, "1 3");
-    struct configuration named = readmitting(0, 0, 0);
-    named.members[1].readmission = (struct readmission){{0, 0}, 0, 0};
-    named.members[1].directory_id = 102; /* the ones before */
-    named.members[2].directory_id = 103;
-    raft.trust.own = (struct identity){.directory_id = 999,
-                                       .start_count = 1,
-                                       .starts = {999001},
-                                       .incarnation = 7,
-                                       .readmitted = 9};
-    lineage_replace(&raft, &named, true);
+    raft.trust.own = wiped;
+    configure(2, 999, (struct readmission){.entry = {3, 2}, .start_count = 1, .start_id = 999001});
     raft.commit_index = 2;
-    ck_assert(trust_may_vote(&raft));
     ck_assert_int_eq(trust_settle(&raft), STANDING_SAME);
-    ck_assert(!raft.trust.own.non_voter);
-    /* The same of another one, whose readmission was committed, and is remembered. */
-    raft.trust.met[0] = (struct known_peer){
-        .id = 3, .directory_id = 888, .start_count = 1, .start_id = 888001, .readmitted = 9};
-    raft.trust.count = 1;
-    struct identity shown = {
-        .directory_id = 888, .start_count = 1, .starts = {888001}, .readmitted = 9};
-    ck_assert_int_eq(trust_meet(&raft, 3, &shown).distrust, DISTRUST_NONE);
-    shown.directory_id = 103;
-    ck_assert_int_eq(trust_meet(&raft, 3, &shown).distrust, DISTRUST_OTHER_DIRECTORY);
+    ck_assert(!trust_may_vote(&raft));
+    raft.trust.own.readmitted = 2;
+    ck_assert(trust_may_vote(&raft));
     release();
 }
 END_TEST

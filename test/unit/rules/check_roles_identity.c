@@ -21,7 +21,7 @@ START_TEST(identity_take_hello__another_directory_is_told_and_its_log_is_not_kno
     CK_STAGED("");
     ck_assert_uint_eq(peer(2)->match_index, 3);
     meeting = hello(2, 6, &leadership);
-    ck_assert(meeting.anew && meeting.changed && !meeting.remember);
+    ck_assert(meeting.anew && meeting.changed);
     ck_assert_int_eq(meeting.distrust, DISTRUST_OTHER_DIRECTORY);
     ck_assert_uint_eq(peer(2)->match_index, 0);
     CK_STAGED("unrecognised>2");
@@ -64,7 +64,7 @@ START_TEST(identity_take_acknowledgement__what_was_said_before_a_readmission_is_
     (void)identity_take_hello(&raft, &leadership, &met, T_BEGIN, &outbox);
     struct append_reply reply = {.match_index = 2, .non_voter = true};
     ck_assert(!identity_take_acknowledgement(&raft, peer(3), &reply).changed);
-    ck_assert(trust_counts(&raft, 3));
+    ck_assert(trust_is_intact(&raft, 3));
     reply.readmitted = 2;
     ck_assert(identity_take_acknowledgement(&raft, peer(3), &reply).changed);
     ck_assert(!trust_counts(&raft, 3));
@@ -81,23 +81,6 @@ START_TEST(identity_take_acknowledgement__who_lost_entries_does_not_count)
     struct meeting meeting = identity_take_acknowledgement(&raft, peer(3), &reply);
     ck_assert_int_eq(meeting.distrust, DISTRUST_LOST_ENTRIES);
     ck_assert(!trust_counts(&raft, 3));
-    release();
-}
-END_TEST
-
-/* ---- identity_take_vote ---- */
-
-START_TEST(identity_take_vote__changes_nothing_of_who_counts)
-{
-    raft_of(&raft, 3, 1, "1 1");
-    struct message reply = {.kind = MESSAGE_REQUEST_VOTE_REPLY, .from = 2, .term = 1};
-    struct meeting meeting = identity_take_vote(&raft, &reply);
-    ck_assert(!meeting.changed && !meeting.remember);
-    (void)hello(2, 5, NULL);
-    (void)hello(2, 6, NULL);
-    meeting = identity_take_vote(&raft, &reply); /* and not of who was never readmitted */
-    ck_assert(!meeting.changed && !trust_counts(&raft, 2));
-    (void)staged();
     release();
 }
 END_TEST

@@ -1,5 +1,6 @@
 /* check_trust.c - who is recognised, what counts, who is told. */
 #include "server/rules/lineage.h"
+#include "server/rules/rollback.h"
 #include "server/rules/trust.h"
 #include "test/unit/support/leader_unit.h"
 
@@ -12,86 +13,93 @@ static struct identity start_of(u64 directory_id, u64 base, u64 count)
     return identity;
 }
 
-static struct known_peer met_at(u64 directory_id, u64 start_count, u64 start_id)
-{
-    return (struct known_peer){
-        .id = 2, .directory_id = directory_id, .start_count = start_count, .start_id = start_id};
-}
-
 static struct meeting meet(server_id peer, struct identity shown)
 {
     return trust_meet(&raft, peer, &shown);
 }
 
-/* ---- the judgement ---- */
-
-START_TEST(trust_judge__the_same_directory_and_its_later_starts)
+static const struct known_peer *record_of(server_id peer, u64 directory_id)
 {
-    struct known_peer met = met_at(7, 3, 103);
-    for (u64 count = 3; count < 30; count++) {
-        struct identity shown = start_of(7, 100, count);
-        ck_assert_int_eq(trust_judge(&met, &shown), DISTRUST_NONE);
+    return rollback_find(&raft, peer, &(struct identity){.directory_id = directory_id});
+}
+
+/* ---- rollbacks ---- */
+
+/* A copy from start 3 of directory 7, after so many starts of its own. */
+static struct identity copy_after(u64 starts)
+{
+    struct identity copy = start_of(7, 100, 3);
+    copy.feature = FEATURE_NEWEST;
+    for (u64 i = 0; i < starts; i++) {
+        memmove(copy.starts + 1, copy.starts, sizeof(copy.starts) - sizeof(u64));
+        copy.starts[0] = 900 + i;
+        copy.start_count++;
     }
+    return copy;
 }
-END_TEST
 
-START_TEST(trust_judge__another_directory)
+START_TEST(rollback__a_copy_is_detected_from_its_handshake)
 {
-    struct known_peer met = met_at(7, 3, 103);
-    for (u64 count = 1; count < 10; count++) {
-        struct identity shown = start_of(8, 100, count);
-        ck_assert_int_eq(trust_judge(&met, &shown), DISTRUST_OTHER_DIRECTORY);
+    raft_of(&raft, 3, 1, "1");
+    (void)meet(2, start_of(7, 100, 5));
+    for (u64 starts = 1; starts <= IDENTITY_STARTS + 1; starts++) {
+        struct meeting meeting = meet(2, copy_after(starts));
+        ck_assert(meeting.distrust == DISTRUST_SET_BACK && !meeting.remember);
     }
+    /* A start that had an ID does not lose it. */
+    ck_assert_int_eq(meet(2, (struct identity){.directory_id = 7, .start_count = 6}).distrust,
+                     DISTRUST_SET_BACK);
+    ck_assert_int_eq(meet(2, start_of(7, 100, 6)).distrust, DISTRUST_NONE);
+    release();
 }
 END_TEST
 
-START_TEST(trust_judge__an_older_copy)
+/* Server 2 shows `shown`, and answers the question about start 5 from `history`. */
+static struct meeting verify(struct identity shown, struct directory_start history)
 {
-    struct known_peer met = met_at(7, 5, 105);
-    struct identity shown = start_of(7, 100, 4); /* fewer starts than were seen */
-    ck_assert_int_eq(trust_judge(&met, &shown), DISTRUST_SET_BACK);
-    /* A copy from start 3 that goes on by itself: 4, and then another 5 than the one seen. */
-    for (u64 since = 1; since <= IDENTITY_STARTS + 1; since++) {
-        shown = start_of(7, 100, 3);
-        for (u64 i = 0; i < since; i++) {
-            memmove(shown.starts + 1, shown.starts, sizeof(shown.starts) - sizeof(u64));
-            shown.starts[0] = 900 + i;
-            shown.start_count++;
-        }
-        ck_assert_int_eq(trust_judge(&met, &shown), DISTRUST_SET_BACK);
-    }
-    /* Behind the window only the count is left. */
-    shown.start_count = met.start_count + IDENTITY_STARTS;
-    ck_assert_int_eq(trust_judge(&met, &shown), DISTRUST_NONE);
+    struct message question;
+    struct message answer;
+    ck_assert_int_eq(meet(2, shown).distrust, DISTRUST_NONE); /* no alarm yet */
+    ck_assert(!trust_counts(&raft, 2));
+    struct message request = vote_of(2, 2, (struct entry_id){1, 9});
+    request.as.vote_request.recorded = true;
+    ck_assert(!trust_accepts_candidate(&raft, &request));
+    ck_assert(trust_tell(&raft, 2, T_BEGIN, &question));
+    raft.trust.own = shown; /* the other end */
+    raft.trust.earlier = (struct earlier_starts){&history, 1};
+    ck_assert(!trust_take_report(&raft, &question));
+    ck_assert(rollback_answer(&raft, &question, &answer));
+    raft.trust.earlier = (struct earlier_starts){0};
+    answer.from = 2;
+    answer.as.unrecognised.start_id++; /* from another start */
+    ck_assert(!trust_take_answer(&raft, &answer).remember && !trust_counts(&raft, 2));
+    answer.as.unrecognised.start_id--;
+    return trust_take_answer(&raft, &answer);
+}
+
+START_TEST(rollback__after_many_starts_the_server_is_asked)
+{
+    raft_of(&raft, 3, 1, "1");
+    (void)meet(2, start_of(7, 100, 5));
+    struct meeting meeting = verify(copy_after(100), (struct directory_start){5, 901});
+    ck_assert(meeting.distrust == DISTRUST_SET_BACK && meeting.anew && !meeting.remember);
+    struct identity original = start_of(7, 100, 200);
+    original.feature = FEATURE_NEWEST;
+    meeting = verify(original, (struct directory_start){5, 105});
+    ck_assert(meeting.remember && trust_counts(&raft, 2));
+    ck_assert_uint_eq(record_of(2, 7)->start_count, 200);
+    release();
 }
 END_TEST
 
-START_TEST(trust_judge__starts_without_ids_are_compared_by_number)
+START_TEST(rollback__an_older_release_is_compared_by_the_number_of_starts)
 {
-    struct known_peer met = met_at(7, 5, 0);
-    struct identity shown = start_of(7, 100, 5);
-    ck_assert_int_eq(trust_judge(&met, &shown), DISTRUST_NONE);
-    shown = start_of(7, 100, 4);
-    ck_assert_int_eq(trust_judge(&met, &shown), DISTRUST_SET_BACK);
-    /* One that had an id when it was seen does not lose it. */
-    met = met_at(7, 5, 105);
-    shown = (struct identity){.directory_id = 7, .start_count = 6};
-    ck_assert_int_eq(trust_judge(&met, &shown), DISTRUST_SET_BACK);
-}
-END_TEST
-
-START_TEST(trust_judge__what_was_lost_or_told_stays_so)
-{
-    struct known_peer met = met_at(7, 3, 103);
-    struct identity shown = start_of(7, 100, 4);
-    shown.non_voter = true;
-    ck_assert_int_eq(trust_judge(&met, &shown), DISTRUST_TOLD);
-    met.lost_entries = true;
-    ck_assert_int_eq(trust_judge(&met, &shown), DISTRUST_LOST_ENTRIES);
-    shown.directory_id = 8;
-    ck_assert_int_eq(trust_judge(&met, &shown), DISTRUST_OTHER_DIRECTORY);
-    for (int why = 0; why < DISTRUST_END; why++)
-        ck_assert_uint_gt(strlen(distrust_words((enum distrust)why)), 10);
+    raft_of(&raft, 3, 1, "1");
+    (void)meet(2, start_of(7, 100, 5));
+    (void)meet(2, start_of(7, 100, 50));
+    ck_assert(trust_counts(&raft, 2));
+    ck_assert_int_eq(meet(2, start_of(7, 100, 30)).distrust, DISTRUST_SET_BACK);
+    release();
 }
 END_TEST
 
@@ -101,11 +109,10 @@ START_TEST(trust_meet__who_is_new_is_believed_and_remembered)
 {
     raft_of(&raft, 3, 1, "1");
     ck_assert(trust_counts(&raft, 2));
-    ck_assert_ptr_null(trust_known_peer(&raft, 2));
+    ck_assert_ptr_null(record_of(2, 7));
     struct meeting meeting = meet(2, start_of(7, 100, 3));
     ck_assert(meeting.remember && !meeting.changed && !meeting.anew);
-    const struct known_peer *met = trust_known_peer(&raft, 2);
-    ck_assert_uint_eq(met->directory_id, 7);
+    const struct known_peer *met = record_of(2, 7);
     ck_assert_uint_eq(met->start_count, 3);
     ck_assert_uint_eq(met->start_id, 103);
     /* Again, on another connection: nothing is new. */
@@ -113,7 +120,7 @@ START_TEST(trust_meet__who_is_new_is_believed_and_remembered)
     ck_assert(!meeting.remember && !meeting.changed && !meeting.anew);
     meeting = meet(2, start_of(7, 100, 4));
     ck_assert(meeting.remember && !meeting.changed && !meeting.anew);
-    ck_assert_uint_eq(trust_known_peer(&raft, 2)->start_id, 104);
+    ck_assert_uint_eq(record_of(2, 7)->start_id, 104);
     ck_assert(trust_counts(&raft, 2));
     release();
 }
@@ -126,10 +133,10 @@ START_TEST(trust_meet__who_is_wiped_does_not_count_until_its_own_is_back)
     (void)meet(3, start_of(9, 300, 1));
     struct meeting meeting = meet(2, start_of(8, 500, 1));
     ck_assert_int_eq(meeting.distrust, DISTRUST_OTHER_DIRECTORY);
-    ck_assert(!meeting.remember && meeting.changed && meeting.anew);
+    ck_assert(meeting.changed && meeting.anew);
     ck_assert(!trust_counts(&raft, 2));
     ck_assert(trust_counts(&raft, 3));
-    ck_assert_uint_eq(trust_known_peer(&raft, 2)->directory_id, 7); /* what was believed stays */
+    ck_assert_uint_eq(rollback_first_met(&raft, 2), 7);
     /* The same again is no news; wiped again is. */
     ck_assert(!meet(2, start_of(8, 500, 1)).changed);
     ck_assert(meet(2, start_of(10, 600, 1)).changed);
@@ -137,7 +144,7 @@ START_TEST(trust_meet__who_is_wiped_does_not_count_until_its_own_is_back)
     ck_assert_int_eq(meeting.distrust, DISTRUST_NONE);
     ck_assert(meeting.remember && meeting.changed && meeting.anew);
     ck_assert(trust_counts(&raft, 2));
-    ck_assert_uint_eq(raft.trust.distrusted, 0);
+    ck_assert_uint_eq(raft.trust.excluded, 0);
     release();
 }
 END_TEST
@@ -148,9 +155,9 @@ START_TEST(trust_meet__a_full_table_forgets_who_is_no_member)
     for (server_id id = 2; id < KNOWN_PEERS_MAX + 20; id++)
         (void)meet(id, start_of(id, 100, 1));
     ck_assert_uint_eq(raft.trust.count, KNOWN_PEERS_MAX);
-    ck_assert_ptr_nonnull(trust_known_peer(&raft, 2));
-    ck_assert_ptr_nonnull(trust_known_peer(&raft, 3));
-    ck_assert_ptr_nonnull(trust_known_peer(&raft, KNOWN_PEERS_MAX + 19));
+    ck_assert_ptr_nonnull(record_of(2, 2));
+    ck_assert_ptr_nonnull(record_of(3, 3));
+    ck_assert_ptr_nonnull(trust_peer(&raft, KNOWN_PEERS_MAX + 19));
     release();
 }
 END_TEST
@@ -165,7 +172,7 @@ START_TEST(trust_meet__the_log_knows_who_nobody_here_has_met)
     lineage_replace(&raft, &named, true);
     struct meeting meeting = meet(2, start_of(8, 500, 1));
     ck_assert_int_eq(meeting.distrust, DISTRUST_OTHER_DIRECTORY);
-    ck_assert(!meeting.remember && !trust_counts(&raft, 2));
+    ck_assert(!trust_counts(&raft, 2));
     /* What it showed is not believed, so its own directory is, when it is back. */
     ck_assert_int_eq(meet(2, start_of(7, 100, 3)).distrust, DISTRUST_NONE);
     ck_assert_int_eq(meet(3, start_of(9, 300, 1)).distrust, DISTRUST_NONE);
@@ -177,7 +184,7 @@ START_TEST(trust_meet__the_log_knows_who_nobody_here_has_met)
     ck_assert(trust_next_change(&raft, &who, &meeting));
     ck_assert_uint_eq(who, 3);
     ck_assert_int_eq(meeting.distrust, DISTRUST_OTHER_DIRECTORY);
-    ck_assert(meeting.changed && meeting.anew && !meeting.remember);
+    ck_assert(meeting.changed && !meeting.remember);
     ck_assert(!trust_next_change(&raft, &who, &meeting));
     release();
 }
@@ -219,7 +226,7 @@ START_TEST(trust_quorum__who_is_distrusted_is_one_who_never_answers)
         (void)meet(id, start_of(id, 100, 2));
         (void)meet(id, start_of(id, 100, 1));
     }
-    ck_assert_uint_eq(raft.trust.distrusted, 2);
+    ck_assert_uint_eq(raft.trust.excluded, 2);
     ck_assert(!trust_quorum(&raft, 1 | 2 | 4));
     ck_assert(!trust_quorum(&raft, 1 | 2 | 4 | 8));
     ck_assert(trust_quorum(&raft, 1 | 8 | 16)); /* three of five, as ever */
@@ -359,27 +366,30 @@ START_TEST(trust_tell__until_it_knows)
 }
 END_TEST
 
-START_TEST(trust_unrecognised__minded_by_the_one_it_is_about)
+START_TEST(trust_take_report__minded_by_the_one_it_is_about)
 {
     raft_of(&raft, 3, 1, "1");
     raft.trust.own = start_of(8, 500, 3);
     struct message message = {.kind = MESSAGE_UNRECOGNISED, .from = 2, .to = 1, .term = 99};
-    message.as.unrecognised = (struct unrecognised){8, 2, DISTRUST_SET_BACK, 0, 0, 0};
+    message.as.unrecognised =
+        (struct unrecognised){.directory_id = 8, .start_count = 2, .why = DISTRUST_SET_BACK};
     ck_assert_int_eq(check_term(&raft, &message, true), TERM_CURRENT); /* whatever its term */
-    ck_assert(!trust_unrecognised(&raft, &message));
-    message.as.unrecognised = (struct unrecognised){7, 3, DISTRUST_SET_BACK, 0, 0, 0};
-    ck_assert(!trust_unrecognised(&raft, &message));
+    ck_assert(!trust_take_report(&raft, &message));
+    message.as.unrecognised =
+        (struct unrecognised){.directory_id = 7, .start_count = 3, .why = DISTRUST_SET_BACK};
+    ck_assert(!trust_take_report(&raft, &message));
     ck_assert(!raft.trust.own.non_voter);
-    message.as.unrecognised = (struct unrecognised){8, 3, DISTRUST_SET_BACK, 0, 0, 0};
+    message.as.unrecognised =
+        (struct unrecognised){.directory_id = 8, .start_count = 3, .why = DISTRUST_SET_BACK};
     /* The word of a stranger is none: of one that was wiped itself, or is no server of ours. */
     (void)meet(2, start_of(7, 100, 3));
     (void)meet(2, start_of(9, 700, 1));
-    ck_assert(!trust_unrecognised(&raft, &message));
+    ck_assert(!trust_take_report(&raft, &message));
     ck_assert(!raft.trust.own.non_voter);
     (void)meet(2, start_of(7, 100, 4));
-    ck_assert(trust_unrecognised(&raft, &message));
+    ck_assert(trust_take_report(&raft, &message));
     ck_assert(raft.trust.own.non_voter);
-    ck_assert(!trust_unrecognised(&raft, &message)); /* it knows already */
+    ck_assert(!trust_take_report(&raft, &message)); /* it knows already */
     release();
 }
 END_TEST
@@ -394,48 +404,48 @@ static struct message report_from(server_id sender, enum distrust why)
     return report;
 }
 
-START_TEST(trust_unrecognised__needs_a_member_of_the_newer_configuration)
+START_TEST(trust_take_report__needs_a_member_of_the_newer_configuration)
 {
     struct message report = report_from(4, DISTRUST_SET_BACK);
-    ck_assert(!trust_unrecognised(&raft, &report)); /* an older release sends no index */
+    ck_assert(!trust_take_report(&raft, &report)); /* an older release sends no index */
     report.as.unrecognised.configuration = raft.configuration.index;
-    ck_assert(!trust_unrecognised(&raft, &report));
+    ck_assert(!trust_take_report(&raft, &report));
     report.as.unrecognised.configuration++;
-    ck_assert(trust_unrecognised(&raft, &report));
+    ck_assert(trust_take_report(&raft, &report));
     release();
 }
 END_TEST
 
-START_TEST(trust_unrecognised__the_log_outranks_a_report_until_a_readmission)
+START_TEST(trust_take_report__the_log_outranks_a_report_until_a_readmission)
 {
     struct message report = report_from(2, DISTRUST_OTHER_DIRECTORY);
     raft.configuration.members[0].directory_id = 8;
-    ck_assert(!trust_unrecognised(&raft, &report));
+    ck_assert(!trust_take_report(&raft, &report));
     report.as.unrecognised.readmitted = 20;
-    ck_assert(trust_unrecognised(&raft, &report));
+    ck_assert(trust_take_report(&raft, &report));
     release();
 }
 END_TEST
 
-START_TEST(trust_unrecognised__ignores_a_report_about_a_copy)
+START_TEST(trust_take_report__ignores_a_report_about_a_copy)
 {
     struct message report = report_from(2, DISTRUST_SET_BACK);
     raft.configuration.members[0].directory_id = 8;
     report.as.unrecognised.start_id = 999;
-    ck_assert(!trust_unrecognised(&raft, &report));
+    ck_assert(!trust_take_report(&raft, &report));
     report.as.unrecognised.start_id = raft.trust.own.starts[0];
-    ck_assert(trust_unrecognised(&raft, &report));
+    ck_assert(trust_take_report(&raft, &report));
     release();
 }
 END_TEST
 
-START_TEST(trust_unrecognised__ignores_an_echo_of_its_own_statement)
+START_TEST(trust_take_report__ignores_an_echo_of_its_own_statement)
 {
     struct message report = report_from(2, DISTRUST_TOLD);
     raft.trust.own.readmitted = report.as.unrecognised.readmitted = 20;
-    ck_assert(!trust_unrecognised(&raft, &report));
+    ck_assert(!trust_take_report(&raft, &report));
     report.as.unrecognised.why = DISTRUST_LOST_ENTRIES;
-    ck_assert(trust_unrecognised(&raft, &report));
+    ck_assert(trust_take_report(&raft, &report));
     release();
 }
 END_TEST
@@ -454,15 +464,14 @@ START_TEST(trust_tell__a_non_member_reports_nothing)
 }
 END_TEST
 
-START_TEST(trust_settle__the_committed_log_outranks_the_directory_met_first)
+START_TEST(trust_reconsider__the_log_outranks_the_directory_met_first)
 {
     raft_of(&raft, 3, 1, "1");
     (void)meet(2, start_of(9, 700, 5));
     (void)meet(2, start_of(7, 100, 3));
     ck_assert(!trust_counts(&raft, 2));
     raft.configuration.members[1].directory_id = 7;
-    raft.commit_index = 1;
-    ck_assert_int_eq(trust_settle(&raft), STANDING_SAME);
+    trust_reconsider(&raft);
     ck_assert(trust_counts(&raft, 2));
     ck_assert_int_eq(meet(2, start_of(7, 100, 2)).distrust, DISTRUST_SET_BACK);
     release();
@@ -504,16 +513,41 @@ START_TEST(replicate_anew__forgets_read_rounds_and_leases)
 }
 END_TEST
 
-START_TEST(trust_meet__a_readmission_that_the_log_lacks_replaces_the_old_directory)
+START_TEST(trust_accepts_candidate__a_voter_does_not_judge_by_its_own_log)
 {
     raft_of(&raft, 3, 1, "1 1");
-    (void)meet(2, start_of(7, 100, 1));
+    raft.configuration.members[1].directory_id = 7;
+    struct message request = vote_of(2, 2, (struct entry_id){1, 9});
+    (void)meet(2, start_of(8, 200, 2));
+    ck_assert(!trust_accepts_candidate(&raft, &request));
+    request.as.vote_request.recorded = true;
+    ck_assert(trust_accepts_candidate(&raft, &request) && !trust_counts(&raft, 2));
+    (void)meet(2, start_of(8, 200, 1)); /* evidence is kept for every directory */
+    ck_assert(!trust_accepts_candidate(&raft, &request));
+    release();
+}
+END_TEST
+
+START_TEST(trust_meet__a_readmission_that_the_log_lacks_raises_no_alarm)
+{
+    struct message report;
+    raft_of(&raft, 3, 1, "1 1");
+    raft.configuration.members[1].directory_id = 7;
     struct identity readmitted = start_of(8, 200, 2);
     readmitted.readmitted = 9;
-    struct meeting meeting = meet(2, readmitted);
-    ck_assert(meeting.distrust == DISTRUST_NONE && meeting.remember && meeting.anew);
-    ck_assert_int_eq(meet(2, start_of(7, 100, 2)).distrust, DISTRUST_OTHER_DIRECTORY);
-    ck_assert_int_eq(meet(2, start_of(8, 200, 1)).distrust, DISTRUST_SET_BACK);
+    ck_assert_int_eq(meet(2, readmitted).distrust, DISTRUST_NONE);
+    ck_assert(!trust_counts(&raft, 2) && trust_is_intact(&raft, 2));
+    ck_assert(!trust_tell(&raft, 2, T_BEGIN, &report));
+    release();
+}
+END_TEST
+
+START_TEST(trust_may_vote__not_while_it_replays_a_log_from_before_the_uuid)
+{
+    raft_of(&raft, 1, 1, "1");
+    ck_assert(trust_may_vote(&raft));
+    raft.trust.own.incarnation = 7;
+    ck_assert(!trust_may_vote(&raft));
     release();
 }
 END_TEST

@@ -186,17 +186,10 @@ START_TEST(exceptions__each_is_in_the_guarantees)
 }
 END_TEST
 
-START_TEST(known_faults__a_stale_copy_needs_failed_starts)
+START_TEST(failed_starts__do_not_hide_a_stale_copy)
 {
-    const struct path with = PATH("3", STALE_COPY, MOVE(FAIL_STARTS, S(3)), MOVE(FAIL_OVER, S(1)));
-    ck_assert_int_eq(walked(with)->known, KNOWN_STALE_COPY);
-    const struct outcome *outcome = outcome_of(&strict, with, (struct move)MOVE(WAIT, 0));
-    ck_assert_int_eq(outcome->known, KNOWN_NONE);
-    ck_assert_str_ne(outcome->property, "");
-
-    outcome = walked((struct path)PATH("3", STALE_COPY, MOVE(FAIL_OVER, S(1))));
-    ck_assert_int_eq(outcome->known, KNOWN_NONE);
-    ck_assert_str_eq(outcome->property, "");
+    const struct path path = PATH("3", STALE_COPY, MOVE(FAIL_STARTS, S(3)), MOVE(FAIL_OVER, S(1)));
+    ck_assert_str_eq(walked(path)->property, "");
 }
 END_TEST
 

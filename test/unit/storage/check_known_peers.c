@@ -36,13 +36,10 @@ static struct known_peers_file opened(struct memory_vfs *memory, u64 directory_i
 static struct known_peer known_peer_of(server_id id, u64 start_count)
 {
     return (struct known_peer){.id = id,
-                               .directory_id = 1000 + id,
+                               .voter_id = 1000 + id,
                                .start_count = start_count,
                                .start_id = 0xdeadbeefcafe0000 + start_count,
-                               .lost_entries = id % 2 == 0,
-                               .distrust = DISTRUST_SET_BACK, /* volatile, as these */
-                               .knows = true,
-                               .told_ns = 5};
+                               .lost_entries = id % 2 == 0};
 }
 
 static void save(struct known_peers_file *file, const struct known_peer *list, u32 n)
@@ -54,12 +51,10 @@ static void save(struct known_peers_file *file, const struct known_peer *list, u
 static void must_be(const struct known_peer *expected)
 {
     ck_assert_uint_eq(met[0].id, expected->id);
-    ck_assert_uint_eq(met[0].directory_id, expected->directory_id);
+    ck_assert_uint_eq(met[0].voter_id, expected->voter_id);
     ck_assert_uint_eq(met[0].start_count, expected->start_count);
     ck_assert_uint_eq(met[0].start_id, expected->start_id);
     ck_assert_int_eq(met[0].lost_entries, expected->lost_entries);
-    ck_assert_int_eq(met[0].distrust, DISTRUST_NONE);
-    ck_assert(!met[0].knows && met[0].told_ns == 0 && met[0].shown.start_count == 0);
 }
 
 START_TEST(known_peers_save__comes_back)

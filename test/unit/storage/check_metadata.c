@@ -164,14 +164,19 @@ START_TEST(metadata_slot_decode__finds_every_flipped_bit)
     struct metadata got;
     u64 version;
     const char *why = NULL;
-    metadata_slot_encode(&sample, 42, slot);
-    for (int bit = 0; bit < METADATA_SLOT_SIZE * 8; bit++) {
-        slot[bit / 8] ^= (u8)(1u << bit % 8);
-        ck_assert_int_eq(metadata_slot_decode(slot, &got, &version, &why), ERROR_CORRUPT);
-        ck_assert_ptr_nonnull(why);
-        slot[bit / 8] ^= (u8)(1u << bit % 8);
+    struct metadata written = sample;
+    for (int size = 256; size <= METADATA_SLOT_SIZE; size += 12, written.voter_id = 77) {
+        metadata_slot_encode(&written, 42, slot);
+        for (int bit = 0; bit < size * 8; bit++) {
+            slot[bit / 8] ^= (u8)(1u << bit % 8);
+            ck_assert_int_eq(metadata_slot_decode(slot, &got, &version, &why), ERROR_CORRUPT);
+            ck_assert_ptr_nonnull(why);
+            slot[bit / 8] ^= (u8)(1u << bit % 8);
+        }
+        ck_assert_int_eq(metadata_slot_decode(slot, &got, &version, &why), ERROR_NONE);
+        ck_assert_uint_eq(got.voter_id, written.voter_id);
     }
-    slot[8] = 5;
+    slot[8] = 6;
     store_u32(slot + 252, crc32c(0, slot, 252));
     ck_assert_int_eq(metadata_slot_decode(slot, &got, &version, &why), ERROR_MISMATCH);
 }

@@ -119,8 +119,8 @@ UNIT_HELPER struct message sample(enum message_kind kind)
             .result = INSTALL_CONTINUE, .next_offset = 4999999990, .round = 77};
         break;
     case MESSAGE_UNRECOGNISED:
-        message.as.unrecognised =
-            (struct unrecognised){0xfedcba9876543210, 12, DISTRUST_SET_BACK, 99, 0xabcdef, 41};
+        message.as.unrecognised = (struct unrecognised){
+            0xfedcba9876543210, 12, DISTRUST_SET_BACK, 99, 0xabcdef, 41, {3, 0xfeed}};
         break;
     case MESSAGE_TIMEOUT_NOW:
     case MESSAGE_NONE:
@@ -216,6 +216,8 @@ UNIT_HELPER void check_same_body(const struct message *a, const struct message *
         ck_assert_uint_eq(a->as.unrecognised.directory_id, b->as.unrecognised.directory_id);
         ck_assert_uint_eq(a->as.unrecognised.start_count, b->as.unrecognised.start_count);
         ck_assert_int_eq(a->as.unrecognised.why, b->as.unrecognised.why);
+        ck_assert_uint_eq(a->as.unrecognised.earlier.count, b->as.unrecognised.earlier.count);
+        ck_assert_uint_eq(a->as.unrecognised.earlier.id, b->as.unrecognised.earlier.id);
         ck_assert_uint_eq(a->as.unrecognised.start_id, b->as.unrecognised.start_id);
         ck_assert_uint_eq(a->as.unrecognised.configuration, b->as.unrecognised.configuration);
         break;

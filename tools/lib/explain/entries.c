@@ -57,10 +57,9 @@ void describe_identities(const struct configuration *configuration, char *to, si
                                  i == 0 ? ": " : ", ", member->id, member->peer_address,
                                  member->directory_id, vote_words(configuration, i));
         if (member->readmission.entry.index != 0 && used < to_size - 1)
-            used +=
-                (size_t)snprintf(to + used, to_size - used,
-                                 " (readmitted on start %" PRIu64 " by entry %" PRIu64 ")",
-                                 member->readmission.start_count, member->readmission.entry.index);
+            used += (size_t)snprintf(to + used, to_size - used,
+                                     " (readmitted by entry %" PRIu64 ", voter ID %016" PRIx64 ")",
+                                     member->readmission.entry.index, member_voter_id(member));
     }
     text_mask_controls(to);
 }

@@ -19,9 +19,8 @@ bool availability_is_corrupt(const struct cluster *cluster, server_id id)
     return slot >= checks->digest_capacity || checks->digests[slot] != checks_state_digest(server);
 }
 
-/* Whether a configuration that may be in force names another directory for this server, or a
- * readmission that it has yet to complete. Only a substitute justifies a readmission of a running
- * server that has lost nothing. */
+/* Whether a configuration that may be in force excludes this server's directory. Only a substitute
+ * can justify that for a server that has lost nothing. */
 static bool is_excluded_by_log(const struct cluster *cluster, const struct sim_server *server)
 {
     if (server->server == NULL)
@@ -35,9 +34,8 @@ static bool is_excluded_by_log(const struct cluster *cluster, const struct sim_s
         const struct member *member = configuration_member(&holder->raft.configuration, server->id);
         if (member == NULL || member->directory_id == 0)
             continue;
-        bool needless = server->strays == 0 && trust_readmission_names(member, own);
-        if (member->directory_id != own->directory_id ||
-            (member->readmission.entry.index > own->readmitted && !needless))
+        bool is_older = member->readmission.entry.index < own->readmitted;
+        if (!identity_is_named(own, member) && !is_older && server->strays != 0)
             return true;
     }
     return false;

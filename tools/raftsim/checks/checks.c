@@ -306,7 +306,7 @@ static bool majority_holds(struct cluster *cluster, const struct configuration *
         (*voters)++;
         bool holds = checks_holds(&cluster->checks, judged, index, term);
         /* Who has lost the entry and knows of its promise is bound by it all the same. */
-        bool owes = !judged->lost && judged->owed.index != 0 &&
+        bool owes = (!judged->lost || judged->renamed) && judged->owed.index != 0 &&
                     entry_id_is_up_to_date(judged->owed, (struct entry_id){term, index});
         *holders += holds || owes;
     }

@@ -81,7 +81,8 @@ struct judged {
     struct entry_id
         owed;        /* what it knows that it had promised to hold, and lacks; {0, 0}: nothing */
     bool lost;       /* its disk was wiped or set back: nothing may count on it any more */
-    u64 readmitted;  /* by which entry it was made a voter again last; 0: it never was */
+    bool renamed;    /* lost: it has drawn a voter ID since, under which it can count */
+    u64 readmitted;  /* the last entry for which it has drawn one; 0: none */
     bool told;       /* at the last look it knew that it may not vote */
     u64 *kept_terms; /* lost: what it had synced before: what was counted then, was so */
     u64 kept_index;

@@ -1,6 +1,8 @@
 /* checks_see.c - what the judge sees and remembers. */
 #include "tools/raftsim/checks/checks_see.h"
 
+#include "server/rules/lineage.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -201,20 +203,21 @@ u32 checks_damaged_count(const struct cluster *cluster, server_id but)
 void checks_lost(struct cluster *cluster, struct sim_server *server)
 {
     struct judged *judged = &cluster->checks.servers[server->id];
-    if (!judged->lost && judged->durable_index > 0) {
+    if ((!judged->lost || judged->renamed) && judged->durable_index > judged->kept_index) {
+        sim_free(judged->kept_terms);
         judged->kept_index = judged->durable_index;
         size_t size = (checks_slot(&cluster->checks, judged->kept_index) + 1) * sizeof(u64);
         judged->kept_terms = memcpy(sim_alloc(size), judged->terms, size);
     }
     judged->lost = true;
+    judged->renamed = false;
     checks_forgive(cluster, server);
     checks_faults_changed(cluster);
 }
 
-/* It votes and counts again, and it must have earned that: its log holds what says so, committed,
- * and the vote of that entry's term is spent. What it holds from now on is its own again. */
-void checks_readmission(struct cluster *cluster, const struct sim_server *server,
-                        struct judged *judged)
+/* A server draws a voter ID only for a committed entry. Under that name it has lost nothing. */
+static void note_voter_id(struct cluster *cluster, const struct sim_server *server,
+                          struct judged *judged)
 {
     const struct raft *raft = &server->server->raft;
     u64 index = raft->trust.own.readmitted;
@@ -223,21 +226,25 @@ void checks_readmission(struct cluster *cluster, const struct sim_server *server
         return;
     judged->readmitted = index;
     judged->told = false;
-    if (!judged->lost)
-        return;
-    /* A crash just after saving the readmission costs the commit index, but never the entry. */
-    u64 committed = judged->recovering ? cluster->checks.committed_count : raft->commit_index;
-    bool holds =
-        index <= committed && index <= u64_max(raft->log.durable_index, raft->acked_through.index);
-    bool in_log = index >= raft->log.base.index && index <= raft->log.last_index;
-    u64 term = in_log ? log_term_at(&raft->log, index) : 0;
-    if (!holds || raft->current_term < term ||
-        (raft->current_term == term && raft->voted_for == SERVER_NONE))
+    judged->renamed = true;
+    if (index > u64_max(cluster->checks.committed_count, raft->commit_index))
         cluster_fail(cluster, "readmission is earned", cluster_set_of(server->id),
-                     "server %u considers itself readmitted by entry " U64 ", but %s", server->id,
-                     index,
-                     holds ? "has not used its vote in that term"
-                           : "that entry is not both committed and on its disk");
+                     "server %u has drawn a voter ID for entry " U64 ", which is not committed",
+                     server->id, index);
+}
+
+/* A loss is over when the server knows of a committed configuration that names its new voter ID. */
+void checks_readmission(struct cluster *cluster, const struct sim_server *server,
+                        struct judged *judged)
+{
+    const struct raft *raft = &server->server->raft;
+    note_voter_id(cluster, server, judged);
+    if (!judged->lost || !judged->renamed)
+        return;
+    const struct member *member =
+        configuration_member(lineage_at(raft, u64_max(raft->commit_index, 1)), server->id);
+    if (member == NULL || !identity_is_named(&raft->trust.own, member))
+        return;
     judged->lost = false;
     sim_free(judged->kept_terms);
     judged->kept_terms = NULL;
@@ -247,9 +254,11 @@ void checks_readmission(struct cluster *cluster, const struct sim_server *server
 
 bool checks_holds(const struct checks *checks, const struct judged *judged, u64 index, u64 term)
 {
-    if (judged->lost)
-        return judged->kept_index >= index &&
-               judged->kept_terms[checks_slot(checks, index)] == term;
+    if (judged->kept_index >= index && judged->kept_terms != NULL &&
+        judged->kept_terms[checks_slot(checks, index)] == term)
+        return true;
+    if (judged->lost && !judged->renamed)
+        return false;
     return judged->durable_index >= index && judged->terms[checks_slot(checks, index)] == term;
 }
 
@@ -265,7 +274,8 @@ void checks_received(struct cluster *cluster, struct sim_server *server,
                      const struct message *message)
 {
     causes_received(server, message);
-    if (cluster->checks.servers[message->from].lost)
+    const struct judged *sender = &cluster->checks.servers[message->from];
+    if (sender->lost && !sender->renamed)
         return;
     if (message->kind == MESSAGE_APPEND_ENTRIES_REPLY ||
         message->kind == MESSAGE_INSTALL_SNAPSHOT_REPLY)

@@ -89,7 +89,14 @@ static enum exception of_empty_directory(const struct situation *situation, serv
 
 static bool knows_better(const struct directory_peer *peer, const struct directory *copy)
 {
-    return peer->met != 0 && (peer->met != copy->id || peer->met_starts > copy->starts);
+    if (peer->readmission > copy->readmitted || (peer->named != 0 && peer->named != copy->id))
+        return true;
+    for (u32 i = 0; i < peer->record_count; i++) {
+        const struct known_peer *met = &peer->records[i];
+        if (met->voter_id == copy->voter_id && met->start_count > copy->starts)
+            return true;
+    }
+    return peer->named == 0 && peer->met != 0 && peer->met != copy->id;
 }
 
 enum exception exception_of_rollback(const struct situation *situation, server_id id)
@@ -126,7 +133,7 @@ static enum exception of_readmission(const struct situation *situation, server_i
 {
     struct cluster *cluster = situation->cluster;
     const struct raft *leader = &cluster->servers[situation->leader].server->raft;
-    const struct known_peer *met = trust_known_peer(leader, id);
+    const struct peer_trust *met = trust_peer(leader, id);
     for (u64 nth = 1; met != NULL && nth <= cluster->servers[id].strays; nth++) {
         if (met->shown.directory_id == sim_empty_directory_id(cluster, id, nth))
             return EXCEPTION_SUBSTITUTE_RECORDED;

@@ -202,7 +202,6 @@ static void write_directory(struct situation *situation, enum move_kind kind, se
     } else if (kind == MOVE_ROLL_BACK) {
         script_add(script, "disk %u set-back\n", id);
         host->directory = host->copy;
-        host->copy_starts = host->copy.starts;
         host->loss = LOSS_ROLLED_BACK;
     } else if (kind == MOVE_MOUNT_EMPTY) {
         script_add(script, "disk %u empty\n", id);

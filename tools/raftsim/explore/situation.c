@@ -1,6 +1,7 @@
 /* situation.c - see situation.h. */
 #include "tools/raftsim/explore/situation.h"
 
+#include "server/rules/rollback.h"
 #include "server/rules/trust.h"
 #include "tools/raftsim/checks/availability.h"
 #include "tools/raftsim/world/inside.h"
@@ -12,12 +13,13 @@ static void read_peers(struct directory *directory, const struct sim_server *ser
     for (server_id id = 1; id <= server->cluster->count; id++) {
         struct directory_peer *peer = &directory->peers[id];
         const struct member *member = configuration_member(&raft->configuration, id);
-        const struct known_peer *met = trust_known_peer(raft, id);
         peer->named = member != NULL ? member->directory_id : 0;
         peer->readmission = member != NULL ? member->readmission.entry.index : 0;
-        if (met != NULL && synced) {
-            peer->met = met->directory_id;
-            peer->met_starts = met->start_count;
+        peer->met = synced ? rollback_first_met(raft, id) : 0;
+        peer->record_count = 0;
+        for (u32 i = raft->trust.count; synced && i-- > 0;) {
+            if (raft->trust.met[i].id == id && peer->record_count < ARRAY_LENGTH(peer->records))
+                peer->records[peer->record_count++] = raft->trust.met[i];
         }
     }
 }
@@ -28,6 +30,7 @@ static void read_directory(struct directory *directory, const struct sim_server 
     const struct configuration *configuration = &raft->configuration;
     const struct identity *own = &raft->trust.own;
     directory->id = own->directory_id;
+    directory->voter_id = identity_voter_id(own);
     directory->starts = own->start_count;
     directory->term = raft->current_term;
     directory->last = log_last(&raft->log);
@@ -53,20 +56,6 @@ static u32 pending_classes(const struct cluster *cluster, server_id id)
             classes |= 1U << client->connections[id].calls->request->class;
     }
     return classes;
-}
-
-/* Whether `judge` has met the present start of a stale copy and counts it, because the copy has
- * forgotten the ID of the start that followed it. */
-static bool accepts_stale_copy(const struct situation *situation, server_id judge, server_id id)
-{
-    const struct host *host = &situation->hosts[id];
-    if (host->loss != LOSS_ROLLED_BACK ||
-        host->directory.starts <= host->copy_starts + IDENTITY_STARTS)
-        return false;
-    const struct raft *raft = &situation->cluster->servers[judge].server->raft;
-    const struct known_peer *met = trust_known_peer(raft, id);
-    return met != NULL && met->shown.directory_id == host->directory.id &&
-           met->shown.start_count == host->directory.starts && met->distrust == DISTRUST_NONE;
 }
 
 static void update_host(struct situation *situation, server_id id)
@@ -113,7 +102,6 @@ void situation_update(struct situation *situation)
         {
             if (cluster_distrusts(cluster, judge, id))
                 situation->hosts[judge].doubts |= cluster_set_of(id);
-            situation->stale_copy_accepted |= accepts_stale_copy(situation, judge, id);
         }
     }
 }

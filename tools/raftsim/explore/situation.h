@@ -10,6 +10,7 @@
 
 struct directory {
     u64 id; /* 0: empty */
+    u64 voter_id;
     u64 starts;
     u64 term;
     struct entry_id last;
@@ -20,15 +21,16 @@ struct directory {
     u64 configuration_index;
     cluster_set members; /* of that configuration */
     cluster_set voters;
-    u64 readmitted; /* index of the newest readmission that it has completed */
+    u64 readmitted; /* index of the newest readmission for which it has drawn a voter ID */
     bool may_vote;
     bool excluded; /* it has saved that it may not vote */
     enum digest_verdict verdict;
     struct directory_peer {
-        u64 named;       /* the directory that the configuration records; 0: none */
-        u64 readmission; /* index of the newest one in the configuration */
-        u64 met;         /* the directory that `peers` records; 0: none */
-        u64 met_starts;
+        u64 named;                    /* the directory that the configuration records; 0: none */
+        u64 readmission;              /* index of the newest one in the configuration */
+        u64 met;                      /* the first directory that `peers` records; 0: none */
+        struct known_peer records[4]; /* the newest ones of `peers` */
+        u32 record_count;
     } peers[EXPLORE_SERVERS_MAX + 1];
 };
 
@@ -45,7 +47,6 @@ struct host {
     bool corrupt;
     bool old;           /* it runs the previous feature level */
     u32 failed_starts;  /* since it last ran */
-    u64 copy_starts;    /* LOSS_ROLLED_BACK: of the copy that it runs on */
     u32 pending;        /* bit for each class of command that awaits its reply */
     cluster_set doubts; /* the peers whose votes it does not count */
 };
@@ -62,7 +63,6 @@ struct situation {
     server_id spare;            /* the next one that has never run; SERVER_NONE: none is left */
     struct state_change change; /* at a cut; otherwise its server is SERVER_NONE */
     bool restored;
-    bool stale_copy_accepted; /* the known fault: see exceptions.h */
     bool sent_wrong_snapshot; /* as in struct checks */
 };
 

@@ -134,7 +134,6 @@ static void take_cluster_row(u8 row[TRAITS], const struct situation *situation)
     bool in_minority = (cluster_leaders(cluster) & situation->minority) != 0;
     row[TRAIT_PROCESS] = in_minority ? LED_IN_MINORITY : led ? LED : LEADERLESS;
     row[TRAIT_MEMBERSHIP] = led && cluster_is_changing(cluster);
-    row[TRAIT_IDENTITY] = situation->stale_copy_accepted;
     row[TRAIT_STORAGE] = situation->restored;
 }
 

@@ -178,7 +178,7 @@ static void recover(struct walk *walk, struct move move)
 
 void walk_close(struct walk *walk)
 {
-    if (has_failed(walk) || walk_known_fault(walk) == KNOWN_STALE_COPY)
+    if (has_failed(walk))
         return;
     walk->at_change = NULL;
     script_add(walk->script, "\n# The checks of every state.\n");
@@ -201,8 +201,6 @@ enum known_fault walk_known_fault(struct walk *walk)
         return KNOWN_NONE;
     if (has_failed(walk)) /* it may have stopped in the middle of a statement */
         situation_update(&walk->situation);
-    if (walk->situation.stale_copy_accepted)
-        return KNOWN_STALE_COPY;
     if (walk->situation.sent_wrong_snapshot)
         return KNOWN_WRONG_SNAPSHOT;
     return walk->disputed && !has_failed(walk) ? KNOWN_DISPUTE : KNOWN_NONE;
@@ -211,7 +209,6 @@ enum known_fault walk_known_fault(struct walk *walk)
 const char *known_fault_text(enum known_fault fault)
 {
     static const char *const texts[KNOWN_END] = {
-        [KNOWN_STALE_COPY] = "a stale copy is not detected after eight failed starts",
         [KNOWN_DISPUTE] = "a leader in dispute withholds a snapshot that the majority needs",
         [KNOWN_WRONG_SNAPSHOT] = "a diverged server sends a snapshot before it is reported"};
     return texts[fault];

@@ -18,7 +18,6 @@ struct walk_options {
 /* Faults of the server that are understood and not fixed yet. */
 enum known_fault {
     KNOWN_NONE,
-    KNOWN_STALE_COPY,     /* a peer has accepted a stale copy after IDENTITY_STARTS starts */
     KNOWN_DISPUTE,        /* AVAILABILITY_KNOWN_DISPUTE */
     KNOWN_WRONG_SNAPSHOT, /* EXCEPTION_UNDETECTED_DIVERGENCE, where no move foretold it */
     KNOWN_END

@@ -52,7 +52,7 @@ static bool is_seen_unmounted(struct cluster *cluster, server_id id)
 {
     for (server_id peer = 1; peer <= cluster->count; peer++) {
         const struct server *live = cluster->servers[peer].server;
-        const struct known_peer *met = live != NULL ? trust_known_peer(&live->raft, id) : NULL;
+        const struct peer_trust *met = live != NULL ? trust_peer(&live->raft, id) : NULL;
         for (u64 nth = 1; met != NULL && nth <= cluster->servers[id].strays; nth++) {
             if (met->shown.directory_id == sim_empty_directory_id(cluster, id, nth))
                 return true;

@@ -67,6 +67,8 @@ bool chaos_rollback(struct cluster *cluster)
     cluster_client_wait(cluster, client);
     cluster_restart(cluster, id);
     chaos_await(cluster, id, is_excluded, property, "still excluded after a restart");
-    chaos_await(cluster, id, is_readmitted, property, "readmitted");
+    if (cluster->servers[id].server != NULL &&
+        cluster->servers[id].server->raft.configuration.feature >= FEATURE_VOTER_IDS)
+        chaos_await(cluster, id, is_readmitted, property, "readmitted");
     return true;
 }

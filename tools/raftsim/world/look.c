@@ -6,6 +6,7 @@
 #include "common/value.h"
 #include "server/kv/kv.h"
 #include "server/rules/lineage.h"
+#include "server/rules/rollback.h"
 #include "server/rules/trust.h"
 #include "tools/raftsim/world/inside.h"
 
@@ -171,7 +172,13 @@ bool cluster_distrusts(const struct cluster *cluster, server_id by, server_id se
     const struct server *judge = cluster->servers[by].server;
     if (judge == NULL || !cluster_is_live(cluster, by))
         return false;
-    return by == server ? judge->raft.trust.own.non_voter : !trust_counts(&judge->raft, server);
+    const struct raft *raft = &judge->raft;
+    if (by != server)
+        return trust_mismatch(raft, server) != DISTRUST_NONE;
+    const struct member *member = configuration_member(&raft->configuration, server);
+    bool was_demoted = member != NULL && member->readmission.entry.index != 0;
+    return raft->trust.own.non_voter ||
+           ((was_demoted || raft->trust.own.readmitted != 0) && !trust_may_vote(raft));
 }
 
 bool cluster_is_well_known(const struct cluster *cluster, server_id server)
@@ -185,9 +192,9 @@ bool cluster_is_well_known(const struct cluster *cluster, server_id server)
         if (id == server || !cluster_set_has(cluster->members.all, id))
             continue;
         const struct known_peer *met =
-            other == NULL ? NULL : trust_known_peer(&other->raft, server);
-        if (met == NULL || met->directory_id != own->directory_id ||
-            met->start_count != own->start_count || met->start_id != own->starts[0] ||
+            other == NULL ? NULL : rollback_find(&other->raft, server, own);
+        if (met == NULL || met->start_count != own->start_count ||
+            met->start_id != own->starts[0] ||
             disk_is_unsynced(&cluster->servers[id].disk, "peers"))
             return false;
     }

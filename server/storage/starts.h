@@ -1,0 +1,22 @@
+/* starts.h - the file `starts`: the start IDs that no longer fit into `metadata`
+ * (rules/rollback.h).
+ *
+ * Thread: the server's. Blocks. */
+#ifndef MAILRAFT_STORAGE_STARTS_H
+#define MAILRAFT_STORAGE_STARTS_H
+
+#include "server/storage/storage.h"
+
+struct starts {
+    struct directory_start *items;
+    size_t count;
+};
+
+/* Reads the file, and appends the start that the next one pushes out of `metadata`. Creates the
+ * file if necessary; the caller syncs the directory. A full disk is logged, and is no error. */
+WARN_UNUSED enum error_code starts_open(struct starts *starts, struct vfs *vfs,
+                                        const struct metadata *metadata, struct report *report,
+                                        struct error *error);
+void starts_deinit(struct starts *starts);
+
+#endif
