@@ -121,6 +121,17 @@ enum exception exception_of_rollback(const struct situation *situation, server_i
     return EXCEPTION_NONE;
 }
 
+static enum exception of_failed_starts(const struct situation *situation, cluster_set servers)
+{
+    FOR_SERVERS(id, servers)
+    {
+        const struct host *host = &situation->hosts[id];
+        if (host->old && host->loss == LOSS_ROLLED_BACK && !host->directory.excluded)
+            return EXCEPTION_FORGOTTEN_START;
+    }
+    return EXCEPTION_NONE;
+}
+
 static enum exception of_second_cluster(const struct situation *situation, server_id id)
 {
     if (situation->cluster->config.servers == 1 && id == 1)
@@ -208,6 +219,8 @@ enum exception exception_of(const struct situation *situation, struct move move)
         return of_empty_directory(situation, id);
     case MOVE_ROLL_BACK:
         return exception_of_rollback(situation, id);
+    case MOVE_FAIL_STARTS:
+        return of_failed_starts(situation, move.servers);
     case MOVE_ORIGINAL_RETURNS:
         return situation->hosts[id].mount == MOUNT_OWN ? EXCEPTION_COPY_HAS_RUN : EXCEPTION_NONE;
     case MOVE_SECOND_CLUSTER:

@@ -18,6 +18,8 @@
       "A directory is copied and put back within one run of the server")                    \
     X(NO_WITNESS, "a stale copy beside a member that has not met its later run",            \
       "A stale copy reaches only servers that never connected to its later run")            \
+    X(FORGOTTEN_START, "failed starts of a stale copy by an older release",                 \
+      "A stale copy is started eight times or more beyond the start")                       \
     X(SOLE_VOTER, "a stale or foreign directory in which its server is the only voter",     \
       "A stale or foreign directory lists its server as the only voter")                    \
     X(COPY_HAS_RUN, "the return of an original after its copy has run",                     \
