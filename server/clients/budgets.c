@@ -1,9 +1,6 @@
 /* budgets.c - see budgets.h. */
 #include "server/clients/budgets.h"
 
-#include "server/clients/clients.h"
-#include "server/clients/submit.h"
-
 /* A script can hold its heap, twice as much in writes and undo copies, a command's reply and its
  * own reply. These shares of the spare memory add up to eight ninths of it. */
 enum { SCRIPT_MEMORY_SHARE = 5, COMMAND_MEMORY_SHARE = 3, REPLY_SHARE = 7 };
@@ -19,8 +16,8 @@ static u32 choose(u32 setting, u64 scaled, u64 least, u64 most)
     return setting != 0 ? setting : (u32)u64_min(u64_max(scaled, least), most);
 }
 
-struct budget_settings budgets_resolve(const struct budget_settings *settings, u64 spare_bytes,
-                                       u32 level)
+static struct budget_settings resolve(const struct budget_settings *settings, u64 spare_bytes,
+                                      u32 level)
 {
     bool scales = level >= FEATURE_REFUSALS;
     u64 spare = scales ? spare_bytes : 0;
@@ -35,14 +32,6 @@ struct budget_settings budgets_resolve(const struct budget_settings *settings, u
         .script_memory_bytes =
             choose(settings->script_memory_bytes, spare / SCRIPT_MEMORY_SHARE, 64 * MIB, 512 * MIB),
         .reply_bytes = choose(settings->reply_bytes, spare / REPLY_SHARE, 16 * MIB, 128 * MIB)};
-}
-
-void clients_set_budgets(struct clients *clients, const struct budget_settings *settings)
-{
-    mutex_lock(&clients->shared.lock);
-    clients->shared.budgets = *settings;
-    atomic_store(&clients->shared.budgets_changed, true);
-    mutex_unlock(&clients->shared.lock);
 }
 
 static void take_settings(struct clients *clients)
@@ -64,11 +53,8 @@ void budgets_refresh(struct clients *clients)
     struct clients_options *options = &clients->options;
     if (atomic_load(&clients->shared.budgets_changed))
         take_settings(clients);
-    if (clients->configuration.feature < FEATURE_REFUSALS)
-        dispatch_take_members(clients);
     u64 spare_bytes = options->quota != NULL ? atomic_load(&options->quota->spare_bytes) : 0;
-    clients->budgets =
-        budgets_resolve(&options->budgets, spare_bytes, clients->configuration.feature);
+    clients->budgets = resolve(&options->budgets, spare_bytes, clients->configuration.feature);
     options->limits.answer_bytes_max = fit_reply(options, clients->budgets.reply_bytes);
 }
 

@@ -50,6 +50,14 @@ void clients_bound_memory(struct clients *clients, u64 bytes_max)
     atomic_store_explicit(&clients->bounds.memory_max, bytes_max, memory_order_relaxed);
 }
 
+void clients_set_budgets(struct clients *clients, const struct budget_settings *settings)
+{
+    mutex_lock(&clients->shared.lock);
+    clients->shared.budgets = *settings;
+    atomic_store(&clients->shared.budgets_changed, true);
+    mutex_unlock(&clients->shared.lock);
+}
+
 void clients_bound_slow_log(struct clients *clients, const struct slow_log_bounds *bounds)
 {
     slow_log_bound(&clients->slow_log, bounds);

@@ -16,6 +16,7 @@
 #include "common/clock.h"
 #include "common/memory.h"
 #include "common/quantity.h"
+#include "server/clients/budgets.h"
 #include "server/clients/push/blocked.h"
 #include "server/clients/push/blocking.h"
 
@@ -134,6 +135,8 @@ static size_t parse(struct clients *clients, struct connection *connection, cons
     struct resp_parser *parser = borrow_parser(clients, connection);
     size_t done = 0;
     take_limits(clients);
+    if (clients->configuration.feature < FEATURE_REFUSALS)
+        dispatch_take_members(clients);
     budgets_refresh(clients);
     users_take(clients);
     while (done < size) {

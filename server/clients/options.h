@@ -5,7 +5,6 @@
 #include "common/liveness.h"
 #include "common/tls.h"
 #include "server/clients/access.h"
-#include "server/clients/budgets.h"
 #include "server/clients/slow_log.h"
 #include "server/kv/kv_history.h"
 #include "server/mail/command.h"
@@ -15,6 +14,15 @@
 
 struct health;
 struct server_status;
+
+/* See budgets.h. 0: auto. */
+struct budget_settings {
+    u32 command_steps;
+    u32 command_memory_bytes;
+    u32 script_steps;
+    u32 script_memory_bytes;
+    u32 reply_bytes;
+};
 
 struct clients_options {
     server_id self;

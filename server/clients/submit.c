@@ -4,6 +4,7 @@
 #include "common/clock.h"
 #include "common/memory.h"
 #include "common/value.h"
+#include "server/clients/budgets.h"
 #include "server/clients/transaction.h"
 
 enum {

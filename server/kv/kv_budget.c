@@ -3,7 +3,8 @@
 
 #include <inttypes.h>
 
-#include "server/kv/kv_execute.h"
+#include "common/value.h"
+#include "server/kv/kv_refusal.h"
 
 #define SLOW_PATTERN                                                               \
     "ERR this pattern takes too long to be compared with the keys that are here; " \

@@ -14,8 +14,6 @@
 
 #include "server/kv/kv_store.h"
 
-struct execution;
-
 /* ---- for handlers ---- */
 
 /* Reserves time: entries to iterate over, and lookups, insertions or removals. A visit is one step,

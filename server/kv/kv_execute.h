@@ -15,15 +15,6 @@
 
 #define KV_WRONG_TYPE "WRONGTYPE Operation against a key holding the wrong kind of value"
 
-/* One command being executed. */
-struct execution {
-    struct kv *kv;
-    u32 limit; /* came with the command: what APPEND may make, what MGET may answer */
-    const struct kv_argument *arguments;
-    u32 count;
-    struct buffer *answer; /* NULL: nobody waits */
-};
-
 /* A key among the arguments, and what it has. */
 struct kv_place {
     const struct kv_argument *key;

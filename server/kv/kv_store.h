@@ -531,6 +531,15 @@ bool kv_command_takes(const struct kv_command_info *info, u32 count);
 
 /* ---- executing ---- */
 
+/* One command being executed. */
+struct execution {
+    struct kv *kv;
+    u32 limit; /* came with the command: what APPEND may make, what MGET may answer */
+    const struct kv_argument *arguments;
+    u32 count;
+    struct buffer *answer; /* NULL: nobody waits */
+};
+
 /* Executes a decoded command; `limit` came with it, `answer` may be NULL. */
 void kv_execute(struct kv *kv, enum kv_command command, u32 limit,
                 const struct kv_argument *arguments, u32 count, struct buffer *answer);

@@ -149,7 +149,7 @@ START_TEST(queue__holds_what_one_command_may_have)
     ask(fd, "MULTI\r\n", "+OK\r\n");
     for (int i = 0; i < 512; i++)
         ask(fd, "INCR n\r\n", "+QUEUED\r\n");
-    ask(fd, "INCR n\r\n", "-ERR a transaction is limited to 65536 commands and 1024 arguments\r\n");
+    ask(fd, "INCR n\r\n", "-ERR a transaction is limited to 1024 arguments\r\n");
     ask(fd, "EXEC\r\n", aborted);
     ask(fd, "MGET k n\r\n", "*2\r\n$-1\r\n$-1\r\n");
     memory_free(value);
