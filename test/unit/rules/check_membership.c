@@ -285,6 +285,30 @@ START_TEST(settle__who_never_catches_up_stays_a_learner)
 }
 END_TEST
 
+/* The learner is ready, but the new voters would have no quorum. */
+START_TEST(settle__a_deferred_change_ends_at_its_deadline)
+{
+    lead_changing(3);
+    struct membership_order wanted = joining(MEMBERSHIP_ADD, 0);
+    wanted.patience_ns = 1000;
+    ck_assert_int_eq(order(wanted), TRANSFER_BEGUN);
+    commit_all();
+    peer(2)->contact_ns = peer(3)->contact_ns = T_BEGIN - 200 * T_MS;
+    catches_up(4);
+    leadership_note_poll(&raft, &leadership, now_ns + 999);
+    ck_assert_uint_eq(membership_settle(&raft, &leadership, now_ns), 0);
+    leadership_note_poll(&raft, &leadership, now_ns + 1000);
+    ck_assert_uint_ne(membership_settle(&raft, &leadership, now_ns), 0);
+    ck_assert_str_eq(members(), "1 2 3 ~4");
+    const struct ended_change *ended = &raft.configuration.ended;
+    ck_assert_uint_eq(ended->change, index_of_change);
+    ck_assert_int_eq(ended->how, CHANGE_LATE);
+    ck_assert_uint_eq(ended->who, 2);
+    ck_assert_uint_eq(configuration_member(&raft.configuration, 4)->plan.change, 0);
+    release();
+}
+END_TEST
+
 /* Any leader goes on with what it finds, whatever the phase. */
 START_TEST(settle__another_leader_goes_on)
 {
