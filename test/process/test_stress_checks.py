@@ -167,6 +167,13 @@ class ServerChecks(WithServers):
             self.assertRegex(fault.end(), "detected")
         other = next(server for server in cluster.servers if server is not fault.victim)
         self.assertFalse(directories.knows_start(other, fault.victim.number, 1000))
+        # The record of a lost directory, which had more starts, says nothing about its successor.
+        wipe = directories.Wipe(cluster, random.Random(1))
+        with mock.patch.object(wipe, "choose_one", return_value=fault.victim):
+            wipe.begin("one")
+        wipe.end()
+        self.assertTrue(directories.knows_start(other, fault.victim.number, 1))
+        self.assertFalse(directories.knows_start(other, fault.victim.number, 2))
 
     def test_a_shortage_does_not_wait_for_the_victim_of_another(self):
         cluster = self.start("a")

@@ -157,10 +157,10 @@ class Wipe(Forgetful):
 
 
 def knows_start(server, peer, start):
-    """Whether both slots of the server's file `peers` record that start of the peer (known_peers.c)."""
+    """Whether both slots of the server's file `peers` record that start of the peer's newest directory (known_peers.c)."""
     with open(os.path.join(server.data, "peers"), "rb") as file:
         slots = file.read(4096), file.read(4096)
-    return all(any(number == peer and seen >= start for number, seen in peer_starts(slot)) for slot in slots)
+    return all(dict(peer_starts(slot)).get(peer, 0) >= start for slot in slots)
 
 
 def peer_starts(slot):
