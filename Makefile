@@ -422,7 +422,7 @@ $(RELEASE:%=previous-%): previous-%:
 	@test/build-release $* build/previous/$*
 rolling: $(RELEASE:%=rolling-%) ## rolling upgrades from the releases, under load; from one: RELEASE=79b07cd
 $(RELEASE:%=rolling-%): rolling-%: all previous
-	@PREVIOUS_RAFTD=$(CURDIR)/build/previous/$*/build/release/raftd test/run-process -j $(PROCESS_JOBS) $(B) test_rolling
+	@PREVIOUS_RAFTD=$(CURDIR)/build/previous/$*/build/release/raftd test/run-process -j $(PROCESS_JOBS) $(B) test_rolling test_rolling_identity
 abi: library previous ## compare the binary interface of the libraries with the releases; no public name is removed
 	@! git log -p --format= -- test/compat/interface.txt | grep '^-[a-z]' || \
 	    { echo "abi: these lines were removed from test/compat/interface.txt" >&2; exit 1; }

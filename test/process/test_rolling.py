@@ -197,8 +197,16 @@ class Rolling(SmallDisks):
             wait_until("identity mismatch", lambda: cluster[3].info().get("raft_may_vote") == 0)
             cluster.wait_until_equal()
             code, text = run(RAFTCTL, "member", "-c", cluster.config, "readmit", "3")
-            self.assertEqual(code, 0, text)
-            wait_until("it votes", lambda: cluster[3].info().get("raft_may_vote") == 1)
+            if leader is cluster[1]:
+                self.assertEqual(code, 69, text)
+                self.assertIn("can be readmitted when all servers run this version", text)
+            else:
+                self.assertEqual(code, 0, text)
+        # The readmission that the old leader began completes at the newest level.
+        self.change(cluster[2])
+        wait_until("it votes", lambda: cluster[3].info().get("raft_voting") == 1)
+        for server in cluster.servers:
+            wait_until("all count", lambda: server.info().get("raft_unrecognised_servers") == 0)
 
     def test_snapshots_from_one_to_the_other(self):
         cluster = self.old_cluster(CALM + SMALL_LOGS + SMALL_FILES)

@@ -209,14 +209,7 @@ class Unrecognised(Case):
         os.rename(copy, lost.data)
         lost.start()
         self.await_unrecognised(cluster, lost, "rolled back to an older copy")
-        # The starts that were seen may be another copy's, which runs somewhere.
-        self.assertIn("also ran on a copy of its directory", self.readmit(cluster, lost, code=69))
-        for _ in range(3):
-            self.assertEqual(lost.end(signal.SIGTERM), 0)
-            lost.start()
-            wait_until("it is connected", lambda: lost.info().get("raft_leader_id"))
-            if run(RAFTCTL, "member", "readmit", str(lost.number), "-c", cluster.config)[0] == 0:
-                break
+        self.readmit(cluster, lost)  # although it has had fewer starts than the others have seen
         self.assert_votes_again(cluster, lost)
 
     def test_its_own_directory_is_put_back(self):
