@@ -39,7 +39,7 @@ static bool identify(const struct raft *raft, struct configuration *configuratio
         if (member->directory_id == 0)
             member->directory_id = directory_of(raft, member->id);
         if (member->directory_id == 0)
-            member->directory_id = rollback_first_met(raft, member->id);
+            member->directory_id = rollback_first_met(&raft->trust, member->id);
         if (member->directory_id == 0)
             return false;
     }

@@ -32,6 +32,18 @@ u64 identity_draw(const struct identity *own, u64 salt)
     return x != 0 ? x : 1;
 }
 
+bool identity_rename(struct identity *own, const struct member *member)
+{
+    u64 index = member->readmission.entry.index;
+    if (member->directory_id != own->directory_id || member_voter_id(member) != 0 ||
+        own->readmitted >= index)
+        return false;
+    own->voter_id = identity_draw(own, index);
+    own->readmitted = index;
+    own->non_voter = false;
+    return true;
+}
+
 const char *distrust_words(enum distrust distrust)
 {
     switch (distrust) {

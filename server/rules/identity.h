@@ -59,6 +59,10 @@ bool identity_is_same_start(const struct identity *a, const struct identity *b);
 /* A number, never 0, that only this start of this directory derives from `salt`. */
 u64 identity_draw(const struct identity *own, u64 salt);
 
+/* Draws a voter ID if the server's entry in a committed configuration asks for one
+ * (readmission.h). Returns whether `own` has changed. */
+bool identity_rename(struct identity *own, const struct member *member);
+
 struct directory_start {
     u64 count; /* 1 for the first start of a directory */
     u64 id;    /* random; 0: unknown */

@@ -1,8 +1,6 @@
 /* peer_identity.c - see peer_identity.h. */
 #include "server/rules/peer_identity.h"
 
-#include "server/rules/rollback.h"
-
 /* Another directory holds another log than the one that a leader knew of the peer. */
 static void forget_its_log(struct raft *raft, struct leadership *leadership, server_id peer,
                            const struct meeting *meeting)
@@ -44,7 +42,7 @@ struct meeting identity_verify(struct raft *raft, struct leadership *leadership,
                                const struct message *message, struct outbox *outbox)
 {
     struct message answer;
-    if (rollback_answer(raft, message, &answer))
+    if (trust_answer(raft, message, &answer))
         outbox_put(outbox, &answer);
     if (message->as.unrecognised.why != DISTRUST_NONE)
         return (struct meeting){0};

@@ -87,17 +87,6 @@ enum transfer_result readmission_begin(struct raft *raft, struct leadership *lea
     return result;
 }
 
-bool readmission_draw(struct identity *own, const struct member *member)
-{
-    u64 index = member->readmission.entry.index;
-    if (!awaits_voter_id(member, own) || own->readmitted >= index)
-        return false;
-    own->voter_id = identity_draw(own, index);
-    own->readmitted = index;
-    own->non_voter = false;
-    return true;
-}
-
 static u64 advance(struct raft *raft, struct leadership *leadership, const struct member *member)
 {
     const struct peer_trust *peer = trust_peer(raft, member->id);

@@ -5,7 +5,7 @@
  * 1. Demote. On the operator's order the leader appends a configuration that names no voter ID for
  *    the member. No directory counts for it, so a majority commits this entry without it.
  * 2. Draw. When the server knows that entry to be committed, it draws a fresh voter ID and saves
- *    it with the entry's index. No earlier copy of its directory has that ID.
+ *    it with the entry's index. No earlier copy of its directory has that ID (identity_rename).
  * 3. Promote. The leader sees the ID in a handshake, and appends a configuration that records it.
  *
  * The member stays in its voter set throughout. Every quorum of the middle configuration is also
@@ -25,10 +25,6 @@
 /* Step 1. TRANSFER_BEGUN: `*index` is the entry's. Any other result says why nothing was done. */
 enum transfer_result readmission_begin(struct raft *raft, struct leadership *leadership,
                                        server_id id, u64 *index);
-
-/* Step 2, if the server's entry in a committed configuration asks for it. Returns whether `own` has
- * changed. */
-bool readmission_draw(struct identity *own, const struct member *member);
 
 /* Step 3, or step 1 again. Returns the index of what it appended, or 0. A leader calls it with
  * every pile. */

@@ -3,10 +3,10 @@
 
 /* ---- the records, oldest first ---- */
 
-static struct known_peer *find(struct raft *raft, server_id id, const struct identity *identity)
+static struct known_peer *find(struct trust *trust, server_id id, const struct identity *identity)
 {
-    for (u32 i = 0; i < raft->trust.count; i++) {
-        struct known_peer *met = &raft->trust.met[i];
+    for (u32 i = 0; i < trust->count; i++) {
+        struct known_peer *met = &trust->met[i];
         if (met->id == id && met->voter_id == identity_voter_id(identity) &&
             met->readmitted == identity->readmitted)
             return met;
@@ -14,43 +14,43 @@ static struct known_peer *find(struct raft *raft, server_id id, const struct ide
     return NULL;
 }
 
-const struct known_peer *rollback_find(const struct raft *raft, server_id id,
+const struct known_peer *rollback_find(const struct trust *trust, server_id id,
                                        const struct identity *identity)
 {
-    return find((struct raft *)(uintptr_t)raft, id, identity);
+    return find((struct trust *)(uintptr_t)trust, id, identity);
 }
 
-u64 rollback_first_met(const struct raft *raft, server_id id)
+u64 rollback_first_met(const struct trust *trust, server_id id)
 {
-    for (u32 i = 0; i < raft->trust.count; i++) {
-        if (raft->trust.met[i].id == id)
-            return raft->trust.met[i].voter_id;
+    for (u32 i = 0; i < trust->count; i++) {
+        if (trust->met[i].id == id)
+            return trust->met[i].voter_id;
     }
     return 0;
 }
 
 /* True for at most one record of each member, so that half of the table is always replaceable. */
-static bool is_needed(const struct raft *raft, const struct known_peer *met)
+static bool is_needed(const struct trust *trust, const struct configuration *members,
+                      const struct known_peer *met)
 {
-    const struct member *member = configuration_member(&raft->configuration, met->id);
+    const struct member *member = configuration_member(members, met->id);
     if (member == NULL)
         return false;
     if (member->directory_id == 0)
-        return met->voter_id == rollback_first_met(raft, met->id) && met->readmitted == 0;
+        return met->voter_id == rollback_first_met(trust, met->id) && met->readmitted == 0;
     return met->voter_id == member_voter_id(member) &&
            met->readmitted == member->readmission.entry.index;
 }
 
-static struct known_peer *find_or_add(struct raft *raft, server_id id,
-                                      const struct identity *identity)
+static struct known_peer *find_or_add(struct trust *trust, const struct configuration *members,
+                                      server_id id, const struct identity *identity)
 {
-    struct trust *trust = &raft->trust;
-    struct known_peer *met = find(raft, id, identity);
+    struct known_peer *met = find(trust, id, identity);
     if (met != NULL)
         return met;
     if (trust->count == KNOWN_PEERS_MAX) {
         u32 oldest = 0;
-        while (oldest + 1 < trust->count && is_needed(raft, &trust->met[oldest]))
+        while (oldest + 1 < trust->count && is_needed(trust, members, &trust->met[oldest]))
             oldest++;
         trust->count--;
         memmove(&trust->met[oldest], &trust->met[oldest + 1],
@@ -80,10 +80,10 @@ static enum distrust follow(struct known_peer *met, const struct identity *shown
     return shown->non_voter ? DISTRUST_TOLD : DISTRUST_NONE;
 }
 
-enum distrust rollback_meet(struct raft *raft, server_id id, const struct identity *shown,
-                            bool *remember)
+enum distrust rollback_meet(struct trust *trust, const struct configuration *members, server_id id,
+                            const struct identity *shown, bool *remember)
 {
-    struct known_peer *met = find_or_add(raft, id, shown);
+    struct known_peer *met = find_or_add(trust, members, id, shown);
     u64 since = shown->start_count - u64_min(shown->start_count, met->start_count);
     if (since < IDENTITY_STARTS) {
         /* A start without an ID cannot be the recorded one. */
@@ -95,36 +95,30 @@ enum distrust rollback_meet(struct raft *raft, server_id id, const struct identi
     return shown->non_voter ? DISTRUST_TOLD : DISTRUST_UNVERIFIED;
 }
 
-enum distrust rollback_verify(struct raft *raft, server_id id, const struct identity *shown,
+enum distrust rollback_verify(struct trust *trust, const struct configuration *members,
+                              server_id id, const struct identity *shown,
                               struct directory_start earlier, bool *remember)
 {
-    struct known_peer *met = find_or_add(raft, id, shown);
+    struct known_peer *met = find_or_add(trust, members, id, shown);
     bool is_answer = met->start_id == 0 || earlier.count == met->start_count;
     return is_answer ? follow(met, shown, earlier.id, remember) : DISTRUST_UNVERIFIED;
 }
 
-bool rollback_note_loss(struct raft *raft, server_id id, const struct identity *shown)
+bool rollback_note_loss(struct trust *trust, const struct configuration *members, server_id id,
+                        const struct identity *shown)
 {
-    struct known_peer *met = find_or_add(raft, id, shown);
+    struct known_peer *met = find_or_add(trust, members, id, shown);
     bool is_new = !met->lost_entries;
     met->lost_entries = true;
     return is_new;
 }
 
-bool rollback_answer(struct raft *raft, const struct message *question, struct message *answer)
+u64 rollback_own_start(const struct trust *trust, u64 count)
 {
-    const struct trust *trust = &raft->trust;
-    if (question->as.unrecognised.why != DISTRUST_UNVERIFIED)
-        return false;
-    struct directory_start earlier = {.count = question->as.unrecognised.earlier.count};
+    u64 id = 0;
     for (size_t i = 0; i < trust->earlier.count; i++) {
-        if (trust->earlier.starts[i].count == earlier.count)
-            earlier.id = trust->earlier.starts[i].id;
+        if (trust->earlier.starts[i].count == count)
+            id = trust->earlier.starts[i].id;
     }
-    raft_message(raft, MESSAGE_UNRECOGNISED, question->from, NULL, answer);
-    answer->as.unrecognised = (struct unrecognised){.directory_id = trust->own.directory_id,
-                                                    .start_count = trust->own.start_count,
-                                                    .start_id = trust->own.starts[0],
-                                                    .earlier = earlier};
-    return true;
+    return id;
 }

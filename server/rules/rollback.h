@@ -16,29 +16,31 @@
 #ifndef MAILRAFT_RULES_ROLLBACK_H
 #define MAILRAFT_RULES_ROLLBACK_H
 
-#include "server/rules/raft.h"
+#include "server/rules/identity.h"
 
 /* Returns the evidence against a peer's handshake, and records its start if that descends from the
- * recorded one. Sets `*remember` if raft->trust.met has changed. */
-enum distrust rollback_meet(struct raft *raft, server_id id, const struct identity *shown,
-                            bool *remember);
+ * recorded one. Sets `*remember` if trust->met has changed. */
+enum distrust rollback_meet(struct trust *trust, const struct configuration *members, server_id id,
+                            const struct identity *shown, bool *remember);
 
 /* The same, after DISTRUST_UNVERIFIED, with the peer's answer. */
-enum distrust rollback_verify(struct raft *raft, server_id id, const struct identity *shown,
+enum distrust rollback_verify(struct trust *trust, const struct configuration *members,
+                              server_id id, const struct identity *shown,
                               struct directory_start earlier, bool *remember);
 
-/* Fills the answer if the message is a question about an earlier start of this server. */
-bool rollback_answer(struct raft *raft, const struct message *question, struct message *answer);
+/* The ID of an earlier start of this server; 0: unknown. */
+u64 rollback_own_start(const struct trust *trust, u64 count);
 
 /* Records that the directory lacks entries that it had acknowledged. Returns whether that is new.
  */
-bool rollback_note_loss(struct raft *raft, server_id id, const struct identity *shown);
+bool rollback_note_loss(struct trust *trust, const struct configuration *members, server_id id,
+                        const struct identity *shown);
 
 /* The record of this directory, or NULL. */
-const struct known_peer *rollback_find(const struct raft *raft, server_id id,
+const struct known_peer *rollback_find(const struct trust *trust, server_id id,
                                        const struct identity *identity);
 
 /* The first directory on which this server met the peer; 0: none. */
-u64 rollback_first_met(const struct raft *raft, server_id id);
+u64 rollback_first_met(const struct trust *trust, server_id id);
 
 #endif

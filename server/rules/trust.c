@@ -2,7 +2,6 @@
 #include "server/rules/trust.h"
 
 #include "server/rules/lineage.h"
-#include "server/rules/readmission.h"
 #include "server/rules/rollback.h"
 
 /* ---- verdicts ---- */
@@ -29,7 +28,7 @@ static enum distrust judge_name(const struct raft *raft, const struct configurat
         return compare(member, &peer->shown);
     if (peer->shown.readmitted != 0)
         return DISTRUST_NEWER;
-    return rollback_first_met(raft, peer->id) == peer->shown.directory_id
+    return rollback_first_met(&raft->trust, peer->id) == peer->shown.directory_id
                ? DISTRUST_NONE
                : DISTRUST_OTHER_DIRECTORY;
 }
@@ -99,7 +98,8 @@ struct meeting trust_meet(struct raft *raft, server_id id, const struct identity
     const struct peer_trust before = *peer;
     struct meeting meeting = {0};
     peer->shown = *shown;
-    peer->evidence = rollback_meet(raft, id, shown, &meeting.remember);
+    peer->evidence =
+        rollback_meet(&raft->trust, &raft->configuration, id, shown, &meeting.remember);
     peer->told_ns = 0;
     if (before.shown.start_count == 0 || identity_is_same_start(&before.shown, shown))
         return conclude(raft, peer, meeting);
@@ -121,8 +121,8 @@ struct meeting trust_take_answer(struct raft *raft, const struct message *messag
     if (peer == NULL || peer->evidence != DISTRUST_UNVERIFIED ||
         answer->start_id != peer->shown.starts[0])
         return meeting;
-    peer->evidence =
-        rollback_verify(raft, peer->id, &peer->shown, answer->earlier, &meeting.remember);
+    peer->evidence = rollback_verify(&raft->trust, &raft->configuration, peer->id, &peer->shown,
+                                     answer->earlier, &meeting.remember);
     peer->told_ns = 0;
     meeting.anew = peer->evidence == DISTRUST_SET_BACK;
     return conclude(raft, peer, meeting);
@@ -135,7 +135,7 @@ struct meeting trust_lost(struct raft *raft, server_id id, enum distrust evidenc
     /* Until the start is verified, the loss may be a copy's: do not blame the original. */
     struct meeting meeting = {.anew = lost && peer->evidence != DISTRUST_UNVERIFIED};
     if (lost && peer->evidence == DISTRUST_NONE)
-        meeting.remember = rollback_note_loss(raft, id, &peer->shown);
+        meeting.remember = rollback_note_loss(&raft->trust, &raft->configuration, id, &peer->shown);
     if (peer->evidence == DISTRUST_NONE || (!lost && peer->evidence == DISTRUST_UNVERIFIED))
         peer->evidence = evidence;
     peer->shown.non_voter |= !lost;
@@ -239,7 +239,7 @@ static bool make_report(const struct raft *raft, const struct peer_trust *peer,
     report->why = peer->evidence;
     report->readmitted = peer->shown.readmitted;
     if (peer->evidence == DISTRUST_UNVERIFIED) {
-        const struct known_peer *met = rollback_find(raft, peer->id, &peer->shown);
+        const struct known_peer *met = rollback_find(&raft->trust, peer->id, &peer->shown);
         report->earlier.count = met != NULL ? met->start_count : 0;
         return true;
     }
@@ -317,6 +317,21 @@ bool trust_take_report(struct raft *raft, const struct message *message)
     return true;
 }
 
+bool trust_answer(struct raft *raft, const struct message *question, struct message *answer)
+{
+    const struct identity *own = &raft->trust.own;
+    u64 count = question->as.unrecognised.earlier.count;
+    if (question->as.unrecognised.why != DISTRUST_UNVERIFIED)
+        return false;
+    raft_message(raft, MESSAGE_UNRECOGNISED, question->from, NULL, answer);
+    answer->as.unrecognised =
+        (struct unrecognised){.directory_id = own->directory_id,
+                              .start_count = own->start_count,
+                              .start_id = own->starts[0],
+                              .earlier = {count, rollback_own_start(&raft->trust, count)}};
+    return true;
+}
+
 /* ---- this server ---- */
 
 /* Its own entry, if that names a directory. */
@@ -357,7 +372,7 @@ static enum own_standing settle_name(struct trust *trust, const struct member *m
     enum distrust verdict = compare(member, &trust->own);
     bool was_pending = trust->readmission_pending;
     trust->readmission_pending = verdict == DISTRUST_READMITTED;
-    if (readmission_draw(&trust->own, member))
+    if (identity_rename(&trust->own, member))
         return STANDING_RENAMED;
     if (verdict == DISTRUST_OTHER_DIRECTORY && !trust->own.non_voter) {
         trust->own.non_voter = true;

@@ -102,6 +102,9 @@ static inline bool trust_is_settled(const struct trust *trust, const struct conf
  * must be saved before it sends anything. */
 bool trust_take_report(struct raft *raft, const struct message *message);
 
+/* Fills the answer if the message is a question about an earlier start of this server. */
+bool trust_answer(struct raft *raft, const struct message *question, struct message *answer);
+
 /* Takes a peer's answer to the question about an earlier start (rollback.h). */
 struct meeting trust_take_answer(struct raft *raft, const struct message *message);
 

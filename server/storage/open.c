@@ -70,12 +70,15 @@ static enum error_code open_identity(struct storage *storage, struct storage_rec
 static enum error_code count_start(struct storage *storage, u64 start_id, struct error *error)
 {
     struct metadata changed = storage->metadata.current;
+    struct identity last = {.directory_id = changed.directory_id,
+                            .start_count = changed.start_count};
+    memcpy(last.starts, changed.starts, sizeof(last.starts));
     changed.start_count++;
     for (u32 i = METADATA_STARTS - 1; i > 0; i--)
         changed.starts[i] = changed.starts[i - 1];
     changed.starts[0] = start_id;
-    enum error_code code = starts_open(&storage->starts, storage->vfs, &storage->metadata.current,
-                                       storage->report, error);
+    enum error_code code =
+        starts_open(&storage->starts, storage->vfs, &last, storage->report, error);
     if (code == ERROR_NONE)
         code = metadata_save(&storage->metadata, &changed, error);
     if (code == ERROR_NONE)

@@ -94,13 +94,13 @@ static enum error_code update(struct starts *starts, struct vfs_file *file,
     return write_synced(file, zeros, sizeof(zeros), u64_max(size, end), error);
 }
 
-enum error_code starts_open(struct starts *starts, struct vfs *vfs, const struct metadata *metadata,
+enum error_code starts_open(struct starts *starts, struct vfs *vfs, const struct identity *last,
                             struct report *report, struct error *error)
 {
     struct directory_start oldest = {0};
-    if (metadata->start_count >= METADATA_STARTS)
-        oldest = (struct directory_start){metadata->start_count - (METADATA_STARTS - 1),
-                                          metadata->starts[METADATA_STARTS - 1]};
+    if (last->start_count >= IDENTITY_STARTS)
+        oldest = (struct directory_start){last->start_count - (IDENTITY_STARTS - 1),
+                                          last->starts[IDENTITY_STARTS - 1]};
     struct vfs_file *file = NULL;
     enum error_code code = vfs_open(vfs, "starts", VFS_READ_WRITE, &file, error);
     if (code == ERROR_MISSING) {
@@ -108,7 +108,7 @@ enum error_code starts_open(struct starts *starts, struct vfs *vfs, const struct
         code = vfs_open(vfs, "starts", VFS_CREATE, &file, error);
     }
     if (code == ERROR_NONE)
-        code = update(starts, file, oldest, metadata->directory_id, error);
+        code = update(starts, file, oldest, last->directory_id, error);
     vfs_close(file);
     if (oldest.id != 0)
         add(starts, oldest);

@@ -5,17 +5,19 @@
 #ifndef MAILRAFT_STORAGE_STARTS_H
 #define MAILRAFT_STORAGE_STARTS_H
 
-#include "server/storage/storage.h"
+#include "common/report.h"
+#include "common/vfs.h"
+#include "server/rules/identity.h"
 
 struct starts {
     struct directory_start *items;
     size_t count;
 };
 
-/* Reads the file, and appends the start that the next one pushes out of `metadata`. Creates the
+/* Reads the file, and appends the start that the next one pushes out of `last`. Creates the
  * file if necessary; the caller syncs the directory. A full disk is logged, and is no error. */
 WARN_UNUSED enum error_code starts_open(struct starts *starts, struct vfs *vfs,
-                                        const struct metadata *metadata, struct report *report,
+                                        const struct identity *last, struct report *report,
                                         struct error *error);
 void starts_deinit(struct starts *starts);
 

@@ -255,8 +255,8 @@ START_TEST(readmission__only_a_voter_id_drawn_after_the_demotion_counts)
     ck_assert_uint_eq(readmission_settle(&raft, &leadership), 0);
 
     struct identity drawn = wiped;
-    ck_assert(readmission_draw(&drawn, member));
-    ck_assert(!readmission_draw(&drawn, member));
+    ck_assert(identity_rename(&drawn, member));
+    ck_assert(!identity_rename(&drawn, member));
     (void)trust_meet(&raft, 3, &drawn);
     ck_assert(!trust_counts(&raft, 3));
     const struct member demoted = *member;
@@ -272,7 +272,7 @@ START_TEST(readmission__only_a_voter_id_drawn_after_the_demotion_counts)
     struct identity copy = wiped; /* it replays the demotion in another start */
     copy.start_count = 2;
     copy.starts[0] = 999002;
-    ck_assert(readmission_draw(&copy, &demoted));
+    ck_assert(identity_rename(&copy, &demoted));
     (void)trust_meet(&raft, 3, &copy);
     ck_assert(!trust_counts(&raft, 3));
     ck_assert_uint_eq(readmission_settle(&raft, &leadership), demotion + 2);

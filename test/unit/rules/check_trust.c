@@ -20,7 +20,7 @@ static struct meeting meet(server_id peer, struct identity shown)
 
 static const struct known_peer *record_of(server_id peer, u64 directory_id)
 {
-    return rollback_find(&raft, peer, &(struct identity){.directory_id = directory_id});
+    return rollback_find(&raft.trust, peer, &(struct identity){.directory_id = directory_id});
 }
 
 /* ---- rollbacks ---- */
@@ -68,7 +68,7 @@ static struct meeting verify(struct identity shown, struct directory_start histo
     raft.trust.own = shown; /* the other end */
     raft.trust.earlier = (struct earlier_starts){&history, 1};
     ck_assert(!trust_take_report(&raft, &question));
-    ck_assert(rollback_answer(&raft, &question, &answer));
+    ck_assert(trust_answer(&raft, &question, &answer));
     raft.trust.earlier = (struct earlier_starts){0};
     answer.from = 2;
     answer.as.unrecognised.start_id++; /* from another start */
@@ -136,7 +136,7 @@ START_TEST(trust_meet__who_is_wiped_does_not_count_until_its_own_is_back)
     ck_assert(meeting.changed && meeting.anew);
     ck_assert(!trust_counts(&raft, 2));
     ck_assert(trust_counts(&raft, 3));
-    ck_assert_uint_eq(rollback_first_met(&raft, 2), 7);
+    ck_assert_uint_eq(rollback_first_met(&raft.trust, 2), 7);
     /* The same again is no news; wiped again is. */
     ck_assert(!meet(2, start_of(8, 500, 1)).changed);
     ck_assert(meet(2, start_of(10, 600, 1)).changed);

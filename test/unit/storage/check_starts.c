@@ -6,7 +6,7 @@
 enum { DIRECTORY = 0x77, RECORD = 32, BLOCK = 4096, BLOCK_RECORDS = BLOCK / RECORD };
 
 static struct memory_vfs *disk;
-static struct metadata metadata;
+static struct identity metadata;
 static struct starts starts;
 static char lines[4096];
 
@@ -18,7 +18,7 @@ static u64 id_of(u64 count)
 static void begin(void)
 {
     disk = memory_create();
-    metadata = (struct metadata){.directory_id = DIRECTORY};
+    metadata = (struct identity){.directory_id = DIRECTORY};
 }
 
 static void end(void)
@@ -36,14 +36,14 @@ static void start(void)
     starts_deinit(&starts);
     enum error_code code = starts_open(&starts, &disk->vfs, &metadata, &report, &error);
     ck_assert_msg(code == ERROR_NONE, "%s", error.text);
-    for (u32 i = METADATA_STARTS - 1; i > 0; i--)
+    for (u32 i = IDENTITY_STARTS - 1; i > 0; i--)
         metadata.starts[i] = metadata.starts[i - 1];
     metadata.starts[0] = id_of(++metadata.start_count);
 }
 
 static void start_until_pushed_out(u64 count)
 {
-    while (metadata.start_count < count + METADATA_STARTS)
+    while (metadata.start_count < count + IDENTITY_STARTS)
         start();
 }
 

@@ -15,7 +15,7 @@ static void read_peers(struct directory *directory, const struct sim_server *ser
         const struct member *member = configuration_member(&raft->configuration, id);
         peer->named = member != NULL ? member->directory_id : 0;
         peer->readmission = member != NULL ? member->readmission.entry.index : 0;
-        peer->met = synced ? rollback_first_met(raft, id) : 0;
+        peer->met = synced ? rollback_first_met(&raft->trust, id) : 0;
         peer->record_count = 0;
         for (u32 i = raft->trust.count; synced && i-- > 0;) {
             if (raft->trust.met[i].id == id && peer->record_count < ARRAY_LENGTH(peer->records))

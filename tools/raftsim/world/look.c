@@ -192,7 +192,7 @@ bool cluster_is_well_known(const struct cluster *cluster, server_id server)
         if (id == server || !cluster_set_has(cluster->members.all, id))
             continue;
         const struct known_peer *met =
-            other == NULL ? NULL : rollback_find(&other->raft, server, own);
+            other == NULL ? NULL : rollback_find(&other->raft.trust, server, own);
         if (met == NULL || met->start_count != own->start_count ||
             met->start_id != own->starts[0] ||
             disk_is_unsynced(&cluster->servers[id].disk, "peers"))
