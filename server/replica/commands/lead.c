@@ -224,28 +224,26 @@ static void give_up_transfer(struct server *server, struct leader_pending *lead,
 
 /* Whether the command needs nothing more from other servers. A backlog of slow commands delays it,
  * but it will get its reply. */
-static bool awaits_only_execution(const struct server *server, const struct command_list *commands,
-                                  const struct command *command)
+static bool awaits_only_execution(const struct server *server, const struct command *command)
 {
-    const struct leader_pending *lead = server->lead;
-    if (commands == &lead->held || command->forwarded ||
-        command->wait_index > server->raft.commit_index)
+    if (command->forwarded || command->wait_index > server->raft.commit_index)
         return false;
-    return commands == &lead->writes ||
-           command->wait_round <= reads_confirmed_round(&server->raft, &lead->leadership);
+    return command->class != COMMAND_READ ||
+           command->wait_round <= reads_confirmed_round(&server->raft, &server->lead->leadership);
 }
 
-/* Forwarded writes stay, in the order of their stream: they time out where they came from. */
-static void fail_overdue(struct server *server, struct command_list *commands,
+/* Forwarded writes stay, in the order of their stream: they time out where they came from. `begun`:
+ * the commands are in the log, or are reads that await their round. */
+static void fail_overdue(struct server *server, struct command_list *commands, bool begun,
                          enum command_failure why, u64 now_ns)
 {
     struct command_list waiting = *commands;
     struct command *command;
     *commands = (struct command_list){0};
     while ((command = command_list_take(&waiting)) != NULL) {
-        if ((command->forwarded && commands != &server->lead->reads) ||
+        if ((command->forwarded && command->class != COMMAND_READ) ||
             now_ns < command->arrived_ns + server->options.forward_timeout_ns ||
-            awaits_only_execution(server, commands, command))
+            (begun && awaits_only_execution(server, command)))
             command_list_put(commands, command);
         else
             server_fail(server, command, why);
@@ -268,35 +266,28 @@ static void fail_dependent_reads(struct server *server, struct leader_pending *l
     }
 }
 
-/* Followers with full disks answer heartbeats, so the leader stays although nothing commits. */
-static void fail_blocked(struct server *server, struct leader_pending *lead, u64 now_ns)
-{
-    enum command_failure why;
-    if (!leadership_lacks_disks(&server->raft, &lead->leadership) ||
-        !pending_lacks_space(&server->raft, lead, 0, false, &why))
-        return;
-    fail_overdue(server, &lead->writes, COMMAND_UNKNOWN_OUTCOME, now_ns);
-    fail_dependent_reads(server, lead, why);
-    fail_overdue(server, &lead->reads, why, now_ns);
-    fail_overdue(server, &lead->held, why, now_ns);
-}
-
 /* Heartbeats keep a leader in place even if nothing commits, so every command has a deadline. It is
- * compared with the time of the previous check: after a pause, the replies are read first. */
+ * compared with the time of the previous check: after a pause, the replies are read first. If full
+ * disks are the cause, commands that are not in the log get that error instead of a timeout. */
 static void time_out_commands(struct server *server, struct leader_pending *lead, u64 now_ns)
 {
+    enum command_failure why;
+    if (leadership_lacks_disks(&server->raft, &lead->leadership) &&
+        pending_lacks_space(&server->raft, lead, 0, false, &why))
+        fail_dependent_reads(server, lead, why);
+    else
+        why = COMMAND_UNKNOWN_OUTCOME;
     u64 checked_ns = lead->deadlines_checked_ns;
     if (now_ns < checked_ns + server->raft.heartbeat_ns)
         return;
     lead->deadlines_checked_ns = now_ns;
-    fail_overdue(server, &lead->writes, COMMAND_UNKNOWN_OUTCOME, checked_ns);
-    fail_overdue(server, &lead->reads, COMMAND_UNKNOWN_OUTCOME, checked_ns);
-    fail_overdue(server, &lead->held, COMMAND_UNKNOWN_OUTCOME, checked_ns);
+    fail_overdue(server, &lead->writes, true, COMMAND_UNKNOWN_OUTCOME, checked_ns);
+    fail_overdue(server, &lead->reads, true, why, checked_ns);
+    fail_overdue(server, &lead->held, false, why, checked_ns);
 }
 
 void lead_look_for_room(struct server *server, struct leader_pending *lead, u64 now_ns)
 {
-    fail_blocked(server, lead, now_ns);
     time_out_commands(server, lead, now_ns);
     readmit_reply_check(server, lead, now_ns);
     if (!lead->awaits_room)
