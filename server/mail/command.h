@@ -27,7 +27,8 @@ enum command_class {
                                  "who\0", where that is known: replica/commands/local.c */
     COMMAND_RESET_STATISTICS, /* durations are measured anew; the answer is OK */
     COMMAND_SNAPSHOT,         /* this server is to take a snapshot; the answer is its last index */
-    COMMAND_REPAIR,  /* this server is to replace its diverged state; OK means that it has begun */
+    COMMAND_REPAIR,  /* this server is to replace its diverged state; OK means that it has begun.
+ Any body forces it */
     COMMAND_BACKUP,  /* the answer is a piece of a snapshot's file; body is command_backup_body's */
     COMMAND_TRANSFER /* an order that only a leader can carry out: hand leadership over
                         (command_order_body), make a server a voter again (command_readmit_body),

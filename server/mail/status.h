@@ -72,6 +72,7 @@ enum status_part {
     X(HEX, raft_machine_digest, STATUS_PLAIN, STATUS_SERVER)              \
     X(FLAG, raft_diverged, STATUS_PLAIN, STATUS_SERVER)                   \
     X(FLAG, raft_disputed, STATUS_PLAIN, STATUS_SERVER)                   \
+    X(FLAG, raft_state_copied, STATUS_PLAIN, STATUS_SERVER)               \
     X(FLAG, raft_quarantined, STATUS_PLAIN, STATUS_SERVER)                \
     X(WORD, raft_state_repair, STATUS_PLAIN, STATUS_SERVER)               \
     X(GAUGE, machine_keys, STATUS_PLAIN, STATUS_SERVER)                   \

@@ -112,7 +112,8 @@ static mailraft_AppendReply append_reply_to_wire(const struct append_reply *repl
         .has_digest = reply->digest.version != 0,
         .digest = {.index = reply->digest.sample.index,
                    .digest = reply->digest.sample.digest,
-                   .version = reply->digest.version,
+                   .version = reply->digest.copied ? 0 : reply->digest.version,
+                   .copy_version = reply->digest.copied ? reply->digest.version : 0,
                    .verdict = reply->digest.verdict,
                    .wants_snapshot = reply->digest.wants_snapshot},
         .repairing = reply->repairing,
@@ -181,12 +182,14 @@ static void body_to_wire(const struct message *message, mailraft_Message *wire)
             .checksum = message->as.install_request.checksum,
             .offset = message->as.install_request.offset,
             .round = message->as.install_request.round,
+            .disputed = message->as.install_request.disputed,
         };
         break;
     case mailraft_Message_install_reply_tag:
         wire->body.install_reply =
             (mailraft_InstallReply){.result = message->as.install_reply.result,
                                     .next_offset = message->as.install_reply.next_offset,
+                                    .marks_copies = message->as.install_reply.marks_copies,
                                     .round = message->as.install_reply.round};
         break;
     case mailraft_Message_unrecognised_tag:
@@ -276,10 +279,12 @@ static enum digest_verdict verdict_from_wire(u32 verdict)
 
 static struct digest_report digest_from_wire(const mailraft_DigestReport *wire)
 {
-    if (wire->version == 0)
+    if (wire->version == 0 && wire->copy_version == 0)
         return (struct digest_report){0};
     return (struct digest_report){.sample = {wire->index, wire->digest},
-                                  .version = wire->version,
+                                  .version =
+                                      wire->version != 0 ? wire->version : wire->copy_version,
+                                  .copied = wire->version == 0,
                                   .verdict = verdict_from_wire(wire->verdict),
                                   .wants_snapshot = wire->wants_snapshot};
 }
@@ -419,6 +424,7 @@ static enum error_code install_from_wire(const mailraft_InstallRequest *wire,
         .size = wire->size,
         .checksum = wire->checksum,
         .offset = wire->offset,
+        .disputed = wire->disputed,
         .round = wire->round,
     };
     if (!id_is_sound(request->last) || request->last.index == 0 ||
@@ -439,6 +445,7 @@ static enum error_code install_reply_from_wire(const mailraft_InstallReply *wire
         return refuse(error, message, "unknown result");
     message->as.install_reply = (struct install_reply){.result = (enum install_result)wire->result,
                                                        .next_offset = wire->next_offset,
+                                                       .marks_copies = wire->marks_copies,
                                                        .round = wire->round};
     if (wire->next_offset > MESSAGE_NUMBER_MAX || wire->round > MESSAGE_NUMBER_MAX)
         return refuse(error, message, "offset or round out of range");

@@ -170,7 +170,12 @@ struct server_repair {
     enum { REPAIR_NONE, REPAIR_SAVING, REPAIR_COPYING, REPAIR_RECEIVING, REPAIR_FAILED } phase;
     u64 index;    /* the saved state must include this entry */
     u64 failures; /* of snapshots, when the repair began */
+    enum { REPAIR_ORDERED, REPAIR_FORCED, REPAIR_ONLY_SAVES } kind;
+    u64 term;        /* when it began */
+    u64 saved_index; /* where the last attempt to save a disputed state ended */
     enum digest_verdict logged;
+    bool stored_copied; /* the mark is on the disk */
+    bool mark_failed;   /* the last attempt to store it did */
 };
 
 /* What the program around the server was told last: see news.h. */

@@ -28,6 +28,7 @@ struct digest_report {
     u32 version; /* of the digest algorithm; 0: this server is not compared */
     enum digest_verdict verdict;
     bool wants_snapshot; /* an operator has ordered a repair */
+    bool copied;         /* its state came from a server in dispute, so it is no witness */
 };
 
 /* A server's own part. */
@@ -38,6 +39,10 @@ struct divergence {
     u64 call;             /* and its call: a verdict that it overtook is ignored */
     bool keeps_serving;   /* when diverged */
     bool cannot_snapshot; /* its last attempt failed, so it can repair no follower */
+    bool forced;    /* the repair accepts a disputed snapshot, and makes this server a witness */
+    bool offered;   /* a disputed snapshot waits for `copied` to be stored (repair.h) */
+    bool must_lead; /* since it last heard a leader, it has refused a candidate's shorter log */
+    u64 leavers;    /* lineage.left_count when it became suspect */
 };
 
 /* What a leader knows of one server, itself included. */
@@ -45,6 +50,7 @@ struct digest_progress {
     struct digest_sample samples[CHECKPOINTS_MAX]; /* by position in struct checkpoints */
     enum digest_verdict verdict;
     u64 verdict_index; /* of the checkpoint that decided it; 0: none in this leadership */
+    bool copied;       /* as it last reported */
 };
 
 /* A leader's ring of checkpoints. */
@@ -60,7 +66,8 @@ static inline bool divergence_is_suspect(const struct divergence *divergence)
     return divergence->own.verdict >= DIGEST_DISPUTED;
 }
 
-/* Whether the server must neither serve clients nor lead. It still votes and acknowledges. */
+/* Whether the server must not serve clients. It still votes and acknowledges, and leads only to
+ * pass on its log. */
 static inline bool divergence_is_quarantined(const struct divergence *divergence)
 {
     return divergence->own.verdict == DIGEST_DIVERGED && !divergence->keeps_serving;

@@ -6,9 +6,17 @@
 static void set_own_verdict(struct raft *raft, enum digest_verdict verdict)
 {
     struct divergence *self = &raft->divergence;
+    /* A complete snapshot is about to replace the state that was compared. */
+    bool installs =
+        raft->incoming.received != 0 && raft->incoming.received == raft->incoming.name.size;
+    if (verdict == DIGEST_AGREES && self->own.copied && installs)
+        return;
     /* The state is right again, but the snapshot may date from when it was not. */
     if (verdict == DIGEST_AGREES && divergence_is_suspect(self) && raft->snapshot.last.index != 0)
         raft->snapshot_unusable = true;
+    if (!divergence_is_suspect(self))
+        self->leavers = raft->lineage.left_count;
+    self->own.copied &= verdict != DIGEST_AGREES;
     self->own.verdict = verdict;
 }
 
@@ -17,6 +25,7 @@ void divergence_answer(struct raft *raft, const struct message *request,
 {
     struct divergence *self = &raft->divergence;
     const struct append_request *append = &request->as.append_request;
+    self->must_lead = false;
     bool new_term = request->term != self->term;
     if (new_term || request->call >= self->call) {
         self->term = request->term;
@@ -54,6 +63,39 @@ static member_set holders(const struct raft *raft, const struct leadership *lead
     return set;
 }
 
+/* Whether these members, whose digests are equal, define the correct state. */
+static bool is_decisive(const struct raft *raft, const struct leadership *leadership,
+                        member_set set)
+{
+    const struct divergence *self = &raft->divergence;
+    u32 members = raft->configuration.count;
+    u32 agreeing = 0;
+    member_set witnesses = 0;
+    for (u32 p = 0; p < members; p++) {
+        agreeing += set >> p & 1;
+        witnesses |= leadership->peers[p].digests.copied ? 0 : set & (member_set)1 << p;
+    }
+    /* Unanimity alone proves nothing: a snapshot may have replaced the other party's state. */
+    bool removed = raft->lineage.left_count != self->leavers || members == 1;
+    if (agreeing == members && (removed || !divergence_is_suspect(self)))
+        return true;
+    /* A sole voter does not win a dispute by the demotion of the other party. */
+    bool alone = (witnesses & (witnesses - 1)) == 0;
+    return quorum(&raft->configuration, witnesses) && !(alone && divergence_is_suspect(self));
+}
+
+static void set_leader_verdict(struct raft *raft, struct leadership *leadership,
+                               enum digest_verdict verdict)
+{
+    /* Snapshots from before the verdict was lifted must not be completed without their mark. */
+    bool lifted = verdict == DIGEST_AGREES && divergence_is_suspect(&raft->divergence);
+    for (u32 p = 0; lifted && p < leadership->count; p++) {
+        if (leadership->peers[p].mode == PROGRESS_SNAPSHOT)
+            install_begin(raft, &leadership->peers[p]);
+    }
+    set_own_verdict(raft, verdict);
+}
+
 /* Gives a verdict to each member that reported. An empty `majority` means a dispute. */
 static void decide(struct raft *raft, struct leadership *leadership, u32 slot, member_set majority)
 {
@@ -70,7 +112,7 @@ static void decide(struct raft *raft, struct leadership *leadership, u32 slot, m
         known->verdict_index = u64_max(known->verdict_index, index);
         known->verdict = verdict;
         if (leadership->peers[p].id == raft->self)
-            set_own_verdict(raft, known->verdict);
+            set_leader_verdict(raft, leadership, known->verdict);
     }
 }
 
@@ -88,7 +130,7 @@ static void compare(struct raft *raft, struct leadership *leadership, u32 slot, 
         if (sample == NULL)
             continue;
         member_set set = holders(raft, leadership, slot, sample->digest);
-        if (quorum(&raft->configuration, set)) {
+        if (is_decisive(raft, leadership, set)) {
             decide(raft, leadership, slot, set);
             return;
         }
@@ -108,6 +150,8 @@ static void take_report(struct raft *raft, struct leadership *leadership, struct
 {
     if (progress->digests.verdict_index == 0)
         progress->digests.verdict = report->verdict; /* an earlier leader's */
+    bool changed = progress->digests.copied != report->copied;
+    progress->digests.copied = report->copied;
     if (report->sample.index == 0 || report->version != raft->divergence.own.version)
         return;
     for (u32 age = 0; age < CHECKPOINTS_MAX; age++) {
@@ -115,7 +159,8 @@ static void take_report(struct raft *raft, struct leadership *leadership, struct
         struct digest_sample *known = &progress->digests.samples[slot];
         if (leadership->checkpoints.index[slot] != report->sample.index)
             continue;
-        if (known->index != report->sample.index || known->digest != report->sample.digest) {
+        if (changed || known->index != report->sample.index ||
+            known->digest != report->sample.digest) {
             *known = report->sample;
             compare(raft, leadership, slot, now_ns);
         }

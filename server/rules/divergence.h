@@ -6,8 +6,14 @@
  * of one index and one digest version, and returns each server's verdict. Nothing is logged and no
  * message is added, so older releases simply take no part.
  *
- * A server that is diverged or in dispute sends no snapshots: a diverged leader would otherwise
- * create a majority for its state. A verdict is lifted when the digests agree again.
+ * A server in dispute still sends snapshots, marked as disputed. The receiver stores that its state
+ * is a copy before it accepts the last chunk. A copy is compared, but is no *witness*: it does not
+ * count towards a majority, which its source could otherwise create for itself. A leader that is
+ * known to have diverged sends no snapshots.
+ *
+ * A verdict and the mark are lifted when the digest equals that of a majority of the voters, all
+ * of them witnesses, or that of all members after a removal. Silence lifts nothing. An operator
+ * can make a server a witness for the leader's state by a forced repair.
  *
  * Thread: as raft.h. */
 #ifndef MAILRAFT_RULES_DIVERGENCE_H

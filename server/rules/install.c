@@ -16,6 +16,16 @@ static void expect_file(struct raft *raft, const struct install_request *install
     raft->incoming = (struct incoming_snapshot){.name = name, .order = raft_order(raft)};
 }
 
+/* The last chunk of a disputed snapshot waits until this server has stored that it is a copy. */
+static bool awaits_mark(struct raft *raft, const struct install_request *install, u64 size)
+{
+    struct divergence *self = &raft->divergence;
+    bool waits = install->disputed && install->offset + size == install->size && !self->forced &&
+                 (!self->own.copied || self->own.wants_snapshot);
+    self->offered |= waits;
+    return waits;
+}
+
 bool install_receive_chunk(struct raft *raft, const struct message *request, u64 room_bytes,
                            bool no_space, u64 now_ns, struct message *reply,
                            enum install_verdict *verdict, const char **why)
@@ -33,6 +43,11 @@ bool install_receive_chunk(struct raft *raft, const struct message *request, u64
     struct install_reply *answer = &reply->as.install_reply;
     answer->round = install->round;
     answer->result = INSTALL_CONTINUE;
+    answer->marks_copies = true;
+    /* A server that has these entries stays a witness by applying them itself. */
+    if (install->disputed && install->last.index <= raft->log.durable_index &&
+        log_holds(&raft->log, install->last))
+        raft->commit_index = u64_max(raft->commit_index, install->last.index);
     if (raft->divergence.own.wants_snapshot && install_is_outdated(raft, install->last))
         return true; /* the leader is taking a newer one */
     if (install_is_outdated(raft, install->last)) {
@@ -46,6 +61,8 @@ bool install_receive_chunk(struct raft *raft, const struct message *request, u64
     bool is_next = size > 0 && install->offset == incoming->received;
     if (room_bytes == 0 || (is_next && size > room_bytes)) {
         answer->result = no_space ? INSTALL_NO_SPACE : INSTALL_BUSY;
+    } else if (is_next && awaits_mark(raft, install, size)) {
+        answer->result = INSTALL_BUSY;
     } else if (is_next) {
         RULE("[InstallSnapshot 3, §7]");
         incoming->received += size;
@@ -176,14 +193,21 @@ void install_begin(struct raft *raft, struct progress *progress)
     turn(raft, progress);
 }
 
-static bool can_repair(const struct raft *raft)
+/* Whether the peer must not get this server's state. It then needs another leader (supply.h). */
+static bool withholds(const struct raft *raft, const struct progress *progress)
 {
-    return !divergence_is_suspect(&raft->divergence) && !raft->divergence.cannot_snapshot;
+    return raft->divergence.own.verdict == DIGEST_DIVERGED ||
+           (divergence_is_suspect(&raft->divergence) && progress->ignores_marks);
+}
+
+static bool can_repair(const struct raft *raft, const struct progress *progress)
+{
+    return !withholds(raft, progress) && !raft->divergence.cannot_snapshot;
 }
 
 void install_begin_repair(struct raft *raft, struct progress *progress)
 {
-    if (progress->mode == PROGRESS_SNAPSHOT || !can_repair(raft))
+    if (progress->mode == PROGRESS_SNAPSHOT || !can_repair(raft, progress))
         return;
     if (raft->snapshot.last.index == 0) {
         raft->snapshot_unusable = true; /* takes the first one; the peer keeps asking */
@@ -196,7 +220,7 @@ void install_begin_repair(struct raft *raft, struct progress *progress)
 
 void install_continue_repair(struct raft *raft, struct progress *progress)
 {
-    if (!can_repair(raft) || progress->snapshot_no_space) {
+    if (!can_repair(raft, progress) || progress->snapshot_no_space) {
         progress->reading = 0;
         replicate_restart(raft, progress);
     } else if (raft->snapshot.last.index < progress->repair_index) {
@@ -214,7 +238,10 @@ static void begin_install(struct raft *raft, struct leadership *leadership,
         .checksum = progress->snapshot.checksum,
         .offset = progress->snapshot_offset,
         .round = leadership->round,
+        .disputed = divergence_is_suspect(&raft->divergence),
     };
+    if (message->as.install_request.disputed) /* an earlier agreement must not lift the mark */
+        progress->digests = (struct digest_progress){.verdict = progress->digests.verdict};
     progress->round_sent = leadership->round;
     progress_sent(progress, message, now_ns);
 }
@@ -271,7 +298,7 @@ enum replicate_verdict install_replicate(struct raft *raft, struct leadership *l
     if (progress->snapshot_ready && progress->reading == 0 && !progress->probe_sent &&
         progress->snapshot_offset < progress->snapshot.size && window_is_open(raft, progress)) {
         progress_begin_wait(progress, now_ns);
-        if (!waits_for_another(raft, progress)) {
+        if (!waits_for_another(raft, progress) && !withholds(raft, progress)) {
             progress->reading = raft_order(raft);
             return REPLICATE_READ_SNAPSHOT;
         }
@@ -304,7 +331,7 @@ bool install_read_done(struct raft *raft, struct leadership *leadership, struct 
     }
     if (offset != progress->snapshot_offset || !progress->snapshot_ready || progress->probe_sent)
         return false;
-    if (divergence_is_suspect(&raft->divergence))
+    if (withholds(raft, progress))
         return false; /* since the read was ordered */
     begin_install(raft, leadership, progress, now_ns, message);
     note_piece(progress, message->call, piece->size);
@@ -344,6 +371,7 @@ void install_reply(struct raft *raft, struct progress *progress, const struct me
         return;
     progress_answered(progress, reply, now_ns);
     progress->round_acked = u64_max(progress->round_acked, answer->round);
+    progress->ignores_marks = !answer->marks_copies;
     progress->snapshot_no_space = answer->result == INSTALL_NO_SPACE;
     /* An answer leads on if what it answers was said since the last turn: heartbeats may follow one
      * another faster than answers come. None from before counts, nor one that another has

@@ -107,14 +107,13 @@ static bool cannot_store(const struct leadership *leadership, const struct progr
 }
 
 /* Whether the peer replies but may be unable to acknowledge a new entry soon. A snapshot can take
- * minutes. During a dispute over digests none is sent, so a peer that lags may never catch up. */
+ * minutes. */
 static bool is_catching_up(const struct raft *raft, const struct progress *progress)
 {
     if (progress->mode == PROGRESS_SNAPSHOT || progress->match_index < raft->log.base.index)
         return true;
     bool is_stalled = progress->sync_ns >= raft->election_timeout_ns_max;
-    return progress->match_index < raft->commit_index &&
-           (is_stalled || divergence_is_suspect(&raft->divergence));
+    return progress->match_index < raft->commit_index && is_stalled;
 }
 
 static enum presence presence_of(const struct raft *raft, struct leadership *leadership,
@@ -156,7 +155,7 @@ static enum presence could_go_on(const struct raft *raft, struct leadership *lea
     return (voters - there[ABSENT]) * 2 > voters ? DISK_FULL : ABSENT;
 }
 
-/* A diverged voter commits but never campaigns, and only a leader can repair it. Returns such a
+/* A diverged voter commits but serves no client, and only a leader can repair it. Returns such a
  * voter if the change leaves no other reachable one, else SERVER_NONE. */
 static server_id leaves_only_diverged(const struct raft *raft, struct leadership *leadership,
                                       const struct configuration *configuration, u64 change,

@@ -109,6 +109,7 @@ struct install_request {
     u32 checksum;         /* of the whole file */
     u64 offset;           /* where in the file the piece lies */
     u64 round;            /* as in an AppendEntries */
+    bool disputed;        /* the sender's state is (divergence.h) */
 };
 
 enum install_result {
@@ -122,8 +123,9 @@ enum install_result {
 /* INSTALL_SNAPSHOT_REPLY. */
 struct install_reply {
     enum install_result result;
-    u64 next_offset; /* the first byte that it lacks */
-    u64 round;       /* the request's; 0 if refused for its term */
+    bool marks_copies; /* the sender honours install_request.disputed */
+    u64 next_offset;   /* the first byte that it lacks */
+    u64 round;         /* the request's; 0 if refused for its term */
 };
 
 /* FORWARD: a follower hands its clients' commands to the leader, writes or reads. The commands are

@@ -228,7 +228,7 @@ static bool has_vote(const struct raft *raft)
 
 bool raft_may_campaign(const struct raft *raft)
 {
-    if (divergence_is_quarantined(&raft->divergence))
+    if (divergence_is_quarantined(&raft->divergence) && !raft->divergence.must_lead)
         return false;
     return raft->configuration.index != 0 && raft->acked_through.index == 0 &&
            trust_may_vote(raft) && raft->room_bytes >= ROOM_TO_LEAD && has_vote(raft);

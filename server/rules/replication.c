@@ -51,6 +51,7 @@ void leadership_begin(struct raft *raft, struct leadership *leadership, u64 now_
     raft->leader = raft->self;
     raft->leader_heard_ns = now_ns;
     raft->campaigns = 0;
+    raft->divergence.must_lead = false;
     leadership->began_ns = now_ns;
     leadership->base_time_ns = log_time_at(&raft->log, raft->log.last_index);
     leadership->tick_index = 0;
@@ -242,9 +243,7 @@ static enum replicate_verdict send_probe(struct raft *raft, struct leadership *l
     return REPLICATE_SEND;
 }
 
-/* A leader whose state is suspect sends no snapshots. Its heartbeats ask instead whether the peer
- * holds the log's base: the acknowledgement may have been late or lost, and only a peer that
- * follows the log can report the digest that settles a dispute. */
+/* A snapshot would replace the committed entries that only this peer has (lost_commit.h). */
 static void avoid_snapshot(struct raft *raft, struct progress *progress)
 {
     if (progress->mode != PROGRESS_SNAPSHOT && progress->next_index > raft->log.base.index)
@@ -263,7 +262,7 @@ enum replicate_verdict replicate(struct raft *raft, struct leadership *leadershi
                progress->round_sent < leadership->round;
     if (progress->repair_index != 0)
         install_continue_repair(raft, progress);
-    if (divergence_is_suspect(&raft->divergence) || progress->ahead.index != 0)
+    if (progress->ahead.index != 0)
         avoid_snapshot(raft, progress);
     if (progress->mode != PROGRESS_SNAPSHOT && progress->next_index <= raft->log.base.index)
         install_begin(raft, progress);
@@ -485,6 +484,7 @@ void replicate_disconnected(struct progress *progress)
 void replicate_connected(struct raft *raft, struct progress *progress)
 {
     progress->timed_call = 0;
+    progress->ignores_marks = false;
     if (progress->mode == PROGRESS_SNAPSHOT) {
         install_ask_again(raft, progress);
         progress->sent_ns = 0;

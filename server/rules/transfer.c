@@ -127,8 +127,6 @@ static const struct progress *find_peer(const struct leadership *leadership, ser
 /* Whether what the peer needs next lies in memory, so that it can be there in time. */
 static bool can_catch_up(const struct raft *raft, const struct progress *progress)
 {
-    if (divergence_is_suspect(&raft->divergence) && progress->match_index < raft->log.base.index)
-        return false; /* it may need a snapshot, which this leader does not send */
     return progress->reading == 0 && (progress->next_index > raft->log.last_index ||
                                       log_in_memory(&raft->log, progress->next_index));
 }
@@ -279,9 +277,20 @@ bool transfer_must_part(const struct raft *raft, const struct transfer *transfer
 {
     const struct configuration *newest = &raft->configuration;
     if (divergence_is_quarantined(&raft->divergence))
-        return !transfer_goes_on(transfer) && !transfer->over;
+        return !transfer_goes_on(transfer) && !transfer->over && !transfer->awaits_successor;
     return !transfer_goes_on(transfer) && !transfer->over && newest->joint == 0 &&
            newest->index <= raft->commit_index && !configuration_keeps_vote(newest, raft->self);
+}
+
+/* A quarantined server is elected for its log, so a successor must first receive that. */
+static bool awaits_successor(const struct raft *raft, const struct leadership *leadership,
+                             u64 now_ns)
+{
+    if (!divergence_is_quarantined(&raft->divergence) ||
+        now_ns >= leadership->began_ns + REST_TIMEOUTS * raft->election_timeout_ns_min)
+        return false;
+    const struct progress *best = find_peer(leadership, transfer_choose(raft, leadership, now_ns));
+    return best == NULL || best->match_index < leadership->first_index;
 }
 
 bool transfer_without_vote(const struct raft *raft, const struct leadership *leadership,
@@ -289,6 +298,7 @@ bool transfer_without_vote(const struct raft *raft, const struct leadership *lea
 {
     enum { ATTEMPTS = 3 };
     server_id who;
+    transfer->awaits_successor = awaits_successor(raft, leadership, now_ns);
     if (!transfer_must_part(raft, transfer))
         return false;
     RULE("[Changes 5, §6]");

@@ -78,12 +78,13 @@ const char *transfer_words_parting(const struct raft *raft);
 bool transfer_may_succeed_later(enum transfer_result result);
 
 struct transfer {
-    server_id target; /* who is to lead; SERVER_NONE: nothing goes on */
-    u64 deadline_ns;  /* it is given up then */
-    u64 told_ns;      /* when TIMEOUT_NOW last left; 0: the target lacks entries as yet */
-    u64 rests_ns;     /* no attempt because of the disk is made before this time */
-    u32 parting;      /* attempts of transfer_without_vote */
-    bool over;        /* the leader has no vote, and nobody has taken over: it is to step down */
+    server_id target;      /* who is to lead; SERVER_NONE: nothing goes on */
+    u64 deadline_ns;       /* it is given up then */
+    u64 told_ns;           /* when TIMEOUT_NOW last left; 0: the target lacks entries as yet */
+    u64 rests_ns;          /* no attempt because of the disk is made before this time */
+    u32 parting;           /* attempts of transfer_without_vote */
+    bool awaits_successor; /* a quarantined leader's log has reached no other voter yet */
+    bool over; /* the leader has no vote, and nobody has taken over: it is to step down */
 };
 
 void transfer_init(struct transfer *transfer);

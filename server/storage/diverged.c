@@ -36,6 +36,16 @@ enum error_code diverged_save_mark(struct vfs *vfs, enum diverged_mark mark, str
     return code;
 }
 
+enum error_code diverged_load_copied(struct vfs *vfs, bool *copied, struct error *error)
+{
+    return marker_load(vfs, "copied", copied, error);
+}
+
+enum error_code diverged_save_copied(struct vfs *vfs, bool copied, struct error *error)
+{
+    return marker_save(vfs, "copied", copied, error);
+}
+
 static enum error_code copy(struct vfs *vfs, struct entry_id last, struct vfs_file *to,
                             struct error *error)
 {

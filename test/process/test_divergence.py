@@ -7,6 +7,10 @@ import redis
 
 from cluster import CALM, RAFTCTL, Case, run, wait_until
 
+# A leader with so small a limit keeps few entries for an absent follower.
+NO_TRAIL = ("trailing-entries 0\nsnapshot-log-bytes 64KiB\nsnapshot-ratio 0\nsegment-bytes 1MiB\n"
+            "client-input-bytes 512KiB\nmax-value-bytes 256KiB\nmessage-bytes 256KiB\n")
+
 
 def crc32c(data):
     crc = 0xFFFFFFFF
@@ -37,16 +41,70 @@ def snapshot_after_set(cluster, server, value):
     return max(Path(server.data, "snapshots").glob("*.snap"))
 
 
-def lose_a_write(cluster, server):
+def lose_a_write(cluster, server, **binary):
     """Restarts the server from a snapshot that lacks an applied write."""
     stale = snapshot_after_set(cluster, server, "stale-value").read_bytes()
     newest = snapshot_after_set(cluster, server, "fresh-value")
     server.end(signal.SIGTERM)
     newest.write_bytes(with_state_of(newest.read_bytes(), stale))
-    server.start()
+    server.start(**binary)
+
+
+def compact_past(leader, index):
+    with leader.client() as client:
+        def has_compacted():
+            client.set("filler", "x" * 200000)
+            client.execute_command("RAFT.SNAPSHOT")
+            return leader.info()["raft_log_first_index"] > index + 1
+        wait_until("the log is compacted", has_compacted)
+
+
+def begin_dispute(cluster, **binary):
+    """Returns the leader, a server that differs from it, and a stopped server that needs a snapshot."""
+    leader = cluster.wait_for_leader()
+    wrong, away = cluster.others(leader)
+    away.kill()
+    compact_past(leader, leader.info()["raft_last_index"])
+    lose_a_write(cluster, wrong, **binary)
+    wait_until("both are in dispute", lambda: all(map(is_disputed, (leader, wrong))))
+    return leader, wrong, away
+
+
+def is_disputed(server):
+    return server.info().get("raft_disputed") == 1
 
 
 class Divergence(Case):
+    def test_a_dispute_outlasts_a_copy_and_ends_by_a_forced_repair(self):
+        cluster = self.cluster(settings=CALM + NO_TRAIL).start()
+        leader, wrong, away = begin_dispute(cluster)
+        away.start()
+        wait_until("it is a copy", lambda: away.info().get("raft_state_copied") == 1)
+        cluster.wait_until_equal()
+        self.assertTrue(all(map(is_disputed, cluster.servers)))
+        wait_until("it leads", lambda: run(RAFTCTL, "transfer", str(leader.number), "-c", cluster.config)[0] == 0)
+        repair = (RAFTCTL, "repair", str(wrong.number), "-c", cluster.config)
+        code, text = run(*repair)
+        self.assertEqual((code, "no majority agrees" in text), (69, True), text)
+        with wrong.client() as client, self.assertRaisesRegex(redis.ResponseError, "other than FORCE"):
+            client.execute_command("RAFT.REPAIR", "NOW")
+        code, text = run(*repair, "--force")
+        self.assertEqual(code, 0, text)
+        wait_until("the dispute ends", lambda: not any(map(is_disputed, cluster.servers)))
+        wait_until("the mark is removed", lambda: not Path(away.data, "copied").exists())
+        self.assertEqual(len(set(cluster.wait_until_equal())), 1)
+
+    def test_a_disputed_state_is_kept_before_a_snapshot_replaces_it(self):
+        cluster = self.cluster(settings=CALM + NO_TRAIL).start()
+        leader, wrong, away = begin_dispute(cluster)
+        wrong.kill()
+        away.start()
+        compact_past(cluster.wait_for_leader(), leader.info()["raft_last_index"])
+        wrong.start()
+        wait_until("it is a copy", lambda: wrong.info().get("raft_state_copied") == 1)
+        (kept,) = Path(wrong.data, "snapshots").glob("*.diverged")
+        self.assertIn(b"stale-value", kept.read_bytes())
+
     def test_a_lost_write_is_detected_and_repaired(self):
         cluster = self.cluster(settings=CALM).start()
         server = cluster.followers()[0]

@@ -4,6 +4,7 @@
 import os
 import shutil
 import signal
+import time
 import unittest
 
 import pytest
@@ -13,6 +14,7 @@ from cluster import BUILD, CALM, RAFTCTL, RAFTD, RAFTDUMP, TOP, Load, run, wait_
 from fixtures import newest_level
 from test_collections import ADD
 from test_disk_full import MIB, SETTINGS, SmallDisks
+from test_divergence import NO_TRAIL, begin_dispute, compact_past, is_disputed, lose_a_write
 from wire import Wire
 
 PREVIOUS = os.environ.get("PREVIOUS_RAFTD")
@@ -292,6 +294,72 @@ class Rolling(SmallDisks):
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
 
     test_data_above_the_disk_quota_stays_writable.__test__ = FROM_0_1  # later releases enforce the quota
+
+    def old_dispute(self):
+        """0.1.0 compares no digests, so there the dispute begins with the upgrade."""
+        cluster = self.old_cluster(CALM + NO_TRAIL)
+        if not FROM_0_1:
+            return cluster, *begin_dispute(cluster, binary=PREVIOUS)
+        leader = cluster.wait_for_leader()
+        wrong, away = cluster.others(leader)
+        away.kill()
+        compact_past(leader, leader.info()["raft_last_index"])
+        lose_a_write(cluster, wrong, binary=PREVIOUS)
+        cluster.wait_until_equal()
+        return cluster, leader, wrong, away
+
+    def check_dispute_goes_on(self, cluster, intact, wrong, away):
+        """The intact servers commit without the third, and only its removal ends their alarm."""
+        wrong.kill()
+        away.start()
+        with intact.client() as client:
+            self.assertTrue(client.set("after", 1))
+        self.assertEqual(len(set(cluster.wait_until_equal())), 1)
+        self.assertEqual([is_disputed(intact), away.info()["raft_state_copied"]], [True, 1])
+        code, text = run(RAFTCTL, "member", "remove", str(wrong.number), "-c", cluster.config)
+        self.assertEqual(code, 0, text)
+        wait_until("the dispute ends", lambda: not any(map(is_disputed, cluster.running())))
+
+    def test_cold_upgrade_in_a_dispute(self):
+        cluster, intact, wrong, away = self.old_dispute()
+        for server in intact, wrong:
+            server.kill()
+        for server in intact, wrong:
+            server.start()
+        wait_until("both are in dispute", lambda: is_disputed(intact) and is_disputed(wrong))
+        self.check_dispute_goes_on(cluster, intact, wrong, away)
+
+    def test_rolling_upgrade_in_a_dispute(self):
+        cluster, intact, wrong, away = self.old_dispute()
+        for server in intact, wrong:
+            self.change(server)
+            self.lead(cluster, intact)
+        wait_until("both are in dispute", lambda: is_disputed(intact) and is_disputed(wrong))
+        # The previous release would count its copy as a witness, so it gets none.
+        wrong.kill()
+        away.start(binary=PREVIOUS)
+        wait_until("it follows", lambda: away.info().get("raft_leader_id") == intact.number)
+        with intact.client(patient=False) as client, self.assertRaises(redis.RedisError):
+            client.set("blocked", 1)
+        self.assertLess(away.info()["raft_last_index"], intact.info()["raft_log_first_index"])
+        away.kill()
+        wrong.start()
+        self.check_dispute_goes_on(cluster, intact, wrong, away)
+
+    if not FROM_0_1:  # it compares no digests
+        def test_a_leader_of_the_previous_release_does_not_count_a_copy(self):
+            cluster, intact, wrong, away = self.old_dispute()
+            self.change(intact)
+            self.lead(cluster, intact)
+            away.start()
+            wait_until("it is a copy", lambda: away.info().get("raft_state_copied") == 1)
+            cluster.wait_until_equal()
+            self.lead(cluster, wrong)
+            deadline = time.monotonic() + 2  # ten comparisons
+            with wrong.client() as client:
+                while time.monotonic() < deadline:
+                    client.incr("n")
+                    self.assertTrue(all(map(is_disputed, cluster.servers)))
 
     def test_directories_of_before_open(self):
         """All at once, after a crash; also as a file, for raftdump."""

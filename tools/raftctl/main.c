@@ -112,6 +112,9 @@ static const struct argp_option member_options[] = {
     {"write-out", 'w', "FORMAT", 0, "output format of list: table (default) or json", 0},
     {0}};
 
+static const struct argp_option repair_options[] = {
+    {"force", 'f', NULL, 0, "adopt the leader's state even if no majority agrees with it", 0}, {0}};
+
 static const struct argp_option backup_options[] = {
     {"force", 'f', NULL, 0, "overwrite FILE", 0},
     {"every", OPTION_EVERY, "TIME", 0, "write a backup to DIR now and at this interval", 0},
@@ -281,6 +284,9 @@ static error_t parse_snapshot(int key, char *value, struct argp_state *state)
 {
     struct raftctl *raftctl = state->input;
     switch (key) {
+    case 'f':
+        raftctl->force = true;
+        return 0;
     case ARGP_KEY_ARG:
         if (raftctl->where != NULL)
             argp_error(state, "expected at most one server");
@@ -534,7 +540,7 @@ static const struct command_row commands[] = {
       children, NULL, NULL}},
     {"repair",
      repair_run,
-     {NULL, parse_snapshot, "SERVER",
+     {repair_options, parse_snapshot, "SERVER",
       "Replace a diverged server's state with a snapshot from the leader.\v"
       "SERVER is an ID or HOST:PORT. Its old state is kept as snapshots/*.diverged in its data "
       "directory. The repair continues if raftctl is interrupted.\n\n"

@@ -27,36 +27,42 @@ static enum error_code await_repair(struct raftctl *raftctl, const struct target
 {
     u64 progress_ns = clock_monotonic_ns();
     u64 bytes = 0;
+    bool disputed = false;
     while (clock_monotonic_ns() < progress_ns + u64_max(IDLE_TIMEOUT_NS, raftctl->timeout_ns)) {
         char phase[WORD_SIZE];
         (void)nanosleep(&(struct timespec){.tv_nsec = 100 * (long)NS_PER_MS}, NULL);
         ask_all(raftctl);
         if (!target_is_valid(server))
             continue;
+        disputed = info_number(server, "raft_disputed") != 0;
         if (strcmp(info_value(server, "raft_state_repair", phase), "failed") == 0 ||
-            info_number(server, "raft_disputed") != 0)
+            (disputed && !raftctl->force))
             return error_set(error, ERROR_UNAVAILABLE, "the repair of %s failed; see its log",
                              server->address);
-        if (phase[0] != '\0' && info_number(server, "raft_diverged") == 0)
+        if (phase[0] != '\0' && !disputed && info_number(server, "raft_diverged") == 0)
             return ERROR_NONE;
         if (snapshot_bytes(raftctl) != bytes && strcmp(phase, "none") != 0)
             progress_ns = clock_monotonic_ns();
         bytes = snapshot_bytes(raftctl);
     }
+    if (disputed)
+        return error_set(error, ERROR_UNAVAILABLE,
+                         "%s is still in dispute; a majority may need the repair of more servers",
+                         server->address);
     return error_set(error, ERROR_UNAVAILABLE,
                      "the repair of %s is making no progress; run raftctl why", server->address);
 }
 
 enum error_code repair_run(struct raftctl *raftctl, struct error *error)
 {
-    static const char *const words[] = {"RAFT.REPAIR"};
+    static const char *const words[] = {"RAFT.REPAIR", "FORCE"};
     const struct target *server;
     struct answer *reply;
     if (raftctl->where == NULL)
         return error_set(error, ERROR_USAGE, "repair: name the server, by ID or HOST:PORT");
     enum error_code code = ask_for_server(raftctl, &server, error);
     if (code == ERROR_NONE)
-        code = ask_one(server, raftctl->timeout_ns, 1, words, &reply, error);
+        code = ask_one(server, raftctl->timeout_ns, raftctl->force ? 2 : 1, words, &reply, error);
     if (code != ERROR_NONE)
         return code;
     answer_free(reply);

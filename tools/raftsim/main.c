@@ -353,10 +353,6 @@ static int chaos_of_design(struct arguments *arguments, bool *interrupted)
     sweep_run(&arguments->sweep, &result);
     *interrupted = result.interrupted;
     u64 count = arguments->sweep.seed_last - arguments->sweep.seed_first + 1;
-    if (result.known_disputes != 0)
-        (void)printf("%s (seed %" PRIu64 " and %" PRIu64 " more)\n",
-                     availability_text(AVAILABILITY_KNOWN_DISPUTE), result.first_dispute,
-                     result.known_disputes - 1);
     if (result.interrupted)
         (void)printf("interrupted: %" PRIu64 " of ", result.seeds);
     (void)printf("%" PRIu64 " seeds, %" PRIu64 " failed, %" PRIu64 " virtual s, %" PRIu64

@@ -251,7 +251,15 @@ void command_run_snapshot(struct call *call)
 
 void command_run_repair(struct call *call)
 {
-    call_submit(call, (struct submission){.class = COMMAND_REPAIR});
+    bool force = call->count == 2 && kv_word_is(&call->arguments[1], "force");
+    if (call->count > 2)
+        call_wrong_arity(call, "raft.repair");
+    else if (call->count == 2 && !force)
+        reply_error(&call->reply, "ERR RAFT.REPAIR takes no argument other than FORCE");
+    else
+        call_submit(call, (struct submission){.class = COMMAND_REPAIR,
+                                              .body = force ? command_order_body(SERVER_NONE)
+                                                            : (struct span){0}});
 }
 
 /* RAFT.BACKUP index term size checksum offset count. */

@@ -36,9 +36,9 @@ static void reset_statistics(struct server *server, struct buffer *answer)
     value_ok(answer);
 }
 
-static void begin_repair(struct server *server, struct buffer *answer)
+static void begin_repair(struct server *server, bool force, struct buffer *answer)
 {
-    const char *refusal = repair_begin(server);
+    const char *refusal = repair_begin(server, force);
     if (refusal != NULL)
         value_error(answer, "ERR %s", refusal);
     else
@@ -72,7 +72,7 @@ void server_answer_local(struct server *server, struct leader_pending *lead,
     if (command->class == COMMAND_RESET_STATISTICS)
         reset_statistics(server, &server->answer);
     else if (command->class == COMMAND_REPAIR)
-        begin_repair(server, &server->answer);
+        begin_repair(server, command->body.size != 0, &server->answer);
     else
         change_settings(server, &command->body, &server->answer);
     server_answer(server, command, server->answer.data, server->answer.size);

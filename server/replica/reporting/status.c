@@ -51,6 +51,7 @@ static void take_divergence(const struct server *server, struct server_status *s
     const struct divergence *divergence = &server->raft.divergence;
     status->raft_diverged = divergence->own.verdict == DIGEST_DIVERGED;
     status->raft_disputed = divergence->own.verdict == DIGEST_DISPUTED;
+    status->raft_state_copied = divergence->own.copied;
     status->raft_quarantined = divergence_is_quarantined(divergence);
     status->raft_state_repair = phases[server->repair.phase];
 }

@@ -14,7 +14,6 @@ bool tolerance_is_voting(const struct raft *raft)
     return caught_up && raft_may_campaign(raft);
 }
 
-/* A leader in dispute keeps probing a peer that is behind its log. */
 static bool needs_snapshot(const struct raft *raft, const struct progress *peer)
 {
     return peer->mode == PROGRESS_SNAPSHOT ||

@@ -11,6 +11,12 @@ enum error_code repair_load(struct server *server, struct error *error)
     struct divergence *divergence = &server->raft.divergence;
     enum diverged_mark mark;
     enum error_code code = diverged_load_mark(server->world.vfs, &mark, error);
+    if (code == ERROR_NONE)
+        code = diverged_load_copied(server->world.vfs, &divergence->own.copied, error);
+    if (divergence->own.copied && mark == MARK_NONE)
+        mark = MARK_DISPUTED;
+    server->repair.stored_copied = divergence->own.copied;
+    divergence->leavers = server->raft.lineage.left_count;
     divergence->own.version = server->machine->ops->digest_version;
     divergence->own.verdict = mark == MARK_DIVERGED   ? DIGEST_DIVERGED
                               : mark == MARK_DISPUTED ? DIGEST_DISPUTED
@@ -25,24 +31,43 @@ enum error_code repair_load(struct server *server, struct error *error)
     return code;
 }
 
-const char *repair_begin(struct server *server)
+static bool is_running(const struct server_repair *repair)
+{
+    return repair->phase != REPAIR_NONE && repair->phase != REPAIR_FAILED;
+}
+
+static void begin_saving(struct server *server)
+{
+    struct server_repair *repair = &server->repair;
+    repair->phase = REPAIR_SAVING;
+    repair->index = server->raft.last_applied;
+    repair->failures = server->snapshot.failed;
+    if (repair->index == 0) { /* there is no state to save */
+        repair->phase = REPAIR_RECEIVING;
+        server->raft.divergence.own.wants_snapshot = true;
+        return;
+    }
+    server->raft.snapshot_unusable = true; /* even one of the same index may predate the fault */
+}
+
+const char *repair_begin(struct server *server, bool force)
 {
     struct server_repair *repair = &server->repair;
     enum digest_verdict verdict = server->raft.divergence.own.verdict;
-    if (verdict == DIGEST_DISPUTED)
-        return "no majority agrees on a state; start all servers, or restore from a backup";
-    if (verdict != DIGEST_DIVERGED)
+    if (verdict == DIGEST_DISPUTED && !force)
+        return "no majority agrees on a state; start all servers, or force the repair to adopt "
+               "the leader's state";
+    if (verdict < DIGEST_DISPUTED)
         return "this server's state has not diverged; there is nothing to repair";
     if (server->machine->ops->snapshot_begin == NULL)
         return "the state machine has no snapshots; restart this server to replay its log";
     if (server->state == RAFT_LEADER)
         return "a leader cannot be repaired; transfer leadership first";
-    if (repair->phase != REPAIR_NONE && repair->phase != REPAIR_FAILED)
+    repair->kind = force ? REPAIR_FORCED : REPAIR_ORDERED;
+    repair->term = server->raft.current_term;
+    if (is_running(repair))
         return NULL;
-    repair->phase = REPAIR_SAVING;
-    repair->index = server->raft.last_applied;
-    repair->failures = server->snapshot.failed;
-    server->raft.snapshot_unusable = true; /* even one of the same index may predate the fault */
+    begin_saving(server);
     REPORT(server->world.report, REPORT_WARN, "server",
            "repair started: keeping the diverged state as snapshots/*.diverged");
     return NULL;
@@ -66,7 +91,7 @@ static void record_verdict(struct server *server)
     if (own->verdict >= DIGEST_DISPUTED)
         REPORT(report, REPORT_ERROR, "server", "%s (digest %016" PRIx64 " at index %" PRIu64 ")",
                diverged ? "this server's state has diverged from the majority; see raftctl repair"
-                        : "state digests differ and no majority agrees; sending no snapshots",
+                        : "state digests differ and no majority agrees",
                own->sample.digest, own->sample.index);
     else if (before != DIGEST_UNVERIFIED)
         REPORT(report, REPORT_WARN, "server", "this server's state matches the majority again");
@@ -81,6 +106,21 @@ static void fail(struct server *server, const char *why)
 {
     server->repair.phase = REPAIR_FAILED;
     REPORT(server->world.report, REPORT_ERROR, "server", "repair failed: %s", why);
+}
+
+static void receive(struct server *server)
+{
+    struct divergence *divergence = &server->raft.divergence;
+    if (!divergence->own.wants_snapshot) { /* it is installed */
+        server->repair.phase = REPAIR_NONE;
+        divergence->own.copied = false;
+    } else if (server->state == RAFT_LEADER) {
+        fail(server, "this server became the leader");
+    } else if (divergence->offered && server->repair.kind != REPAIR_FORCED) {
+        fail(server, "the leader's state is disputed; force the repair to adopt it");
+    } else if (snapshot_thread_no_space(&server->snapshot.thread)) {
+        fail(server, "no disk space for the leader's snapshot");
+    }
 }
 
 static void advance(struct server *server)
@@ -109,12 +149,7 @@ static void advance(struct server *server)
             fail(server, "cannot keep a copy of the diverged state");
         return;
     case REPAIR_RECEIVING:
-        if (!raft->divergence.own.wants_snapshot) /* it is installed */
-            repair->phase = REPAIR_NONE;
-        else if (server->state == RAFT_LEADER)
-            fail(server, "this server became the leader");
-        else if (snapshot_thread_no_space(thread))
-            fail(server, "no disk space for the leader's snapshot");
+        receive(server);
         return;
     case REPAIR_NONE:
     case REPAIR_FAILED:
@@ -122,15 +157,72 @@ static void advance(struct server *server)
     }
 }
 
+static void store_copied(struct server *server, bool copied)
+{
+    struct server_repair *repair = &server->repair;
+    struct error error = {0};
+    bool failed = diverged_save_copied(server->world.vfs, copied, &error) != ERROR_NONE;
+    if (failed && !repair->mark_failed)
+        REPORT(server->world.report, REPORT_WARN, "server",
+               "cannot store the origin of the state: %s", error.text);
+    repair->mark_failed = failed;
+    repair->stored_copied = copied && !failed; /* a mark that stays is lifted after a restart */
+    liveness_outdate_status(&server->liveness);
+}
+
+/* Prepares for the last chunk of a disputed snapshot, which the leader keeps offering. A state that
+ * cannot be saved is replaced nevertheless, because commits may need this server. */
+static void take_offer(struct server *server)
+{
+    struct server_repair *repair = &server->repair;
+    struct divergence *divergence = &server->raft.divergence;
+    if (is_running(repair) || divergence->own.wants_snapshot || divergence->own.copied)
+        return;
+    if (divergence->own.verdict == DIGEST_DISPUTED &&
+        repair->saved_index != server->raft.last_applied) {
+        repair->kind = REPAIR_ONLY_SAVES;
+        begin_saving(server);
+        REPORT(
+            server->world.report, REPORT_WARN, "server",
+            "keeping the disputed state as snapshots/*.diverged before the leader's replaces it");
+        return;
+    }
+    store_copied(server, true);
+    if (!repair->stored_copied)
+        return;
+    divergence->own.copied = true;
+    if (!divergence_is_suspect(divergence)) {
+        divergence->own.verdict = DIGEST_DISPUTED;
+        divergence->leavers = server->raft.lineage.left_count;
+    }
+    REPORT(server->world.report, REPORT_WARN, "server",
+           "installing a disputed snapshot: this server's digest cannot settle the dispute");
+}
+
 void repair_work(struct server *server)
 {
+    struct server_repair *repair = &server->repair;
     struct divergence *divergence = &server->raft.divergence;
-    if (divergence->own.verdict != server->repair.logged)
-        record_verdict(server);
-    if (divergence->own.verdict == DIGEST_DIVERGED)
+    enum digest_verdict needs = repair->kind == REPAIR_ORDERED ? DIGEST_DIVERGED : DIGEST_DISPUTED;
+    if (divergence->own.verdict >= needs)
         advance(server);
     else
-        server->repair.phase = REPAIR_NONE;
-    divergence->own.wants_snapshot = server->repair.phase == REPAIR_RECEIVING;
+        repair->phase = REPAIR_NONE;
+    if (repair->kind == REPAIR_FORCED && is_running(repair) &&
+        repair->term != server->raft.current_term)
+        fail(server, "the leader has changed");
+    if (repair->kind == REPAIR_ONLY_SAVES && repair->phase >= REPAIR_RECEIVING) {
+        repair->phase = REPAIR_NONE;
+        repair->saved_index = repair->index;
+    }
+    if (divergence->offered)
+        take_offer(server);
+    if (divergence->own.verdict != repair->logged)
+        record_verdict(server);
+    if (repair->stored_copied && !divergence->own.copied)
+        store_copied(server, false);
+    divergence->offered = false;
+    divergence->own.wants_snapshot = repair->phase == REPAIR_RECEIVING;
+    divergence->forced = divergence->own.wants_snapshot && repair->kind == REPAIR_FORCED;
     divergence->cannot_snapshot = server->snapshot.retry_ns != 0;
 }

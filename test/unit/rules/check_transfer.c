@@ -145,19 +145,6 @@ START_TEST(transfer_begin__says_why_not)
 }
 END_TEST
 
-START_TEST(transfer_begin__not_to_a_peer_behind_the_log_during_a_dispute)
-{
-    lead_in_peace(3);
-    raft.log.base.index = 2;
-    peer(2)->match_index = 1;
-    raft.divergence.own.verdict = DIGEST_DISPUTED;
-    ck_assert_int_eq(begin(2, T_BEGIN), TRANSFER_LAGS);
-    ck_assert_int_eq(begin(3, T_BEGIN), TRANSFER_BEGUN);
-    raft.log.base.index = 0;
-    release();
-}
-END_TEST
-
 START_TEST(transfer_may_succeed_later__while_this_server_leads)
 {
     static const bool later[] = {

@@ -28,7 +28,6 @@
         MOVE(CRASH, S(3)), MOVE(ROLL_BACK, S(3))
 
 static const struct walk_options usual = {.design = CLUSTER_MIXED, .seed = 1};
-static const struct walk_options strict = {.design = CLUSTER_MIXED, .seed = 1, .strict = true};
 
 static u32 start_of(const char *name)
 {
@@ -47,7 +46,6 @@ struct outcome {
     bool followed;
     enum exception exception; /* of the next move */
     struct view view;
-    enum known_fault known;
     char property[PROPERTY_SIZE];
     u64 events;
     u64 now_ns;
@@ -65,7 +63,6 @@ static void observe(void *context)
     const struct cluster_failure *failure = cluster_failure(walk.situation.cluster);
     (void)snprintf(outcome->property, PROPERTY_SIZE, "%s",
                    failure != NULL ? failure->property : "");
-    outcome->known = walk_known_fault(&walk);
     outcome->events = cluster_event_count(walk.situation.cluster);
     outcome->now_ns = cluster_now_ns(walk.situation.cluster);
 }
@@ -130,7 +127,7 @@ START_TEST(walk__refuses_a_move_without_meaning_and_a_cut_that_never_comes)
 }
 END_TEST
 
-/* ---- exceptions and known faults ---- */
+/* ---- exceptions ---- */
 
 START_TEST(exceptions__each_excludes_its_move_and_no_more)
 {
@@ -156,8 +153,10 @@ START_TEST(exceptions__each_excludes_its_move_and_no_more)
          EXCEPTION_INCOMPLETE_SOURCE},
         {PATH("3", MOVE(ISOLATE, S(3))), MOVE(DIVERGE, S(3)), EXCEPTION_UNDETECTED_DIVERGENCE},
         {PATH("new", MOVE(WRITE, S(1))), MOVE(MOUNT_EMPTY, S(1)), EXCEPTION_MISSED_RECORD},
-        {PATH("1", MOVE(ADD, 0), MOVE(DIVERGE, S(1))), MOVE(DEMOTE, S(2)),
-         EXCEPTION_DIVERGED_MAJORITY},
+        {PATH("1", MOVE(ADD, 0), MOVE(DIVERGE, S(1))), MOVE(REMOVE, S(2)),
+         EXCEPTION_INTACT_REMOVED},
+        {PATH("1", MOVE(ADD, 0), MOVE(DIVERGE, S(1))), MOVE(DEMOTE, S(2)), EXCEPTION_NONE},
+        {PATH("1", MOVE(WRITE, S(1))), MOVE(DIVERGE, S(1)), EXCEPTION_DIVERGED_MAJORITY},
         {PATH("1", MOVE(ADD, 0), MOVE(DIVERGE, S(1))), MOVE(DEMOTE, S(1)), EXCEPTION_NONE},
     };
     for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
@@ -193,16 +192,12 @@ START_TEST(failed_starts__do_not_hide_a_stale_copy)
 }
 END_TEST
 
-START_TEST(known_faults__a_dispute_needs_a_withheld_snapshot)
+START_TEST(walk__an_intact_majority_serves_after_a_dispute)
 {
-    const struct path with = PATH("3", MOVE(CRASH, S(3)), MOVE(BULK_WRITE, 0), MOVE(WAIT, 0),
-                                  MOVE(DIVERGE, S(2)), MOVE(FAIL_OVER, S(2)));
-    const struct path without =
-        PATH("3", MOVE(CRASH, S(3)), MOVE(DIVERGE, S(2)), MOVE(FAIL_OVER, S(2)));
-    ck_assert_int_eq(walked(with)->known, KNOWN_DISPUTE);
-    ck_assert_str_ne(outcome_of(&strict, with, (struct move)MOVE(WAIT, 0))->property, "");
-    ck_assert_int_eq(walked(without)->known, KNOWN_NONE);
-    ck_assert_str_eq(walked(without)->property, "");
+    const struct outcome *outcome =
+        walked((struct path)PATH("3", MOVE(CRASH, S(3)), MOVE(BULK_WRITE, 0), MOVE(WAIT, 0),
+                                 MOVE(DIVERGE, S(2)), MOVE(FAIL_OVER, S(2))));
+    ck_assert_str_eq(outcome->property, "");
 }
 END_TEST
 
@@ -210,16 +205,16 @@ START_TEST(counterexample__is_shortened_saved_and_replayed)
 {
     struct path path = PATH("3", MOVE(ISOLATE, S(3)), MOVE(HEAL, 0), MOVE(READ, S(2)), STALE_COPY,
                             MOVE(SNAPSHOT, S(2)), MOVE(FAIL_STARTS, S(3)), MOVE(FAIL_OVER, S(1)));
-    const char *property = outcome_of(&strict, path, (struct move)MOVE(WAIT, 0))->property;
+    const char *property = outcome_of(&usual, path, (struct move)MOVE(WAIT, 0))->property;
     char file[] = "/tmp/check_sim_explore.XXXXXX";
     ck_assert_str_ne(property, "");
     ck_assert_int_eq(close(mkstemp(file)), 0);
     ck_assert_ptr_nonnull(freopen("/dev/null", "w", stdout));
 
-    counterexample_shorten(&strict, &path, property);
+    counterexample_shorten(&usual, &path, property);
     ck_assert_uint_le(path.count, 8);
-    ck_assert(!counterexample_print(&strict, &path, "another property", NULL));
-    ck_assert(counterexample_print(&strict, &path, property, file));
+    ck_assert(!counterexample_print(&usual, &path, "another property", NULL));
+    ck_assert(counterexample_print(&usual, &path, property, file));
     struct play_request request = {.complaints = stdout};
     ck_assert_int_eq(scenario_play_file(file, &request), 1);
     ck_assert_int_eq(unlink(file), 0);

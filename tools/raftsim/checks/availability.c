@@ -91,44 +91,6 @@ cluster_set availability_majority(const struct cluster *cluster)
     return cluster->timers_on ? connected_majority(cluster, availability_intact(cluster)) : 0;
 }
 
-/* ---- the known fault ---- */
-
-static bool needs_snapshot(const struct cluster *cluster, server_id id, const struct log *leaders)
-{
-    return cluster_log_term(cluster, id, leaders->base.index) != leaders->base.term;
-}
-
-static cluster_set diverged(const struct cluster *cluster)
-{
-    cluster_set set = 0;
-    for (server_id id = 1; id <= cluster->count; id++) {
-        if (cluster->servers[id].corrupted && sim_server_is_live(&cluster->servers[id]))
-            set |= cluster_set_of(id);
-    }
-    return set;
-}
-
-bool availability_is_disputed(const struct cluster *cluster)
-{
-    server_id id = cluster_leader(cluster);
-    cluster_set majority = availability_majority(cluster);
-    if (id == SERVER_NONE)
-        return false;
-    if (majority == 0) /* `progress` also expects a quorum with diverged voters to commit */
-        majority = connected_majority(cluster, availability_intact(cluster) | diverged(cluster));
-    if (majority == 0)
-        return false;
-    const struct raft *leader = &cluster->servers[id].server->raft;
-    if (leader->divergence.own.verdict != DIGEST_DISPUTED)
-        return false;
-    cluster_set following = 0;
-    for (cluster_set rest = majority; rest != 0; rest &= rest - 1) {
-        server_id member = cluster_set_first(rest);
-        following |= needs_snapshot(cluster, member, &leader->log) ? 0 : cluster_set_of(member);
-    }
-    return !members_could_lead(cluster, following);
-}
-
 const char *availability_text(enum availability result)
 {
     switch (result) {
@@ -136,8 +98,6 @@ const char *availability_text(enum availability result)
         return "an intact majority serves";
     case AVAILABILITY_NO_MAJORITY:
         return "there is no intact, connected majority";
-    case AVAILABILITY_KNOWN_DISPUTE:
-        return "known fault: a dispute withholds a snapshot that the majority needs";
     case AVAILABILITY_FAILED:
         return "an invariant is violated";
     }

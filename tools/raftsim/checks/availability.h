@@ -12,10 +12,7 @@
 enum availability {
     AVAILABILITY_SERVED,
     AVAILABILITY_NO_MAJORITY, /* nothing is required, and nothing was shown */
-    /* A known fault, which does not fail the run: a leader in dispute sends no snapshots, and the
-     * majority is incomplete without the servers that need one. */
-    AVAILABILITY_KNOWN_DISPUTE,
-    AVAILABILITY_FAILED /* this check or another has failed the run */
+    AVAILABILITY_FAILED       /* this check or another has failed the run */
 };
 
 /* Whether an injected divergence remains. A state that cannot be compared with an intact server's
@@ -27,9 +24,6 @@ cluster_set availability_intact(const struct cluster *cluster);
 /* Intact servers without a faulty link between them that are a majority of every voter set that may
  * be in force; 0 if there are none. */
 cluster_set availability_majority(const struct cluster *cluster);
-
-/* Whether AVAILABILITY_KNOWN_DISPUTE describes the cluster now. */
-bool availability_is_disputed(const struct cluster *cluster);
 
 /* Requires a write and a read to succeed on each voter of that majority, or on one of them if the
  * leader is not among them. Retries until the time to settle is over, and then fails the run with

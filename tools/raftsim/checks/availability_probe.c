@@ -72,14 +72,13 @@ enum availability availability_check(struct cluster *cluster)
 {
     cluster_set majority = 0;
     cluster_set served = 0;
-    u64 since_ns = 0;     /* the majority has been this one */
-    u64 unblocked_ns = 0; /* when no dispute blocked it last */
+    u64 since_ns = 0; /* the majority has been this one */
     for (; !cluster->failed; cluster_run(cluster, RETRY_MS * NS_PER_MS)) {
         cluster_set current = availability_majority(cluster);
         if (current == 0)
             return AVAILABILITY_NO_MAJORITY;
         if (current != majority)
-            since_ns = unblocked_ns = cluster->world.now_ns;
+            since_ns = cluster->world.now_ns;
         majority = current;
         struct client *client = cluster_client(cluster, "availability");
         client->unrecorded = true; /* the history expands FLUSHALL to the load's keys only */
@@ -89,13 +88,6 @@ enum availability availability_check(struct cluster *cluster)
         u64 now_ns = cluster->world.now_ns;
         if (cluster->failed || availability_majority(cluster) != majority)
             continue;
-        if (!availability_is_disputed(cluster))
-            unblocked_ns = now_ns;
-        if (now_ns > unblocked_ns + checks_progress_bound_ns(cluster)) {
-            cluster->checks.known_disputes++;
-            cluster_say(cluster, availability_text(AVAILABILITY_KNOWN_DISPUTE));
-            return AVAILABILITY_KNOWN_DISPUTE;
-        }
         if (now_ns > since_ns + checks_time_to_settle_ns(cluster))
             fail(client, majority, failing, since_ns);
     }

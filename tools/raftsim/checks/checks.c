@@ -129,9 +129,9 @@ static void machines_agree(struct cluster *cluster, const struct sim_server *ser
 {
     if (server->server->snapshot.state_freed) /* compared once the snapshot is loaded */
         return;
+    diverge_check(cluster, server->id);
     if (server->corrupted)
         return;
-    diverge_check(cluster, server->id);
     u64 digest = checks_state_digest(server);
     u64 *known = checks_digest(&cluster->checks, index);
     if (*known != 0 && *known != digest)
@@ -496,10 +496,8 @@ void checks_sent(struct cluster *cluster, struct sim_server *server, const struc
     causes_sent(server, message);
     if (message->kind == MESSAGE_FORWARD)
         healthy_forwarded(cluster, server->id, &message->as.forward_request);
-    if (message->kind == MESSAGE_INSTALL_SNAPSHOT && message->span_count > 0 &&
-        cluster_verdict(cluster, server->id) < DIGEST_DISPUTED &&
-        availability_is_corrupt(cluster, server->id))
-        cluster->checks.sent_wrong_snapshot = true;
+    if (message->kind == MESSAGE_INSTALL_SNAPSHOT && message->span_count > 0)
+        diverge_sent_snapshot(cluster, server->id, message);
     checks_note_saved(server, judged);
     speaks_only_what_is_saved(cluster, server, judged, message);
     judged->promised_term = u64_max(judged->promised_term, message->term);
@@ -549,18 +547,6 @@ static u64 entries_held(const struct server *leader)
     return entries;
 }
 
-/* A diverged voter may not campaign, and refuses candidates with a shorter log than its own. */
-static bool is_blocked_by_quarantine(const struct cluster *cluster)
-{
-    if (cluster_leader(cluster) != SERVER_NONE || availability_majority(cluster) != 0)
-        return false;
-    for (server_id id = 1; id <= cluster->count; id++) {
-        if (cluster->servers[id].corrupted && cluster_verdict(cluster, id) == DIGEST_DIVERGED)
-            return true;
-    }
-    return false;
-}
-
 /* While nothing stands in the way, there is a leader and its entries are committed. The quorum may
  * first need a snapshot, or the entries of earlier terms: that counts while it comes further than
  * before. */
@@ -586,10 +572,7 @@ static void progress(struct cluster *cluster)
     }
     u64 since = u64_max(checks->well_since_ns, checks->progress_ns);
     u64 bound = checks_progress_bound_ns(cluster);
-    if (now > since + bound && availability_is_disputed(cluster)) {
-        checks->known_disputes++;
-        checks->progress_ns = now;
-    } else if (now > since + bound && !is_blocked_by_quarantine(cluster)) {
+    if (now > since + bound && !diverge_blocks_progress(cluster)) {
         cluster_fail(cluster, "progress", 0,
                      "a quorum has been healthy and connected for " U64
                      " ms, and there is no leader with an entry of its term committed",

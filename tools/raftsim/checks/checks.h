@@ -113,8 +113,7 @@ struct checks {
     struct causes causes[CLUSTER_SERVERS_MAX + 1];
     struct healthy healthy;
     struct bounded_commands bounded[CLUSTER_SERVERS_MAX + 1];
-    bool sent_wrong_snapshot; /* by a server whose divergence was not reported yet */
-    u32 known_disputes;       /* how often a check has met AVAILABILITY_KNOWN_DISPUTE */
+    bool trusts_wrong_state; /* see diverge_sent_snapshot */
     u64 well_since_ns; /* nothing stands in the way of a leader since then; TIME_NEVER: it does */
     u64 progress_ns;   /* when there last was a leader with an entry of its own committed */
     u64 snapshot_bytes_max; /* the furthest that snapshot transfers have come since well_since_ns */

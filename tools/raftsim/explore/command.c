@@ -12,7 +12,7 @@
 #include "common/quantity.h"
 #include "tools/raftsim/explore/summary.h"
 
-enum { OPTION_DEPTH = 256, OPTION_START, OPTION_STRICT };
+enum { OPTION_DEPTH = 256, OPTION_START };
 enum { JOBS_MAX = 256, EXIT_INTERRUPTED = 130 };
 
 static const struct argp_option option_list[] = {
@@ -24,7 +24,6 @@ static const struct argp_option option_list[] = {
     {"seed", 's', "N", 0, "seed for message delays, timeouts and torn writes (default: 1)", 0},
     {"output", 'o', "FILE", 0, "also write the scenario of the first failure to this file", 0},
     {"keep-going", 'k', NULL, 0, "continue after a failure; print one scenario per invariant", 0},
-    {"strict", OPTION_STRICT, NULL, 0, "treat known faults as failures", 0},
     {0}};
 
 static u64 parse_number(struct argp_state *state, const char *option, const char *text, u64 least,
@@ -106,9 +105,6 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         return 0;
     case 'k':
         options->keep_going = true;
-        return 0;
-    case OPTION_STRICT:
-        options->walk.strict = true;
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;

@@ -28,7 +28,7 @@ static void walk_quietly(void *context)
         return;
     walk_close(&walk);
     const struct cluster_failure *failure = cluster_failure(walk.situation.cluster);
-    if (failure != NULL && walk_known_fault(&walk) == KNOWN_NONE)
+    if (failure != NULL)
         (void)snprintf(trial->property, PROPERTY_SIZE, "%s", failure->property);
 }
 

@@ -187,13 +187,21 @@ static enum exception of_divergence(const struct situation *situation, server_id
     return EXCEPTION_UNDETECTED_DIVERGENCE;
 }
 
-static enum exception of_demotion(const struct situation *situation, server_id id)
+static enum exception of_demotion(const struct situation *situation, server_id id, bool removes)
 {
+    bool leaves_intact = false;
+    FOR_SERVERS(other, situation->members & ~cluster_set_of(id))
+    {
+        leaves_intact |= !situation->hosts[other].corrupt;
+    }
+    if (removes && !leaves_intact && situation->members != cluster_set_of(id))
+        return EXCEPTION_INTACT_REMOVED;
     if (!cluster_set_has(situation->voters, id) || cluster_fewest_voters(situation->cluster) > 2)
         return EXCEPTION_NONE;
     FOR_SERVERS(other, situation->voters & ~cluster_set_of(id))
     {
-        if (situation->hosts[other].corrupt)
+        const struct host *host = &situation->hosts[other];
+        if (host->corrupt && host->directory.verdict != DIGEST_DISPUTED)
             return EXCEPTION_DIVERGED_MAJORITY;
     }
     return EXCEPTION_NONE;
@@ -238,7 +246,7 @@ enum exception exception_of(const struct situation *situation, struct move move)
         return of_divergence(situation, id);
     case MOVE_DEMOTE:
     case MOVE_REMOVE:
-        return of_demotion(situation, id);
+        return of_demotion(situation, id, move.kind == MOVE_REMOVE);
     case MOVE_BULK_WRITE:
     case MOVE_SNAPSHOT:
         return of_snapshot(situation);

@@ -32,6 +32,8 @@
       "keeps only the writes that its source contains")                                     \
     X(DIVERGED_MAJORITY, "leaving a diverged server as the only voter",                     \
       "A sole voter is therefore always trusted over its learners")                         \
+    X(INTACT_REMOVED, "removing the last member whose state is correct",                    \
+      "Removing one party to a dispute makes the other's state the correct one")            \
     X(UNDETECTED_DIVERGENCE, "a divergence that goes unreported, or into a snapshot first", \
       "Until then it can return wrong replies or send a wrong snapshot")
 

@@ -31,8 +31,7 @@ static void note_cut(void *context, u32 number)
     struct view view;
     move.cut = (u8)number;
     view_take(&view, &expansion->walk.situation, expansion->task->path.start);
-    if (number <= CUTS_MAX && walk_known_fault(&expansion->walk) == KNOWN_NONE &&
-        !graph_knows(expansion->batch->graph, &view, expansion->depth))
+    if (number <= CUTS_MAX && !graph_knows(expansion->batch->graph, &view, expansion->depth))
         add_successor(expansion, move)->view = view;
 }
 
@@ -43,16 +42,15 @@ static void check(struct expansion *expansion)
     struct walk *walk = &expansion->walk;
     struct successor *successor = expansion->successor;
     const struct cluster *cluster = walk->situation.cluster;
-    if (cluster_failure(cluster) == NULL && walk_known_fault(walk) == KNOWN_NONE) {
+    if (cluster_failure(cluster) == NULL) {
         view_take(&successor->view, &walk->situation, expansion->task->path.start);
         if (successor->move.cut != 0 ||
             !graph_knows(expansion->batch->graph, &successor->view, expansion->depth))
             walk_close(walk);
     }
     const struct cluster_failure *failure = cluster_failure(cluster);
-    successor->known = walk_known_fault(walk);
     (void)snprintf(successor->property, PROPERTY_SIZE, "%s",
-                   failure != NULL && successor->known == KNOWN_NONE ? failure->property : "");
+                   failure != NULL ? failure->property : "");
 }
 
 static void play_and_check(void *context)

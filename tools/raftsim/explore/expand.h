@@ -19,8 +19,7 @@ enum {
 struct successor {
     u32 task; /* position in the batch */
     struct move move;
-    struct view view; /* hash 0: the search ends here, at a failure or a known fault */
-    enum known_fault known;
+    struct view view;             /* hash 0: the search ends here, at a failure */
     char property[PROPERTY_SIZE]; /* that is violated; "": none */
 };
 

@@ -119,7 +119,7 @@ static bool applies_to_member(const struct situation *situation, enum move_kind 
     case MOVE_DIVERGE:
         return serves && !host->corrupt;
     case MOVE_REPAIR:
-        return serves && host->directory.verdict == DIGEST_DIVERGED && id != situation->leader &&
+        return serves && host->directory.verdict >= DIGEST_DISPUTED && id != situation->leader &&
                cluster_state(situation->cluster, id) != RAFT_LEADER;
     case MOVE_RESTORE:
     case MOVE_FORCE_NEW:

@@ -112,7 +112,6 @@ static void collect(struct search *search, struct job *job, int signal)
     for (u32 i = 0; i < counts->successors; i++) {
         const struct successor *successor = &batch->successors[i];
         const struct task *task = &batch->tasks[successor->task];
-        result->known[successor->known]++;
         if (successor->property[0] != '\0')
             fail(search, task, successor);
         else if (successor->view.hash != 0)

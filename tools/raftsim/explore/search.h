@@ -22,7 +22,6 @@ struct search_result {
     u64 played[MOVE_KIND_END];
     u64 cut;
     u64 excluded[EXCEPTION_END];
-    u64 known[KNOWN_END];
     u64 failures;
     u64 wall_ns;
     u64 cpu_ns;

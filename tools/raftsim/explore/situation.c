@@ -45,6 +45,7 @@ static void read_directory(struct directory *directory, const struct sim_server 
     directory->may_vote = trust_may_vote(raft);
     directory->excluded = own->non_voter && !disk_is_unsynced(&server->disk, "metadata");
     directory->verdict = raft->divergence.own.verdict;
+    directory->copied = raft->divergence.own.copied;
     read_peers(directory, server);
 }
 
@@ -89,7 +90,6 @@ void situation_update(struct situation *situation)
     situation->voters = cluster_voters(cluster);
     situation->leader = cluster_leader(cluster);
     situation->running = 0;
-    situation->sent_wrong_snapshot = cluster->checks.sent_wrong_snapshot;
     cluster_set spares = everybody(cluster) & ~situation->started;
     situation->spare = spares != 0 ? cluster_set_first(spares) : SERVER_NONE;
     FOR_SERVERS(id, situation->started)

@@ -25,6 +25,7 @@ struct directory {
     bool may_vote;
     bool excluded; /* it has saved that it may not vote */
     enum digest_verdict verdict;
+    bool copied; /* its state came from a server in dispute */
     struct directory_peer {
         u64 named;                    /* the directory that the configuration records; 0: none */
         u64 readmission;              /* index of the newest one in the configuration */
@@ -63,7 +64,6 @@ struct situation {
     server_id spare;            /* the next one that has never run; SERVER_NONE: none is left */
     struct state_change change; /* at a cut; otherwise its server is SERVER_NONE */
     bool restored;
-    bool sent_wrong_snapshot; /* as in struct checks */
 };
 
 void situation_init(struct situation *situation, struct cluster *cluster);

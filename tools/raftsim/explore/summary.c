@@ -97,24 +97,11 @@ static void print_exceptions(const struct search_result *result)
     }
 }
 
-static void print_known_faults(const struct search_result *result)
-{
-    const char *heading = "Paths that met a known fault, which --strict makes a failure:\n";
-    for (u32 fault = KNOWN_NONE + 1; fault < KNOWN_END; fault++) {
-        if (result->known[fault] == 0)
-            continue;
-        (void)printf("%s%9" PRIu64 "  %s\n", heading, result->known[fault],
-                     known_fault_text(fault));
-        heading = "";
-    }
-}
-
 void summary_print(const struct search_options *options, const struct search_result *result)
 {
     print_starts(options, result);
     print_moves(result);
     print_exceptions(result);
-    print_known_faults(result);
     (void)printf("This is no proof: similar states were merged, and each move had one timing "
                  "(design %s, seed %" PRIu64 ").\n",
                  play_design_word(options->walk.design), options->walk.seed);

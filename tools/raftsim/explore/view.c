@@ -120,7 +120,8 @@ static void take_row(u8 row[TRAITS], const struct situation *situation, server_i
     row[TRAIT_IDENTITY] = identity_of(situation, id);
     row[TRAIT_COPY] = copy_of(situation, id);
     row[TRAIT_STORAGE] = storage_of(host);
-    row[TRAIT_DIVERGENCE] = (u8)((verdict >= DIGEST_DISPUTED ? verdict * 2 : 0) + host->corrupt);
+    row[TRAIT_DIVERGENCE] = (u8)((verdict >= DIGEST_DISPUTED ? verdict * 2 : 0) + host->corrupt +
+                                 (host->directory.copied ? 8 : 0));
     row[TRAIT_LEVEL] = situation->cluster->servers[id].upgraded;
     row[TRAIT_COMMANDS] = (u8)host->pending;
     row[TRAIT_DOUBTS] = doubts_an_intact_peer(situation, id);

@@ -127,7 +127,7 @@ bool walk_path(struct walk *walk, const struct walk_options *options, const stru
 /* ---- closing ---- */
 
 /* The line is written first, in case the check aborts. It is negated if the check has found no
- * majority to ask, or the known fault. */
+ * majority to ask. */
 static void check_availability(struct walk *walk)
 {
     struct cluster *cluster = walk->situation.cluster;
@@ -137,10 +137,7 @@ static void check_availability(struct walk *walk)
     size_t before = script->size;
     script_add(script, "expect available\n");
     enum availability result = availability_check(cluster);
-    walk->disputed |= result == AVAILABILITY_KNOWN_DISPUTE;
-    if (result == AVAILABILITY_KNOWN_DISPUTE && walk->options.strict) {
-        cluster_fail(cluster, "expectation", 0, "%s", availability_text(result));
-    } else if (result == AVAILABILITY_KNOWN_DISPUTE || result == AVAILABILITY_NO_MAJORITY) {
+    if (result == AVAILABILITY_NO_MAJORITY) {
         script->size = before;
         script_add(script, "not expect available\n");
     }
@@ -193,23 +190,4 @@ void walk_close(struct walk *walk)
     play(walk);
     situation_update(&walk->situation);
     cluster_finish(walk->situation.cluster);
-}
-
-enum known_fault walk_known_fault(struct walk *walk)
-{
-    if (walk->options.strict)
-        return KNOWN_NONE;
-    if (has_failed(walk)) /* it may have stopped in the middle of a statement */
-        situation_update(&walk->situation);
-    if (walk->situation.sent_wrong_snapshot)
-        return KNOWN_WRONG_SNAPSHOT;
-    return walk->disputed && !has_failed(walk) ? KNOWN_DISPUTE : KNOWN_NONE;
-}
-
-const char *known_fault_text(enum known_fault fault)
-{
-    static const char *const texts[KNOWN_END] = {
-        [KNOWN_DISPUTE] = "a leader in dispute withholds a snapshot that the majority needs",
-        [KNOWN_WRONG_SNAPSHOT] = "a diverged server sends a snapshot before it is reported"};
-    return texts[fault];
 }

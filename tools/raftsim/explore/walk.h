@@ -12,15 +12,6 @@
 struct walk_options {
     enum cluster_design design;
     u64 seed;
-    bool strict; /* known faults are failures */
-};
-
-/* Faults of the server that are understood and not fixed yet. */
-enum known_fault {
-    KNOWN_NONE,
-    KNOWN_DISPUTE,        /* AVAILABILITY_KNOWN_DISPUTE */
-    KNOWN_WRONG_SNAPSHOT, /* EXCEPTION_UNDETECTED_DIVERGENCE, where no move foretold it */
-    KNOWN_END
 };
 
 struct walk {
@@ -33,7 +24,6 @@ struct walk {
     struct script *script;
     size_t played; /* bytes of the script */
     u32 moves;     /* begun so far */
-    bool disputed; /* KNOWN_DISPUTE has occurred */
     /* Called at each state change during a move without a cut. May be NULL. */
     void (*at_change)(void *context, u32 number);
     void *context;
@@ -57,11 +47,5 @@ bool walk_path(struct walk *walk, const struct walk_options *options, const stru
 /* The checks that change the state, and so end the walk: an intact majority serves, both now and
  * after every server is back; every command ends; the history is linearizable. */
 void walk_close(struct walk *walk);
-
-/* The known fault that this walk has met. KNOWN_DISPUTE excuses no failure; after the others no
- * guarantee holds. */
-enum known_fault walk_known_fault(struct walk *walk);
-
-const char *known_fault_text(enum known_fault fault);
 
 #endif

@@ -176,8 +176,7 @@ struct chaos_options {
 struct chaos_result {
     bool held;
     struct cluster_failure failure;
-    u32 faults;         /* in the plan */
-    bool known_dispute; /* it met AVAILABILITY_KNOWN_DISPUTE */
+    u32 faults; /* in the plan */
     u64 events;
     u64 virtual_ns;
     u64 operations; /* of clients */

@@ -19,19 +19,19 @@ static bool is_quarantined(struct cluster *cluster, server_id id)
     return cluster_verdict(cluster, id) == DIGEST_DIVERGED && leader != SERVER_NONE && leader != id;
 }
 
-/* Servers in dispute send no snapshots, so a voter that needs one never reports a digest. Without a
- * majority of other intact voters only a restore settles the dispute. */
+/* A voter that has installed a disputed snapshot is no witness. Without a majority of other
+ * witnesses only an operator settles the dispute. */
 static bool is_undecidable(struct cluster *cluster, server_id id)
 {
     server_id leader = cluster_leader(cluster);
     if (leader == SERVER_NONE || !is_disputed(cluster, leader) || !is_disputed(cluster, id))
         return false;
     cluster_set voters = cluster_voters(cluster);
-    u64 base = cluster->servers[leader].server->raft.log.base.index;
     u32 witnesses = 0;
     for (cluster_set rest = voters & ~cluster_set_of(id); rest != 0; rest &= rest - 1) {
         server_id voter = cluster_set_first(rest);
-        witnesses += !cluster_is_live(cluster, voter) || cluster_last_index(cluster, voter) >= base;
+        witnesses += !cluster_is_live(cluster, voter) ||
+                     !cluster->servers[voter].server->raft.divergence.own.copied;
     }
     return witnesses * 2 <= cluster_set_count(voters);
 }
@@ -194,6 +194,27 @@ static void lose_host(struct cluster *cluster, server_id id, cluster_set killed)
         (void)bounded_commands_await(cluster);
 }
 
+static bool is_settled(struct cluster *cluster, server_id id)
+{
+    bool settled = is_repaired(cluster, id);
+    for (cluster_set rest = cluster_voters(cluster); rest != 0; rest &= rest - 1)
+        settled = settled && !is_disputed(cluster, cluster_set_first(rest));
+    return settled;
+}
+
+/* The checks report a dispute that the copies end in favour of a corrupt leader. Under an intact
+ * leader, the forced repair of the corrupt voter ends it. */
+static void settle_by_force(struct cluster *cluster, server_id id)
+{
+    cluster_run(cluster, NS_PER_S);
+    server_id leader = cluster_leader(cluster);
+    if (cluster->failed || leader == SERVER_NONE || cluster->servers[leader].corrupted ||
+        !is_disputed(cluster, id))
+        return;
+    cluster_repair(cluster, id);
+    chaos_await(cluster, id, is_settled, property, "out of dispute after a forced repair");
+}
+
 void chaos_diverge(struct cluster *cluster)
 {
     struct rng *rng = &cluster->fault_rng;
@@ -228,7 +249,7 @@ void chaos_diverge(struct cluster *cluster)
     }
     chaos_await(cluster, id, is_decided, property, "quarantined after it diverged");
     if (!is_quarantined(cluster, id)) {
-        cluster_run(cluster, NS_PER_S); /* the checks report a snapshot of the corrupt state */
+        settle_by_force(cluster, id);
         return;
     }
     for (u32 i = 0; i < 4; i++)

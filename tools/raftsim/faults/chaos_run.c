@@ -314,7 +314,6 @@ void chaos_run(const struct chaos_options *options, struct chaos_result *result)
         .held = !cluster->failed,
         .failure = cluster->failure,
         .faults = plan.count,
-        .known_dispute = cluster->checks.known_disputes != 0,
         .events = cluster_event_count(cluster),
         .virtual_ns = cluster_now_ns(cluster),
         .operations = options->guest != NULL ? told : cluster->checks.oracle.ledger.count,

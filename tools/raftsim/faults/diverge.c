@@ -3,6 +3,8 @@
 
 #include "server/kv/kv.h"
 #include "server/replica/snapshots/repair.h"
+#include "tools/raftsim/checks/availability.h"
+#include "tools/raftsim/checks/checks_see.h"
 #include "tools/raftsim/world/inside.h"
 
 void cluster_diverge(struct cluster *cluster, server_id id)
@@ -21,6 +23,7 @@ void cluster_diverge(struct cluster *cluster, server_id id)
     kv_command_encode(&limits, KV_SET, arguments, 2, command);
     story_note(cluster, id, "StateCorrupted");
     server->corrupted = true;
+    server->corruption_reported = false;
     struct process *before = process_enter(&cluster->world, server->process);
     struct machine *plain = kv_create(); /* the server's own operations are wrapped by checks */
     plain->ops->apply(server->server->machine, &context, command, kv_command_size(arguments, 2),
@@ -36,7 +39,7 @@ void cluster_repair(struct cluster *cluster, server_id id)
     story_note(cluster, id, "RepairOrdered");
     if (server->server != NULL) {
         struct process *before = process_enter(&cluster->world, server->process);
-        refusal = repair_begin(server->server);
+        refusal = repair_begin(server->server, cluster_verdict(cluster, id) == DIGEST_DISPUTED);
         (void)process_enter(&cluster->world, before);
     }
     if (refusal != NULL)
@@ -49,10 +52,47 @@ enum digest_verdict cluster_verdict(const struct cluster *cluster, server_id id)
     return server != NULL ? server->raft.divergence.own.verdict : DIGEST_UNVERIFIED;
 }
 
+void diverge_sent_snapshot(struct cluster *cluster, server_id from, const struct message *request)
+{
+    if (request->to > cluster->count || !availability_is_corrupt(cluster, from))
+        return;
+    struct sim_server *receiver = &cluster->servers[request->to];
+    receiver->corrupted = true;
+    receiver->corruption_reported = false;
+    if (cluster_verdict(cluster, from) < DIGEST_DISPUTED ||
+        (receiver->server != NULL && receiver->server->raft.divergence.forced))
+        cluster->checks.trusts_wrong_state = true;
+}
+
+static bool is_known_wrong(const struct cluster *cluster, const struct sim_server *server)
+{
+    const struct checks *checks = &cluster->checks;
+    u64 slot = checks_slot(checks, server->server->raft.last_applied);
+    return slot < checks->digest_capacity && checks->digests[slot] != 0 &&
+           checks->digests[slot] != checks_state_digest(server);
+}
+
+static void check_alarm_lasts(struct cluster *cluster, struct sim_server *server)
+{
+    enum digest_verdict verdict = cluster_verdict(cluster, server->id);
+    bool removed = server->server->raft.configuration.ended.change != 0 &&
+                   server->server->raft.configuration.count < cluster->count;
+    server->corruption_reported |= verdict >= DIGEST_DISPUTED;
+    if (server->corruption_reported && verdict == DIGEST_AGREES && !removed &&
+        !cluster->checks.trusts_wrong_state && is_known_wrong(cluster, server))
+        cluster_fail(cluster, "state machine safety", cluster_set_of(server->id),
+                     "server %u has ended its alarm, but its state is still wrong", server->id);
+}
+
 void diverge_check(struct cluster *cluster, server_id id)
 {
+    struct sim_server *server = &cluster->servers[id];
     enum digest_verdict verdict = cluster_verdict(cluster, id);
-    if (verdict < DIGEST_DISPUTED)
+    if (verdict == DIGEST_DIVERGED && cluster->checks.trusts_wrong_state)
+        server->corrupted = true; /* outvoted, so it no longer counts as intact */
+    if (server->corrupted)
+        check_alarm_lasts(cluster, server);
+    if (server->corrupted || verdict < DIGEST_DISPUTED)
         return;
     for (server_id other = 1; verdict == DIGEST_DISPUTED && other <= cluster->count; other++) {
         if (cluster->servers[other].corrupted)
@@ -60,4 +100,22 @@ void diverge_check(struct cluster *cluster, server_id id)
     }
     cluster_fail(cluster, "state machine safety", cluster_set_of(id),
                  "server %u reports a divergence that was not injected", id);
+}
+
+bool diverge_blocks_progress(const struct cluster *cluster)
+{
+    u32 diverged = 0;
+    bool needs_snapshot = false;
+    for (server_id id = 1; id <= cluster->count; id++) {
+        if (!cluster->servers[id].corrupted || cluster_verdict(cluster, id) != DIGEST_DIVERGED)
+            continue;
+        struct entry_id base = cluster->servers[id].server->raft.log.base;
+        diverged++;
+        for (server_id other = 1; other <= cluster->count; other++) {
+            const struct server *peer = cluster->servers[other].server;
+            needs_snapshot |= peer != NULL && peer->raft.log.base.index < base.index &&
+                              !log_holds(&peer->raft.log, base);
+        }
+    }
+    return (diverged > 1 || needs_snapshot) && availability_majority(cluster) == 0;
 }

@@ -20,7 +20,6 @@ struct told {
     u64 seed;
     bool done;
     bool held;
-    bool known_dispute;
     u32 faults;
     u64 events;
     u64 virtual_ns;
@@ -101,7 +100,6 @@ static _Noreturn void work(const struct sweep_options *options, u32 number, int 
         chaos_run(&chaos, &result);
         told.done = true;
         told.held = result.held;
-        told.known_dispute = result.known_dispute;
         told.faults = result.faults;
         told.events = result.events;
         told.virtual_ns = result.virtual_ns;
@@ -258,8 +256,6 @@ static void take(const struct sweep_options *options, struct job *job, const str
     if (!told->done)
         return;
     result->seeds++;
-    if (told->known_dispute && result->known_disputes++ == 0)
-        result->first_dispute = told->seed;
     result->events += told->events;
     result->virtual_ns += told->virtual_ns;
     result->operations += told->operations;

@@ -24,10 +24,8 @@ struct sweep_options {
 struct sweep_result {
     u64 seeds; /* run to their end */
     u64 failures;
-    bool interrupted;   /* by SIGINT or SIGTERM */
-    u64 first_failed;   /* seed; with failures > 0 */
-    u64 known_disputes; /* seeds that met AVAILABILITY_KNOWN_DISPUTE */
-    u64 first_dispute;  /* seed; with known_disputes > 0 */
+    bool interrupted; /* by SIGINT or SIGTERM */
+    u64 first_failed; /* seed; with failures > 0 */
     u64 events;
     u64 virtual_ns;
     u64 operations;

@@ -204,10 +204,11 @@ struct sim_server {
     u64 last_commit;
     u64 last_applied;
     u64 last_digest;
-    bool was_sent_malformed; /* an entry, at any time in this run */
-    bool corrupted;          /* by cluster_diverge, at any time in this run */
-    u64 last_configuration;  /* index of its newest configuration */
-    u32 last_staying;        /* members_staying of that configuration */
+    bool was_sent_malformed;  /* an entry, at any time in this run */
+    bool corrupted;           /* by cluster_diverge or a wrong snapshot, at any time in this run */
+    bool corruption_reported; /* it has been suspect since the last of those */
+    u64 last_configuration;   /* index of its newest configuration */
+    u32 last_staying;         /* members_staying of that configuration */
 };
 
 /* ---- clients ---- */

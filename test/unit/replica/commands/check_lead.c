@@ -530,14 +530,13 @@ START_TEST(lead_look_for_room__fails_commands_that_full_followers_block)
     take(write);
     take(read);
     server->options.forward_timeout_ns = NS_PER_S;
-    lead_look_for_room(server, &lead, begun_ns + NS_PER_S); /* slow followers are waited for */
+    lead_look_for_room(server, &lead, begun_ns + NS_PER_S); /* the next check ends them */
     for (server_id id = 2; id <= 3; id++) {
         struct progress *progress = leadership_peer(&lead.leadership, id);
         progress->no_space = progress->full = true;
     }
-    lead_look_for_room(server, &lead, begun_ns + NS_PER_S - 1);
     ck_assert_uint_eq(lead.writes.count + lead.reads.count, 2);
-    lead_look_for_room(server, &lead, begun_ns + NS_PER_S);
+    lead_look_for_room(server, &lead, begun_ns + NS_PER_S + server->raft.heartbeat_ns);
     ck_assert_uint_eq(lead.writes.count + lead.reads.count, 0);
     const char *first = strstr(tape, "TIMEOUT");
     ck_assert_msg(first != NULL && strstr(first, "NOSPACE") != NULL, "%s", tape);
