@@ -203,18 +203,19 @@ END_TEST
 
 START_TEST(counterexample__is_shortened_saved_and_replayed)
 {
-    struct path path = PATH("3", MOVE(ISOLATE, S(3)), MOVE(HEAL, 0), MOVE(READ, S(2)), STALE_COPY,
-                            MOVE(SNAPSHOT, S(2)), MOVE(FAIL_STARTS, S(3)), MOVE(FAIL_OVER, S(1)));
-    const char *property = outcome_of(&usual, path, (struct move)MOVE(WAIT, 0))->property;
+    const struct walk_options all = {.design = CLUSTER_MIXED, .seed = 1, .plays_exceptions = true};
+    struct path path = PATH("1", MOVE(READ, S(1)), MOVE(COPY, S(1)), MOVE(WRITE, S(1)),
+                            MOVE(WAIT, 0), MOVE(ROLL_BACK, S(1)));
+    const char *property = outcome_of(&all, path, (struct move)MOVE(WAIT, 0))->property;
     char file[] = "/tmp/check_sim_explore.XXXXXX";
     ck_assert_str_ne(property, "");
     ck_assert_int_eq(close(mkstemp(file)), 0);
     ck_assert_ptr_nonnull(freopen("/dev/null", "w", stdout));
 
-    counterexample_shorten(&usual, &path, property);
-    ck_assert_uint_le(path.count, 8);
-    ck_assert(!counterexample_print(&usual, &path, "another property", NULL));
-    ck_assert(counterexample_print(&usual, &path, property, file));
+    counterexample_shorten(&all, &path, property);
+    ck_assert_uint_le(path.count, 3);
+    ck_assert(!counterexample_print(&all, &path, "another property", NULL));
+    ck_assert(counterexample_print(&all, &path, property, file));
     struct play_request request = {.complaints = stdout};
     ck_assert_int_eq(scenario_play_file(file, &request), 1);
     ck_assert_int_eq(unlink(file), 0);

@@ -100,7 +100,8 @@ void walk_crash(struct walk *walk, cluster_set victims)
 bool walk_move(struct walk *walk, struct move move)
 {
     struct situation *situation = &walk->situation;
-    if (!move_applies(situation, move) || exception_of(situation, move) != EXCEPTION_NONE)
+    if (!move_applies(situation, move) ||
+        (!walk->options.plays_exceptions && exception_of(situation, move) != EXCEPTION_NONE))
         return false;
     script_add(walk->script, "\n# %u. %s%s%s%s\n", ++walk->moves, move_name(move.kind),
                move.servers != 0 ? " " : "", script_servers(move.servers).text,

@@ -12,6 +12,7 @@
 struct walk_options {
     enum cluster_design design;
     u64 seed;
+    bool plays_exceptions; /* to test the search itself, which then finds failures */
 };
 
 struct walk {
