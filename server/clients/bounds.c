@@ -1,11 +1,11 @@
 /* bounds.c - who is ended because of what it costs: all together hold too much, or something has
  * been waited for in vain.
  *
- * Patience. An idle client costs one small struct and may stay for ever. One that has sent half a
- * command, or does not read its answers while its next command waits behind them, costs more, and
- * is given stall_ns_max to get on: to complete a command, or to move PROGRESS_BYTES_MIN, so that a
- * slow line is told apart from a trickle. Everybody's patience is equally long, so the list of
- * those who have one is in the order of its ends.
+ * Patience. An idle client costs one small struct and may stay (admission.h). One that has sent
+ * half a command, or does not read its answers while its next command waits behind them, costs
+ * more, and is given stall_ns_max to get on: to complete a command, or to move PROGRESS_BYTES_MIN,
+ * so that a slow line is told apart from a trickle. Everybody's patience is equally long, so the
+ * list of those who have one is in the order of its ends.
  *
  * Memory. When all connections together hold more than memory_bytes_max, those go first that hold
  * most for longest (bytes times the time since they had a command taken), until an eighth is free;

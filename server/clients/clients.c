@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -14,13 +13,11 @@
 #include "common/memory.h"
 #include "common/resolver.h"
 #include "common/text.h"
+#include "server/clients/admission.h"
 #include "server/clients/commands.h"
 #include "server/clients/login.h"
 
-enum {
-    BACKLOG = 1024,
-    DESCRIPTORS_KEPT = 128, /* for peers, files and the port itself */
-};
+enum { BACKLOG = 1024 };
 
 /* The own name was resolved just before, by whoever made this. */
 #define RESOLVE_NS_MAX (5 * NS_PER_S)
@@ -58,6 +55,25 @@ void clients_set_budgets(struct clients *clients, const struct budget_settings *
     mutex_unlock(&clients->shared.lock);
 }
 
+static void store_tunables(struct clients *clients, const struct clients_options *options)
+{
+    clients->tunables.connections_max = options->connections_max;
+    clients->tunables.idle_timeout_s = options->idle_timeout_s;
+    clients->tunables.leader_wait_ns = options->leader_wait_ns;
+}
+
+void clients_tune(struct clients *clients, const struct clients_options *options)
+{
+    store_tunables(clients, options);
+    clients_wake(clients);
+}
+
+void clients_count(const struct clients *clients, u32 *connections, u32 *connections_max)
+{
+    *connections = clients->bounds.connections;
+    *connections_max = clients->admission.limit;
+}
+
 void clients_bound_slow_log(struct clients *clients, const struct slow_log_bounds *bounds)
 {
     slow_log_bound(&clients->slow_log, bounds);
@@ -71,41 +87,38 @@ void clients_set_tls(struct clients *clients, enum tls_mode mode)
 
 /* ---- opening ---- */
 
-/* Raises the soft limit on open files as far as it may be, and lowers what was promised to clients
- * to what there is. */
-static void raise_descriptor_limit(struct clients *clients)
+static enum error_code listen_at(struct listeners *listeners, const char *address,
+                                 struct error *error)
 {
-    struct rlimit limit;
-    u64 wanted = clients->options.connections_max + (u64)DESCRIPTORS_KEPT;
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= wanted)
-        return;
-    limit.rlim_cur = limit.rlim_max < wanted ? limit.rlim_max : wanted;
-    if (setrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_cur >= wanted)
-        return;
-    (void)getrlimit(RLIMIT_NOFILE, &limit);
-    u64 left = limit.rlim_cur > 2 * DESCRIPTORS_KEPT ? limit.rlim_cur - DESCRIPTORS_KEPT
-                                                     : limit.rlim_cur / 2;
-    REPORT(clients->report, REPORT_WARN, "clients",
-           "the limit on open files allows %llu clients instead of %u", (unsigned long long)left,
-           clients->options.connections_max);
-    clients->options.connections_max = (u32)left;
-}
-
-static enum error_code open_listener(struct clients *clients, struct error *error)
-{
-    const char *address = clients->options.listen_address;
     struct resolver resolver = {0};
     struct addrinfo *found = NULL;
     enum error_code code = resolver_ask(&resolver, address, true, -1,
                                         clock_monotonic_ns() + RESOLVE_NS_MAX, &found, error);
     if (code == ERROR_NONE) {
-        code = listeners_open(&clients->listeners, found, address, BACKLOG, error);
+        code = listeners_open(listeners, found, address, BACKLOG, error);
         freeaddrinfo(found);
     }
     resolver_deinit(&resolver);
-    if (code != ERROR_NONE)
+    return code;
+}
+
+static enum error_code open_listener(struct clients *clients, struct error *error)
+{
+    const char *address = clients->options.listen_address;
+    if (listen_at(&clients->listeners, address, error) != ERROR_NONE)
         return error_add(error, "client port");
     clients->port = listeners_port(&clients->listeners);
+    if (clients->options.sentinel_port == 0)
+        return ERROR_NONE;
+    char sentinel[ADDRESS_SIZE + 16];
+    const char *colon = strrchr(address, ':');
+    (void)snprintf(sentinel, sizeof(sentinel), "%.*s:%u",
+                   colon != NULL ? (int)(colon - address) : 0, address,
+                   clients->options.sentinel_port);
+    if (listen_at(&clients->sentinel_listeners, sentinel, error) != ERROR_NONE)
+        return error_add(error, "sentinel-port");
+    REPORT(clients->report, REPORT_INFO, "clients", "listening for Sentinel clients at %s",
+           sentinel);
     return ERROR_NONE;
 }
 
@@ -117,6 +130,9 @@ static enum error_code open_epoll(struct clients *clients, struct error *error)
         (clients->wake_fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) < 0 ||
         (clients->spare_fd = clients_spare(clients)) < 0 ||
         epoll_ctl(clients->epoll_fd, EPOLL_CTL_ADD, clients->listeners.set, &listener) != 0 ||
+        (clients->sentinel_listeners.set >= 0 &&
+         epoll_ctl(clients->epoll_fd, EPOLL_CTL_ADD, clients->sentinel_listeners.set, &listener) !=
+             0) ||
         epoll_ctl(clients->epoll_fd, EPOLL_CTL_ADD, clients->wake_fd, &wake) != 0)
         return error_set_errno(error, ERROR_SYSTEM, errno, "client port: epoll");
     clients->listening = true;
@@ -134,6 +150,10 @@ static void init_push(struct clients *clients)
                                       .send_context = options->publish_context,
                                       .incoming = options->publications};
     subscribers_init(&clients->pubsub.subscribers);
+    clients->sentinel_pubsub = (struct pubsub){
+        .push = &clients->push, .may_deliver = login_has_caught_up, .clients = clients};
+    subscribers_init(&clients->sentinel_pubsub.subscribers);
+    census_init(&clients->census, &clients->pubsub, options->self, options->mode);
     clients->keyspace = (struct keyspace){.history = options->history, .pubsub = &clients->pubsub};
     if (options->history != NULL)
         keyspace_select(&clients->keyspace, options->keyspace_classes, options->keyspace_from);
@@ -164,6 +184,8 @@ static struct clients *make_clients(const struct clients_options *options, struc
     clients->report = report;
     clients->started_ns = clock_monotonic_ns();
     clients_set_tls(clients, options->tls_mode);
+    store_tunables(clients, options);
+    clients->sentinel_listeners.set = -1;
     clients->epoll_fd = clients->wake_fd = clients->listeners.set = clients->spare_fd = -1;
     mutex_init(&clients->shared.lock);
     condition_init(&clients->shared.changed);
@@ -234,7 +256,7 @@ static void log_script(void *context, u32 level, const struct kv_argument *messa
 
 static void free_clients(struct clients *clients)
 {
-    listeners_close(&clients->listeners);
+    port_close_listeners(clients);
     close_descriptor(clients->spare_fd);
     close_descriptor(clients->wake_fd);
     close_descriptor(clients->epoll_fd);
@@ -249,6 +271,8 @@ static void free_clients(struct clients *clients)
     buffer_deinit(&clients->push.message);
     buffer_deinit(&clients->watches.changes);
     subscribers_deinit(&clients->pubsub.subscribers);
+    subscribers_deinit(&clients->sentinel_pubsub.subscribers);
+    census_deinit(&clients->census);
     waiters_deinit(&clients->waiters);
     keyspace_deinit(&clients->keyspace);
     hosts_deinit(&clients->hosts);
@@ -265,7 +289,7 @@ enum error_code clients_create(const struct clients_options *options, struct mai
                                struct report *report, struct clients **result, struct error *error)
 {
     struct clients *clients = make_clients(options, slot, report);
-    raise_descriptor_limit(clients);
+    admission_follow_limit(clients);
     enum error_code code = open_listener(clients, error);
     if (code == ERROR_NONE)
         code = open_epoll(clients, error);

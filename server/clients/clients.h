@@ -13,7 +13,7 @@
  * Bounds: connections, bytes of unparsed input and of unsent answers a connection, bytes of all
  * together. A client whose answers pile up is not read until it reads. One that for too long
  * neither sends the rest of a command, nor reads while more of its commands wait, is hung up on;
- * idle ones stay for ever. */
+ * idle ones stay, unless `timeout` is set. */
 #ifndef MAILRAFT_CLIENTS_CLIENTS_H
 #define MAILRAFT_CLIENTS_CLIENTS_H
 
@@ -42,6 +42,11 @@ void clients_bound_memory(struct clients *clients, u64 bytes_max);
 
 /* Sets the budgets of later commands. Thread: any. */
 void clients_set_budgets(struct clients *clients, const struct budget_settings *settings);
+
+/* Takes connections_max, idle_timeout_s and leader_wait_ns from `options`. Thread: any. */
+void clients_tune(struct clients *clients, const struct clients_options *options);
+/* The number of connections, and the limit in effect. Thread: any. */
+void clients_count(const struct clients *clients, u32 *connections, u32 *connections_max);
 
 /* From now on SLOWLOG has these bounds. Thread: any. */
 void clients_bound_slow_log(struct clients *clients, const struct slow_log_bounds *bounds);

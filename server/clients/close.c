@@ -1,10 +1,11 @@
 /* close.c - closes a connection and cancels all that it is registered for. Command handlers may
  * call this; the event loop frees the connection at the end of its round. */
+#include "server/clients/admission.h"
 #include "server/clients/push/blocked.h"
 
 void port_end_streams(struct clients *clients, struct connection *connection)
 {
-    subscribers_remove_all(&clients->pubsub.subscribers, &connection->listens);
+    subscribers_remove_all(&port_pubsub(clients, connection)->subscribers, &connection->listens);
     watch_forget(&clients->watches, connection);
     raft_events_select(&clients->events, connection, 0);
 }
@@ -14,6 +15,7 @@ void port_close(struct clients *clients, struct connection *connection)
     if (connection->closed)
         return;
     bounds_forget(clients, connection);
+    admission_forget(&clients->admission, connection);
     blocked_forget(&clients->waiters, connection);
     port_end_streams(clients, connection);
     connection_close(connection);

@@ -24,8 +24,8 @@ struct call {
     bool closes;    /* the connection closes after the reply */
 };
 
-/* Submits a command for the call, or replies with an error if the port is draining or the server
- * has stalled. A request for the status is never refused. */
+/* Submits a command for the call, or replies with an error if dispatch_refuses it.
+ * A request for the status is never refused. */
 void call_submit(struct call *call, struct submission submission);
 /* Requests the server's status, and passes it to `then`. */
 static inline void call_request_status(struct call *call, const struct continuation *then,
@@ -76,6 +76,8 @@ const struct local_command *command_table_find(const struct kv_argument *name);
 const struct local_command *command_table_at(size_t position);
 /* Whether an admin port has this command. None of them reaches the state machine. */
 bool command_is_administrative(const struct local_command *command);
+/* Whether the Sentinel port has this command. */
+bool command_is_of_sentinel(const struct local_command *command);
 #define ADMIN_ONLY_ERROR \
     "NOSTORE this is the admin port of an embedded server, which has no key-value store"
 void command_run_command(struct call *call);
@@ -221,6 +223,16 @@ void command_refuse_arity(struct call *call, const char *name);
 void command_run_info(struct call *call);
 
 /* ---- SENTINEL and ROLE ---- */
+/* What INFO and HELLO call this server. */
+static inline const char *mode_name(const struct clients *clients,
+                                    const struct connection *connection)
+{
+    return connection->is_sentinel                          ? "sentinel"
+           : clients->options.mode == REDIS_MODE_STANDALONE ? "standalone"
+                                                            : "cluster";
+}
+/* The section of INFO that only the Sentinel port has. */
+void sentinel_write_info(struct clients *clients, struct buffer *to);
 void command_run_sentinel(struct call *call);
 void command_run_role(struct call *call);
 

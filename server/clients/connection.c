@@ -4,6 +4,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <stdio.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -20,6 +21,9 @@ enum {
 
 static const char overflow_text[] =
     "-BUSY unread replies exceed this client's output limit; the read was not answered\r\n";
+
+static const char overtaken_text[] =
+    "-BUSY this command was refused for lack of a leader, but later ones may have run\r\n";
 
 struct connection *connection_create(int fd, u64 id, u64 now_ns, struct connection_bounds *bounds)
 {
@@ -173,7 +177,7 @@ static void drain_places_locked(struct connection *connection)
 {
     while (connection->first != connection->end) {
         struct place *place = place_at(connection, connection->first);
-        if (place->state != PLACE_ANSWERED)
+        if (place->state != PLACE_ANSWERED || place->refused)
             return;
         if (place->size > 0)
             output_append(&connection->output, place->bytes, place->size);
@@ -189,6 +193,52 @@ static void drain_places_locked(struct connection *connection)
     }
 }
 
+/* If the reply is one of our -CLUSTERDOWN errors: the error for the commands that follow it. */
+static const char *refusal_in(const u8 *reply, size_t size)
+{
+    static const char start[] = "-CLUSTERDOWN ";
+    static const char end[] = "; nothing was executed\r\n";
+    static const enum command_failure causes[] = {COMMAND_NO_LEADER, COMMAND_STOPPING,
+                                                  COMMAND_STALLED, COMMAND_DIVERGED};
+    if (size < strlen(start) + strlen(end) || memcmp(reply, start, strlen(start)) != 0 ||
+        memcmp(reply + size - strlen(end), end, strlen(end)) != 0)
+        return NULL;
+    for (size_t i = 0; i < ARRAY_LENGTH(causes); i++) {
+        const char *words = failure_words(causes[i]);
+        if (size == strlen(words) + 3 && memcmp(reply + 1, words, size - 3) == 0)
+            return words;
+    }
+    return failure_words(COMMAND_LEADER_LOST);
+}
+
+static bool has_input(const struct connection *connection)
+{
+    int unread = 0;
+    return connection->input.size > connection->input_start ||
+           (ioctl(connection->fd, FIONREAD, &unread) == 0 && unread > 0);
+}
+
+/* Thread: the port's, between two commands, when every submitted write has its place. */
+static void release_refusals_locked(struct connection *connection)
+{
+    while (connection->refused_places > 0 && connection->ordering.writes == 0) {
+        struct place *place = place_at(connection, connection->first);
+        if (!place->refused)
+            break;
+        place->refused = false;
+        connection->refused_places--;
+        if (connection->executed_end > connection->first) {
+            connection->stored_bytes -= place->size;
+            memory_free(place->bytes);
+            store_locked(connection, place, (const u8 *)overtaken_text, strlen(overtaken_text));
+        }
+        drain_places_locked(connection);
+    }
+    /* This precedes the send, so a client that waits for the error cannot have reacted to it. */
+    if (connection->refused_places == 0 && !has_input(connection))
+        connection->refusal = NULL;
+}
+
 /* An answer in the client's protocol comes to its place. */
 static void settle_locked(struct connection *connection, u64 number, const u8 *bytes, size_t size)
 {
@@ -197,7 +247,15 @@ static void settle_locked(struct connection *connection, u64 number, const u8 *b
     place->state = PLACE_ANSWERED;
     if (place->muted)
         size = 0;
-    if (number == connection->first)
+    const char *refusal = refusal_in(bytes, size);
+    if (refusal != NULL) {
+        place->refused = true;
+        connection->refused_places++;
+        connection->refusal = refusal;
+    } else if (place->flying > 0 && place->class == COMMAND_WRITE) {
+        connection->executed_end = u64_max(connection->executed_end, number + 1);
+    }
+    if (number == connection->first && refusal == NULL)
         output_append(&connection->output, bytes, size);
     else
         store_locked(connection, place, bytes, size);
@@ -207,7 +265,7 @@ static void settle_locked(struct connection *connection, u64 number, const u8 *b
 void connection_answer_local(struct connection *connection, const u8 *bytes, size_t size)
 {
     mutex_lock(&connection->lock);
-    if (connection->first != connection->end)
+    if (connection->first != connection->end || refusal_in(bytes, size) != NULL)
         settle_locked(connection, give_place_locked(connection), bytes, size);
     else if (!connection->quiet && !connection->quiet_this)
         output_append(&connection->output, bytes, size);
@@ -353,7 +411,8 @@ static u32 answer_place_locked(struct connection *connection, u64 number, enum c
     else
         settle_value_locked(connection, number, value, size);
     u32 notice = NOTICE_NONE;
-    if (connection->broken || connection_wait_is_over_locked(connection) ||
+    if (connection->broken || connection->refused_places > 0 ||
+        connection_wait_is_over_locked(connection) ||
         connection_is_over_its_share_locked(connection))
         notice = ask_for_port_locked(connection);
     if (!connection->in_dirty) {
@@ -399,6 +458,7 @@ static bool is_overdue(const struct place *place, const struct stall_answers *an
         continuation_is_internal(place->then) ? answers->status_patience_ns : answers->patience_ns;
     u32 waited_ms = (u32)(answers->now_ns / NS_PER_MS) - place->given_ms;
     return place->state == PLACE_WAITING && !place->given_up &&
+           (place->class == COMMAND_STATUS || !answers->status_only) &&
            waited_ms >= patience_ns / NS_PER_MS;
 }
 
@@ -547,6 +607,8 @@ enum connection_sent connection_flush_port(struct connection *connection)
 {
     u64 sent_bytes = 0;
     mutex_lock(&connection->lock);
+    if (connection->refusal != NULL)
+        release_refusals_locked(connection);
     enum connection_sent result =
         connection->broken ? SENT_NOT_MORE : send_locked(connection, &sent_bytes);
     if (is_done_locked(connection))

@@ -18,7 +18,12 @@
  *
  * Waiting: when a command may not be taken yet (see connection_may_take), the connection notes why,
  * and the port stops parsing it. Whoever makes the reason go away under the lock asks for the port
- * in the same breath; so no wake-up is lost. */
+ * in the same breath; so no wake-up is lost.
+ *
+ * Refusals: go-redis resends a whole pipeline if its first reply is -CLUSTERDOWN. So that reply
+ * promises that no write which was sent with it runs either. The port refuses further commands
+ * until it has consumed all input, and only the port releases the reply: after the connection's
+ * writes in flight have ended, and as -BUSY if one of those may have been executed. */
 #ifndef MAILRAFT_CLIENTS_CONNECTION_H
 #define MAILRAFT_CLIENTS_CONNECTION_H
 
@@ -74,6 +79,7 @@ struct place {
     u8 class;                        /* enum command_class */
     bool muted : 1;                  /* the client does not want to hear this answer */
     bool given_up : 1; /* the port has answered it, as the server did not; that answer is dropped */
+    bool refused : 1;  /* holds a -CLUSTERDOWN that the port has not released */
     u32 flying;        /* bytes of the command under way */
     u32 given_ms;      /* when the command was taken; it wraps around */
 };
@@ -177,6 +183,8 @@ struct connection {
     struct connection *patient_previous;
     u64 patience_ends_ns;
     struct connection_progress seen; /* when that patience began */
+    u64 idle_ns;                     /* since when admission.c has seen it idle; 0: it has not */
+    u64 idle_bytes;                  /* received and sent by then */
     u64 commands;                    /* taken */
     u64 received;                    /* bytes */
     u64 input_noted;                 /* bytes that the account knows of */
@@ -204,8 +212,10 @@ struct connection {
     bool quiet_this; /* ... which is this one */
     bool no_evict;
     bool no_touch;
-    bool pushed;   /* is in that list */
-    bool too_slow; /* there was no room for what it was to be told: it is hung up on */
+    bool is_sentinel; /* it came to the Sentinel port */
+    bool is_reserved; /* it came when max-clients was reached: see admission.h */
+    bool pushed;      /* is in that list */
+    bool too_slow;    /* there was no room for what it was to be told: it is hung up on */
 
     /* The port's alone, too, which therefore sends all; NULL: plain. Set before the first command.
      */
@@ -231,9 +241,13 @@ struct connection {
     u32 completed;      /* places in PLACE_COMPLETED */
     u64 stored_bytes;   /* answers in places */
     u64 answer_typical; /* bytes: rises at once, falls slowly */
-    bool port_sends;    /* the server thread keeps its hands off the socket */
-    bool broken;        /* the socket failed, or an answer had to be dropped */
-    bool in_dirty;      /* is in that list, which holds a reference */
+    u32 refused_places;
+    u64 executed_end; /* 1 + the number of the newest write that may have been executed */
+    /* The error for further commands; NULL: none. The port reads it without the lock. */
+    const char *_Atomic refusal;
+    bool port_sends; /* the server thread keeps its hands off the socket */
+    bool broken;     /* the socket failed, or an answer had to be dropped */
+    bool in_dirty;   /* is in that list, which holds a reference */
     bool in_port;
     struct connection *dirty_next; /* Guarded by the lists' lock, as port_next. */
     struct connection *port_next;
@@ -303,6 +317,7 @@ struct stall_answers {
     u64 now_ns;
     u64 patience_ns;                    /* so long a command waits for the server's answer */
     u64 status_patience_ns;             /* the same for an internal one (continuation.h) */
+    bool status_only;                   /* all other commands keep waiting */
     const struct server_status *status; /* what is known */
 };
 

@@ -34,7 +34,7 @@ static void begin(struct clients *clients, u64 grace_ns)
 {
     while (port_accept(clients))
         continue;
-    listeners_close(&clients->listeners);
+    port_close_listeners(clients);
     clients->drain.active = true;
     watch_send_progress(&clients->watches, clients->now_ns);
     clients->drain.grace_ends_ns = clients->now_ns + grace_ns;

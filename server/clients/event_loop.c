@@ -16,6 +16,7 @@
 #include "common/clock.h"
 #include "common/memory.h"
 #include "common/quantity.h"
+#include "server/clients/admission.h"
 #include "server/clients/budgets.h"
 #include "server/clients/push/blocked.h"
 #include "server/clients/push/blocking.h"
@@ -50,6 +51,8 @@ static void watch_listener(struct clients *clients, bool listening)
     if (clients->listening == listening)
         return;
     struct epoll_event event = {.events = listening ? EPOLLIN : 0U, .data.ptr = clients};
+    if (clients->sentinel_listeners.set >= 0)
+        (void)epoll_ctl(clients->epoll_fd, EPOLL_CTL_MOD, clients->sentinel_listeners.set, &event);
     if (epoll_ctl(clients->epoll_fd, EPOLL_CTL_MOD, clients->listeners.set, &event) == 0)
         clients->listening = listening;
 }
@@ -347,7 +350,7 @@ int clients_spare(const struct clients *clients)
 
 static void refuse_connection(struct clients *clients, int fd)
 {
-    static const char text[] = "-ERR max number of clients reached\r\n";
+    static const char text[] = ADMISSION_ERROR;
     (void)send(fd, text, sizeof(text) - 1, MSG_DONTWAIT | MSG_NOSIGNAL);
     (void)close(fd);
     clients->counters.rejected++;
@@ -361,11 +364,11 @@ static void complain(struct clients *clients, const char *text)
 /* No descriptor is left: one is kept for telling a client so. Without it the connection would stay
  * in the queue and wake us for ever. Returns false when nobody waits: the kernel looks for a
  * descriptor before it looks whether somebody does. */
-static bool refuse_without_descriptor(struct clients *clients)
+static bool refuse_without_descriptor(struct clients *clients, const struct listeners *listeners)
 {
     if (clients->spare_fd >= 0)
         (void)close(clients->spare_fd);
-    int fd = listeners_accept(&clients->listeners);
+    int fd = listeners_accept(listeners);
     if (fd >= 0)
         refuse_connection(clients, fd);
     clients->spare_fd = clients_spare(clients);
@@ -383,7 +386,7 @@ static void listen_later(struct clients *clients)
     complain(clients, "cannot accept a client: out of memory");
 }
 
-static void admit(struct clients *clients, int fd)
+static void admit(struct clients *clients, int fd, bool is_sentinel)
 {
     struct host *host;
     if (!hosts_enter(&clients->hosts, fd, &host)) {
@@ -395,6 +398,8 @@ static void admit(struct clients *clients, int fd)
         connection_create(fd, ++clients->last_id, clients->now_ns, &clients->bounds);
     struct epoll_event event = {.events = EPOLLIN, .data.ptr = connection};
     connection->host = host;
+    connection->is_sentinel = is_sentinel;
+    admission_enter(clients, connection);
     connection->interest = EPOLLIN;
     connection->redirect = clients->options.redirect;
     connection->user = clients->access.first;
@@ -411,18 +416,19 @@ static void admit(struct clients *clients, int fd)
         bounds_note(clients, connection);
 }
 
-bool port_accept(struct clients *clients)
+static bool accept_from(struct clients *clients, const struct listeners *listeners)
 {
     for (int i = 0; i < ACCEPTS_MAX; i++) {
-        int fd = listeners_accept(&clients->listeners);
+        int fd = listeners_accept(listeners);
         int failure = fd < 0 ? errno : 0;
-        if (fd >= 0 && clients->connection_count >= clients->options.connections_max)
+        if (fd >= 0 && !admission_make_room(clients))
             refuse_connection(clients, fd);
         else if (fd >= 0 && users_keep_out(clients, fd))
             clients->counters.rejected++;
         else if (fd >= 0)
-            admit(clients, fd);
-        else if ((failure == EMFILE || failure == ENFILE) && !refuse_without_descriptor(clients))
+            admit(clients, fd, listeners == &clients->sentinel_listeners);
+        else if ((failure == EMFILE || failure == ENFILE) &&
+                 !refuse_without_descriptor(clients, listeners))
             failure = EAGAIN;
         else if (failure == ENOBUFS || failure == ENOMEM)
             listen_later(clients);
@@ -432,12 +438,19 @@ bool port_accept(struct clients *clients)
     return true;
 }
 
+bool port_accept(struct clients *clients)
+{
+    bool more = accept_from(clients, &clients->listeners);
+    return accept_from(clients, &clients->sentinel_listeners) || more;
+}
+
 /* ---- what other threads ask for ---- */
 
 static void stop_input(struct clients *clients)
 {
     clients->stopping = true;
-    listeners_close(&clients->listeners);
+    clients->pubsub.send = NULL; /* the peers may now be destroyed */
+    port_close_listeners(clients);
     dispatch_post(clients);
     mutex_lock(&clients->shared.lock);
     clients->shared.input_stopped = true;
@@ -512,6 +525,21 @@ static void serve_pushed(struct clients *clients)
     }
 }
 
+static void count_subscribers(struct clients *clients)
+{
+    const struct clients_options *options = &clients->options;
+    struct census *census = &clients->census;
+    if (clients->sentinel.in_use && options->mode == REDIS_MODE_ALL)
+        census->is_wanted = true;
+    if (!census->is_wanted)
+        return;
+    if (clients->configuration.feature < FEATURE_QUOTAS)
+        dispatch_take_members(clients);
+    if (clients->configuration.feature >= FEATURE_QUOTAS)
+        census_work(census, clients->now_ns, clients->stopping ? NULL : options->is_connected,
+                    options->judge_context);
+}
+
 /* ---- the thread ---- */
 
 static void round_of_events(struct clients *clients, const struct epoll_event *events, int count)
@@ -584,6 +612,8 @@ static int patience_ms(struct clients *clients, bool waits_for_descriptor)
     struct watch_clock clock = port_watch_clock(clients);
     int told =
         sooner(watch_timeout_ms(&clients->watches, clock), keyspace_timeout_ms(&clients->keyspace));
+    patience = sooner(patience, admission_timeout_ms(clients));
+    patience = sooner(patience, census_timeout_ms(&clients->census, clients->now_ns));
     patience = sooner(
         patience, blocking_steps_timeout_ms(&clients->waiters, clock.now_ns, clock.stale_from_ns));
     return sooner(sooner(patience, other), sooner(told, users_timeout_ms(clients)));
@@ -603,6 +633,7 @@ void port_run(void *context)
         if (waits)
             listen_again(clients);
         users_take(clients);
+        admission_follow_limit(clients);
         round_of_events(clients, events, count);
         end = serve_handed_over(clients);
         blocking_work(clients);
@@ -619,6 +650,8 @@ void port_run(void *context)
         stall_work(clients);
         drain_work(clients);
         bounds_work(clients);
+        admission_work(clients);
+        count_subscribers(clients);
         figures_work(clients);
         release_buried(clients);
     }

@@ -24,11 +24,18 @@ struct budget_settings {
     u32 reply_bytes;
 };
 
+/* Which kind of Redis server the client port presents. */
+enum redis_mode { REDIS_MODE_ALL, REDIS_MODE_STANDALONE, REDIS_MODE_CLUSTER };
+
 struct clients_options {
     server_id self;
     const struct configuration *configuration; /* client addresses, for redirects; copied */
     const char *listen_address;                /* "host:port" */
     char sentinel_name[CLUSTER_ID_SIZE];
+    enum redis_mode mode;
+    u32 sentinel_port;  /* on the host of listen_address; 0: none */
+    u32 idle_timeout_s; /* 0: none */
+    u64 leader_wait_ns; /* for how long commands wait for a stalled server */
     struct kv_limits limits;
     struct budget_settings budgets;
     u64 reply_bytes_min;         /* limits.answer_bytes_max follows the budgets, down to this */

@@ -5,7 +5,7 @@
  *   event_loop.c, drain.c, stall.c   the event loop
  *   run_command.c, commands/         dispatch, the command table and the handlers
  *   push/blocking.c                  submits the steps of blocking commands
- *   close.c, bounds.c                closing connections, and enforcing their limits
+ *   close.c, bounds.c, admission.c   closing connections, and enforcing their limits
  *   submit.c, sink.c                 commands to the server thread, and replies back
  *   push/                            pub/sub, watches, events and waiters
  *   connection.c                     one client's reply slots and buffers */
@@ -19,6 +19,7 @@
 #include "server/clients/crowd.h"
 #include "server/clients/hosts.h"
 #include "server/clients/options.h"
+#include "server/clients/push/census.h"
 #include "server/clients/push/keyspace.h"
 #include "server/clients/push/raft_events.h"
 #include "server/clients/push/waiters.h"
@@ -38,6 +39,7 @@ struct clients_counters {
     u64 evicted;          /* ended because all together held too much */
     u64 half_commands;    /* ended because the rest of a command did not come */
     u64 stalled;          /* ended because its answers were not read while more commands waited */
+    u64 idle;             /* closed by `timeout` */
     u64 vanished;         /* its host does not answer any more */
     u64 slow_subscribers; /* ended because they read what they listen to too slowly */
     u64 input_bytes;
@@ -59,6 +61,7 @@ struct row {
 /* submit.c: the commands of this round. */
 struct batch {
     struct command_list commands;
+    struct command_list held;    /* of earlier rounds, while the server is stalled */
     struct row row;              /* the newest of them */
     struct command_block *block; /* being filled */
     struct chunk writes;         /* their bodies */
@@ -90,6 +93,18 @@ struct drain_state {
     bool active;
     u64 grace_ends_ns; /* new commands are refused from then on */
     u64 idle_ns;       /* a connection that is silent for this long is closed */
+};
+
+enum { ADMISSION_RESERVE_MAX = 16 };
+
+/* admission.c */
+struct admission {
+    u32 configured;    /* the max-clients from which `limit` was derived */
+    _Atomic u32 limit; /* what the open file limit allows of that; any thread may read it */
+    u32 reserve_max;
+    u32 reserve_count;
+    struct connection *reserve[ADMISSION_RESERVE_MAX]; /* oldest first */
+    u64 next_check_ns;                                 /* for idle connections */
 };
 
 /* bounds.c */
@@ -136,6 +151,13 @@ struct sentinel {
     u64 next_check_ns;
 };
 
+/* The options that CONFIG SET can change; their values in `options` are those of the start. */
+struct clients_tunables {
+    _Atomic u32 connections_max;
+    _Atomic u32 idle_timeout_s;
+    _Atomic u64 leader_wait_ns;
+};
+
 struct clients {
     /* ---- set at creation ---- */
     struct clients_options options;
@@ -152,17 +174,21 @@ struct clients {
     struct connection_bounds bounds;
     struct clients_shared shared;
     _Atomic enum tls_mode tls_mode;
+    struct clients_tunables tunables;
     struct command_times times;
     struct slow_log slow_log;
 
     /* ---- for the port's thread, except where a type says otherwise ---- */
     u64 now_ns;                         /* when this round began */
     bool stalled;                       /* the server thread, at that time */
+    bool stall_is_long;                 /* it has been stalled for longer than leader-wait */
     bool stopping;                      /* no more input is read */
     struct configuration configuration; /* options.configuration points here */
     struct resp_limits limits;
     struct budget_settings budgets; /* in effect */
     struct listeners listeners;
+    struct listeners sentinel_listeners; /* closed if there is no Sentinel port */
+    struct admission admission;
     int spare_fd;   /* released to accept and refuse a client when descriptors run out */
     bool listening; /* epoll watches the listeners */
     struct hosts hosts;
@@ -184,12 +210,26 @@ struct clients {
 
     struct push push;
     struct pubsub pubsub;
+    struct pubsub sentinel_pubsub; /* the Sentinel port's separate channels */
+    struct census census;
     struct keyspace keyspace;
     struct watches watches;
     struct raft_events events;
     struct waiters waiters; /* blocked clients */
     struct sentinel sentinel;
 };
+
+static inline struct pubsub *port_pubsub(struct clients *clients,
+                                         const struct connection *connection)
+{
+    return connection->is_sentinel ? &clients->sentinel_pubsub : &clients->pubsub;
+}
+
+static inline void port_close_listeners(struct clients *clients)
+{
+    listeners_close(&clients->listeners);
+    listeners_close(&clients->sentinel_listeners);
+}
 
 /* The thread. */
 void port_run(void *clients);

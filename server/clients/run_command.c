@@ -1,5 +1,6 @@
 /* run_command.c - what becomes of a parsed command: answered here, or sent to the server. */
 #include "common/clock.h"
+#include "server/clients/admission.h"
 #include "server/clients/key_listing.h"
 #include "server/clients/login.h"
 #include "server/clients/push/blocking.h"
@@ -78,7 +79,7 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
     good = good &&
            dispatch_check_level(clients, info->name, kv_command_level(info, arguments, count),
                                 &clients->reply) &&
-           !dispatch_refuses(clients);
+           !dispatch_refuses(clients, connection);
     if (good && info->command == KV_KEYS && key_listing_is_needed(clients, connection))
         return dispatch_listing(clients, connection, &arguments[0]);
     struct blocking_form form;
@@ -90,7 +91,7 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
     if (!may_take(clients, connection, take))
         return DISPATCH_WAIT;
     connection->last_command = info->name;
-    if (!good) {
+    if (!good || dispatch_refuses_pipeline(clients, connection)) {
         command_times_note_rejected(&clients->times, (u16)info->command);
         if (count != 0) /* as in Redis, a WATCH without keys changes nothing */
             fail_watch(connection, info);
@@ -220,7 +221,7 @@ static bool confirm_login(struct clients *clients, struct connection *connection
     *result = DISPATCH_WAIT;
     if (!may_take(clients, connection, TAKE_ALONE))
         return false;
-    if (!dispatch_refuses(clients)) {
+    if (!dispatch_refuses(clients, connection)) {
         switch (login_advance(clients, connection)) {
         case LOGIN_CONFIRMED:
             return true;
@@ -253,6 +254,41 @@ static bool is_http_request(const struct kv_argument *arguments, u32 count)
     return false;
 }
 
+/* The port's command of that name, if this connection has it. */
+static const struct local_command *find_local(const struct clients *clients,
+                                              const struct connection *connection,
+                                              const struct kv_argument *name)
+{
+    const struct local_command *local = command_table_find(name);
+    if (local == NULL)
+        return NULL;
+    if (connection->is_sentinel)
+        return command_is_of_sentinel(local) ? local : NULL;
+    return local->run != command_run_sentinel || clients->options.mode == REDIS_MODE_ALL ? local
+                                                                                         : NULL;
+}
+
+/* Excludes HELLO, PING, SELECT and CLIENT SETNAME, with which libraries open a connection. */
+static bool is_for_operators(const struct local_command *local, const struct kv_argument *arguments,
+                             u32 count)
+{
+    if (local == NULL || !command_is_administrative(local))
+        return false;
+    if (local->run == command_run_client)
+        return count > 1 &&
+               (kv_word_is(&arguments[1], "list") || kv_word_is(&arguments[1], "kill"));
+    return local->run == command_run_auth || strcmp(local->group, "connection") != 0;
+}
+
+static enum dispatched dispatch_over_limit(struct clients *clients, struct connection *connection)
+{
+    if (!may_take(clients, connection, TAKE_LOCAL))
+        return DISPATCH_WAIT;
+    dispatch_row_ends(clients);
+    admission_refuse(clients, connection);
+    return DISPATCH_END;
+}
+
 static enum dispatched dispatch_one(struct clients *clients, struct connection *connection,
                                     const struct kv_argument *arguments, u32 count)
 {
@@ -276,8 +312,13 @@ static enum dispatched dispatch_one(struct clients *clients, struct connection *
         port_close(clients, connection);
     if (connection->closed)
         return DISPATCH_END;
-    const struct kv_command_info *info = kv_command_find(arguments[0].data, arguments[0].size);
-    const struct local_command *local = info != NULL ? NULL : command_table_find(&arguments[0]);
+    const struct kv_command_info *info =
+        connection->is_sentinel ? NULL : kv_command_find(arguments[0].data, arguments[0].size);
+    const struct local_command *local =
+        info != NULL ? NULL : find_local(clients, connection, &arguments[0]);
+    if (connection->is_reserved && !admission_promote(clients, connection) &&
+        !is_for_operators(local, arguments, count))
+        return dispatch_over_limit(clients, connection);
     const char *name = info != NULL ? info->name : local != NULL ? local->name : NULL;
     int arity = info != NULL ? command_arity(info) : local != NULL ? local->arity : 0;
     if (clients->access.guarded || connection->user == NULL) {

@@ -48,8 +48,10 @@ static void publish(struct clients *clients, const char *name, struct buffer *te
 {
     const struct kv_argument channel = {(const u8 *)name, (u32)strlen(name)};
     const struct kv_argument message = {text->data, (u32)text->size};
-    if (clients->sentinel.in_use ||
-        subscribers_count(&clients->pubsub.subscribers, TOPIC_CHANNEL, &channel) > 0)
+    (void)pubsub_deliver(&clients->sentinel_pubsub, &channel, &message, false);
+    if (clients->options.mode == REDIS_MODE_ALL &&
+        (clients->sentinel.in_use ||
+         subscribers_count(&clients->pubsub.subscribers, TOPIC_CHANNEL, &channel) > 0))
         (void)pubsub_deliver(&clients->pubsub, &channel, &message, false);
     buffer_deinit(text);
 }

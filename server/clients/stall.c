@@ -1,9 +1,10 @@
 /* stall.c - the port while the server's thread has stalled: nobody waits for it in vain.
  *
- * New commands are refused with a definite error (dispatch_refuses); those under way are given up
- * when their time is up: reads with a definite error, writes with -TIMEOUT, since the server may
- * execute them yet. Who asks for the status hears what is known. What the server answers later to
- * commands that were given up is dropped.
+ * Until the stall has lasted for leader-wait, all commands wait; new ones do so in the port
+ * (dispatch_post), where they can still get a definite error. From then on they are refused, and
+ * those that the server has are given up after forward-timeout: reads with a definite error, writes
+ * with -TIMEOUT, since the server may execute them yet. A request for the status gets the last
+ * known one. Late replies to commands that were given up are dropped.
  *
  * Thread: the port's. */
 #include "server/clients/submit.h"
@@ -21,6 +22,7 @@ void stall_work(struct clients *clients)
         .now_ns = clients->now_ns,
         .patience_ns = atomic_load(&clients->options.liveness->patience_ns),
         .status_patience_ns = STATUS_PATIENCE_NS,
+        .status_only = !clients->stall_is_long,
         .status = &status,
     };
     struct connection *next;

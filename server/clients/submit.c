@@ -11,7 +11,8 @@ enum {
     READS_SIZE = 64 * 1024,   /* a chunk that the bodies of small reads share */
     WRITES_SIZE = 256 * 1024, /* the same for writes, which the leader's log keeps as records */
     POST_BYTES = 1024 * 1024, /* a larger batch is posted before the round ends */
-    POST_COUNT = 4096
+    POST_COUNT = 4096,
+    HELD_BYTES_MAX = 32 * 1024 * 1024 /* of commands that wait for a stall to end */
 };
 
 void dispatch_take_members(struct clients *clients)
@@ -197,7 +198,10 @@ void dispatch_resume(struct clients *clients, struct connection *connection)
 void stall_look(struct clients *clients)
 {
     /* Once clients_stop has returned the server may go, and its liveness with it. */
-    clients->stalled = !clients->stopping && liveness_stalled_ns(clients->options.liveness) != 0;
+    u64 since_ns = clients->stopping ? 0 : liveness_stalled_ns(clients->options.liveness);
+    clients->stalled = since_ns != 0;
+    clients->stall_is_long = clients->stalled && u64_max(clients->now_ns, since_ns) - since_ns >=
+                                                     clients->tunables.leader_wait_ns;
 }
 
 /* The status as it is known here, in place of the server's answer. */
@@ -208,40 +212,70 @@ static void answer_known_status(struct clients *clients, struct command *command
     command_tell_status(command, &status);
 }
 
-/* The server took none of these. */
-static void fail_unposted(struct clients *clients, struct command_list *list)
+static bool holds_commands(const struct clients *clients)
 {
-    struct command *command;
-    stall_look(clients);
-    while ((command = command_list_take(list)) != NULL) {
-        if (clients->stalled && command->class == COMMAND_STATUS)
+    return clients->stalled && !clients->stall_is_long && !clients->stopping &&
+           !drain_refuses(clients);
+}
+
+/* The server took none of these. */
+static void settle_unposted(struct clients *clients, struct command_list *list)
+{
+    struct command_list *held = &clients->batch.held;
+    enum command_failure why = clients->stopping  ? COMMAND_STOPPING
+                               : clients->stalled ? COMMAND_STALLED
+                                                  : COMMAND_BUSY;
+    for (struct command *command; (command = command_list_take(list)) != NULL;) {
+        if (why == COMMAND_STALLED && command->class == COMMAND_STATUS)
             answer_known_status(clients, command);
+        else if (holds_commands(clients) && held->bytes < HELD_BYTES_MAX)
+            command_list_put(held, command);
         else
-            command_fail(command, clients->stalled ? COMMAND_STALLED : COMMAND_BUSY);
+            command_fail(command, why);
+    }
+    clients_flush(clients);
+}
+
+static void post(struct clients *clients, struct command_list *commands)
+{
+    if (commands->count == 0)
+        return;
+    if (!clients->stopping && !clients->stalled) {
+        struct mail *mail = mail_create(MAIL_COMMANDS);
+        command_list_move(&mail->as.commands, commands);
+        if (mail_try_post(clients->slot, mail))
+            return;
+        command_list_move(commands, &mail->as.commands);
+        mail_destroy(mail);
+        stall_look(clients);
+    }
+    settle_unposted(clients, commands);
+}
+
+/* Posts the held commands in batches of the usual size. Their timeouts start now. */
+static void release_held(struct clients *clients)
+{
+    struct command_list held = {0};
+    command_list_move(&held, &clients->batch.held);
+    while (held.count > 0) {
+        struct command_list part = {0};
+        while (held.count > 0 && part.count < POST_COUNT && part.bytes <= POST_BYTES) {
+            struct command *command = command_list_take(&held);
+            command->arrived_ns = clients->now_ns;
+            command_list_put(&part, command);
+        }
+        post(clients, &part);
     }
 }
 
 void dispatch_post(struct clients *clients)
 {
-    if (clients->batch.commands.count == 0)
+    struct batch *batch = &clients->batch;
+    if (batch->commands.count == 0 && batch->held.count == 0)
         return;
     dispatch_row_ends(clients);
-    command_block_close(&clients->batch.block);
-    struct command_list rest = {0};
-    if (clients->stopping) {
-        command_list_move(&rest, &clients->batch.commands);
-        command_list_fail(&rest, COMMAND_STOPPING);
-    } else if (clients->stalled) { /* only who asks for the status came so far */
-        command_list_move(&rest, &clients->batch.commands);
-        fail_unposted(clients, &rest);
-    } else {
-        struct mail *mail = mail_create(MAIL_COMMANDS);
-        command_list_move(&mail->as.commands, &clients->batch.commands);
-        if (mail_try_post(clients->slot, mail))
-            return;
-        command_list_move(&rest, &mail->as.commands);
-        mail_destroy(mail);
-        fail_unposted(clients, &rest);
-    }
-    clients_flush(clients);
+    command_block_close(&batch->block);
+    if (!holds_commands(clients))
+        release_held(clients);
+    post(clients, &batch->commands);
 }

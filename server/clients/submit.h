@@ -45,11 +45,24 @@ void submit_store_command(struct clients *clients, struct connection *connection
                           enum kv_command kind, const struct kv_argument *arguments, u32 count,
                           const struct continuation *then);
 
-/* Whether the port is draining or the server has stalled. If so, clients->reply holds the error. */
-static inline bool dispatch_refuses(struct clients *clients)
+/* Whether an earlier command of the pipeline got -CLUSTERDOWN (connection.h). If so, clients->reply
+ * holds the error. A command with an effect asks after it has waited for its turn. */
+static inline bool dispatch_refuses_pipeline(struct clients *clients,
+                                             const struct connection *connection)
 {
-    if (!drain_refuses(clients) && !clients->stalled)
+    const char *refusal = connection->refusal;
+    if (refusal == NULL)
         return false;
+    buffer_clear(&clients->reply);
+    reply_error(&(struct reply){&clients->reply, connection->protocol}, "%s", refusal);
+    return true;
+}
+
+/* The same, or the port is draining, or the server has stalled for longer than leader-wait. */
+static inline bool dispatch_refuses(struct clients *clients, const struct connection *connection)
+{
+    if (!drain_refuses(clients) && !clients->stall_is_long)
+        return dispatch_refuses_pipeline(clients, connection);
     enum command_failure why = drain_refuses(clients) ? COMMAND_STOPPING : COMMAND_STALLED;
     buffer_clear(&clients->reply);
     failure_value(&(struct failure){.why = why}, &clients->reply);
@@ -59,7 +72,7 @@ static inline bool dispatch_refuses(struct clients *clients)
 /* Gives the newest commands their slots. Call it before anything else happens to their
  * connection. */
 void dispatch_row_ends(struct clients *clients);
-/* Posts the batch, or fails its commands if the server cannot take them. */
+/* Posts the batch. If the server cannot take it, its commands fail, or wait for a stall to end. */
 void dispatch_post(struct clients *clients);
 /* Runs the connection's continuations whose commands have completed. */
 void dispatch_resume(struct clients *clients, struct connection *connection);

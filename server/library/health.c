@@ -57,6 +57,8 @@ void server_judge(void *context, const struct server_status *status, struct heal
     mutex_lock(&settings->lock);
     world.written =
         settings->reread.count > 0 ? &settings->reread : &settings->values.configuration;
+    if (settings->clients != NULL)
+        clients_count(settings->clients, &world.clients, &world.clients_max);
     health_judge(status, &world, health);
     mutex_unlock(&settings->lock);
 }

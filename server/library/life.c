@@ -24,7 +24,6 @@
 #include "server/settings/rewrite.h"
 
 enum {
-    ADMIN_CONNECTIONS_MAX = 128,          /* few enough to fit the usual limit on open files */
     PUBLICATIONS_BYTES = 16 * 1024 * 1024 /* that others have published, and wait for the port */
 };
 
@@ -281,7 +280,7 @@ static enum error_code open_clients(struct mailraft *server, struct error *error
     if (options.admin_only && !server->settings.values.admin_port)
         return ERROR_NONE;
     if (options.admin_only)
-        options.connections_max = (u32)u64_min(options.connections_max, ADMIN_CONNECTIONS_MAX);
+        options.sentinel_port = 0;
     options.listen_address = server->bind.client_address;
     options.agreed = &server->limits;
     options.history = server->history;

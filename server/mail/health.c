@@ -185,6 +185,15 @@ static void judge_memory(const struct server_status *status, struct health *heal
              used * 100 / quota, quota, advice);
 }
 
+static void judge_clients(const struct health_world *world, struct health *health)
+{
+    if (world->clients_max != 0 && world->clients >= world->clients_max - world->clients_max / 10)
+        COMPLAIN(health, HEALTH_CLIENTS,
+                 "%" PRIu32 " clients are connected, and the limit is %" PRIu32
+                 ": see CLIENT LIST, then set timeout or raise max-clients",
+                 world->clients, world->clients_max);
+}
+
 static void judge_clock(const struct server_status *status, struct health *health)
 {
     u64 rate_ppm = status->raft_clock_rate_ppm;
@@ -271,6 +280,7 @@ void health_judge(const struct server_status *status, const struct health_world 
                                        status->raft_stalled_ms < HEALTH_ALIVE_MS};
     judge_thread(status, health);
     judge_disk(status, health);
+    judge_clients(world, health);
     if (world->certificate[0] != '\0')
         COMPLAIN(health, HEALTH_CERTIFICATE, "%s", world->certificate);
     if ((status->head.parts & STATUS_SERVER) != 0) {

@@ -25,7 +25,8 @@
     X(CERTIFICATE, "certificate", false) \
     X(MEMORY, "memory", false)           \
     X(DIGEST, "digest", true)            \
-    X(HISTORY, "history", true)
+    X(HISTORY, "history", true)          \
+    X(CLIENTS, "clients", false)
 
 enum health_kind {
 #define X(name, word, serves) HEALTH_##name,
@@ -90,6 +91,8 @@ struct health_world {
     u32 connected_count;
     const struct configuration *written; /* the members by cluster.conf; NULL: it names none */
     char certificate[HEALTH_WHY_SIZE];   /* what is wrong with it; "": nothing, or there is none */
+    u32 clients;                         /* connections */
+    u32 clients_max;                     /* 0: there is no client port */
     u64 free_bytes;                      /* where the data directory is; */
     u64 log_file_bytes;                  /* the log's next file takes so much; 0: not known */
 };

@@ -18,6 +18,7 @@ struct publication {
     struct span bytes; /* the channel, then the message */
     u32 channel_size;  /* bytes */
     bool sharded;      /* sent by SPUBLISH */
+    bool counts;       /* the message is a server's subscriber counts (clients/push/census.h) */
 };
 
 /* Takes the span over. */

@@ -13,7 +13,8 @@ _Static_assert(mailraft_Publication_size + PAYLOAD_MARK_MAX <= FRAME_HEADER_MAX,
 void publication_encode(const struct publication *publication, struct frame_head *head)
 {
     mailraft_Publication wire = {.channel_size = publication->channel_size,
-                                 .sharded = publication->sharded};
+                                 .sharded = publication->sharded,
+                                 .counts = publication->counts};
     u8 *to = head->bytes + FRAME_PREFIX_SIZE;
     pb_ostream_t stream = pb_ostream_from_buffer(to, FRAME_HEADER_MAX);
     bool encoded = pb_encode(&stream, mailraft_Publication_fields, &wire);
@@ -50,6 +51,7 @@ enum error_code publication_decode(struct block *block, const u8 *frame, u32 siz
     }
     *publication = publication_create(bytes, wire.channel_size);
     (*publication)->sharded = wire.sharded;
+    (*publication)->counts = wire.counts;
     return ERROR_NONE;
 }
 

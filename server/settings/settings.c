@@ -361,6 +361,8 @@ enum error_code settings_set(void *context, const char *change, size_t size,
         clients_set_tls(clients, changed.clients.tls_mode);
         if (is_in_change("notify-keyspace-events", change, size))
             clients_tell_keyspace(clients, changed.clients.keyspace_classes);
+        changed.clients.leader_wait_ns = changed.server.leader_wait_ns;
+        clients_tune(clients, &changed.clients);
         clients_protect(clients, changed.clients.is_protected);
         clients_bound_slow_log(clients, &changed.clients.slow_log);
         clients_set_budgets(clients, &changed.clients.budgets);
@@ -376,6 +378,7 @@ void settings_clients_options(struct settings *settings, struct clients_options 
     options->configuration = &values->configuration;
     options->reply_bytes_min = values->clients.limits.value_bytes_max + KIB;
     options->limits.answer_bytes_max = (u32)options->reply_bytes_min;
+    options->leader_wait_ns = values->server.leader_wait_ns;
     options->written_users = values->users;
     options->password =
         (struct password){values->requirepass[0] != '\0',

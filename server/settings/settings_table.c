@@ -11,7 +11,8 @@
 enum { RUNTIME = CONFIG_RUNTIME, BUDGET = CONFIG_RUNTIME | CONFIG_AUTO, PATH_LENGTH_MAX = 4095 };
 
 static const char *const level_words[] = {"error", "warn", "info", "debug", NULL};
-static const char *const tls_words[] = {"off", "offer", "require", NULL}; /* enum tls_mode */
+static const char *const tls_words[] = {"off", "offer", "require", NULL};       /* enum tls_mode */
+static const char *const mode_words[] = {"all", "standalone", "cluster", NULL}; /* redis_mode */
 static const char *const format_words[] = {"logfmt", "json", NULL};
 
 /* A row is TYPE(name, flags, field of struct settings_values, default, minimum, maximum). */
@@ -76,7 +77,7 @@ static const struct config_key keys[] = {
     BYTES("peer-queue-bytes", 0, peers.queue_bytes_max, "64MiB", 64 * KIB, 4096 * MIB),
     RANGE("reconnect", 0, peers.reconnect_ns, "5ms..500ms", NS_PER_MS, 60 * NS_PER_S),
     DURATION("handshake-timeout", 0, peers.handshake_ns_max, "2s", 10 * NS_PER_MS, 60 * NS_PER_S),
-    NUMBER("max-clients", 0, clients.connections_max, "20000", 1, 1000000),
+    NUMBER("max-clients", RUNTIME, clients.connections_max, "20000", 1, 1000000),
     NUMBER("max-clients-per-address", 0, clients.host_connections_max, "0", 0, 1000000),
     CUSTOM("maxmemory", RUNTIME, server.maxmemory, "auto", settings_maxmemory_syntax),
     LINE("maxmemory-policy", RUNTIME, settings_policy_syntax),
@@ -95,12 +96,15 @@ static const struct config_key keys[] = {
           1024 * 1024 * MIB),
     DURATION("client-stall-timeout", 0, clients.stall_ns_max, "60s", 100 * NS_PER_MS,
              86400 * NS_PER_S),
+    NUMBER("timeout", RUNTIME, clients.idle_timeout_s, "0", 0, INT32_MAX),
     BYTES("watch-history-bytes", 0, watch_history_bytes, "16MiB", 0, 64 * 1024 * MIB),
     CUSTOM("notify-keyspace-events", RUNTIME, clients.keyspace_classes, NULL,
            settings_keyspace_syntax),
     CUSTOM("slowlog-log-slower-than", RUNTIME, clients.slow_log.us_min, "10000",
            settings_slow_syntax),
     NUMBER("slowlog-max-len", RUNTIME, clients.slow_log.length_max, "128", 0, SLOW_LENGTH_MAX),
+    WORD("redis-mode", 0, clients.mode, "all", mode_words),
+    NUMBER("sentinel-port", 0, clients.sentinel_port, "0", 0, UINT16_MAX),
     STRING("sentinel-name", 0, sentinel_name, "", 0, CLUSTER_ID_SIZE - 1),
     YES_NO("admin-port", 0, admin_port, "no"),
     YES_NO("redirect", 0, clients.redirect, "no"),
@@ -132,6 +136,8 @@ static const struct config_hint hints[] = {
     {"tls-replication", "use peer-tls require"},
     {"tls-cluster", "use peer-tls require"},
     {"masterauth", "peers authenticate with cluster-secret or peer-tls"},
+    {"maxclients", "use max-clients"},
+    {"cluster-enabled", "use redis-mode cluster or redis-mode standalone"},
     {"maxmemory-clients", "use clients-memory-bytes"},
     {"aclfile", "put its user lines into this file"},
     {"oom-score-adj", "set OOMScoreAdjust in the systemd unit, or start raftd with choom"},

@@ -91,6 +91,6 @@ class CommandTable(BesideRedis):
 
     def test_denyoom_marks_what_the_quota_refuses(self):
         self.assertEqual(self.ours.pipeline("SET large " + "x" * 100000, "CONFIG SET maxmemory 1"), ["+OK", "+OK"])
-        for command in "SET a b", "SMOVE a b c", "RENAME large larger", "LPOP a", "DEL a":
+        for command in "SET a b", "LPUSH a b", "RENAME large larger", "LPOP a", "DEL a":
             flags = self.table[command.split()[0].lower()][2]
             self.assertEqual(str(self.ours(command)).startswith("-OOM"), "+denyoom" in flags, command)

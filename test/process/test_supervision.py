@@ -141,13 +141,13 @@ class Supervision(Case):
         self.assertRegex(log, r"heartbeat '50ms' -> '400ms', by client 127\.0\.0\.1:[0-9]+")
         self.assertRegex(log, r"election-timeout '.*' -> '1s\.\.2s', by client 127\.0\.0\.1:[0-9]+")
         with open(servers.config, "a") as config:
-            config.write("leader-wait 3s\nmax-clients 10\n")
+            config.write("leader-wait 3s\nmax-clients-per-address 10\n")
         server.signal(signal.SIGHUP)
         wait_until("the file was read to its end",
                    lambda: "reloaded, changed 3 settings" in server.log())
         log = server.log().replace('\\"', "'")
         self.assertIn("leader-wait '2s' -> '3s', by configuration reload", log)
-        self.assertRegex(log, "max-clients 10; it stays 20000 until restart")
+        self.assertRegex(log, "max-clients-per-address 10; it stays 0 until restart")
 
     @unittest.skipUnless(shutil.which("systemd-analyze"), "there is no systemd here")
     @pytest.mark.extended

@@ -146,14 +146,14 @@ class Signals(Case):
     def test_hup_reads_the_configuration_again(self):
         cluster, server = self.one_server(settings="election-timeout 1500ms..3s\nheartbeat 500ms\n")
         # Both are lowered: only one order keeps a heartbeat at half of the timeout.
-        self.rewrite(cluster, "1500ms..3s\nheartbeat 500ms", "400ms..800ms\nheartbeat 20ms\nmax-clients 7")
+        self.rewrite(cluster, "1500ms..3s\nheartbeat 500ms", "400ms..800ms\nheartbeat 20ms\nmax-clients-per-address 7")
         server.signal(signal.SIGHUP)
         self.await_line(server, "SIGHUP: .* changed 2 settings")
         self.assertEqual(self.config(server, "heartbeat"), "20ms")
         self.assertEqual(self.config(server, "election-timeout"), "400ms..800ms")
-        self.await_line(server, "max-clients 7; it stays 20000 until restart")
+        self.await_line(server, "max-clients-per-address 7; it stays 0 until restart")
         # Passwords wait for another start, which is said; they are not.
-        self.rewrite(cluster, "max-clients 7", "requirepass Pss1\ncluster-secret Pss2 Pss3")
+        self.rewrite(cluster, "max-clients-per-address 7", "requirepass Pss1\ncluster-secret Pss2 Pss3")
         server.signal(signal.SIGHUP)
         for key in "requirepass", "cluster-secret":
             self.await_line(server, "changes %s: the old value applies until " % key)

@@ -28,7 +28,7 @@ bool argument_text(const struct kv_argument *argument, char *text, size_t size)
 
 void call_submit(struct call *call, struct submission submission)
 {
-    if (submission.class != COMMAND_STATUS && dispatch_refuses(call->clients)) {
+    if (submission.class != COMMAND_STATUS && dispatch_refuses(call->clients, call->connection)) {
         span_release(&submission.body);
         return;
     }

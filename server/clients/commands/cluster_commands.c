@@ -226,12 +226,14 @@ static void put_cluster_info(struct completion *completion)
 static void slots(struct call *call)
 {
     static const struct continuation then = {.resume = put_slots};
+    census_note_cluster_client(&call->clients->census);
     call_request_status(call, &then, 0);
 }
 
 static void shards(struct call *call)
 {
     static const struct continuation then = {.resume = put_shards};
+    census_note_cluster_client(&call->clients->census);
     call_request_status(call, &then, 0);
 }
 
@@ -270,5 +272,8 @@ void command_run_cluster(struct call *call)
         {"slots", 2, slots, "SLOTS", "Lists the servers by slot range."},
     };
     static const struct container container = {"CLUSTER", subcommands, ARRAY_LENGTH(subcommands)};
-    call_subcommand(call, &container);
+    if (call->clients->options.mode == REDIS_MODE_STANDALONE)
+        reply_error(&call->reply, "ERR This instance has cluster support disabled");
+    else
+        call_subcommand(call, &container);
 }

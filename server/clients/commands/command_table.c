@@ -88,7 +88,7 @@ static const struct local_command local_commands[] = {
     {"spublish", 3, TAKE_ALONE, NEEDS_KEYS(WRITE, CHANNEL), LOCAL_OWN_DATA, command_run_spublish,
      "pubsub", "channel message", "Publishes a message to a shard channel."},
     {"pubsub", -2, TAKE_LOCAL, NEEDS(READ), LOCAL_OWN_DATA, command_run_pubsub, "pubsub",
-     "subcommand [argument ...]", "Inspects this server's pub/sub subscriptions."},
+     "subcommand [argument ...]", "Inspects pub/sub subscriptions."},
     {"raft.status", 1, TAKE_STATUS, NEEDS(READ), LOCAL_NO_DATA, command_run_status, "server", "",
      "Returns this server's Raft state."},
     {"raft.health", 1, TAKE_STATUS, ANY_USER, 0, command_run_health, "server", "",
@@ -142,6 +142,17 @@ bool command_is_administrative(const struct local_command *command)
         if (strcmp(command->name, names[i]) == 0)
             return true;
     return strcmp(command->group, "connection") == 0;
+}
+
+bool command_is_of_sentinel(const struct local_command *command)
+{
+    static const char *const names[] = {"auth", "client", "command",  "hello",      "host:",
+                                        "info", "ping",   "post",     "psubscribe", "punsubscribe",
+                                        "quit", "role",   "sentinel", "subscribe",  "unsubscribe"};
+    for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
+        if (strcmp(command->name, names[i]) == 0)
+            return true;
+    return false;
 }
 
 void command_table_name(struct command_times *times)

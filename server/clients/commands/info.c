@@ -18,7 +18,8 @@ typedef void section_function(struct clients *clients, const struct server_statu
                               struct buffer *to);
 
 static section_function write_server, write_clients, write_memory, write_persistence, write_stats,
-    write_replication, write_cpu, write_command_times, write_cluster, write_keyspace, write_raft;
+    write_replication, write_cpu, write_command_times, write_cluster, write_keyspace, write_raft,
+    write_sentinel;
 
 static const struct {
     const char *name;
@@ -38,6 +39,7 @@ static const struct {
     {"cluster", "Cluster", write_cluster, false, false},
     {"keyspace", "Keyspace", write_keyspace, true, false},
     {"raft", "Raft", write_raft, true, false},
+    {"sentinel", "Sentinel", write_sentinel, false, false},
 };
 
 static u32 many_sections(bool all)
@@ -49,17 +51,28 @@ static u32 many_sections(bool all)
     return wanted;
 }
 
+static bool has_section(const struct connection *connection, section_function *write)
+{
+    if (!connection->is_sentinel)
+        return write != write_sentinel;
+    return write == write_server || write == write_clients || write == write_stats ||
+           write == write_cpu || write == write_sentinel;
+}
+
 /* `status` is NULL if the server was not asked. */
-static void write_sections(struct clients *clients, u32 wanted, const struct server_status *status,
-                           struct reply *reply)
+static void write_sections(struct clients *clients, const struct connection *connection, u32 wanted,
+                           const struct server_status *status, struct reply *reply)
 {
     struct buffer text;
     buffer_init(&text);
     for (u32 s = 0; s < ARRAY_LENGTH(sections); s++) {
-        if ((wanted & 1U << s) == 0 || (status == NULL && sections[s].write == write_raft))
+        if ((wanted & 1U << s) == 0 || !has_section(connection, sections[s].write) ||
+            (status == NULL && sections[s].write == write_raft))
             continue;
         buffer_append_format(&text, "%s# %s\r\n", text.size > 0 ? "\r\n" : "", sections[s].title);
         sections[s].write(clients, status, &text);
+        if (sections[s].write == write_server)
+            buffer_append_format(&text, "redis_mode:%s\r\n", mode_name(clients, connection));
     }
     reply_text(reply, text.data, text.size);
     buffer_deinit(&text);
@@ -67,8 +80,8 @@ static void write_sections(struct clients *clients, u32 wanted, const struct ser
 
 static void resume_info(struct completion *completion)
 {
-    write_sections(completion->clients, completion->argument, completion->status,
-                   &completion->reply);
+    write_sections(completion->clients, completion->connection, completion->argument,
+                   completion->status, &completion->reply);
 }
 
 void command_run_info(struct call *call)
@@ -91,7 +104,7 @@ void command_run_info(struct call *call)
     if (needs_status && call->connection->transaction == NULL)
         call_request_status(call, &then, wanted);
     else
-        write_sections(call->clients, wanted, NULL, &call->reply);
+        write_sections(call->clients, call->connection, wanted, NULL, &call->reply);
 }
 
 void info_note_rate(struct clients *clients)
@@ -118,7 +131,6 @@ static void write_server(struct clients *clients, const struct server_status *st
     buffer_append_format(to,
                          "redis_version:" REDIS_VERSION "\r\n"
                          "mailraft_version:" MAILRAFT_VERSION "\r\n"
-                         "redis_mode:cluster\r\n"
                          "os:%s %s %s\r\n"
                          "arch_bits:%zu\r\n"
                          "multiplexing_api:epoll\r\n"
@@ -148,7 +160,7 @@ static void write_clients(struct clients *clients, const struct server_status *s
                          "cluster_connections:0\r\n"
                          "maxclients:%u\r\n"
                          "blocked_clients:%u\r\n",
-                         clients->connection_count, clients->options.connections_max,
+                         clients->connection_count, clients->admission.limit,
                          clients->waiters.blocked_count);
     buffer_append_format(to,
                          "max_command_bytes:%llu\r\n"
@@ -229,6 +241,7 @@ static void write_stats(struct clients *clients, const struct server_status *sta
         "evicted_clients:%llu\r\n"
         "half_command_clients:%llu\r\n"
         "stalled_clients:%llu\r\n"
+        "idle_clients:%llu\r\n"
         "vanished_clients:%llu\r\n"
         "slow_subscribers:%llu\r\n"
         "watchers:%u\r\n"
@@ -241,8 +254,9 @@ static void write_stats(struct clients *clients, const struct server_status *sta
         (unsigned long long)output, (unsigned long long)counters->rejected,
         (unsigned long long)counters->protocol_errors, (unsigned long long)counters->evicted,
         (unsigned long long)counters->half_commands, (unsigned long long)counters->stalled,
-        (unsigned long long)counters->vanished, (unsigned long long)counters->slow_subscribers,
-        clients->watches.count, (unsigned long long)clients->watches.compacted,
+        (unsigned long long)counters->idle, (unsigned long long)counters->vanished,
+        (unsigned long long)counters->slow_subscribers, clients->watches.count,
+        (unsigned long long)clients->watches.compacted,
         subscribers_topics(&clients->pubsub.subscribers, TOPIC_CHANNEL),
         subscribers_topics(&clients->pubsub.subscribers, TOPIC_PATTERN), (unsigned long long)lost);
 }
@@ -250,6 +264,10 @@ static void write_stats(struct clients *clients, const struct server_status *sta
 static void write_replication(struct clients *clients, const struct server_status *status,
                               struct buffer *to)
 {
+    if (clients->options.mode == REDIS_MODE_STANDALONE) {
+        buffer_append_string(to, "role:master\r\nconnected_slaves:0\r\n");
+        return;
+    }
     server_id leader =
         status != NULL ? (server_id)status->raft_leader_id : atomic_load(&clients->sentinel.leader);
     if (status != NULL ? status_leads(status) : leader == clients->options.self) {
@@ -295,9 +313,16 @@ static void write_command_times(struct clients *clients, const struct server_sta
 static void write_cluster(struct clients *clients, const struct server_status *status,
                           struct buffer *to)
 {
-    (void)clients;
     (void)status;
-    buffer_append_string(to, "cluster_enabled:1\r\n");
+    buffer_append_format(to, "cluster_enabled:%d\r\n",
+                         clients->options.mode != REDIS_MODE_STANDALONE);
+}
+
+static void write_sentinel(struct clients *clients, const struct server_status *status,
+                           struct buffer *to)
+{
+    (void)status;
+    sentinel_write_info(clients, to);
 }
 
 static void write_keyspace(struct clients *clients, const struct server_status *status,

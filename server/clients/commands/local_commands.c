@@ -117,9 +117,10 @@ static void write_hello(struct completion *completion)
     reply_string(reply, "id");
     reply_integer(reply, (i64)completion->connection->id);
     reply_string(reply, "mode");
-    reply_string(reply, "cluster");
+    reply_string(reply, mode_name(completion->clients, completion->connection));
     reply_string(reply, "role");
-    reply_string(reply, status_leads(completion->status) ? "master" : "replica");
+    bool is_standalone = completion->clients->options.mode == REDIS_MODE_STANDALONE;
+    reply_string(reply, is_standalone || status_leads(completion->status) ? "master" : "replica");
     reply_string(reply, "modules");
     reply_array(reply, 0);
 }

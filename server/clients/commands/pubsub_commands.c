@@ -1,11 +1,16 @@
 /* pubsub_commands.c - SUBSCRIBE and its kin, PUBLISH, PUBSUB, as Redis has them.
  *
  * A message goes to whoever listens at this moment, here and at the other servers, and to nobody
- * later: at most once. PUBLISH answers how many heard it here, as each server of a Redis cluster
- * does. What a client publishes leaves when all its commands before it are answered: who hears that
+ * later: at most once. Counts cover this server, and in some modes the others (census.h).
+ * What a client publishes leaves when all its commands before it are answered: who hears that
  * a key has changed finds it changed, at any server. */
 #include "common/memory.h"
 #include "server/clients/commands.h"
+
+static struct subscribers *own_subscribers(const struct call *call)
+{
+    return &port_pubsub(call->clients, call->connection)->subscribers;
+}
 
 static u32 topics_of(const struct connection *connection, enum topic_kind kind)
 {
@@ -32,10 +37,11 @@ static void subscribe(struct call *call, enum topic_kind kind, const char *what)
 {
     keyspace_work(&call->clients->keyspace);
     for (u32 i = 1; i < call->count; i++) {
-        (void)subscribers_add(&call->clients->pubsub.subscribers, &call->connection->listens, kind,
+        (void)subscribers_add(own_subscribers(call), &call->connection->listens, kind,
                               &call->arguments[i]);
         confirm(call, kind, what, &call->arguments[i]);
     }
+    census_send_changes(&call->clients->census); /* before the client can act on the reply */
 }
 
 void command_run_subscribe(struct call *call)
@@ -57,7 +63,7 @@ static void unsubscribe_all(struct call *call, enum topic_kind kind, const char 
     while (subscriber_oldest(subscriber, kind, &name)) {
         u8 *copy = memory_alloc(name.size + 1U); /* the name goes with the last who listens */
         memcpy(copy, name.data, name.size);
-        (void)subscribers_remove(&call->clients->pubsub.subscribers, subscriber, kind, &name);
+        (void)subscribers_remove(own_subscribers(call), subscriber, kind, &name);
         const struct kv_argument told = {copy, name.size};
         confirm(call, kind, what, &told);
         memory_free(copy);
@@ -69,8 +75,8 @@ static void unsubscribe(struct call *call, enum topic_kind kind, const char *wha
     if (call->count == 1)
         unsubscribe_all(call, kind, what);
     for (u32 i = 1; i < call->count; i++) {
-        (void)subscribers_remove(&call->clients->pubsub.subscribers, &call->connection->listens,
-                                 kind, &call->arguments[i]);
+        (void)subscribers_remove(own_subscribers(call), &call->connection->listens, kind,
+                                 &call->arguments[i]);
         confirm(call, kind, what, &call->arguments[i]);
     }
 }
@@ -101,8 +107,12 @@ static void publish(struct call *call, bool sharded)
 {
     const struct kv_argument *channel = &call->arguments[1];
     const struct kv_argument *message = &call->arguments[2];
-    pubsub_send_to_peers(&call->clients->pubsub, channel, message, sharded);
-    reply_integer(&call->reply, pubsub_deliver(&call->clients->pubsub, channel, message, sharded));
+    struct clients *clients = call->clients;
+    if (dispatch_refuses_pipeline(clients, call->connection))
+        return;
+    pubsub_send_to_peers(&clients->pubsub, channel, message, sharded);
+    reply_integer(&call->reply, (i64)pubsub_deliver(&clients->pubsub, channel, message, sharded) +
+                                    census_receivers(&clients->census, channel, sharded));
 }
 
 void command_run_publish(struct call *call)
@@ -153,6 +163,7 @@ static void list_channels(struct call *call)
     enum topic_kind kind =
         kv_word_is(&call->arguments[1], "channels") ? TOPIC_CHANNEL : TOPIC_SHARD;
     subscribers_each_channel(&call->clients->pubsub.subscribers, kind, list_channel, &listing);
+    census_each_remote_only(&call->clients->census, kind, list_channel, &listing);
     if (listing.steps_left == 0) {
         reply_error(&call->reply, "ERR the pattern is too complex to match");
     } else {
@@ -169,30 +180,36 @@ static void count_subscribers(struct call *call)
     for (u32 i = 2; i < call->count; i++) {
         const struct kv_argument *name = &call->arguments[i];
         reply_bulk(&call->reply, name->data, name->size);
-        reply_integer(&call->reply,
-                      subscribers_count(&call->clients->pubsub.subscribers, kind, name));
+        reply_integer(&call->reply, (i64)subscribers_count(own_subscribers(call), kind, name) +
+                                        census_count(&call->clients->census, kind, name));
     }
+}
+
+static void count_name(void *context, const struct kv_argument *name)
+{
+    (void)name;
+    ++*(i64 *)context;
 }
 
 static void count_patterns(struct call *call)
 {
-    reply_integer(&call->reply,
-                  subscribers_topics(&call->clients->pubsub.subscribers, TOPIC_PATTERN));
+    i64 count = subscribers_topics(own_subscribers(call), TOPIC_PATTERN);
+    census_each_remote_only(&call->clients->census, TOPIC_PATTERN, count_name, &count);
+    reply_integer(&call->reply, count);
 }
 
 void command_run_pubsub(struct call *call)
 {
     static const struct subcommand subcommands[] = {
         {"channels", -2, list_channels, "CHANNELS [<pattern>]",
-         "Lists the channels with subscribers on this server."},
-        {"numpat", 2, count_patterns, "NUMPAT",
-         "Returns the number of subscribed patterns on this server."},
+         "Lists the channels with subscribers."},
+        {"numpat", 2, count_patterns, "NUMPAT", "Returns the number of subscribed patterns."},
         {"numsub", -2, count_subscribers, "NUMSUB [<channel> ...]",
-         "Returns each channel's number of subscribers on this server."},
+         "Returns each channel's number of subscribers."},
         {"shardchannels", -2, list_channels, "SHARDCHANNELS [<pattern>]",
-         "Lists the shard channels with subscribers on this server."},
+         "Lists the shard channels with subscribers."},
         {"shardnumsub", -2, count_subscribers, "SHARDNUMSUB [<channel> ...]",
-         "Returns each shard channel's number of subscribers on this server."},
+         "Returns each shard channel's number of subscribers."},
     };
     static const struct container container = {"PUBSUB", subcommands, ARRAY_LENGTH(subcommands)};
     call_subcommand(call, &container);

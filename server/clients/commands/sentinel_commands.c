@@ -4,6 +4,7 @@
  * reply until an election in progress has ended. Otherwise a client that lost its connection would
  * be sent back to the dead leader, and then back off for much longer than the election takes. */
 #include <inttypes.h>
+#include <stdio.h>
 
 #include "server/clients/commands.h"
 
@@ -103,6 +104,19 @@ static void resume_master(struct completion *completion)
     write_master(completion->clients, completion->argument, &completion->reply);
 }
 
+/* Assumes that all servers have the same distance between their client and Sentinel ports. */
+static void sentinel_address(const struct clients *clients, const struct member *member,
+                             char to[ADDRESS_SIZE])
+{
+    const char *address = member->client_address;
+    const char *colon = strrchr(address, ':');
+    char host[ADDRESS_SIZE];
+    u32 port = 0;
+    address_split(address, host, &port);
+    (void)snprintf(to, ADDRESS_SIZE, "%.*s:%u", colon != NULL ? (int)(colon - address) : 0, address,
+                   (u16)(port + clients->options.sentinel_port - clients->port));
+}
+
 static void write_members(struct completion *completion)
 {
     struct clients *clients = completion->clients;
@@ -123,8 +137,11 @@ static void write_members(struct completion *completion)
         bool down = cluster_member_is_down(clients, completion->status, member->id) ||
                     (replicas && sentinel->down_since_ns != 0);
         reply_map(reply, INSTANCE_FIELDS + (replicas ? 4U : 0U));
-        put_instance(reply, member->client_address, member->id, member->client_address,
-                     replicas ? "slave" : "sentinel", down);
+        char address[ADDRESS_SIZE];
+        memcpy(address, member->client_address, ADDRESS_SIZE);
+        if (!replicas && completion->connection->is_sentinel)
+            sentinel_address(clients, member, address);
+        put_instance(reply, address, member->id, address, replicas ? "slave" : "sentinel", down);
         if (!replicas)
             continue;
         put_text(reply, "role-reported", "slave");
@@ -159,7 +176,8 @@ static void submit_query(struct call *call, enum query query)
     static const struct continuation master = {.resume = resume_master};
     if (query == QUERY_REPLICAS || query == QUERY_SENTINELS)
         call_request_status(call, &members, query);
-    else if (clients->stalled || clients->drain.active || sentinel_is_cut_off(clients))
+    else if (clients->stalled || clients->drain.active || sentinel_is_cut_off(clients) ||
+             call->connection->refusal != NULL)
         write_master(clients, query, &call->reply);
     else
         call_submit(call, (struct submission){.class = COMMAND_READ,
@@ -208,6 +226,19 @@ void command_run_sentinel(struct call *call)
     call_subcommand(call, &container);
 }
 
+void sentinel_write_info(struct clients *clients, struct buffer *to)
+{
+    const struct sentinel *sentinel = &clients->sentinel;
+    bool has_master = sentinel->master != SERVER_NONE;
+    buffer_append_format(to, "sentinel_masters:%d\r\n", has_master);
+    if (has_master)
+        buffer_append_format(to, "master0:name=%s,status=%s,address=%s,slaves=%u,sentinels=%u\r\n",
+                             clients->options.sentinel_name,
+                             sentinel->down_since_ns != 0 ? "sdown" : "ok", sentinel->address,
+                             count_others(clients, sentinel->master),
+                             count_others(clients, SERVER_NONE));
+}
+
 /* ---- ROLE ---- */
 
 static void put_followers(const struct clients *clients, const struct server_status *status,
@@ -242,11 +273,15 @@ static void write_role(struct completion *completion)
     const struct clients *clients = completion->clients;
     const struct server_status *status = completion->status;
     struct reply *reply = &completion->reply;
-    if (status_leads(status)) {
+    bool is_standalone = clients->options.mode == REDIS_MODE_STANDALONE;
+    if (is_standalone || status_leads(status)) {
         reply_array(reply, 3);
         reply_string(reply, "master");
         reply_integer(reply, (i64)status->raft_last_index);
-        put_followers(clients, status, reply);
+        if (is_standalone)
+            reply_array(reply, 0);
+        else
+            put_followers(clients, status, reply);
         return;
     }
     const struct member *leader =
@@ -266,5 +301,12 @@ static void write_role(struct completion *completion)
 void command_run_role(struct call *call)
 {
     static const struct continuation then = {.resume = write_role};
-    call_request_status(call, &then, 0);
+    if (!call->connection->is_sentinel) {
+        call_request_status(call, &then, 0);
+        return;
+    }
+    reply_array(&call->reply, 2);
+    reply_string(&call->reply, "sentinel");
+    reply_array(&call->reply, 1);
+    reply_string(&call->reply, call->clients->options.sentinel_name);
 }

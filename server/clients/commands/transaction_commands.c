@@ -102,8 +102,9 @@ static bool queue_nested(struct call *call, const struct kv_command_info *info, 
         return queue_machine(call->clients, call->connection, info, call->arguments + 1,
                              call->count - 1, reply);
     u8 digits[VALUE_NUMBER_SIZE];
-    u32 receivers = pubsub_count(&call->clients->pubsub, &call->arguments[1],
-                                 info->command == KV_RAFT_SPUBLISH);
+    bool sharded = info->command == KV_RAFT_SPUBLISH;
+    u32 receivers = pubsub_count(&call->clients->pubsub, &call->arguments[1], sharded) +
+                    census_receivers(&call->clients->census, &call->arguments[1], sharded);
     const struct kv_argument arguments[] = {
         call->arguments[1], call->arguments[2], {digits, value_format_number(receivers, digits)}};
     return queue_machine(call->clients, call->connection, info, arguments, 3, reply);

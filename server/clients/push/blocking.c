@@ -58,8 +58,8 @@ static bool is_abandoned(const struct clients *clients, const struct blocked *bl
  * command was accepted. Then `reply` says why. */
 static bool proceed(struct clients *clients, struct blocked *blocked, struct reply *reply)
 {
-    if (clients->stopping || drain_refuses(clients) || clients->stalled) {
-        enum command_failure why = clients->stalled ? COMMAND_STALLED : COMMAND_STOPPING;
+    if (clients->stopping || drain_refuses(clients) || clients->stall_is_long) {
+        enum command_failure why = clients->stall_is_long ? COMMAND_STALLED : COMMAND_STOPPING;
         failure_value(&(struct failure){.why = why}, reply->to);
         return false;
     }

@@ -83,6 +83,19 @@ void pubsub_send_to_peers(struct pubsub *pubsub, const struct kv_argument *chann
     publication_destroy(publication);
 }
 
+/* An older server ignores the mark, and finds no subscriber: no pattern matches a shard channel. */
+void pubsub_send_counts(struct pubsub *pubsub, const struct kv_argument *message)
+{
+    static const char channel[] = "__mailraft__:counts";
+    if (pubsub->send == NULL)
+        return;
+    struct publication *publication = copy_message(
+        &(struct kv_argument){(const u8 *)channel, sizeof(channel) - 1}, message, true);
+    publication->counts = true;
+    (void)pubsub->send(pubsub->send_context, publication);
+    publication_destroy(publication);
+}
+
 void pubsub_queue(struct pubsub *pubsub, const struct kv_argument *channel,
                   const struct kv_argument *message, bool sharded)
 {
@@ -101,7 +114,9 @@ bool pubsub_receive(struct pubsub *pubsub, const char *signal_channel)
         const struct kv_argument channel = {bytes, publication->channel_size};
         const struct kv_argument message = {bytes + channel.size,
                                             publication->bytes.size - channel.size};
-        if (message.size == 0 && kv_word_is(&channel, signal_channel))
+        if (publication->counts && pubsub->take_counts != NULL)
+            pubsub->take_counts(pubsub->counts_context, &message);
+        else if (message.size == 0 && kv_word_is(&channel, signal_channel))
             signalled = true;
         else
             (void)pubsub_deliver(pubsub, &channel, &message, publication->sharded);

@@ -18,6 +18,9 @@ struct pubsub {
     u32 (*send)(void *context, const struct publication *publication);
     void *send_context;
     struct publications *incoming;
+    /* Receives the publications that hold subscriber counts. May be NULL. */
+    void (*take_counts)(void *context, const struct kv_argument *message);
+    void *counts_context;
     _Atomic bool has_incoming; /* set by the thread that adds one */
     u64 lost;                  /* messages for which a peer had no space, or a pattern no time */
 };
@@ -29,6 +32,9 @@ u32 pubsub_deliver(struct pubsub *pubsub, const struct kv_argument *channel,
 u32 pubsub_count(const struct pubsub *pubsub, const struct kv_argument *channel, bool sharded);
 void pubsub_send_to_peers(struct pubsub *pubsub, const struct kv_argument *channel,
                           const struct kv_argument *message, bool sharded);
+
+/* Sends a message to the peers' take_counts. */
+void pubsub_send_counts(struct pubsub *pubsub, const struct kv_argument *message);
 
 /* Queues a message for pubsub_receive. Thread: any. */
 void pubsub_queue(struct pubsub *pubsub, const struct kv_argument *channel,

@@ -156,6 +156,14 @@ static void unlink_subscription(struct subscription *subscription)
     subscriber->count[topic->kind]--;
 }
 
+static void note_change(const struct subscribers *subscribers, const struct topic *topic,
+                        bool gained)
+{
+    if (subscribers->changed != NULL)
+        subscribers->changed(subscribers->context, topic->kind,
+                             &(struct kv_argument){topic->name, topic->size}, topic->count, gained);
+}
+
 static void end_subscription(struct subscribers *subscribers, struct subscription *subscription)
 {
     struct topic *topic = subscription->topic;
@@ -163,6 +171,7 @@ static void end_subscription(struct subscribers *subscribers, struct subscriptio
     unlink_subscription(subscription);
     topic_table_remove(&subscribers->subscriptions, &subscription->link);
     memory_free(subscription);
+    note_change(subscribers, topic, false);
     if (topic->count == 0)
         remove_topic(subscribers, topic);
 }
@@ -194,6 +203,7 @@ bool subscribers_add(struct subscribers *subscribers, struct subscriber *subscri
     link_subscription(subscription);
     topic_table_add(&subscribers->subscriptions, &subscription->link, hash_pair(topic, subscriber));
     subscriber->memory += memory_of(topic);
+    note_change(subscribers, topic, true);
     return true;
 }
 

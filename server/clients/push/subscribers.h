@@ -40,6 +40,10 @@ struct subscribers {
     struct topic_table subscriptions;       /* by topic and subscriber */
     struct topic *first_pattern;            /* all patterns, in the order in which they came */
     struct topic *last_pattern;
+    /* Called after a topic has gained or lost a subscriber. May be NULL. */
+    void (*changed)(void *context, enum topic_kind kind, const struct kv_argument *name, u32 count,
+                    bool gained);
+    void *context;
 };
 
 void subscribers_init(struct subscribers *subscribers);

@@ -186,4 +186,63 @@ START_TEST(stall__the_next_read_is_ordered_after_a_timed_out_write)
 }
 END_TEST
 
+static struct rig *rig_create_waiting(u64 leader_wait_ns)
+{
+    struct clients_options options = rig_usual_options();
+    options.leader_wait_ns = leader_wait_ns;
+    return rig_create_from(options);
+}
+
+/* Returns after the port has read all that was sent before on other connections. */
+static void pass_rounds(struct rig *rig)
+{
+    int fd = dial(rig);
+    ask(fd, "PING\r\n", "+PONG\r\n");
+    ask(fd, "PING\r\n", "+PONG\r\n");
+    close(fd);
+}
+
+START_TEST(stall__shorter_than_leader_wait_causes_no_error)
+{
+    struct rig *rig = rig_create_waiting(600 * NS_PER_S);
+    int early = dial(rig);
+    int late = dial(rig);
+    rig_set(rig, &rig->held, true);
+    say(early, "SET a 1\r\n");
+    rig_wait_posted(rig, 1);
+    stall(rig, 0);
+    pass_rounds(rig);
+    say(early, "INCR a\r\nGET a\r\n");
+    say(late, "RAFT.STATUS\r\nSET b 1\r\n");
+    free(hear_bulk(late));
+    pass_rounds(rig);
+    ck_assert_uint_eq(rig_posted(rig), 1);
+    go_on(rig);
+    expect(early, "+OK\r\n:2\r\n$1\r\n2\r\n");
+    expect(late, "+OK\r\n");
+    close(early);
+    close(late);
+    rig_destroy(rig);
+}
+END_TEST
+
+START_TEST(stall__longer_than_leader_wait_refuses_the_waiting_commands)
+{
+    struct rig *rig = rig_create_waiting(600 * NS_PER_S);
+    int fd = dial(rig);
+    ask(fd, "SET a 1\r\n", "+OK\r\n");
+    stall(rig, 0);
+    pass_rounds(rig);
+    say(fd, "SET a 2\r\nGET a\r\n");
+    pass_rounds(rig);
+    clients_tune(rig->clients, &(struct clients_options){.connections_max = 100});
+    expect(fd, stalled);
+    expect(fd, stalled);
+    go_on(rig);
+    ask(fd, "GET a\r\n", "$1\r\n1\r\n");
+    close(fd);
+    rig_destroy(rig);
+}
+END_TEST
+
 UNIT_MAIN("clients_stall")

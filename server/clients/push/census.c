@@ -1,0 +1,342 @@
+/* census.c - see census.h. */
+#include "server/clients/push/census.h"
+
+#include "common/clock.h"
+#include "common/memory.h"
+
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#define TICK_NS (500 * NS_PER_MS)
+
+enum { SILENT_TICKS_MAX = 6, HEADER_SIZE = 14, TOPIC_HEADER_SIZE = 9 };
+enum census_type { CENSUS_CHANGES, CENSUS_ALL, CENSUS_REQUEST };
+
+struct remote_topic {
+    struct topic_link link;
+    u32 total;
+    u32 counts[SERVERS_MAX]; /* by position in census->peers */
+    u32 size;
+    u8 name[];
+};
+
+/* A digest is the sum of these over all subscriptions. */
+static u64 digest_term(enum topic_kind kind, const struct kv_argument *name)
+{
+    return XXH3_64bits_withSeed(name->data, name->size, kind);
+}
+
+/* ---- sending ---- */
+
+static void send_message(struct census *census, enum census_type type, server_id server,
+                         struct buffer *message)
+{
+    message->data[0] = (u8)type;
+    message->data[1] = census->has_cluster_clients;
+    store_u32(message->data + 2, server);
+    store_u64(message->data + 6, census->digest);
+    pubsub_send_counts(census->pubsub, &(struct kv_argument){message->data, (u32)message->size});
+    buffer_deinit(message);
+    buffer_init(message);
+}
+
+static void begin_message(struct buffer *message)
+{
+    static const u8 header[HEADER_SIZE];
+    if (message->size == 0)
+        buffer_append(message, header, sizeof(header));
+}
+
+static void append_topic(struct census *census, enum topic_kind kind,
+                         const struct kv_argument *name, u32 count)
+{
+    u8 header[TOPIC_HEADER_SIZE] = {(u8)kind};
+    store_u32(header + 1, count);
+    store_u32(header + 5, name->size);
+    begin_message(&census->message);
+    buffer_append(&census->message, header, sizeof(header));
+    buffer_append(&census->message, name->data, name->size);
+}
+
+static void note_change(void *context, enum topic_kind kind, const struct kv_argument *name,
+                        u32 count, bool gained)
+{
+    struct census *census = context;
+    if (!census->is_sending)
+        return;
+    census->digest += gained ? digest_term(kind, name) : 0 - digest_term(kind, name);
+    append_topic(census, kind, name, count);
+}
+
+void census_send_changes(struct census *census)
+{
+    if (census->message.size > 0)
+        send_message(census, CENSUS_CHANGES, census->self, &census->message);
+}
+
+struct visit {
+    struct census *census;
+    enum topic_kind kind;
+};
+
+static void append_own_topic(void *context, const struct kv_argument *name)
+{
+    const struct visit *visit = context;
+    u32 count = subscribers_count(&visit->census->pubsub->subscribers, visit->kind, name);
+    visit->census->digest += count * digest_term(visit->kind, name);
+    append_topic(visit->census, visit->kind, name, count);
+}
+
+static void send_all(struct census *census)
+{
+    buffer_clear(&census->message);
+    begin_message(&census->message);
+    census->digest = 0;
+    for (enum topic_kind kind = 0; kind < TOPIC_KINDS; kind++)
+        subscribers_each_channel(&census->pubsub->subscribers, kind, append_own_topic,
+                                 &(struct visit){census, kind});
+    send_message(census, CENSUS_ALL, census->self, &census->message);
+    census->is_sending = true;
+    census->all_are_due = false;
+}
+
+static void request_all(struct census *census, server_id server)
+{
+    struct buffer request;
+    buffer_init(&request);
+    begin_message(&request);
+    send_message(census, CENSUS_REQUEST, server, &request);
+}
+
+void census_note_cluster_client(struct census *census)
+{
+    if (census->is_sending && !census->has_cluster_clients)
+        begin_message(&census->message);
+    census->has_cluster_clients = true;
+}
+
+/* ---- the copy of the other servers' counts ---- */
+
+static struct kv_argument name_of(const struct remote_topic *topic)
+{
+    return (struct kv_argument){topic->name, topic->size};
+}
+
+static u64 hash_name(const struct census *census, const struct kv_argument *name)
+{
+    return XXH3_64bits_withSeed(name->data, name->size, census->pubsub->subscribers.seed);
+}
+
+static struct remote_topic *find_topic(const struct census *census, enum topic_kind kind,
+                                       const struct kv_argument *name)
+{
+    struct topic_link *link = topic_table_first(&census->topics[kind], hash_name(census, name));
+    for (; link != NULL; link = topic_table_next(link)) {
+        struct remote_topic *topic = CONTAINER_OF(link, struct remote_topic, link);
+        const struct kv_argument own = name_of(topic);
+        if (kv_argument_equals(&own, name))
+            return topic;
+    }
+    return NULL;
+}
+
+/* Frees a topic that has no subscriber left. */
+static void set_count(struct census *census, u32 slot, enum topic_kind kind,
+                      struct remote_topic *topic, u32 count)
+{
+    const struct kv_argument name = name_of(topic);
+    census->peers[slot].digest += ((u64)count - topic->counts[slot]) * digest_term(kind, &name);
+    topic->total += count - topic->counts[slot];
+    topic->counts[slot] = count;
+    if (topic->total > 0)
+        return;
+    topic_table_remove(&census->topics[kind], &topic->link);
+    memory_free(topic);
+}
+
+static void clear_counts(struct census *census, u32 slot)
+{
+    for (enum topic_kind kind = 0; kind < TOPIC_KINDS; kind++) {
+        /* The table's capacity drops to 0 with its last topic. */
+        const struct topic_table *table = &census->topics[kind];
+        for (u32 i = 0; i < table->capacity; i++) {
+            for (struct topic_link *link = table->buckets[i], *next; link != NULL; link = next) {
+                struct remote_topic *topic = CONTAINER_OF(link, struct remote_topic, link);
+                next = link->next;
+                if (topic->counts[slot] > 0)
+                    set_count(census, slot, kind, topic, 0);
+            }
+        }
+    }
+}
+
+/* Stops at a malformed topic; the digest then differs. */
+static void take_topics(struct census *census, u32 slot, const u8 *at, size_t left)
+{
+    while (left >= TOPIC_HEADER_SIZE && at[0] < TOPIC_KINDS &&
+           load_u32(at + 5) <= left - TOPIC_HEADER_SIZE) {
+        enum topic_kind kind = at[0];
+        const struct kv_argument name = {at + TOPIC_HEADER_SIZE, load_u32(at + 5)};
+        struct remote_topic *topic = find_topic(census, kind, &name);
+        if (topic == NULL) {
+            topic = memory_alloc_zero(1, sizeof(*topic) + name.size);
+            topic->size = name.size;
+            memcpy(topic->name, name.data, name.size);
+            topic_table_add(&census->topics[kind], &topic->link, hash_name(census, &name));
+        }
+        set_count(census, slot, kind, topic, load_u32(at + 1));
+        at += TOPIC_HEADER_SIZE + name.size;
+        left -= TOPIC_HEADER_SIZE + name.size;
+    }
+}
+
+/* SERVERS_MAX if there is none. */
+static u32 find_slot(const struct census *census, server_id id)
+{
+    u32 slot = 0;
+    while (slot < SERVERS_MAX && census->peers[slot].id != id)
+        slot++;
+    return slot;
+}
+
+static void take_message(void *context, const struct kv_argument *message)
+{
+    struct census *census = context;
+    const u8 *header = message->data;
+    if (message->size < HEADER_SIZE || header[0] > CENSUS_REQUEST)
+        return;
+    server_id id = load_u32(header + 2);
+    census->is_wanted = true;
+    census->has_cluster_clients |= header[1] != 0;
+    census->all_are_due |= header[0] == CENSUS_REQUEST && id == census->self;
+    u32 slot = find_slot(census, id);
+    if (slot == SERVERS_MAX)
+        slot = find_slot(census, SERVER_NONE);
+    if (header[0] == CENSUS_REQUEST || id == SERVER_NONE || slot == SERVERS_MAX)
+        return;
+    struct census_peer *peer = &census->peers[slot];
+    peer->id = id;
+    peer->silent_ticks = 0;
+    if (header[0] == CENSUS_ALL)
+        clear_counts(census, slot);
+    take_topics(census, slot, header + HEADER_SIZE, message->size - HEADER_SIZE);
+    if (peer->digest != load_u64(header + 6) && !peer->requested) {
+        peer->requested = true;
+        request_all(census, id);
+    }
+}
+
+/* ---- the port's rounds ---- */
+
+void census_init(struct census *census, struct pubsub *pubsub, server_id self, enum redis_mode mode)
+{
+    *census = (struct census){
+        .pubsub = pubsub, .self = self, .mode = mode, .is_wanted = mode == REDIS_MODE_STANDALONE};
+    buffer_init(&census->message);
+    pubsub->take_counts = take_message;
+    pubsub->counts_context = census;
+    pubsub->subscribers.changed = note_change;
+    pubsub->subscribers.context = census;
+}
+
+void census_deinit(struct census *census)
+{
+    for (u32 slot = 0; slot < SERVERS_MAX; slot++)
+        if (census->peers[slot].id != SERVER_NONE)
+            clear_counts(census, slot);
+    buffer_deinit(&census->message);
+}
+
+static void expire_peers(struct census *census, bool (*is_connected)(void *context, server_id peer),
+                         void *context)
+{
+    for (u32 slot = 0; slot < SERVERS_MAX; slot++) {
+        struct census_peer *peer = &census->peers[slot];
+        peer->requested = false;
+        if (peer->id != SERVER_NONE &&
+            (++peer->silent_ticks > SILENT_TICKS_MAX ||
+             (is_connected != NULL && !is_connected(context, peer->id)))) {
+            clear_counts(census, slot);
+            *peer = (struct census_peer){0};
+        }
+    }
+}
+
+static bool needs_ticks(const struct census *census)
+{
+    for (u32 slot = 0; census->digest == 0 && slot < SERVERS_MAX; slot++)
+        if (census->peers[slot].id != SERVER_NONE)
+            return true;
+    return census->digest != 0;
+}
+
+void census_work(struct census *census, u64 now_ns,
+                 bool (*is_connected)(void *context, server_id peer), void *context)
+{
+    if (census->next_tick_ns != 0 && now_ns >= census->next_tick_ns) {
+        census->next_tick_ns = 0;
+        expire_peers(census, is_connected, context);
+        if (census->digest != 0)
+            begin_message(&census->message);
+    }
+    if (!census->is_sending || census->all_are_due)
+        send_all(census);
+    census_send_changes(census);
+    if (census->next_tick_ns == 0 && needs_ticks(census))
+        census->next_tick_ns = now_ns + TICK_NS;
+}
+
+int census_timeout_ms(const struct census *census, u64 now_ns)
+{
+    if (census->next_tick_ns == 0)
+        return -1;
+    return (int)((u64_max(census->next_tick_ns, now_ns) - now_ns) / NS_PER_MS) + 1;
+}
+
+/* ---- counts ---- */
+
+static bool counts_all_servers(const struct census *census)
+{
+    return census->mode == REDIS_MODE_STANDALONE ||
+           (census->mode == REDIS_MODE_ALL && !census->has_cluster_clients);
+}
+
+u32 census_count(const struct census *census, enum topic_kind kind, const struct kv_argument *name)
+{
+    if (!counts_all_servers(census) || census->topics[kind].count == 0)
+        return 0;
+    const struct remote_topic *topic = find_topic(census, kind, name);
+    return topic != NULL ? topic->total : 0;
+}
+
+u32 census_receivers(const struct census *census, const struct kv_argument *channel, bool sharded)
+{
+    u32 count = census_count(census, sharded ? TOPIC_SHARD : TOPIC_CHANNEL, channel);
+    if (sharded || !counts_all_servers(census))
+        return count;
+    const struct topic_table *table = &census->topics[TOPIC_PATTERN];
+    u64 steps = TOPIC_STEPS_MAX;
+    for (u32 i = 0; i < table->capacity; i++) {
+        for (struct topic_link *link = table->buckets[i]; link != NULL; link = link->next) {
+            const struct remote_topic *topic = CONTAINER_OF(link, struct remote_topic, link);
+            const struct kv_argument pattern = name_of(topic);
+            if (kv_glob_match(&pattern, channel, &steps) && steps > 0)
+                count += topic->total;
+        }
+    }
+    return count;
+}
+
+void census_each_remote_only(const struct census *census, enum topic_kind kind,
+                             void (*each)(void *context, const struct kv_argument *name),
+                             void *context)
+{
+    const struct topic_table *table = &census->topics[kind];
+    for (u32 i = 0; counts_all_servers(census) && i < table->capacity; i++) {
+        for (struct topic_link *link = table->buckets[i]; link != NULL; link = link->next) {
+            const struct kv_argument name = name_of(CONTAINER_OF(link, struct remote_topic, link));
+            if (subscribers_count(&census->pubsub->subscribers, kind, &name) == 0)
+                each(context, &name);
+        }
+    }
+}

@@ -1,0 +1,69 @@
+/* census.h - the other servers' subscribers, for the replies of PUBSUB and PUBLISH.
+ *
+ * A client of one Redis expects counts of all subscribers: socket.io waits for as many replies as
+ * NUMSUB reports. A cluster client adds up the counts of all servers itself. So the other servers
+ * are counted in redis-mode standalone, and in redis-mode all if Sentinel clients have been seen
+ * and cluster clients have not.
+ *
+ * Each server broadcasts the changes of its counts as publications, which can be lost. Every
+ * message, including a periodic empty one, carries a digest of all the sender's counts. A receiver
+ * whose copy has another digest requests all of them. The copy of a silent server is dropped.
+ *
+ * A message is, in little-endian: u8 type, u8 whether a cluster client was seen, u32 server ID, u64
+ * digest, and for each topic u8 enum topic_kind, u32 count, u32 size, name. A request names the
+ * server that is to send.
+ *
+ * Rejected: asking the other servers for each command. PUBLISH would wait for the slowest.
+ *
+ * Thread: the port's. */
+#ifndef MAILRAFT_CLIENTS_CENSUS_H
+#define MAILRAFT_CLIENTS_CENSUS_H
+
+#include "server/clients/options.h"
+#include "server/clients/push/pubsub.h"
+
+struct census_peer {
+    server_id id; /* SERVER_NONE: the slot is free */
+    u64 digest;   /* of the copy */
+    u32 silent_ticks;
+    bool requested; /* since the last tick */
+};
+
+struct census {
+    struct pubsub *pubsub;
+    server_id self;
+    enum redis_mode mode;
+    bool is_wanted;           /* this server or another needs the counts */
+    bool is_sending;          /* census_work has started the exchange */
+    bool has_cluster_clients; /* seen here or elsewhere */
+    bool all_are_due;         /* the next message has all counts */
+    u64 digest;               /* of this server's counts, while it is sending */
+    struct buffer message;    /* the changes not yet sent; empty or with a header */
+    u64 next_tick_ns;         /* 0: there is nothing to announce or to expire */
+    struct census_peer peers[SERVERS_MAX];
+    struct topic_table topics[TOPIC_KINDS]; /* of other servers */
+};
+
+/* Registers with `pubsub`, which must outlive it. */
+void census_init(struct census *census, struct pubsub *pubsub, server_id self,
+                 enum redis_mode mode);
+void census_deinit(struct census *census);
+
+void census_note_cluster_client(struct census *census);
+void census_send_changes(struct census *census);
+/* Call in each round once `is_wanted` is set. `is_connected` may be NULL. */
+void census_work(struct census *census, u64 now_ns,
+                 bool (*is_connected)(void *context, server_id peer), void *context);
+/* Time until census_work is due without an event; -1: never. */
+int census_timeout_ms(const struct census *census, u64 now_ns);
+
+/* These cover only the other servers, and find nothing where counts are per server. */
+u32 census_count(const struct census *census, enum topic_kind kind, const struct kv_argument *name);
+/* The subscriptions that match a channel, patterns included. */
+u32 census_receivers(const struct census *census, const struct kv_argument *channel, bool sharded);
+/* Visits the topics that have no subscriber on this server. */
+void census_each_remote_only(const struct census *census, enum topic_kind kind,
+                             void (*each)(void *context, const struct kv_argument *name),
+                             void *context);
+
+#endif

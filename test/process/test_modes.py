@@ -1,0 +1,126 @@
+"""redis-mode, the Sentinel port, and pub/sub counts that cover all servers."""
+import signal
+from types import SimpleNamespace
+
+from redis.sentinel import Sentinel
+
+from beside_redis import BesideRedis
+from cluster import PATIENCE, RAFTCTL, RAFTD, Case, claim, free_ports, run, wait_until
+from wire import Wire
+
+STANDALONE = "redis-mode standalone\n"
+
+
+def identity(wire):
+    """What clients inspect to tell the kinds of Redis server apart."""
+    info = dict(line.split(":", 1) for line in wire("INFO").split("\r\n") if ":" in line)
+    hello = wire("HELLO 2")
+    role = wire("ROLE")
+    return [[info.get(name) for name in ("redis_mode", "cluster_enabled", "role", "connected_slaves")],
+            [hello[hello.index(name) + 1] for name in ("mode", "role")], role[0], role[2],
+            *wire.pipeline("CLUSTER INFO", "CLUSTER NODES", "CLUSTER SLOTS", "SENTINEL MASTERS")]
+
+
+def counts(wire):
+    return [wire("PUBSUB NUMSUB a b"), sorted(wire("PUBSUB CHANNELS")), wire("PUBSUB NUMPAT"),
+            wire("PUBSUB SHARDNUMSUB a"), wire("PUBSUB SHARDCHANNELS"), wire("PUBLISH a m"), wire("SPUBLISH a m")]
+
+
+def subscribe(case, servers):
+    wires = []
+    for server, commands in zip(servers, (["SUBSCRIBE a", "PSUBSCRIBE a*"],
+                                          ["SUBSCRIBE a", "SUBSCRIBE b", "PSUBSCRIBE a*", "PSUBSCRIBE b*"],
+                                          ["SUBSCRIBE a", "SSUBSCRIBE a"])):
+        wires.append(Wire(case, server))
+        wires[-1].pipeline(*commands)
+    return wires
+
+
+class Standalone(BesideRedis):
+    settings = ""
+
+    def test_every_server_replies_like_one_redis(self):
+        cluster = self.cluster(3, STANDALONE, name="three").start()
+        reference = SimpleNamespace(port=self.redis_port)
+        expected = identity(Wire(self, reference))
+        for server in cluster.servers:
+            self.assertEqual(identity(Wire(self, server)), expected)
+        ours, theirs = subscribe(self, cluster.servers), subscribe(self, [reference] * 3)
+        for leaving in range(4):
+            expected = counts(Wire(self, reference))
+            for server in cluster.servers:
+                wire = Wire(self, server)
+                wait_until(f"the counts are {expected}", lambda: counts(wire) == expected)
+            for wire in ours[leaving:leaving + 1] + theirs[leaving:leaving + 1]:
+                wire.close()
+            wait_until("Redis notices", lambda: leaving == 3 or counts(Wire(self, reference)) != expected)
+
+
+class Modes(Case):
+    def wait_for_count(self, server, count):
+        wire = Wire(self, server)
+        wait_until(f"server {server.number} counts {count}", lambda: wire("PUBSUB NUMSUB a") == ["a", count])
+
+    def test_counts_recover_from_a_restart_and_a_freeze(self):
+        cluster = self.cluster(3, STANDALONE).start()
+        subscribe(self, cluster.servers)
+        self.wait_for_count(cluster[1], 3)
+        cluster[3].kill()
+        self.wait_for_count(cluster[1], 2)
+        cluster[3].start()
+        cluster.wait_until_joined()
+        self.wait_for_count(cluster[3], 2)
+        cluster[2].signal(signal.SIGSTOP)
+        self.wait_for_count(cluster[3], 1)
+        cluster[2].signal(signal.SIGCONT)
+        self.wait_for_count(cluster[3], 2)
+
+    def test_the_default_mode_counts_as_its_clients_expect(self):
+        cluster = self.cluster(3).start()
+        subscribe(self, cluster.servers)
+        self.assertEqual([Wire(self, server)("PUBSUB NUMSUB a")[1] for server in cluster.servers], [1, 1, 1])
+        for command, count in ("SENTINEL MASTERS", 3), ("CLUSTER SLOTS", 1):
+            Wire(self, cluster[1])(command)
+            for server in cluster.servers:
+                self.wait_for_count(server, count)
+
+    def test_cluster_mode_is_no_sentinel(self):
+        wire = Wire(self, self.cluster(1, "redis-mode cluster\n").start()[1])
+        self.assertRegex(wire("SENTINEL MASTERS"), "^-ERR unknown command")
+        self.assertIn("cluster_state:ok", wire("CLUSTER INFO"))
+
+    def test_standalone_refuses_redirects(self):
+        cluster = self.cluster(1, STANDALONE + "redirect yes\n")
+        code, text = run(RAFTD, *cluster[1].words("--bootstrap")[1:])
+        self.assertNotEqual(code, 0)
+        self.assertIn("redirect yes needs redis-mode cluster or all", text)
+
+    def test_the_sentinel_port(self):
+        cluster = self.cluster(3, STANDALONE)
+        while True:
+            distance = free_ports(1)[0] - cluster[1].port
+            ports = [server.port + distance for server in cluster.servers]
+            if all(1024 < port < 32768 and claim(port) for port in ports[1:]):
+                break
+        cluster.init()
+        for server, port in zip(cluster.servers, ports):
+            server.start(f"--sentinel-port={port}")
+        cluster.wait_until_joined()
+        sentinel, events = (Wire(self, SimpleNamespace(port=ports[0])) for _ in range(2))
+        self.assertRegex(sentinel("INFO"), r"(?s)redis_mode:sentinel.*master0:name=test,")
+        self.assertNotIn("role:", sentinel("INFO"))
+        self.assertEqual(sentinel("ROLE"), ["sentinel", ["test"]])
+        self.assertIn("sentinel", sentinel("HELLO 2"))
+        for command in "GET a", "SET a 1", "MULTI", "CONFIG GET timeout", "PUBLISH a m":
+            self.assertRegex(sentinel(command), "^-ERR unknown command")
+        self.assertEqual([int(row[row.index("port") + 1]) for row in sentinel("SENTINEL SENTINELS test")], ports[1:])
+
+        master = Sentinel([("127.0.0.1", port) for port in ports], socket_timeout=PATIENCE).master_for("test")
+        self.assertTrue(master.ping())
+        application = Wire(self, cluster[1])
+        for wire in events, application:
+            wire("PSUBSCRIBE *")
+        self.assertEqual(run(RAFTCTL, "transfer", "-c", cluster.config)[0], 0)
+        wait_until("the switch is published", lambda: events.read()[2] == "+switch-master")
+        self.assertEqual(Wire(self, cluster[1])("PUBLISH a m"), 1)
+        self.assertEqual(application.read()[2:], ["a", "m"])
