@@ -383,6 +383,7 @@ struct mailraft_status {
     bool initialized;     /* its data directory has been created; also set while it is stopped */
     bool joined;          /* it runs, and has bootstrapped or joined a cluster */
     bool snapshotting;    /* it is writing a snapshot, or receiving one from the leader */
+    uint64_t state_bytes; /* of the key-value store's data, as the memory quota counts them */
 };
 #define MAILRAFT_STATUS                        \
     {                                          \

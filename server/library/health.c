@@ -5,6 +5,7 @@
 #include <sys/statvfs.h>
 
 #include "common/clock.h"
+#include "common/memory_limit.h"
 #include "server/clients/figures.h"
 #include "server/library/inside.h"
 #include "server/library/metrics.h"
@@ -49,12 +50,13 @@ void server_judge(void *context, const struct server_status *status, struct heal
 {
     struct mailraft *server = context;
     struct settings *settings = &server->settings;
-    struct health_world world = {.connected_count = 0};
+    struct health_world world = {.resident_bytes = memory_resident_bytes()};
     take_connected(server, &world);
     take_room(server, status, &world);
     if (server->tls != NULL)
         (void)tls_has_trouble(server->tls, world.certificate, sizeof(world.certificate));
     mutex_lock(&settings->lock);
+    world.memory_bytes = settings->memory_bytes;
     world.written =
         settings->reread.count > 0 ? &settings->reread : &settings->values.configuration;
     if (settings->clients != NULL)

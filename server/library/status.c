@@ -71,6 +71,7 @@ static void take_server(const struct server_status *known, struct mailraft_statu
     status->joined = known->raft_blank == 0;
     status->snapshotting =
         known->raft_snapshot_going_on != 0 || known->raft_snapshot_incoming_size != 0;
+    status->state_bytes = known->raft_state_bytes;
     status->digest = known->raft_machine_digest;
     status->election_timeout_ns = known->raft_election_timeout_ms * NS_PER_MS;
 }

@@ -194,6 +194,18 @@ static void judge_clients(const struct health_world *world, struct health *healt
                  world->clients, world->clients_max);
 }
 
+/* The quota counts only the data, and cannot prevent this. */
+static void judge_resident(const struct health_world *world, struct health *health)
+{
+    u64 limit = world->memory_bytes;
+    if (limit != 0 && world->resident_bytes >= limit - limit / 10)
+        COMPLAIN(
+            health, HEALTH_MEMORY,
+            "resident memory is %" PRIu64 "%% of the limit of %" PRIu64
+            " bytes: restart the servers one at a time to defragment it, delete keys or add memory",
+            world->resident_bytes * 100 / limit, limit);
+}
+
 static void judge_clock(const struct server_status *status, struct health *health)
 {
     u64 rate_ppm = status->raft_clock_rate_ppm;
@@ -288,6 +300,7 @@ void health_judge(const struct server_status *status, const struct health_world 
         judge_applied(status, health);
         judge_room(status, world, health);
         judge_memory(status, health);
+        judge_resident(world, health);
         judge_clock(status, health);
         judge_digest(status, health);
         judge_history(status, health);

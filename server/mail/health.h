@@ -95,6 +95,8 @@ struct health_world {
     u32 clients_max;                     /* 0: there is no client port */
     u64 free_bytes;                      /* where the data directory is; */
     u64 log_file_bytes;                  /* the log's next file takes so much; 0: not known */
+    u64 resident_bytes;                  /* of this process */
+    u64 memory_bytes;                    /* available to it; 0: unknown */
 };
 
 void health_judge(const struct server_status *status, const struct health_world *world,

@@ -1,7 +1,7 @@
 /* main.c - raftd: a key-value store of mailraft.h as a program, with a command line and signals.
  *
  * main waits for signals; the server has threads of its own, and is started by another one, so that
- * a signal can end it before it runs. */
+ * a signal can end it before it runs. That thread then runs the trimmer. */
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,6 +21,7 @@
 #include "server/raftd/log_file.h"
 #include "server/raftd/signals.h"
 #include "server/raftd/supervisor.h"
+#include "server/raftd/trimmer.h"
 #include "server/raftd/web.h"
 #include "server/settings/overrides.h"
 
@@ -30,6 +31,7 @@ struct raftd {
     char data[DATA_PATH_SIZE];
     struct signals signals;
     struct supervisor supervisor;
+    struct trimmer trimmer;
     struct mailraft *server;
     struct web *web;              /* NULL: nothing is answered by HTTP */
     struct mailraft_error error;  /* why it does not run */
@@ -266,6 +268,7 @@ static void start(void *argument)
         mailraft_say(raftd->server, MAILRAFT_SAY_ERROR, error.text);
     else if (raftd->arguments.standalone)
         print_standalone(raftd);
+    trimmer_run(&raftd->trimmer, raftd->server);
 }
 
 static void read_again(struct raftd *raftd)
@@ -347,6 +350,7 @@ static int serve(struct raftd *raftd)
         mailraft_destroy(raftd->server);
         return fail(raftd);
     }
+    trimmer_init(&raftd->trimmer);
     if (thread_start(&starter, "start", start, raftd, &error) != ERROR_NONE) {
         raftd->error.result = MAILRAFT_SYSTEM;
         (void)snprintf(raftd->error.text, sizeof(raftd->error.text), "%s", error.text);
@@ -354,9 +358,11 @@ static int serve(struct raftd *raftd)
     }
     attend(raftd);
     signals_release(&raftd->signals);
+    trimmer_stop(&raftd->trimmer);
     struct mailraft_error end = MAILRAFT_ERROR;
     (void)mailraft_stop(raftd->server, &end);
     thread_join(&starter);
+    trimmer_deinit(&raftd->trimmer);
     supervisor_end(&raftd->supervisor);
     if (raftd->error.result == MAILRAFT_OK)
         raftd->error = end;

@@ -220,4 +220,16 @@ START_TEST(health_judge__divergence_fails_only_a_quarantined_server)
 }
 END_TEST
 
+START_TEST(health_judge__warns_of_resident_memory)
+{
+    be_well();
+    world.memory_bytes = 1000;
+    world.resident_bytes = 899;
+    health_judge(&status, &world, &health);
+    ck_assert_int_eq(health.checks[HEALTH_MEMORY].verdict, HEALTH_IS_OK);
+    world.resident_bytes = 900;
+    ck_complains(HEALTH_MEMORY, HEALTH_IS_WARN, "resident memory is 90%");
+}
+END_TEST
+
 UNIT_MAIN("health")
