@@ -54,6 +54,7 @@ enum error_code server_create(const struct server_options *options,
     made->raft.capacity.lua_fingerprint = world->lua_fingerprint;
     rng_init(&made->rng, options->seed);
     forwarding_init(&made->forwarding, &made->taker);
+    made->forwarding.pauses = &made->pauses;
     mailbox_init(&made->mailbox, options->peer_mail_bytes_max, options->client_mail_bytes_max);
     outbox_init(&made->outbox);
     buffer_init(&made->answer);
@@ -125,6 +126,7 @@ void server_destroy(struct server *server)
     events_deinit(&server->events);
     liveness_deinit(&server->liveness);
     buffer_deinit(&server->answer);
+    reply_assembly_clear(&server->assembly);
     buffer_deinit(&server->gathered.bytes);
     memory_free(server->save_spans);
     memory_free(server);

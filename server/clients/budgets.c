@@ -42,10 +42,13 @@ static void take_settings(struct clients *clients)
     mutex_unlock(&clients->shared.lock);
 }
 
-/* A reply must fit a message between servers, and a value that can be set can be read. */
-static u32 fit_reply(const struct clients_options *options, u64 bytes)
+/* A value that can be set can be read. Older releases need a reply to fit one peer message. */
+static u32 fit_reply(const struct clients *clients, u64 bytes)
 {
-    return (u32)u64_max(u64_min(bytes, options->input_bytes_max), options->reply_bytes_min);
+    const struct clients_options *options = &clients->options;
+    if (clients->configuration.feature < FEATURE_REFUSALS)
+        bytes = u64_min(bytes, options->input_bytes_max);
+    return (u32)u64_max(bytes, options->reply_bytes_min);
 }
 
 void budgets_refresh(struct clients *clients)
@@ -55,7 +58,7 @@ void budgets_refresh(struct clients *clients)
         take_settings(clients);
     u64 spare_bytes = options->quota != NULL ? atomic_load(&options->quota->spare_bytes) : 0;
     clients->budgets = resolve(&options->budgets, spare_bytes, clients->configuration.feature);
-    options->limits.answer_bytes_max = fit_reply(options, clients->budgets.reply_bytes);
+    options->limits.answer_bytes_max = fit_reply(clients, clients->budgets.reply_bytes);
 }
 
 struct kv_script_limits budgets_of(const struct clients *clients, bool is_script)

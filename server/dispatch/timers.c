@@ -4,7 +4,14 @@
 #include "server/dispatch/dispatch.h"
 #include "server/replica/commands/hold.h"
 #include "server/replica/elections.h"
+#include "server/replica/long_work.h"
 #include "server/replica/round.h"
+
+/* The thread that applied a long entry may be the one that reads the leader's heartbeats. */
+static bool may_campaign(const struct server *server, u64 now_ns)
+{
+    return raft_may_campaign(&server->raft) && !long_work_is_recent(server, now_ns);
+}
 
 void dispatch_timers(struct dispatch *dispatch, u64 heard_ns)
 {
@@ -15,7 +22,8 @@ void dispatch_timers(struct dispatch *dispatch, u64 heard_ns)
     switch (server->state) {
     case RAFT_FOLLOWER: /* [Followers 2, §5.2] */
         (void)hold_expire(server, heard_ns);
-        if (elections_time_is_up(server, raft_may_campaign(raft), deadline_ns, heard_ns, now_ns))
+        if (elections_time_is_up(server, may_campaign(server, now_ns), deadline_ns, heard_ns,
+                                 now_ns))
             dispatch_become(dispatch, to_candidate(CAMPAIGN_PRE_VOTE, timeout_reason(raft)));
         return;
     case RAFT_CANDIDATE: /* [Candidates 4, §5.2] */

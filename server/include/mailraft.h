@@ -181,6 +181,10 @@ struct mailraft_options {
      * MAILRAFT_REFUSED and do not lead, as the key-value store always does. false: only report it
      * in the log, in mailraft_health and by MAILRAFT_EVENT_DIVERGED. */
     bool stop_when_diverged;
+
+    /* RESTORE: how long ago the backup was made. This is subtracted from every TTL and session.
+     * 0: they resume where they were. */
+    uint64_t restore_age_ms;
 };
 #define MAILRAFT_OPTIONS                        \
     {                                           \

@@ -1,6 +1,7 @@
 /* kv_machine.c - the key-value store as a machine (machine.h): commands in, answers out. */
 #include "common/value.h"
 #include "server/kv/kv_budget.h"
+#include "server/kv/kv_clock.h"
 #include "server/kv/kv_transaction.h"
 
 enum {
@@ -52,6 +53,8 @@ static const struct machine_ops kv_ops = {.apply = kv_apply,
                                           .items = kv_key_count,
                                           .name = kv_name,
                                           .can_grow = kv_can_grow,
+                                          .get_clock = kv_clock_get,
+                                          .set_clock = kv_clock_set,
                                           .set_quota = kv_set_quota,
                                           .usage = kv_usage,
                                           .snapshot_begin = kv_snapshot_begin,
@@ -199,6 +202,7 @@ static void kv_replace(struct machine *machine, struct machine *old_machine)
 static void begin_entry(struct kv *kv, const struct machine_context *context)
 {
     kv->now = *context;
+    kv->forest.progress = context->progress;
     kv->budget = KV_BUDGET_UNUSED;
     kv->refusal.aborts = false;
     kv->picks = 0;
@@ -399,6 +403,7 @@ static void kv_read(struct machine *machine, const struct machine_context *conte
 {
     struct kv *kv = kv_of(machine);
     kv->now = *context;
+    kv->forest.progress = context->progress;
     kv->budget = KV_BUDGET_UNUSED;
     kv->refusal.aborts = false;
     kv->picks = ++kv->draws << 32;

@@ -8,7 +8,7 @@
  *    8  u16    opcode
  *   10  u8     database
  *   11  u8     flags: 1 the user may use any session; all other bits are 0
- *   12  u64    wall clock, in microseconds since 1970
+ *   12  u64    wall clock, in microseconds since 1970; the leader corrects it (kv_clock.h)
  *   20  u32[4] limits: key bytes, reply bytes, steps, memory bytes. Scripts have them, and from
  *              FEATURE_REFUSALS on so do commands that can be costly. Otherwise they are 0
  *   36         the user's name if there is one, and the arguments, as in kv.h

@@ -241,6 +241,7 @@ struct kv {
 static inline void kv_note_work(struct kv *kv, u64 bytes)
 {
     kv->work += bytes;
+    machine_note_progress(kv->forest.progress, kv->work - bytes, kv->work, KV_PROGRESS_WORK);
 }
 
 static inline struct kv *kv_of(struct machine *machine)

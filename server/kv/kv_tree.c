@@ -459,7 +459,7 @@ static const struct kv_node *leaf_at(const struct kv_node *node, u64 *rank)
 struct kv_entry kv_tree_at(const struct kv_tree *tree, u64 rank)
 {
     ASSERT(tree->root != NULL && rank < tree->root->count);
-    tree->forest->work += KV_DESCENT_WORK;
+    kv_forest_note_work(tree->forest, KV_DESCENT_WORK);
     const struct kv_node *leaf = leaf_at(tree->root, &rank);
     return parse(leaf, skip(leaf, 0, rank)).entry;
 }
@@ -641,7 +641,7 @@ static void search(const struct kv_tree *tree, u64 prefix, const struct kv_argum
 {
     const struct kv_node *node = tree->root;
     begin_path(path);
-    tree->forest->work += KV_DESCENT_WORK + key->size;
+    kv_forest_note_work(tree->forest, KV_DESCENT_WORK + key->size);
     if (node == NULL)
         return;
     while (node->height > 0) {
@@ -704,7 +704,7 @@ u64 kv_tree_rank_of_hash(const struct kv_tree *tree, u64 hash)
 
 void kv_cursor_open(struct kv_cursor *cursor, const struct kv_tree *tree, u64 rank, bool backward)
 {
-    tree->forest->work += KV_DESCENT_WORK;
+    kv_forest_note_work(tree->forest, KV_DESCENT_WORK);
     cursor->tree = *tree;
     cursor->rank = rank;
     cursor->backward = backward;
@@ -723,7 +723,7 @@ bool kv_cursor_next(struct kv_cursor *cursor, struct kv_entry *entry)
     }
     *entry = parse(cursor->leaf, cursor->offsets[cursor->rank - cursor->leaf_rank]).entry;
     cursor->rank += cursor->backward ? UINT64_MAX : 1;
-    cursor->tree.forest->work += KV_VISIT_WORK;
+    kv_forest_note_work(cursor->tree.forest, KV_VISIT_WORK);
     return true;
 }
 
@@ -882,7 +882,7 @@ static void write_at(struct kv_tree *tree, const struct kv_path *path, const str
 {
     struct packed packed = {0};
     pack(tree, entry, &packed);
-    tree->forest->work += KV_DESCENT_WORK + packed.bytes;
+    kv_forest_note_work(tree->forest, KV_DESCENT_WORK + packed.bytes);
     tree->forest->written_bytes += packed.bytes;
     if (tree->root == NULL)
         tree->root = create(0, NULL, 0);
@@ -971,7 +971,7 @@ void kv_tree_remove(struct kv_tree *tree, u64 first, u64 count)
     if (count == 0)
         return;
     ASSERT(tree->root != NULL && first + count <= tree->root->count);
-    tree->forest->work += KV_DESCENT_WORK;
+    kv_forest_note_work(tree->forest, KV_DESCENT_WORK);
     tree->forest->changes++;
     if (count == tree->root->count) {
         kv_tree_release(tree);
@@ -992,7 +992,7 @@ void kv_tree_remove_at(struct kv_tree *tree, const struct kv_path *path)
         return;
     }
     tree->forest->changes++;
-    tree->forest->work += KV_DESCENT_WORK;
+    kv_forest_note_work(tree->forest, KV_DESCENT_WORK);
     (void)edit_below(tree->order, &tree->root, &(const struct edit){path, true, NULL, false});
     lower_root(tree);
 }

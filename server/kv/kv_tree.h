@@ -14,6 +14,7 @@
 #define MAILRAFT_KV_TREE_H
 
 #include "server/kv/kv.h"
+#include "server/machine/machine.h"
 
 enum {
     KV_LEAF_ENTRIES_MAX = 128,
@@ -38,11 +39,21 @@ struct kv_node;
 
 /* Shared by all trees of a store. */
 struct kv_forest {
-    struct kv_node *garbage; /* unreferenced nodes, to be freed a few at a time */
-    u64 work;                /* of all calls so far; independent of the trees' shapes */
-    u64 written_bytes;       /* likewise, of keys and values */
-    u64 changes;             /* likewise; each copies at most one path of a shared tree */
+    struct kv_node *garbage;           /* unreferenced nodes, to be freed a few at a time */
+    u64 work;                          /* of all calls so far; independent of the trees' shapes */
+    u64 written_bytes;                 /* likewise, of keys and values */
+    u64 changes;                       /* likewise; each copies at most one path of a shared tree */
+    struct machine_progress *progress; /* of the current entry or read; may be NULL */
 };
+
+/* Work between two reports of progress: about half a millisecond. */
+enum { KV_PROGRESS_WORK = 256 * 1024 };
+
+static inline void kv_forest_note_work(struct kv_forest *forest, u64 work)
+{
+    forest->work += work;
+    machine_note_progress(forest->progress, forest->work - work, forest->work, KV_PROGRESS_WORK);
+}
 
 struct kv_tree {
     struct kv_node *root; /* NULL: empty */

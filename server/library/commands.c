@@ -57,6 +57,30 @@ static enum mailraft_result post(struct mailraft *server, enum command_class cla
                                                 : "commands in flight exceed client-mail-bytes");
 }
 
+/* The running server's total of paused time (replica/commands/pauses.h), or 0. */
+static u64 paused_ns(struct mailraft *server)
+{
+    if (!server_hold(server))
+        return 0;
+    u64 total_ns = atomic_load(&server->server->liveness.paused_ns);
+    server_release(server);
+    return total_ns;
+}
+
+/* Waits for the answer, and extends the deadline as the server does. */
+static void wait_through_pauses(struct mailraft *server, struct wait *wait, u64 deadline_ns)
+{
+    u64 before_ns = paused_ns(server);
+    u64 extension_ns = 0;
+    while (!wait_until(wait, deadline_ns + extension_ns)) {
+        u64 paused_since_ns =
+            u64_min(u64_max(paused_ns(server), before_ns) - before_ns, PAUSE_NS_MAX);
+        if (paused_since_ns <= extension_ns)
+            return;
+        extension_ns = paused_since_ns;
+    }
+}
+
 /* Posts it and waits. */
 static enum mailraft_result ask(struct mailraft *server, enum command_class class, struct span body,
                                 u64 deadline_ns, struct mailraft_answer *answer,
@@ -75,6 +99,7 @@ static enum mailraft_result ask(struct mailraft *server, enum command_class clas
         (void)wait_end(wait, 0, NULL, NULL);
         return result;
     }
+    wait_through_pauses(server, wait, deadline_ns);
     return wait_end(wait, deadline_ns, answer, error);
 }
 

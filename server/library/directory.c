@@ -260,7 +260,8 @@ static enum error_code restore_from(struct making *making, struct vfs *from, con
     const struct settings_values *values = &making->settings->values;
     struct metadata identity = new_identity(making);
     struct configuration configuration = new_configuration(&values->configuration, &identity);
-    struct storage_options options = {.segment_bytes = values->server.segment_bytes};
+    struct storage_options options = {.segment_bytes = values->server.segment_bytes,
+                                      .restore_age_ns = making->age_ms * NS_PER_MS};
     struct snapshot_info info;
     enum error_code code = try_snapshot(making->empty, from, name, &info, error);
     if (code != ERROR_NONE)
@@ -281,6 +282,9 @@ static enum error_code restore_from(struct making *making, struct vfs *from, con
             ") with the state of entry %" PRIu64 " in %s%s\n",
             making->data, making->self->id, values->cluster_id, configuration.incarnation,
             info.last.index, making->from, about_others(&configuration));
+    if (code == ERROR_NONE && making->age_ms != 0)
+        buffer_append_format(making->told, "Every TTL and session is shortened by %" PRIu64 " s.\n",
+                             making->age_ms / 1000);
     return code;
 }
 
@@ -348,6 +352,9 @@ static enum error_code restore(struct making *making, struct error *error)
     char directory[PATH_BYTES];
     struct vfs *from;
     const char *name;
+    if (making->age_ms > clock_wall_ns() / NS_PER_MS)
+        return error_set(error, ERROR_USAGE,
+                         "the backup's age, %" PRIu64 " ms, reaches before 1970", making->age_ms);
     path_split(making->from, directory, &name);
     enum error_code code = vfs_posix_create_read_only(directory, &from, error);
     if (code == ERROR_NONE)

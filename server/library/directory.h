@@ -25,6 +25,7 @@ struct making {
     const struct machine *empty; /* of the kind whose states are read */
     struct machine_owner owner;  /* the same kind, as directories record it */
     const char *from;            /* a snapshot's file, or the directory of a lost cluster */
+    u64 age_ms;                  /* restore: as options.restore_age_ms */
     struct consent consent;
     bool automatic;      /* making_init: with permission to bootstrap (rules/bootstrap.h) */
     struct buffer *told; /* what people should know is appended: sentences, a line each */

@@ -122,6 +122,7 @@ enum error_code opening_make(struct mailraft *server, struct buffer *told, struc
                             .vfs = server->vfs,
                             .owner = machine_owner_of(options->machine),
                             .from = options->from,
+                            .age_ms = options->restore_age_ms,
                             .consent = {(options->consent & MAILRAFT_MAY_LOSE) != 0,
                                         (options->consent & MAILRAFT_MAY_LACK) != 0},
                             .automatic = options->founding == MAILRAFT_AUTO,

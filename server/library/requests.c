@@ -304,6 +304,16 @@ void wait_done(void *context, enum mailraft_result result, const struct mailraft
     leave(wait);
 }
 
+bool wait_until(struct wait *wait, u64 deadline_ns)
+{
+    mutex_lock(&wait->lock);
+    while (!wait->answered && condition_wait_until(&wait->changed, &wait->lock, deadline_ns))
+        continue;
+    bool answered = wait->answered;
+    mutex_unlock(&wait->lock);
+    return answered;
+}
+
 enum mailraft_result wait_end(struct wait *wait, u64 deadline_ns, struct mailraft_answer *answer,
                               struct mailraft_error *error)
 {

@@ -57,6 +57,9 @@ struct wait *wait_create(void);
 void wait_done(void *wait, enum mailraft_result result, const struct mailraft_answer *answer,
                const struct mailraft_error *error);
 
+/* Returns whether the answer has come by the deadline. Blocks. */
+bool wait_until(struct wait *wait, u64 deadline_ns);
+
 /* Returns the result, and gives the reference back. MAILRAFT_UNKNOWN at the deadline. The answer's
  * memory goes to `answer`; it and `error` may be NULL. Blocks. */
 enum mailraft_result wait_end(struct wait *wait, u64 deadline_ns, struct mailraft_answer *answer,

@@ -21,6 +21,21 @@
 
 struct machine;
 
+/* A machine calls `report` every few milliseconds while one command or read runs, and only for work
+ * that counts against a finite budget. The server then stays alive for its peers and clients. */
+struct machine_progress {
+    void (*report)(struct machine_progress *progress);
+};
+
+/* Reports progress if a counter of work has passed a multiple of `step`, a power of two.
+ * `progress` may be NULL. */
+static inline void machine_note_progress(struct machine_progress *progress, u64 before, u64 after,
+                                         u64 step)
+{
+    if ((before ^ after) >= step && progress != NULL)
+        progress->report(progress);
+}
+
 /* What a machine may know of the entry that its command came in. For a read: of the last entry that
  * was applied, but the time is what the next one would have by now. */
 struct machine_context {
@@ -31,8 +46,9 @@ struct machine_context {
                          would, and changes nothing: else their states would part */
     server_id taker;  /* that took the command from its client; SERVER_NONE: nobody has said */
     u64 commit_index; /* of this server, so not deterministic; 0 at replay and in batches */
-    u64 date_ms;      /* of a tick: a date that a majority's clocks have reached; otherwise 0 */
-    u64 cluster;      /* its UUID; 0 for a read */
+    u64 date_ms; /* of a tick or a read: a date that a majority's clocks have reached; or else 0 */
+    u64 cluster; /* its UUID; 0 for a read */
+    struct machine_progress *progress; /* NULL at replay */
 };
 
 /* Where a command goes in the machine's memory, so that the processor can be asked for it while
@@ -108,6 +124,10 @@ struct machine_ops {
     const char *(*name)(const u8 *command, size_t size);
     /* Whether this command can enlarge the state. May be NULL: any command can. Thread: any. */
     bool (*can_grow)(const u8 *command, size_t size);
+    /* The wall clock that the origin server put into this command, in microseconds since 1970, or
+     * 0 for none; and its correction by the leader. Any bytes will do. Both may be NULL. */
+    u64 (*get_clock)(const u8 *command, size_t size);
+    void (*set_clock)(u8 *command, size_t size, u64 wall_us);
     /* Applies an ENTRY_QUOTA, and reports the size of the state. Both may be NULL: no quotas. */
     void (*set_quota)(struct machine *machine, const struct machine_context *context,
                       const struct quota *quota);

@@ -206,6 +206,17 @@ static void judge_resident(const struct health_world *world, struct health *heal
             world->resident_bytes * 100 / limit, limit);
 }
 
+static void judge_clock_offset(const struct server_status *status, struct health *health)
+{
+    char offset[24];
+    u64 offset_ms = u64_max(status->raft_clock_ahead_ms, status->raft_clock_behind_ms);
+    if (offset_ms >= HEALTH_CLOCK_OFFSET_MS)
+        COMPLAIN(health, HEALTH_CLOCK,
+                 "the wall clock is %s %s the majority's: check this host's time synchronisation",
+                 of_ms(offset_ms, offset),
+                 status->raft_clock_ahead_ms != 0 ? "ahead of" : "behind");
+}
+
 static void judge_clock(const struct server_status *status, struct health *health)
 {
     u64 rate_ppm = status->raft_clock_rate_ppm;
@@ -301,6 +312,7 @@ void health_judge(const struct server_status *status, const struct health_world 
         judge_room(status, world, health);
         judge_memory(status, health);
         judge_resident(world, health);
+        judge_clock_offset(status, health);
         judge_clock(status, health);
         judge_digest(status, health);
         judge_history(status, health);

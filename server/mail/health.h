@@ -56,7 +56,9 @@ enum {
     /* A wait for the disk that took so long, lately, is worth a look. */
     HEALTH_SLOW_MS = 1000,
     /* So far may the clock's rate be from the leader's, in millionths. */
-    HEALTH_CLOCK_PPM = 10 * 1000
+    HEALTH_CLOCK_PPM = 10 * 1000,
+    /* The offset from the majority's wall clock that causes a warning. */
+    HEALTH_CLOCK_OFFSET_MS = 1000
 };
 
 /* What is also said of a server by those who look at it from outside (raftctl status, raftctl why);

@@ -84,6 +84,8 @@ enum status_part {
     X(GAUGE, raft_known_commit_index, STATUS_PLAIN, STATUS_SERVER)        \
     X(GAUGE, raft_trails_ms, STATUS_MS, STATUS_SERVER)                    \
     X(GAUGE, raft_clock_rate_ppm, STATUS_PLAIN, STATUS_SERVER)            \
+    X(GAUGE, raft_clock_ahead_ms, STATUS_MS, STATUS_SERVER)               \
+    X(GAUGE, raft_clock_behind_ms, STATUS_MS, STATUS_SERVER)              \
     X(GAUGE, raft_last_applied, STATUS_PLAIN, STATUS_SERVER)              \
     X(GAUGE, raft_last_index, STATUS_PLAIN, STATUS_SERVER)                \
     X(GAUGE, raft_last_term, STATUS_PLAIN, STATUS_SERVER)                 \

@@ -95,6 +95,9 @@ static mailraft_AppendRequest append_to_wire(const struct append_request *reques
         .checks_commit = request->checks_commit,
         .has_lacking = request->lacking.index != 0,
         .lacking = id_to_wire(request->lacking),
+        .busy_ns = request->busy_ns,
+        .clock_ahead_ms = request->offset.ahead_ms,
+        .clock_behind_ms = request->offset.behind_ms,
     };
 }
 
@@ -127,7 +130,21 @@ static mailraft_AppendReply append_reply_to_wire(const struct append_reply *repl
         .lua_fingerprint = reply->capacity.lua_fingerprint,
         .date_ms = reply->date_ms,
         .sync_ns = reply->sync_ns,
+        .busy_ns = reply->busy_ns,
         .readmitted = reply->readmitted,
+    };
+}
+
+static mailraft_ForwardReply forward_reply_to_wire(const struct forward_reply *reply)
+{
+    return (mailraft_ForwardReply){
+        .result = reply->result,
+        .count = reply->count,
+        .first = reply->first,
+        .refused_from = reply->refused_from,
+        .leads = reply->leads,
+        .chunked_size = reply->chunked_size,
+        .chunk_offset = reply->chunk_offset,
     };
 }
 
@@ -167,12 +184,7 @@ static void body_to_wire(const struct message *message, mailraft_Message *wire)
         };
         break;
     case mailraft_Message_forward_reply_tag:
-        wire->body.forward_reply =
-            (mailraft_ForwardReply){.result = message->as.forward_reply.result,
-                                    .count = message->as.forward_reply.count,
-                                    .first = message->as.forward_reply.first,
-                                    .refused_from = message->as.forward_reply.refused_from,
-                                    .leads = message->as.forward_reply.leads};
+        wire->body.forward_reply = forward_reply_to_wire(&message->as.forward_reply);
         break;
     case mailraft_Message_install_request_tag:
         wire->body.install_request = (mailraft_InstallRequest){
@@ -304,6 +316,8 @@ static enum error_code append_from_wire(const mailraft_AppendRequest *wire,
         .verdict = verdict_from_wire(wire->verdict),
         .checks_commit = wire->checks_commit,
         .lacking = id_from_wire(&wire->lacking),
+        .busy_ns = wire->busy_ns,
+        .offset = {wire->clock_ahead_ms, wire->clock_behind_ms},
     };
     if (!id_is_sound(request->prev) || request->prev.term > message->term)
         return refuse(error, message, "invalid previous entry");
@@ -345,6 +359,7 @@ static enum error_code append_reply_from_wire(const mailraft_AppendReply *wire,
         .capacity = {wire->memory_bytes, wire->maxmemory, wire->disk_bytes, wire->lua_fingerprint},
         .date_ms = wire->date_ms,
         .sync_ns = wire->sync_ns,
+        .busy_ns = wire->busy_ns,
         .full = wire->full,
         .shortage = wire->shortage <= SHORTAGE_DESCRIPTORS ? (enum log_shortage)wire->shortage
                                                            : SHORTAGE_SPACE,
@@ -407,9 +422,14 @@ static enum error_code forward_reply_from_wire(const mailraft_ForwardReply *wire
                                                        .count = wire->count,
                                                        .first = wire->first,
                                                        .refused_from = wire->refused_from,
-                                                       .leads = wire->leads};
-    if (wire->result == FORWARD_DONE ? !count_fits(wire->count, parts->payload_size)
-                                     : parts->payload_size != 0)
+                                                       .leads = wire->leads,
+                                                       .chunked_size = wire->chunked_size,
+                                                       .chunk_offset = wire->chunk_offset};
+    u32 size = wire->chunked_size != 0 ? wire->chunked_size : parts->payload_size;
+    if ((u64)wire->chunk_offset + parts->payload_size > size ||
+        (size != 0 && parts->payload_size == 0))
+        return refuse(error, message, "a chunk outside its replies");
+    if (wire->result == FORWARD_DONE ? !count_fits(wire->count, size) : size != 0)
         return refuse(error, message, "count does not match the replies");
     return ERROR_NONE;
 }

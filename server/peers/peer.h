@@ -48,6 +48,7 @@ struct frame_out {
     u32 size;   /* of the whole frame */
     u32 sent;   /* bytes of it that the socket has taken */
     u64 due_ns; /* a fault keeps it back until then; 0: none does */
+    bool is_chunk;
     u32 span_count;
     struct frame_head head;
     struct span spans[]; /* hold references */
@@ -104,7 +105,11 @@ struct peer {
     bool outgoing_broken;         /* nothing more can be sent on it; the writer will close it */
     struct frame_out *queue_first;
     struct frame_out *queue_last;
-    u64 queue_bytes;
+    /* Chunks of large replies, and later replies. Each enters the queue when that is empty. */
+    struct frame_out *bulk_first;
+    struct frame_out *bulk_last;
+    u64 queue_bytes;         /* of both lists */
+    u64 chunk_bytes;         /* the part of that which is chunks */
     struct link_fault fault; /* what happens to messages to it; `to` is NONE: nothing */
     struct rng chance;       /* and how often */
     u64 fault_order_ns;      /* when the newest that was not overtaken is due */

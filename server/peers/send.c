@@ -6,7 +6,10 @@
  * it is the writer's, in parts, since the server's thread may not wait for that. While anything is
  * queued everything else queues up behind it, so the order in
  * which messages are sent is the order in which they arrive. A frame of which a part went out is
- * completed before anything else, or the connection is closed. */
+ * completed before anything else, or the connection is closed.
+ *
+ * The exception is a reply in chunks (replica/commands/reply_chunks.h), which would hold up
+ * heartbeats for too long. Its chunks, and the replies after it, wait in a list of their own. */
 #include <errno.h>
 #include <inttypes.h>
 #include <sys/socket.h>
@@ -120,27 +123,80 @@ static struct frame_out *place_locked(struct peer *peer, u64 due_ns)
     return before;
 }
 
+/* A frame that counts as queued, with the spans, whose references it takes over. */
+static struct frame_out *create_frame_locked(struct peer *peer, const struct frame_head *head,
+                                             const struct span *spans, u32 span_count, u32 size)
+{
+    struct frame_out *frame = memory_alloc(sizeof(*frame) + span_count * sizeof(frame->spans[0]));
+    frame->next = NULL;
+    frame->size = size;
+    frame->sent = 0;
+    frame->due_ns = 0;
+    frame->is_chunk = false;
+    frame->span_count = span_count;
+    frame->head.size = head->size;
+    memcpy(frame->head.bytes, head->bytes, head->size);
+    memcpy(frame->spans, spans, span_count * sizeof(frame->spans[0]));
+    peer->queue_bytes += frame_out_weight(frame);
+    peer->queue_peak = u64_max(peer->queue_peak, peer->queue_bytes);
+    return frame;
+}
+
 /* Puts a frame into the queue, with the spans, whose references it takes over. */
 static void queue_put_locked(struct peer *peer, const struct frame_head *head,
                              const struct span *spans, u32 span_count, u32 size, u32 sent,
                              u64 due_ns)
 {
-    struct frame_out *frame = memory_alloc(sizeof(*frame) + span_count * sizeof(frame->spans[0]));
-    frame->size = size;
+    struct frame_out *frame = create_frame_locked(peer, head, spans, span_count, size);
     frame->sent = sent;
     frame->due_ns = due_ns;
-    frame->span_count = span_count;
-    frame->head.size = head->size;
-    memcpy(frame->head.bytes, head->bytes, head->size);
-    memcpy(frame->spans, spans, span_count * sizeof(frame->spans[0]));
     struct frame_out *before = place_locked(peer, due_ns);
     struct frame_out **link = before != NULL ? &before->next : &peer->queue_first;
     frame->next = *link;
     *link = frame;
     if (frame->next == NULL)
         peer->queue_last = frame;
-    peer->queue_bytes += frame_out_weight(frame);
-    peer->queue_peak = u64_max(peer->queue_peak, peer->queue_bytes);
+}
+
+/* Moves the first frame of the bulk list to the end of the queue. */
+static void admit_bulk_locked(struct peer *peer)
+{
+    struct frame_out *frame = peer->bulk_first;
+    peer->bulk_first = frame->next;
+    frame->next = NULL;
+    *(peer->queue_last != NULL ? &peer->queue_last->next : &peer->queue_first) = frame;
+    peer->queue_last = frame;
+}
+
+static bool is_chunk(const struct message *message)
+{
+    return message->kind == MESSAGE_FORWARD_REPLY && message->as.forward_reply.chunked_size != 0;
+}
+
+/* While the bulk list is not empty, exactly one chunk is in the queue. */
+static void bulk_put_locked(struct peer *peer, struct message *message,
+                            const struct frame_head *head, u32 size)
+{
+    struct frame_out *frame =
+        create_frame_locked(peer, head, message->spans, message->span_count, size);
+    bool is_first = peer->chunk_bytes == 0;
+    frame->is_chunk = is_chunk(message);
+    message->span_count = 0;
+    peer->chunk_bytes += frame->is_chunk ? frame_out_weight(frame) : 0;
+    *(peer->bulk_first != NULL ? &peer->bulk_last->next : &peer->bulk_first) = frame;
+    peer->bulk_last = frame;
+    if (is_first)
+        admit_bulk_locked(peer);
+}
+
+/* A chunk has left the queue: admits the next one, and the replies before it. */
+static void follow_chunk_locked(struct peer *peer, const struct frame_out *sent)
+{
+    peer->chunk_bytes -= frame_out_weight(sent);
+    for (bool more = true; more && peer->bulk_first != NULL;) {
+        more = !peer->bulk_first->is_chunk;
+        admit_bulk_locked(peer);
+    }
 }
 
 /* The same for a message, whose spans go. */
@@ -158,6 +214,8 @@ static void queue_drop_first_locked(struct peer *peer)
     if (peer->queue_first == NULL)
         peer->queue_last = NULL;
     peer->queue_bytes -= frame_out_weight(frame);
+    if (frame->is_chunk)
+        follow_chunk_locked(peer, frame);
     for (u32 i = 0; i < frame->span_count; i++)
         span_release(&frame->spans[i]);
     memory_free(frame);
@@ -200,9 +258,12 @@ bool peer_has_room_again_locked(struct peer *peer)
 static bool queue_is_full(const struct peer *peer, const struct message *message, u64 payload_size)
 {
     u64 bytes_max = peer->peers->options.queue_bytes_max;
+    if (is_chunk(message))
+        return false;
     if (message->kind == MESSAGE_FORWARD_REPLY)
         bytes_max += ANSWERS_BEYOND + (payload_size <= SMALL_ANSWER_MAX ? bytes_max / 8 : 0);
-    return peer->queue_bytes + payload_size + sizeof(struct frame_out) > bytes_max;
+    u64 queued = peer->queue_bytes - peer->chunk_bytes;
+    return queued + payload_size + sizeof(struct frame_out) > bytes_max;
 }
 
 /* ---- faults ---- */
@@ -269,6 +330,11 @@ static bool send_locked(struct peer *peer, struct message *message, u64 payload_
     struct frame_head head;
     message_encode_for(message, peer->outgoing_version, &head);
     u32 whole = head.size + (u32)payload_size;
+    if (is_chunk(message) || (message->kind == MESSAGE_FORWARD_REPLY && peer->bulk_first != NULL)) {
+        bulk_put_locked(peer, message, &head, whole);
+        *wake = idle || *wake;
+        return true;
+    }
     i64 sent = 0;
     if (idle && payload_size <= PAYLOAD_AT_ONCE_MAX && peer->tls == NULL) {
         sent = frame_transmit(peer->outgoing, &head, message->spans, message->span_count, 0, whole);
@@ -403,7 +469,8 @@ bool peer_publish(struct peer *peer, const struct frame_head *head, const struct
     if (peer->member && peer->outgoing >= 0 && !peer->outgoing_broken &&
         peer->outgoing_version >= PROTOCOL_PUBLICATIONS) {
         accepted = whole <= peer->outgoing_frame_bytes_max &&
-                   (peer->queue_first == NULL || peer->queue_bytes + whole <= bytes_max);
+                   (peer->queue_first == NULL ||
+                    peer->queue_bytes - peer->chunk_bytes + whole <= bytes_max);
         if (accepted)
             peer->outgoing_broken = !publish_locked(peer, head, bytes, &wake);
     }

@@ -2,10 +2,14 @@
 #include "server/raftd/arguments.h"
 
 #include <argp.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <sysexits.h>
 
+#include "common/clock.h"
 #include "common/error.h"
 #include "common/feature.h"
 #include "common/quantity.h"
@@ -50,6 +54,7 @@ enum {
     OPTION_VOTER,
     OPTION_BOOTSTRAP,
     OPTION_RESTORE,
+    OPTION_SUBTRACT_AGE,
     OPTION_FORCE_NEW_CLUSTER,
     OPTION_YES,
     OPTION_INCOMPLETE,
@@ -103,6 +108,10 @@ static const struct argp_option argp_options[] = {
      "create a new cluster from a backup or snapshot, with the name and members in the "
      "configuration file",
      0},
+    {"subtract-age", OPTION_SUBTRACT_AGE, "AGE", 0,
+     "with --restore, shorten every TTL by the backup's age: a duration such as 36h, or 'file' for "
+     "the time since the file was modified (default: TTLs resume where they were)",
+     0},
     {"force-new-cluster", OPTION_FORCE_NEW_CLUSTER, "DIR", 0,
      "after permanent loss of a majority, create a one-server cluster from the old data directory "
      "DIR",
@@ -129,6 +138,38 @@ static const struct argp_option argp_options[] = {
     {"full-core", OPTION_FULL_CORE, NULL, 0,
      "include all memory in core dumps, exposing keys, values and passwords", 0},
     {0}};
+
+static u64 file_age_ns(const char *path, const struct argp_state *state)
+{
+    struct stat file;
+    if (stat(path, &file) != 0) {
+        argp_failure(state, EX_NOINPUT, errno, "--restore %s", path);
+        return 0;
+    }
+    u64 modified_ns = (u64)file.st_mtim.tv_sec * NS_PER_S + (u64)file.st_mtim.tv_nsec;
+    u64 now_ns = clock_wall_ns();
+    if (file.st_mtim.tv_sec <= 0 || modified_ns > now_ns)
+        argp_error(state,
+                   "--subtract-age file: the modification time of %s is unset or in the future; "
+                   "give the age as a duration",
+                   path);
+    return now_ns - modified_ns;
+}
+
+static void resolve_age(struct arguments *arguments, const struct argp_state *state)
+{
+    const char *text = arguments->subtract_age;
+    u64 age_ns = 0;
+    if (text == NULL)
+        return;
+    if (arguments->restore == NULL)
+        argp_error(state, "--subtract-age requires --restore FILE");
+    else if (strcmp(text, "file") == 0)
+        age_ns = file_age_ns(arguments->restore, state);
+    else if (!quantity_parse_duration(text, &age_ns))
+        argp_error(state, "--subtract-age %s: expected a duration such as 36h, or 'file'", text);
+    arguments->restore_age_ms = age_ns / NS_PER_MS;
+}
 
 static void check_ways(const struct arguments *arguments, const struct argp_state *state)
 {
@@ -245,6 +286,9 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
             argp_error(state, "--restore: expected the path of a file");
         arguments->restore = value;
         return 0;
+    case OPTION_SUBTRACT_AGE:
+        arguments->subtract_age = value;
+        return 0;
     case OPTION_FORCE_NEW_CLUSTER:
         if (value[0] == '\0' || strlen(value) >= DATA_PATH_SIZE)
             argp_error(state, "--force-new-cluster: expected the path of a data directory");
@@ -277,6 +321,7 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         return 0;
     case ARGP_KEY_END:
         check_ways(arguments, state);
+        resolve_age(arguments, state);
         return 0;
     default:
         return parse_trial(key, value, arguments);

@@ -16,6 +16,8 @@ struct arguments {
     const char *join;
     const char *listen;
     const char *restore;
+    const char *subtract_age; /* as given, */
+    uint64_t restore_age_ms;  /* and resolved */
     const char *force_new_cluster;
     const char *trace;
     const char *log_level;

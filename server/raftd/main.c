@@ -154,6 +154,7 @@ static void choose(struct raftd *raftd)
         options->founding = MAILRAFT_RESTORE;
     if (arguments->force_new_cluster != NULL)
         options->founding = MAILRAFT_SALVAGE;
+    options->restore_age_ms = arguments->restore_age_ms;
     options->from = arguments->restore != NULL ? arguments->restore : arguments->force_new_cluster;
 }
 

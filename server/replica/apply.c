@@ -7,10 +7,11 @@
 #include "server/replica/commands/barrier.h"
 #include "server/replica/commands/own_writes.h"
 #include "server/replica/commands/pending.h"
+#include "server/replica/long_work.h"
 #include "server/replica/lua_build.h"
 #include "server/replica/reporting/events.h"
-#include "server/replica/round.h"
 #include "server/replica/snapshots/snapshot.h"
+#include "server/rules/dates.h"
 #include "server/rules/lineage.h"
 
 enum {
@@ -49,12 +50,15 @@ static struct machine_context context_of_command(const struct configuration *mem
 }
 
 /* What the reads that are executed now may know. */
-static struct machine_context context_of_reads(const struct raft *raft,
+static struct machine_context context_of_reads(struct server *server,
                                                const struct leadership *leadership)
 {
+    const struct raft *raft = &server->raft;
     return (struct machine_context){.id.index = raft->last_applied,
                                     .commit_index = raft->commit_index,
                                     .time_ns = leadership_time_ns(leadership),
+                                    .date_ms = dates_majority_ms(raft, leadership),
+                                    .progress = &server->long_work.progress,
                                     .level = lineage_at(raft, raft->last_applied)->feature};
 }
 
@@ -82,6 +86,7 @@ static u32 row_of_entries(struct server *server, u64 first, struct machine_comma
         row[count] = command_hinted(server->machine, entry.payload, entry.payload_size);
         row[count].context =
             context_of_command(lineage_at(raft, entry.id.index), &entry, &admitted[count]);
+        row[count].context.progress = &server->long_work.progress;
         count++;
         if (entry.id.index == raft->divergence.checkpoint)
             break;
@@ -193,6 +198,7 @@ static void apply_command(struct server *server, const struct configuration *mem
     }
     struct machine_context context = context_of_command(members, entry, &admitted);
     context.commit_index = server->raft.commit_index;
+    context.progress = &server->long_work.progress;
     server->machine->ops->apply(server->machine, &context, entry->payload, entry->payload_size,
                                 writer != NULL ? &server->answer : NULL);
     if (writer != NULL)
@@ -321,16 +327,13 @@ static void sample_digest(struct server *server)
             divergence->checkpoint, server->machine->ops->digest(server->machine)};
 }
 
-/* [All Servers 1, §5.3] "If commitIndex > lastApplied: increment lastApplied, apply
- * log[lastApplied] to state machine". Much is applied in batches, so that the loop can hear and be
- * heard between them: much is what was touched for it, not what it took in the log. */
-void server_apply_committed(struct server *server, struct leader_pending *lead)
+static void apply_batch(struct server *server, struct leader_pending *lead)
 {
     struct raft *raft = &server->raft;
     struct work_batch batch;
-    u64 before = raft->last_applied;
-    u64 began_ns = before < raft->commit_index ? latency_begin_apply(&server->latency) : 0;
+    u64 began_ns = clock_monotonic_ns();
     work_batch_begin(&batch, apply_work_max(raft, lead));
+    long_work_begin(server, lead);
     while (raft->last_applied < raft->commit_index && !work_batch_is_over(&batch) &&
            server->failure.code == ERROR_NONE) {
         sample_digest(server);
@@ -348,12 +351,26 @@ void server_apply_committed(struct server *server, struct leader_pending *lead)
         if (entry.type == ENTRY_QUOTA && server->machine->ops->usage != NULL)
             note_usage(server); /* it may forbid this server to apply more */
     }
+    long_work_end(server);
+    u64 took_ns = clock_monotonic_ns() - began_ns;
+    server->snapshot.apply_ns += took_ns;
+    latency_note_apply(&server->latency, took_ns);
+}
+
+/* [All Servers 1, §5.3] "If commitIndex > lastApplied: increment lastApplied, apply
+ * log[lastApplied] to state machine". Much is applied in batches, so that the loop can hear and be
+ * heard between them: much is what was touched for it, not what it took in the log. */
+void server_apply_committed(struct server *server, struct leader_pending *lead)
+{
+    struct raft *raft = &server->raft;
+    u64 before = raft->last_applied;
+    /* A long entry needs keep-alives, and those need a term that is on disk. */
+    if (before < raft->commit_index && !raft->metadata_unsaved)
+        apply_batch(server, lead);
     sample_digest(server);
-    latency_end_apply(&server->latency, began_ns);
     const struct machine_ops *ops = server->machine->ops;
     raft->due_ns = ops->due_ns != NULL ? ops->due_ns(server->machine) : 0;
     raft->due_date_ms = ops->due_date_ms != NULL ? ops->due_date_ms(server->machine) : 0;
-    server_read_date(server);
     if (raft->last_applied != before)
         server_note_applied(server);
     barrier_settle(server);
@@ -406,10 +423,11 @@ void server_answer_reads(struct server *server, struct leader_pending *lead)
     if (divergence_is_quarantined(&server->raft.divergence))
         return; /* they go to the next leader */
     u64 confirmed = reads_confirmed_round(&server->raft, &lead->leadership);
-    struct machine_context context = context_of_reads(&server->raft, &lead->leadership);
+    struct machine_context context = context_of_reads(server, &lead->leadership);
     struct work_batch batch;
     struct command *read;
     u32 expected = 0;
+    long_work_begin(server, lead);
     work_batch_begin(&batch, server_begin_reads(server, &context));
     while (!work_batch_is_over(&batch)) {
         if (expected == 0)
@@ -419,6 +437,7 @@ void server_answer_reads(struct server *server, struct leader_pending *lead)
         work_batch_add(&batch, server_read(server, read, &context));
         expected--;
     }
+    long_work_end(server);
     lead->reads_left =
         (work_batch_is_over(&batch) && lead->reads.first != NULL) || ways_back_left(ways);
 }

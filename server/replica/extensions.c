@@ -33,7 +33,7 @@ void extensions_take_forward(struct server *server, const struct role *role,
     if (message->kind == MESSAGE_FORWARD)
         lead_take_forward(server, lead_of(role), message, now_ns);
     else
-        follow_take_forward_reply(server, message);
+        follow_take_forward_reply(server, message, now_ns);
 }
 
 struct next_state extensions_handle(struct server *server, const struct role *role,
@@ -111,7 +111,7 @@ u64 server_wake_ns(const struct server *server, const struct role *role)
     const struct leader_pending *lead = lead_of(role);
     if (lead != NULL) /* between two batches of reads, a leader only checks for mail */
         return lead->reads_left ? 0 : pending_next_ns(&server->raft, lead);
-    u64 commands_ns = u64_min(parked_until_ns(&server->parked, server->options.leader_wait_ns),
+    u64 commands_ns = u64_min(parked_until_ns(&server->parked, server_leader_wait_ns(server)),
                               forwarding_deadline_ns(&server->forwarding));
     return u64_min(*role->deadline_ns, commands_ns);
 }

@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "common/clock.h"
 #include "server/replica/ahead.h"
 #include "server/replica/apply.h"
 #include "server/replica/founding.h"
@@ -21,10 +22,11 @@ struct recovering {
     struct server *server;
     struct storage_recovery recovery; /* complete before the first entry comes */
     u64 snapshot_time_ns;             /* of the last entry of the snapshot; 0: there is none */
-    bool based;                       /* the log's base is set */
-    bool refused;                     /* the machine did not take the bytes of a snapshot */
-    struct unheard_row row;           /* committed, and not yet in the machine */
-    struct error error;               /* the first entry that this version cannot take */
+    u64 replay_began_ns;
+    bool based;             /* the log's base is set */
+    bool refused;           /* the machine did not take the bytes of a snapshot */
+    struct unheard_row row; /* committed, and not yet in the machine */
+    struct error error;     /* the first entry that this version cannot take */
 };
 
 static bool recover_configuration(struct recovering *recovering, const struct entry *entry)
@@ -98,6 +100,7 @@ static void recover_base(struct recovering *recovering)
     if (recovering->based)
         return;
     recovering->based = true;
+    recovering->replay_began_ns = clock_monotonic_ns();
     identity_seed_machine(recovering->server->machine, recovery->metadata.incarnation);
     /* Before it there is nothing but a snapshot of it, or entries follow that have times. */
     log_reset(&raft->log, recovery->base, recovering->snapshot_time_ns);
@@ -182,6 +185,7 @@ enum error_code server_load(struct server *server, struct error *error)
     storage_set_slow_sync(server->storage, server->options.slow_sync_ns);
     storage_set_liveness(server->storage, &server->liveness);
     recover_base(&recovering);
+    server->snapshot.apply_ns = clock_monotonic_ns() - recovering.replay_began_ns;
     if (recovering.error.code != ERROR_NONE) {
         *error = recovering.error;
         return error->code;

@@ -19,6 +19,7 @@
 #include "server/mail/transport.h"
 #include "server/replica/commands/forward.h"
 #include "server/replica/commands/pending.h"
+#include "server/replica/commands/reply_chunks.h"
 #include "server/replica/commands/way_back.h"
 #include "server/replica/reporting/events.h"
 #include "server/replica/reporting/latency.h"
@@ -66,6 +67,7 @@ struct server_options {
     u64 message_entries_max;   /* in one AppendEntries; 0: no limit */
     u64 message_bytes_max;     /* records in one AppendEntries */
     u64 answer_bytes_max;      /* answers in one FORWARD_REPLY: what the transport surely takes */
+    u64 chunk_bytes;           /* larger replies to reads travel in chunks; 0: REPLY_CHUNK_BYTES */
     u64 window_bytes_max;      /* unacknowledged records on their way to a peer */
     u64 round_bytes_max;       /* mail that a loop takes in, and entries that it applies, at once */
     u64 uncommitted_bytes_max; /* of the log's tail on a leader */
@@ -76,6 +78,7 @@ struct server_options {
     u64 record_bytes_max;       /* of the largest entry that may come; 0: not known */
     u64 snapshot_log_bytes;     /* of entries applied since the last snapshot: take another, */
     u64 snapshot_ratio_percent; /* but not before they are so large a part of that one */
+    u64 snapshot_apply_ns;      /* or once they have taken this long to apply; 0: never */
     u64 trailing_entries;       /* kept behind a snapshot */
     u64 slow_sync_ns;           /* a sync that takes longer is said; 0: none is */
     u64 background_sync_ns;     /* use the log writer if batches average this long; 0: never */
@@ -137,6 +140,7 @@ struct server_snapshot {
     bool remove_due;             /* there is a new one, so that older ones may go */
     struct command_list waiting; /* COMMAND_SNAPSHOT: answered when it has been taken */
     u64 log_bytes;               /* of entries applied since the last one was begun */
+    u64 apply_ns;                /* the time that applying them took */
     u64 retry_ns;                /* the last one failed: not before */
     u64 disk_busy_until_ns;      /* see server_snapshot_note_disk_busy */
     bool awaited;                /* somebody waits for the one that is going on */
@@ -152,6 +156,17 @@ struct server_snapshot {
     u64 installed;               /* and took the place of the machine */
     struct snapshot_syncs syncs; /* as fetched by server_snapshot_syncs */
     struct buffer slice;         /* scratch */
+};
+
+/* See long_work.h. */
+struct long_work {
+    struct machine_progress progress;
+    struct leadership *leadership; /* NULL: the server does not lead */
+    bool active;                   /* the state machine is executing a batch */
+    u64 began_ns;                  /* its first report in this batch; 0: none yet */
+    u64 next_ns;                   /* when keep-alives are due */
+    u64 reported_ns;               /* when they were last due */
+    u64 ended_ns;                  /* the end of the latest long batch; 0: there was none */
 };
 
 /* See disk_space.h. */
@@ -294,6 +309,9 @@ struct server {
     struct server_snapshot snapshot;
     struct server_disk_space disk_space;
     struct server_repair repair;
+    struct long_work long_work;
+    struct pauses pauses;
+    struct reply_assembly assembly; /* follower: a reply that arrives in chunks */
     struct recent recent;
     struct loop_time loop_time;
     struct latency latency;
@@ -323,6 +341,21 @@ void server_enter(struct server *server, enum raft_state state, const char *why)
 /* Whether a setting has changed since the last call: whoever waits for a time that was drawn from
  * the old settings draws another, and takes the earlier one. */
 bool server_take_change(struct server *server);
+
+/* When a command that is waiting for other servers times out. */
+static inline u64 server_deadline_ns(const struct server *server, const struct command *command)
+{
+    return command->arrived_ns + server->options.forward_timeout_ns +
+           pauses_since(&server->pauses, command->arrived_ns);
+}
+
+/* For how long the oldest parked command may wait for a leader. */
+static inline u64 server_leader_wait_ns(const struct server *server)
+{
+    const struct command *oldest = server->parked.first;
+    return server->options.leader_wait_ns +
+           (oldest != NULL ? pauses_since(&server->pauses, oldest->arrived_ns) : 0);
+}
 
 /* For reporting: the log is full, or neither a segment nor a snapshot fits any more. */
 bool server_disk_is_full(const struct server *server);

@@ -24,18 +24,13 @@ static void tell_busy(struct server *server, bool begins)
         server->transport->ops->busy(server->transport, begins);
 }
 
-void server_read_date(struct server *server)
-{
-    server->raft.date_ms = server->raft.due_date_ms != 0 ? clock_wall_ns() / NS_PER_MS : 0;
-}
-
 static void begin_round_at(struct server *server, u64 now_ns)
 {
     struct loop_time_clocks clocks = clocks_at(server, now_ns);
     if (server->loop_time.began_ns == 0)
         tell_busy(server, true);
     loop_time_begin(&server->loop_time, &clocks);
-    server_read_date(server);
+    server->raft.date_ms = clock_wall_ns() / NS_PER_MS;
     liveness_begin_round(&server->liveness, server->loop_time.began_ns);
 }
 

@@ -12,8 +12,6 @@
  * design that takes in its mail otherwise, where it does. */
 u64 server_begin_round(struct server *server);
 
-/* Updates raft->date_ms. Each round begins with it. */
-void server_read_date(struct server *server);
 /* The round goes on, but with another thread. */
 void server_pause_round(struct server *server);
 /* The thread is about to wait. */

@@ -51,6 +51,12 @@ struct vote_reply {
     bool granted;
 };
 
+/* How far a wall clock is from the majority's. At most one field is not 0. */
+struct clock_offset {
+    u64 ahead_ms;
+    u64 behind_ms;
+};
+
 /* APPEND_ENTRIES [AppendEntries arguments, §5.3]. The leader is message.from; the records are in
  * message.spans, in the form of entry.h, `count` of them with indexes prev.index + 1 and up. */
 struct append_request {
@@ -64,6 +70,8 @@ struct append_request {
     enum digest_verdict verdict; /* on the receiver's state */
     bool checks_commit;          /* the sender compares append_reply.committed (lost_commit.h) */
     struct entry_id lacking;     /* such an entry that its log lacks; {0, 0}: none */
+    u64 busy_ns;                 /* not 0: a keep-alive (keep_alive.h) */
+    struct clock_offset offset;  /* of the receiver's wall clock (dates.h) */
 };
 
 enum append_result {
@@ -98,6 +106,7 @@ struct append_reply {
     u64 sync_ns;              /* the sender's slow_disk_report; 0: an older release */
     struct digest_report digest;
     struct entry_id committed; /* the sender's last committed entry; {0, 0}: not reported */
+    u64 busy_ns;               /* not 0: a keep-alive (keep_alive.h), which answers no request */
 };
 
 /* INSTALL_SNAPSHOT [InstallSnapshot arguments, Figure 13, §7]. A piece of the snapshot's file is in
@@ -155,6 +164,8 @@ struct forward_reply {
     u64 refused_from; /* refused: so are all writes of its stream from this serial on
                          (streams_refused_from); 0: this FORWARD alone */
     bool leads;       /* refused: by a leader that goes on to lead */
+    u32 chunked_size; /* the spans hold one chunk of answers of this total size; 0: all of them */
+    u32 chunk_offset;
 };
 
 /* UNRECOGNISED: the receiver is not the server that the sender met before (trust.h). What it shows

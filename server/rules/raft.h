@@ -126,10 +126,12 @@ struct raft {
     u64 newest_order;             /* number of the newest order to a job; 0: none yet */
     struct streams streams;       /* what it has taken of others' writes, when it last led */
 
-    struct capacity capacity; /* this server's (quota.h) */
-    struct quota_usage usage; /* the state machine's, as of last_applied */
-    u64 due_date_ms;          /* the state machine's next expiry date (ticks.h); 0: none */
-    u64 date_ms;              /* this server's wall clock while there is one; otherwise 0 */
+    struct capacity capacity;         /* this server's (quota.h) */
+    struct quota_usage usage;         /* the state machine's, as of last_applied */
+    u64 due_date_ms;                  /* the state machine's next expiry date (ticks.h); 0: none */
+    u64 date_ms;                      /* this server's wall clock at the start of the round */
+    struct clock_offset clock_offset; /* of that clock, as the leader last reported (dates.h) */
+    u64 slow_replay_index; /* the entries after it take longer to apply than a snapshot; 0: none */
 
     /* The disk, looked at between messages. */
     u64 room_bytes; /* of records that it can take before it is full; UINT64_MAX: not known */

@@ -1,8 +1,10 @@
 /* replicate.c - see replicate.h. */
 #include "server/rules/replicate.h"
 
+#include "server/rules/dates.h"
 #include "server/rules/divergence.h"
 #include "server/rules/install.h"
+#include "server/rules/keep_alive.h"
 #include "server/rules/peer_identity.h"
 
 /* What replicate() wants from the disk. */
@@ -89,7 +91,13 @@ struct meeting replicate_take_reply(struct raft *raft, struct leadership *leader
     struct progress *progress = leadership_peer(leadership, reply->from);
     if (progress == NULL)
         return (struct meeting){0};
+    if (reply->as.append_reply.busy_ns != 0) {
+        keep_alive_take(progress, now_ns);
+        return (struct meeting){0};
+    }
     replicate_reply(raft, progress, reply, leadership_heard_ns(leadership, reply, now_ns));
+    if (reply->call >= leadership->woke_call) /* otherwise it has waited in the mailbox */
+        dates_note_report(raft, leadership, progress, reply->as.append_reply.date_ms, now_ns);
     divergence_take_reply(raft, leadership, progress, reply, now_ns);
     return identity_take_acknowledgement(raft, progress, &reply->as.append_reply);
 }

@@ -185,6 +185,7 @@ static void begin_append(struct raft *raft, struct leadership *leadership,
     append->round = leadership->round;
     append->checks_commit = true;
     append->lacking = progress->ahead;
+    append->offset = progress->clock.offset;
     append->checkpoint = raft->divergence.checkpoint;
     if (progress->digests.verdict_index != 0)
         append->verdict = progress->digests.verdict;
@@ -195,6 +196,14 @@ static void begin_append(struct raft *raft, struct leadership *leadership,
         progress->parting_call == 0)
         progress->parting_call = message->call;
     progress_sent(progress, message, now_ns);
+}
+
+void replicate_heartbeat(struct raft *raft, struct leadership *leadership,
+                         const struct progress *progress, struct message *message)
+{
+    struct progress scratch = *progress;
+    u64 first = u64_max(progress->next_index, raft->log.base.index + 1);
+    begin_append(raft, leadership, &scratch, first, leadership->awake_ns, message);
 }
 
 static void note_flight(struct progress *progress, u64 last_index, u64 bytes)
@@ -253,6 +262,16 @@ static void avoid_snapshot(struct raft *raft, struct progress *progress)
     progress->probe_sent = true;
 }
 
+/* Whether a returning peer should get a snapshot although the log has its entries. A peer that has
+ * just installed one continues with the log, or it might never catch up. */
+static bool is_replay_slow(const struct raft *raft, const struct progress *progress)
+{
+    return progress->mode == PROGRESS_PROBE && progress->next_index <= raft->slow_replay_index &&
+           progress->next_index != progress->snapshot.last.index + 1 &&
+           !progress->snapshot_no_space && progress->ahead.index == 0 && !raft->snapshot_unusable &&
+           !divergence_is_suspect(&raft->divergence);
+}
+
 /* [Leaders 1, §5.2] "Repeat during idle periods to prevent election timeouts": `due` is that
  * repetition, and the very first message. */
 enum replicate_verdict replicate(struct raft *raft, struct leadership *leadership,
@@ -264,6 +283,8 @@ enum replicate_verdict replicate(struct raft *raft, struct leadership *leadershi
         install_continue_repair(raft, progress);
     if (progress->ahead.index != 0)
         avoid_snapshot(raft, progress);
+    if (is_replay_slow(raft, progress))
+        install_begin(raft, progress);
     if (progress->mode != PROGRESS_SNAPSHOT && progress->next_index <= raft->log.base.index)
         install_begin(raft, progress);
     if (progress->mode == PROGRESS_SNAPSHOT)
@@ -443,8 +464,6 @@ void replicate_reply(struct raft *raft, struct progress *progress, const struct 
     if (answer->result != APPEND_REFUSED_TERM) { /* that reply carries no report */
         progress->capacity = answer->capacity;
         progress->capacity_known = true;
-        progress->date_ms = answer->date_ms;
-        progress->date_at_ns = now_ns;
         progress->sync_ns = answer->sync_ns;
     }
     switch (answer->result) {

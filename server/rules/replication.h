@@ -43,6 +43,17 @@ struct catch_up {
     u32 slow_rounds; /* the last ones in a row that took too long */
 };
 
+/* What a peer has reported of its wall clock (dates.h). */
+struct peer_clock {
+    struct clock_report {
+        u64 date_ms;  /* 0: none */
+        u64 at_ns;    /* when it arrived */
+    } best, previous; /* of the current window, and of the one before */
+    u64 window_ns;    /* when the current window began */
+    u64 reported_ns;  /* the latest report */
+    struct clock_offset offset;
+};
+
 struct in_flight {
     u64 last_index; /* of the message's entries */
     u64 bytes;
@@ -93,9 +104,8 @@ struct progress {
     bool parted;      /* it has answered one of them: it knows, and is forgotten when it is gone */
     bool capacity_known; /* it has reported to this leader */
     struct capacity capacity;
-    u64 date_ms;    /* its wall clock as last reported (ticks.h); 0: unknown */
-    u64 date_at_ns; /* when that report arrived */
-    u64 sync_ns;    /* how long its syncs take, as last reported (slow_disk.h); 0: unknown */
+    struct peer_clock clock;
+    u64 sync_ns; /* how long its syncs take, as last reported (slow_disk.h); 0: unknown */
     /* An entry that it has committed and this log lacks (lost_commit.h); {0, 0}: none. Its replies
      * are then ignored until replicate_anew. */
     struct entry_id ahead;
@@ -213,6 +223,10 @@ enum replicate_verdict {
  * heartbeat is due when nothing was sent for heartbeat_ns, or a round is due. */
 enum replicate_verdict replicate(struct raft *raft, struct leadership *leadership,
                                  struct progress *progress, u64 now_ns, struct message *message);
+
+/* A heartbeat that leaves `progress` unchanged, for any mode (keep_alive.h). */
+void replicate_heartbeat(struct raft *raft, struct leadership *leadership,
+                         const struct progress *progress, struct message *message);
 
 /* Whether the result of this order is still waited for: not one of an earlier leadership, whose
  * entries may be gone, nor one that the peer's needs have outrun. */

@@ -1,8 +1,8 @@
 /* ticks.c - see ticks.h. */
 #include "server/rules/ticks.h"
 
+#include "server/rules/dates.h"
 #include "server/rules/reserve.h"
-#include "server/rules/trust.h"
 
 /* While anything is due some time, there is an entry as often as this. */
 #define TICK_NS NS_PER_S
@@ -15,21 +15,6 @@
  * even if no leader lasts for TICK_NS. */
 #define FIRST_TICK_NS (125 * NS_PER_MS)
 
-/* The latest date that a majority's clocks have reached; 0: unknown. */
-static u64 majority_date_ms(const struct raft *raft, const struct leadership *leadership)
-{
-    u64 now_ns = leadership->awake_ns;
-    u64 dates[SERVERS_MAX] = {0};
-    for (u32 p = 0; p < raft->configuration.count; p++) {
-        const struct progress *peer = &leadership->peers[p];
-        if (peer->id == raft->self)
-            dates[p] = raft->date_ms;
-        else if (peer->date_ms != 0 && !progress_is_silent(raft, peer, now_ns))
-            dates[p] = peer->date_ms + (now_ns - u64_min(now_ns, peer->date_at_ns)) / NS_PER_MS;
-    }
-    return trust_quorum_value(raft, dates);
-}
-
 /* When the next expiry date needs a tick. Clocks can jump, so it looks at most TICK_NS ahead. */
 static u64 date_tick_due_ns(const struct raft *raft, const struct leadership *leadership)
 {
@@ -38,7 +23,7 @@ static u64 date_tick_due_ns(const struct raft *raft, const struct leadership *le
     u64 due_ms = raft->due_date_ms;
     if (due_ms > leadership->tick_date_ms) /* otherwise the last tick left some keys over */
         due_ms = u64_max(due_ms, leadership->tick_date_ms + PAUSE_NS / NS_PER_MS);
-    u64 wait_ms = due_ms - u64_min(due_ms, majority_date_ms(raft, leadership));
+    u64 wait_ms = due_ms - u64_min(due_ms, dates_majority_ms(raft, leadership));
     return leadership_time_ns(leadership) + u64_min(wait_ms, TICK_NS / NS_PER_MS) * NS_PER_MS;
 }
 
@@ -76,7 +61,7 @@ static u64 tick_due_ns(const struct raft *raft, const struct leadership *leaders
 static void append_tick(struct raft *raft, struct leadership *leadership)
 {
     u8 payload[sizeof(u64)];
-    leadership->tick_date_ms = payload_size(raft) > 0 ? majority_date_ms(raft, leadership) : 0;
+    leadership->tick_date_ms = payload_size(raft) > 0 ? dates_majority_ms(raft, leadership) : 0;
     store_u64(payload, leadership->tick_date_ms);
     leadership->tick_index =
         leadership_append_own(raft, leadership, ENTRY_NOOP, payload, payload_size(raft));

@@ -37,9 +37,8 @@
  * rests.
  *
  * **Dates.** Log time stands still during an outage, so absolute expiry times cannot use it. While
- * any exist, followers report their wall clocks, and a tick has a payload: a u64 date, in
- * milliseconds since 1970, that a majority's clocks have reached. A minority of wrong clocks
- * expires nothing early.
+ * any exist, a tick has a payload: a u64 date, in milliseconds since 1970, that a majority's clocks
+ * have reached (dates.h).
  *
  * Thread: as raft.h. Never blocks. */
 #ifndef MAILRAFT_RULES_TICKS_H

@@ -69,6 +69,7 @@ static const struct config_key keys[] = {
     BYTES("snapshot-log-bytes", RUNTIME, server.snapshot_log_bytes, "64MiB", KIB,
           1024 * 1024 * MIB),
     NUMBER("snapshot-ratio", RUNTIME, server.snapshot_ratio_percent, "200", 0, 10000),
+    DURATION("snapshot-apply-time", RUNTIME, server.snapshot_apply_ns, "5s", 0, 3600 * NS_PER_S),
     NUMBER("trailing-entries", RUNTIME, server.trailing_entries, "4096", 0, 1000000000),
     DURATION("slow-sync", RUNTIME, server.slow_sync_ns, "200ms", 0, 600 * NS_PER_S),
     DURATION("background-sync", RUNTIME, server.background_sync_ns, "500us", 0, 600 * NS_PER_S),

@@ -251,6 +251,7 @@ struct source {
     const struct metadata *metadata; /* of the new directory */
     const struct configuration *configuration;
     struct entry_id last; /* replaces the last entry ID in the file's head */
+    u64 age_ns;           /* is added to the time in the file's head */
 };
 
 /* A copy under way. */
@@ -267,7 +268,7 @@ static bool copy_head(void *context, const struct snapshot_head *head)
 {
     struct copy *copy = context;
     struct snapshot_head changed = {.last = copy->source->last,
-                                    .time_ns = head->time_ns,
+                                    .time_ns = head->time_ns + copy->source->age_ns,
                                     .configuration = *copy->source->configuration};
     changed.configuration.index = changed.last.index;
     memcpy(changed.cluster_id, copy->source->metadata->cluster_id, CLUSTER_ID_SIZE);
@@ -405,6 +406,7 @@ enum error_code storage_restore(struct vfs *vfs, const struct storage_options *o
     struct entry_id last = {.term = info->last.term,
                             .index = u64_max(configuration->index, info->last.index)};
     struct source source = {.last = last,
+                            .age_ns = options->restore_age_ns,
                             .from = from,
                             .path = path,
                             .info = info,

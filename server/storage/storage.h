@@ -70,7 +70,8 @@ struct storage_options {
                            * none that is larger than half a segment */
     u64 start_id;         /* random, for the start that storage_open counts; 0: it has no id */
     bool budgeted; /* limit the log from the start; the caller keeps the limit current (budget.h) */
-    u64 founded_ns; /* time of entry 1, which storage_init writes; all others go on from it */
+    u64 founded_ns;     /* time of entry 1, which storage_init writes; all others go on from it */
+    u64 restore_age_ns; /* storage_restore advances the log's time by this much */
 };
 
 /* What a snapshot's file is known by. */

@@ -235,6 +235,7 @@ static struct server_options options_of(const struct arguments *arguments)
     own.answer_bytes_max = MIB;
     own.log_memory_bytes_max = 16 * MIB;
     own.round_bytes_max = own.uncommitted_bytes_max = own.client_mail_bytes_max = UINT64_MAX / 4;
+    own.snapshot_apply_ns = 0;
     own.snapshot_log_bytes = own.snapshot_ratio_percent = own.trailing_entries = 0;
     own.slow_sync_ns = own.background_sync_ns = 0;
     own.seed = rng_entropy();

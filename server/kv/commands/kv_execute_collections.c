@@ -211,7 +211,7 @@ static u64 gather(const struct execution *execution, const struct kv_tree *tree,
              scan->steps_max - scan->steps_left > KV_SCAN_STEPS_MAX / 2))
             return hash;
         previous = hash;
-        tree->forest->work += entry.key.size;
+        kv_forest_note_work(tree->forest, entry.key.size);
         if (pattern == NULL || kv_glob_match(pattern, &entry.key, &scan->steps_left)) {
             format->write(gathered, &entry);
             scan->matches++;
@@ -240,7 +240,7 @@ void kv_reply_scan(const struct execution *execution, enum kv_type type,
     scan.steps_left = scan.steps_max = kv_glob_steps_left(kv);
     u64 work_before = kv->forest.work;
     u64 next = gather(execution, &handle.value.entries, format, &scan);
-    kv->forest.work += (scan.steps_max - scan.steps_left) * KV_GLOB_WORK;
+    kv_forest_note_work(&kv->forest, (scan.steps_max - scan.steps_left) * KV_GLOB_WORK);
     /* One call is bounded by itself, so it is charged afterwards. */
     kv_charge(kv, kv->forest.work - work_before + kv->gathered.size);
     if (scan.steps_left == 0) {
@@ -398,7 +398,7 @@ bool kv_parse_timeout(const struct execution *execution, u32 argument)
     if (!kv_afford_float(execution))
         return false;
     const char *error = kv_timeout_parse_counting(&execution->arguments[argument], &ms, &work);
-    execution->kv->forest.work += KV_UPDATE_WORK + work;
+    kv_forest_note_work(&execution->kv->forest, KV_UPDATE_WORK + work);
     kv_charge_float(execution, work);
     return kv_passes(execution, error);
 }

@@ -92,7 +92,7 @@ static const char *add_float(const struct execution *execution, struct kv_argume
     if (other.data == NULL)
         other = (struct kv_argument){(const u8 *)"0", 1};
     enum kv_float_result result = kv_float_add(&other, &execution->arguments[2], text, size, &work);
-    execution->kv->forest.work += 1024 + work;
+    kv_forest_note_work(&execution->kv->forest, 1024 + work);
     kv_charge_float(execution, work);
     return result == KV_FLOAT_DONE ? NULL : errors[result == KV_FLOAT_INFINITE];
 }

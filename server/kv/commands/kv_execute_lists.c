@@ -250,7 +250,7 @@ static bool find(const struct execution *execution, const struct kv_handle *list
     kv_cursor_open(&cursor, &list->value.entries, search->backward ? last : 0, search->backward);
     for (u64 i = 0; kv_cursor_next(&cursor, &entry); i++) {
         u64 compared = entry.value.size == search->element->size ? entry.value.size : 0;
-        execution->kv->forest.work += compared;
+        kv_forest_note_work(&execution->kv->forest, compared);
         affordable = kv_afford(execution, 1 + compared / KV_VISIT_WORK, 0);
         if (!affordable)
             break;
@@ -301,7 +301,7 @@ static void remove_matches(struct kv_handle *list, const struct search *search)
             run++;
         u64 first = search->backward ? ranks[i + run - 1] : ranks[i] - i;
         kv_tree_remove(&kv_edit(list)->entries, first, run);
-        list->kv->forest.work += (run - 1) * KV_DESCENT_WORK;
+        kv_forest_note_work(&list->kv->forest, (run - 1) * KV_DESCENT_WORK);
     }
 }
 

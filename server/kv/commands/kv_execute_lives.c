@@ -55,10 +55,13 @@ static i64 due_in(const struct kv *kv, i64 ms)
     return __builtin_add_overflow(ms, now_ms(kv), &due_ms) ? INT64_MAX : due_ms;
 }
 
-/* The date by the origin server's clock. Log time approximates it for a short header. */
+/* The majority's date: the leader stamps it into a write, and passes it along with a read. Log time
+ * approximates it for a short header. */
 static i64 date_ms(const struct kv *kv)
 {
-    return kv->origin.extended ? (i64)(kv->origin.wall_us / 1000) : now_ms(kv);
+    if (!kv->origin.extended)
+        return now_ms(kv);
+    return (i64)(kv->now.date_ms != 0 ? kv->now.date_ms : kv->origin.wall_us / 1000);
 }
 
 /* A date in log time; at least 1, because 0 means no expiry. */

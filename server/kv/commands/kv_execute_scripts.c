@@ -17,6 +17,7 @@ void kv_scripting_begin(struct kv *kv, const struct kv_script_limits *limits,
                                           .answer_start = answer != NULL ? answer->size : 0,
                                           .used_before = kv->quota.used_bytes,
                                           .quota_error = kv_quota_error(&kv->quota)};
+    kv->scripting.budget.progress = kv->now.progress;
     kv_journal_begin(kv);
 }
 

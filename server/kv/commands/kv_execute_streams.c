@@ -326,7 +326,7 @@ static bool afford_entries(const struct execution *execution, const struct kv_ha
     for (u64 i = 0; i < span.count && bytes <= execution->limit && kv_cursor_next(&cursor, &entry);
          i++) {
         u64 strings = kv_stream_string_count(&entry.value);
-        execution->kv->forest.work += strings;
+        kv_forest_note_work(&execution->kv->forest, strings);
         bytes += strings * VALUE_AROUND_SIZE;
     }
     return kv_afford_reply(execution, span.count, bytes);

@@ -51,7 +51,7 @@ bool kv_zset_parse_score(const struct execution *execution, const struct kv_argu
     if (!is_free && !kv_afford_float(execution))
         return false;
     bool valid = (is_bound ? kv_score_parse_bound : kv_score_parse)(text, score, &work);
-    execution->kv->forest.work += work;
+    kv_forest_note_work(&execution->kv->forest, work);
     kv_charge_float(execution, work);
     return kv_passes(execution, valid ? NULL : error);
 }

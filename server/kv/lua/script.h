@@ -39,7 +39,10 @@ struct script_budget {
     u64 heap_bytes;  /* that each script may allocate */
     u32 compiled;    /* bit set of the sandbox's image slots that this entry has paid for */
     enum script_limit exceeded;
+    struct machine_progress *progress; /* may be NULL */
 };
+
+enum { SCRIPT_PROGRESS_STEPS = 64 * 1024 };
 
 /* Returns false, and marks the budget as exceeded, if fewer steps are left. */
 static inline bool script_spend(struct script_budget *budget, u64 steps)
@@ -50,6 +53,8 @@ static inline bool script_spend(struct script_budget *budget, u64 steps)
         return false;
     }
     budget->steps -= steps;
+    machine_note_progress(budget->progress, budget->steps + steps, budget->steps,
+                          SCRIPT_PROGRESS_STEPS);
     return true;
 }
 

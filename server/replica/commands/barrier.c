@@ -38,7 +38,7 @@ void barrier_settle(struct server *server)
             buffer_clear(&server->answer);
             value_integer(&server->answer, (i64)server->raft.last_applied);
             server_answer(server, command, server->answer.data, server->answer.size);
-        } else if (now_ns >= command->arrived_ns + server->options.forward_timeout_ns) {
+        } else if (now_ns >= server_deadline_ns(server, command)) {
             server_fail(server, command, COMMAND_BEHIND);
         } else {
             command_list_put(&server->barriers, command);

@@ -5,6 +5,8 @@
 #include "server/replica/commands/barrier.h"
 #include "server/replica/commands/hold.h"
 #include "server/replica/commands/own_writes.h"
+#include "server/replica/long_work.h"
+#include "server/rules/keep_alive.h"
 #include "server/rules/serve.h"
 
 static void outcome_answer(void *context, struct command *command, const u8 *answer, size_t size)
@@ -44,11 +46,27 @@ void follow_take_commands(struct server *server, struct command_list *commands)
         follow_take_command(server, command);
 }
 
-void follow_take_forward_reply(struct server *server, const struct message *reply)
+static void take_whole_reply(struct server *server, const struct message *reply)
 {
     struct forwarding_outcome outcome = outcome_of(server);
     if (forwarding_replied(&server->forwarding, reply, &outcome))
         serve_take_refusal(&server->raft, reply);
+}
+
+void follow_take_forward_reply(struct server *server, const struct message *reply, u64 now_ns)
+{
+    if (reply->as.forward_reply.chunked_size == 0) {
+        take_whole_reply(server, reply);
+        return;
+    }
+    struct reply_assembly *assembly = &server->assembly;
+    struct message whole;
+    if (reply_assembly_add(assembly, reply, now_ns, &whole)) {
+        take_whole_reply(server, &whole);
+        message_release(&whole);
+    } else {
+        long_work_pause_clients(server, now_ns - u64_min(now_ns, assembly->began_ns), now_ns);
+    }
 }
 
 /* What this server's log was to tell of, and a snapshot has passed over. */
@@ -118,11 +136,15 @@ void follow_forwarding_lost(struct server *server)
 {
     struct forwarding_outcome outcome = outcome_of(server);
     forwarding_lost(&server->forwarding, &outcome);
+    reply_assembly_clear(&server->assembly);
 }
 
 void follow_note_mail(struct server *server, const struct mail *mail, u64 now_ns)
 {
     struct forwarding *forwarding = &server->forwarding;
+    u64 busy_ns = mail_is_message(mail) ? keep_alive_busy_ns(&server->raft, &mail->as.message) : 0;
+    if (busy_ns != 0)
+        long_work_pause_clients(server, busy_ns, now_ns);
     if (mail->kind == MAIL_CONNECTED && mail->as.peer == server->raft.leader)
         follow_forwarding_lost(server);
     if (mail->kind == MAIL_DISCONNECTED && mail->as.peer == server->raft.leader)

@@ -13,7 +13,7 @@ void follow_take_commands(struct server *server, struct command_list *commands);
 
 /* Takes the answers to a FORWARD. A leader that has stepped down says so when it is asked; until it
  * is heard again commands wait, instead of going to and fro. */
-void follow_take_forward_reply(struct server *server, const struct message *reply);
+void follow_take_forward_reply(struct server *server, const struct message *reply, u64 now_ns);
 
 /* The end of a follower's pile: what waits for a leader goes to it, once there is one; what has
  * waited too long fails. */

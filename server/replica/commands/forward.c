@@ -451,14 +451,33 @@ void forwarding_unsent(struct forwarding *forwarding, u64 call,
         refused_batch(forwarding, batch, &nothing_known, outcome->again);
 }
 
+/* The deadline of the oldest open write, or UINT64_MAX. */
+static u64 open_deadline_ns(const struct forwarding *forwarding)
+{
+    const struct command *oldest = forwarding->open.first;
+    if (oldest == NULL)
+        return UINT64_MAX;
+    return oldest->wait_round + pauses_since(forwarding->pauses, oldest->arrived_ns);
+}
+
+/* The same of the oldest batch. */
+static u64 batch_deadline_ns(const struct forwarding *forwarding)
+{
+    const struct forward_batch *oldest = forwarding->first;
+    if (oldest == NULL)
+        return UINT64_MAX;
+    return oldest->deadline_ns +
+           pauses_since(forwarding->pauses, oldest->commands.first->arrived_ns);
+}
+
 void forwarding_expire(struct forwarding *forwarding, u64 now_ns,
                        const struct forwarding_outcome *outcome)
 {
-    while (forwarding->open.first != NULL && forwarding->open.first->wait_round <= now_ns)
+    while (forwarding->open.first != NULL && open_deadline_ns(forwarding) <= now_ns)
         outcome->fail(outcome->context, command_list_take(&forwarding->open),
                       COMMAND_UNKNOWN_OUTCOME);
     /* Deadlines rise from batch to batch. */
-    while (forwarding->first != NULL && forwarding->first->deadline_ns <= now_ns) {
+    while (forwarding->first != NULL && batch_deadline_ns(forwarding) <= now_ns) {
         struct forward_batch *batch = take_behind(forwarding, NULL);
         struct command *command;
         while ((command = command_list_take(&batch->commands)) != NULL)
@@ -480,9 +499,7 @@ u64 forwarding_deadline_ns(const struct forwarding *forwarding)
         until_ns = u64_min(until_ns, forwarding->session_until_ns);
     if (forwarding->deferred.count > 1 && forwarding->deferred_until_ns != 0)
         until_ns = u64_min(until_ns, forwarding->deferred_until_ns);
-    if (forwarding->open.first != NULL)
-        until_ns = u64_min(until_ns, forwarding->open.first->wait_round);
-    return forwarding->first != NULL ? u64_min(forwarding->first->deadline_ns, until_ns) : until_ns;
+    return u64_min(until_ns, u64_min(open_deadline_ns(forwarding), batch_deadline_ns(forwarding)));
 }
 
 void forwarding_close(struct forwarding *forwarding, const struct raft *raft, u64 now_ns)

@@ -31,6 +31,7 @@
 #define MAILRAFT_REPLICA_FORWARD_H
 
 #include "server/mail/mail.h"
+#include "server/replica/commands/pauses.h"
 #include "server/rules/outbox.h"
 #include "server/rules/raft.h"
 
@@ -57,6 +58,7 @@ struct forward_batch {
 
 struct forwarding {
     struct taker *taker;
+    const struct pauses *pauses; /* they extend the deadlines; borrowed, may be NULL */
     struct forward_batch *first; /* oldest first; the writes' serials rise */
     struct forward_batch *last;
     u32 batches_of_writes;
@@ -169,5 +171,9 @@ bool forward_is_sound(const struct message *request);
 WARN_UNUSED bool forward_unpack(struct raft *raft, const struct message *request, u64 now_ns,
                                 u64 bytes_max, struct outbox *outbox,
                                 struct command_list *commands);
+
+/* Lets the replies to the commands that forward_unpack has just returned have any size, by sending
+ * them in chunks (reply_chunks.h). */
+void forward_allow_chunks(struct command_list *commands, u64 chunk_bytes);
 
 #endif

@@ -3,6 +3,7 @@
 #include "common/value.h"
 #include "server/replica/commands/forward.h"
 #include "server/replica/commands/forward_format.h"
+#include "server/replica/commands/reply_chunks.h"
 
 enum { SENT_AT_ONCE = 1024 * 1024 /* bytes of answers that are not kept back for more */ };
 
@@ -15,6 +16,7 @@ struct unpacked_batch {
     server_id from;
     u64 call;
     u64 bytes_max;           /* of a reply's payload */
+    u32 chunk_bytes;         /* a larger payload is split; 0: it cannot be */
     u32 count;               /* of commands whose answers are sent: less when the others were given
                                 back */
     u32 missing;             /* commands that nobody has answered or given back yet */
@@ -37,7 +39,7 @@ static void send_ready(struct unpacked_batch *batch)
         .result = FORWARD_DONE, .count = batch->ready - batch->sent, .first = batch->sent};
     reply.spans[0] = (struct span){block, block->data, size};
     reply.span_count = 1;
-    outbox_put_early(batch->outbox, &reply);
+    reply_chunks_stage(&reply, batch->chunk_bytes != 0 ? batch->chunk_bytes : size, batch->outbox);
     batch->sent = batch->ready;
 }
 
@@ -121,7 +123,8 @@ static void batch_answer(struct command_sink *sink, struct command *command, con
                          size_t size)
 {
     struct unpacked_batch *batch = CONTAINER_OF(sink, struct unpacked_batch, sink);
-    bool too_large = size + ANSWER_HEADER_SIZE > batch->bytes_max;
+    u64 size_max = batch->chunk_bytes != 0 ? INT32_MAX : batch->bytes_max;
+    bool too_large = size + ANSWER_HEADER_SIZE > size_max;
     if (too_large && command->class == COMMAND_WRITE && command->session != 0) {
         leave_open(batch, command); /* an error would suggest that it was not executed */
         return;
@@ -253,6 +256,12 @@ static struct command *unpack_command(const u8 *at, size_t size, struct block *b
     command->again = (at[1] & FLAG_AGAIN) != 0;
     command->forwarded = true;
     return command;
+}
+
+void forward_allow_chunks(struct command_list *commands, u64 chunk_bytes)
+{
+    struct unpacked_batch *batch = CONTAINER_OF(commands->first->sink, struct unpacked_batch, sink);
+    batch->chunk_bytes = (u32)u64_min(chunk_bytes, batch->bytes_max);
 }
 
 bool forward_unpack(struct raft *raft, const struct message *request, u64 now_ns, u64 bytes_max,

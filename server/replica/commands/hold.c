@@ -29,13 +29,13 @@ void hold_commands(struct server *server, struct command_list *commands)
 
 u64 hold_expire(struct server *server, u64 now_ns)
 {
-    u64 wait_ns = server->options.leader_wait_ns;
     struct command *command;
-    while ((command = parked_expired(&server->parked, wait_ns, now_ns)) != NULL) {
+    while ((command = parked_expired(&server->parked, server_leader_wait_ns(server), now_ns)) !=
+           NULL) {
         if (command->class == COMMAND_TRANSFER)
             server_conclude_order(server, command);
         else
             server_fail(server, command, COMMAND_NO_LEADER);
     }
-    return parked_until_ns(&server->parked, wait_ns);
+    return parked_until_ns(&server->parked, server_leader_wait_ns(server));
 }

@@ -30,6 +30,8 @@ void lead_take_parked(struct server *server, struct leader_pending *lead, u64 no
     lead_begin_pile(server, lead);
     server->lead = lead;
     lead->can_grow = server->machine->ops->can_grow;
+    lead->get_clock = server->machine->ops->get_clock;
+    lead->set_clock = server->machine->ops->set_clock;
     struct command *command;
     struct command_list waiting = server->parked;
     server->parked = (struct command_list){0};
@@ -177,6 +179,10 @@ void lead_take_forward(struct server *server, struct leader_pending *lead,
     bool unpacked = forward_unpack(&server->raft, request, now_ns, server->options.answer_bytes_max,
                                    &server->outbox, &commands);
     ASSERT(unpacked);
+    u64 chunk_bytes = server->options.chunk_bytes;
+    if (request->as.forward_request.first_write == 0 &&
+        server->raft.configuration.feature >= FEATURE_REFUSALS)
+        forward_allow_chunks(&commands, chunk_bytes != 0 ? chunk_bytes : REPLY_CHUNK_BYTES);
     struct command *command;
     while ((command = command_list_take(&commands)) != NULL)
         lead_take(server, lead, command, now_ns);
@@ -242,7 +248,7 @@ static void fail_overdue(struct server *server, struct command_list *commands, b
     *commands = (struct command_list){0};
     while ((command = command_list_take(&waiting)) != NULL) {
         if ((command->forwarded && command->class != COMMAND_READ) ||
-            now_ns < command->arrived_ns + server->options.forward_timeout_ns ||
+            now_ns < server_deadline_ns(server, command) ||
             (begun && awaits_only_execution(server, command)))
             command_list_put(commands, command);
         else

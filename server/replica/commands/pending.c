@@ -1,6 +1,7 @@
 /* pending.c - see pending.h. */
 #include "server/replica/commands/pending.h"
 
+#include "server/rules/dates.h"
 #include "server/rules/membership.h"
 #include "server/rules/readmission.h"
 #include "server/rules/reserve.h"
@@ -16,6 +17,8 @@ void pending_open(struct raft *raft, struct leader_pending *lead)
 {
     lead->ask = NULL;
     lead->can_grow = NULL;
+    lead->get_clock = NULL;
+    lead->set_clock = NULL;
     lead->writes = (struct command_list){0};
     lead->reads = (struct command_list){0};
     lead->reads_left = false;
@@ -49,6 +52,37 @@ static enum pending_verdict hold(const struct raft *raft, struct leader_pending 
     }
     command_list_put(&lead->held, command);
     return PENDING_HELD;
+}
+
+static u64 clock_of(const struct leader_pending *lead, const struct command *command)
+{
+    if (lead->get_clock == NULL || command->class != COMMAND_WRITE)
+        return 0;
+    return lead->get_clock(command->body.data, command->body.size);
+}
+
+/* A new leader knows the majority's date after one round trip, which a commit needs anyway.
+ * Servers of older releases may never report their clocks. */
+static bool awaits_date(const struct raft *raft, const struct leader_pending *lead,
+                        const struct command *command)
+{
+    return raft->configuration.feature >= FEATURE_REFUSALS && clock_of(lead, command) != 0 &&
+           dates_majority_ms(raft, &lead->leadership) == 0;
+}
+
+/* Stamps a copy, because an earlier entry or a blocked client may share the body. */
+static void stamp_date(const struct raft *raft, const struct leader_pending *lead,
+                       struct command *command)
+{
+    u64 origin_us = clock_of(lead, command);
+    u64 wall_us = origin_us != 0 ? dates_correct_us(raft, &lead->leadership, origin_us) : 0;
+    if (wall_us == origin_us)
+        return;
+    struct block *block = block_create_copy(command->body.data, command->body.size);
+    lead->set_clock(block->data, block->size, wall_us);
+    span_release(&command->body);
+    command->body = (struct span){block, block->data, block->size};
+    command->record_room = false;
 }
 
 /* The body is the log's from now on: where it stands, if there is room for the record's header. Of
@@ -115,7 +149,7 @@ enum pending_verdict pending_take_write(struct raft *raft, struct leader_pending
         return PENDING_REFUSED;
     }
     lead->awaits_session = awaits_session(raft, command);
-    if (!has_room || lead->awaits_session ||
+    if (!has_room || lead->awaits_session || awaits_date(raft, lead, command) ||
         (size > lead->room_bytes && size <= lead->room_soon_bytes)) {
         lead->awaits_room = true;
         return hold(raft, lead, command, size, why);
@@ -132,6 +166,7 @@ enum pending_verdict pending_take_write(struct raft *raft, struct leader_pending
         return PENDING_REFUSED;
     }
     lead->room_bytes -= size;
+    stamp_date(raft, lead, command);
     command->wait_index = append(raft, lead, command);
     command_list_put(&lead->writes, command);
     return PENDING_APPENDED;
@@ -179,7 +214,7 @@ bool pending_has_room_for_held(const struct raft *raft, const struct leader_pend
 {
     const struct command *first = lead->held.first;
     if (!lead->awaits_room || transfer_goes_on(&lead->transfer) ||
-        (first != NULL && awaits_session(raft, first)))
+        (first != NULL && (awaits_session(raft, first) || awaits_date(raft, lead, first))))
         return false;
     u64 size = first != NULL ? RECORD_HEADER_SIZE + (u64)first->body.size : 0;
     return leadership_has_room(raft, &lead->leadership, size) &&

@@ -25,8 +25,10 @@ struct leader_pending {
     struct serve_answer (*ask)(void *asked, const struct serve_request *request);
     void *asked;
     bool (*can_grow)(const u8 *command, size_t size); /* the machine's; NULL: unknown */
-    struct command_list writes;                       /* wait_index: their entry's; rising */
-    struct command_list reads; /* wait_round: rising; wait_index: what must be applied */
+    u64 (*get_clock)(const u8 *command, size_t size); /* the machine's; both may be NULL */
+    void (*set_clock)(u8 *command, size_t size, u64 wall_us);
+    struct command_list writes; /* wait_index: their entry's; rising */
+    struct command_list reads;  /* wait_round: rising; wait_index: what must be applied */
     struct transfer transfer;
     struct command_list held; /* came during the transfer, or while the log's next place was being
                                * made: writes, not appended, and the reads that must see them */

@@ -39,15 +39,10 @@ void latency_look(struct latency *latency, const struct raft *raft,
         end(&latency->read, &latency->reads);
 }
 
-u64 latency_begin_apply(struct latency *latency)
+void latency_note_apply(struct latency *latency, u64 took_ns)
 {
-    return latency->applied++ % APPLIED_EACH == 0 ? clock_monotonic_ns() : 0;
-}
-
-void latency_end_apply(struct latency *latency, u64 began_ns)
-{
-    if (began_ns != 0)
-        histogram_add(&latency->applying, clock_monotonic_ns() - began_ns);
+    if (latency->applied++ % APPLIED_EACH == 0)
+        histogram_add(&latency->applying, took_ns);
 }
 
 void latency_reset(struct latency *latency)

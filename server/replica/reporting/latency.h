@@ -35,9 +35,8 @@ struct latency {
 void latency_look(struct latency *latency, const struct raft *raft,
                   const struct leadership *leadership, u64 began_ns);
 
-/* Something is about to be applied: returns when that began, or 0 where it is not measured. */
-u64 latency_begin_apply(struct latency *latency);
-void latency_end_apply(struct latency *latency, u64 began_ns);
+/* A batch of entries was applied. */
+void latency_note_apply(struct latency *latency, u64 took_ns);
 
 /* Forgets what was measured. */
 void latency_reset(struct latency *latency);

@@ -7,6 +7,7 @@
 #include "common/text.h"
 #include "server/replica/reporting/tolerance.h"
 #include "server/replica/snapshots/snapshot.h"
+#include "server/rules/dates.h"
 #include "server/rules/trust.h"
 
 /* ---- the server itself ---- */
@@ -425,6 +426,10 @@ void server_take_status(struct server *server, const struct leader_pending *lead
     take_members(&server->raft.configuration, status);
     take_trust(&server->raft, status);
     take_votes(&server->votes_given, status);
+    struct clock_offset offset =
+        dates_own_offset(&server->raft, lead != NULL ? &lead->leadership : NULL);
+    status->raft_clock_ahead_ms = offset.ahead_ms;
+    status->raft_clock_behind_ms = offset.behind_ms;
     if (lead != NULL)
         take_leadership(server, lead, status);
 }
@@ -447,7 +452,8 @@ static void note_freshness(struct server *server, bool leads, u64 now_ns)
     mark->time_ns = u64_max(fresh_ns, leads ? now_ns : raft->leader_heard_ns);
     if (raft->last_applied >= mark->number)
         fresh_ns = mark->time_ns;
-    u64 stale_ns = fresh_ns + raft->election_timeout_ns_max + server->options.leader_wait_ns;
+    u64 stale_ns = fresh_ns + raft->election_timeout_ns_max + server->options.leader_wait_ns +
+                   pauses_since(&server->pauses, fresh_ns);
     /* A lone leader has no heartbeats that would renew the deadline, and misses nothing. */
     if (leads && raft->configuration.count == 1)
         stale_ns = 0;

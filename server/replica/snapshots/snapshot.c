@@ -76,6 +76,14 @@ static u64 enough_log(const struct server *server)
                    server->raft.snapshot.size / 100 * server->options.snapshot_ratio_percent);
 }
 
+/* Whether replaying the entries since the last snapshot would take longer than a new snapshot. */
+static bool is_replay_slow(const struct server *server)
+{
+    u64 limit_ns = server->options.snapshot_apply_ns;
+    return limit_ns != 0 &&
+           server->snapshot.apply_ns >= u64_max(limit_ns, server->snapshot.took_ns);
+}
+
 static bool is_due(struct server *server)
 {
     const struct server_snapshot *self = &server->snapshot;
@@ -86,6 +94,8 @@ static bool is_due(struct server *server)
         return false;        /* it could replace the leader's file of the same index */
     if (self->retry_ns != 0) /* the last one failed, whatever has made it due */
         return clock_monotonic_ns() >= self->retry_ns;
+    if (is_replay_slow(server))
+        return true;
     u64 enough = enough_log(server);
     if (!self->wanted && !raft->snapshot_unusable && self->log_bytes < enough)
         return false;
@@ -109,7 +119,10 @@ static void begin(struct server *server)
     self->awaited = self->wanted;
     self->wanted = false;
     self->retry_ns = 0;
+    if (is_replay_slow(server))
+        server->raft.slow_replay_index = raft->snapshot.last.index;
     self->log_bytes = 0;
+    self->apply_ns = 0;
     self->order = raft_order(&server->raft);
     if (!snapshot_thread_begin(&self->thread, self->order, &head)) {
         server_snapshot_taken(server, self->order, false);

@@ -1,10 +1,10 @@
 /* snapshot.h - when a snapshot is taken, what becomes of one that came, and what the log may
  * then forget; alike in all designs (§7).
  *
- * A snapshot is begun when the log that was applied since the last one has reached a size, or when
- * somebody asks. From then on piles end with a slice of the machine's state for the thread of
- * snapshot_thread.h, as fast as pace.h says. When the file is on disk, the log forgets what it
- * stands for, but for some entries kept for those who lag a little.
+ * A snapshot is begun when the log that was applied since the last one has reached a size or has
+ * taken long to apply, or when somebody asks. From then on piles end with a slice of the machine's
+ * state for the thread of snapshot_thread.h, as fast as pace.h says. When the file is on disk, the
+ * log forgets what it stands for, but for some entries kept for those who lag a little.
  *
  * Thread: the server's. */
 #ifndef MAILRAFT_REPLICA_SNAPSHOT_H

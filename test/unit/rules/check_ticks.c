@@ -1,4 +1,6 @@
 /* check_ticks.c - how time passes in the log. */
+#include "server/rules/dates.h"
+#include "server/rules/keep_alive.h"
 #include "server/rules/ticks.h"
 
 #include "test/unit/support/leader_unit.h"
@@ -208,14 +210,49 @@ START_TEST(ticks__a_date_needs_the_clocks_of_a_majority)
     after(0);
     ck_assert_uint_eq(ticks_settle(&raft, &leadership), 0);
     struct progress *peer = &leadership.peers[1];
-    peer->date_ms = 1000;
-    peer->date_at_ns = peer->contact_ns = T_BEGIN;
+    dates_note_report(&raft, &leadership, peer, 1000, T_BEGIN);
     ck_assert_uint_eq(ticks_settle(&raft, &leadership), 0);
     ck_assert_uint_eq(ticks_next_ns(&raft, &leadership), T_BEGIN + 20 * T_MS);
     after(20 * T_MS);
     u64 index = ticks_settle(&raft, &leadership);
     ck_assert_uint_ne(index, 0);
     ck_assert_uint_eq(load_u64(log_entry(&raft.log, index).payload), 1020);
+    release();
+}
+END_TEST
+
+START_TEST(dates__a_late_report_does_not_set_the_date_back)
+{
+    lead_from(5000 * T_MS);
+    raft.date_ms = 999999;
+    after(0);
+    struct progress *peer = &leadership.peers[1];
+    dates_note_report(&raft, &leadership, peer, 5000, T_BEGIN);
+    dates_note_report(&raft, &leadership, peer, 2000, T_BEGIN);
+    ck_assert_uint_eq(dates_majority_ms(&raft, &leadership), 5000);
+    ck_assert_uint_eq(dates_correct_us(&raft, &leadership, 5000123), 5000123);
+    ck_assert_uint_eq(dates_correct_us(&raft, &leadership, 5002000), 5000000);
+    ck_assert_uint_eq(dates_correct_us(&raft, &leadership, 4000000), 5000000);
+    release();
+}
+END_TEST
+
+START_TEST(keep_alive__has_no_round_and_no_lease)
+{
+    struct outbox outbox;
+    outbox_init(&outbox);
+    lead_from(5000 * T_MS);
+    raft.metadata_unsaved = false;
+    raft.lease_ns = 100 * T_MS;
+    leadership.round = 7;
+    keep_alive_stage(&raft, &leadership, T_MS, &outbox);
+    ck_assert_ptr_nonnull(outbox.first);
+    const struct append_request *request = &outbox.first->message.as.append_request;
+    ck_assert_uint_eq(request->leader_commit, raft.commit_index);
+    ck_assert_uint_eq(request->round, 0);
+    ck_assert_uint_eq(request->lease_ns, 0);
+    ck_assert_uint_eq(leadership.peers[1].asked_until_ns, 0);
+    outbox_deinit(&outbox);
     release();
 }
 END_TEST

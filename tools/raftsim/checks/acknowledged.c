@@ -5,12 +5,25 @@
 
 #include "common/crc32c.h"
 #include "server/kv/kv.h"
+#include "server/kv/kv_clock.h"
 #include "server/rules/lineage.h"
 #include "tools/raftsim/checks/checks_see.h"
+#include "tools/raftsim/checks/dates.h"
 
 static const char lost[] = "no acknowledged write is lost";
 
 /* ---- what clients have sent ---- */
+
+u32 acknowledged_crc(const u8 *command, size_t size)
+{
+    if (kv_clock_get(command, size) == 0)
+        return crc32c(0, command, size);
+    u8 *copy = memcpy(sim_alloc(size), command, size);
+    kv_clock_set(copy, size, 0);
+    u32 crc = crc32c(0, copy, size);
+    sim_free(copy);
+    return crc;
+}
 
 static struct sent_command *sent_slot(struct sent_command *table, u32 capacity, u32 crc)
 {
@@ -35,7 +48,7 @@ u32 acknowledged_sent(struct cluster *cluster, const struct command *command, u6
         self->sent = table;
         self->sent_capacity = capacity;
     }
-    u32 crc = crc32c(0, command->body.data, command->body.size);
+    u32 crc = acknowledged_crc(command->body.data, command->body.size);
     struct sent_command *sent = sent_slot(self->sent, self->sent_capacity, crc);
     self->sent_count += sent->sent == 0;
     sent->crc = crc;
@@ -124,11 +137,14 @@ static void extend(struct sim_server *server, const struct machine_context *cont
         answer.number = guest_witness(cluster, context, command, size, &answer.refused);
     else
         answer = oracle_apply(server, context, command, size);
-    *line_at(acknowledged, id.index) = (struct applied_entry){.term = id.term,
-                                                              .previous = acknowledged->last,
-                                                              .answer = answer.number,
-                                                              .refused = answer.refused,
-                                                              .crc = crc32c(0, command, size)};
+    if (cluster->config.guest == NULL)
+        checks_date(server, context, kv_clock_get(command, size) * NS_PER_US);
+    *line_at(acknowledged, id.index) =
+        (struct applied_entry){.term = id.term,
+                               .previous = acknowledged->last,
+                               .answer = answer.number,
+                               .refused = answer.refused,
+                               .crc = acknowledged_crc(command, size)};
     acknowledged->last = id.index;
 }
 
@@ -137,7 +153,7 @@ static void extend(struct sim_server *server, const struct machine_context *cont
 static void compare(const struct sim_server *server, const struct applied_entry *first,
                     struct entry_id id, const u8 *command, size_t size)
 {
-    if (first->term == id.term && first->crc == crc32c(0, command, size))
+    if (first->term == id.term && first->crc == acknowledged_crc(command, size))
         return;
     cluster_fail(server->cluster, first->claimed ? lost : "state machine safety",
                  cluster_set_of(server->id),
@@ -190,6 +206,7 @@ static void witness_apply(struct machine *machine, const struct machine_context 
                           const u8 *command, size_t size, struct buffer *answer)
 {
     struct sim_server *server = server_of(machine);
+    long_command_apply(server, context);
     see(server, machine, context, command, size);
     if (server->cluster->config.guest == NULL) {
         server->witness.inner->apply(machine, context, command, size, answer);
@@ -208,6 +225,7 @@ static void witness_read(struct machine *machine, const struct machine_context *
                          const u8 *question, size_t size, struct buffer *answer)
 {
     struct sim_server *server = server_of(machine);
+    long_command_read(server, context);
     server->witness.inner->read(machine, context, question, size, answer);
     if (server->cluster->config.guest != NULL)
         guest_read_note(server->cluster, context, question, size, answer);
@@ -226,6 +244,11 @@ static u32 witness_apply_batch(struct machine *machine, struct machine_command *
                                u64 work_max, struct buffer *answers)
 {
     struct sim_server *server = server_of(machine);
+    for (u32 i = 0; i < count; i++) {
+        if (long_command_is_entry(server, &commands[i].context))
+            count = i > 0 ? i : 1; /* it is a batch of its own */
+    }
+    long_command_apply(server, &commands[0].context);
     u32 done = server->witness.inner->apply_batch(machine, commands, count, work_max, answers);
     for (u32 i = 0; i < done; i++)
         see(server, machine, &commands[i].context, commands[i].data, commands[i].size);
@@ -239,6 +262,7 @@ static void witness_pass_time(struct machine *machine, const struct machine_cont
     if (!server->cluster->failed && context->id.index > acknowledged->passed) {
         acknowledged->passed = context->id.index;
         (void)oracle_apply(server, context, NULL, 0);
+        checks_date(server, context, context->date_ms * NS_PER_MS);
     }
     if (server->witness.inner->pass_time != NULL)
         server->witness.inner->pass_time(machine, context);
@@ -452,7 +476,7 @@ static void keeps_entries(struct cluster *cluster, const struct sim_server *serv
         bool same = term == entry->term;
         if (same && log_in_memory(log, index)) {
             struct entry held = log_entry(log, index);
-            same = crc32c(0, held.payload, held.payload_size) == entry->crc;
+            same = acknowledged_crc(held.payload, held.payload_size) == entry->crc;
         }
         if (same)
             continue;

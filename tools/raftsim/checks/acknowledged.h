@@ -83,6 +83,7 @@ struct witness {
     u64 last;                      /* what its machine was given last */
     bool known;                    /* false: that came in a snapshot, and is not known */
     bool restored;                 /* some of it did */
+    bool is_executing;             /* it is in the middle of a long command */
 };
 
 void acknowledged_deinit(struct cluster *cluster);
@@ -90,6 +91,9 @@ void acknowledged_deinit(struct cluster *cluster);
 /* A new life begins with this empty machine, which the witness looks at from now on; so it does at
  * those that come in its place. */
 struct machine *acknowledged_watch(struct sim_server *server, struct machine *machine);
+
+/* A command's checksum, without the clock that the leader may correct. */
+u32 acknowledged_crc(const u8 *command, size_t size);
 
 /* A client's write reaches a server's mailbox: its command of that number, on that connection.
  * Returns its checksum. */

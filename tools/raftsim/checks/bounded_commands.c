@@ -55,7 +55,11 @@ static void check_server(struct cluster *cluster, const struct sim_server *serve
         return;
     }
     const struct client_call *call = oldest_call(server);
-    if (call != NULL && now_ns > u64_max(call->submitted_ns, self->excused_ns) + self->limit_ns)
+    if (call == NULL)
+        return;
+    u64 since_ns = u64_max(call->submitted_ns, self->excused_ns);
+    u64 paused_ns = pauses_since(&server->server->pauses, call->submitted_ns);
+    if (now_ns > since_ns + self->limit_ns + u64_min(paused_ns, PAUSE_NS_MAX))
         cluster_fail(cluster, "commands end in bounded time", cluster_set_of(server->id),
                      "server %u has not replied to %s of client %s for " U64 " ms", server->id,
                      class_text(call->request->class), call->client->name,

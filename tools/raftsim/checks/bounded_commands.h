@@ -4,7 +4,7 @@
  * clients have submitted, also after the client has stopped waiting. A blocking pop is a series of
  * such commands. The limit holds whatever the network and the other servers do. It runs on the
  * server's clock, and starts again after that server was paused or its disk was slow: raftd's
- * client port then fails the commands, which is not simulated. */
+ * client port then fails the commands, which is not simulated. Long commands extend it. */
 #ifndef MAILRAFT_SIM_BOUNDED_COMMANDS_H
 #define MAILRAFT_SIM_BOUNDED_COMMANDS_H
 

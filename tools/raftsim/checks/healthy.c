@@ -280,6 +280,7 @@ void healthy_tick(struct cluster *cluster)
     for (cluster_set rest = serving(cluster); rest != 0; rest &= rest - 1) {
         server_id id = cluster_set_first(rest);
         u64 since_ns = covered_since_ns(healthy, id);
+        since_ns = u64_max(since_ns, cluster->long_command.until_ns);
         if (now_ns > since_ns && now_ns - since_ns > wait_limit_ns(cluster))
             check_waits(cluster, id, since_ns);
     }

@@ -172,6 +172,24 @@ static void transfer_to(struct cluster *cluster, server_id id, u64 load_per_seco
     set_disks(cluster, CLUSTER_DISK_HEAL, 0);
 }
 
+/* A command that outlasts every timeout causes no election, and no error for any client. */
+static void run_long_command(struct cluster *cluster, u64 load_per_second)
+{
+    enum { LONG_MS = 3000, WINDOW_MS = 6000 };
+    server_id id = cluster_leader(cluster);
+    const struct server *leader = cluster->servers[id].server;
+    u64 term = leader->raft.current_term;
+    long_command_plan(cluster, rng_chance(&cluster->load_rng, 1, 3), LONG_MS * NS_PER_MS,
+                      cluster->world.now_ns + WINDOW_MS * NS_PER_MS);
+    cluster_load(cluster, u64_min(load_per_second, LOAD_PER_SECOND_MIN), LONG_MS * NS_PER_MS, 0, 0);
+    cluster_run(cluster, WINDOW_MS * NS_PER_MS);
+    if (!cluster->failed && cluster->checks.healthy.since_ns != 0 &&
+        (cluster_leader(cluster) != id || cluster->servers[id].server->raft.current_term != term))
+        cluster_fail(cluster, "long commands cause no election", cluster_set_of(id),
+                     "server %u lost its leadership of term " U64 " during a long %s", id, term,
+                     cluster->long_command.is_read ? "read" : "entry");
+}
+
 void healthy_probe(struct cluster *cluster, u64 load_per_second)
 {
     struct healthy *healthy = &cluster->checks.healthy;
@@ -197,6 +215,11 @@ void healthy_probe(struct cluster *cluster, u64 load_per_second)
     if (configuration == NULL || configuration->feature < FEATURE_MEMBERSHIP || followers == 0 ||
         cluster_lost(cluster) != 0)
         return;
+    if (configuration->feature >= FEATURE_REFUSALS && !cluster_has_guest(cluster) &&
+        world_stream(&cluster->world, "long probe", 0) % 4 == 0) {
+        run_long_command(cluster, load_per_second);
+        return;
+    }
     server_id id = cluster_pick(&cluster->load_rng, followers);
     if (cluster_set_has(cluster_voters(cluster), id) && all_use_the_writer(cluster) &&
         rng_chance(&cluster->load_rng, 1, 2)) {

@@ -95,6 +95,10 @@ static struct model_answer set(struct model *model, const struct model_call *cal
     }
     if (!wanted)
         return model_number(MODEL_NULL);
+    if (date_ms != 0 && date_ms <= call->wall_us / 1000) {
+        (void)model_remove(model, item);
+        return model_number(MODEL_OK);
+    }
     model_write(model, item, 0, &call->arguments[1]);
     model_set_expiry(model, item, end_ns, session);
     item->date_ms = date_ms;

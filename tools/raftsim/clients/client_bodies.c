@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/clock.h"
 #include "server/kv/kv_transaction.h"
 #include "tools/raftsim/checks/model_scripts.h"
 #include "tools/raftsim/world/inside.h"
@@ -51,7 +52,7 @@ struct command_line {
 };
 
 /* Parses up to a comma or the end, and returns where it stopped. */
-static const char *parse_line(const char *at, const char *user, u64 now_ns,
+static const char *parse_line(const char *at, const char *user, u64 wall_ns,
                               struct command_line *line)
 {
     size_t size = strcspn(at, " ,");
@@ -63,8 +64,8 @@ static const char *parse_line(const char *at, const char *user, u64 now_ns,
         size = strcspn(++at, " ,");
         ASSERT(line->count < WORDS_MAX);
         struct kv_argument word = {(const u8 *)at, (u32)size};
-        if (*at == '*') /* of XADD */
-            line->origin.wall_us = (SIM_WALL_BEGIN_NS + now_ns) / NS_PER_US;
+        if (*at == '*' || kv_word_is(&word, "pxat")) /* '*' is of XADD */
+            line->origin.wall_us = wall_ns / NS_PER_US;
         line->origin.extended |= *at == '@' || *at == '*' || kv_word_is(&word, "pxat");
         line->arguments[line->count++] =
             *at == '@' ? model_script_source((enum model_script)(at[1] - '0')) : word;
@@ -75,21 +76,21 @@ static const char *parse_line(const char *at, const char *user, u64 now_ns,
 }
 
 static struct span line_body(const struct kv_limits *limits, const struct asked *request,
-                             u64 now_ns, struct buffer *watched)
+                             u64 wall_ns, struct buffer *watched)
 {
     struct command_line line;
     if (request->code == KV_NONE) {
         struct buffer commands;
         buffer_init(&commands);
         for (const char *at = request->key + strlen("exec"); *at != '\0';) {
-            at = parse_line(at + 1, request->value, now_ns, &line);
+            at = parse_line(at + 1, request->value, wall_ns, &line);
             kv_transaction_add_from(&commands, limits, &line.origin, line.code, line.arguments,
                                     line.count);
         }
         return exec_body(limits, watched, &commands);
     }
     u8 *to;
-    (void)parse_line(request->key, request->value, now_ns, &line);
+    (void)parse_line(request->key, request->value, wall_ns, &line);
     size_t size = kv_origin_encoded_size(&line.origin, line.arguments, line.count);
     struct span body = body_create(size, &to);
     kv_origin_encode(limits, &line.origin, line.code, line.arguments, line.count, to);
@@ -210,7 +211,6 @@ struct span client_body(const struct client_call *call, struct buffer *watched)
     const struct kv_limits limits = {.key_bytes_max = 64 * 1024,
                                      .value_bytes_max = ORACLE_LIMIT_BASE + call->operation,
                                      .answer_bytes_max = ORACLE_LIMIT_BASE + call->operation};
-    return request->op == CLIENT_COMMAND
-               ? line_body(&limits, request, cluster->world.now_ns, watched)
-               : fixed_body(&limits, request);
+    return request->op == CLIENT_COMMAND ? line_body(&limits, request, clock_wall_ns(), watched)
+                                         : fixed_body(&limits, request);
 }

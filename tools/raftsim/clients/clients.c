@@ -9,7 +9,6 @@
  * even one that the client has stopped waiting for. */
 #include <string.h>
 
-#include "common/crc32c.h"
 #include "common/memory.h"
 #include "common/value.h"
 #include "server/kv/kv_transaction.h"
@@ -290,7 +289,7 @@ static struct command *command_of(struct sim_server *server, struct client_call 
         call->request->body_crc =
             acknowledged_sent(cluster, command, connection->first_number, call->serial);
     else if (class == COMMAND_READ)
-        call->request->body_crc = crc32c(0, command->body.data, command->body.size);
+        call->request->body_crc = acknowledged_crc(command->body.data, command->body.size);
     ordering_submit(&connection->ordering, command);
     command->record_room = class == COMMAND_WRITE;
     command->by_own_log = call->request->code == KV_RAFT_USER;

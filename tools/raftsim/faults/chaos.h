@@ -76,6 +76,7 @@
     X(SETTINGS, "settings change", 5, settings)             \
     X(LIMITS, "tight limits", 3, settings)                  \
     X(DISK_SMALL, "small disks", 3, pressure)               \
+    X(LONG, "long command", 5, long)                        \
     X(BULK, "bulk load", 2, pressure)                       \
     X(OPERATOR, "admin commands", 5, operator)              \
     X(UPGRADE, "rolling upgrade", 0, upgrade)               \

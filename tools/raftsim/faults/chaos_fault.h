@@ -33,6 +33,7 @@ extern const struct chaos_family chaos_readmit;
 extern const struct chaos_family chaos_recovery;
 extern const struct chaos_family chaos_settings;
 extern const struct chaos_family chaos_pressure;
+extern const struct chaos_family chaos_long;
 extern const struct chaos_family chaos_operator;
 extern const struct chaos_family chaos_upgrade;
 extern const struct chaos_family chaos_members;

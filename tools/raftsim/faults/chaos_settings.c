@@ -64,6 +64,8 @@ void chaos_settings_init(struct cluster *cluster)
         atomic_store(&cluster->servers[1].report.level,
                      rng_chance(&rng, 1, 2) ? REPORT_ERROR : REPORT_DEBUG);
     bool differ = rng_chance(&rng, 1, 2);
+    if (world_stream(&cluster->world, "chunks", 0) % 4 == 0)
+        cluster->chunk_bytes = 24 << world_stream(&cluster->world, "chunks", 1) % 3;
     for (size_t i = 0; i < ARRAY_LENGTH(settings); i++) {
         draw_setting(cluster, &rng, ~(cluster_set)0, i);
         if (differ)

@@ -36,6 +36,7 @@
 #include "tools/raftsim/world/costs.h"
 #include "tools/raftsim/world/disk.h"
 #include "tools/raftsim/world/guest.h"
+#include "tools/raftsim/world/long_command.h"
 #include "tools/raftsim/world/processors.h"
 #include "tools/raftsim/world/world.h"
 
@@ -152,6 +153,7 @@ struct sim_server {
     struct cluster *cluster;
     struct disk disk;
     struct skewed_clock clock;
+    i64 wall_offset_ns_max;  /* the furthest that it has jumped ahead */
     struct process *process; /* NULL: there is none */
     struct server *server;   /* NULL: not opened yet, or no process */
     enum cluster_process state;
@@ -377,10 +379,12 @@ struct cluster {
     u64 load_count;
     u64 holder_count;
     struct subscriber subscriber;
+    struct long_command long_command;
     struct consumers *consumers; /* NULL: no client blocks */
     struct history history;
     u64 history_clock; /* events of clients so far */
     bool timers_on;
+    u64 chunk_bytes;         /* as in struct server_options */
     cluster_set constrained; /* servers whose limits are so tight that commands may fail */
     u64 next_frame;
     struct checks checks;

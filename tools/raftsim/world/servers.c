@@ -203,6 +203,7 @@ static void run_server(struct sim_server *server)
     struct server_options options = server->options;
     options.design = design_of_server(server);
     options.self = server->id;
+    options.chunk_bytes = cluster->chunk_bytes;
     options.feature_max = server->upgraded ? 0 : cluster->config.feature;
     options.seed =
         world_stream(&cluster->world, "server", server->id * 1000003ULL + server->incarnation);
@@ -515,7 +516,10 @@ void cluster_clock_rate(struct cluster *cluster, server_id id, u32 ppm)
 
 void cluster_clock_jump(struct cluster *cluster, server_id id, i64 by_ns)
 {
-    cluster->servers[id].clock.wall_offset_ns += by_ns;
+    struct sim_server *server = &cluster->servers[id];
+    server->clock.wall_offset_ns += by_ns;
+    if (server->clock.wall_offset_ns > server->wall_offset_ns_max)
+        server->wall_offset_ns_max = server->clock.wall_offset_ns;
     story_note(cluster, id, "ClockJump");
 }
 

@@ -51,7 +51,7 @@ static struct message reply_of(server_id from, enum forward_result result)
 
 static void replied(struct message reply)
 {
-    follow_take_forward_reply(server, &reply);
+    follow_take_forward_reply(server, &reply, 0);
 }
 
 /* ---- follow_take_command, follow_forward ---- */

@@ -42,11 +42,11 @@ START_TEST(latency_look__one_entry_at_a_time_is_followed)
 }
 END_TEST
 
-START_TEST(latency_begin_apply__one_in_sixteen)
+START_TEST(latency_note_apply__one_in_sixteen)
 {
     latency = (struct latency){0};
     for (u32 i = 0; i < 160; i++)
-        latency_end_apply(&latency, latency_begin_apply(&latency));
+        latency_note_apply(&latency, 1000);
     ck_assert_uint_eq(latency.applying.count, 10);
     latency_reset(&latency);
     ck_assert_uint_eq(latency.applying.count, 0);

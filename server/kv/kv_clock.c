@@ -1,0 +1,41 @@
+/* kv_clock.c - see kv_clock.h. */
+#include "server/kv/kv_clock.h"
+
+#include "server/kv/kv_transaction.h"
+
+static bool has_clock(const u8 *data, size_t size)
+{
+    return size >= KV_EXTENDED_HEADER_SIZE && data[0] == KV_EXTENDED;
+}
+
+/* The offset of the next clock, or 0. `*at` is the position of the search, and starts at 0. */
+static size_t next_clock(const u8 *data, size_t size, size_t *at)
+{
+    if (!kv_transaction_is(data, size)) {
+        bool is_first = *at == 0;
+        *at = size;
+        return is_first && has_clock(data, size) ? KV_ORIGIN_WALL_OFFSET : 0;
+    }
+    if (*at == 0)
+        *at = kv_transaction_first(data, size);
+    struct kv_argument part;
+    while (*at < size && kv_transaction_next(data, size, at, &part)) {
+        if (has_clock(part.data, part.size))
+            return *at - part.size + KV_ORIGIN_WALL_OFFSET;
+    }
+    return 0;
+}
+
+u64 kv_clock_get(const u8 *data, size_t size)
+{
+    size_t at = 0;
+    size_t offset = next_clock(data, size, &at);
+    return offset != 0 ? load_u64(data + offset) : 0;
+}
+
+void kv_clock_set(u8 *data, size_t size, u64 wall_us)
+{
+    size_t at = 0;
+    for (size_t offset; (offset = next_clock(data, size, &at)) != 0;)
+        store_u64(data + offset, wall_us);
+}

@@ -1,0 +1,27 @@
+/* dates.h - the date that a majority's wall clocks have reached.
+ *
+ * Followers report their clocks in every reply. A report is already old when it arrives, so the
+ * leader keeps the best one of the last one to two seconds and advances it by its own monotonic
+ * clock. That is a lower bound of the follower's clock. Ticks and reads use the majority's date,
+ * and the leader stamps it into commands, so a minority of wrong clocks expires nothing early.
+ *
+ * Thread: as raft.h. Never blocks. */
+#ifndef MAILRAFT_RULES_DATES_H
+#define MAILRAFT_RULES_DATES_H
+
+#include "server/rules/replication.h"
+
+/* A reply from the peer carried this date; 0: none, as from an older release. */
+void dates_note_report(const struct raft *raft, struct leadership *leadership,
+                       struct progress *progress, u64 date_ms, u64 now_ns);
+
+/* In milliseconds since 1970; 0: too few voters have reported. */
+u64 dates_majority_ms(const struct raft *raft, const struct leadership *leadership);
+
+/* The clock that a command must carry instead of `wall_us`, or that value if it is accurate. */
+u64 dates_correct_us(const struct raft *raft, const struct leadership *leadership, u64 wall_us);
+
+/* The offset of this server's clock. `leadership` is NULL unless it leads. */
+struct clock_offset dates_own_offset(const struct raft *raft, const struct leadership *leadership);
+
+#endif

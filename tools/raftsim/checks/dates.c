@@ -1,0 +1,29 @@
+/* dates.c - see dates.h. */
+#include "tools/raftsim/checks/dates.h"
+
+#include "tools/raftsim/checks/checks_see.h"
+
+/* The leader advances reported dates by its own clock, which chaos runs at up to twice the rate
+ * for over a minute. Wall clocks jump by up to an hour. */
+#define TOLERANCE_NS (90 * NS_PER_S)
+
+void checks_date(const struct sim_server *server, const struct machine_context *context,
+                 u64 date_ns)
+{
+    struct cluster *cluster = server->cluster;
+    /* After a membership change or a recovery, the entry's voters are not known here. */
+    if (date_ns == 0 || context->level < FEATURE_REFUSALS || cluster->members.requested ||
+        cluster->checks.base != 0 || server->stray)
+        return;
+    u32 reached = 0;
+    for (server_id id = 1; id <= cluster->config.servers; id++) {
+        const struct sim_server *voter = &cluster->servers[id];
+        u64 latest_ns = SIM_WALL_BEGIN_NS + (u64)voter->wall_offset_ns_max +
+                        skewed_clock_local_ns(&voter->clock, cluster->world.now_ns);
+        reached += date_ns <= latest_ns + TOLERANCE_NS;
+    }
+    if (reached * 2 <= cluster->config.servers)
+        cluster_fail(cluster, "dates follow the majority", cluster_set_of(server->id),
+                     "entry " U64 " carries a date that only %u of %u clocks have reached",
+                     context->id.index, reached, cluster->config.servers);
+}
