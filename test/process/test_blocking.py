@@ -381,14 +381,11 @@ class FullDisk(Blocking, test_disk_full.SmallDisks):
         self.assertRegex(ask("RPUSH later refused"), "^-NOSPACE")
         waiters += [self.block(server, "BLPOP later 0") for server in cluster.servers]
 
-        for server in cluster.servers:
-            self.assertRegex(Wire(self, server)("BLMOVE jobs running LEFT LEFT 0"), "^-NOSPACE")
-        # A client that is woken and then refused leaves the element to the next one.
-        mover, taker = self.block(cluster[1], "BLMOVE s running LEFT LEFT 0"), self.block(cluster[1], "BLPOP s 0")
+        # A move adds no element, so it works above the quota, also for a client that is woken.
+        mover = self.block(cluster[1], "BLMOVE s running LEFT LEFT 0")
         self.assertEqual(ask("RENAME small s"), "+OK")
-        self.assertRegex(mover.read(), "^-NOSPACE")
-        self.assertEqual(taker.read(), ["s", "a"])
-        self.assertEqual(ask.pipeline("LLEN jobs", "EXISTS running"), [length, 0])
+        self.assertEqual(mover.read(), "a")
+        self.assertEqual(ask.pipeline("LLEN jobs", "LLEN running"), [length, 1])
 
         for number, server in enumerate(cluster.servers):
             self.wait_for_blocked(server, 2)
@@ -408,8 +405,8 @@ class FullDisk(Blocking, test_disk_full.SmallDisks):
         length = self.push_until_refused(ask)
         for number, server in enumerate(cluster.servers):
             waiters.append(self.block(server, "BLPOP later 0"))
-            self.assertRegex(Wire(self, server)("BLMOVE jobs running LEFT LEFT 0"), "^-NOSPACE")
-            self.assertEqual(Wire(self, server)("BLPOP jobs 0"), ["jobs", self.job(number)])
+            self.assertEqual(Wire(self, server)("BLMOVE jobs running LEFT LEFT 0"), self.job(number))
+            self.assertEqual(Wire(self, server)("BLPOP running 0"), ["running", self.job(number)])
             self.wait_for_blocked(server, 2)
         self.assertEqual(Wire(self, cluster[1]).pipeline("LLEN jobs", "EXISTS running"), [length - 3, 0])
 
