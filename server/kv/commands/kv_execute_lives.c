@@ -61,7 +61,8 @@ static i64 date_ms(const struct kv *kv)
 {
     if (!kv->origin.extended)
         return now_ms(kv);
-    return (i64)(kv->now.date_ms != 0 ? kv->now.date_ms : kv->origin.wall_us / 1000);
+    bool is_read = kv->now.id.term == 0; /* a logged command depends on its own bytes alone */
+    return (i64)(is_read && kv->now.date_ms != 0 ? kv->now.date_ms : kv->origin.wall_us / 1000);
 }
 
 /* A date in log time; at least 1, because 0 means no expiry. */

@@ -5,11 +5,11 @@
     0.000000                                                                                                 ProcessStarted
     0.000000 == timers off
     0.000000 == run 50ms
-    0.005000 commit 1
-    0.005000                         commit 1
-    0.005000                                                 commit 1
-    0.005000                                                                         commit 1
-    0.005000                                                                                                 commit 1
+    0.006000 commit 1
+    0.006000                         commit 1
+    0.006000                                                 commit 1
+    0.006000                                                                         commit 1
+    0.006000                                                                                                 commit 1
     0.050000 == elect 1
     0.050000 candidate of term 2
     0.052000 vote to 2 t2

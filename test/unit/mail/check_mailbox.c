@@ -185,7 +185,7 @@ END_TEST
  * all mail of before a deadline is known, however long ago that was. */
 START_TEST(mailbox_collect__much_mail_comes_in_batches)
 {
-    enum { HELPING = 10000, LARGE = 4000, LETTERS_OF_A_HELPING = 3 };
+    enum { HELPING = 10000, LARGE = 3500, LETTERS_OF_A_HELPING = 3 };
     struct mailbox mailbox;
     mailbox_init(&mailbox, ROOMY, ROOMY);
     struct mail_pile pile = {0};

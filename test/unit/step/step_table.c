@@ -158,7 +158,7 @@ static const char *accepted_stale(void)
 static const char *vote(i64 terms_ahead, struct entry_id last, bool transfer)
 {
     struct message request = message_of(MESSAGE_REQUEST_VOTE, 3, terms_ahead);
-    request.as.vote_request = (struct vote_request){last, transfer};
+    request.as.vote_request = (struct vote_request){.last = last, .transfer = transfer};
     return tell_message(&f, request);
 }
 static const char *vote_stale(void)
