@@ -62,7 +62,7 @@ bool supply_has_failed(const struct raft *raft, const struct leadership *leaders
         const struct progress *progress = &leadership->peers[position];
         if (!is_starved(raft, leadership, progress))
             continue;
-        if (progress->rejections == 0 || raft->divergence.cannot_snapshot)
+        if (progress->rejections != 0 && raft->divergence.cannot_snapshot)
             return true;
         any = true;
     }

@@ -16,8 +16,8 @@ void supply_settle(const struct raft *raft, struct leadership *leadership);
 /* Whether no entry can commit without the peers that this leader fails to supply. */
 bool supply_blocks_commit(const struct raft *raft, const struct leadership *leadership);
 
-/* Whether another server should lead. A peer that rejects snapshots may be at fault itself, so it
- * is a reason only if commits need it, or if this server cannot write another snapshot. */
+/* Whether another server should lead. A starved peer is a reason if commits need it, or if it has
+ * rejected a snapshot that this server cannot replace. Other shortages tend to pass. */
 bool supply_has_failed(const struct raft *raft, const struct leadership *leadership);
 
 #endif
