@@ -2,6 +2,8 @@
  * that breaks a rule is found out, by name. */
 #include "tools/raftsim/world/guest.h"
 
+#include "server/kv/kv_clock.h"
+#include "server/kv/kv_transaction.h"
 #include "server/machine/adapter.h"
 #include "test/unit/support/unit.h"
 #include "tools/raftsim/world/inside.h"
@@ -166,6 +168,28 @@ START_TEST(guest__a_deterministic_machine_holds)
 }
 END_TEST
 
+static void draw_like_kv(uint64_t number, bool question, struct mailraft_writer *to)
+{
+    u8 bytes[KV_EXTENDED_HEADER_SIZE] = {KV_EXTENDED, question};
+    kv_clock_set(bytes, sizeof(bytes), number | 1);
+    ck_assert_uint_ne(kv_clock_get(bytes, sizeof(bytes)), 0);
+    to->write(to, bytes, sizeof(bytes));
+}
+
+START_TEST(guest__bytes_that_resemble_a_kv_command_are_opaque)
+{
+    struct guest guest = guest_of(false);
+    guest.draw = draw_like_kv;
+    mistake = RIGHT;
+    begin(&guest);
+    work(1);
+    check_all_held();
+    ck_assert_uint_gt(cluster->checks.acknowledged.count, 0);
+    ck_assert_uint_gt(cluster->guest.read_count, 0);
+    end();
+}
+END_TEST
+
 START_TEST(guest__what_is_static_is_found)
 {
     struct guest guest = guest_of(true);
@@ -250,6 +274,7 @@ int main(void)
     TCase *tcase = tcase_create("sim_guest");
     tcase_set_timeout(tcase, UNIT_TIMEOUT_S);
     tcase_add_loop_test(tcase, guest__a_deterministic_machine_holds, 0, 2);
+    tcase_add_test(tcase, guest__bytes_that_resemble_a_kv_command_are_opaque);
     tcase_add_test(tcase, guest__what_is_static_is_found);
     tcase_add_test(tcase, guest__addresses_are_found);
     tcase_add_test(tcase, guest__what_restore_forgets_is_found);

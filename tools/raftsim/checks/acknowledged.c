@@ -14,9 +14,9 @@ static const char lost[] = "no acknowledged write is lost";
 
 /* ---- what clients have sent ---- */
 
-u32 acknowledged_crc(const u8 *command, size_t size)
+u32 acknowledged_crc(const struct cluster *cluster, const u8 *command, size_t size)
 {
-    if (kv_clock_get(command, size) == 0)
+    if (cluster->config.guest != NULL || kv_clock_get(command, size) == 0)
         return crc32c(0, command, size);
     u8 *copy = memcpy(sim_alloc(size), command, size);
     kv_clock_set(copy, size, 0);
@@ -48,7 +48,7 @@ u32 acknowledged_sent(struct cluster *cluster, const struct command *command, u6
         self->sent = table;
         self->sent_capacity = capacity;
     }
-    u32 crc = acknowledged_crc(command->body.data, command->body.size);
+    u32 crc = acknowledged_crc(cluster, command->body.data, command->body.size);
     struct sent_command *sent = sent_slot(self->sent, self->sent_capacity, crc);
     self->sent_count += sent->sent == 0;
     sent->crc = crc;
@@ -144,7 +144,7 @@ static void extend(struct sim_server *server, const struct machine_context *cont
                                .previous = acknowledged->last,
                                .answer = answer.number,
                                .refused = answer.refused,
-                               .crc = acknowledged_crc(command, size)};
+                               .crc = acknowledged_crc(cluster, command, size)};
     acknowledged->last = id.index;
 }
 
@@ -153,7 +153,7 @@ static void extend(struct sim_server *server, const struct machine_context *cont
 static void compare(const struct sim_server *server, const struct applied_entry *first,
                     struct entry_id id, const u8 *command, size_t size)
 {
-    if (first->term == id.term && first->crc == acknowledged_crc(command, size))
+    if (first->term == id.term && first->crc == acknowledged_crc(server->cluster, command, size))
         return;
     cluster_fail(server->cluster, first->claimed ? lost : "state machine safety",
                  cluster_set_of(server->id),
@@ -476,7 +476,7 @@ static void keeps_entries(struct cluster *cluster, const struct sim_server *serv
         bool same = term == entry->term;
         if (same && log_in_memory(log, index)) {
             struct entry held = log_entry(log, index);
-            same = acknowledged_crc(held.payload, held.payload_size) == entry->crc;
+            same = acknowledged_crc(cluster, held.payload, held.payload_size) == entry->crc;
         }
         if (same)
             continue;

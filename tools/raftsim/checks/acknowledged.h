@@ -92,8 +92,9 @@ void acknowledged_deinit(struct cluster *cluster);
  * those that come in its place. */
 struct machine *acknowledged_watch(struct sim_server *server, struct machine *machine);
 
-/* A command's checksum, without the clock that the leader may correct. */
-u32 acknowledged_crc(const u8 *command, size_t size);
+/* A command's checksum, without the clock that the leader may correct. A guest's commands are
+ * opaque and have no clock, so all of their bytes count. */
+u32 acknowledged_crc(const struct cluster *cluster, const u8 *command, size_t size);
 
 /* A client's write reaches a server's mailbox: its command of that number, on that connection.
  * Returns its checksum. */

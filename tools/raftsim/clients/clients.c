@@ -289,7 +289,7 @@ static struct command *command_of(struct sim_server *server, struct client_call 
         call->request->body_crc =
             acknowledged_sent(cluster, command, connection->first_number, call->serial);
     else if (class == COMMAND_READ)
-        call->request->body_crc = acknowledged_crc(command->body.data, command->body.size);
+        call->request->body_crc = acknowledged_crc(cluster, command->body.data, command->body.size);
     ordering_submit(&connection->ordering, command);
     command->record_room = class == COMMAND_WRITE;
     command->by_own_log = call->request->code == KV_RAFT_USER;
