@@ -15,8 +15,8 @@ class Dates(Case):
             date = int(time.time()) + 600
             self.assertEqual([client.set("lock", "held", nx=True, exat=date) for _ in range(2)], [True, None])
             self.assertEqual(client.pipeline().set("login", 1).expireat("login", date).exists("login").execute()[2], 1)
-            self.assertEqual(client.eval("redis.call('expireat', 'login', ARGV[1]) return redis.call('exists', 'login')",
-                                         0, date), 1)
+            script = "redis.call('expireat', 'login', ARGV[1]) return redis.call('exists', 'login')"
+            self.assertEqual(client.eval(script, 0, date), 1)
             self.assertAlmostEqual(client.ttl("lock"), date - time.time(), delta=30)
             self.assertEqual(client.pipeline().expireat("lock", date - 700).exists("lock").execute(), [True, 0])
             wait_until("the offset is reported", lambda: abs(server.info()["raft_clock_ahead_ms"] - 3600000) < 5000)
