@@ -14,6 +14,7 @@ static void stage_heartbeats(struct raft *raft, struct leadership *leadership, u
         message.as.append_request.lease_ns = 0;
         message.as.append_request.busy_ns = busy_ns;
         outbox_put(outbox, &message);
+        leadership->keep_alives++;
     }
 }
 

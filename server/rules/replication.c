@@ -64,6 +64,7 @@ void leadership_begin(struct raft *raft, struct leadership *leadership, u64 now_
     leadership->slept_ns = 0;
     leadership->woke_ns = 0;
     leadership->woke_call = 0;
+    leadership->keep_alives = 0;
     leadership->checkpoints = (struct checkpoints){0};
     leadership->uncommitted_bytes =
         log_bytes(&raft->log, raft->commit_index + 1, raft->log.last_index);
@@ -582,8 +583,12 @@ void leadership_note_poll(const struct raft *raft, struct leadership *leadership
     if (now_ns >= leadership->awake_ns + raft->election_timeout_ns_min) {
         leadership->slept_ns = leadership->awake_ns;
         leadership->woke_ns = now_ns;
-        leadership->woke_call = raft->next_call;
+        /* Replies to the keep-alives of the last election timeout are as fresh as any. */
+        u64 rounds = raft->election_timeout_ns_min / u64_max(raft->heartbeat_ns, 1);
+        leadership->woke_call =
+            raft->next_call - u64_min(leadership->keep_alives, rounds * leadership->count);
     }
+    leadership->keep_alives = 0;
     leadership->awake_ns = now_ns;
 }
 
