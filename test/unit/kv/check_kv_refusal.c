@@ -331,8 +331,8 @@ START_TEST(quota__a_full_queue_drains)
     for (u32 run = 0; run < 4; run++) {
         start(run < 2 ? FEATURE_LIBRARIES : FEATURE_REFUSALS);
         (void)apply(&ample, "rpush q 1 2 3 4 5 6 x#9000 7 8;sadd s a");
-        set_quota(run % 2 == 0 ? (struct quota){.derived_bytes = 1000}
-                               : (struct quota){.disk_bytes = 1000});
+        const struct quota quotas[] = {{.derived_bytes = 1000}, {.disk_bytes = 1000}};
+        set_quota(quotas[run % 2]);
         for (size_t i = 0; i < ARRAY_LENGTH(moves); i++)
             ck_assert_msg((apply(&ample, moves[i])[0] == '-') == (run < 2), "%u: %s", run,
                           moves[i]);
