@@ -147,7 +147,7 @@ struct leadership {
     u64 slept_ns;          /* since when it had not, when it last slept; 0: it never slept */
     u64 woke_ns;           /* when that sleep ended */
     u64 woke_call;         /* answers to calls before this one are of before that sleep */
-    u64 keep_alives; /* sent since the last poll (keep_alive.h) */
+    u64 keep_alives;       /* sent since the last poll (keep_alive.h) */
     struct checkpoints checkpoints;
     /* By position in the newest configuration, the own one unused but for its id; behind the
      * members come servers that leave, and are to hear of it. */

@@ -3,21 +3,16 @@
 
 /* ---- the records, oldest first ---- */
 
-static struct known_peer *find(struct trust *trust, server_id id, const struct identity *identity)
+const struct known_peer *rollback_find(const struct trust *trust, server_id id,
+                                       const struct identity *identity)
 {
     for (u32 i = 0; i < trust->count; i++) {
-        struct known_peer *met = &trust->met[i];
+        const struct known_peer *met = &trust->met[i];
         if (met->id == id && met->voter_id == identity_voter_id(identity) &&
             met->readmitted == identity->readmitted)
             return met;
     }
     return NULL;
-}
-
-const struct known_peer *rollback_find(const struct trust *trust, server_id id,
-                                       const struct identity *identity)
-{
-    return find((struct trust *)(uintptr_t)trust, id, identity);
 }
 
 u64 rollback_first_met(const struct trust *trust, server_id id)
@@ -45,9 +40,9 @@ static bool is_needed(const struct trust *trust, const struct configuration *mem
 static struct known_peer *find_or_add(struct trust *trust, const struct configuration *members,
                                       server_id id, const struct identity *identity)
 {
-    struct known_peer *met = find(trust, id, identity);
-    if (met != NULL)
-        return met;
+    const struct known_peer *known = rollback_find(trust, id, identity);
+    if (known != NULL)
+        return &trust->met[known - trust->met];
     if (trust->count == KNOWN_PEERS_MAX) {
         u32 oldest = 0;
         while (oldest + 1 < trust->count && is_needed(trust, members, &trust->met[oldest]))
@@ -56,7 +51,7 @@ static struct known_peer *find_or_add(struct trust *trust, const struct configur
         memmove(&trust->met[oldest], &trust->met[oldest + 1],
                 (trust->count - oldest) * sizeof(trust->met[0]));
     }
-    met = &trust->met[trust->count++];
+    struct known_peer *met = &trust->met[trust->count++];
     *met = (struct known_peer){
         .id = id, .voter_id = identity_voter_id(identity), .readmitted = identity->readmitted};
     return met;

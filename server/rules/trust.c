@@ -51,19 +51,19 @@ static bool judge(struct raft *raft, struct peer_trust *peer)
 
 /* ---- peers ---- */
 
-static struct peer_trust *find(struct raft *raft, server_id id)
+const struct peer_trust *trust_peer(const struct raft *raft, server_id id)
 {
-    struct trust *trust = &raft->trust;
-    for (u32 i = 0; i < trust->peer_count; i++) {
-        if (trust->peers[i].id == id)
-            return &trust->peers[i];
+    for (u32 i = 0; i < raft->trust.peer_count; i++) {
+        if (raft->trust.peers[i].id == id)
+            return &raft->trust.peers[i];
     }
     return NULL;
 }
 
-const struct peer_trust *trust_peer(const struct raft *raft, server_id id)
+static struct peer_trust *find(struct raft *raft, server_id id)
 {
-    return find((struct raft *)(uintptr_t)raft, id);
+    const struct peer_trust *peer = trust_peer(raft, id);
+    return peer != NULL ? &raft->trust.peers[peer - raft->trust.peers] : NULL;
 }
 
 /* The table is larger than any configuration, so a full one contains a server that is no member. */
