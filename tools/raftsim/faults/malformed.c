@@ -146,6 +146,8 @@ static void draw_forward(struct copy *copy)
 
 static void draw_forward_reply(struct copy *copy)
 {
+    /* The payload that is drawn is whole, even if the original was a chunk. */
+    copy->message.as.forward_reply.chunked_size = copy->message.as.forward_reply.chunk_offset = 0;
     if (rng_chance(copy->rng, 1, 4))
         copy->message.as.forward_reply.first += UINT16_MAX;
     else
