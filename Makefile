@@ -342,7 +342,7 @@ $(B)/tools/bench/bound.o: COMPILE += -Wno-null-dereference
 $(B)/bound: $(B)/tools/bench/bound.o $(B)/librooms.a
 	@echo "  LINK  $@"
 	$(Q)$(CC) $(LINK) $^ -luring -o $@
-$(B)/load: $(addprefix $(B)/tools/bench/,load.o load_resp.o load_etcd.o load_secure.o waits.o) $(B)/librooms.a $(B)/libworld.a
+$(B)/load: $(addprefix $(B)/tools/bench/,load.o load_resp.o load_etcd.o load_groups.o load_secure.o waits.o) $(B)/librooms.a $(B)/libworld.a
 	@echo "  LINK  $@"
 	$(Q)$(CC) $(LINK) $(call GROUP,$^) $(SHARED_LIBS) -lnghttp2 -lm -o $@
 $(B)/machine: $(B)/tools/bench/machine.o

@@ -384,10 +384,11 @@ static struct answer *make_answer(const u8 *from, size_t size, u32 count)
         struct value value;
         at += value_read(bytes + at, size - at, &value);
         answers[i] = (struct answer){.kind = value.kind, .text = "", .size = value.size};
-        if (value.kind == VALUE_ARRAY) {
+        if (value.kind == VALUE_ARRAY || value.count > 0) {
             answers[i].count = (u32)value.count;
             answers[i].items = &answers[i + 1];
-        } else if (value.data != NULL) {
+        }
+        if (value.data != NULL) {
             answers[i].text = (const char *)value.data;
             if (value.kind == VALUE_INTEGER)
                 answers[i].integer = strtoll((const char *)value.data, NULL, 10);

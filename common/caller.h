@@ -20,7 +20,7 @@ struct answer {
     i64 integer;      /* VALUE_INTEGER */
     const char *text; /* of a word, an error, a string; with a NUL behind it; else "" */
     size_t size;      /* of that, without the NUL */
-    u32 count;        /* VALUE_ARRAY: of `items` */
+    u32 count;        /* of `items`: of a list, or the keys and values of a map */
     /* The list's, flat: what a list in it holds stands behind that one. */
     const struct answer *items;
 };

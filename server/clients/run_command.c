@@ -5,6 +5,7 @@
 #include "server/clients/login.h"
 #include "server/clients/push/blocking.h"
 #include "server/clients/transaction.h"
+#include "server/kv/kv_group_arguments.h"
 
 enum {
     CAPACITY_KEPT = 64 * 1024,
@@ -84,10 +85,11 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
         return dispatch_listing(clients, connection, &arguments[0]);
     struct blocking_form form;
     bool blocks = good && blocking_form_parse(info, arguments, count, &form);
-    enum connection_take take = !good          ? TAKE_LOCAL
-                                : blocks       ? TAKE_ALONE
-                                : info->writes ? TAKE_WRITE
-                                               : TAKE_READ;
+    bool is_logged = kv_command_is_logged(info, arguments, count);
+    enum connection_take take = !good       ? TAKE_LOCAL
+                                : blocks    ? TAKE_ALONE
+                                : is_logged ? TAKE_WRITE
+                                            : TAKE_READ;
     if (!may_take(clients, connection, take))
         return DISPATCH_WAIT;
     connection->last_command = info->name;
@@ -112,7 +114,7 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
     struct prepared prepared;
     dispatch_prepare(clients, connection, connection->database, info, arguments, count, &prepared);
     submit(clients, connection,
-           &(struct submission){.class = info->writes ? COMMAND_WRITE : COMMAND_READ,
+           &(struct submission){.class = is_logged ? COMMAND_WRITE : COMMAND_READ,
                                 .body = dispatch_encode(clients, &prepared),
                                 .then = info->command == KV_WATCH ? &remember_watched : NULL,
                                 .number = (u16)info->command});

@@ -6,6 +6,7 @@
 #include "common/value.h"
 #include "server/clients/budgets.h"
 #include "server/clients/transaction.h"
+#include "server/kv/kv_group_arguments.h"
 
 enum {
     READS_SIZE = 64 * 1024,   /* a chunk that the bodies of small reads share */
@@ -112,7 +113,7 @@ struct span dispatch_encode(struct clients *clients, const struct prepared *prep
     const struct kv_timed *timed = &prepared->timed;
     u32 size = (u32)kv_origin_encoded_size(&prepared->origin, timed->arguments, timed->count);
     u8 *to;
-    struct span body = timed->info->writes
+    struct span body = kv_command_is_logged(timed->info, timed->arguments, timed->count)
                            ? submit_write_body(clients, size, &to)
                            : chunk_take(&clients->batch.reads, size, READS_SIZE, &to);
     kv_origin_encode(&clients->options.limits, &prepared->origin, timed->info->command,

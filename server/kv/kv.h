@@ -232,9 +232,9 @@ struct kv_view {
     void (*publish)(void *context, const struct kv_argument *channel,
                     const struct kv_argument *message, bool sharded);
     void (*log)(void *context, u32 level, const struct kv_argument *message); /* redis.log */
-    /* Called for every entry that leaves a list, sorted set or stream at a key, even if the entry
-     * is later undone, and with a NULL key after the whole state was replaced. Otherwise as above.
-     */
+    /* Called for every entry that may have given a list, sorted set or stream something to take, or
+     * removed a consumer group, even if the entry is later undone. The key is NULL after a flush,
+     * and after the whole state was replaced. Otherwise as above. */
     void (*ready)(void *context, u8 database, const struct kv_argument *key, enum kv_type type);
     void *context;
     u64 replayed_index;

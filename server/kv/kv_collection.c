@@ -163,11 +163,26 @@ void kv_collection_rebuild_without(struct kv_collection *collection, u64 first, 
     }
 }
 
+/* Not counted as work: the charges of earlier feature levels must not change. */
+static bool has_metadata(const struct kv_collection *stream)
+{
+    struct kv_forest uncounted = {0};
+    const struct kv_tree index = {stream->index.root, KV_BY_KEY, &uncounted};
+    return index.root != NULL && kv_tree_at(&index, 0).key.size == 0;
+}
+
+u64 kv_collection_groups_rank(const struct kv_collection *collection)
+{
+    return collection->type == KV_TYPE_STREAM ? has_metadata(collection)
+                                              : kv_tree_count(&collection->index);
+}
+
 struct kv_argument kv_collection_metadata(const struct kv_collection *collection)
 {
     if (collection->type != KV_TYPE_STREAM || collection->index.root == NULL)
         return (struct kv_argument){NULL, 0};
-    return kv_tree_at(&collection->index, 0).value;
+    const struct kv_entry first = kv_tree_at(&collection->index, 0);
+    return first.key.size == 0 ? first.value : (struct kv_argument){NULL, 0};
 }
 
 void kv_collection_set_metadata(struct kv_collection *collection, const struct kv_argument *bytes)
@@ -175,8 +190,8 @@ void kv_collection_set_metadata(struct kv_collection *collection, const struct k
     const struct kv_entry entry = {.value = *bytes};
     ASSERT(collection->type == KV_TYPE_STREAM);
     if (bytes->size == 0)
-        kv_tree_release(&collection->index);
-    else if (collection->index.root == NULL)
+        kv_tree_remove(&collection->index, 0, has_metadata(collection));
+    else if (!has_metadata(collection))
         kv_tree_insert(&collection->index, 0, &entry);
     else
         kv_tree_replace(&collection->index, 0, &entry);
@@ -201,10 +216,28 @@ static bool is_well_formed(enum kv_type type, const struct kv_entry *entry)
     return false;
 }
 
+/* The first byte of an ID is a length; that of a key in kv_groups.h is higher. */
+static bool is_group_record(const struct kv_entry *entry)
+{
+    return entry->key.size > 0 && entry->key.data[0] >= KV_STREAM_NUMBER_SIZE_MAX;
+}
+
+static bool restore_group_record(struct kv_tree *index, const struct kv_entry *entry)
+{
+    struct kv_path path;
+    if (kv_tree_seek(index, &entry->key, &path) ||
+        kv_tree_rank_at(index, &path) != kv_tree_count(index))
+        return false;
+    kv_tree_put_at(index, &path, entry);
+    return true;
+}
+
 bool kv_collection_restore(struct kv_collection *collection, const struct kv_entry *entry)
 {
     u64 count = kv_collection_count(collection);
     struct kv_path path;
+    if (collection->type == KV_TYPE_STREAM && is_group_record(entry))
+        return restore_group_record(&collection->index, entry);
     if (!is_well_formed(collection->type, entry))
         return false;
     if (collection->type == KV_TYPE_LIST) {

@@ -5,7 +5,7 @@
  *   hash        by hash: field -> value                 empty
  *   set         by hash: member -> nothing              empty
  *   sorted set  by hash: member -> score                by key: score, member -> nothing
- *   stream      by key: ID -> fields                    at most one entry: the metadata
+ *   stream      by key: ID -> fields                    the metadata, and kv_groups.h
  *
  * kv_score.h and kv_stream.h define the encodings of scores and streams. Read both trees directly.
  * Change a sorted set only through the functions below, which maintain its index; the entries of
@@ -60,6 +60,9 @@ void kv_collection_rebuild_without(struct kv_collection *collection, u64 first, 
 /* A stream's metadata; empty if it has none, and for other types. */
 struct kv_argument kv_collection_metadata(const struct kv_collection *collection);
 void kv_collection_set_metadata(struct kv_collection *collection, const struct kv_argument *bytes);
+
+/* The rank in the index at which a stream's groups begin. For other types, the index's end. */
+u64 kv_collection_groups_rank(const struct kv_collection *collection);
 
 /* Appends an entry read from a snapshot. Returns false if it is out of order or malformed. */
 bool kv_collection_restore(struct kv_collection *collection, const struct kv_entry *entry);

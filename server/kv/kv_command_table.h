@@ -28,7 +28,8 @@ enum kv_key_step {
     KV_STEP_NUMKEYS = -4, /* the first one is */
     KV_STEP_STORE = -5,   /* the first argument, and the keys that the second one counts */
     KV_STEP_BUT_LAST = -6,
-    KV_STEP_STREAMS = -7 /* the first half of the arguments after STREAMS */
+    KV_STEP_STREAMS = -7, /* the first half of the arguments after STREAMS */
+    KV_STEP_SECOND = -8   /* the one after the subcommand */
 };
 
 enum kv_flag {
@@ -471,7 +472,36 @@ enum kv_cost {
       "Returns the entries in a range of IDs, newest first.") \
     X(XREAD, "xread", 3, -1, STREAMS, READ, KV_BLOCKS, SMALL, 7, kv_execute_xread, \
       "stream", "[COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]", \
-      "Returns the entries after the given IDs; with BLOCK, waits for one.")
+      "Returns the entries after the given IDs; with BLOCK, waits for one.") \
+    X(XGROUP, "xgroup", 1, -1, SECOND, WRITE, KV_BLIND, SMALL, 9, kv_execute_xgroup, \
+      "stream", "CREATE|SETID|DESTROY|CREATECONSUMER|DELCONSUMER key group [id|$|consumer] " \
+      "[MKSTREAM] [ENTRIESREAD count]", "Manages consumer groups and their consumers.") \
+    X(XREADGROUP, "xreadgroup", 6, -1, STREAMS, WRITE, KV_BLOCKS, SMALL, 9, kv_execute_xreadgroup, \
+      "stream", "GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] " \
+      "STREAMS key [key ...] >|id [>|id ...]", \
+      "Delivers a group's new entries to a consumer, or repeats the consumer's pending ones.") \
+    X(XACK, "xack", 3, -1, FIRST, WRITE, KV_BLIND, SMALL, 9, kv_execute_xack, \
+      "stream", "key group id [id ...]", \
+      "Acknowledges entries and returns how many were pending.") \
+    X(XPENDING, "xpending", 2, -1, FIRST, READ, 0, SMALL, 9, kv_execute_xpending, \
+      "stream", "key group [[IDLE milliseconds] start end count [consumer]]", \
+      "Summarises or lists a group's pending entries.") \
+    X(XCLAIM, "xclaim", 5, -1, FIRST, WRITE, KV_CLOCK, SMALL, 9, kv_execute_xclaim, \
+      "stream", "key group consumer min-idle-time id [id ...] [IDLE milliseconds] " \
+      "[TIME unix-time-milliseconds] [RETRYCOUNT count] [FORCE] [JUSTID] [LASTID id]", \
+      "Gives pending entries that are idle to another consumer.") \
+    X(XAUTOCLAIM, "xautoclaim", 5, -1, FIRST, WRITE, 0, SMALL, 9, kv_execute_xautoclaim, \
+      "stream", "key group consumer min-idle-time start [COUNT count] [JUSTID]", \
+      "Scans a group's pending entries, and claims those that are idle.") \
+    X(XINFO, "xinfo", 1, -1, SECOND, READ, KV_CLOCK, SMALL, 9, kv_execute_xinfo, \
+      "stream", "STREAM|GROUPS|CONSUMERS key [group] [FULL [COUNT count]]", \
+      "Describes a stream, its groups, or the consumers of a group.") \
+    X(XSETID, "xsetid", 2, -1, FIRST, WRITE, KV_GROWS | KV_BLIND, SMALL, 9, kv_execute_xsetid, \
+      "stream", "key id [ENTRIESADDED count] [MAXDELETEDID id]", \
+      "Sets a stream's last ID and its counters.") \
+    X(RAFT_XREADY, "raft.xready", 6, -1, STREAMS, READ, 0, SMALL, 9, kv_execute_xready, \
+      "stream", "GROUP group consumer STREAMS key [key ...] >|id [>|id ...]", \
+      "Returns how many streams XREADGROUP would return, without delivering anything.")
 /* clang-format on */
 
 #endif

@@ -4,6 +4,7 @@
  * answer to anything that a log can hold, reads options and numbers with the same functions. */
 #include "common/value.h"
 #include "server/kv/kv_float.h"
+#include "server/kv/kv_group_arguments.h"
 #include "server/kv/kv_lives.h"
 #include "server/kv/kv_store.h"
 #include "server/kv/kv_users.h"
@@ -157,13 +158,13 @@ bool kv_command_needs_budget(const struct kv_command_info *info,
     /* Common commands on collections whose work their arguments bound. Omitting one only costs a
      * longer header. */
     static const bool bounded[KV_COMMAND_END] = {
-        [KV_LPUSH] = true,      [KV_RPUSH] = true, [KV_LLEN] = true,      [KV_LTRIM] = true,
-        [KV_LINDEX] = true,     [KV_LMOVE] = true, [KV_RPOPLPUSH] = true, [KV_BLMOVE] = true,
-        [KV_BRPOPLPUSH] = true, [KV_BLPOP] = true, [KV_BRPOP] = true,     [KV_HSET] = true,
-        [KV_HMSET] = true,      [KV_HGET] = true,  [KV_HDEL] = true,      [KV_HLEN] = true,
-        [KV_HINCRBY] = true,    [KV_SADD] = true,  [KV_SREM] = true,      [KV_SCARD] = true,
-        [KV_SISMEMBER] = true,  [KV_ZADD] = true,  [KV_ZINCRBY] = true,   [KV_ZREM] = true,
-        [KV_ZCARD] = true,      [KV_ZSCORE] = true};
+        [KV_LPUSH] = true,      [KV_RPUSH] = true,  [KV_LLEN] = true,      [KV_LTRIM] = true,
+        [KV_LINDEX] = true,     [KV_LMOVE] = true,  [KV_RPOPLPUSH] = true, [KV_BLMOVE] = true,
+        [KV_BRPOPLPUSH] = true, [KV_BLPOP] = true,  [KV_BRPOP] = true,     [KV_HSET] = true,
+        [KV_HMSET] = true,      [KV_HGET] = true,   [KV_HDEL] = true,      [KV_HLEN] = true,
+        [KV_HINCRBY] = true,    [KV_SADD] = true,   [KV_SREM] = true,      [KV_SCARD] = true,
+        [KV_SISMEMBER] = true,  [KV_ZADD] = true,   [KV_ZINCRBY] = true,   [KV_ZREM] = true,
+        [KV_ZCARD] = true,      [KV_ZSCORE] = true, [KV_XACK] = true};
     struct kv_do call;
     enum kv_command command = info->command;
     if (count > KV_UNBUDGETED_ARGUMENTS_MAX)
@@ -184,6 +185,8 @@ bool kv_command_grows(const struct kv_command_info *info, const struct kv_argume
     struct kv_do call;
     if (info->command == KV_RAFT_DO && kv_do_parse(arguments, count, &call) == NULL)
         return kv_command_grows(call.info, call.arguments, call.count);
+    if (info->command == KV_XGROUP && count > 0)
+        return kv_word_is(&arguments[0], "create") || kv_word_is(&arguments[0], "createconsumer");
     if ((info->flags & KV_RENAMES) != 0)
         return count == 2 && arguments[1].size > arguments[0].size;
     return (info->flags & KV_GROWS) != 0;
@@ -227,13 +230,16 @@ bool kv_command_is_key(const struct kv_command_info *info, const struct kv_argum
     case KV_STEP_BUT_LAST:
         return position + 1 < count;
     case KV_STEP_STREAMS: {
-        u32 streams = kv_streams_position(arguments, count);
+        u32 streams = info->command == KV_XREAD ? kv_streams_position(arguments, count)
+                                                : kv_group_streams_position(arguments, count);
         return position > streams && position - streams <= (count - streams - 1) / 2;
     }
     case KV_STEP_NONE:
         return false;
     case KV_STEP_FIRST:
         return position == 0;
+    case KV_STEP_SECOND:
+        return position == 1;
     case KV_STEP_PAIRS:
         return position % 2 == 0;
     case KV_STEP_TWO:
@@ -334,6 +340,9 @@ bool kv_command_check_sizes(const struct kv_limits *limits, const struct kv_comm
         return false;
     }
     if (info->command == KV_SCRIPT && !kv_script_subcommand_check(arguments, count, answer))
+        return false;
+    if (info->key_step == KV_STEP_SECOND &&
+        kv_stream_subcommand_parse(info->command, arguments, count, answer) > KV_SUBCOMMAND_HELP)
         return false;
     return check_sizes(limits, info, arguments, count, answer);
 }

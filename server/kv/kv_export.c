@@ -3,18 +3,13 @@
 
 #include "server/kv/kv_store.h"
 
-static struct kv_exported describe(struct kv *kv, const struct kv_item *item)
+static struct kv_exported describe(const struct kv_item *item)
 {
     u64 due_ms = kv_item_due(item);
     struct kv_exported exported = {.database = item->database,
                                    .key = {item->data, item->key_size},
                                    .date_ms = due_ms >= KV_DUE_DATED ? due_ms - KV_DUE_DATED : 0,
                                    .is_bound = kv_due_is_bound(due_ms)};
-    if (item->type == KV_TYPE_STREAM) {
-        const struct kv_collection stream = kv_item_collection(item, &kv->forest);
-        const struct kv_argument metadata = kv_collection_metadata(&stream);
-        exported.last_id = kv_stream_metadata_load(&metadata, NULL);
-    }
     return exported;
 }
 
@@ -28,7 +23,7 @@ void kv_export(struct machine *machine, bool (*visit)(void *context, const struc
             const struct kv_item *item = kv_table_at(table, place);
             if (item == NULL)
                 continue;
-            const struct kv_exported exported = describe(kv, item);
+            const struct kv_exported exported = describe(item);
             if (!visit(context, &exported))
                 return;
         }

@@ -4,14 +4,13 @@
 #ifndef MAILRAFT_KV_EXPORT_H
 #define MAILRAFT_KV_EXPORT_H
 
-#include "server/kv/kv_stream.h"
+#include "server/kv/kv.h"
 
 struct kv_exported {
     u8 database;
     struct kv_argument key;
-    u64 date_ms;                 /* its expiry date; 0: it has a TTL instead, or neither */
-    bool is_bound;               /* to a session */
-    struct kv_stream_id last_id; /* of a stream, even if that entry was deleted */
+    u64 date_ms;   /* its expiry date; 0: it has a TTL instead, or neither */
+    bool is_bound; /* to a session */
 };
 
 /* Visits the keys by database, until `visit` returns false. It may read the machine. */

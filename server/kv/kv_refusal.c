@@ -51,15 +51,15 @@ bool kv_can_be_refused(const struct kv_argument *encoded)
 {
     /* Common commands that no limit applies to. Omitting one only costs time. */
     static const bool unlimited[KV_COMMAND_END] = {
-        [KV_SETEX] = true,   [KV_PSETEX] = true,   [KV_SETNX] = true,       [KV_MSET] = true,
-        [KV_DEL] = true,     [KV_UNLINK] = true,   [KV_EXISTS] = true,      [KV_INCR] = true,
-        [KV_INCRBY] = true,  [KV_DECR] = true,     [KV_DECRBY] = true,      [KV_EXPIRE] = true,
-        [KV_PEXPIRE] = true, [KV_EXPIREAT] = true, [KV_PEXPIREAT] = true,   [KV_PERSIST] = true,
-        [KV_TTL] = true,     [KV_PTTL] = true,     [KV_LPUSH] = true,       [KV_RPUSH] = true,
-        [KV_LLEN] = true,    [KV_LTRIM] = true,    [KV_HSET] = true,        [KV_HMSET] = true,
-        [KV_HSETNX] = true,  [KV_HDEL] = true,     [KV_HLEN] = true,        [KV_HINCRBY] = true,
-        [KV_SADD] = true,    [KV_SREM] = true,     [KV_SCARD] = true,       [KV_ZREM] = true,
-        [KV_ZCARD] = true,   [KV_XADD] = true,     [KV_RAFT_PUBLISH] = true};
+        [KV_SETEX] = true,   [KV_PSETEX] = true,   [KV_SETNX] = true,     [KV_MSET] = true,
+        [KV_DEL] = true,     [KV_UNLINK] = true,   [KV_EXISTS] = true,    [KV_INCR] = true,
+        [KV_INCRBY] = true,  [KV_DECR] = true,     [KV_DECRBY] = true,    [KV_EXPIRE] = true,
+        [KV_PEXPIRE] = true, [KV_EXPIREAT] = true, [KV_PEXPIREAT] = true, [KV_PERSIST] = true,
+        [KV_TTL] = true,     [KV_PTTL] = true,     [KV_LPUSH] = true,     [KV_RPUSH] = true,
+        [KV_LLEN] = true,    [KV_LTRIM] = true,    [KV_HSET] = true,      [KV_HMSET] = true,
+        [KV_HSETNX] = true,  [KV_HDEL] = true,     [KV_HLEN] = true,      [KV_HINCRBY] = true,
+        [KV_SADD] = true,    [KV_SREM] = true,     [KV_SCARD] = true,     [KV_ZREM] = true,
+        [KV_ZCARD] = true,   [KV_XADD] = true,     [KV_XACK] = true,      [KV_RAFT_PUBLISH] = true};
     enum kv_command command = kv_opcode_of(encoded->data);
     if (command != KV_SET && command != KV_ZADD)
         return !unlimited[command];

@@ -2,9 +2,11 @@
 #include "server/kv/kv_script_calls.h"
 
 #include "server/kv/kv_access.h"
+#include "server/kv/kv_group_arguments.h"
 
 #define WRONG_ARITY "ERR Wrong number of args calling Redis command from script"
 #define NOT_ALLOWED "ERR This Redis command is not allowed from script"
+#define UNKNOWN     "ERR Unknown Redis command called from script"
 #define USER_CANNOT "ERR The user executing the script can't "
 
 enum { CALL_STEPS = 30, ARGUMENT_STEPS = 8, BYTES_PER_STEP = 16 };
@@ -31,8 +33,7 @@ static const char *run_port_command(struct kv_script_caller *caller,
     bool pings = kv_word_is(&words[0], "ping");
     bool selects = kv_word_is(&words[0], "select");
     if (!pings && !selects && !kv_word_is(&words[0], "echo"))
-        return is_port_command(&words[0]) ? NOT_ALLOWED
-                                          : "ERR Unknown Redis command called from script";
+        return is_port_command(&words[0]) ? NOT_ALLOWED : UNKNOWN;
     if (pings && count == 1) {
         value_word(&caller->reply, "PONG");
         return NULL;
@@ -117,6 +118,12 @@ static const char *run_store_command(struct kv_script_caller *caller,
         return WRONG_ARITY;
     if ((info->flags & (KV_NO_MULTI | KV_SCRIPTING)) != 0 || info->command == KV_STATE)
         return NOT_ALLOWED;
+    if (info->key_step == KV_STEP_SECOND) {
+        enum kv_stream_subcommand which =
+            kv_stream_subcommand_parse(info->command, arguments, count, NULL);
+        if (which > KV_SUBCOMMAND_HELP)
+            return which == KV_SUBCOMMAND_UNKNOWN ? UNKNOWN : WRONG_ARITY;
+    }
     if (!kv_command_check_sizes(&limits, info, arguments, count, &caller->reply)) {
         const struct buffer *line = &caller->reply; /* '-', the error, CRLF */
         kv_refuse(kv, NULL, "%.*s", (int)line->size - 3, (const char *)line->data + 1);

@@ -20,7 +20,8 @@
  *
  * The value in a collection's record is the number of its entries, a u64, and then a stream's
  * metadata. The entries follow the record in their order (kv_collection.h), each as u32 size of the
- * key, u32 size of the value, key, value. A sorted set's index is rebuilt from them.
+ * key, u32 size of the value, key, value. A sorted set's index is rebuilt from them. The records of
+ * a stream's groups (kv_groups.h) follow its entries in the same form, and count among them.
  *
  * Until the machine has met an entry of level FEATURE_LIVES, it writes what older servers read:
  *    0  u8[8] "kvstate1"
@@ -173,11 +174,13 @@ static bool write_first_record(struct kv_taking *taking, struct piece *piece,
     return write_parts(piece, parts, ARRAY_LENGTH(parts), &taking->first_taken);
 }
 
-static bool write_entries(struct kv_taking *taking, struct piece *piece, const struct kv_tree *tree)
+/* Continues with a tree, from this rank on. */
+static bool write_entries(struct kv_taking *taking, struct piece *piece, const struct kv_tree *tree,
+                          u64 rank)
 {
     struct kv_cursor cursor;
     struct kv_entry entry;
-    kv_cursor_open(&cursor, tree, taking->first_entries, false);
+    kv_cursor_open(&cursor, tree, rank, false);
     while (kv_cursor_next(&cursor, &entry)) {
         u8 sizes[KV_ENTRY_SIZES_SIZE];
         store_u32(sizes, entry.key.size);
@@ -202,10 +205,14 @@ static bool write_first(struct kv_taking *taking, struct piece *piece)
     struct kv_forest uncounted = {0}; /* the caller bounds this work by bytes */
     const struct kv_collection collection = kv_item_collection(item, &uncounted);
     u8 count[KV_ENTRY_COUNT_SIZE];
-    store_u64(count, kv_collection_count(&collection));
+    u64 entries = kv_collection_count(&collection);
+    u64 groups_rank = kv_collection_groups_rank(&collection);
+    store_u64(count, entries + kv_tree_count(&collection.index) - groups_rank);
     return write_first_record(taking, piece, (struct kv_argument){count, sizeof(count)},
                               kv_collection_metadata(&collection)) &&
-           write_entries(taking, piece, &collection.entries);
+           write_entries(taking, piece, &collection.entries, taking->first_entries) &&
+           write_entries(taking, piece, &collection.index,
+                         groups_rank + taking->first_entries - entries);
 }
 
 /* Writes the row of what is kept. Returns whether all of it has gone out. */

@@ -1,6 +1,7 @@
 /* kv_space.c - the key space: which key has which item, and the digest of all of them.
  *
  * It is KV_TABLES small tables, so that the one that is made anew is always a small one. */
+#include "server/kv/kv_groups.h"
 #include "server/kv/kv_store.h"
 
 #define XXH_INLINE_ALL
@@ -188,6 +189,39 @@ static void live(struct kv *kv, const struct kv_item *old, struct kv_item *item,
 
 /* ---- who wants to know of changes ---- */
 
+/* A NULL key stands for all keys. */
+static void wake_waiters(const struct kv *kv, u8 database, const struct kv_argument *key,
+                         enum kv_type type)
+{
+    const struct kv_view *view = kv->view;
+    if (view != NULL && view->ready != NULL && !kv->restoring.head_read)
+        view->ready(view->context, database, key, type);
+}
+
+/* The item loses its key. Consumers that wait in one of its groups must get an error. */
+static void wake_consumers(const struct kv *kv, const struct kv_item *item)
+{
+    if (item->type != KV_TYPE_STREAM)
+        return;
+    struct kv_forest uncounted = {0};
+    const struct kv_collection stream = kv_item_collection(item, &uncounted);
+    struct kv_records groups;
+    if (kv_groups_open(&groups, &stream) > 0)
+        wake_waiters(kv, item->database, &(struct kv_argument){item->data, item->key_size},
+                     KV_TYPE_STREAM);
+}
+
+/* Whether waiters must look at a collection that the current command has changed. */
+static bool concerns_waiters(const struct kv *kv, const struct kv_collection *collection)
+{
+    enum kv_command command = kv->executing;
+    if (collection->type != KV_TYPE_STREAM)
+        return collection->type != KV_TYPE_HASH && collection->type != KV_TYPE_SET &&
+               kv_collection_count(collection) > 0;
+    return command != KV_XREADGROUP && command != KV_XACK && command != KV_XCLAIM &&
+           command != KV_XAUTOCLAIM && command != KV_XDEL && command != KV_XTRIM;
+}
+
 static void note_change(struct kv *kv, enum kv_change_kind kind, const struct kv_item *item,
                         bool is_new)
 {
@@ -253,6 +287,8 @@ static void put_item(struct kv *kv, u64 hash, struct kv_item *old, struct kv_ite
         add_item(kv, hash, item);
         return;
     }
+    if (old->type != item->type)
+        wake_consumers(kv, old);
     kv_table_replace(table_of(kv, item->database, hash), hash, old, item);
     let_go(kv, old);
 }
@@ -423,13 +459,11 @@ static void note_collection(struct kv *kv, const struct kv_item *item,
                             const struct kv_collection *collection, bool is_new, const char *event)
 {
     const struct kv_argument key = {item->data, item->key_size};
-    const struct kv_view *view = kv->view;
     enum kv_type type = collection->type;
     kv->journal.bytes += (u64)key.size + KV_KEY_OVERHEAD;
     kv_note_event(kv, &key, type, is_new, event);
-    if (view != NULL && view->ready != NULL && !kv->restoring.head_read && type != KV_TYPE_HASH &&
-        type != KV_TYPE_SET && kv_collection_count(collection) > 0)
-        view->ready(view->context, item->database, &key, type);
+    if (concerns_waiters(kv, collection))
+        wake_waiters(kv, item->database, &key, type);
 }
 
 void kv_put_collection(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
@@ -492,6 +526,7 @@ static void record_removal(struct kv *kv, const struct kv_item *item)
 void kv_remove(struct kv *kv, struct kv_item *item, u64 hash)
 {
     save_for_undo(kv, item);
+    wake_consumers(kv, item);
     if (kv->now.level >= FEATURE_LIBRARIES)
         record_removal(kv, item);
     else if (kv->now.level >= FEATURE_LIVES)
@@ -550,6 +585,7 @@ static void clear_database(struct kv *kv, u8 number, u64 flushed)
     replace_database(kv, number,
                      &(struct kv_database){.tables = &kv_no_tables, .flushed = flushed});
     kv_note_work(kv, sizeof(struct kv_tables));
+    wake_waiters(kv, number, NULL, KV_TYPE_STREAM);
     if (kv->history != NULL)
         kv_emit(kv, &change, NULL);
 }

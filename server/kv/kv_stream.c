@@ -47,7 +47,7 @@ u32 kv_stream_id_format(struct kv_stream_id id, u8 text[KV_STREAM_ID_TEXT_SIZE])
     return (u32)(format_number(dash + 1, id.sequence) - text);
 }
 
-static u8 *store_number(u8 *to, u64 number)
+u8 *kv_stream_number_store(u8 *to, u64 number)
 {
     u32 size = number == 0 ? 0 : 8 - (u32)__builtin_clzll(number) / 8;
     *to++ = (u8)size;
@@ -58,7 +58,8 @@ static u8 *store_number(u8 *to, u64 number)
 
 struct kv_argument kv_stream_id_store(struct kv_stream_id id, u8 to[KV_STREAM_ID_SIZE_MAX])
 {
-    return (struct kv_argument){to, (u32)(store_number(store_number(to, id.ms), id.sequence) - to)};
+    return (struct kv_argument){
+        to, (u32)(kv_stream_number_store(kv_stream_number_store(to, id.ms), id.sequence) - to)};
 }
 
 static bool load_number(struct kv_argument *rest, u64 *number)

@@ -15,7 +15,8 @@
 #include "server/kv/kv.h"
 
 enum {
-    KV_STREAM_ID_SIZE_MAX = 18, /* stored */
+    KV_STREAM_NUMBER_SIZE_MAX = 9, /* stored */
+    KV_STREAM_ID_SIZE_MAX = 2 * KV_STREAM_NUMBER_SIZE_MAX,
     KV_STREAM_ID_TEXT_SIZE = 41,
     KV_STREAM_NAMES_SIZE_MAX = 128 /* of the shared names, as stored */
 };
@@ -24,6 +25,8 @@ struct kv_stream_id {
     u64 ms;
     u64 sequence;
 };
+#define KV_STREAM_ID_MIN ((struct kv_stream_id){0, 0})
+#define KV_STREAM_ID_MAX ((struct kv_stream_id){UINT64_MAX, UINT64_MAX})
 
 /* Reads "ms-sequence", or "ms", which leaves id->sequence as it is. Unless `automatic` is NULL it
  * also accepts an asterisk as the sequence number, and reports that there. */
@@ -45,6 +48,8 @@ static inline bool kv_stream_id_decrement(struct kv_stream_id *id)
     return id->sequence-- != 0 || id->ms-- != 0;
 }
 
+/* Stores one half of an ID, and returns the end of it. */
+u8 *kv_stream_number_store(u8 *to, u64 number);
 /* The result points into `to`. */
 struct kv_argument kv_stream_id_store(struct kv_stream_id id, u8 to[KV_STREAM_ID_SIZE_MAX]);
 /* Returns 0-0, which no entry has, for bytes that are no stored ID. */

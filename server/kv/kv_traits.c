@@ -223,6 +223,7 @@ static const struct kv_traits rows[] = {
     ROW("raft.usage", 0, READONLY, .keys = {KEY(1, RO)}),
     ROW("raft.user", 0, ADMIN),
     ROW("raft.watch", IN_KEYSPACE, READONLY),
+    ROW("raft.xready", IN_STREAM, READONLY, .keys = {STREAMS(4, RO)}),
     ROW("randomkey", IN_KEYSPACE, READONLY, .tips = ALL_SHARDS | VARIES),
     ROW("readonly", IN_CONNECTION, ANYTIME | FAST),
     ROW("readwrite", IN_CONNECTION, ANYTIME | FAST),

@@ -31,6 +31,32 @@ static inline struct kv_argument draw_option(struct rng *rng, const char *syntax
     return option;
 }
 
+/* Random words almost never name a stream and its group, so half of these calls begin well. */
+static inline void draw_group_call(struct rng *rng, struct drawn_call *call)
+{
+    static const char *const beginnings[KV_COMMAND_END][3] = {
+        [KV_XADD] = {"a * b c", "a * b c", "a maxlen 2 * b c"},
+        [KV_XGROUP] = {"create a b 0 mkstream", "setid a b 0", "delconsumer a b c"},
+        [KV_XREADGROUP] = {"group b c streams a >", "group b a count 1 streams a a > 0",
+                           "group b c streams a 0"},
+        [KV_XACK] = {"a b 1000", "a b 1000-1", "a b 1000-2 1000"},
+        [KV_XPENDING] = {"a b", "a b - + 2", "a b idle 1 - + 9 c"},
+        [KV_XCLAIM] = {"a b a 0 1000", "a b c 1 1000-1 force", "a b c 0 1000 1000 justid"},
+        [KV_XAUTOCLAIM] = {"a b a 0 0", "a b c 2 - count 1", "a b c 0 0 justid"},
+        [KV_XINFO] = {"stream a full", "groups a", "consumers a b"}};
+    const char *const *choices = beginnings[call->info->command];
+    if (choices[0] == NULL || rng_chance(rng, 1, 2))
+        return;
+    u32 count = 0;
+    for (const char *at = choices[rng_range(rng, 0, 2)]; *at != '\0'; at += *at == ' ') {
+        size_t size = strcspn(at, " ");
+        call->arguments[count++] = (struct kv_argument){(const u8 *)at, (u32)size};
+        at += size;
+    }
+    if (count > call->count || rng_chance(rng, 3, 4))
+        call->count = count;
+}
+
 static inline struct drawn_call draw_call(struct rng *rng)
 {
     static const char *const keys[] = {"a", "b", "c"};
@@ -67,6 +93,7 @@ static inline struct drawn_call draw_call(struct rng *rng)
                                 ? option
                                 : (struct kv_argument){(const u8 *)word, (u32)strlen(word)};
     }
+    draw_group_call(rng, &call);
     return call;
 }
 

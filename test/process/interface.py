@@ -19,7 +19,7 @@ PROGRAMS = "raftd raftdump raftcheck raftpipe raftsim raftcluster raftbench raft
 # Where each of the other programs lists its commands.
 COMMANDS = {"raftctl": r"^  ([a-z][a-z-]+) +[a-z]", "raftlab": r"^    ([a-z]+)  +[a-z]",
             "raftstress": r"^    ([a-z]+)  +[a-z]"}
-NOT_ERROR_CODES = "ACL HOST HTTP KEEPALIVE RESET RESP SIGINT SIGPIPE SIGQUIT TLS".split()
+NOT_ERROR_CODES = "ACL GROUP HOST HTTP KEEPALIVE RESET RESP SIGINT SIGPIPE SIGQUIT STREAMS TLS".split()
 SUBCOMMANDS = ("ACL", "CLIENT", "CLUSTER", "COMMAND", "CONFIG", "LATENCY", "MEMORY", "PUBSUB", "SCRIPT", "SLOWLOG")
 # Which fields appear depends on the state of the cluster, so new ones are added by hand or by this script.
 COMPLETE_KINDS = ("command", "error", "exit", "flag", "route", "setting")

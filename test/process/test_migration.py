@@ -40,10 +40,23 @@ def fill(port):
             pipe.execute_command("XADD", "stream", f"{i // 2 + 1}-{i % 2 * (2 ** 64 - 1)}", "f", i, BINARY, "")
         pipe.execute_command("XADD", "empty", "MAXLEN", 0, "7-7", "f", "v")
         pipe.xadd("trimmed", {"f": "v"}, id="9-1").xadd("trimmed", {"f": "v"}, id="10-1").xdel("trimmed", "10-1")
+        pipe.xgroup_create("stream", BINARY, "0").xgroup_create("stream", "idle", "$")
+        pipe.xreadgroup(BINARY, "", {"stream": ">"}, size // 2).xreadgroup(BINARY, "b", {"stream": ">"}, 2)
+        pipe.xgroup_createconsumer("stream", "idle", "c").xgroup_create("unused", "g", "0", mkstream=True)
+        pipe.xclaim("stream", BINARY, "c", 0, ["1-0"], idle=HOUR_MS, retrycount=7).xdel("stream", "1-0")
         for key in ("k0", "list", "set", "hash", "zset", "stream") if database else ():
             pipe.pexpire(key, HOUR_MS)
         pipe.execute()
     return sum(connect(port, database).dbsize() for database in (0, 15))
+
+
+def groups_of(client, key):
+    stream = client.xinfo_stream(key)
+    return [(group, [stream[name] for name in ("entries-added", "max-deleted-entry-id", "last-generated-id")],
+             [consumer["name"] for consumer in client.xinfo_consumers(key, group["name"])],
+             [{**row, "time_since_delivered": round(row["time_since_delivered"] / HOUR_MS)}
+              for row in client.xpending_range(key, group["name"], "-", "+", 10000)])
+            for group in client.xinfo_groups(key)]
 
 
 def contents(port):
@@ -60,6 +73,8 @@ def contents(port):
         replies = pipe.execute()
         for key, value, ttl in zip(keys, replies[::2], replies[1::2]):
             found[database, key] = value, round(ttl / HOUR_MS)
+        for key in client.scan_iter(count=10000, _type="stream"):
+            found[database, key, "groups"] = groups_of(client, key)
     return found
 
 
@@ -101,10 +116,13 @@ class Import(Migration):
     def test_the_comparison_finds_a_writer(self):
         source = connect(self.redis_port)
         source.pipeline().rpush("order", 1, 2).sadd("grows", 1).set("ttl", 1).set("type", 1).set("same", 1).execute()
+        source.pipeline().xadd("jobs", {"f": 1}, "1-1").xgroup_create("jobs", "g", "0").execute()
+        source.xreadgroup("g", "c", {"jobs": ">"})
         changes = [("LMOVE", "order", "order", "LEFT", "RIGHT"), ("SADD", "grows", 2), ("EXPIRE", "ttl", 3600),
-                   ("DEL", "type"), ("SADD", "type", 1), ("SET", "new", 1)]
+                   ("DEL", "type"), ("SADD", "type", 1), ("SET", "new", 1), ("XACK", "jobs", "g", "1-1")]
         port = self.proxy(lambda: [source.execute_command(*change) for change in changes])
-        self.assert_result(self.run_import(url=f"redis://127.0.0.1:{port}"), 65, "1 keys are equal, 5 differ",
+        self.assert_result(self.run_import(url=f"redis://127.0.0.1:{port}"), 65, "1 keys are equal, 6 differ",
+                           '"jobs": its consumer groups differ',
                            '"order": its contents differ', '"grows": its length is 2', '"ttl": its PTTL',
                            '"type": its type differs', '"new": it is missing', "stop all writers")
 
@@ -359,17 +377,17 @@ class Limits(Migration):
         source.set("string", "x" * 5000)
         source.rpush("list", *["x" * 100] * 20000, "x" * 5000)
         source.xadd("wide", {i: "x" * 4000 for i in range(5)})
-        source.xgroup_create("grouped", "workers", mkstream=True)
+        source.xgroup_create("grouped", "w" * 5000, mkstream=True)
         source.rpush("fits", *["x" * 4000] * 100)
         source.pfadd("visitors", 1)
         source.client_pause(1)
         connect(self.redis_port, 17).set("k", 1)
         unfit = ['"n{100}"...: .*max-key-bytes', '"string": .*max-value-bytes', '"list": .*max-value-bytes',
-                 '"wide": .*client-input-bytes', '"grouped": .*consumer groups', "db 17, 1 keys", "6 keys do not fit"]
+                 '"wide": .*client-input-bytes', '"grouped": .*max-value-bytes', "db 17, 1 keys", "6 keys do not fit"]
         self.assert_result(self.run_import("--dry-run"), 65, *unfit, r"unsupported command: pfadd \(1 calls\)",
-                           "unsupported command: client pause", "3 commands in use")
-        self.assert_result(self.run_import(), 65, *unfit, "3 keys are equal")
-        self.assertEqual(sorted(connect(self.one.port).keys()), [b"fits", b"grouped", b"visitors"])
+                           "unsupported command: client pause", "2 commands in use")
+        self.assert_result(self.run_import(), 65, *unfit, "2 keys are equal")
+        self.assertEqual(sorted(connect(self.one.port).keys()), [b"fits", b"visitors"])
 
     def test_the_quota(self):
         connect(self.redis_port).mset({i: "x" * 4000 for i in range(600)})

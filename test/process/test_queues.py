@@ -1,4 +1,4 @@
-"""Unmodified Celery, RQ and BullMQ lose no acknowledged job while leaders are killed."""
+"""Unmodified Celery, RQ, BullMQ and Symfony Messenger lose no acknowledged job while leaders are killed."""
 import contextlib
 import itertools
 import os
@@ -155,6 +155,23 @@ class Rq(Queues, Case):
             self.spawn(sys.executable, "-c", "import queue_jobs, rq.cli; rq.cli.main()", "worker", "--quiet",
                        "--url", self.environment["QUEUE_URL"], "--worker-class", kind)
         return sys.executable, "-m", "queue_jobs", "rq"
+
+
+class Messenger(Queues, Case):
+    """Workers use every server, so each kill takes the server of one of them."""
+    server_count = 3
+
+    def start_workers(self, cluster):
+        script = os.path.join(HERE, "messenger.php")
+        urls = [f"redis://127.0.0.1:{server.port}/jobs/workers/worker{server.number}" for server in cluster.servers]
+        for url in urls:
+            self.spawn("php", script, "work", url)
+        self.client = cluster[1].client
+        return "php", script, "produce", urls[0]
+
+    def check_more(self, finished):
+        """A job whose acknowledgement was lost runs again."""
+        wait_until("nothing is pending", lambda: self.client().xpending("jobs", "workers")["pending"] == 0)
 
 
 class BullMq(Queues, Case):

@@ -64,7 +64,7 @@ def comparable(words, reply):
     return about(reply) if name == b"TTL" else reply
 
 
-def comparable_step(step, replies):
+def comparable_step(step, replies, comparable):
     queued = [words for words, reply in zip(step, replies) if reply == ("+", b"QUEUED")]
     return [reply if reply == ("+", b"QUEUED")
             else [comparable(*part) for part in zip(queued, reply[1], strict=True)]
@@ -109,6 +109,8 @@ class Comparison(BesideRedis):
     settings = CALM
     # Nodes of one entry make Redis' approximate trimming exact, as ours is. A high `hz` ends short waits on time.
     redis_options = ("--stream-node-max-entries", "1", "--hz", "500")
+    comparable = staticmethod(comparable)
+    draw_steps = staticmethod(draw_steps)
 
     def exchange(self, steps):
         """Runs the steps on both servers at the same time. Returns a pair of replies per step."""
@@ -119,7 +121,8 @@ class Comparison(BesideRedis):
             for subject in self.subjects:
                 subject.side.connection.sendall(data)
             for step, *pair in zip(batch, *[[subject.replies(step) for step in batch] for subject in self.subjects]):
-                pairs.append(pair if pair[0] == pair[1] else [comparable_step(step, replies) for replies in pair])
+                pairs.append(pair if pair[0] == pair[1]
+                             else [comparable_step(step, replies, self.comparable) for replies in pair])
         return pairs
 
     def difference(self, protocol, steps, keys):
@@ -149,7 +152,7 @@ class Comparison(BesideRedis):
         large = seed % CYCLE_SEEDS < 2
         draw = Draw(seed, kind, large_size if large else 12)
         count = large_size // 10 if large else 100
-        protocol, steps, keys = b"%d" % (2 + seed % 2), draw_steps(draw, count), [*KEYS[kind], b"lex"]
+        protocol, steps, keys = b"%d" % (2 + seed % 2), self.draw_steps(draw, count), [*KEYS[kind], b"lex"]
         if found := self.difference(protocol, steps, keys):
             steps = self.shrink(protocol, steps[:found[0] + 1], keys)
             _, ours, theirs = self.difference(protocol, steps, keys) or found

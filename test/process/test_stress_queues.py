@@ -1,4 +1,4 @@
-"""The list workloads of raftstress: each rule of their checkers fails; one Redis passes, and two unrelated fail."""
+"""The list and stream workloads of raftstress: each rule of their checkers fails; one Redis passes, and two unrelated fail."""
 import os
 from types import SimpleNamespace
 from unittest import mock
@@ -6,10 +6,10 @@ from unittest import mock
 from cluster import PATIENCE, Case, free_ports, wait_until
 
 from lib.harness import launcher
-from stress import queues
+from stress import groups, queues
 from stress.workload import Reply
 
-KINDS = (queues.Queues, queues.ListAppend)
+KINDS = (queues.Queues, queues.ListAppend, groups.Groups)
 
 
 def elements(text):
@@ -45,6 +45,27 @@ class Checkers(Case):
             replies = [reply(None if pop in b"-?" else pop, 20 + 10 * place, "unknown" if pop == b"?" else "ok")
                        for place, pop in enumerate(elements(pops))]
             self.expect(queues.queue_violations(PUSHES, replies, elements(remaining), moved and elements(moved)), words)
+
+    def test_groups(self):
+        """Operations on entry 1-1 follow each other: read, claim, ack; an ack of nothing, or without a reply."""
+        kinds = {"r": ("read", None, "ok"), "c": ("claim", None, "ok"), "a": ("ack", 1, "ok"), "0": ("ack", 0, "ok"),
+                 "?": ("ack", None, "unknown")}
+        for letters, last, pending, words in (
+                ("", "0-0", False, None), ("", "1-1", True, None), ("rca0", "1-1", False, None),
+                ("r?", "1-1", False, None), ("r?c", "1-1", True, None),
+                ("rr", "1-1", True, "as new 2 times"), ("raa", "1-1", False, "acknowledged 2 times"),
+                ("r", "0-0", False, "now missing or undelivered"), ("r0", "1-1", False, "is lost"),
+                ("", "1-1", False, "is lost"), ("ra", "1-1", True, "pending after"),
+                ("rac", "1-1", False, "claimed after")):
+            operations = [groups.Operation(kind, [b"1-1"], reply(value, 20 + 10 * place, status))
+                          for place, (kind, value, status) in enumerate(map(kinds.get, letters))]
+            final = groups.Final({b"1-1": b"a"}, last.encode(), {b"1-1"} if pending else set())
+            self.expect(groups.group_violations(PUSHES[:1], operations, final), words)
+        self.expect(groups.group_violations(PUSHES[:1], [], groups.Final({}, b"0-0", set())), "are lost")
+        for idle_ms, deliveries, t0, words in (9, 1, 10, None), (1, 2, 10, None), (1, 1, 1, None), (1, 1, 10, "fell"):
+            seen = [groups.Observation(b"1-1", 5, 1, reply(None, 0)),
+                    groups.Observation(b"1-1", idle_ms, deliveries, reply(None, t0))]
+            self.expect(groups.idle_violations(seen), words)
 
     def test_lists(self):
         for reads, final, words in (([("a", 5), ("ab", 11), ("abc", 20)], "abcu", None),

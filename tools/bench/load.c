@@ -11,6 +11,7 @@
  *   --fill        writes each key once, in order, however long that takes
  *   --etcd        speaks etcd's protocol; else Redis'
  *   --lock SHA    each client acquires a lock of its own and releases it with this script, in turn
+ *   --group       each client adds a stream entry, reads one in a group and acknowledges it
  *   --tls FILE    speaks TLS, and trusts the authorities in this file
  *   --user NAME   logs in as this user, with the password in LOAD_PASSWORD
  *
@@ -279,7 +280,7 @@ static void usage(void)
 {
     fprintf(stderr,
             "usage: load [--keys N] [--first N] [--value N] [--gets N] [--rate N] [--fill] [--etcd]"
-            " [--lock SHA]"
+            " [--lock SHA] [--group]"
             " [--tls FILE] [--user NAME] PORT CLIENTS PIPELINE SECONDS\n");
     exit(EX_USAGE);
 }
@@ -290,7 +291,7 @@ static void read_options(int argc, char **argv)
         {"keys", 1, NULL, 'k'}, {"first", 1, NULL, 'n'}, {"value", 1, NULL, 'v'},
         {"gets", 1, NULL, 'g'}, {"rate", 1, NULL, 'r'},  {"fill", 0, NULL, 'f'},
         {"etcd", 0, NULL, 'e'}, {"tls", 1, NULL, 't'},   {"user", 1, NULL, 'u'},
-        {"lock", 1, NULL, 'l'}, {NULL, 0, NULL, 0},
+        {"lock", 1, NULL, 'l'}, {"group", 0, NULL, 'G'}, {NULL, 0, NULL, 0},
     };
     for (int option; (option = getopt_long(argc, argv, "", options, NULL)) != -1;) {
         if (option == 'k')
@@ -309,6 +310,8 @@ static void read_options(int argc, char **argv)
             protocol = &load_etcd;
         else if (option == 'l')
             load_release_sha = optarg;
+        else if (option == 'G')
+            protocol = &load_groups;
         else if (option == 't')
             authorities = optarg;
         else if (option == 'u')

@@ -35,7 +35,7 @@ struct protocol {
     void (*take)(struct client *client, const char *bytes, size_t size, u64 now);
 };
 
-extern const struct protocol load_resp, load_etcd;
+extern const struct protocol load_resp, load_etcd, load_groups;
 extern u32 load_value_size;
 extern const char *load_release_sha; /* --lock; NULL: none */
 

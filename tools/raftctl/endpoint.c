@@ -98,7 +98,8 @@ enum error_code endpoint_take(struct endpoint *endpoint, struct answer **reply, 
         error->code = error->code == ERROR_UNAVAILABLE ? ERROR_BUSY : ERROR_UNAVAILABLE;
         return error_add(error, "%s", endpoint->name);
     }
-    if ((*reply)->kind != VALUE_ERROR || has_code(*reply, "ERR") || has_code(*reply, "WRONGTYPE"))
+    if ((*reply)->kind != VALUE_ERROR || has_code(*reply, "ERR") || has_code(*reply, "WRONGTYPE") ||
+        has_code(*reply, "NOGROUP"))
         return ERROR_NONE;
     return fail_with(endpoint, reply, error);
 }

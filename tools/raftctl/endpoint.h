@@ -41,8 +41,9 @@ void endpoint_close(struct endpoint *endpoint);
 /* Queues a command. A backup takes only reads. */
 void endpoint_put(struct endpoint *endpoint, const struct kv_argument *words, u32 count);
 
-/* The next reply, which the caller frees; NULL after an error. It may be -ERR or -WRONGTYPE, which
- * concern only that command. Errors: ERROR_BUSY, ERROR_UNAVAILABLE. Blocks, as all below. */
+/* The next reply, which the caller frees; NULL after an error. It may be -ERR, -WRONGTYPE or
+ * -NOGROUP, which concern only that command. Errors: ERROR_BUSY, ERROR_UNAVAILABLE. Blocks, as all
+ * below. */
 WARN_UNUSED enum error_code endpoint_take(struct endpoint *endpoint, struct answer **reply,
                                           struct error *error);
 /* The same, but every error reply is an error. `reply` may be NULL. */

@@ -56,7 +56,6 @@ static enum error_code export_key(struct export *export, const struct kv_exporte
     export->backup.database = exported->database;
     enum error_code code = keys_describe(&export->backup, &key, 1, error);
     key.date_ms = exported->date_ms;
-    key.last_id[kv_stream_id_format(exported->last_id, (u8 *)key.last_id)] = '\0';
     if (code == ERROR_NONE)
         code = keys_read(&export->backup, &key, 1, true, &visitor, error);
     if (code == ERROR_NONE && key.problem[0] != '\0')

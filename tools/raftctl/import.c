@@ -257,9 +257,7 @@ static enum error_code copy_page(struct import *import, struct key_page *page, s
             import->copied++;
             import->bytes += key->name.size;
         }
-        if (key->problem[0] == '\0' && key->has_groups)
-            print_key(import, "does not fit", key, "its entries do, but not its consumer groups");
-        import->unfit += key->problem[0] != '\0' || key->has_groups;
+        import->unfit += key->problem[0] != '\0';
     }
     return ERROR_NONE;
 }

@@ -30,6 +30,20 @@ static enum error_code add_to_digest(void *context, struct key *key,
     return ERROR_NONE;
 }
 
+/* Idle times are left out: they keep growing on both sides. */
+static enum error_code add_group_part(void *context, struct key *key, const struct group_part *part,
+                                      struct error *error)
+{
+    (void)context;
+    (void)error;
+    const struct kv_argument words[] = {part->group, part->consumer, part->id};
+    u64 hash = 4 * (u64)part->count + part->kind;
+    for (size_t i = 0; i < ARRAY_LENGTH(words); i++)
+        hash = XXH3_64bits_withSeed(words[i].data, words[i].size, hash);
+    key->group_digest += hash;
+    return ERROR_NONE;
+}
+
 static void compare(struct key *key, const struct key *copy)
 {
     i64 ttl_ms = key_ttl_ms(key);
@@ -51,6 +65,8 @@ static void compare(struct key *key, const struct key *copy)
                         key->size, copy->size);
     else if (copy->digest != key->digest)
         key_set_problem(key, "its contents differ");
+    else if (copy->group_digest != key->group_digest)
+        key_set_problem(key, "its consumer groups differ");
     else if ((ttl_ms < 0) != (copy_ttl_ms < 0) || llabs(ttl_ms - copy_ttl_ms) > TTL_TOLERANCE_MS)
         key_set_problem(key, "its PTTL is %" PRId64 " in the source and %" PRId64 " in the cluster",
                         ttl_ms, copy_ttl_ms);
@@ -59,7 +75,7 @@ static void compare(struct key *key, const struct key *copy)
 enum error_code keys_compare(struct endpoint *source, struct endpoint *copy, struct key *keys,
                              u32 count, bool one_by_one, struct error *error)
 {
-    const struct key_visitor visitor = {.element = add_to_digest};
+    const struct key_visitor visitor = {.group_part = add_group_part, .element = add_to_digest};
     struct key *copies = memory_alloc_zero(count + 1U, sizeof(*copies));
     for (u32 i = 0; i < count; i++)
         copies[i].name = keys[i].problem[0] == '\0' ? keys[i].name : word_of("");

@@ -9,6 +9,7 @@
 #include "common/clock.h"
 #include "common/memory.h"
 #include "common/text.h"
+#include "tools/raftctl/group_reader.h"
 
 enum {
     PART_ELEMENTS = 512,
@@ -119,15 +120,20 @@ static void take_type(struct key *key, const struct answer *type, const struct a
     key->ttl_ms = ttl->integer;
 }
 
-/* From XINFO STREAM, which a source may lack. Both fields precede the nested entries. */
+/* From XINFO STREAM, which a source may lack. These fields precede the nested entries. */
 static void take_stream_info(struct key *key, const struct answer *info)
 {
+    key->has_groups = info->kind == VALUE_ERROR; /* its entries may exceed max-answer-bytes */
     for (u32 i = 0; i + 1 < info->count && info->items[i].kind == VALUE_BYTES; i += 2) {
         const struct answer *value = &info->items[i + 1];
         if (value->kind == VALUE_ARRAY)
             return;
         if (strcmp(info->items[i].text, "last-generated-id") == 0)
             (void)snprintf(key->last_id, sizeof(key->last_id), "%s", value->text);
+        if (strcmp(info->items[i].text, "max-deleted-entry-id") == 0)
+            (void)snprintf(key->deleted_id, sizeof(key->deleted_id), "%s", value->text);
+        if (strcmp(info->items[i].text, "entries-added") == 0)
+            key->entries_added = (u64)value->integer;
         if (strcmp(info->items[i].text, "groups") == 0)
             key->has_groups = value->integer > 0;
     }
@@ -316,7 +322,11 @@ static enum error_code take_part(struct reading *reading, const struct answer *r
 static enum error_code read_key(struct reading *reading, const struct answer *first,
                                 struct error *error)
 {
-    enum error_code code = take_part(reading, first, error);
+    enum error_code code = ERROR_NONE;
+    if (reading->key->has_groups)
+        code = groups_read(reading->endpoint, reading->key, reading->visitor, error);
+    if (code == ERROR_NONE)
+        code = take_part(reading, first, error);
     while (code == ERROR_NONE && !reading->done && reading->key->problem[0] == '\0') {
         struct answer *reply;
         request_part(reading);

@@ -21,8 +21,12 @@ struct key {
     u64 date_ms;                    /* an expiry date that replaces ttl_ms; 0: none */
     u64 elements;                   /* read so far */
     u64 digest;                     /* for the visitor */
+    u64 group_digest;               /* likewise */
     char last_id[CURSOR_SIZE];      /* the highest that a stream has had; "": unknown */
-    bool has_groups;                /* a stream with consumer groups */
+    char deleted_id[CURSOR_SIZE];   /* the highest that XDEL has removed; "": unknown */
+    u64 entries_added;              /* to a stream, ever; 0: unknown */
+    bool has_groups;                /* a stream that has, or may have, consumer groups */
+    u64 group_parts;                /* read so far */
     char problem[KEY_PROBLEM_SIZE]; /* why it cannot be copied; reading stops when this is set */
 };
 
@@ -34,10 +38,22 @@ struct key_page {
     struct answer *names;
 };
 
+/* A consumer group is read as GROUP_BEGIN, its consumers, its pending entries by ID, GROUP_END. */
+struct group_part {
+    enum { GROUP_BEGIN, GROUP_CONSUMER, GROUP_PENDING, GROUP_END } kind;
+    struct kv_argument group;
+    struct kv_argument consumer;
+    struct kv_argument id; /* BEGIN: the last delivered one */
+    i64 count;             /* BEGIN: entries read, or -1; PENDING: deliveries */
+    i64 idle_ms;           /* PENDING */
+};
+
 /* An element is the arguments that add it: a string's or member's bytes; field and value; score and
  * member; or a stream entry's ID, fields and values. `end` follows a key's elements, even if there
- * are none, and may be NULL. */
+ * are none, and may be NULL. A stream's groups precede its elements. */
 struct key_visitor {
+    enum error_code (*group_part)(void *context, struct key *key, const struct group_part *part,
+                                  struct error *error);
     enum error_code (*element)(void *context, struct key *key, const struct kv_argument *words,
                                u32 count, struct error *error);
     enum error_code (*end)(void *context, struct key *key, struct error *error);

@@ -117,7 +117,7 @@ static enum error_code write_element(void *context, struct key *key,
     if (!fits(writer, key, words, count, command_bytes))
         return ERROR_NONE;
     writer->bytes += bytes;
-    if (key->elements == 0 && key->type != KEY_STRING)
+    if (key->elements == 0 && key->group_parts == 0 && key->type != KEY_STRING)
         key_writer_delete(writer, key);
     u64 bytes_max = u64_min(writer->command_bytes_max, (u64)COMMAND_BYTES + key->name.size);
     if (key->type == KEY_STREAM || writer->argument_count >= COMMAND_ARGUMENTS ||
@@ -127,6 +127,77 @@ static enum error_code write_element(void *context, struct key *key,
     if (key->type == KEY_STREAM)
         (void)snprintf(writer->newest_id, CURSOR_SIZE, "%.*s", (int)words[0].size,
                        (const char *)words[0].data);
+    return flush_if_full(writer, error);
+}
+
+/* ---- consumer groups ---- */
+
+static struct kv_argument number_word(i64 number, u8 digits[VALUE_NUMBER_SIZE])
+{
+    return (struct kv_argument){digits, value_format_number(number, digits)};
+}
+
+static void create_group(struct key_writer *writer, const struct key *key,
+                         const struct group_part *part)
+{
+    u8 digits[VALUE_NUMBER_SIZE];
+    const struct kv_argument words[] = {word_of("XGROUP"),
+                                        word_of("CREATE"),
+                                        key->name,
+                                        part->group,
+                                        part->id,
+                                        word_of("MKSTREAM"),
+                                        word_of("ENTRIESREAD"),
+                                        number_word(part->count, digits)};
+    if (key->group_parts == 0)
+        key_writer_delete(writer, key);
+    put(writer, words, part->count >= 0 ? 8 : 6);
+}
+
+/* XCLAIM needs the entry, but a pending one may have been deleted. So each is claimed on a
+ * placeholder, and the stream is emptied again before its real entries are added. */
+static void claim_placeholder(struct key_writer *writer, const struct key *key,
+                              const struct group_part *part)
+{
+    u8 digits[2][VALUE_NUMBER_SIZE];
+    const struct kv_argument add[] = {word_of("XADD"), key->name, word_of("MAXLEN"),
+                                      word_of("1"),    part->id,  word_of("x"),
+                                      word_of("x")};
+    const struct kv_argument claim[] = {
+        word_of("XCLAIM"),     key->name,
+        part->group,           part->consumer,
+        word_of("0"),          part->id,
+        word_of("IDLE"),       number_word(part->idle_ms, digits[0]),
+        word_of("RETRYCOUNT"), number_word(part->count, digits[1]),
+        word_of("FORCE"),      word_of("JUSTID")};
+    put(writer, add, ARRAY_LENGTH(add));
+    put(writer, claim, ARRAY_LENGTH(claim));
+}
+
+static enum error_code write_group_part(void *context, struct key *key,
+                                        const struct group_part *part, struct error *error)
+{
+    struct key_writer *writer = context;
+    const struct kv_argument create[] = {word_of("XGROUP"), word_of("CREATECONSUMER"), key->name,
+                                         part->group, part->consumer};
+    const struct kv_argument trim[] = {word_of("XTRIM"), key->name, word_of("MAXLEN"),
+                                       word_of("0")};
+    const struct kv_argument reset[] = {word_of("XSETID"), key->name, word_of("0-0")};
+    u64 name_bytes = u64_max(part->group.size, part->consumer.size);
+    if (writer->limits != NULL && name_bytes > writer->limits->value_bytes_max) {
+        key_set_problem(key,
+                        "a group or consumer has a name of %" PRIu64 " bytes (max-value-bytes)",
+                        name_bytes);
+    } else if (part->kind == GROUP_BEGIN) {
+        create_group(writer, key, part);
+    } else if (part->kind == GROUP_CONSUMER) {
+        put(writer, create, ARRAY_LENGTH(create));
+    } else if (part->kind == GROUP_PENDING) {
+        claim_placeholder(writer, key, part);
+    } else {
+        put(writer, trim, ARRAY_LENGTH(trim));
+        put(writer, reset, ARRAY_LENGTH(reset));
+    }
     return flush_if_full(writer, error);
 }
 
@@ -152,6 +223,25 @@ static void restore_last_id(struct key_writer *writer, const struct key *key)
     put(writer, remove, ARRAY_LENGTH(remove));
 }
 
+/* A group's lag depends on these. Streams without groups do without, since they need Redis 7.0. */
+static void restore_counters(struct key_writer *writer, const struct key *key)
+{
+    u8 digits[VALUE_NUMBER_SIZE];
+    const char *last = key->elements > 0 ? writer->newest_id : "0-0";
+    if (stream_id_is_after(key->last_id, last))
+        last = key->last_id;
+    const struct kv_argument words[] = {
+        word_of("XSETID"),
+        key->name,
+        word_of(last),
+        word_of("ENTRIESADDED"),
+        number_word((i64)u64_max(key->entries_added, key->elements), digits),
+        word_of("MAXDELETEDID"),
+        word_of(key->deleted_id)};
+    bool has_deleted = key->deleted_id[0] != '\0' && !stream_id_is_after(key->deleted_id, last);
+    put(writer, words, has_deleted ? 7 : 5);
+}
+
 static enum error_code end_key(void *context, struct key *key, struct error *error)
 {
     struct key_writer *writer = context;
@@ -169,12 +259,14 @@ static enum error_code end_key(void *context, struct key *key, struct error *err
         key_writer_delete(writer, key);
         return flush_if_full(writer, error);
     }
-    if (key->elements == 0)
+    if (key->elements == 0 && key->group_parts == 0)
         key_writer_delete(writer, key);
     if (key->type == KEY_STRING && expiry_ms > 0)
         gather(writer, option, ARRAY_LENGTH(option));
     put_gathered(writer, key);
-    if (key->type == KEY_STREAM)
+    if (key->group_parts > 0)
+        restore_counters(writer, key);
+    else if (key->type == KEY_STREAM)
         restore_last_id(writer, key);
     if (key->type != KEY_STRING && expiry_ms > 0)
         put(writer, expire, ARRAY_LENGTH(expire));
@@ -183,5 +275,5 @@ static enum error_code end_key(void *context, struct key *key, struct error *err
 
 struct key_visitor key_writer_visitor(struct key_writer *writer)
 {
-    return (struct key_visitor){write_element, end_key, writer};
+    return (struct key_visitor){write_group_part, write_element, end_key, writer};
 }

@@ -1,4 +1,5 @@
 """All workloads by name."""
+from stress.groups import Groups
 from stress.locks import Locks
 from stress.optimistic import Optimistic
 from stress.queues import ListAppend, Queues
@@ -6,5 +7,5 @@ from stress.scripts import Scripts
 from stress.watches import Watches
 from stress.workload import Workload
 
-KINDS: tuple[type[Workload], ...] = (Optimistic, Locks, Watches, Scripts, Queues, ListAppend)
+KINDS: tuple[type[Workload], ...] = (Optimistic, Locks, Watches, Scripts, Queues, ListAppend, Groups)
 ALL = {kind.name: kind for kind in KINDS}

@@ -9,6 +9,7 @@ struct blocking_form {
     u32 first_key;     /* position among the arguments; XREAD's IDs follow the keys */
     u32 key_count;     /* without the destination of a move */
     u64 timeout_ns;    /* 0: none */
+    u32 group;         /* position of the name of XREADGROUP's group; otherwise 0 */
 };
 
 /* Returns false if this call never blocks. It must have passed kv_command_check. */

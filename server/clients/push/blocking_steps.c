@@ -24,7 +24,7 @@ static struct kv_argument *unresolved_id(struct blocking_steps *steps)
 
 static enum blocking_step first_step(struct blocking_steps *steps)
 {
-    if (steps->form.type != KV_TYPE_STREAM)
+    if (steps->info->command != KV_XREAD)
         return STEP_PROBE;
     for (; steps->resolved < steps->form.key_count; steps->resolved++) {
         if (kv_word_is(unresolved_id(steps), "$"))
@@ -55,7 +55,8 @@ u64 blocking_steps_begin(struct blocking_steps *steps, struct waiters *waiters, 
         steps->words[i + 1] = (struct kv_argument){to, arguments[i].size};
         to += room_for(&arguments[i]);
     }
-    const struct waiter_keys keys = {database, form->type, keys_of(steps), form->key_count};
+    const struct waiter_keys keys = {database, form->type, keys_of(steps), form->key_count,
+                                     form->group != 0 ? &steps->words[1 + form->group] : NULL};
     u64 deadline_ns = form->timeout_ns == 0 ? UINT64_MAX : now_ns + form->timeout_ns;
     steps->step = first_step(steps);
     return size + waiters_add(waiters, &steps->waiter, &keys, deadline_ns);
@@ -79,6 +80,9 @@ void blocking_steps_request(struct blocking_steps *steps, struct blocking_reques
                                                          {(const u8 *)"-", 1},
                                                          {(const u8 *)"count", 5},
                                                          {(const u8 *)"1", 1}}};
+    } else if (steps->step == STEP_PROBE && steps->form.group != 0) {
+        *request = (struct blocking_request){
+            .command = KV_RAFT_XREADY, .arguments = steps->words + 1, .count = steps->count};
     } else if (steps->step == STEP_PROBE) {
         *request = (struct blocking_request){
             .command = KV_EXISTS, .arguments = keys, .count = steps->form.key_count};

@@ -12,7 +12,7 @@
 
 enum blocking_step {
     STEP_RESOLVE, /* XREVRANGE, for the next `$` */
-    STEP_PROBE,   /* EXISTS */
+    STEP_PROBE,   /* EXISTS, or RAFT.XREADY */
     STEP_EXECUTE  /* the client's command */
 };
 

@@ -68,7 +68,8 @@ static void tell_set(struct keyspace *keyspace, u32 wanted, const struct kv_chan
                                               [KV_TYPE_SET] = CLASS_SET,
                                               [KV_TYPE_ZSET] = CLASS_ZSET,
                                               [KV_TYPE_STREAM] = CLASS_STREAM};
-        tell_named(keyspace, wanted, classes[change->type], &change->value, &change->key);
+        if (change->value.size > 0) /* as in Redis, deliveries and acknowledgements have no event */
+            tell_named(keyspace, wanted, classes[change->type], &change->value, &change->key);
     } else {
         const char *event = events[change->command];
         tell_event(keyspace, wanted, CLASS_STRING, event != NULL ? event : "set", &change->key);

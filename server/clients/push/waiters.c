@@ -20,6 +20,7 @@ struct waiter_queue {
     enum kv_type type;
     u32 streak; /* successful attempts since one found nothing */
     u32 size;
+    u64 group; /* seeded hash of the consumer group, whose name may be long; 0: none */
     u8 name[];
 };
 
@@ -107,28 +108,32 @@ static u64 hash_key(const struct waiters *waiters, const struct kv_argument *key
     return XXH3_64bits_withSeed(key->data, key->size, waiters->seed);
 }
 
-static struct waiter_queue *find_locked(const struct waiters *waiters, u8 database,
-                                        const struct kv_argument *key, enum kv_type type)
+static bool is_for_key(const struct waiter_queue *queue, u8 database, const struct kv_argument *key,
+                       enum kv_type type)
 {
-    struct topic_link *link = topic_table_first(&waiters->queues, hash_key(waiters, key));
-    for (; link != NULL; link = topic_table_next(link)) {
-        struct waiter_queue *queue = CONTAINER_OF(link, struct waiter_queue, link);
-        const struct kv_argument name = {queue->name, queue->size};
-        if (queue->database == database && queue->type == type && kv_argument_equals(&name, key))
-            return queue;
-    }
-    return NULL;
+    const struct kv_argument name = {queue->name, queue->size};
+    return queue->database == database && queue->type == type && kv_argument_equals(&name, key);
+}
+
+/* Whether an attempt that succeeds takes something from the other waiters. */
+static bool consumes(const struct waiter_queue *queue)
+{
+    return queue->type != KV_TYPE_STREAM || queue->group != 0;
 }
 
 static struct waiter_queue *open_locked(struct waiters *waiters, const struct waiter_keys *keys,
-                                        const struct kv_argument *key)
+                                        const struct kv_argument *key, u64 group)
 {
-    struct waiter_queue *queue = find_locked(waiters, keys->database, key, keys->type);
-    if (queue != NULL)
-        return queue;
-    queue = memory_alloc_zero(1, sizeof(*queue) + key->size);
+    struct topic_link *link = topic_table_first(&waiters->queues, hash_key(waiters, key));
+    for (; link != NULL; link = topic_table_next(link)) {
+        struct waiter_queue *other = CONTAINER_OF(link, struct waiter_queue, link);
+        if (other->group == group && is_for_key(other, keys->database, key, keys->type))
+            return other;
+    }
+    struct waiter_queue *queue = memory_alloc_zero(1, sizeof(*queue) + key->size);
     queue->database = keys->database;
     queue->type = keys->type;
+    queue->group = group;
     queue->size = key->size;
     if (key->size > 0)
         memcpy(queue->name, key->data, key->size);
@@ -146,7 +151,7 @@ static void free_if_unused_locked(struct waiters *waiters, struct waiter_queue *
 
 static void signal_locked(struct waiters *waiters, struct waiter_queue *queue)
 {
-    if (queue == NULL || queue->is_signalled || queue->first == NULL)
+    if (queue->is_signalled || queue->first == NULL)
         return;
     queue->is_signalled = true;
     queue->next_signalled = waiters->signalled;
@@ -160,12 +165,13 @@ u64 waiters_add(struct waiters *waiters, struct waiter *waiter, const struct wai
                               .link_count = keys->count,
                               .ticket = ++waiters->last_ticket,
                               .deadline_ns = deadline_ns};
+    u64 group = keys->group != NULL ? hash_key(waiters, keys->group) | 1 : 0;
     u64 bytes = 0;
     atomic_fetch_add(&waiters->count, 1);
     for (u32 i = 0; i < keys->count; i++) {
         struct waiter_link *link = &waiter->links[i];
         mutex_lock(&waiters->lock); /* for each key, so that the server thread never waits long */
-        struct waiter_queue *queue = open_locked(waiters, keys, &keys->names[i]);
+        struct waiter_queue *queue = open_locked(waiters, keys, &keys->names[i], group);
         *link = (struct waiter_link){.waiter = waiter, .queue = queue, .previous = queue->last};
         *(queue->last != NULL ? &queue->last->next : &queue->first) = link;
         queue->last = link;
@@ -184,7 +190,7 @@ void waiters_remove(struct waiters *waiters, struct waiter *waiter, bool served)
         mutex_lock(&waiters->lock);
         *(link->previous != NULL ? &link->previous->next : &queue->first) = link->next;
         *(link->next != NULL ? &link->next->previous : &queue->last) = link->previous;
-        if (waiter->has_signal && queue->type != KV_TYPE_STREAM) {
+        if (waiter->has_signal && consumes(queue)) {
             queue->streak += served && queue->streak < WAKE_MAX;
             signal_locked(waiters, queue);
         }
@@ -252,6 +258,17 @@ static void signal_all_locked(struct waiters *waiters)
     }
 }
 
+static void signal_key_locked(struct waiters *waiters, u8 database, const struct kv_argument *key,
+                              enum kv_type type)
+{
+    struct topic_link *link = topic_table_first(&waiters->queues, hash_key(waiters, key));
+    for (; link != NULL; link = topic_table_next(link)) {
+        struct waiter_queue *queue = CONTAINER_OF(link, struct waiter_queue, link);
+        if (is_for_key(queue, database, key, type))
+            signal_locked(waiters, queue);
+    }
+}
+
 bool waiters_signal(struct waiters *waiters, u8 database, const struct kv_argument *key,
                     enum kv_type type)
 {
@@ -263,7 +280,7 @@ bool waiters_signal(struct waiters *waiters, u8 database, const struct kv_argume
     if (key == NULL)
         signal_all_locked(waiters);
     else
-        signal_locked(waiters, find_locked(waiters, database, key, type));
+        signal_key_locked(waiters, database, key, type);
     bool wake = !was_pending && waiters->signalled != NULL;
     mutex_unlock(&waiters->lock);
     return wake;
@@ -271,7 +288,7 @@ bool waiters_signal(struct waiters *waiters, u8 database, const struct kv_argume
 
 static void wake_queue(struct waiters *waiters, const struct waiter_queue *queue)
 {
-    u64 left = queue->type == KV_TYPE_STREAM ? UINT64_MAX : u64_max(queue->streak, 1);
+    u64 left = consumes(queue) ? u64_max(queue->streak, 1) : UINT64_MAX;
     for (struct waiter_link *link = queue->first; link != NULL && left > 0; link = link->next) {
         struct waiter *waiter = link->waiter;
         waiter->signalled = waiter->has_signal = true;

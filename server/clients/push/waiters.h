@@ -10,7 +10,8 @@
  *
  * Usually a signal wakes only the head, which keeps the order. While attempts keep succeeding it
  * wakes as many as have succeeded in a row, so that a large push is not handed out one round trip
- * at a time. Stream readers consume nothing and all wake.
+ * at a time. XREAD consumes nothing, so all its clients wake. Each consumer group has a queue of
+ * its own, and a signal reaches all queues of its key.
  *
  * Thread: the port's, except for waiters_signal. */
 #ifndef MAILRAFT_CLIENTS_WAITERS_H
@@ -31,6 +32,7 @@ struct waiter_keys {
     enum kv_type type;
     const struct kv_argument *names;
     u32 count;
+    const struct kv_argument *group; /* of a consumer of streams; otherwise NULL */
 };
 
 enum waiter_state {

@@ -1,23 +1,18 @@
-/* kv_execute_streams.c - stream commands, without consumer groups.
+/* kv_execute_streams.c - the commands on the entries of streams.
  *
  * Trimming is always exact, even with "~": removing any number of entries takes O(log n), and the
  * result must not depend on the shape of the tree. */
-#include "server/kv/commands/kv_execute_collections.h"
-#include "server/kv/kv_stream.h"
+#include "server/kv/commands/kv_execute_streams.h"
 
-#define INVALID_ID "ERR Invalid stream ID specified as stream command argument"
 #define ID_TOO_LOW \
     "ERR The ID specified in XADD is equal or smaller than the target stream top item"
-
-static const struct kv_stream_id id_min = {0, 0};
-static const struct kv_stream_id id_max = {UINT64_MAX, UINT64_MAX};
 
 static bool parse_integer(const struct kv_argument *text, i64 *number)
 {
     return kv_number_parse(text->data, text->size, number);
 }
 
-static void write_id(struct buffer *to, struct kv_stream_id id)
+void kv_stream_write_id(struct buffer *to, struct kv_stream_id id)
 {
     u8 text[KV_STREAM_ID_TEXT_SIZE];
     value_bytes(to, text, kv_stream_id_format(id, text));
@@ -30,8 +25,34 @@ static bool find(const struct kv_handle *stream, struct kv_stream_id id, u64 *ra
     return kv_tree_find(&stream->value.entries, &key, rank, NULL);
 }
 
-/* The number of entries below the ID, or with `including` up to it. */
-static u64 count_below(const struct kv_handle *stream, struct kv_stream_id id, bool including)
+bool kv_stream_find(const struct kv_handle *stream, struct kv_stream_id id, struct kv_entry *entry)
+{
+    u8 stored[KV_STREAM_ID_SIZE_MAX];
+    const struct kv_argument key = kv_stream_id_store(id, stored);
+    return kv_tree_find(&stream->value.entries, &key, NULL, entry);
+}
+
+struct kv_stream_id kv_stream_last_id(const struct kv_collection *stream)
+{
+    const struct kv_argument metadata = kv_collection_metadata(stream);
+    return kv_stream_metadata_load(&metadata, NULL);
+}
+
+/* Removes a range of ranks. `deleted` is the ID for XDEL, and 0-0 for trimming. */
+static void remove_entries(struct kv_handle *stream, u64 first, u64 count,
+                           struct kv_stream_id deleted)
+{
+    kv_tree_remove(&kv_edit(stream)->entries, first, count);
+    if (stream->kv->now.level < FEATURE_REFUSALS)
+        return;
+    struct kv_stream_totals totals = kv_stream_totals_get(&stream->value);
+    totals.removed += count;
+    if (kv_stream_id_is_less(totals.deleted_max, deleted))
+        totals.deleted_max = deleted;
+    kv_stream_totals_set(kv_edit(stream), &totals);
+}
+
+u64 kv_stream_count_below(const struct kv_handle *stream, struct kv_stream_id id, bool including)
 {
     u64 rank;
     bool found = find(stream, id, &rank);
@@ -70,7 +91,7 @@ static const char *parse_strategy(const struct execution *execution, u32 *at,
     }
     const struct kv_argument *threshold = &execution->arguments[++*at];
     if (options->strategy == BY_ID)
-        return kv_stream_id_parse(threshold, &options->oldest, NULL) ? NULL : INVALID_ID;
+        return kv_stream_id_parse(threshold, &options->oldest, NULL) ? NULL : KV_INVALID_ID;
     if (!parse_integer(threshold, &options->length_max))
         return KV_NOT_AN_INTEGER;
     return options->length_max < 0 ? "ERR The MAXLEN argument must be >= 0." : NULL;
@@ -90,7 +111,7 @@ static const char *parse_new_id(const struct kv_argument *text, struct options *
     if (options->automatic_ms ||
         kv_stream_id_parse(text, &options->id, &options->automatic_sequence))
         return NULL;
-    return INVALID_ID;
+    return KV_INVALID_ID;
 }
 
 static const char *parse_options(const struct execution *execution, bool adds,
@@ -131,11 +152,11 @@ static u64 trim(struct kv_handle *stream, const struct options *options)
     if (options->strategy == BY_LENGTH)
         count = length - u64_min(length, (u64)options->length_max);
     else if (options->strategy == BY_ID)
-        count = count_below(stream, options->oldest, false);
+        count = kv_stream_count_below(stream, options->oldest, false);
     if (options->limit != 0)
         count = u64_min(count, (u64)options->limit);
     if (count > 0)
-        kv_tree_remove(&kv_edit(stream)->entries, 0, count);
+        remove_entries(stream, 0, count, KV_STREAM_ID_MIN);
     return count;
 }
 
@@ -144,7 +165,7 @@ static const char *entry_error(const struct execution *execution, const struct o
     u32 strings = execution->count - options->fields;
     if (strings == 0 || strings % 2 != 0)
         return "ERR wrong number of arguments for 'xadd' command";
-    if (!options->automatic_sequence && !kv_stream_id_is_less(id_min, options->id))
+    if (!options->automatic_sequence && !kv_stream_id_is_less(KV_STREAM_ID_MIN, options->id))
         return "ERR The ID specified in XADD must be greater than 0-0";
     return NULL;
 }
@@ -152,8 +173,7 @@ static const char *entry_error(const struct execution *execution, const struct o
 /* Completes options->id. IDs keep rising even if the origin server's clock is behind. */
 static const char *choose_id(const struct kv_handle *stream, struct options *options)
 {
-    const struct kv_argument metadata = kv_collection_metadata(&stream->value);
-    struct kv_stream_id next = kv_stream_metadata_load(&metadata, NULL);
+    struct kv_stream_id next = kv_stream_last_id(&stream->value);
     struct kv_stream_id *id = &options->id;
     if (!kv_stream_id_increment(&next))
         return "ERR The stream has exhausted the last possible ID, unable to add more items";
@@ -184,7 +204,7 @@ static void update_metadata(const struct execution *execution, struct kv_collect
     kv_collection_set_metadata(stream, &(const struct kv_argument){to->data, (u32)to->size});
 }
 
-static struct kv_argument shared_names(const struct kv_collection *stream)
+struct kv_argument kv_stream_shared_names(const struct kv_collection *stream)
 {
     const struct kv_argument metadata = kv_collection_metadata(stream);
     struct kv_argument names;
@@ -198,7 +218,7 @@ static void append(const struct execution *execution, struct kv_collection *stre
     u8 stored[KV_STREAM_ID_SIZE_MAX];
     const struct kv_argument id = kv_stream_id_store(options->id, stored);
     update_metadata(execution, stream, options, &id);
-    struct kv_argument names = shared_names(stream);
+    struct kv_argument names = kv_stream_shared_names(stream);
     struct buffer *fields = &execution->kv->gathered;
     buffer_clear(fields);
     for (u32 i = options->fields; i < execution->count; i += 2) {
@@ -229,7 +249,7 @@ void kv_execute_xadd(struct execution *execution)
     kv_commit(&stream, "xadd");
     if (trimmed)
         kv_notify(&stream, "xtrim");
-    write_id(execution->answer, options.id);
+    kv_stream_write_id(execution->answer, options.id);
 }
 
 void kv_execute_xtrim(struct execution *execution)
@@ -245,11 +265,11 @@ void kv_execute_xtrim(struct execution *execution)
 
 /* ---- XDEL and XLEN ---- */
 
-static bool parse_id(const struct execution *execution, u32 argument, struct kv_stream_id *id)
+bool kv_stream_parse_id(const struct execution *execution, u32 argument, struct kv_stream_id *id)
 {
-    *id = id_min;
+    *id = KV_STREAM_ID_MIN;
     return kv_stream_id_parse(&execution->arguments[argument], id, NULL) ||
-           kv_passes(execution, INVALID_ID);
+           kv_passes(execution, KV_INVALID_ID);
 }
 
 void kv_execute_xdel(struct execution *execution)
@@ -260,13 +280,13 @@ void kv_execute_xdel(struct execution *execution)
         return;
     u32 end = stream.place.item != NULL ? execution->count : 0; /* as in Redis */
     for (u32 i = 1; i < end; i++)
-        if (!parse_id(execution, i, &id))
+        if (!kv_stream_parse_id(execution, i, &id))
             return;
     i64 removed = 0;
     for (u32 i = 1; i < end; i++) {
         u64 rank;
-        if (parse_id(execution, i, &id) && find(&stream, id, &rank)) {
-            kv_tree_remove(&kv_edit(&stream)->entries, rank, 1);
+        if (kv_stream_parse_id(execution, i, &id) && find(&stream, id, &rank)) {
+            remove_entries(&stream, rank, 1, id);
             removed++;
         }
     }
@@ -281,13 +301,14 @@ void kv_execute_xlen(struct execution *execution)
 
 /* ---- XRANGE and XREVRANGE ---- */
 
-static void write_entry(struct buffer *to, const struct kv_entry *entry, struct kv_argument names)
+void kv_stream_write_entry(struct buffer *to, const struct kv_entry *entry,
+                           struct kv_argument names)
 {
     struct kv_argument rest = entry->value;
     struct kv_argument name;
     struct kv_argument value;
     value_array(to, 2);
-    write_id(to, kv_stream_id_load(&entry->key));
+    kv_stream_write_id(to, kv_stream_id_load(&entry->key));
     value_array(to, kv_stream_string_count(&rest));
     while (kv_stream_next_string(&rest, &name) && kv_stream_next_string(&rest, &value)) {
         name = kv_stream_swap_name(&names, &name);
@@ -296,17 +317,23 @@ static void write_entry(struct buffer *to, const struct kv_entry *entry, struct 
     }
 }
 
-static void write_entries(struct buffer *to, const struct kv_collection *stream,
-                          struct kv_span span)
+void kv_stream_write_entries(struct buffer *to, const struct kv_collection *stream,
+                             struct kv_span span)
 {
     struct kv_span_cursor cursor;
     struct kv_entry entry;
     if (to == NULL)
         return;
-    const struct kv_argument names = shared_names(stream);
+    const struct kv_argument names = kv_stream_shared_names(stream);
     value_array(to, span.count);
     for (kv_span_open(&cursor, &stream->entries, span); kv_span_next(&cursor, &entry);)
-        write_entry(to, &entry, names);
+        kv_stream_write_entry(to, &entry, names);
+}
+
+u64 kv_stream_reply_size(const struct kv_entry *entry, struct kv_argument names)
+{
+    return KV_STREAM_ID_TEXT_SIZE + (u64)entry->value.size + names.size +
+           (kv_stream_string_count(&entry->value) + 1) * VALUE_AROUND_SIZE;
 }
 
 /* One entry counts as one string, so that it can be read whatever its size. Counting the fields
@@ -318,7 +345,7 @@ static bool afford_entries(const struct execution *execution, const struct kv_ha
     struct kv_cursor cursor;
     struct kv_entry entry;
     u64 bytes = kv_tree_range_bytes(entries, span.first, span.count) + stream->place.key->size +
-                span.count * (KV_STREAM_ID_TEXT_SIZE + shared_names(&stream->value).size);
+                span.count * (KV_STREAM_ID_TEXT_SIZE + kv_stream_shared_names(&stream->value).size);
     u64 strings_max = u64_min(bytes, span.count * KV_ARGUMENTS_MAX);
     if (bytes <= execution->limit && !kv_afford(execution, strings_max / KV_VISIT_WORK, 0))
         return false;
@@ -332,18 +359,18 @@ static bool afford_entries(const struct execution *execution, const struct kv_ha
     return kv_afford_reply(execution, span.count, bytes);
 }
 
-/* Reads one end of a range as an inclusive ID. */
-static const char *parse_bound(const struct kv_argument *text, bool is_end, struct kv_stream_id *id)
+const char *kv_stream_parse_bound(const struct kv_argument *text, bool is_end,
+                                  struct kv_stream_id *id)
 {
     if (kv_word_is(text, "-") || kv_word_is(text, "+")) {
-        *id = text->data[0] == '-' ? id_min : id_max;
+        *id = text->data[0] == '-' ? KV_STREAM_ID_MIN : KV_STREAM_ID_MAX;
         return NULL;
     }
     bool exclusive = text->size > 1 && text->data[0] == '(';
     const struct kv_argument rest = {text->data + exclusive, text->size - exclusive};
-    *id = is_end ? id_max : id_min;
+    *id = is_end ? KV_STREAM_ID_MAX : KV_STREAM_ID_MIN;
     if (!kv_stream_id_parse(&rest, id, NULL))
-        return INVALID_ID;
+        return KV_INVALID_ID;
     if (!exclusive || (is_end ? kv_stream_id_decrement(id) : kv_stream_id_increment(id)))
         return NULL;
     return is_end ? "ERR invalid end ID for the interval" : "ERR invalid start ID for the interval";
@@ -367,8 +394,10 @@ static void reply_range(const struct execution *execution, bool reversed)
     struct kv_stream_id last;
     struct kv_handle stream;
     i64 limit;
-    if (!kv_passes(execution, parse_bound(&execution->arguments[1 + reversed], false, &start)) ||
-        !kv_passes(execution, parse_bound(&execution->arguments[2 - reversed], true, &last)) ||
+    if (!kv_passes(execution,
+                   kv_stream_parse_bound(&execution->arguments[1 + reversed], false, &start)) ||
+        !kv_passes(execution,
+                   kv_stream_parse_bound(&execution->arguments[2 - reversed], true, &last)) ||
         !kv_passes(execution, parse_range_count(execution, &limit)) ||
         !kv_open(execution, 0, KV_TYPE_STREAM, &stream))
         return;
@@ -376,12 +405,12 @@ static void reply_range(const struct execution *execution, bool reversed)
         value_null_array(execution->answer);
         return;
     }
-    u64 first = count_below(&stream, start, false);
-    u64 end = u64_max(first, count_below(&stream, last, true));
+    u64 first = kv_stream_count_below(&stream, start, false);
+    u64 end = u64_max(first, kv_stream_count_below(&stream, last, true));
     u64 count = u64_min(end - first, (u64)limit);
     const struct kv_span span = {reversed ? end - count : first, count, reversed};
     if (afford_entries(execution, &stream, span))
-        write_entries(execution->answer, &stream.value, span);
+        kv_stream_write_entries(execution->answer, &stream.value, span);
 }
 
 void kv_execute_xrange(struct execution *execution)
@@ -444,15 +473,16 @@ static bool open_unread(const struct execution *execution, const struct reading 
                         u32 number, struct kv_handle *stream, struct kv_span *span)
 {
     u32 argument = reading->first_key + reading->keys + number;
-    struct kv_stream_id seen = id_max;
+    struct kv_stream_id seen = KV_STREAM_ID_MAX;
     if (!kv_open(execution, reading->first_key + number, KV_TYPE_STREAM, stream))
         return false;
     if (kv_word_is(&execution->arguments[argument], ">"))
         return kv_passes(execution, "ERR The > ID can be specified only when calling XREADGROUP "
                                     "using the GROUP <group> <consumer> option.");
-    if (!kv_word_is(&execution->arguments[argument], "$") && !parse_id(execution, argument, &seen))
+    if (!kv_word_is(&execution->arguments[argument], "$") &&
+        !kv_stream_parse_id(execution, argument, &seen))
         return false;
-    u64 first = count_below(stream, seen, true);
+    u64 first = kv_stream_count_below(stream, seen, true);
     *span = (struct kv_span){first, kv_collection_count(&stream->value) - first, false};
     if (reading->limit > 0)
         span->count = u64_min(span->count, (u64)reading->limit);
@@ -482,7 +512,7 @@ void kv_execute_xread(struct execution *execution)
     for (u32 i = 0; i < reading.keys; i++) {
         if (open_unread(execution, &reading, i, &stream, &span) && span.count > 0) {
             value_bytes(execution->answer, stream.place.key->data, stream.place.key->size);
-            write_entries(execution->answer, &stream.value, span);
+            kv_stream_write_entries(execution->answer, &stream.value, span);
         }
     }
 }

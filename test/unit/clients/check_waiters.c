@@ -18,7 +18,8 @@ static struct waiter all[CLIENTS];
 static void block(u32 first, u32 end, enum kv_type type, u64 deadline_ns)
 {
     for (u32 i = first; i < end; i++) {
-        (void)waiters_add(&waiters, &all[i], &(struct waiter_keys){0, type, keys, 1}, deadline_ns);
+        (void)waiters_add(&waiters, &all[i], &(struct waiter_keys){0, type, keys, 1, NULL},
+                          deadline_ns);
         waiters_park(&waiters, &all[i], 0);
     }
 }
@@ -150,7 +151,8 @@ static void arrive(struct model *model, u32 i)
     u32 count = 1 + (u32)(rng_next(&model->rng) % (KEYS - first));
     u64 deadline_ns = rng_chance(&model->rng, 1, 2) ? NEVER : model->now_ns + 1 + first * 20;
     (void)waiters_add(&waiters, &all[i],
-                      &(struct waiter_keys){0, KV_TYPE_LIST, keys + first, count}, deadline_ns);
+                      &(struct waiter_keys){0, KV_TYPE_LIST, keys + first, count, NULL},
+                      deadline_ns);
     model->clients[i].stage = SENT;
     model->clients[i].first_key = first;
     model->clients[i].key_count = count;

@@ -32,6 +32,8 @@ static const char *const commands_by_level[FEATURE_NEWEST + 1] = {
           "145:zremrangebyrank 146:zremrangebyscore 147:zremrangebylex 148:zunion 149:zunionstore "
           "150:zinter 151:zinterstore 152:zintercard 153:zdiff 154:zdiffstore 155:xadd 156:xtrim "
           "157:xdel 158:xlen 159:xrange 160:xrevrange 161:xread ",
+    [9] = "162:xgroup 163:xreadgroup 164:xack 165:xpending 166:xclaim 167:xautoclaim 168:xinfo "
+          "169:xsetid 170:raft.xready ",
 };
 
 START_TEST(table__each_level_has_exactly_its_commands)

@@ -572,8 +572,9 @@ START_TEST(level_8__a_refused_command_fails_alone)
 }
 END_TEST
 
-/* Appends a command of the table with arguments that are often valid. */
-static void draw_command(struct rng *rng, struct buffer *to)
+/* Appends a command of the table with arguments that are often valid, and that has the same
+ * effect at `level` as at the newest. XDEL counts its entries from FEATURE_REFUSALS on. */
+static void draw_command(struct rng *rng, u32 level, struct buffer *to)
 {
     static const char *const keys[] = {"job", "big",  "list",   "hash",
                                        "set", "zset", "stream", "k#30"};
@@ -581,7 +582,8 @@ static void draw_command(struct rng *rng, struct buffer *to)
     const struct kv_command_info *info;
     do
         info = kv_command_info((enum kv_command)rng_range(rng, 1, KV_COMMAND_END - 1));
-    while (!kv_transaction_takes(info->command));
+    while (!kv_transaction_takes(info->command) || info->level > level ||
+           (info->command == KV_XDEL && level < FEATURE_REFUSALS));
     int count = info->arguments_min + (int)rng_range(rng, 0, 2);
     while (!kv_command_takes(info, (u32)count))
         count--;
@@ -595,7 +597,8 @@ static void draw_command(struct rng *rng, struct buffer *to)
     buffer_append_string(to, ";");
 }
 
-/* The reference has ample limits and the previous level, and skips the aborted transactions. */
+/* The reference has ample limits, and skips the aborted transactions. In half of the rounds it has
+ * the previous level. */
 START_TEST(transaction__runs_as_without_limits_or_not_at_all)
 {
     enum { ROUNDS = 150, ENTRIES = 40 };
@@ -606,7 +609,8 @@ START_TEST(transaction__runs_as_without_limits_or_not_at_all)
     for (u32 round = 0; round < ROUNDS; round++) {
         u64 index = context.id.index;
         u64 time_ns = context.time_ns;
-        start(FEATURE_LIBRARIES);
+        u32 level = round % 2 == 0 ? FEATURE_LIBRARIES : FEATURE_NEWEST;
+        start(level);
         fill();
         struct machine *reference = servers[0];
         servers[1]->ops->destroy(servers[1]);
@@ -619,10 +623,10 @@ START_TEST(transaction__runs_as_without_limits_or_not_at_all)
                                             (u32)rng_range(&rng, 1, 1200)};
             buffer_clear(&text);
             for (u64 left = rng_range(&rng, 1, 8); left > 0; left--)
-                draw_command(&rng, &text);
+                draw_command(&rng, level, &text);
             buffer_append(&text, "", 1);
             bool undone = is_abort(apply(&sizes, (const char *)text.data));
-            context.level = FEATURE_LIBRARIES;
+            context.level = level;
             apply_at(reference, &ample, undone ? "dbsize" : (const char *)text.data, NULL);
             context.level = FEATURE_NEWEST;
             ck_assert_msg(digest(reference) == digest(servers[0]), "%s", (const char *)text.data);

@@ -24,18 +24,23 @@ static struct model_answer admit(const struct model *model, enum kv_command code
         [KV_SET] = true,     [KV_MSET] = true,      [KV_GETSET] = true,     [KV_APPEND] = true,
         [KV_INCR] = true,    [KV_CAS] = true,       [KV_RAFT_CAS] = true,   [KV_LPUSH] = true,
         [KV_RPUSH] = true,   [KV_RPOPLPUSH] = true, [KV_HSET] = true,       [KV_SADD] = true,
-        [KV_ZINCRBY] = true, [KV_XADD] = true,      [KV_BRPOPLPUSH] = true, [KV_SETRANGE] = true};
+        [KV_ZINCRBY] = true, [KV_XADD] = true,      [KV_BRPOPLPUSH] = true, [KV_SETRANGE] = true,
+        [KV_XGROUP] = true};
     /* Simulated clients have too few keys to reach the limit on keys that moves create. */
     if ((code == KV_RPOPLPUSH || code == KV_BRPOPLPUSH) && model->now.level >= FEATURE_REFUSALS)
         return model_number(MODEL_OK);
+    return grows[code] ? model_quota_error(model, model->used_bytes) : model_number(MODEL_OK);
+}
+
+struct model_answer model_quota_error(const struct model *model, u64 used_bytes)
+{
     const struct quota *quota = &model->quota;
     u64 limit = model->maxmemory != MAXMEMORY_AUTO ? model->maxmemory : quota->configured_bytes;
     if (limit == MAXMEMORY_AUTO && !quota->advisory)
         limit = quota->derived_bytes;
-    if (grows[code] && limit != 0 && model->used_bytes > limit)
+    if (limit != 0 && used_bytes > limit)
         return model_error("OOM");
-    if (grows[code] && !quota->advisory && quota->disk_bytes != 0 &&
-        model->used_bytes > quota->disk_bytes)
+    if (!quota->advisory && quota->disk_bytes != 0 && used_bytes > quota->disk_bytes)
         return model_error("NOSPACE");
     return model_number(MODEL_OK);
 }
@@ -283,6 +288,8 @@ struct model_answer model_apply(struct model *model, const u8 *command, size_t s
     if (command[0] == KV_EXTENDED && model->now.level < FEATURE_QUOTAS)
         return model_error("ERR");
     if (!kv_transaction_is(command, size)) {
+        if (model_is_too_new(model, kv_opcode_of(command)))
+            return model_error("ERR");
         struct model_answer admitted = admit(model, kv_opcode_of(command));
         return admitted.refused ? admitted : execute(model, command, size);
     }

@@ -24,12 +24,14 @@ struct model_item {
     u32 value_size;
     enum kv_type type;    /* a collection's value is in the form of model_collections.c */
     u64 collection_bytes; /* its logical size */
-    u64 revision;         /* index of the entry that wrote the value */
-    u64 modified;         /* the same for the value or the expiry */
-    u64 removed;          /* of an absent key: index of its removal; 0: none */
-    u64 end_ns;           /* expiry in log time; 0: none */
-    u64 date_ms;          /* expiry date; 0: none */
-    u64 session;          /* that the key is bound to; 0: none */
+    bool has_totals; /* a stream that has been trimmed or given a group, from FEATURE_REFUSALS on */
+    struct model_consumer_group *group; /* of a stream, in one allocation; NULL: none */
+    u64 revision;                       /* index of the entry that wrote the value */
+    u64 modified;                       /* the same for the value or the expiry */
+    u64 removed;                        /* of an absent key: index of its removal; 0: none */
+    u64 end_ns;                         /* expiry in log time; 0: none */
+    u64 date_ms;                        /* expiry date; 0: none */
+    u64 session;                        /* that the key is bound to; 0: none */
 };
 
 struct model_reply {

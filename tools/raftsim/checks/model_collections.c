@@ -8,7 +8,7 @@
 #include "tools/raftsim/checks/model_state.h"
 #include "tools/raftsim/world/world.h"
 
-enum { ENTRY_OVERHEAD_BYTES = 8, SCORE_BYTES = 8 };
+enum { ENTRY_OVERHEAD_BYTES = 8, SCORE_BYTES = 8, TOTALS_BYTES = 33 };
 
 struct element {
     u32 name;     /* checksum of the element, field or member; of a stream entry's field */
@@ -42,7 +42,7 @@ static u32 position_of(const struct model_item *item, const struct kv_argument *
     return at;
 }
 
-static void resize(struct model *model, struct model_item *item, u64 added, u64 removed)
+void model_resize(struct model *model, struct model_item *item, u64 added, u64 removed)
 {
     item->collection_bytes += added - removed;
     model->used_bytes += added - removed;
@@ -58,7 +58,7 @@ static void insert(struct model *model, struct model_item *item, enum kv_type ty
     item->value = sim_resize(item->value, item->value_size);
     memmove(elements_of(item) + at + 1, elements_of(item) + at, (length - at) * sizeof(element));
     elements_of(item)[at] = element;
-    resize(model, item, element.bytes, 0);
+    model_resize(model, item, element.bytes, 0);
 }
 
 static struct element take(struct model *model, struct model_item *item, u32 at)
@@ -67,7 +67,7 @@ static struct element take(struct model *model, struct model_item *item, u32 at)
     item->value_size -= (u32)sizeof(element);
     memmove(elements_of(item) + at, elements_of(item) + at + 1,
             (length_of(item) - at) * sizeof(element));
-    resize(model, item, 0, element.bytes);
+    model_resize(model, item, 0, element.bytes);
     return element;
 }
 
@@ -272,6 +272,26 @@ static u64 id_bytes(const struct element *element)
     return 2 + digits_of(element->order[0], 8) + digits_of(element->order[1], 8);
 }
 
+void model_add_totals(struct model *model, struct model_item *item)
+{
+    if (!item->has_totals)
+        model_resize(model, item, TOTALS_BYTES + ENTRY_OVERHEAD_BYTES, 0);
+    item->has_totals = true;
+}
+
+bool model_stream_seek(const struct model_item *item, struct kv_stream_id id,
+                       struct model_entry *entry)
+{
+    for (u32 i = 0; i < length_of(item); i++) {
+        const struct element *element = &elements_of(item)[i];
+        *entry = (struct model_entry){{element->order[0], element->order[1]},
+                                      pair(id_reply(element), pair(element->name, element->value))};
+        if (!kv_stream_id_is_less(entry->id, id))
+            return true;
+    }
+    return false;
+}
+
 /* XADD key MAXLEN n * field value, where n and the field are constant, n is positive, and neither
  * string is empty. The metadata holds the field's name, and each entry one byte in its place. */
 static struct model_answer xadd(const struct access *access)
@@ -294,10 +314,13 @@ static struct model_answer xadd(const struct access *access)
     }
     element.bytes += id_bytes(&element) + 1 + string_bytes(&strings[1]);
     insert(access->model, item, KV_TYPE_STREAM, length_of(item), element);
-    resize(access->model, item, id_bytes(&element) + fixed_metadata_bytes, old_metadata_bytes);
+    model_resize(access->model, item, id_bytes(&element) + fixed_metadata_bytes,
+                 old_metadata_bytes);
     commit(access->model, item);
     if (length_of(item) > model_argument(access->call, 2)) {
         (void)take(access->model, item, 0);
+        if (access->model->now.level >= FEATURE_REFUSALS)
+            model_add_totals(access->model, item);
         commit(access->model, item); /* a second event */
     }
     return model_number(id_reply(&element));
@@ -333,11 +356,15 @@ static const struct {
 
 bool model_is_too_new(const struct model *model, enum kv_command code)
 {
+    if (kv_command_info(code)->level >= FEATURE_REFUSALS)
+        return model->now.level < kv_command_info(code)->level;
     return commands[code].execute != NULL && model->now.level < FEATURE_QUOTAS;
 }
 
 struct model_answer model_collection_command(struct model *model, const struct model_call *call)
 {
+    if (call->code >= KV_XGROUP && call->code <= KV_XAUTOCLAIM)
+        return model_group_command(model, call);
     const struct access access = {model, call, model_item(model, &call->arguments[0]),
                                   commands[call->code].type};
     ASSERT(commands[call->code].execute != NULL);

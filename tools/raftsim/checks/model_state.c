@@ -154,6 +154,7 @@ static void drop_value(struct model *model, struct model_item *item)
     model->present--;
     model->used_bytes -= logical_size(item);
     sim_free(item->value);
+    sim_free(item->group);
     *item = (struct model_item){.key = item->key, .key_size = item->key_size, .hash = item->hash};
 }
 
@@ -275,6 +276,7 @@ void model_deinit(struct model *model)
     for (u32 i = 0; i < model->capacity; i++) {
         sim_free(model->items[i].key);
         sim_free(model->items[i].value);
+        sim_free(model->items[i].group);
     }
     for (u32 i = 0; i < model->session_count; i++)
         sim_free(model->sessions[i].replies);

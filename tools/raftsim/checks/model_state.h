@@ -3,6 +3,7 @@
 #define MAILRAFT_SIM_MODEL_STATE_H
 
 #include "common/crc32c.h"
+#include "server/kv/kv_stream.h"
 #include "tools/raftsim/checks/model.h"
 
 enum { MODEL_ARGUMENTS_MAX = 12, MODEL_OK = 0, MODEL_NULL = -1, MODEL_ABORTED = -2 };
@@ -65,6 +66,23 @@ void model_end_session(struct model *model, struct model_session *session);
 struct model_answer model_key_command(struct model *model, const struct model_call *call);
 /* Executes a command on a collection: model_collections.c. */
 struct model_answer model_collection_command(struct model *model, const struct model_call *call);
+/* Executes a command on a consumer group: model_groups.c. */
+struct model_answer model_group_command(struct model *model, const struct model_call *call);
+
+struct model_entry {
+    struct kv_stream_id id;
+    i64 reply; /* the fingerprint of the ID and the fields */
+};
+/* Finds the stream's first entry at or after the ID. */
+bool model_stream_seek(const struct model_item *item, struct kv_stream_id id,
+                       struct model_entry *entry);
+/* Changes the logical size of a collection. */
+void model_resize(struct model *model, struct model_item *item, u64 added, u64 removed);
+/* Counts the record of a stream's totals, unless it has one. */
+void model_add_totals(struct model *model, struct model_item *item);
+/* The error if so many bytes exceed a quota, else OK. */
+struct model_answer model_quota_error(const struct model *model, u64 used_bytes);
+
 /* Whether it is such a command, and the feature level does not allow it yet. */
 bool model_is_too_new(const struct model *model, enum kv_command code);
 

@@ -1,0 +1,49 @@
+"""Sends the same random commands on consumer groups to mailraft and to redis-server. test_redis_collections.py
+describes the method and its variables."""
+import pytest
+
+import group_commands
+import test_redis_collections
+from collection_commands import CALL, CALL_RESP3, KEYS
+
+
+def without_clock(reply, name=None):
+    """Rounds idle times and dates, and removes the fields that describe Redis' radix tree."""
+    kind, content = reply
+    if isinstance(content, list):
+        names = [None] + [part[1] if isinstance(part[1], bytes) else None for part in content]
+        return kind, [without_clock(*pair) for pair in zip(content, names)]
+    if name in (b"radix-tree-keys", b"radix-tree-nodes"):
+        return kind, None
+    if kind == ":" and name == b"idle":
+        return kind, round(int(content) / group_commands.UNIT_MS)
+    if kind == ":" and abs(int(content) - group_commands.BEGIN_MS) < 10 * group_commands.UNIT_MS:
+        return kind, "date", round((int(content) - group_commands.BEGIN_MS) / group_commands.UNIT_MS)
+    return reply
+
+
+class Groups(test_redis_collections.Comparison):
+    draw_steps = staticmethod(group_commands.draw_steps)
+
+    @staticmethod
+    def comparable(words, reply):
+        name = words[3] if words[0] == b"EVAL" and words[1] in (CALL, CALL_RESP3) else words[0]
+        kind, rows = reply
+        if name == b"XPENDING" and kind == "*" and rows and rows[0][0] == "*":
+            return [(*row[:2], without_clock(row[2], b"idle"), row[3]) for _, row in rows]
+        return without_clock(reply) if name == b"XINFO" else test_redis_collections.comparable(words, reply)
+
+    def difference(self, protocol, steps, keys):
+        last = [[b"XINFO", b"STREAM", key, b"FULL", b"COUNT", b"0"] for key in KEYS["stream"]]
+        return super().difference(protocol, [*steps, last], keys)
+
+
+class Short(Groups):
+    def test_groups(self):
+        self.compare(["stream"], 6000, 1500)
+
+
+@pytest.mark.nightly
+class Million(Groups):
+    def test_groups(self):
+        self.compare(["stream"], 10 ** 6, 10000)

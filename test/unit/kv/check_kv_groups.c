@@ -1,0 +1,59 @@
+/* check_kv_groups.c - the cost of consumer groups, and streams from before them. The replies are
+ * compared with Redis in test_redis_groups.py. */
+#include "server/kv/kv_groups.h"
+#include "test/unit/support/kv_unit.h"
+
+static struct kv_collection with_pending(struct kv_forest *forest, u64 count,
+                                         struct kv_group *group)
+{
+    struct kv_collection stream = kv_collection_of(KV_TYPE_STREAM, forest);
+    *group = (struct kv_group){.name = {(const u8 *)"g", 1}};
+    kv_group_store(&stream, group);
+    for (u64 i = 1; i <= count; i++)
+        kv_pending_put(&stream, group->number, &(struct kv_pending){{i, 0}, 2 + i % 3, 0, 1});
+    return stream;
+}
+
+static u64 work_of_operations(u64 pending_count)
+{
+    struct kv_forest forest = {0};
+    struct kv_group group;
+    struct kv_collection stream = with_pending(&forest, pending_count, &group);
+    const struct kv_stream_id middle = {pending_count / 2, 0};
+    forest.work = 0;
+    kv_pending_put(&stream, group.number, &(struct kv_pending){middle, 9, 0, 2});
+    ck_assert_uint_eq(kv_pending_count(&stream, group.number, 9), 1);
+    ck_assert(kv_pending_remove(&stream, group.number, middle));
+    ck_assert_uint_eq(kv_pending_count(&stream, group.number, 9), 0);
+    ck_assert_uint_eq(kv_pending_count(&stream, group.number, 0), pending_count - 1);
+    kv_group_remove(&stream, &group);
+    ck_assert_uint_eq(kv_tree_count(&stream.index), 1); /* the totals */
+    u64 work = forest.work;
+    kv_collection_release(&stream);
+    (void)kv_forest_free(&forest, UINT32_MAX);
+    return work;
+}
+
+START_TEST(operations__do_not_visit_other_pending_entries)
+{
+    ck_assert_uint_lt(work_of_operations(50000), work_of_operations(10) * 11 / 10);
+}
+END_TEST
+
+START_TEST(xdel__is_counted_only_from_level_9_on)
+{
+    struct machine *machine = kv_create();
+    context.level = FEATURE_LIBRARIES;
+    static const char *const commands[] = {"xadd s 1 f v", "xadd s 2 f v", "xadd s 3 f v",
+                                           "xdel s 2"};
+    for (size_t i = 0; i < ARRAY_LENGTH(commands); i++)
+        ck_assert(run(machine, commands[i])[0] != '-');
+    context.level = FEATURE_REFUSALS;
+    ck_assert_ptr_nonnull(strstr(run(machine, "xinfo stream s"), "$3 0-0 $13 entries-added :2 "));
+    ck_assert_str_eq(run(machine, "xdel s 3"), ":1");
+    ck_assert_ptr_nonnull(strstr(run(machine, "xinfo stream s"), "$3 3-0 $13 entries-added :2 "));
+    machine->ops->destroy(machine);
+}
+END_TEST
+
+UNIT_MAIN("kv_groups")

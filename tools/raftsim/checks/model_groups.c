@@ -1,0 +1,219 @@
+/* model_groups.c - the model's consumer groups.
+ *
+ * Simulated clients use one stream with one group, whose name is a letter, and send each command in
+ * the one form that is named above its function. */
+#include "tools/raftsim/checks/model_state.h"
+#include "tools/raftsim/world/world.h"
+
+/* Logical sizes of the records of server/kv/kv_groups.h, without IDs and consumers' names. */
+enum { GROUP_BYTES = 42, CONSUMER_BYTES = 40, PENDING_BYTES = 48, CONSUMERS_MAX = 16 };
+
+struct pending {
+    struct kv_stream_id id;
+    u32 consumer; /* checksum of the name */
+    u32 deliveries;
+    u64 delivered_ms;
+};
+
+struct model_consumer_group {
+    struct kv_stream_id delivered;
+    u32 consumers[CONSUMERS_MAX];
+    u32 consumer_count;
+    u32 count;
+    struct pending pending[]; /* by ID */
+};
+
+struct access {
+    struct model *model;
+    const struct model_call *call;
+    struct model_item *item;
+    u64 now_ms;
+};
+
+static u32 checksum(const struct kv_argument *text)
+{
+    return crc32c(0, text->data, text->size);
+}
+
+static i64 id_reply(struct kv_stream_id id)
+{
+    u8 text[KV_STREAM_ID_TEXT_SIZE];
+    return crc32c(0, text, kv_stream_id_format(id, text));
+}
+
+static i64 array_of(const i64 *elements, size_t count)
+{
+    i64 all = 0;
+    for (size_t i = 0; i < count; i++)
+        all = model_answer_add(all, elements[i]);
+    return all;
+}
+
+static u64 pending_bytes(struct kv_stream_id id)
+{
+    u8 stored[KV_STREAM_ID_SIZE_MAX];
+    return PENDING_BYTES + 2 * (u64)kv_stream_id_store(id, stored).size;
+}
+
+static void remove_pending(const struct access *access, u32 at)
+{
+    struct model_consumer_group *group = access->item->group;
+    model_resize(access->model, access->item, 0, pending_bytes(group->pending[at].id));
+    memmove(&group->pending[at], &group->pending[at + 1],
+            (--group->count - at) * sizeof(struct pending));
+}
+
+static bool has_consumer(const struct model_consumer_group *group, u32 consumer)
+{
+    for (u32 i = 0; i < group->consumer_count; i++)
+        if (group->consumers[i] == consumer)
+            return true;
+    return false;
+}
+
+static void add_consumer(const struct access *access, const struct kv_argument *name)
+{
+    struct model_consumer_group *group = access->item->group;
+    if (has_consumer(group, checksum(name)))
+        return;
+    ASSERT(group->consumer_count < CONSUMERS_MAX);
+    group->consumers[group->consumer_count++] = checksum(name);
+    model_resize(access->model, access->item, CONSUMER_BYTES + 2 * (u64)name->size, 0);
+}
+
+/* An eighth above a quota, only a known consumer gets entries, and new ones only if it has none. */
+static struct model_answer admit(const struct access *access, u32 consumer, bool adds_pending)
+{
+    const struct model_consumer_group *group = access->item->group;
+    u64 used = access->model->used_bytes;
+    bool is_exempt = has_consumer(group, consumer);
+    for (u32 i = 0; adds_pending && i < group->count; i++)
+        is_exempt &= group->pending[i].consumer != consumer;
+    return is_exempt ? model_number(MODEL_OK) : model_quota_error(access->model, used - used / 9);
+}
+
+/* XGROUP CREATE key group 0 */
+static struct model_answer create(const struct access *access)
+{
+    struct model_item *item = access->item;
+    if (item->value == NULL || item->group != NULL)
+        return model_error(item->value == NULL ? "ERR" : "BUSYGROUP");
+    item->group = sim_alloc_zero(1, sizeof(*item->group));
+    model_add_totals(access->model, item);
+    model_resize(access->model, item, GROUP_BYTES, 0);
+    model_touch(access->model, item);
+    return model_number(MODEL_OK);
+}
+
+static bool find_undelivered(const struct model_item *item, struct model_entry *entry)
+{
+    struct kv_stream_id next = item->group->delivered;
+    return kv_stream_id_increment(&next) && model_stream_seek(item, next, entry);
+}
+
+/* XREADGROUP GROUP group consumer COUNT n STREAMS key > */
+static struct model_answer deliver(const struct access *access)
+{
+    struct model_item *item = access->item;
+    const struct kv_argument *name = &access->call->arguments[2];
+    struct model_entry entry;
+    if (!find_undelivered(item, &entry))
+        return model_number(MODEL_ABORTED); /* a null array */
+    const struct model_answer admitted = admit(access, checksum(name), true);
+    if (admitted.refused)
+        return admitted;
+    add_consumer(access, name);
+    i64 entries = 0;
+    for (u64 i = 0; i < model_argument(access->call, 4) && find_undelivered(item, &entry); i++) {
+        item->group = sim_resize(item->group, sizeof(*item->group) + (item->group->count + 1U) *
+                                                                         sizeof(struct pending));
+        item->group->pending[item->group->count++] =
+            (struct pending){entry.id, checksum(name), 1, access->now_ms};
+        item->group->delivered = entry.id;
+        model_resize(access->model, item, pending_bytes(entry.id), 0);
+        entries = model_answer_add(entries, entry.reply);
+    }
+    model_touch(access->model, item);
+    return model_number(array_of((const i64[]){crc32c(0, item->key, item->key_size), entries}, 2));
+}
+
+/* XACK key group ms */
+static struct model_answer acknowledge(const struct access *access)
+{
+    const struct model_consumer_group *group = access->item->group;
+    for (u32 i = 0; group != NULL && i < group->count; i++) {
+        const struct kv_stream_id id = group->pending[i].id;
+        if (id.ms == model_argument(access->call, 2) && id.sequence == 0) {
+            remove_pending(access, i);
+            model_touch(access->model, access->item);
+            return model_number(1);
+        }
+    }
+    return model_number(0);
+}
+
+/* XPENDING key group - + n */
+static struct model_answer list_pending(const struct access *access)
+{
+    const struct model_consumer_group *group = access->item->group;
+    i64 rows = 0;
+    for (u32 i = 0; i < u64_min(group->count, model_argument(access->call, 4)); i++) {
+        const struct pending *pending = &group->pending[i];
+        const i64 row[] = {id_reply(pending->id), pending->consumer,
+                           (i64)(access->now_ms - pending->delivered_ms), pending->deliveries};
+        rows = model_answer_add(rows, array_of(row, ARRAY_LENGTH(row)));
+    }
+    return model_number(rows);
+}
+
+/* XAUTOCLAIM key group consumer idle 0 COUNT 1 */
+static struct model_answer claim(const struct access *access)
+{
+    struct model_consumer_group *group = access->item->group;
+    const struct kv_argument *name = &access->call->arguments[2];
+    i64 reply[3] = {0}; /* cursor, claimed entries, deleted IDs */
+    bool found = false;
+    u32 next = 0;
+    for (; !found && next < u64_min(group->count, 10); next++) {
+        struct pending *pending = &group->pending[next];
+        struct model_entry entry;
+        if (!model_stream_seek(access->item, pending->id, &entry) ||
+            kv_stream_id_is_less(pending->id, entry.id)) {
+            reply[2] = model_answer_add(0, id_reply(pending->id));
+            remove_pending(access, next);
+            model_touch(access->model, access->item);
+            break;
+        }
+        found = access->now_ms - pending->delivered_ms >= model_argument(access->call, 3);
+        if (!found)
+            continue;
+        const struct model_answer admitted = admit(access, checksum(name), false);
+        if (admitted.refused)
+            return admitted;
+        add_consumer(access, name);
+        *pending =
+            (struct pending){entry.id, checksum(name), pending->deliveries + 1, access->now_ms};
+        reply[1] = model_answer_add(0, entry.reply);
+        model_touch(access->model, access->item);
+    }
+    reply[0] = id_reply(next < group->count ? group->pending[next].id : KV_STREAM_ID_MIN);
+    return model_number(array_of(reply, ARRAY_LENGTH(reply)));
+}
+
+struct model_answer model_group_command(struct model *model, const struct model_call *call)
+{
+    enum kv_command code = call->code;
+    u32 key = code == KV_XGROUP ? 1 : code == KV_XREADGROUP ? call->count - 2 : 0;
+    const struct access access = {model, call, model_item(model, &call->arguments[key]),
+                                  model->now.time_ns / NS_PER_MS};
+    if (model_is_too_new(model, code))
+        return model_error("ERR");
+    if (code == KV_XGROUP || code == KV_XACK)
+        return code == KV_XGROUP ? create(&access) : acknowledge(&access);
+    if (access.item->group == NULL)
+        return model_error("NOGROUP");
+    ASSERT(code != KV_XCLAIM);
+    return code == KV_XREADGROUP ? deliver(&access)
+           : code == KV_XPENDING ? list_pending(&access)
+                                 : claim(&access);
+}
