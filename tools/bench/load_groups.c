@@ -38,7 +38,7 @@ static void put(struct client *client, const char *text, int size)
 static void ask(struct client *client, const struct asked *asked)
 {
     struct worker *worker = client->protocol;
-    char text[TEXT_SIZE];
+    char text[TEXT_SIZE] = "";
     load_check(client->owed == 0, "--group takes no pipeline");
     worker->asked = *asked;
     if (worker->step == ADD) {
