@@ -9,10 +9,14 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/fs.h>
+#include <linux/magic.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
+#include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -88,6 +92,19 @@ static int open_below(struct vfs *vfs, const char *path, int flags)
 
 /* ---- files ---- */
 
+/* On btrfs, overwriting a block needs free space, even in a preallocated file, unless the file was
+ * marked while it was empty. All files carry checksums of their own. Best effort. */
+static void disable_copy_on_write(int fd)
+{
+    struct statfs system;
+    int flags = 0;
+    if (fstatfs(fd, &system) != 0 || (u32)system.f_type != BTRFS_SUPER_MAGIC ||
+        ioctl(fd, FS_IOC_GETFLAGS, &flags) != 0)
+        return;
+    flags = (flags & ~FS_COMPR_FL) | FS_NOCOW_FL;
+    (void)ioctl(fd, FS_IOC_SETFLAGS, &flags);
+}
+
 static enum error_code posix_open(struct vfs *vfs, const char *path, enum vfs_open_mode mode,
                                   struct vfs_file **file, struct error *error)
 {
@@ -108,6 +125,8 @@ static enum error_code posix_open(struct vfs *vfs, const char *path, enum vfs_op
     int fd = open_below(vfs, path, flags);
     if (fd < 0)
         return fail_path(vfs, mode == VFS_CREATE ? "create" : "open", path, error);
+    if (mode == VFS_CREATE)
+        disable_copy_on_write(fd);
     size_t path_size = strlen(path) + 1;
     struct posix_file *opened = memory_alloc(sizeof(*opened) + path_size);
     opened->file.vfs = vfs;

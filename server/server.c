@@ -142,7 +142,7 @@ struct mail_slot *server_slot(struct server *server)
 enum error_code server_run(struct server *server, struct transport *transport, struct error *error)
 {
     server->transport = transport;
-    server->raft.room_bytes = storage_room_soon(server->storage);
+    server->raft.room_bytes = storage_room_to_lead(server->storage);
     events_started(&server->events, server_design_word(server->options.design));
     news_begin(server);
     identity_log(server);

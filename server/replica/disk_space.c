@@ -5,93 +5,93 @@
 #include "server/replica/snapshots/snapshot.h"
 #include "server/rules/reserve.h"
 
-#define MEASURE_NS     NS_PER_S
-#define BLOCKED_NS_MAX (2 * NS_PER_S)
+#define MEASURE_NS NS_PER_S
+/* Long enough to learn that the others have committed without this server. */
+#define BORROW_AFTER_NS (2 * NS_PER_S)
 
-static void measure(struct server *server, u64 now_ns)
+/* Snapshot files besides the newest: a fallback, one in use by a peer or a backup, a partial one.
+ */
+static u64 other_snapshot_bytes(const struct server *server)
+{
+    u64 bytes = server->disk_space.budget.snapshot_bytes;
+    return bytes - u64_min(bytes, server->raft.snapshot.size);
+}
+
+/* Succeeds only while no file is being written or removed. */
+static bool measure(struct server *server, u64 now_ns)
 {
     struct server_disk_space *space = &server->disk_space;
     const struct disk_budget *budget = &space->budget;
-    struct raft *raft = &server->raft;
-    bool receives =
-        raft->incoming.received > 0 && raft->incoming.name.last.index > raft->commit_index;
     u64 jobs;
-    if (server_snapshot_is_going_on(server) || server->snapshot.remove_due || receives ||
+    if (server_snapshot_is_going_on(server) || server->snapshot.remove_due ||
         !snapshot_thread_is_idle(&server->snapshot.thread, &jobs) ||
         !storage_measure(server->storage, jobs != space->snapshot_jobs, &space->budget))
-        return;
+        return false;
     space->snapshot_jobs = jobs;
     space->measure_ns = now_ns + MEASURE_NS;
-    /* Older snapshots are kept as a fallback, for a peer or for a backup, and will be removed. */
-    u64 older_bytes = budget->snapshot_bytes - u64_min(budget->snapshot_bytes, raft->snapshot.size);
-    if (older_bytes > 0 &&
-        (budget->free_bytes < budget->share_bytes || budget->snapshot_bytes > budget->share_bytes))
-        server->snapshot.remove_due = true;
-    u64 state_bytes = u64_min(budget->share_bytes, budget->free_bytes + older_bytes);
-    raft->capacity.disk_bytes = budget->log_bytes != 0 ? u64_max(state_bytes, 1) : 0;
+    u64 other_bytes = other_snapshot_bytes(server);
+    server->snapshot.remove_due =
+        other_bytes > 0 && (space->tight || budget->snapshot_bytes > budget->share_bytes);
+    u64 state_bytes = u64_min(budget->share_bytes, budget->free_bytes + other_bytes);
+    server->raft.capacity.disk_bytes = budget->log_bytes != 0 ? u64_max(state_bytes, 1) : 0;
+    server->raft.backlog_bytes_max = budget->backlog_bytes;
+    return true;
 }
 
 /* Whether a snapshot taken now would free a segment, or replace a much larger snapshot. */
 static bool snapshot_frees_space(const struct server *server)
 {
     const struct raft *raft = &server->raft;
-    const struct disk_budget *budget = &server->disk_space.budget;
-    if (raft->usage.supported &&
-        raft->snapshot.size > 2 * raft->usage.used_bytes + budget->free_bytes &&
-        raft->last_applied > raft->snapshot.last.index)
-        return true;
-    /* A snapshot that ends with the segment may have been taken while that was the newest one. */
     u64 end = storage_oldest_segment_end(server->storage);
-    return raft->snapshot.last.index <= end && end <= raft->last_applied &&
-           raft->snapshot.last.index < raft->last_applied;
+    u64 small_bytes = 2 * raft->usage.used_bytes + server->disk_space.budget.free_bytes;
+    return (raft->snapshot.last.index < end && end <= raft->last_applied) ||
+           (raft->usage.supported && raft->snapshot.size > small_bytes &&
+            raft->snapshot.last.index < raft->last_applied);
 }
 
-/* A server that a quorum has left behind keeps its free space for a snapshot. */
-static bool is_left_behind(const struct raft *raft)
+/* Whether the cluster waits for this server to store an election, a delete, or entries that
+ * precede them. Entries of the current term commit without later ones, and then free the log. */
+static bool cluster_needs_segment(const struct server *server)
 {
-    return raft->leader != raft->self && raft->heard_commit_index > raft->log.last_index;
+    const struct raft *raft = &server->raft;
+    if (raft->room_bytes < u64_max(ROOM_TO_LEAD, reserve_floor_bytes(raft)))
+        return true;
+    bool commit_is_due = raft->last_applied < raft->log.last_index &&
+                         log_last(&raft->log).term == raft->current_term;
+    return !commit_is_due &&
+           (raft->refused_bytes != 0 || (server->lead != NULL && server->lead->awaits_room));
 }
 
-/* Whether this server has refused an entry that no quorum has stored either. */
-static bool blocks_commit(const struct raft *raft)
+/* Whether waiting cannot free a segment. A server that a quorum has left behind does not give up:
+ * the deletes commit without it, and it needs its free space for the smaller snapshot. */
+static bool waiting_is_futile(const struct server *server, bool failed)
 {
-    return raft->leader != raft->self && raft->refused_bytes != 0 && !is_left_behind(raft);
+    const struct raft *raft = &server->raft;
+    if (storage_oldest_segment_end(server->storage) > raft->last_applied)
+        return true;
+    u64 state_bytes = raft->usage.supported ? raft->usage.used_bytes : raft->snapshot.size;
+    return failed && state_bytes > server->disk_space.budget.free_bytes &&
+           (raft->leader == raft->self || raft->heard_commit_index <= raft->log.last_index);
 }
 
-/* Whether `condition` has been true for BLOCKED_NS_MAX. `*since_ns` is 0 while it is false. */
-static bool persists(bool condition, u64 *since_ns, u64 now_ns)
-{
-    if (!condition)
-        *since_ns = 0;
-    else if (*since_ns == 0)
-        *since_ns = now_ns;
-    return condition && now_ns >= *since_ns + BLOCKED_NS_MAX;
-}
-
-/* The limit is lifted when waiting cannot help: snapshots fail for another reason than space, the
- * oldest entries cannot commit until later ones are stored, such as a new leader's, or no snapshot
- * fits and the delete that would shrink it must follow an entry that was refused here. */
-static void limit_log(struct server *server, bool no_space, u64 now_ns)
+static void protect_reserve(struct server *server, u64 log_disk_bytes, u64 now_ns)
 {
     struct server_disk_space *space = &server->disk_space;
-    bool snapshotting = server_snapshot_is_going_on(server);
-    bool idle = space->blocked && (no_space ? blocks_commit(&server->raft) : !snapshotting);
-    bool cannot_snapshot =
-        server->machine->ops->snapshot_begin == NULL || server->snapshot.retry_ns != 0;
-    bool waits = server->raft.refused_bytes != 0 || server->raft.room_bytes < ROOM_TO_LEAD ||
-                 (server->lead != NULL && server->lead->awaits_room);
-    bool stuck = persists(idle, &space->blocked_ns, now_ns) && waits && !snapshotting;
-    bool lifted = stuck || (idle && cannot_snapshot && !no_space);
-    u64 limit = space->budget.log_bytes;
-    /* Writes may have used the deletes' reserve before the snapshot failed. */
-    bool lacks_reserve = no_space && server->raft.room_bytes < reserve_floor_bytes(&server->raft);
-    if (persists(lacks_reserve && !is_left_behind(&server->raft), &space->no_reserve_ns, now_ns))
-        limit += 2 * server->options.segment_bytes; /* it may be one over already */
-    if (space->measure_ns != 0) /* until then, the limit from storage_open applies */
-        storage_limit_log(server->storage, lifted ? 0 : limit, no_space);
+    u64 limit = server->machine->ops->snapshot_begin != NULL ? space->budget.log_bytes : 0;
+    bool failed = limit != 0 && server->snapshot.retry_ns != 0 && snapshot_frees_space(server) &&
+                  other_snapshot_bytes(server) == 0;
+    if (!space->blocked || !waiting_is_futile(server, failed) || !cluster_needs_segment(server))
+        space->borrow_ns = 0;
+    else if (space->borrow_ns == 0)
+        space->borrow_ns = now_ns + BORROW_AFTER_NS;
+    bool borrows = limit != 0 && space->borrow_ns != 0 && now_ns >= space->borrow_ns;
+    if (borrows)
+        log_disk_bytes += server->options.segment_bytes;
+    server->raft.overdrawn = failed && log_disk_bytes > limit;
+    storage_limit_log(server->storage, borrows ? log_disk_bytes : limit, failed);
 }
 
-static void relieve(struct server *server, u64 now_ns)
+static void relieve(struct server *server, bool measured, u64 now_ns)
 {
     struct server_disk_space *space = &server->disk_space;
     const struct disk_budget *budget = &space->budget;
@@ -100,30 +100,38 @@ static void relieve(struct server *server, u64 now_ns)
     bool known = budget->log_bytes != 0;
     bool at_limit = log.disk_bytes + server->options.segment_bytes > budget->log_bytes;
     space->blocked = known && !storage_has_spare(server->storage) &&
-                     (at_limit || server->raft.shortage == SHORTAGE_SPACE);
+                     (at_limit || storage_shortage(server->storage) == ERROR_NO_SPACE);
     space->tight = known && (space->blocked || log.log_bytes > budget->log_bytes / 2 ||
                              budget->free_bytes < budget->share_bytes);
-    if (space->tight && !server_snapshot_is_going_on(server) && snapshot_frees_space(server))
+    if (measured)
+        protect_reserve(server, log.disk_bytes, now_ns);
+    if (!space->tight)
+        return;
+    /* The last compaction keeps a segment that was then the newest. */
+    storage_compact(server->storage, server->raft.log.base.index + 1);
+    server_snapshot_drop_partial(server);
+    if (!server_snapshot_is_going_on(server) && snapshot_frees_space(server))
         server->snapshot.wanted = true;
-    bool no_space = space->tight && snapshot_thread_no_space(&server->snapshot.thread);
-    /* A segment beyond the limit is rationed from its start, or a burst would force another. */
-    if (no_space && log.disk_bytes > budget->log_bytes && server->raft.shortage == SHORTAGE_NONE)
-        server->raft.shortage = SHORTAGE_SPACE;
-    limit_log(server, no_space, now_ns);
 }
 
 void server_manage_disk_space(struct server *server)
 {
     const struct server_disk_space *space = &server->disk_space;
-    enum error_code code = storage_shortage(server->storage);
-    server->raft.shortage = code == ERROR_NONE     ? SHORTAGE_NONE
-                            : code == ERROR_SYSTEM ? SHORTAGE_DESCRIPTORS
-                                                   : SHORTAGE_SPACE;
+    struct raft *raft = &server->raft;
     u64 now_ns =
         server->loop_time.began_ns != 0 ? server->loop_time.began_ns : clock_monotonic_ns();
-    bool due = now_ns >= space->measure_ns;
-    if (due)
-        measure(server, now_ns);
-    if (due || space->tight || !storage_has_spare(server->storage))
-        relieve(server, now_ns);
+    bool measured = (now_ns >= space->measure_ns || space->blocked) && measure(server, now_ns);
+    if (measured || space->tight || !storage_has_spare(server->storage))
+        relieve(server, measured, now_ns);
+    enum error_code code = raft->overdrawn ? ERROR_NO_SPACE : storage_shortage(server->storage);
+    raft->shortage = code == ERROR_NONE     ? SHORTAGE_NONE
+                     : code == ERROR_SYSTEM ? SHORTAGE_DESCRIPTORS
+                                            : SHORTAGE_SPACE;
+}
+
+bool server_disk_fits_repair(const struct server *server)
+{
+    const struct disk_budget *budget = &server->disk_space.budget;
+    return budget->log_bytes == 0 ||
+           budget->free_bytes + budget->snapshot_bytes >= 3 * server->raft.snapshot.size;
 }

@@ -1,8 +1,12 @@
-/* disk_space.h - keeps a server within its disk budget (storage/budget.h).
+/* disk_space.h - keeps the next snapshot's space free (storage/budget.h).
  *
  * The server reports the largest state that its disk can carry, from which the leader derives the
- * replicated quota. As the log approaches its limit, snapshots are taken early and trailing entries
- * are dropped. At the limit, writes wait for that snapshot.
+ * replicated quota. As the log nears the reserve, snapshots are taken early and trailing entries
+ * are dropped. At the reserve, writes wait for that snapshot, or are rationed if it fails
+ * (rules/reserve.h).
+ *
+ * There is one exception: the log borrows a segment from the reserve if waiting is futile and the
+ * cluster has needed that segment for two seconds.
  *
  * Thread: the server's. */
 #ifndef MAILRAFT_REPLICA_DISK_SPACE_H
@@ -12,5 +16,8 @@
 
 /* Called at the end of each pile, before snapshots are started or removed. */
 void server_manage_disk_space(struct server *server);
+
+/* Whether a repair has space for a copy of the newest snapshot and for the leader's. */
+bool server_disk_fits_repair(const struct server *server);
 
 #endif

@@ -81,7 +81,7 @@ bool server_flush(struct server *server, struct leader_pending *lead)
     const struct leadership *leadership = lead != NULL ? &lead->leadership : NULL;
     compaction_evict(raft, leadership);
     server_manage_disk_space(server);
-    raft->room_bytes = storage_room_soon(server->storage);
+    raft->room_bytes = storage_room_to_lead(server->storage);
     server_compact(server, leadership);
     server_maintain(server, lead);
     return server->failure.code == ERROR_NONE;

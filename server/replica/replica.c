@@ -132,7 +132,7 @@ bool server_disk_is_full(const struct server *server)
 {
     const struct raft *raft = &server->raft;
     const struct disk_budget *budget = &server->disk_space.budget;
-    if (raft_is_full(raft))
+    if (raft_is_full(raft) || raft->overdrawn)
         return raft->shortage != SHORTAGE_DESCRIPTORS;
     return budget->log_bytes != 0 &&
            budget->free_bytes < u64_min(server->options.segment_bytes, raft->usage.used_bytes / 2);

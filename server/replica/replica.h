@@ -174,10 +174,9 @@ struct server_disk_space {
     struct disk_budget budget;
     u64 measure_ns;    /* when the next measurement is due */
     u64 snapshot_jobs; /* of the snapshot thread, at the last one */
-    u64 blocked_ns; /* since when the log has been blocked with no snapshot in progress; 0: not */
-    u64 no_reserve_ns; /* since when deletes have lacked log space; 0: they do not */
+    u64 borrow_ns;     /* when the log may take a segment from the reserve; 0: it needs none */
     bool tight;        /* compact early and keep no trailing entries */
-    bool blocked; /* the next segment must wait for compaction: keep nothing for lagging peers */
+    bool blocked;      /* the next segment must wait for compaction */
 };
 
 /* See repair.h. */

@@ -5,6 +5,7 @@
 #include "server/rules/lost_commit.h"
 #include "server/rules/read_lease.h"
 #include "server/rules/replication.h"
+#include "server/rules/reserve.h"
 #include "server/rules/slow_disk.h"
 #include "server/rules/trust.h"
 
@@ -176,7 +177,8 @@ bool append_entries(struct raft *raft, const struct message *request, u64 room_b
     answer->full = raft_is_full(raft);
     answer->shortage = raft->shortage;
     if (raft->shortage != SHORTAGE_NONE)
-        answer->room_bytes = room_bytes - u64_min(room_bytes, message_payload_size(request));
+        answer->room_bytes =
+            reserve_room(raft, room_bytes - u64_min(room_bytes, message_payload_size(request)));
     answer->repairing = raft->acked_through.index != 0;
     answer->capacity = raft->capacity;
     answer->date_ms = raft->date_ms;
@@ -200,7 +202,11 @@ bool append_entries(struct raft *raft, const struct message *request, u64 room_b
     struct append_plan plan;
     if (!plan_append(raft, request, &plan, why))
         return false;
+    raft->incoming.superseded = true;
     if (plan.new_bytes > room_bytes) {
+        /* Only applied entries can be compacted, so the matching prefix commits anyway. */
+        raft->commit_index =
+            u64_max(raft->commit_index, u64_min(append->leader_commit, append->prev.index));
         /* No log conflict: the leader must not search backwards because of it. */
         answer->result = APPEND_REFUSED_SPACE;
         raft->refused_bytes = plan.first_new_bytes;

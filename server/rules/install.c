@@ -58,6 +58,7 @@ bool install_receive_chunk(struct raft *raft, const struct message *request, u64
     expect_file(raft, install);
     u64 size = message_payload_size(request);
     struct incoming_snapshot *incoming = &raft->incoming;
+    incoming->superseded = false;
     bool is_next = size > 0 && install->offset == incoming->received;
     if (room_bytes == 0 || (is_next && size > room_bytes)) {
         answer->result = no_space ? INSTALL_NO_SPACE : INSTALL_BUSY;
@@ -431,7 +432,7 @@ u64 compaction_index(const struct raft *raft, const struct leadership *leadershi
     u64 last = raft->snapshot.last.index;
     u64 index = last > limits->trailing_entries ? last - limits->trailing_entries : 0;
     if (leadership != NULL && log_bytes <= limits->lagging_bytes)
-        index = u64_min(index, needed_by_peers(raft, leadership, now_ns));
+        index = u64_min(index, u64_max(needed_by_peers(raft, leadership, now_ns), limits->forced));
     /* A log that was repaired may hold less than the snapshot stands for; and one that was received
      * may stand for entries that are committed, but that the machine was not given yet. */
     index = u64_min(index, u64_min(raft->log.durable_index, raft->last_applied));

@@ -106,6 +106,7 @@ void install_reply(struct raft *raft, struct progress *progress, const struct me
 struct compaction_limits {
     u64 trailing_entries; /* kept behind the snapshot, for those who lag a little */
     u64 lagging_bytes;    /* a log that is larger waits for nobody */
+    u64 forced; /* entries through this index wait for no peer: their disk space is needed */
 };
 
 /* Whether a log that holds a snapshot's entries may forget some now, and through which index; 0:

@@ -45,6 +45,7 @@ struct incoming_snapshot {
     struct snapshot_name name; /* last {0, 0}: none */
     u64 order;                 /* of the job that writes it down (raft_order) */
     u64 received;              /* bytes of it, from the beginning, that were taken */
+    bool superseded;           /* a leader has sent entries since the last chunk */
 };
 
 enum {
@@ -136,9 +137,11 @@ struct raft {
     /* The disk, looked at between messages. */
     u64 room_bytes; /* of records that it can take before it is full; UINT64_MAX: not known */
     enum log_shortage shortage;
-    u64 refused_bytes; /* of the next entry, when there was no room for it; 0: there was */
-    u64 sync_ns;       /* how long its batches take (slow_disk.h); 0: unknown */
-    u64 writing_ns;    /* when the log writer was given its batch; 0: none is in flight */
+    bool overdrawn;        /* the log has taken space that a snapshot needs: no growing writes */
+    u64 backlog_bytes_max; /* a leader holds writes while more is uncommitted; 0: no limit */
+    u64 refused_bytes;     /* of the next entry, when there was no room for it; 0: there was */
+    u64 sync_ns;           /* how long its batches take (slow_disk.h); 0: unknown */
+    u64 writing_ns;        /* when the log writer was given its batch; 0: none is in flight */
 
     /* For teaching: elections follow Figure 2 alone, without pre-vote, leader stickiness, fast
      * failover, backoff or withdrawal. Read leases need stickiness, so they are off too. */

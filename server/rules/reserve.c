@@ -18,6 +18,18 @@ u64 reserve_floor_bytes(const struct raft *raft)
     return raft->room_bytes_min / 8 * 5;
 }
 
+u64 reserve_room(const struct raft *raft, u64 room_bytes)
+{
+    return raft->overdrawn ? u64_min(room_bytes, raft->room_bytes_min - 1) : room_bytes;
+}
+
+bool reserve_holds_back(const struct raft *raft, const struct leadership *leadership, u64 size)
+{
+    return raft->backlog_bytes_max != 0 && leadership->uncommitted_bytes != 0 &&
+           leadership->uncommitted_bytes + size > raft->backlog_bytes_max &&
+           !reserve_is_in_use(raft, leadership);
+}
+
 static u64 bytes_needed(const struct raft *raft, u64 size, bool grows)
 {
     u64 reserve = raft->room_bytes_min;
@@ -34,7 +46,7 @@ enum log_shortage reserve_check(const struct raft *raft, const struct leadership
     if (!reserve_is_in_use(raft, leadership))
         return SHORTAGE_NONE;
     u64 needed = leadership->uncommitted_bytes + bytes_needed(raft, size, grows);
-    if (raft->shortage != SHORTAGE_NONE && raft->room_bytes < needed)
+    if (raft->shortage != SHORTAGE_NONE && reserve_room(raft, raft->room_bytes) < needed)
         return raft->shortage;
     enum log_shortage shortage = SHORTAGE_NONE;
     u64 answers[SERVERS_MAX];

@@ -17,6 +17,13 @@ bool reserve_is_in_use(const struct raft *raft, const struct leadership *leaders
 /* The log space that growing writes leave for deletes and elections. */
 u64 reserve_floor_bytes(const struct raft *raft);
 
+/* How much of `room_bytes` counts. An overdrawn log has only what growing writes may not use. */
+u64 reserve_room(const struct raft *raft, u64 room_bytes);
+
+/* Whether a write must wait for earlier ones to commit. Uncommitted entries cannot be compacted, so
+ * a log full of them could not store the next leader's. */
+bool reserve_holds_back(const struct raft *raft, const struct leadership *leadership, u64 size);
+
 /* Why a record of `size` bytes must not be appended; SHORTAGE_NONE if it may. */
 enum log_shortage reserve_check(const struct raft *raft, const struct leadership *leadership,
                                 u64 size, bool grows);

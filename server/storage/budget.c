@@ -27,9 +27,12 @@ bool storage_measure(struct storage *storage, bool snapshots_changed, struct dis
     if (!known)
         return true;
     u64 available = free_bytes + log_bytes + snapshot_bytes;
-    u64 fixed = SEGMENTS_MIN * storage->preparer.segment_bytes;
+    u64 segment_bytes = storage->preparer.segment_bytes;
+    u64 fixed = SEGMENTS_MIN * segment_bytes;
     budget->share_bytes = (available - u64_min(available, fixed)) / SHARES;
-    budget->log_bytes = fixed + budget->share_bytes;
+    budget->log_bytes = fixed + budget->share_bytes / 2;
+    /* Large records can leave half of a segment unused. */
+    budget->backlog_bytes = (budget->log_bytes / segment_bytes - 1) * segment_bytes / 2;
     budget->free_bytes = free_bytes;
     budget->snapshot_bytes = snapshot_bytes;
     return true;

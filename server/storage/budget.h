@@ -1,8 +1,14 @@
 /* budget.h - how the disk is divided, so that the next snapshot always fits.
  *
  * The log shrinks only after a snapshot, so a log that takes the last free byte is stuck. The space
- * available to a server is its own files plus what is free. Two segments are set aside. The rest is
- * split into three shares: the current snapshot, the next snapshot, and further segments.
+ * available to a server is its own files plus what is free. Two segments are set aside, and a third
+ * of the rest, one share, is the quota. Five sixths of the rest are reserved for the current
+ * snapshot and the next, because the entry that crosses the quota is accepted: each may exceed its
+ * share by a quarter. Further segments get the last sixth.
+ *
+ * Rejected: a reserve that follows the size of the state. One small entry can grow the state to the
+ * quota, and a follower can be sent a snapshot of that size at any time. A preallocated file of the
+ * full size would take most of a shared disk from a server that has no data.
  *
  * Thread: the server's. */
 #ifndef MAILRAFT_STORAGE_BUDGET_H
@@ -13,6 +19,7 @@
 struct disk_budget {
     u64 log_bytes;      /* limit for all segments; 0: the size of the disk is unknown */
     u64 share_bytes;    /* one share: the largest state that this disk can carry */
+    u64 backlog_bytes;  /* uncommitted records that leave a full log's oldest segment committed */
     u64 free_bytes;     /* as measured */
     u64 snapshot_bytes; /* of all snapshot files, as measured */
 };

@@ -417,7 +417,8 @@ enum error_code preparer_shortage(struct preparer *preparer)
 u64 preparer_stable_bytes(struct preparer *preparer)
 {
     mutex_lock(&preparer->lock);
-    u64 bytes = preparer->busy ? 0 : preparer->disk_bytes + preparer->partial_bytes;
+    bool changes = preparer->busy || removing_due_locked(preparer) == 0;
+    u64 bytes = changes ? 0 : preparer->disk_bytes + preparer->partial_bytes;
     mutex_unlock(&preparer->lock);
     return bytes;
 }

@@ -528,14 +528,16 @@ enum error_code snapshot_disk_bytes(struct vfs *vfs, u64 *bytes, struct error *e
     size_t count;
     *bytes = 0;
     enum error_code code = snapshot_list(vfs, &ids, &count, error);
-    for (size_t i = 0; i < count && code == ERROR_NONE; i++) {
+    for (size_t i = 0; i <= count && code == ERROR_NONE; i++) {
         char path[SNAPSHOT_PATH_SIZE];
         struct vfs_file *file = NULL;
         u64 size = 0;
-        snapshot_path(ids[i], path);
-        code = vfs_open(vfs, path, VFS_READ, &file, error);
+        if (i < count)
+            snapshot_path(ids[i], path);
+        code = vfs_open(vfs, i < count ? path : received_path, VFS_READ, &file, error);
         if (code == ERROR_NONE)
             code = vfs_size(file, &size, error);
+        code = error_forgive(error, code, ERROR_MISSING);
         vfs_close(file);
         *bytes += size;
     }

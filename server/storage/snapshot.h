@@ -126,7 +126,7 @@ bool snapshot_name_parse(const char *name, struct entry_id *last);
  * memory_free. No directory means none. */
 WARN_UNUSED enum error_code snapshot_list(struct vfs *vfs, struct entry_id **ids, size_t *count,
                                           struct error *error);
-/* Bytes of all files that snapshot_list finds. */
+/* Bytes of all files that snapshot_list finds, and of one that is being received. */
 WARN_UNUSED enum error_code snapshot_disk_bytes(struct vfs *vfs, u64 *bytes, struct error *error);
 /* Removes one; gone for good when it returns. Errors: ERROR_MISSING. */
 WARN_UNUSED enum error_code snapshot_remove(struct vfs *vfs, struct entry_id last,

@@ -661,6 +661,13 @@ u64 storage_room_soon(struct storage *storage)
     return room_with(storage, preparer_coming(&storage->preparer));
 }
 
+u64 storage_room_to_lead(struct storage *storage)
+{
+    u64 left = batch_capacity(storage->segment.size - storage->offset);
+    bool spent = left < u64_min(RESERVE_BYTES, storage->segment.size / 8) / 2;
+    return spent && preparer_largest(&storage->preparer) == 0 ? 0 : storage_room_soon(storage);
+}
+
 /* ---- reading ---- */
 
 void storage_status(struct storage *storage, struct storage_status *status)

@@ -230,6 +230,9 @@ u64 storage_room(struct storage *storage);
  * and nothing is in its way. What fits in here and not in there has to wait, and not for long; what
  * does not fit in here finds the disk full. */
 u64 storage_room_soon(struct storage *storage);
+/* storage_room_soon, or 0 while the entries that Raft appends unasked, such as a new leader's
+ * first, would depend on a segment whose creation can still fail. */
+u64 storage_room_to_lead(struct storage *storage);
 
 /* Reads records from `first` on into a new block: at least one, and no more than `bytes_max` bytes
  * if one fits. Sets `*count` and `*records` (caller releases). Fewer than wanted when the live log

@@ -7,6 +7,7 @@ import subprocess
 import time
 import unittest
 
+import pytest
 import redis
 
 from cluster import CALM, RAFTCTL, SLOW, Case, run, wait_until
@@ -269,6 +270,42 @@ class DiskFull(SmallDisks):
             wait_until("the snapshot is received", lambda: re.search(
                 "snapshot of entry [0-9]+ received and loaded", lagging.log()))
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
+
+
+@pytest.mark.nightly
+class FileSystems(Case):
+    def check_full_volume(self, kind):
+        cluster = self.cluster(1, settings=SETTINGS % "1GiB")
+        server = cluster[1]
+        image = server.data + ".image"
+        os.makedirs(server.data, exist_ok=True)
+        with open(image, "wb") as file:
+            file.truncate(320 * MIB)
+        self.assertEqual(run("mkfs." + kind, image)[0], 0)
+        if not see_mounts_alone() or run("mount", "-o", "loop", image, server.data)[0] != 0:
+            self.skipTest("cannot mount an image with " + kind)
+        self.addCleanup(subprocess.run, ["umount", "-l", server.data], check=True)
+        self.addCleanup(cluster.end_all)
+        cluster.start().wait_for_leader().client().set("key", "value")
+        for size in "1M", "4k":
+            run("dd", "if=/dev/zero", "of=%s/filler%s" % (server.data, size), "bs=" + size)
+            run("sync", "-f", server.data)
+        for _ in range(2):
+            with cluster.wait_for_leader().client() as client:
+                for _ in range(20):
+                    self.assertEqual(client.delete("absent"), 0)
+                self.assertEqual(client.get("key"), "value")
+            server.kill()
+            server.start()
+
+    def test_a_full_ext4_volume_serves_and_restarts(self):
+        self.check_full_volume("ext4")
+
+    def test_a_full_xfs_volume_serves_and_restarts(self):
+        self.check_full_volume("xfs")
+
+    def test_a_full_btrfs_volume_serves_and_restarts(self):
+        self.check_full_volume("btrfs")
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
 """An upgrade while the cluster works: servers of the build before and of this one side by side.
 
 `make rolling` builds each release, and runs this against it."""
+import contextlib
 import os
 import shutil
 import signal
@@ -360,6 +361,54 @@ class Rolling(SmallDisks):
                 while time.monotonic() < deadline:
                     client.incr("n")
                     self.assertTrue(all(map(is_disputed, cluster.servers)))
+
+    def upgrade_at_the_disk_quota(self, upgrade):
+        """24 MiB leave a quota of about 150 values. 0.1.0 fills the disk unless its settings keep the log short."""
+        log_bytes, short = ("1MiB", "trailing-entries 0\nsnapshot-ratio 0\n") if FROM_0_1 else ("6MiB", "")
+        cluster = self.old_cluster(cluster=self.cluster_on_small_disks(24 * MIB, log_bytes, SETTINGS + CALM + short))
+
+        def write(tag):
+            for key in range(140):
+                with cluster[1].client() as client:
+                    client.set(key, tag * 50000)
+        write("a")
+        write("b")
+        upgrade(cluster, write)
+        self.wait_for_newest_level(cluster)
+        write("e")
+        with cluster[1].client() as client:
+            with self.assertRaisesRegex(redis.ResponseError, "NOSPACE"):
+                for key in range(140, 1000):
+                    client.set(key, "f" * 50000)
+            self.assertEqual(client.mget(0, 139), ["e" * 50000] * 2)
+            client.delete(*range(70, 1000))
+
+            def accepts_writes():
+                with contextlib.suppress(redis.ResponseError):
+                    return client.set("k", "x" * 50000)
+            wait_until("writes resume", accepts_writes)
+        self.assertEqual(len(set(cluster.wait_until_equal())), 1)
+
+    def test_cold_upgrade_at_the_disk_quota(self):
+        def upgrade(cluster, _):
+            for server in cluster.servers:
+                server.kill()
+            for server in cluster.servers:
+                server.start()
+        self.upgrade_at_the_disk_quota(upgrade)
+
+    def test_rolling_upgrade_and_back_at_the_disk_quota(self):
+        def upgrade(cluster, write):
+            self.change(cluster[2])
+            self.lead(cluster, cluster[2])
+            write("c")
+            self.change(cluster[2], binary=PREVIOUS)
+            cluster.wait_until_equal()
+            for server in cluster.servers:
+                self.change(server)
+                self.lead(cluster, server)
+                write("d")
+        self.upgrade_at_the_disk_quota(upgrade)
 
     def test_directories_of_before_open(self):
         """All at once, after a crash; also as a file, for raftdump."""

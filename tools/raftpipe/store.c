@@ -421,6 +421,11 @@ u64 storage_room(struct storage *storage)
     return UINT64_MAX / 2;
 }
 
+u64 storage_room_to_lead(struct storage *storage)
+{
+    return storage_room_soon(storage);
+}
+
 u64 storage_room_soon(struct storage *storage)
 {
     return storage_room(storage);

@@ -150,6 +150,7 @@ enum pending_verdict pending_take_write(struct raft *raft, struct leader_pending
     }
     lead->awaits_session = awaits_session(raft, command);
     if (!has_room || lead->awaits_session || awaits_date(raft, lead, command) ||
+        reserve_holds_back(raft, &lead->leadership, size) ||
         (size > lead->room_bytes && size <= lead->room_soon_bytes)) {
         lead->awaits_room = true;
         return hold(raft, lead, command, size, why);
@@ -218,6 +219,7 @@ bool pending_has_room_for_held(const struct raft *raft, const struct leader_pend
         return false;
     u64 size = first != NULL ? RECORD_HEADER_SIZE + (u64)first->body.size : 0;
     return leadership_has_room(raft, &lead->leadership, size) &&
+           !reserve_holds_back(raft, &lead->leadership, size) &&
            (size <= lead->room_bytes || size > lead->room_soon_bytes);
 }
 

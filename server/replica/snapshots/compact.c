@@ -26,8 +26,8 @@ struct compaction_limits server_snapshot_limits(const struct server *server)
     const struct server_options *options = &server->options;
     u64 enough = u64_max(options->snapshot_log_bytes,
                          server->raft.snapshot.size / 100 * options->snapshot_ratio_percent);
-    return (struct compaction_limits){trailing_entries(server),
-                                      server->disk_space.blocked ? 0 : enough * LAGGING_FACTOR};
+    u64 forced = server->disk_space.blocked ? storage_oldest_segment_end(server->storage) : 0;
+    return (struct compaction_limits){trailing_entries(server), enough * LAGGING_FACTOR, forced};
 }
 
 u64 server_snapshot_log_bytes(struct server *server)

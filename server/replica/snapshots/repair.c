@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "server/replica/disk_space.h"
 #include "server/replica/snapshots/snapshot.h"
 #include "server/storage/diverged.h"
 
@@ -137,6 +138,9 @@ static void advance(struct server *server)
             fail(server, "cannot take a snapshot of the diverged state");
         } else if (raft->snapshot.last.index < repair->index || raft->snapshot_unusable) {
             server->snapshot.wanted |= !is_busy;
+        } else if (!is_busy && !server_disk_fits_repair(server)) {
+            fail(server,
+                 "no disk space for a copy of the diverged state and the leader's snapshot");
         } else if (!is_busy) {
             snapshot_thread_keep(thread, &raft->snapshot);
             repair->phase = REPAIR_COPYING;

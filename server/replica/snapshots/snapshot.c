@@ -213,6 +213,17 @@ void server_snapshot_abandon(struct server *server)
     self->order = 0;
 }
 
+void server_snapshot_drop_partial(struct server *server)
+{
+    struct raft *raft = &server->raft;
+    const struct incoming_snapshot *incoming = &raft->incoming;
+    if (incoming->received == 0 || incoming->received == incoming->name.size ||
+        (!incoming->superseded && raft->leader != raft->self))
+        return;
+    install_failed(raft, incoming->order);
+    snapshot_thread_drop_received(&server->snapshot.thread);
+}
+
 void server_snapshot_taken(struct server *server, u64 order, bool success)
 {
     struct server_snapshot *self = &server->snapshot;
@@ -220,12 +231,12 @@ void server_snapshot_taken(struct server *server, u64 order, bool success)
         return;
     self->order = 0;
     self->ending = false;
+    server->disk_space.measure_ns = 0;
     if (success) {
         self->taken++;
         self->took_ns = clock_monotonic_ns() - self->begun_ns;
         self->taken_ns = self->begun_ns + self->took_ns;
         self->remove_due = true;
-        server->disk_space.measure_ns = u64_min(server->disk_space.measure_ns, self->begun_ns);
         server_snapshot_answer_waiting(server);
         return;
     }

@@ -44,6 +44,9 @@ void server_snapshot_note_disk_busy(struct server *server);
 /* Cancels the snapshot in progress, if any, because its machine is about to be replaced. */
 void server_snapshot_abandon(struct server *server);
 
+/* Removes a partly received snapshot if the log has resumed without it. */
+void server_snapshot_drop_partial(struct server *server);
+
 /* Whether one has been begun that is not on disk yet. */
 bool server_snapshot_is_going_on(const struct server *server);
 

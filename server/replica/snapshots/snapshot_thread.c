@@ -16,6 +16,7 @@ enum job_kind {
     JOB_END,     /* it is complete */
     JOB_GIVE_UP, /* it is not wanted */
     JOB_RECEIVE, /* `spans` into the file of `name` at `offset` */
+    JOB_DROP,    /* the file that is being received is not wanted */
     JOB_KEEP,    /* a copy of the file of `name` */
     JOB_DESTROY, /* `machine` */
     JOB_REMOVE   /* old files */
@@ -228,6 +229,11 @@ bool snapshot_thread_receive(struct snapshot_thread *snapshots, u64 number,
     }
     order(snapshots, job);
     return true;
+}
+
+void snapshot_thread_drop_received(struct snapshot_thread *snapshots)
+{
+    order(snapshots, job_create(JOB_DROP, 0));
 }
 
 void snapshot_thread_defer_loading(struct snapshot_thread *snapshots, bool defers)
@@ -588,6 +594,9 @@ static void carry_out(struct snapshot_worker *worker, struct snapshot_job *job)
         return;
     case JOB_RECEIVE:
         receive(worker, job);
+        return;
+    case JOB_DROP:
+        abandon_receive(worker);
         return;
     case JOB_KEEP:
         keep(worker->snapshots, job);

@@ -103,6 +103,8 @@ bool snapshot_thread_no_space(struct snapshot_thread *snapshots);
  * thread; then `empty` is destroyed. */
 WARN_UNUSED bool snapshot_thread_receive(struct snapshot_thread *snapshots, u64 order,
                                          const struct message *message, struct machine *empty);
+/* Removes the incomplete file. */
+void snapshot_thread_drop_received(struct snapshot_thread *snapshots);
 /* Whether snapshots that begin from now on are only verified and stored, leaving `empty` empty. */
 void snapshot_thread_defer_loading(struct snapshot_thread *snapshots, bool defers);
 /* After SNAPSHOT_RECEIVED: the machine, the caller's from now on; NULL when a later one has taken

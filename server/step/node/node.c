@@ -287,7 +287,7 @@ static void tell_room(struct step_node *node)
     struct snapshot_thread *snapshots = &server->snapshot.thread;
     event.as.room = (struct step_room){
         .bytes = server_room(server),
-        .soon_bytes = storage_room_soon(server->storage),
+        .soon_bytes = storage_room_to_lead(server->storage),
         .piece_bytes = snapshot_thread_receive_room(snapshots),
         .no_space = snapshot_thread_no_space(snapshots),
         .log_bytes = server_snapshot_log_bytes(server),

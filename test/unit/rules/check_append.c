@@ -182,7 +182,7 @@ START_TEST(append_entries__says_that_the_disk_is_full)
 }
 END_TEST
 
-START_TEST(append_entries__no_room_is_no_conflict_and_changes_nothing)
+START_TEST(append_entries__no_room_is_no_conflict_and_commits_only_the_prefix)
 {
     raft_of(&raft, 3, 1, "1");
     struct message message = append_of(2, 1, (struct entry_id){1, 1}, "1 1", 2);
@@ -192,7 +192,7 @@ START_TEST(append_entries__no_room_is_no_conflict_and_changes_nothing)
     ck_assert(append_entries(&raft, &message, need - 1, T_MS, &reply, &why));
     ck_assert_int_eq(reply.as.append_reply.result, APPEND_REFUSED_SPACE);
     ck_assert_str_eq(terms_of(&raft.log), "1");
-    ck_assert_uint_eq(raft.commit_index, 0);
+    ck_assert_uint_eq(raft.commit_index, 1);
     ck_assert(append_entries(&raft, &message, need, T_MS, &reply, &why));
     ck_assert_int_eq(reply.as.append_reply.result, APPEND_ACCEPTED);
     message_release(&message);

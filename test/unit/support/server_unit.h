@@ -326,7 +326,7 @@ UNIT_HELPER enum error_code try_start(const struct server_options *options, stru
     enum error_code code = server_create(options, &world, machine, &server, error);
     if (code == ERROR_NONE) {
         server->transport = &transport;
-        server->raft.room_bytes = storage_room_soon(server->storage);
+        server->raft.room_bytes = storage_room_to_lead(server->storage);
     }
     return code;
 }

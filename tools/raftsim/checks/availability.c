@@ -49,7 +49,7 @@ static bool is_intact(const struct cluster *cluster, server_id id)
     bool quarantined = server->corrupted && cluster_verdict(cluster, id) == DIGEST_DIVERGED;
     bool repairing = judged->damaged || (judged->ever_damaged && judged->owed.index != 0);
     return server->state == PROCESS_RUNNING && !server->asked_to_stop &&
-           sim_host_is_healthy(server) && server->disk.size == 0 && !server->stray &&
+           sim_host_is_healthy(server) && sim_disk_is_adequate(server) && !server->stray &&
            !server->swapped && !judged->lost && !judged->forgiven && !repairing && !quarantined &&
            !availability_is_corrupt(cluster, id) && !is_excluded_by_log(cluster, server);
 }

@@ -1,13 +1,16 @@
 /* availability.h - an intact, connected majority must serve, whatever happens to the others.
  *
  * A server is *intact* if it runs on its own directory, on a host without a fault, and is not being
- * repaired. It is not intact while its disk is full or limited, its state is corrupt, or its data
+ * repaired. It is not intact while its disk is full or too small, its state is corrupt, or its data
  * was lost and it has not been readmitted. The simulator decides this from the faults that it
  * injected and from the log, never from what servers believe about themselves or each other. */
 #ifndef MAILRAFT_SIM_AVAILABILITY_H
 #define MAILRAFT_SIM_AVAILABILITY_H
 
 #include "tools/raftsim/world/cluster.h"
+
+/* Chaos and the search fill disks with the keys "bulk0" and up, which the probe may delete. */
+enum { BULK_KEYS = 48 };
 
 enum availability {
     AVAILABILITY_SERVED,

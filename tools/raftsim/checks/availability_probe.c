@@ -25,12 +25,43 @@ static bool succeeds(struct client *client, enum client_op op, server_id via)
     return !cluster->failed && (kind == ANSWER_OK || kind == ANSWER_NIL);
 }
 
-/* Above the memory quota only deletes are accepted. The oracle checks what the read returns. */
+static bool delete_bulk(struct client *client, server_id via)
+{
+    char key[16];
+    for (u32 i = 0; i < BULK_KEYS; i++) {
+        (void)snprintf(key, sizeof(key), "bulk%u", i);
+        client_send(client, &(struct client_request){.op = CLIENT_DEL, .via = via, .key = key});
+        cluster_client_wait(client->cluster, client);
+        if (client->cluster->failed || client_answer(client)->kind != ANSWER_OK)
+            return false;
+    }
+    return true;
+}
+
+static bool is_over_disk_quota(struct client *client)
+{
+    return strstr(client_answer(client)->text, "disk quota") != NULL;
+}
+
+/* Whether the quota is a third of what two segments leave, less metadata and the leader's drift. */
+static bool has_documented_quota(const struct sim_server *server)
+{
+    u64 fixed = 2 * server->options.segment_bytes + DISK_METADATA_BYTES;
+    u64 share = (server->disk.size - u64_min(server->disk.size, fixed)) / 3;
+    return server->disk.size != 0 &&
+           server->cluster->checks.acknowledged.model.quota.disk_bytes >= share / 8 * 7;
+}
+
+/* Above a quota only deletes are accepted, and deleting the bulk data must end a refusal that it
+ * has caused. The oracle checks each refusal, and what the read returns. */
 static bool serves(struct client *client, server_id id)
 {
-    bool wrote =
-        succeeds(client, CLIENT_SET, id) ||
-        (strncmp(client_answer(client)->text, "OOM", 3) == 0 && succeeds(client, CLIENT_DEL, id));
+    bool wrote = succeeds(client, CLIENT_SET, id);
+    if (!wrote && is_over_disk_quota(client) && delete_bulk(client, id))
+        wrote = succeeds(client, CLIENT_SET, id) ||
+                (is_over_disk_quota(client) && has_documented_quota(&client->cluster->servers[id]));
+    if (!wrote && strncmp(client_answer(client)->text, "OOM", 3) == 0)
+        wrote = succeeds(client, CLIENT_DEL, id);
     return wrote && succeeds(client, CLIENT_GET, id);
 }
 

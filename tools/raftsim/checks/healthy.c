@@ -26,10 +26,19 @@ void healthy_disturb(struct cluster *cluster)
 
 /* Storage notices that a shortage is over only at its next attempt or measurement, up to a second
  * later. */
-static bool awaits_retry(const struct server *server)
+static bool awaits_retry(const struct sim_server *host)
 {
-    return server != NULL && (server->storage->preparer.problem.code != ERROR_NONE ||
-                              server->disk_space.budget.log_bytes != 0);
+    const struct server *server = host->server;
+    if (server == NULL)
+        return false;
+    const struct disk_budget *budget = &server->disk_space.budget;
+    if (server->storage->preparer.problem.code != ERROR_NONE)
+        return true;
+    if (host->disk.size == 0 || !sim_disk_is_adequate(host))
+        return budget->log_bytes != 0;
+    /* A smaller result means that the disk was full when it was measured. */
+    u64 measured = 2 * server->options.segment_bytes + 3 * budget->share_bytes;
+    return server->snapshot.retry_ns != 0 || measured + DISK_METADATA_BYTES < host->disk.size;
 }
 
 /* Returns whether any member may lack disk space. */
@@ -38,7 +47,7 @@ static bool note_shortages(struct cluster *cluster)
     bool any = false;
     for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1) {
         server_id id = cluster_set_first(rest);
-        if (awaits_retry(cluster->servers[id].server)) {
+        if (awaits_retry(&cluster->servers[id])) {
             cluster->checks.healthy.history[id].shortage_ns = cluster->world.now_ns;
             any = true;
         }
@@ -104,7 +113,7 @@ static bool follows_without_fault(const struct cluster *cluster, server_id id, s
     const struct sim_server *server = &cluster->servers[id];
     const struct judged *judged = &cluster->checks.servers[id];
     return sim_server_is_healthy(server) && !server->stray && !server->asked_to_stop &&
-           !will_run_out(server) && !awaits_retry(server->server) && !judged->damaged &&
+           !will_run_out(server) && !awaits_retry(server) && !judged->damaged &&
            server->server->raft.leader == leader &&
            server->server->raft.log.last_index >=
                cluster->servers[leader].server->raft.log.base.index;

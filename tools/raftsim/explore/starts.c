@@ -26,4 +26,10 @@ const struct start explore_starts[STARTS] = {
     {"slow", "three servers whose election timeout outlasts several moves",
      "cluster 3\nspares 1\nelection-timeout 8s..9s\nheartbeat 300ms\n", "run 100ms\n" ELECTED,
      false},
+    {"small", "three servers on small disks, which one bulk write takes above the quota",
+     "cluster 3\nspares 1\n",
+     "disk 1,2,3,4 size=108KiB\n" ELECTED "run 1s\n"
+     "set bulk0 \"x\"*3500\nset bulk1 \"x\"*3500\nset bulk2 \"x\"*3500\n"
+     "set bulk3 \"x\"*3500\nset bulk4 \"x\"*3500\nrun 300ms\n",
+     false},
 };

@@ -4,7 +4,7 @@
 
 #include "common/types.h"
 
-enum { STARTS = 7 };
+enum { STARTS = 8 };
 
 struct start {
     const char *name;

@@ -109,6 +109,12 @@ void chaos_majority_first(struct cluster *cluster);
  * in this one. Call like chaos_diverge. */
 bool chaos_rollback(struct cluster *cluster);
 
+/* ---- chaos_pressure.c ---- */
+
+/* Gives a third of the runs equal disks of the documented size, for the whole run. */
+void chaos_size_disks(struct cluster *cluster, const struct chaos_plan *plan);
+bool chaos_has_sized_disks(const struct cluster *cluster);
+
 /* ---- chaos_settings.c ---- */
 
 /* Draws the initial settings of all servers, before any has run. */

@@ -1,9 +1,40 @@
 /* chaos_pressure.c - small disks, and enough data for quotas and snapshots of several slices. */
 #include <string.h>
 
+#include "common/feature.h"
+#include "tools/raftsim/checks/availability.h"
 #include "tools/raftsim/faults/chaos_fault.h"
 
-enum { BULK_KEYS = 48, BULK_VALUE_BYTES = 3500, BULK_PIPELINE = 16 };
+enum { BULK_VALUE_BYTES = 3500, BULK_PIPELINE = 16 };
+
+void chaos_size_disks(struct cluster *cluster, const struct chaos_plan *plan)
+{
+    static const u64 shares[] = {32 * KIB, 48 * KIB, 96 * KIB, 256 * KIB};
+    struct rng rng;
+    rng_init(&rng, world_stream(&cluster->world, "disk sizes", 0));
+    u32 level = cluster->config.feature;
+    if (!rng_chance(&rng, 1, 3) || cluster_has_guest(cluster) || cluster->config.plain_machine ||
+        (level != 0 && level < FEATURE_QUOTAS))
+        return;
+    u64 segment_bytes = cluster->servers[1].options.segment_bytes;
+    u64 share = shares[rng_range(&rng, 0, ARRAY_LENGTH(shares) - 1)];
+    for (u32 i = 0; i < plan->count; i++) { /* recovery from corruption needs a further segment */
+        if (plan->faults[i].kind >= CHAOS_DAMAGE_LOG && plan->faults[i].kind <= CHAOS_DAMAGE_NEEDED)
+            share = u64_max(share, 2 * segment_bytes);
+    }
+    char text[24];
+    (void)snprintf(text, sizeof(text), "%llu", (unsigned long long)segment_bytes);
+    for (server_id id = 1; id <= cluster->count; id++) {
+        struct error error;
+        ASSERT(cluster_configure(cluster, id, "segment-bytes", text, &error) == ERROR_NONE);
+        cluster_disk(cluster, id, CLUSTER_DISK_SIZE, 2 * segment_bytes + 3 * share);
+    }
+}
+
+bool chaos_has_sized_disks(const struct cluster *cluster)
+{
+    return cluster->servers[1].disk.size != 0 && cluster->servers[1].disk.planned;
+}
 
 static void send_bulk(struct chaos_fault *fault, enum client_op op)
 {
@@ -14,7 +45,9 @@ static void send_bulk(struct chaos_fault *fault, enum client_op op)
     char value[BULK_VALUE_BYTES + 1] = "";
     const struct client_request request = {
         .op = op, .via = chaos_one(fault), .key = key, .value = value};
-    if (!client_is_idle(client) && op == CLIENT_SET)
+    const struct quota *quota = &fault->cluster->checks.acknowledged.model.quota;
+    bool unguarded = chaos_has_sized_disks(fault->cluster) && !quota_lacks_disk(quota, UINT64_MAX);
+    if ((!client_is_idle(client) || unguarded) && op == CLIENT_SET)
         return;
     if (op == CLIENT_SET)
         memset(value, 'x', BULK_VALUE_BYTES);
@@ -29,7 +62,7 @@ static void send_bulk(struct chaos_fault *fault, enum client_op op)
 static void pressure_begin(struct chaos_fault *fault)
 {
     struct cluster *cluster = fault->cluster;
-    bool small = fault->kind == CHAOS_DISK_SMALL;
+    bool small = fault->kind == CHAOS_DISK_SMALL && !chaos_has_sized_disks(cluster);
     fault->struck =
         small && rng_chance(&fault->rng, 1, 2) ? chaos_some(fault) : cluster_members_now(cluster);
     chaos_constrain(fault);
@@ -38,6 +71,7 @@ static void pressure_begin(struct chaos_fault *fault)
         u64 segment_bytes = cluster->servers[id].options.segment_bytes;
         cluster_disk(cluster, id, CLUSTER_DISK_SIZE,
                      rng_range(&fault->rng, segment_bytes * 5 / 2, segment_bytes * 8));
+        cluster->servers[id].disk.planned = false;
     }
     if (!small || rng_chance(&fault->rng, 1, 3))
         send_bulk(fault, CLIENT_SET);
@@ -46,6 +80,8 @@ static void pressure_begin(struct chaos_fault *fault)
 static void pressure_end(struct chaos_fault *fault)
 {
     cluster_set small = chaos_struck(fault->plan, CHAOS_DISK_SMALL, CHAOS_DISK_SMALL);
+    if (chaos_has_sized_disks(fault->cluster))
+        small = fault->struck;
     for (cluster_set rest = fault->struck & ~small; rest != 0; rest &= rest - 1)
         cluster_disk(fault->cluster, cluster_set_first(rest), CLUSTER_DISK_SIZE, 0);
     send_bulk(fault, CLIENT_DEL);

@@ -287,6 +287,7 @@ void chaos_run(const struct chaos_options *options, struct chaos_result *result)
     struct error error = {0};
     ASSERT(cluster_create(&config, &cluster, &error) == ERROR_NONE);
     chaos_settings_init(cluster);
+    chaos_size_disks(cluster, &plan);
     struct looking looking = {&options->look, cluster};
     if (options->look.see != NULL && options->look.time_ns != 0)
         cluster_at(cluster, options->look.time_ns, see, &looking);

@@ -43,6 +43,8 @@ static void configure(struct cluster *cluster, cluster_set set, const char *key,
 {
     if (strcmp(key, "read-lease") == 0 && !cluster->config.clocks_are_fair)
         return;
+    if (strcmp(key, "segment-bytes") == 0 && chaos_has_sized_disks(cluster))
+        return;
     for (server_id id = 1; id <= cluster->count; id++) {
         struct error error;
         if (cluster_set_has(set, id))

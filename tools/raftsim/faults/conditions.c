@@ -22,6 +22,19 @@ bool sim_host_is_healthy(const struct sim_server *server)
            !cluster_set_has(server->cluster->constrained, server->id);
 }
 
+bool sim_disk_is_adequate(const struct sim_server *server)
+{
+    const struct cluster *cluster = server->cluster;
+    if (server->disk.size == 0)
+        return true;
+    for (cluster_set rest = cluster_all(cluster); rest != 0; rest &= rest - 1) {
+        if (cluster->servers[cluster_set_first(rest)].disk.size > server->disk.size ||
+            cluster->servers[cluster_set_first(rest)].disk.size == 0)
+            return false;
+    }
+    return server->disk.planned;
+}
+
 bool shortages_last(const struct sim_server *server)
 {
     for (u32 i = 0; i < RESOURCE_COUNT; i++) {

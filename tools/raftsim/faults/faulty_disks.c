@@ -34,6 +34,7 @@ void cluster_disk(struct cluster *cluster, server_id id, enum cluster_disk_fault
         break;
     case CLUSTER_DISK_SIZE:
         disk->size = value_ns;
+        disk->planned = cluster->checks.oracle.ledger.count == 0;
         break;
     case CLUSTER_DISK_STALL:
         disk->stalled = true;

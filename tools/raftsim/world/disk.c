@@ -214,8 +214,12 @@ static u64 sim_free_bytes(struct vfs *vfs)
     if (disk->size == 0)
         return UINT64_MAX;
     u64 left = disk->full ? 0 : disk->size;
-    for (const struct entry_name *name = disk->seen; name != NULL; name = name->next)
-        left -= u64_min(left, name->inode->allocated);
+    for (const struct entry_name *name = disk->seen; name != NULL; name = name->next) {
+        /* The documented size excludes the files that are kept for diagnosis. */
+        bool kept =
+            strstr(name->path, "/damaged") != NULL || strstr(name->path, ".diverged") != NULL;
+        left -= kept && disk->planned ? 0 : u64_min(left, name->inode->allocated);
+    }
     return left;
 }
 

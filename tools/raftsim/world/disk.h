@@ -85,6 +85,8 @@ struct disk_device {
     u64 free_ns; /* when it can begin with another one */
 };
 
+#define DISK_METADATA_BYTES (24 * KIB) /* at most, for the files besides log and snapshots */
+
 struct disk {
     struct vfs vfs;
     struct world *world;
@@ -103,6 +105,7 @@ struct disk {
     struct disk_device *device;  /* that it shares; borrowed; NULL: syncs do not wait for others */
     u64 apart_ns;                /* for so long a sync has that to itself */
     u64 size;                    /* bytes for all files; 0: unlimited. Healing does not change it */
+    bool planned;                /* it had this size before the first command */
     bool instant;                /* no time passes: while a world is prepared */
 
     /* Faults. */

@@ -428,6 +428,9 @@ void options_reload(struct server_options *options, const struct server_options 
 
 /* Whether its disk and clock are as they should be, and it lacks nothing. */
 bool sim_host_is_healthy(const struct sim_server *server);
+/* Whether its disk is unlimited, or was never shrunk and is as large as any other. The quota then
+ * keeps the data within what the disk can carry, so its size excuses nothing. */
+bool sim_disk_is_adequate(const struct sim_server *server);
 bool sim_server_is_healthy(const struct sim_server *server); /* and it is live */
 bool sim_server_is_live(const struct sim_server *server);
 /* Whether it lacks something until further notice. */
