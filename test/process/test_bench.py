@@ -220,6 +220,24 @@ class Turns(Case):
         self.assertEqual((found[2]["rate"], found[2]["spread"], found[2]["errors"]), (100, 3.6, 3))
         self.assertEqual(reference.ratios(found), {"SET, 1, per-state": {"of_bound": 0.8, "of_redis": 1.6}})
 
+    def test_each_contender_goes_first_in_turn(self):
+        order, timer = [], turns.Turns(BUILD, self.directory, 0)
+        timer.time = lambda contender, load: order.append(contender.name) or {"errors": 0, "moved": False}
+        rows = timer.time_all([clusters.Contender(name) for name in "abc"], [turns.Load("1", 1)], 4, lambda _: None)
+        self.assertEqual("".join(order), "abc" "bca" "cab" "abc")
+        self.assertEqual([name for _, name in rows], list("abc"))
+
+    def test_pairs_at_a_follower_and_the_cpu_of_the_leader(self):
+        cluster = clusters.Mailraft(self.directory, BUILD, settings=CALM.splitlines())
+        self.addCleanup(cluster.end)
+        leader, timer = cluster.start().leader(), turns.Turns(BUILD, self.directory, 0.1)
+        port, pids = cluster.find()
+        self.assertEqual(pids[0], cluster.servers[leader].popen.pid)
+        self.assertNotEqual(cluster.follower(port), port)
+        row = timer.time(cluster, turns.Load("pairs", 1, 4, keys=1, pairs=True, at_follower=True))
+        self.assertEqual(row["errors"], 0, row)  # a read before the first write would find no value
+        self.assertTrue(0 < row["leader_cpu"] < row["cpu"], row)
+
     def test_missed_targets_are_said(self):
         found = {"tails": [{"server": "per-state", "p50": 2, "p99": 7, "p999": 20}],
                  "snapshots": {"restart": [3000000, 2], "catch_up": [900000, 2], "installed_mib_s": 80,

@@ -16,14 +16,19 @@ SMALL_FILES = ["max-value-bytes 512KiB", "client-input-bytes 1MiB"]
 
 
 class Contender:
-    """Servers of one kind. `find` returns the port to load and the pids of all of them. `counts` is the
-    file that count.c writes for them, if they are there to be counted. `speech` are words for load.c."""
+    """Servers of one kind. `find` returns the port to load and the pids of all of them, the leader's
+    first. `counts` is the file that count.c writes for them, if they are there to be counted.
+    `speech` are words for load.c."""
     speech, reads, count = (), True, 3
 
     def __init__(self, name, find=None, counts=None):
         self.name, self.counts = name, counts
         if find:
             self.find = find
+
+    def follower(self, leader_port):
+        """The port of a follower; of the server itself if there is only one."""
+        return leader_port
 
     def environment(self, build):
         """With it a process is counted, if it is to be."""
@@ -38,6 +43,10 @@ def place(directory, name, counted):
     made = os.path.join(directory, re.sub(r"\W+", "-", name) + ("-counted" if counted else ""))
     os.makedirs(made)
     return made, made + ".counts" if counted else None
+
+
+def leader_first(leader, servers):
+    return [server.popen.pid for server in sorted(servers, key=lambda server: server is not leader)]
 
 
 class Mailraft(Contender):
@@ -75,7 +84,11 @@ class Mailraft(Contender):
         return json.loads(done.stdout)["leader"]
 
     def find(self):
-        return self.servers[self.leader()].port, [s.popen.pid for s in self.servers.values()]
+        leader = self.servers[self.leader()]
+        return leader.port, leader_first(leader, self.servers.values())
+
+    def follower(self, leader_port):
+        return next((server.port for server in self.servers.values() if server.port != leader_port), leader_port)
 
     def ask(self, number, *words):
         """The answer as text; nothing if the server is not there. It starts no process: some parts ask
@@ -162,7 +175,7 @@ class Etcd(Contender):
 
     def find(self):
         leader = launcher.wait_for("a leader of etcd", lambda: etcd.leader(self.servers), 30)
-        return leader.port, [server.popen.pid for server in self.servers]
+        return leader.port, leader_first(leader, self.servers)
 
 
 def missing(build, parts):
@@ -181,7 +194,7 @@ def missing(build, parts):
         needs.append("etcd")
     if "disks" in parts:
         needs.append("strace")
-    if "disks" in parts or "disk-targets" in parts:
+    if set(parts) & {"disks", "disk-targets", "multiplexed"}:
         own.append("slow.so")
     return [name for name in needs if shutil.which(name) is None] + [
         path for path in (os.path.join(build, name) for name in own) if not os.path.exists(path)]

@@ -34,8 +34,8 @@ def measure(bench: Any) -> list[dict[str, Any]]:
             bench.note("collections: %d x %d" % (CLIENTS, pipeline))
             batch = CLIENTS * pipeline
             requests = batch * max(1, round(rate(port, "SET", pipeline, 50 * batch) * options.seconds / batch))
-            rounds = [{command: rate(port, command, pipeline, requests) for command in COMMANDS}
-                      for _ in range(options.rounds)]
+            rounds = [{command: rate(port, command, pipeline, requests) for command in turns.rotated(COMMANDS, done)}
+                      for done in range(options.rounds)]
             rows += [{"command": command, "pipeline": pipeline,
                       "rate": statistics.median(rates[command] for rates in rounds),
                       "of_set": statistics.median(rates[command] / rates["SET"] for rates in rounds)}

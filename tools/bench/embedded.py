@@ -35,8 +35,8 @@ def main():
     for how in ("three", "one"):
         for window in (1, 16, 256):
             runs = {name: [] for name in NAMES}
-            for _ in range(rounds):
-                for name, found in runs.items():
+            for done in range(rounds):
+                for name, found in list(runs.items())[::-1 if done % 2 else 1]:
                     found.append(measure(os.path.join(build, name), how, window))
             middle = {name: [statistics.median(column) for column in zip(*found)]
                       for name, found in runs.items()}

@@ -7,6 +7,7 @@
  *   --first N     the number of the first of them (0)
  *   --value N     bytes of a value (256)
  *   --gets N      so many commands of 100 read; the others write (0)
+ *   --pairs       each write is followed by a read, instead of --gets
  *   --rate N      open loop: so many commands a second are due, whatever has been answered
  *   --fill        writes each key once, in order, however long that takes
  *   --etcd        speaks etcd's protocol; else Redis'
@@ -47,14 +48,14 @@
 
 #include "load.h"
 
-enum { CLIENTS_MAX = 10000, PIPELINE_MAX = 1000, RATE_MAX = 10 * 1000 * 1000, VALUE_MAX = 8 << 20 };
+enum { CLIENTS_MAX = 10000, PIPELINE_MAX = 9999, RATE_MAX = 10 * 1000 * 1000, VALUE_MAX = 8 << 20 };
 #define WARM_UP_NS  (200 * NS_PER_MS)
 #define PATIENCE_NS (10 * NS_PER_S)
 
 u32 load_value_size = 256;
 static const struct protocol *protocol = &load_resp;
 static u32 count, pipeline, keys = 100000, first, gets, rate; /* rate 0: a closed loop */
-static bool fill;
+static bool fill, pairs;
 static const char *authorities, *user; /* NULL: no TLS, no AUTH */
 
 static struct client clients[CLIENTS_MAX];
@@ -132,7 +133,7 @@ static void ask(struct client *client, u64 due_ns)
 {
     struct asked asked = {.due_ns = due_ns};
     asked.key = first + (u32)(fill ? filled++ : random_number() % keys);
-    asked.get = gets > 0 && random_number() % 100 < gets;
+    asked.get = pairs ? client->owed % 2 == 1 : gets > 0 && random_number() % 100 < gets;
     protocol->ask(client, &asked);
     client->owed++;
     owed++;
@@ -280,7 +281,7 @@ static void usage(void)
 {
     fprintf(stderr,
             "usage: load [--keys N] [--first N] [--value N] [--gets N] [--rate N] [--fill] [--etcd]"
-            " [--lock SHA] [--group]"
+            " [--pairs] [--lock SHA] [--group]"
             " [--tls FILE] [--user NAME] PORT CLIENTS PIPELINE SECONDS\n");
     exit(EX_USAGE);
 }
@@ -291,7 +292,8 @@ static void read_options(int argc, char **argv)
         {"keys", 1, NULL, 'k'}, {"first", 1, NULL, 'n'}, {"value", 1, NULL, 'v'},
         {"gets", 1, NULL, 'g'}, {"rate", 1, NULL, 'r'},  {"fill", 0, NULL, 'f'},
         {"etcd", 0, NULL, 'e'}, {"tls", 1, NULL, 't'},   {"user", 1, NULL, 'u'},
-        {"lock", 1, NULL, 'l'}, {"group", 0, NULL, 'G'}, {NULL, 0, NULL, 0},
+        {"lock", 1, NULL, 'l'}, {"group", 0, NULL, 'G'}, {"pairs", 0, NULL, 'p'},
+        {NULL, 0, NULL, 0},
     };
     for (int option; (option = getopt_long(argc, argv, "", options, NULL)) != -1;) {
         if (option == 'k')
@@ -306,6 +308,8 @@ static void read_options(int argc, char **argv)
             rate = number(optarg, 1, RATE_MAX);
         else if (option == 'f')
             fill = true;
+        else if (option == 'p')
+            pairs = true;
         else if (option == 'e')
             protocol = &load_etcd;
         else if (option == 'l')
@@ -319,7 +323,7 @@ static void read_options(int argc, char **argv)
         else
             usage();
     }
-    if (argc - optind != 4 || (fill && (rate > 0 || gets > 0)))
+    if (argc - optind != 4 || (fill && (rate > 0 || gets > 0 || pairs)))
         usage();
 }
 

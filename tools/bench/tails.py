@@ -74,7 +74,7 @@ def measure(bench):
         run.fill(servers)
         for done in range(bench.options.rounds):
             bench.note("tail latency, round %d of %d" % (done + 1, bench.options.rounds))
-            for contender in servers:
+            for contender in turns.rotated(servers, done):
                 runs.setdefault(contender.name, []).append(time_one(run, contender, 5 * bench.options.seconds))
     return [{"server": name, **sorted(rows, key=lambda row: row["p99"])[len(rows) // 2]}
             for name, rows in runs.items()]

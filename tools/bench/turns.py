@@ -13,12 +13,13 @@ import time
 from typing import NamedTuple
 
 from bench.clusters import Failed
-from lib.harness import progress
+from lib.harness import TOP, progress
 from lib.harness.launcher import memory_kib
 
 
 KEYS = 100000
 OTHER_KEYS = 1000000  # values of other sizes go to keys from here on
+NODE_PATH = os.environ.get("NODE_PATH") or os.path.join(TOP, "build", "node", "node_modules")
 
 
 class Load(NamedTuple):
@@ -31,6 +32,9 @@ class Load(NamedTuple):
     rate: int = 0
     keys: int = KEYS
     first: int = 0
+    pairs: bool = False  # writes and reads alternate
+    at_follower: bool = False  # if the contender has one
+    ioredis: bool = False  # the clients are tasks of tasks.js, which share a connection
 
 
 SMALL = [Load("SET, 1 client", 1), Load("SET, 16", 16), Load("SET, 64", 64), Load("SET, 256", 256),
@@ -45,7 +49,7 @@ BUSY_AT_MOST = 0.8  # of what a contender reached in a closed loop: beyond it an
 
 COUNTED_SECONDS = 0.4
 EVENTS = ["raw_syscalls:sys_enter", "syscalls:sys_enter_futex"]
-TIMED = ["rate", "p50", "p99", "p999", "longest", "cpu", "waits", "preempted", "disk", "memory"]
+TIMED = ["rate", "p50", "p99", "p999", "longest", "cpu", "leader_cpu", "waits", "preempted", "disk", "memory"]
 COUNTED = ["calls", "futexes", "locks", "allocations"]
 
 
@@ -77,12 +81,24 @@ def perf_counts():
     return done.returncode == 0 and "<not" not in done.stderr
 
 
+def cpu_us(pid):
+    return time.clock_gettime_ns(~pid << 3 | 2) / 1000  # a process's clock: clock_getcpuclockid(3)
+
+
+def rotated(contenders, done):
+    """The order of a round. Each contender takes each position in turn, because a run inherits the snapshots
+    and write-back of the one before it."""
+    contenders = list(contenders)
+    first = done % len(contenders)
+    return contenders[first:] + contenders[:first]
+
+
 def used(pids, directory):
     """Of all these processes and their threads: microseconds of processor, how often a thread slept
     and how often it was put aside; and bytes to the disk by anybody."""
     cpu = waits = preempted = 0
     for pid in pids:
-        cpu += time.clock_gettime_ns(~pid << 3 | 2) / 1000  # a process's clock: clock_getcpuclockid(3)
+        cpu += cpu_us(pid)
         for task in os.listdir("/proc/%d/task" % pid):
             try:
                 with open("/proc/%d/task/%s/status" % (pid, task)) as status:
@@ -93,7 +109,7 @@ def used(pids, directory):
                 raise ProcessLookupError("process %d is dead" % pid)
             waits += int(re.search(r"\nvoluntary_ctxt_switches:\s+(\d+)", text).group(1))
             preempted += int(re.search(r"\nnonvoluntary_ctxt_switches:\s+(\d+)", text).group(1))
-    return {"cpu": cpu, "waits": waits, "preempted": preempted,
+    return {"cpu": cpu, "leader_cpu": cpu_us(pids[0]), "waits": waits, "preempted": preempted,
             "disk": written_to(directory)}
 
 
@@ -110,16 +126,23 @@ class Turns:
     def run(self, contender, port, *words, before=()):
         """What load.c says of a run; `before` are words before the command."""
         words = [*before, self.program, *contender.speech, *words[:-3], str(port), *words[-3:]]
+        return self.result(contender, words)
+
+    def result(self, contender, words):
         done = subprocess.run(list(map(str, words)), stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-                              text=True)
+                              text=True, env={**os.environ, "NODE_PATH": NODE_PATH})
         if done.returncode != 0:
             raise Failed("%s: %s" % (contender.name, done.stderr.strip() or "%s exited with status %d" % (
                 words[0], done.returncode)))
         return {**json.loads(done.stdout), "said": done.stderr.strip()}
 
     def load(self, contender, port, load, seconds, before=()):
+        if load.ioredis:
+            return self.result(contender, [*before, "node", os.path.join(os.path.dirname(__file__), "tasks.js"),
+                                           port, load.clients, seconds, load.keys, load.value, load.gets])
         words = ["--keys", load.keys, "--first", load.first, "--value", load.value, "--gets", load.gets]
         words += ["--rate", load.rate] if load.rate else []
+        words += ["--pairs"] if load.pairs else []
         return self.run(contender, port, *words, load.clients, load.pipeline, seconds, before=before)
 
     def time(self, contender, load, seconds=None):
@@ -128,7 +151,8 @@ class Turns:
         try:
             began, machine = time.monotonic(), machine_used()
             before = used(pids, self.directory)
-            row = self.load(contender, port, load, seconds or self.seconds)
+            row = self.load(contender, contender.follower(port) if load.at_follower else port, load,
+                            seconds or self.seconds)
             after = used(pids, self.directory)
             machine, took = machine_used() - machine, time.monotonic() - began
             memory = sum(memory_kib(pid) for pid in pids) / 1024
@@ -172,7 +196,7 @@ class Turns:
         for done in range(rounds):
             note("round %d of %d" % (done + 1, rounds))
             for load in loads:
-                for contender in contenders:
+                for contender in rotated(contenders, done):
                     shown.next()
                     reached = [run["rate"] for run in rows.get((SMALL[2], contender.name), [])]
                     if (load.gets and not contender.reads) or (
@@ -241,11 +265,11 @@ def show_ratios(found):
 
 
 def show_costs(found):
-    table(["", "server", "ops/s", "±", "p50, p99, p99.9 ms", "CPU µs", "sleeps", "preempted", "bytes to disk",
-           "memory MiB"],
+    table(["", "server", "ops/s", "±", "p50, p99, p99.9 ms", "CPU µs", "leader's CPU µs", "sleeps", "preempted",
+           "bytes to disk", "memory MiB"],
           [[row["load"], row["server"], number(row["rate"]), "%.0f %%" % (100 * row["spread"]),
             "%.3f, %.2f, %.2f" % (row["p50"], row["p99"], row["p999"]),
-            *(number(row[key]) for key in ("cpu", "waits", "preempted", "disk", "memory"))] +
+            *(number(row.get(key)) for key in ("cpu", "leader_cpu", "waits", "preempted", "disk", "memory"))] +
            (["%d errors" % row["errors"]] if row["errors"] else []) for row in found])
     others = [run["others"] for row in found for run in row["runs"]]
     print("Background load during the measurement: %.2f CPUs (median), %.2f at most. Lower is more "
