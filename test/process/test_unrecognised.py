@@ -129,7 +129,8 @@ class Unrecognised(Case):
             wait_until("server %d recognises all" % server.number,
                        lambda: server.info().get("raft_unrecognised_servers") == 0)
         wait_until("it may vote", lambda: lost.info().get("raft_may_vote") == 1)
-        self.assertIn("this server was readmitted by entry", lost.log())
+        # It votes once it holds the entry, and logs the readmission once it learns of the commit.
+        wait_until("it says so", lambda: "this server was readmitted by entry" in lost.log())
         # With one of the others down nobody leads without it.
         other = next(server for server in cluster.running() if server is not lost)
         other.kill()
