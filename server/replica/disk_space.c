@@ -62,6 +62,13 @@ static bool cluster_needs_segment(const struct server *server)
            (raft->refused_bytes != 0 || (server->lead != NULL && server->lead->awaits_room));
 }
 
+static bool snapshot_fits(const struct server *server)
+{
+    const struct raft *raft = &server->raft;
+    u64 state_bytes = raft->usage.supported ? raft->usage.used_bytes : raft->snapshot.size;
+    return state_bytes <= server->disk_space.budget.free_bytes;
+}
+
 /* Whether waiting cannot free a segment. A server that a quorum has left behind does not give up:
  * the deletes commit without it, and it needs its free space for the smaller snapshot. */
 static bool waiting_is_futile(const struct server *server, bool failed)
@@ -69,8 +76,7 @@ static bool waiting_is_futile(const struct server *server, bool failed)
     const struct raft *raft = &server->raft;
     if (storage_oldest_segment_end(server->storage) > raft->last_applied)
         return true;
-    u64 state_bytes = raft->usage.supported ? raft->usage.used_bytes : raft->snapshot.size;
-    return failed && state_bytes > server->disk_space.budget.free_bytes &&
+    return failed && !snapshot_fits(server) &&
            (raft->leader == raft->self || raft->heard_commit_index <= raft->log.last_index);
 }
 
@@ -87,7 +93,7 @@ static void protect_reserve(struct server *server, u64 log_disk_bytes, u64 now_n
     bool borrows = limit != 0 && space->borrow_ns != 0 && now_ns >= space->borrow_ns;
     if (borrows)
         log_disk_bytes += server->options.segment_bytes;
-    server->raft.overdrawn = failed && log_disk_bytes > limit;
+    server->raft.overdrawn = failed && log_disk_bytes > limit && !snapshot_fits(server);
     storage_limit_log(server->storage, borrows ? log_disk_bytes : limit, failed);
 }
 
@@ -123,6 +129,8 @@ void server_manage_disk_space(struct server *server)
     bool measured = (now_ns >= space->measure_ns || space->blocked) && measure(server, now_ns);
     if (measured || space->tight || !storage_has_spare(server->storage))
         relieve(server, measured, now_ns);
+    raft->awaits_segment =
+        !storage_has_spare(server->storage) && storage_room_soon(server->storage) >= ROOM_TO_LEAD;
     enum error_code code = raft->overdrawn ? ERROR_NO_SPACE : storage_shortage(server->storage);
     raft->shortage = code == ERROR_NONE     ? SHORTAGE_NONE
                      : code == ERROR_SYSTEM ? SHORTAGE_DESCRIPTORS

@@ -230,8 +230,10 @@ bool raft_may_campaign(const struct raft *raft)
 {
     if (divergence_is_quarantined(&raft->divergence) && !raft->divergence.must_lead)
         return false;
+    /* If the segment is still missing when it wins, it steps down (unless_log_is_full). */
+    bool has_room = raft->room_bytes >= ROOM_TO_LEAD || raft->awaits_segment;
     return raft->configuration.index != 0 && raft->acked_through.index == 0 &&
-           trust_may_vote(raft) && raft->room_bytes >= ROOM_TO_LEAD && has_vote(raft);
+           trust_may_vote(raft) && has_room && has_vote(raft);
 }
 
 bool raft_is_full(const struct raft *raft)

@@ -137,6 +137,7 @@ struct raft {
     /* The disk, looked at between messages. */
     u64 room_bytes; /* of records that it can take before it is full; UINT64_MAX: not known */
     enum log_shortage shortage;
+    bool awaits_segment;   /* no spare segment exists yet, and nothing has failed to create one */
     bool overdrawn;        /* the log has taken space that a snapshot needs: no growing writes */
     u64 backlog_bytes_max; /* a leader holds writes while more is uncommitted; 0: no limit */
     u64 refused_bytes;     /* of the next entry, when there was no room for it; 0: there was */
