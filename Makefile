@@ -416,13 +416,15 @@ examples: all ## the clients of tools/examples in all languages, while servers a
 
 # The released builds that must keep working with this one.
 RELEASE := 63c6b6f 79b07cd
-.PHONY: previous rolling abi $(RELEASE:%=previous-%) $(RELEASE:%=rolling-%)
+.PHONY: previous rolling released-scenarios abi $(RELEASE:%=previous-%) $(RELEASE:%=rolling-%)
 previous: $(RELEASE:%=previous-%)
 $(RELEASE:%=previous-%): previous-%:
 	@test/build-release $* build/previous/$*
 rolling: $(RELEASE:%=rolling-%) ## rolling upgrades from the releases, under load; from one: RELEASE=79b07cd
 $(RELEASE:%=rolling-%): rolling-%: all previous
 	@PREVIOUS_RAFTD=$(CURDIR)/build/previous/$*/build/release/raftd test/run-process -j $(PROCESS_JOBS) $(B) test_rolling test_rolling_identity
+released-scenarios: all ## play the scenario files of the releases
+	@test/compat/released-scenarios $(B)
 abi: library previous ## compare the binary interface of the libraries with the releases; no public name is removed
 	@! git log -p --format= -- test/compat/interface.txt | grep '^-[a-z]' || \
 	    { echo "abi: these lines were removed from test/compat/interface.txt" >&2; exit 1; }

@@ -48,6 +48,7 @@ struct settings_values {
     char *tls_client_ca_cert_file;
     char exposed_address[ADDRESS_SIZE]; /* the peer port, if other hosts can reach it; else "" */
     bool has_short_secret;
+    bool has_empty_secret; /* `cluster-secret ""`, which means none */
     bool file_has_secrets;
     char *http_base;
     char *http_bind;

@@ -109,6 +109,10 @@ void settings_warn_of_secrets(const struct settings_values *values, const char *
                "cluster-secret is shorter than %d bytes and can be guessed from one handshake; "
                "generate one with openssl rand -hex 32",
                SECRET_SIZE_ADVISED);
+    if (values->has_empty_secret)
+        REPORT(report, REPORT_WARN, "raftd",
+               "cluster-secret is empty, so peers need no secret; generate one with "
+               "openssl rand -hex 32, or remove the line");
     if (values->peers.secrets.is_optional)
         REPORT(report, REPORT_WARN, "raftd",
                "cluster-secret also admits peers without a secret; remove the empty one once "

@@ -239,9 +239,8 @@ static enum error_code take_secrets(void *field, const struct config_line *line,
     }
     for (size_t i = 1; i < line->count && is_good; i++)
         is_good = peer_secrets_add(&values->peers.secrets, line->words[i]);
-    if (is_good && values->peers.secrets.count == 0)
-        return error_set(error, ERROR_CONFIG,
-                         "the secret is empty; give one (openssl rand -hex 32) or remove the line");
+    values->has_empty_secret = values->peers.secrets.count == 0;
+    values->peers.secrets.is_optional &= !values->has_empty_secret;
     return is_good ? ERROR_NONE
                    : error_set(error, ERROR_CONFIG,
                                "expected: cluster-secret SECRET, optionally followed by a second "

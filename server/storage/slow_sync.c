@@ -20,13 +20,14 @@ static void say(const struct slow_sync *slow, struct report *report)
     (void)quantity_format_duration(slow->limit_ns, limit);
     if (slow->count == 1)
         REPORT(report, REPORT_WARN, "storage",
-               "the disk is slow: %s took %s, longer than slow-sync %s", slow->longest_what, took,
-               limit);
+               "the disk is slow: %s took %s, longer than slow-sync %s event=slow_disk",
+               slow->longest_what, took, limit);
     else
         REPORT(
             report, REPORT_WARN, "storage",
             "the disk is slow: %" PRIu64
-            " operations since the last warning took longer than slow-sync %s, the longest, %s, %s",
+            " operations since the last warning took longer than slow-sync %s, the longest, %s, %s"
+            " event=slow_disk",
             slow->count, limit, slow->longest_what, took);
 }
 

@@ -232,8 +232,20 @@ class Guards(Secured):
 
 
 class Secrets(Case):
+    def test_an_empty_secret_means_none(self):
+        cluster = self.cluster(2).start()
+        cluster[2].kill()
+        with open(cluster.config, "a") as file:
+            file.write('cluster-secret ""\n')
+        cluster[2].start()
+        cluster.wait_for_leader()
+        with cluster[2].client() as client:
+            self.assertTrue(client.set("k", "v"))
+        self.assertIn("cluster-secret is empty, so peers need no secret", cluster[2].log())
+        self.assertNotIn("also admits", cluster[2].log())
+
     def test_malformed_secrets_are_refused_and_not_repeated(self):
-        for line in ('cluster-secret ""', 'cluster-secret "" ""', "cluster-secret =", "cluster-secret = QQQ",
+        for line in ("cluster-secret =", "cluster-secret = QQQ",
                      "cluster-secret : QQQ", "cluster-secret=QQQ", "cluster-secret QQQ QQQ QQQ", 'requirepass "a"QQQ',
                      'requirepass "a\\QQQ"', 'requirepass"QQQ"', "requirepass QQQ QQQ", "user app on QQQ",
                      "requirepass\u00a0QQQ", "cluster-secret\u3000QQQ", "requirepass,QQQ"):
@@ -246,7 +258,7 @@ class Secrets(Case):
     def test_malformed_secrets_in_flags_are_refused_and_not_repeated(self):
         server = self.cluster(1)[1]
         for flags in (("--cluster-secret", "QQQ", "QQQ"), ("--requirepass", "=", "QQQ"), ("--user", "app", ">QQQ"),
-                      ("--cluster-secret", "= QQQ"), ("--cluster-secret", " "), ("--cluster-secret", "\n")):
+                      ("--cluster-secret", "= QQQ")):
             code, text = run(*server.words("--bootstrap", *flags))
             self.assertEqual(code, 64, flags)
             self.assertNotIn("QQQ", text)

@@ -197,6 +197,11 @@ START_TEST(expectations__fail_with_what_is)
           "the commit index on server 1 is 2");
     fails("feature 2\nelect 1\nrun 200ms\nexpect log 3 \"1 1\"\n",
           "the log of server 3 is \"1 2\"");
+    fails("elect 1\nset k v\nincr k\nexpect answer error ERR\nexpect answer error ER\n",
+          "expect answer error ER: the reply is error");
+    fails("option slow-sync 20ms\nelect 1\ndisk 2 slow=50ms\nset k v\nrun 1s\n"
+          "expect said 2 event slow_disk = 1\nexpect said 2 event slow\n",
+          "event slow: server 2 logged that in 0 lines");
     fails("expect stopped 1\n", "server 1 did not stop");
     fails("run 1s\nexpect said 1 \"the disk\"\n", "server 1 logged that in 0 lines");
     fails("run 1s\nexpect messages all -> all any = 0\n", "there were ");

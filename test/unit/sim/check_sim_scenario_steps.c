@@ -496,6 +496,8 @@ START_TEST(expectations__mistakes)
     refuses("expect messages 1 append <= 1",
             "t.scn:1: \"append\" is out of place, expected \"->\"");
     refuses("expect said 2", "t.scn:1: the line ends too early, expected a \"text\" from its log");
+    refuses("expect stopped 2 code",
+            "t.scn:1: the line ends too early, expected an error code, such as corrupt");
     refuses("expect stopped 2 checksum",
             "t.scn:1: \"checksum\" is an extra argument, expected the end of the line");
 }

@@ -254,6 +254,7 @@ struct expectation {
     const char *client;         /* ANSWER: whose; NULL: the last waited-for one */
     const char *key;            /* VALUE */
     const char *text; /* VALUE (NULL: nil), ANSWER text, SAID, STOPPED (NULL: for any reason) */
+    const char *code; /* ANSWER error, STOPPED: the error code; SAID: the event; NULL: none */
     u64 *terms;       /* LOG: of entries 1 and up */
     u32 term_count;
 };

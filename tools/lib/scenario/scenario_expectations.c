@@ -1,4 +1,6 @@
 /* scenario_expectations.c - what may stand behind `expect`, each by its own function. */
+#include <ctype.h>
+
 #include "tools/lib/scenario/scenario_words.h"
 
 static bool parse_leader(struct line_reader *reader, struct expectation *expectation)
@@ -56,6 +58,8 @@ static bool accept_answer(struct line_reader *reader, struct expectation *expect
     for (size_t i = 0; i < ARRAY_LENGTH(answers); i++) {
         if (line_accept(reader, answers[i].word)) {
             expectation->answer = answers[i].answer;
+            if (answers[i].answer == SAYS_ERROR && isupper((unsigned char)line_peek(reader)[0]))
+                expectation->code = reader->words[reader->at++].text;
             return true;
         }
     }
@@ -158,16 +162,39 @@ static bool parse_said(struct line_reader *reader, struct expectation *expectati
     expectation->comparison = COMPARE_MORE;
     expectation->number = 0;
     bool taken;
-    if (!take_servers(reader, &expectation->who) ||
-        !take_quoted(reader, "a \"text\" from its log", &expectation->text))
+    if (!take_servers(reader, &expectation->who))
         return false;
-    return !accept_comparison(reader, expectation, &taken) || taken;
+    bool has_pattern =
+        line_accept(reader, "event")
+            ? take_text(reader, "an event, such as slow_disk", &expectation->code)
+            : take_quoted(reader, "a \"text\" from its log", &expectation->text);
+    return has_pattern && (!accept_comparison(reader, expectation, &taken) || taken);
+}
+
+static bool parse_stop_code(struct line_reader *reader, struct expectation *expectation)
+{
+#define X(name, word, exit_code) word,
+    static const char *const words[] = {ERROR_CODES(X)};
+#undef X
+#define X(name, word, exit_code) " " word
+    static const char all[] = ERROR_CODES(X);
+#undef X
+    if (!take_text(reader, "an error code, such as corrupt", &expectation->code))
+        return false;
+    for (size_t i = 0; i < ARRAY_LENGTH(words); i++) {
+        if (strcmp(words[i], expectation->code) == 0)
+            return true;
+    }
+    return line_fail(reader, "\"%s\" is not an error code, expected one of:%s", expectation->code,
+                     all);
 }
 
 static bool parse_stopped(struct line_reader *reader, struct expectation *expectation)
 {
     if (!take_servers(reader, &expectation->who))
         return false;
+    if (line_accept(reader, "code"))
+        return parse_stop_code(reader, expectation);
     bool says = reader->at < reader->count && reader->words[reader->at].quoted;
     return !says || take_quoted(reader, "a \"text\" from its log", &expectation->text);
 }

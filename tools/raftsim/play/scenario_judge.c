@@ -7,6 +7,7 @@
 #include "tools/raftsim/checks/availability.h"
 #include "tools/raftsim/checks/bounded_commands.h"
 #include "tools/raftsim/faults/diverge.h"
+#include "tools/raftsim/play/released_texts.h"
 #include "tools/raftsim/play/scenario_player.h"
 
 /* ---- helpers ---- */
@@ -117,9 +118,13 @@ static bool judge_stopped(struct player *player, const struct expectation *expec
     const struct error *reason = cluster_stop_reason(player->cluster, id);
     buffer_append_format(why, "server %u stopped: %s", id,
                          reason->code == ERROR_NONE ? "it was told to" : reason->text);
+    if (expectation->code != NULL) {
+        buffer_append_format(why, " (code %s)", error_word(reason->code));
+        return strcmp(error_word(reason->code), expectation->code) == 0;
+    }
     if (expectation->text == NULL)
         return true;
-    return reason->code != ERROR_NONE && strstr(reason->text, expectation->text) != NULL;
+    return reason->code != ERROR_NONE && released_text_is_in(reason->text, expectation->text);
 }
 
 static bool judge_unrecognised(struct player *player, const struct expectation *expectation,
@@ -175,6 +180,11 @@ static bool judge_snapshot(struct player *player, const struct expectation *expe
 
 /* ---- answers and values ---- */
 
+static bool has_code(const char *error, const char *code)
+{
+    return strcspn(error, " ") == strlen(code) && strncmp(error, code, strlen(code)) == 0;
+}
+
 static bool judge_answer(struct player *player, const struct expectation *expectation,
                          struct buffer *why)
 {
@@ -194,7 +204,8 @@ static bool judge_answer(struct player *player, const struct expectation *expect
     case SAYS_OK:
         return kind == ANSWER_OK;
     case SAYS_ERROR:
-        return kind == ANSWER_ERROR;
+        return kind == ANSWER_ERROR &&
+               (expectation->code == NULL || has_code(text, expectation->code));
     case SAYS_MOVED:
         return kind == ANSWER_MOVED;
     case SAYS_TIMEOUT:
@@ -202,7 +213,7 @@ static bool judge_answer(struct player *player, const struct expectation *expect
     case SAYS_TEXT:
         if (kind == ANSWER_OK || kind == ANSWER_NIL)
             return strcmp(text, expectation->text) == 0;
-        return kind != ANSWER_NONE && strstr(text, expectation->text) != NULL;
+        return kind != ANSWER_NONE && released_text_is_in(text, expectation->text);
     }
     UNREACHABLE();
 }
@@ -317,10 +328,26 @@ static bool judge_log(struct player *player, const struct expectation *expectati
     return same;
 }
 
+static u32 count_lines(const struct cluster *cluster, server_id id,
+                       const struct expectation *expectation)
+{
+    char text[REWORDED_TEXT_SIZE];
+    if (expectation->code == NULL)
+        return cluster_said(cluster, id, expectation->text) +
+               (released_text_reword(expectation->text, text) ? cluster_said(cluster, id, text)
+                                                              : 0);
+    u32 count = 0;
+    for (const char *end = " \n"; *end != '\0'; end++) {
+        (void)snprintf(text, sizeof(text), " event=%s%c", expectation->code, *end);
+        count += cluster_said(cluster, id, text);
+    }
+    return count;
+}
+
 static bool judge_said(struct player *player, const struct expectation *expectation, server_id id,
                        struct buffer *why)
 {
-    u32 count = cluster_said(player->cluster, id, expectation->text);
+    u32 count = count_lines(player->cluster, id, expectation);
     buffer_clear(why);
     buffer_append_format(why, "server %u logged that in %u lines", id, count);
     return compares(expectation->comparison, count, expectation->number);

@@ -145,7 +145,7 @@ u32 cluster_said(const struct cluster *cluster, server_id server, const char *te
     for (const char *line = s->said; line < end;) {
         const char *newline = memchr(line, '\n', (size_t)(end - line));
         ASSERT(newline != NULL); /* only whole lines are kept */
-        count += memmem(line, (size_t)(newline - line), text, strlen(text)) != NULL;
+        count += memmem(line, (size_t)(newline + 1 - line), text, strlen(text)) != NULL;
         line = newline + 1;
     }
     return count;
