@@ -187,9 +187,12 @@ struct server_repair {
     enum { REPAIR_ORDERED, REPAIR_FORCED, REPAIR_ONLY_SAVES } kind;
     u64 term;        /* when it began */
     u64 saved_index; /* where the last attempt to save a disputed state ended */
+    u64 asked_ns;    /* when it began to wait for the leader's snapshot */
     enum digest_verdict logged;
-    bool stored_copied; /* the mark is on the disk */
-    bool mark_failed;   /* the last attempt to store it did */
+    enum digest_verdict stored; /* decides the mark on the disk */
+    u64 store_ns;               /* when to try again to store it */
+    bool stored_copied;         /* the mark is on the disk */
+    bool mark_failed;           /* the last attempt to store it did */
 };
 
 /* What the program around the server was told last: see news.h. */

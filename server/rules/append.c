@@ -202,7 +202,7 @@ bool append_entries(struct raft *raft, const struct message *request, u64 room_b
     struct append_plan plan;
     if (!plan_append(raft, request, &plan, why))
         return false;
-    raft->incoming.superseded = true;
+    raft->incoming.superseded |= append->busy_ns == 0; /* keep-alives also come between chunks */
     if (plan.new_bytes > room_bytes) {
         /* Only applied entries can be compacted, so the matching prefix commits anyway. */
         raft->commit_index =

@@ -107,7 +107,9 @@ static void decide(struct raft *raft, struct leadership *leadership, u32 slot, m
                                                                  : DIGEST_DIVERGED;
         /* The report that settles a dispute may come from a server that always lags. */
         bool settles = known->verdict == DIGEST_DISPUTED && verdict == DIGEST_DIVERGED;
-        if (sample_of(leadership, p, slot) == NULL || (index < known->verdict_index && !settles))
+        bool stays_diverged = known->verdict == DIGEST_DIVERGED && verdict == DIGEST_DISPUTED;
+        if (sample_of(leadership, p, slot) == NULL || stays_diverged ||
+            (index < known->verdict_index && !settles))
             continue;
         known->verdict_index = u64_max(known->verdict_index, index);
         known->verdict = verdict;

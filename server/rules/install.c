@@ -409,6 +409,12 @@ void install_reply(struct raft *raft, struct progress *progress, const struct me
 
 /* ---- compaction ---- */
 
+/* Neither entries nor snapshots are kept for a peer that has been silent for this long. */
+static bool is_given_up(const struct raft *raft, const struct progress *progress, u64 now_ns)
+{
+    return now_ns > progress->contact_ns + 10 * raft->election_timeout_ns_max;
+}
+
 /* The last entry that the log may forget without making a peer, which is there and being sent
  * entries, take a snapshot instead. */
 static u64 needed_by_peers(const struct raft *raft, const struct leadership *leadership, u64 now_ns)
@@ -416,8 +422,7 @@ static u64 needed_by_peers(const struct raft *raft, const struct leadership *lea
     u64 index = UINT64_MAX;
     for (u32 position = 0; position < leadership->count; position++) {
         const struct progress *progress = &leadership->peers[position];
-        if (progress->id == raft->self ||
-            now_ns > progress->contact_ns + 10 * raft->election_timeout_ns_max)
+        if (progress->id == raft->self || is_given_up(raft, progress, now_ns))
             continue;
         u64 held = progress->mode == PROGRESS_SNAPSHOT ? progress->snapshot.last.index
                                                        : progress->match_index;
@@ -448,11 +453,13 @@ void compaction_evict(struct raft *raft, const struct leadership *leadership)
     log_evict(&raft->log, raft->last_applied);
 }
 
-bool install_uses(const struct leadership *leadership, struct entry_id last)
+bool install_uses(const struct raft *raft, const struct leadership *leadership,
+                  struct entry_id last)
 {
     for (u32 position = 0; position < leadership->count; position++) {
         const struct progress *progress = &leadership->peers[position];
         if (progress->mode == PROGRESS_SNAPSHOT &&
+            !is_given_up(raft, progress, leadership->awake_ns) &&
             (progress->snapshot_ready || progress->snapshot_offset > 0) &&
             progress->snapshot.last.index == last.index &&
             progress->snapshot.last.term == last.term)

@@ -124,6 +124,7 @@ u64 compaction_index(const struct raft *raft, const struct leadership *leadershi
 void compaction_evict(struct raft *raft, const struct leadership *leadership);
 
 /* Whether a peer is being sent this snapshot, so that its file must stay. */
-bool install_uses(const struct leadership *leadership, struct entry_id last);
+bool install_uses(const struct raft *raft, const struct leadership *leadership,
+                  struct entry_id last);
 
 #endif

@@ -53,7 +53,7 @@ void server_snapshot_remove_old(struct server *server, const struct leadership *
     self->remove_due = false;
     for (u32 position = 0; leadership != NULL && position < leadership->count; position++) {
         const struct progress *progress = &leadership->peers[position];
-        if (install_uses(leadership, progress->snapshot.last))
+        if (install_uses(&server->raft, leadership, progress->snapshot.last))
             used[count++] = progress->snapshot.last;
     }
     if (count < SERVERS_MAX && clock_monotonic_ns() < self->pinned_until_ns)

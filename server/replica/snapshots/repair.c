@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "common/clock.h"
 #include "server/replica/disk_space.h"
 #include "server/replica/snapshots/snapshot.h"
 #include "server/storage/diverged.h"
@@ -23,7 +24,7 @@ enum error_code repair_load(struct server *server, struct error *error)
                               : mark == MARK_DISPUTED ? DIGEST_DISPUTED
                                                       : DIGEST_UNVERIFIED;
     divergence->keeps_serving = server->world.serves_when_diverged;
-    server->repair.logged = divergence->own.verdict;
+    server->repair.logged = server->repair.stored = divergence->own.verdict;
     if (code == ERROR_NONE && mark != MARK_NONE)
         REPORT(server->world.report, REPORT_WARN, "server",
                "this server's state was %s before the restart, and remains so until its digest "
@@ -96,17 +97,36 @@ static void record_verdict(struct server *server)
                own->sample.digest, own->sample.index);
     else if (before != DIGEST_UNVERIFIED)
         REPORT(report, REPORT_WARN, "server", "this server's state matches the majority again");
+}
+
+/* Without its mark a restarted server would offer a wrong state as a correct one. */
+static void store_verdict(struct server *server)
+{
+    struct server_repair *repair = &server->repair;
+    enum digest_verdict verdict = server->raft.divergence.own.verdict;
+    if (mark_of(verdict) == mark_of(repair->stored) || clock_monotonic_ns() < repair->store_ns)
+        return;
     struct error error = {0};
-    if (mark_of(own->verdict) != mark_of(before) &&
-        diverged_save_mark(server->world.vfs, mark_of(own->verdict), &error) != ERROR_NONE)
-        REPORT(report, REPORT_WARN, "server", "cannot store the divergence verdict: %s",
-               error.text);
+    bool failed = diverged_save_mark(server->world.vfs, mark_of(verdict), &error) != ERROR_NONE;
+    if (failed && repair->store_ns == 0)
+        REPORT(server->world.report, REPORT_WARN, "server",
+               "cannot store the divergence verdict, will retry: %s", error.text);
+    repair->store_ns = failed ? clock_monotonic_ns() + NS_PER_S : 0;
+    repair->stored = failed ? repair->stored : verdict;
 }
 
 static void fail(struct server *server, const char *why)
 {
     server->repair.phase = REPAIR_FAILED;
     REPORT(server->world.report, REPORT_ERROR, "server", "repair failed: %s", why);
+}
+
+/* A server takes no snapshots while it waits for the leader's, so its log can fill up. */
+static bool waits_with_a_full_log(const struct server *server)
+{
+    const struct raft *raft = &server->raft;
+    return server->disk_space.blocked && raft->incoming.name.size == 0 &&
+           clock_monotonic_ns() > server->repair.asked_ns + 10 * raft->election_timeout_ns_max;
 }
 
 static void receive(struct server *server)
@@ -121,6 +141,8 @@ static void receive(struct server *server)
         fail(server, "the leader's state is disputed; force the repair to adopt it");
     } else if (snapshot_thread_no_space(&server->snapshot.thread)) {
         fail(server, "no disk space for the leader's snapshot");
+    } else if (waits_with_a_full_log(server)) {
+        fail(server, "the leader sends no snapshot, and the log is full");
     }
 }
 
@@ -147,6 +169,7 @@ static void advance(struct server *server)
         }
         return;
     case REPAIR_COPYING:
+        repair->asked_ns = clock_monotonic_ns();
         if (!is_busy && kept == ERROR_NONE)
             repair->phase = REPAIR_RECEIVING;
         else if (!is_busy)
@@ -223,6 +246,7 @@ void repair_work(struct server *server)
         take_offer(server);
     if (divergence->own.verdict != repair->logged)
         record_verdict(server);
+    store_verdict(server);
     if (repair->stored_copied && !divergence->own.copied)
         store_copied(server, false);
     divergence->offered = false;

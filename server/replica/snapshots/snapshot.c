@@ -217,7 +217,7 @@ void server_snapshot_drop_partial(struct server *server)
 {
     struct raft *raft = &server->raft;
     const struct incoming_snapshot *incoming = &raft->incoming;
-    if (incoming->received == 0 || incoming->received == incoming->name.size ||
+    if (incoming->received == incoming->name.size ||
         (!incoming->superseded && raft->leader != raft->self))
         return;
     install_failed(raft, incoming->order);

@@ -213,6 +213,23 @@ START_TEST(append_entries__known_entries_need_no_room)
 }
 END_TEST
 
+START_TEST(append_entries__a_keep_alive_leaves_a_partial_snapshot_in_use)
+{
+    raft_of(&raft, 3, 1, "1 1");
+    struct message message = append_of(2, 1, (struct entry_id){1, 1}, "", 0);
+    struct message reply;
+    const char *why = "";
+    message.as.append_request.busy_ns = T_MS;
+    ck_assert(append_entries(&raft, &message, 0, T_MS, &reply, &why));
+    ck_assert(!raft.incoming.superseded);
+    message.as.append_request.busy_ns = 0;
+    ck_assert(append_entries(&raft, &message, 0, T_MS, &reply, &why));
+    ck_assert(raft.incoming.superseded);
+    message_release(&message);
+    release();
+}
+END_TEST
+
 /* ---- [AppendEntries 5, §5.3] ---- */
 
 START_TEST(append_entries__commit_follows_the_leader)

@@ -110,8 +110,12 @@ static struct model_answer raft_do(struct model *model, const struct model_call 
     error = admit(model, inner.code);
     if (error.refused)
         return error;
-    *reply = (struct model_reply){true, model_key_command(model, &inner)};
-    return reply->answer;
+    struct model_answer answer = model_key_command(model, &inner);
+    /* Consumer groups check the quota themselves. Such a refusal can be retried, too. */
+    bool is_over_quota = answer.refused && (answer.number == model_error("OOM").number ||
+                                            answer.number == model_error("NOSPACE").number);
+    *reply = (struct model_reply){!is_over_quota, answer};
+    return answer;
 }
 
 static struct model_answer raft_user(struct model *model, const struct model_call *call)

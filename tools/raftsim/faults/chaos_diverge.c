@@ -48,6 +48,13 @@ static bool is_repaired(struct cluster *cluster, server_id id)
            leader != SERVER_NONE && cluster_digest(cluster, id) == cluster_digest(cluster, leader);
 }
 
+/* One more copy of the data, as docs/backup-recovery.md requires. */
+static void add_space_for_repair(struct cluster *cluster, server_id id)
+{
+    struct disk *disk = &cluster->servers[id].disk;
+    disk->size += disk->size / 3;
+}
+
 /* Repeats the order, as an operator would after a failed repair. */
 static bool is_repaired_on_request(struct cluster *cluster, server_id id)
 {
@@ -211,6 +218,7 @@ static void settle_by_force(struct cluster *cluster, server_id id)
     if (cluster->failed || leader == SERVER_NONE || cluster->servers[leader].corrupted ||
         !is_disputed(cluster, id))
         return;
+    add_space_for_repair(cluster, id);
     cluster_repair(cluster, id);
     chaos_await(cluster, id, is_settled, property, "out of dispute after a forced repair");
 }
@@ -257,6 +265,7 @@ void chaos_diverge(struct cluster *cluster)
     try_to_use(cluster, id, installs);
     if (cluster->failed)
         return;
+    add_space_for_repair(cluster, id);
     if (rng_chance(rng, 1, 2)) {
         disturb_repair(cluster, id);
         chaos_await(cluster, id, is_repaired_on_request, property, "repaired");

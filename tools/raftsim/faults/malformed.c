@@ -164,6 +164,8 @@ static bool draw(struct copy *copy, const struct message *message)
     if ((!is_forward && message->kind != MESSAGE_FORWARD_REPLY) || message->span_count == 0)
         return false;
     take_payload(copy, message);
+    if (copy->payload.size < 2) /* the last chunk of a reply, which cannot be truncated */
+        return false;
     if (is_forward)
         draw_forward(copy);
     else
