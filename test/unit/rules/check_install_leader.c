@@ -348,7 +348,7 @@ START_TEST(replicate__new_snapshots_within_a_round_trip)
     ck_assert_uint_eq(peer(2)->match_index, 0);
     point = taken_now(4, 79);
     snapshot_taken(&raft, &point);
-    ck_assert(install_uses(&leadership, (struct entry_id){2, 4}));
+    ck_assert(install_uses(&raft, &leadership, (struct entry_id){2, 4}));
     ck_assert(read_piece(2, 0, PIECE, T_BEGIN + 62 * T_MS, &message));
     ck_assert_uint_eq(message.as.install_request.checksum, 78);
     answers(&message, INSTALL_CONTINUE, PIECE, T_BEGIN + 100 * T_MS);
@@ -441,10 +441,10 @@ START_TEST(install_read_done__begins_with_the_newest_when_the_file_is_gone)
     /* One of which something was sent stays, as long as it can be read. */
     answers(&message, INSTALL_CONTINUE, PIECE, T_BEGIN);
     raft.snapshot = (struct snapshot_name){{3, 7}, FILE_SIZE, 79};
-    ck_assert(install_uses(&leadership, (struct entry_id){3, 6}));
+    ck_assert(install_uses(&raft, &leadership, (struct entry_id){3, 6}));
     wants_piece(2, PIECE, T_BEGIN);
     ck_assert(!read_piece(2, PIECE, 0, T_BEGIN, &message));
-    ck_assert(!install_uses(&leadership, (struct entry_id){3, 6}));
+    ck_assert(!install_uses(&raft, &leadership, (struct entry_id){3, 6}));
     message = install_to(2, T_BEGIN);
     ck_assert_uint_eq(message.as.install_request.last.index, 7);
     release();

@@ -79,7 +79,7 @@ static void remove_old(struct rig *rig)
     struct entry_id used[ARRAY_LENGTH(ids)];
     u32 count = 0;
     for (size_t i = 0; i < ARRAY_LENGTH(ids); i++) {
-        if (install_uses(&leadership, ids[i]))
+        if (install_uses(&raft, &leadership, ids[i]))
             used[count++] = ids[i];
     }
     snapshot_thread_remove_old(&rig->snapshots, NO_SPARE, used, count);
