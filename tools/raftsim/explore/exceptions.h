@@ -9,32 +9,32 @@
 #include "tools/raftsim/explore/situation.h"
 
 /* X(NAME, what is left out, words of docs/guarantees.md) */
-#define EXCEPTIONS(X)                                                                       \
-    X(UNRECORDED, "losing a directory that no log records",                                 \
-      "A server is wiped before the log has recorded its directory")                        \
-    X(MISSED_RECORD, "losing a directory whose record a member has missed",                 \
-      "A voter has been down or cut off since before the log recorded")                     \
-    X(SAME_RUN, "a rollback within one run",                                                \
-      "A directory is copied and put back within one run of the server")                    \
-    X(NO_WITNESS, "a stale copy beside a member that has not met its later run",            \
-      "A stale copy reaches only servers that never connected to its later run")            \
-    X(FORGOTTEN_START, "failed starts of a stale copy by an older release",                 \
-      "A stale copy is started eight times or more beyond the start")                       \
-    X(SOLE_VOTER, "a stale or foreign directory in which its server is the only voter",     \
-      "A stale or foreign directory lists its server as the only voter")                    \
-    X(COPY_HAS_RUN, "the return of an original after its copy has run",                     \
-      "peers that accepted the copy refuse the original")                                   \
-    X(SUBSTITUTE_RECORDED, "readmitting a temporary empty directory",                       \
-      "neither recorded in the log nor readmitted")                                         \
-    X(JOINS_ANY, "an uninitialised directory beside a second cluster of the same name",     \
-      "An uninitialised directory joins, once, the first cluster of its name")              \
-    X(INCOMPLETE_SOURCE, "a restore from a server that lacks committed entries",            \
-      "keeps only the writes that its source contains")                                     \
-    X(DIVERGED_MAJORITY, "leaving a diverged server as the only voter",                     \
-      "A sole voter is therefore always trusted over its learners")                         \
-    X(INTACT_REMOVED, "removing the last member whose state is correct",                    \
-      "Removing one party to a dispute makes the other's state the correct one")            \
-    X(UNDETECTED_DIVERGENCE, "a divergence that goes unreported, or into a snapshot first", \
+#define EXCEPTIONS(X)                                                                            \
+    X(UNRECORDED, "losing a directory that no log records",                                      \
+      "A server is wiped before the log has recorded its directory")                             \
+    X(MISSED_RECORD, "losing a directory whose record a member has missed",                      \
+      "A voter has been down or cut off since before the log recorded")                          \
+    X(SAME_RUN, "a rollback within one run",                                                     \
+      "A directory is copied and put back within one run of the server")                         \
+    X(NO_WITNESS, "a stale copy beside a member that has not met its later run",                 \
+      "A stale copy reaches only servers that never connected to its later run")                 \
+    X(FORGOTTEN_START, "failed starts of a stale copy by an older release",                      \
+      "A stale copy is started eight times or more beyond the start")                            \
+    X(SOLE_VOTER, "a stale or foreign directory in which its server is the only voter",          \
+      "A stale or foreign directory lists its server as the only voter")                         \
+    X(COPY_HAS_RUN, "the return of an original after its copy has run",                          \
+      "peers that accepted the copy refuse the original")                                        \
+    X(SUBSTITUTE_RECORDED, "readmitting a temporary empty directory",                            \
+      "neither recorded in the log nor readmitted")                                              \
+    X(JOINS_ANY, "an uninitialised directory beside a second cluster of the same name",          \
+      "An uninitialised directory joins, once, the first cluster of its name")                   \
+    X(INCOMPLETE_SOURCE, "a restore from a server that lacks committed entries",                 \
+      "keeps only the writes that its source contains")                                          \
+    X(DIVERGED_MAJORITY, "leaving a diverged server as the only voter",                          \
+      "A sole voter is therefore always trusted over its learners")                              \
+    X(INTACT_REMOVED, "removing the last member whose state is correct",                         \
+      "Removing any member during a dispute makes the remaining members' state the correct one") \
+    X(UNDETECTED_DIVERGENCE, "a divergence that goes unreported, or into a snapshot first",      \
       "Until then it can return wrong replies or send a wrong snapshot")
 
 enum exception {
