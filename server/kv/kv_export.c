@@ -6,11 +6,10 @@
 static struct kv_exported describe(const struct kv_item *item)
 {
     u64 due_ms = kv_item_due(item);
-    struct kv_exported exported = {.database = item->database,
-                                   .key = {item->data, item->key_size},
-                                   .date_ms = due_ms >= KV_DUE_DATED ? due_ms - KV_DUE_DATED : 0,
-                                   .is_bound = kv_due_is_bound(due_ms)};
-    return exported;
+    return (struct kv_exported){.database = item->database,
+                                .key = {item->data, item->key_size},
+                                .date_ms = due_ms >= KV_DUE_DATED ? due_ms - KV_DUE_DATED : 0,
+                                .is_bound = kv_due_is_bound(due_ms)};
 }
 
 void kv_export(struct machine *machine, bool (*visit)(void *context, const struct kv_exported *key),

@@ -66,14 +66,20 @@
  *   expectation = "leader" , ( "one" | "none" | [ "not" ] , servers )
  *               | "state" , servers , ( "follower" | "candidate" | "leader" )
  *               | "term" , ( number | "same" )
- *               | "answer" , [ name ] , ( "OK" | "error" , [ word ] | "moved" | "timeout" | quoted
- * ) | "value" , text , ( text | "nil" ) , [ "on" , servers ] | "committed" , number | ( "commit" |
- * "log-bytes" ) , "on" , servers , comparison | "log" , servers , terms | ( "members" | "learners"
- * ) , servers | "snapshot" , servers , [ comparison ] | "stopped" , servers , [ quoted | "code" ,
- * word ] | "said" , servers , ( quoted | "event" , word ) , [ comparison ] | "unrecognised" ,
- * servers , [ "on" , servers ] | ( "diverged" | "disputed" ) , servers | "agree" | "linearizable" |
- * "available" | "replied" | ( "messages" | "bytes" ) , arrow , kind , comparison ; comparison  = (
- * ">=" | "<=" | "=" | "<" | ">" ) , number ;
+ *               | "answer" , [ name ] ,
+ *                 ( "OK" | "error" , [ word ] | "moved" | "timeout" | quoted )
+ *               | "value" , text , ( text | "nil" ) , [ "on" , servers ]
+ *               | "committed" , number
+ *               | ( "commit" | "log-bytes" ) , "on" , servers , comparison
+ *               | "log" , servers , terms
+ *               | ( "members" | "learners" ) , servers | "snapshot" , servers , [ comparison ]
+ *               | "stopped" , servers , [ quoted | "code" , word ]
+ *               | "said" , servers , ( quoted | "event" , word ) , [ comparison ]
+ *               | "unrecognised" , servers , [ "on" , servers ]
+ *               | ( "diverged" | "disputed" ) , servers
+ *               | "agree" | "linearizable" | "available" | "replied"
+ *               | ( "messages" | "bytes" ) , arrow , kind , comparison ;
+ *   comparison  = ( ">=" | "<=" | "=" | "<" | ">" ) , number ;
  *
  *   servers     = item , { "," item } ;
  *   item        = number | number "-" number | "all" | "leader" | "followers" | "majority"
