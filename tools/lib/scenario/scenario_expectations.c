@@ -164,10 +164,9 @@ static bool parse_said(struct line_reader *reader, struct expectation *expectati
     bool taken;
     if (!take_servers(reader, &expectation->who))
         return false;
-    bool has_pattern =
-        line_accept(reader, "event")
-            ? take_text(reader, "an event, such as slow_disk", &expectation->code)
-            : take_quoted(reader, "a \"text\" from its log", &expectation->text);
+    bool has_pattern = line_accept(reader, "event")
+                           ? take_text(reader, "an event, such as slow_disk", &expectation->code)
+                           : take_quoted(reader, "a \"text\" from its log", &expectation->text);
     return has_pattern && (!accept_comparison(reader, expectation, &taken) || taken);
 }
 
