@@ -114,7 +114,8 @@ class ResourceLimits(SmallDisks):
 
     def test_followers_at_their_log_limit_store_the_entries_that_block_all_others(self):
         settings = SETTINGS.replace("64KiB", "128KiB") + "election-timeout 4s..5s\n"
-        cluster = self.cluster_on_small_disks(64 * MIB, settings=settings).start()
+        # The leader's disk limits how much it leaves uncommitted.
+        cluster = self.cluster_on_small_disks(256 * MIB, settings=settings).start()
         leader, followers = cluster.wait_for_leader(), cluster.followers()
         resize(followers, 12 * MIB)
         client = leader.client()
