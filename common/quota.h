@@ -42,6 +42,7 @@ struct quota_usage {
     bool supported;
     struct quota quota; /* as last applied */
     u64 used_bytes;
+    u64 uncounted_bytes;       /* of scripts and users, which are in snapshots too */
     u64 memory_bytes;          /* the memory quota, enforced or advisory; 0: none */
     const char *memory_source; /* "command", "configuration", "derived" or "advisory" */
     u64 script_cluster; /* UUID of the last cluster that logged a script at level 9 or above */

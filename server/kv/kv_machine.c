@@ -220,7 +220,10 @@ static void kv_set_quota(struct machine *machine, const struct machine_context *
 
 static struct quota_usage kv_usage(const struct machine *machine)
 {
-    return kv_quota_usage(&kv_of_const(machine)->quota);
+    const struct kv *kv = kv_of_const(machine);
+    struct quota_usage usage = kv_quota_usage(&kv->quota);
+    usage.uncounted_bytes = kv->scripts.bytes + (kv->users != NULL ? kv->users->size : 0);
+    return usage;
 }
 
 static bool begin_budget(struct kv *kv, enum kv_command command, u32 count, struct buffer *answer)

@@ -17,6 +17,13 @@ static u64 other_snapshot_bytes(const struct server *server)
     return bytes - u64_min(bytes, server->raft.snapshot.size);
 }
 
+/* An estimate. */
+static u64 next_snapshot_bytes(const struct raft *raft)
+{
+    const struct quota_usage *usage = &raft->usage;
+    return usage->supported ? usage->used_bytes + usage->uncounted_bytes : raft->snapshot.size;
+}
+
 /* Succeeds only while no file is being written or removed. */
 static bool measure(struct server *server, u64 now_ns)
 {
@@ -43,7 +50,7 @@ static bool snapshot_frees_space(const struct server *server)
 {
     const struct raft *raft = &server->raft;
     u64 end = storage_oldest_segment_end(server->storage);
-    u64 small_bytes = 2 * raft->usage.used_bytes + server->disk_space.budget.free_bytes;
+    u64 small_bytes = 2 * next_snapshot_bytes(raft) + server->disk_space.budget.free_bytes;
     return (raft->snapshot.last.index < end && end <= raft->last_applied) ||
            (raft->usage.supported && raft->snapshot.size > small_bytes &&
             raft->snapshot.last.index < raft->last_applied);
@@ -64,9 +71,7 @@ static bool cluster_needs_segment(const struct server *server)
 
 static bool snapshot_fits(const struct server *server)
 {
-    const struct raft *raft = &server->raft;
-    u64 state_bytes = raft->usage.supported ? raft->usage.used_bytes : raft->snapshot.size;
-    return state_bytes <= server->disk_space.budget.free_bytes;
+    return next_snapshot_bytes(&server->raft) <= server->disk_space.budget.free_bytes;
 }
 
 /* Whether waiting cannot free a segment. A server that a quorum has left behind does not give up:
