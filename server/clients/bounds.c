@@ -103,8 +103,8 @@ void bounds_note(struct clients *clients, struct connection *connection)
     bool nothing = connection->input.size == connection->input_start &&
                    connection->patience == PATIENCE_NONE && connection->input_noted == 0 &&
                    connection->transaction == NULL && connection->listens.memory == 0 &&
-                   connection->blocked == NULL && (connection->interest & EPOLLOUT) == 0 &&
-                   !is_stranger(clients, connection);
+                   connection->blocked == NULL && connection->tracked == NULL &&
+                   (connection->interest & EPOLLOUT) == 0 && !is_stranger(clients, connection);
     if (nothing)
         return;
     connection_note_input(connection);

@@ -58,6 +58,7 @@ void clients_set_budgets(struct clients *clients, const struct budget_settings *
 static void store_tunables(struct clients *clients, const struct clients_options *options)
 {
     clients->tunables.connections_max = options->connections_max;
+    clients->tunables.tracked_keys_max = options->tracked_keys_max;
     clients->tunables.idle_timeout_s = options->idle_timeout_s;
     clients->tunables.leader_wait_ns = options->leader_wait_ns;
 }
@@ -161,6 +162,7 @@ static void init_push(struct clients *clients)
                                         .push = &clients->push,
                                         .read_state = watch_read_state,
                                         .clients = clients};
+    tracking_init(&clients->tracking, options->history, &clients->push);
     raft_events_init(&clients->events, &clients->push, options->self);
     waiters_init(&clients->waiters);
 }
@@ -274,6 +276,7 @@ static void free_clients(struct clients *clients)
     subscribers_deinit(&clients->sentinel_pubsub.subscribers);
     census_deinit(&clients->census);
     waiters_deinit(&clients->waiters);
+    tracking_deinit(&clients->tracking);
     keyspace_deinit(&clients->keyspace);
     hosts_deinit(&clients->hosts);
     slow_log_deinit(&clients->slow_log);

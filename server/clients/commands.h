@@ -10,6 +10,11 @@
 /* The version of Redis whose commands and texts are followed, for tools that look at it. */
 #define REDIS_VERSION "7.0.15"
 
+static inline const char *reported_version(const struct clients *clients)
+{
+    return clients->options.version == REDIS_VERSION_7_4 ? "7.4.0" : REDIS_VERSION;
+}
+
 enum { CLUSTER_SLOTS = 16384, NODE_NAME_SIZE = 41 };
 
 struct call {
@@ -195,6 +200,13 @@ void command_run_raft_events(struct call *call);
 /* For struct watches. */
 void watch_read_state(struct clients *clients, struct connection *connection, u8 database,
                       const struct kv_argument *arguments);
+/* tracking_commands.c: subcommands of CLIENT */
+void client_run_tracking(struct call *call);
+void client_run_caching(struct call *call);
+void client_run_getredir(struct call *call);
+void client_run_trackinginfo(struct call *call);
+/* The ID of the client that receives its invalidations; 0: itself; -1: it does not track. */
+i64 client_redirection(const struct connection *connection);
 /* client_commands.c */
 void command_run_client(struct call *call);
 /* For the log: "client ADDRESS", and "as USER" unless that is the default one. Returns `who`. */

@@ -177,7 +177,7 @@ static void drain_places_locked(struct connection *connection)
 {
     while (connection->first != connection->end) {
         struct place *place = place_at(connection, connection->first);
-        if (place->state != PLACE_ANSWERED || place->refused)
+        if (place->state != PLACE_ANSWERED || place->refused || place->revision != 0)
             return;
         if (place->size > 0)
             output_append(&connection->output, place->bytes, place->size);
@@ -255,7 +255,7 @@ static void settle_locked(struct connection *connection, u64 number, const u8 *b
     } else if (place->flying > 0 && place->class == COMMAND_WRITE) {
         connection->executed_end = u64_max(connection->executed_end, number + 1);
     }
-    if (number == connection->first && refusal == NULL)
+    if (number == connection->first && refusal == NULL && place->revision == 0)
         output_append(&connection->output, bytes, size);
     else
         store_locked(connection, place, bytes, size);
@@ -411,7 +411,7 @@ static u32 answer_place_locked(struct connection *connection, u64 number, enum c
     else
         settle_value_locked(connection, number, value, size);
     u32 notice = NOTICE_NONE;
-    if (connection->broken || connection->refused_places > 0 ||
+    if (connection->broken || connection->refused_places > 0 || connection->tracked != NULL ||
         connection_wait_is_over_locked(connection) ||
         connection_is_over_its_share_locked(connection))
         notice = ask_for_port_locked(connection);
@@ -695,6 +695,54 @@ u64 connection_unread(struct connection *connection)
     u64 unread = connection->output.size;
     mutex_unlock(&connection->lock);
     return unread;
+}
+
+/* ---- client-side caching ---- */
+
+void connection_set_tracked(struct connection *connection, struct tracked_client *tracked)
+{
+    mutex_lock(&connection->lock);
+    connection->tracked = tracked;
+    mutex_unlock(&connection->lock);
+}
+
+void connection_hold_reply(struct connection *connection, u64 number, u64 revision)
+{
+    mutex_lock(&connection->lock);
+    if (connection->tracked != NULL && number >= connection->first &&
+        !place_at(connection, number)->given_up)
+        place_at(connection, number)->revision = revision;
+    mutex_unlock(&connection->lock);
+}
+
+u64 connection_first_place(struct connection *connection, u64 *revision)
+{
+    mutex_lock(&connection->lock);
+    u64 first = connection->first;
+    *revision = first != connection->end ? place_at(connection, first)->revision : 0;
+    mutex_unlock(&connection->lock);
+    return first;
+}
+
+void connection_release_reply(struct connection *connection)
+{
+    mutex_lock(&connection->lock);
+    place_at(connection, connection->first)->revision = 0;
+    drain_places_locked(connection);
+    mutex_unlock(&connection->lock);
+}
+
+bool connection_find_write(struct connection *connection, u64 revision, u64 *number)
+{
+    bool found = false;
+    mutex_lock(&connection->lock);
+    for (u64 n = connection->first; n != connection->end && !found; n++) {
+        const struct place *place = place_at(connection, n);
+        found = place->revision == revision && place->class == COMMAND_WRITE;
+        *number = n;
+    }
+    mutex_unlock(&connection->lock);
+    return found;
 }
 
 /* ---- draining ---- */

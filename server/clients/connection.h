@@ -42,6 +42,7 @@
 
 struct kv_user;
 struct tls_stream;
+struct tracked_client;
 struct transaction;
 
 enum {
@@ -82,6 +83,7 @@ struct place {
     bool refused : 1;  /* holds a -CLUSTERDOWN that the port has not released */
     u32 flying;        /* bytes of the command under way */
     u32 given_ms;      /* when the command was taken; it wraps around */
+    u64 revision;      /* the reply waits for the invalidations through this; 0: it does not */
 };
 
 /* What has to be true before the next command may be taken. */
@@ -191,6 +193,7 @@ struct connection {
     struct watch *watch;             /* NULL: it does not watch */
     struct blocked *blocked;         /* its blocking command in progress; NULL: none */
     u64 blocked_memory;              /* bytes of that */
+    u64 tracking_memory;             /* bytes of `tracked` */
     struct ear *ear;                 /* NULL: it hears no events of the server's */
     struct subscriber listens;       /* to what others publish */
     struct connection *pushed_next;  /* in the list of those that were told something this round */
@@ -259,6 +262,7 @@ struct connection {
     bool leaving;          /* the port drains: it sends all answers, since each may be the last */
     bool closing;          /* to be closed when all answers are out */
     bool closed;
+    struct tracked_client *tracked; /* NULL: CLIENT TRACKING is off */
 };
 
 /* With one reference, the port's. */
@@ -306,6 +310,21 @@ u32 connection_answer_status(struct connection *connection, u64 number,
  * are. The commands stay the caller's, as do their references. */
 u32 connection_answer_places(struct connection *connection, const struct command *first,
                              const u8 **answers, u32 *count);
+
+/* ---- client-side caching (push/tracking.h). Thread: port, except where noted. ---- */
+
+/* While it is set, the port is told of every reply. */
+void connection_set_tracked(struct connection *connection, struct tracked_client *tracked);
+/* If the connection tracks, the slot's coming reply waits for its release. Thread: any. */
+void connection_hold_reply(struct connection *connection, u64 number, u64 revision);
+/* The oldest slot whose reply has not left. Stores its revision if it is held, otherwise 0. */
+u64 connection_first_place(struct connection *connection, u64 *revision);
+/* Releases that slot. */
+void connection_release_reply(struct connection *connection);
+/* Whether a held write has this revision; if so, stores its slot. */
+bool connection_find_write(struct connection *connection, u64 revision, u64 *number);
+
+/* ---- transactions, stalls and sending ---- */
 
 /* What was watched, for a transaction; nothing is any more. The buffer is the caller's. Returns
  * false when that is not known: a WATCH was answered by an error. None of them may be under way.

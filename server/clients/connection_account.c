@@ -62,6 +62,7 @@ void connection_note_input(struct connection *connection)
         memory += sizeof(*connection->parser) + resp_parser_memory(connection->parser);
     memory += transaction_memory(connection->transaction);
     memory += connection->listing.reply.capacity + connection->blocked_memory;
+    memory += connection->tracking_memory;
     if (connection->tls != NULL)
         memory += tls_memory(connection->tls);
     if (memory == connection->input_noted)

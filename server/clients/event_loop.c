@@ -284,7 +284,8 @@ static void read_more(struct clients *clients, struct connection *connection)
 void port_serve(struct clients *clients, struct connection *connection)
 {
     for (;;) {
-        enum connection_sent sent = connection_flush_port(connection);
+        enum connection_sent sent = connection->tracked != NULL ? tracking_flush(connection)
+                                                                : connection_flush_port(connection);
         if (sent == SENT_NOT_MORE) {
             port_close(clients, connection);
             return;
@@ -525,6 +526,14 @@ static void serve_pushed(struct clients *clients)
     }
 }
 
+static void invalidate_caches(struct clients *clients)
+{
+    struct tracking_table *table = &clients->tracking.table;
+    table->keys_max = clients->tunables.tracked_keys_max;
+    table->bytes_max = clients->bounds.memory_max / 2;
+    tracking_work(&clients->tracking, clients->now_ns, stall_stale_from_ns(clients));
+}
+
 static void count_subscribers(struct clients *clients)
 {
     const struct clients_options *options = &clients->options;
@@ -613,6 +622,8 @@ static int patience_ms(struct clients *clients, bool waits_for_descriptor)
     int told =
         sooner(watch_timeout_ms(&clients->watches, clock), keyspace_timeout_ms(&clients->keyspace));
     patience = sooner(patience, admission_timeout_ms(clients));
+    patience = sooner(patience, tracking_table_timeout_ms(&clients->tracking.table, clock.now_ns,
+                                                          clock.stale_from_ns));
     patience = sooner(patience, census_timeout_ms(&clients->census, clients->now_ns));
     patience = sooner(
         patience, blocking_steps_timeout_ms(&clients->waiters, clock.now_ns, clock.stale_from_ns));
@@ -641,6 +652,7 @@ void port_run(void *context)
             serve_pushed(clients);
             watch_end_slice(&clients->watches);
         }
+        invalidate_caches(clients);
         keyspace_work(&clients->keyspace);
         raft_events_work(&clients->events);
         sentinel_work(clients);

@@ -72,6 +72,16 @@ static bool is_config_set(const struct kv_argument *arguments, u32 count, const 
     return false;
 }
 
+static bool is_broadcast_tracking(const struct kv_argument *arguments, u32 count)
+{
+    if (count < 4 || !kv_word_is(&arguments[0], "client") || !kv_word_is(&arguments[1], "tracking"))
+        return false;
+    for (u32 i = 3; i < count; i++)
+        if (kv_word_is(&arguments[i], "bcast"))
+            return true;
+    return false;
+}
+
 bool login_is_due(struct clients *clients, const struct connection *connection,
                   const struct local_command *local, const struct kv_argument *arguments, u32 count)
 {
@@ -85,6 +95,8 @@ bool login_is_due(struct clients *clients, const struct connection *connection,
         return false;
     if (local == NULL || is_config_set(arguments, count, "maxmemory")) /* a replicated write */
         return true;
+    if (is_broadcast_tracking(arguments, count)) /* it reveals key names */
+        return clients->access.guarded || !login_has_caught_up(clients);
     /* These decide where data is sent and who can read it in transit. */
     if (is_config_set(arguments, count, "dial") || is_config_set(arguments, count, "peer-tls") ||
         is_config_set(arguments, count, "client-tls"))

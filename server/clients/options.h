@@ -27,12 +27,16 @@ struct budget_settings {
 /* Which kind of Redis server the client port presents. */
 enum redis_mode { REDIS_MODE_ALL, REDIS_MODE_STANDALONE, REDIS_MODE_CLUSTER };
 
+/* The version of Redis that INFO and HELLO report. */
+enum redis_version { REDIS_VERSION_7_0, REDIS_VERSION_7_4 };
+
 struct clients_options {
     server_id self;
     const struct configuration *configuration; /* client addresses, for redirects; copied */
     const char *listen_address;                /* "host:port" */
     char sentinel_name[CLUSTER_ID_SIZE];
     enum redis_mode mode;
+    enum redis_version version;
     u32 sentinel_port;  /* on the host of listen_address; 0: none */
     u32 idle_timeout_s; /* 0: none */
     u64 leader_wait_ns; /* for how long commands wait for a stalled server */
@@ -41,6 +45,7 @@ struct clients_options {
     u64 reply_bytes_min;         /* limits.answer_bytes_max follows the budgets, down to this */
     const struct limits *agreed; /* with the other members; borrowed; NULL: the own ones hold */
     u32 connections_max;
+    u32 tracked_keys_max;     /* 0: no limit */
     u32 host_connections_max; /* of one address; 0: no bound but that */
     u64 input_bytes_max;      /* a connection: unparsed input; above the largest command */
     u64 output_bytes_max;     /* a connection: unsent answers before it is not read any more */

@@ -22,6 +22,7 @@
 #include "server/clients/push/census.h"
 #include "server/clients/push/keyspace.h"
 #include "server/clients/push/raft_events.h"
+#include "server/clients/push/tracking.h"
 #include "server/clients/push/waiters.h"
 #include "server/clients/push/watch.h"
 #include "server/mail/mail.h"
@@ -155,6 +156,7 @@ struct sentinel {
 struct clients_tunables {
     _Atomic u32 connections_max;
     _Atomic u32 idle_timeout_s;
+    _Atomic u32 tracked_keys_max;
     _Atomic u64 leader_wait_ns;
 };
 
@@ -214,6 +216,7 @@ struct clients {
     struct census census;
     struct keyspace keyspace;
     struct watches watches;
+    struct tracking tracking;
     struct raft_events events;
     struct waiters waiters; /* blocked clients */
     struct sentinel sentinel;
@@ -237,7 +240,7 @@ void port_run(void *clients);
 /* Closes at the end of the round's work on it, without another answer. Thread: port. */
 void port_close(struct clients *clients, struct connection *connection);
 
-/* Cancels the connection's subscriptions, watch and events. Thread: port. */
+/* Cancels the connection's subscriptions, watch, events and tracking. Thread: port. */
 void port_end_streams(struct clients *clients, struct connection *connection);
 
 /* Takes in the connections that wait to be accepted, some at a time. Returns whether there may be

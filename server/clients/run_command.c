@@ -125,7 +125,10 @@ static enum dispatched dispatch_local(struct clients *clients, struct connection
                                       const struct local_command *command,
                                       const struct kv_argument *arguments, u32 count)
 {
-    if (!may_take(clients, connection, command->take))
+    /* CLIENT CACHING precedes each read of a pipeline, and must not wait for the previous one. */
+    bool is_caching =
+        command->run == command_run_client && count > 1 && kv_word_is(&arguments[1], "caching");
+    if (!may_take(clients, connection, is_caching ? TAKE_LOCAL : command->take))
         return DISPATCH_WAIT;
     connection->last_command = command->name;
     buffer_clear(&clients->reply);
@@ -363,6 +366,8 @@ enum dispatched dispatch_command(struct clients *clients, struct connection *con
     bool quiet = connection->quiet_next;
     connection->quiet_this = quiet;
     connection->quiet_next = false;
+    if (connection->tracked != NULL)
+        tracking_begin_command(connection, &arguments[0]);
     enum dispatched done = dispatch_one(clients, connection, arguments, count);
     connection->quiet_this = false;
     if (done == DISPATCH_WAIT) {

@@ -56,6 +56,8 @@ static void sink_answer(struct command_sink *sink, struct command *command, cons
         redact_log_reply(redacted, size);
         answer = redacted;
     }
+    if (command->is_applied)
+        connection_hold_reply(connection, command->slot, command->wait_index);
     u32 notice = connection_answer_place(connection, command->slot, command->class, answer, size);
     memory_free(redacted);
     clients_notice(clients, connection, notice);

@@ -5,6 +5,7 @@
 #include "common/memory.h"
 #include "common/value.h"
 #include "server/clients/budgets.h"
+#include "server/clients/push/blocked.h"
 #include "server/clients/transaction.h"
 #include "server/kv/kv_group_arguments.h"
 
@@ -64,12 +65,22 @@ static bool needs_budget(const struct clients *clients, const struct transaction
            (transaction != NULL && transaction->words + count > KV_UNBUDGETED_ARGUMENTS_MAX);
 }
 
+/* A blocking pop reads its keys only to decide when to write. */
+static bool may_cache_reply(const struct connection *connection)
+{
+    return connection->tracked != NULL &&
+           (connection->blocked == NULL || !connection->blocked->steps.info->writes) &&
+           (connection->transaction == NULL || !connection->transaction->spoilt);
+}
+
 void dispatch_prepare(struct clients *clients, const struct connection *connection, u8 database,
                       const struct kv_command_info *info, const struct kv_argument *arguments,
                       u32 count, struct prepared *prepared)
 {
     const struct kv_user *user = connection->user;
     struct kv_origin *origin = &prepared->origin;
+    if (may_cache_reply(connection))
+        tracking_note_keys(connection, info, arguments, count);
     *origin =
         (struct kv_origin){.user = access_name(&clients->access, user, info, arguments, count)};
     bool is_budgeted = needs_budget(clients, connection->transaction, info, arguments, count);
@@ -144,9 +155,12 @@ void submit(struct clients *clients, struct connection *connection,
     command->arrived_ns = clients->now_ns;
     command->may_redirect = connection->redirect && !submission->by_own_log &&
                             !continuation_is_internal(submission->then);
-    if (!in_block || connection->quiet_this || submission->then != NULL) {
+    if (!in_block || connection->quiet_this || submission->then != NULL ||
+        connection->tracked != NULL) {
         dispatch_row_ends(clients);
         connection_give_places(connection, command, submission->then, submission->argument);
+        if (connection->tracked != NULL)
+            tracking_submit(connection, command);
         if (submission->to_config_writer) {
             clients->options.config_rewrite(clients->options.rewrite_context, command);
             return;

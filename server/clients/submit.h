@@ -16,7 +16,8 @@ struct prepared {
     struct kv_timed timed;
 };
 
-/* Adds the database, user, clock and limits that a valid command needs. */
+/* Adds the database, user, clock and limits that a valid command needs. If the connection tracks,
+ * the next `submit` registers the keys. */
 void dispatch_prepare(struct clients *clients, const struct connection *connection, u8 database,
                       const struct kv_command_info *info, const struct kv_argument *arguments,
                       u32 count, struct prepared *prepared);

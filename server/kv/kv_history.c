@@ -42,6 +42,7 @@ struct kv_history {
     u64 bytes_max;
     _Atomic u64 through;
     _Atomic bool awaited;
+    _Atomic bool tracks_expiry;
     struct mutex lock; /* a leaf */
     /* ---- Guarded by lock; the server thread alone writes, and reads at will ---- */
     struct kv_chunk **chunks; /* ring, by number modulo capacity */
@@ -176,7 +177,7 @@ void kv_history_mark_wanted(struct kv_history *history, u32 wanted)
 void kv_history_note(struct kv_history *history, const struct kv_change *change,
                      struct block *block)
 {
-    if (change->kind >= KV_CHANGE_EXPIRES && history->wanted == 0)
+    if (change->kind >= KV_CHANGE_EXPIRES && history->wanted == 0 && !history->tracks_expiry)
         return;
     const struct change_head head = {.revision = change->revision,
                                      .key_size = change->key.size,
@@ -246,6 +247,11 @@ void kv_history_begin(struct kv_history *history, u64 revision)
 }
 
 /* ---- readers ---- */
+
+void kv_history_track_expiry(struct kv_history *history, bool on)
+{
+    history->tracks_expiry = on;
+}
 
 u64 kv_history_through(const struct kv_history *history)
 {

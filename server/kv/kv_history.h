@@ -23,7 +23,8 @@ enum kv_change_kind {
     KV_CHANGE_ENDED,    /* the same; its time was over */
     KV_CHANGE_CLEARED,  /* all keys of the database are gone */
     KV_CHANGE_MODIFIED, /* it holds a collection that changed; `value` names the event */
-    /* Of these there are none unless they are wanted: kv_history_mark_wanted. */
+    /* Of these there are none unless they are wanted: kv_history_mark_wanted and
+     * kv_history_track_expiry. */
     KV_CHANGE_EXPIRES, /* the key was given a time at which it ends */
     KV_CHANGE_PERSISTS /* it does not end by itself any more */
 };
@@ -65,6 +66,10 @@ void kv_history_publish(struct kv_history *history, u64 through);
 void kv_history_begin(struct kv_history *history, u64 revision);
 
 /* ---- readers' ---- */
+
+/* Whether changes of a TTL are noted even if no notification is wanted. An entry that misses the
+ * switch was committed before it, so a read that is submitted afterwards sees that entry. */
+void kv_history_track_expiry(struct kv_history *history, bool on);
 
 /* Between two changes. */
 struct kv_mark {

@@ -43,6 +43,7 @@ struct command {
     bool may_redirect; /* the client asked for redirects instead of forwarding */
     bool record_room;  /* WRITE: the body comes with room for a record's header (entry.h) */
     bool by_own_log;   /* WRITE: it is answered when this server has applied it, not sooner */
+    bool is_applied;   /* with the reply: this server has applied through `wait_index` for it */
     struct span body;  /* the machine's encoding of the command; one reference is the command's */
     u64 arrived_ns;    /* monotonic time of arrival at this server */
     struct command_sink *sink;

@@ -177,11 +177,13 @@ void unheard_row_end(struct unheard_row *row, struct machine *machine)
 
 /* A quarantined server withholds results. The origin server of a forwarded write then takes the
  * result from its own state machine. */
-static void reply_to_write(struct server *server, struct command *writer, const u8 *reply,
-                           size_t size)
+static void reply_to_write(struct server *server, struct command *writer, u64 index,
+                           const u8 *reply, size_t size)
 {
     if (divergence_is_quarantined(&server->raft.divergence))
         server_fail(server, writer, COMMAND_UNKNOWN_OUTCOME);
+    else if (writer->by_own_log)
+        server_answer_applied(server, writer, index, reply, size);
     else
         server_answer(server, writer, reply, size);
 }
@@ -202,7 +204,7 @@ static void apply_command(struct server *server, const struct configuration *mem
     server->machine->ops->apply(server->machine, &context, entry->payload, entry->payload_size,
                                 writer != NULL ? &server->answer : NULL);
     if (writer != NULL)
-        reply_to_write(server, writer, server->answer.data, server->answer.size);
+        reply_to_write(server, writer, context.id.index, server->answer.data, server->answer.size);
 }
 
 /* Whoever ordered a change of the members is told its number; all others, that it is done. */
@@ -280,7 +282,8 @@ static bool apply_row(struct server *server, struct leader_pending *lead, struct
             own_writes_take_writer(server, lead, row[i].context.id, own_serial(&admitted[i], own));
         server_snapshot_note(server, RECORD_HEADER_SIZE + (u32)row[i].size);
         if (writer != NULL)
-            reply_to_write(server, writer, server->answer.data + at, row[i].answer_end - at);
+            reply_to_write(server, writer, first + i, server->answer.data + at,
+                           row[i].answer_end - at);
         at = row[i].answer_end;
         raft->last_applied = first + i;
         events_applied(&server->events, first + i);

@@ -304,7 +304,9 @@ enum replicate_verdict replicate(struct raft *raft, struct leadership *leadershi
         progress_begin_wait(progress, now_ns);
         return REPLICATE_READ;
     }
-    if (!wants_entries && !due)
+    bool wants_commit =
+        progress->commit_sent < u64_min(progress->commit_awaited, raft->commit_index);
+    if (!wants_entries && !wants_commit && !due)
         return REPLICATE_NOTHING;
     begin_append(raft, leadership, progress, progress->next_index, now_ns, message);
     if (due)

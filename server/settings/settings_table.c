@@ -12,6 +12,7 @@ enum { RUNTIME = CONFIG_RUNTIME, BUDGET = CONFIG_RUNTIME | CONFIG_AUTO, PATH_LEN
 
 static const char *const level_words[] = {"error", "warn", "info", "debug", NULL};
 static const char *const tls_words[] = {"off", "offer", "require", NULL};       /* enum tls_mode */
+static const char *const version_words[] = {"7.0", "7.4", NULL};                /* redis_version */
 static const char *const mode_words[] = {"all", "standalone", "cluster", NULL}; /* redis_mode */
 static const char *const format_words[] = {"logfmt", "json", NULL};
 
@@ -99,12 +100,14 @@ static const struct config_key keys[] = {
              86400 * NS_PER_S),
     NUMBER("timeout", RUNTIME, clients.idle_timeout_s, "0", 0, INT32_MAX),
     BYTES("watch-history-bytes", 0, watch_history_bytes, "16MiB", 0, 64 * 1024 * MIB),
+    NUMBER("tracking-table-max-keys", RUNTIME, clients.tracked_keys_max, "1000000", 0, INT32_MAX),
     CUSTOM("notify-keyspace-events", RUNTIME, clients.keyspace_classes, NULL,
            settings_keyspace_syntax),
     CUSTOM("slowlog-log-slower-than", RUNTIME, clients.slow_log.us_min, "10000",
            settings_slow_syntax),
     NUMBER("slowlog-max-len", RUNTIME, clients.slow_log.length_max, "128", 0, SLOW_LENGTH_MAX),
     WORD("redis-mode", 0, clients.mode, "all", mode_words),
+    WORD("redis-version", 0, clients.version, "7.0", version_words),
     NUMBER("sentinel-port", 0, clients.sentinel_port, "0", 0, UINT16_MAX),
     STRING("sentinel-name", 0, sentinel_name, "", 0, CLUSTER_ID_SIZE - 1),
     YES_NO("admin-port", 0, admin_port, "no"),

@@ -88,14 +88,17 @@ static void write_client(struct clients *clients, struct connection *connection,
     u64 waiting = connection->end - connection->first;
     mutex_unlock(&connection->lock);
     u64 memory = connection_memory(connection);
-    char flags[4] = "";
-    (void)snprintf(flags, sizeof(flags), "%s%s%s", connection_listens(connection) ? "P" : "",
-                   blocked_is_waiting(connection) ? "b" : "", connection->no_evict ? "e" : "");
+    const struct tracked_client *tracked = connection->tracked;
+    char flags[8] = "";
+    (void)snprintf(flags, sizeof(flags), "%s%s%s%s%s%s", connection_listens(connection) ? "P" : "",
+                   blocked_is_waiting(connection) ? "b" : "", tracked != NULL ? "t" : "",
+                   tracked != NULL && tracked->is_target_lost ? "R" : "",
+                   tracking_is_broadcast(connection) ? "B" : "", connection->no_evict ? "e" : "");
     buffer_append_format(
         to,
         "id=%llu addr=%s laddr=%s fd=%d name=%s age=%llu idle=%llu flags=%s db=%u sub=%u psub=%u "
         "ssub=%u multi=%d qbuf=%zu qbuf-free=%zu argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=%llu "
-        "omem=%llu tot-mem=%llu events=%s cmd=%s user=%.*s redir=-1 resp=%u lib-name=%s "
+        "omem=%llu tot-mem=%llu events=%s cmd=%s user=%.*s redir=%lld resp=%u lib-name=%s "
         "lib-ver=%s",
         (unsigned long long)connection->id, address, local, connection->fd,
         text_or_empty(connection->name), (unsigned long long)age_s, (unsigned long long)idle_s,
@@ -107,8 +110,8 @@ static void write_client(struct clients *clients, struct connection *connection,
         connection->last_command == NULL ? "NULL" : connection->last_command,
         connection->user == NULL ? 6 : (int)connection->user->name.size,
         connection->user == NULL ? "(none)" : (const char *)connection->user->name.data,
-        connection->protocol, text_or_empty(connection->library_name),
-        text_or_empty(connection->library_version));
+        (long long)client_redirection(connection), connection->protocol,
+        text_or_empty(connection->library_name), text_or_empty(connection->library_version));
     buffer_append_string(to, "\n");
 }
 
@@ -346,17 +349,6 @@ static bool read_switch(struct call *call, bool *value)
     return false;
 }
 
-static void tracking(struct call *call)
-{
-    bool on;
-    if (!read_switch(call, &on))
-        return;
-    if (on)
-        reply_error(&call->reply, "ERR client tracking is not supported");
-    else
-        reply_simple(&call->reply, "OK");
-}
-
 static void reply_mode(struct call *call)
 {
     struct connection *connection = call->connection;
@@ -402,11 +394,6 @@ static void get_id(struct call *call)
     reply_integer(&call->reply, (i64)call->connection->id);
 }
 
-static void get_redirection(struct call *call)
-{
-    reply_integer(&call->reply, -1);
-}
-
 static void no_evict(struct call *call)
 {
     set_flag(call, &call->connection->no_evict);
@@ -420,8 +407,11 @@ static void no_touch(struct call *call)
 void command_run_client(struct call *call)
 {
     static const struct subcommand subcommands[] = {
+        {"caching", 3, client_run_caching, "CACHING (YES|NO)",
+         "Tracks the next command in OPTIN mode, or skips it in OPTOUT mode."},
         {"getname", 2, get_name, "GETNAME", "Returns this connection's name."},
-        {"getredir", 2, get_redirection, "GETREDIR", "Returns -1; tracking is not supported."},
+        {"getredir", 2, client_run_getredir, "GETREDIR",
+         "Returns the ID of the client that receives invalidations; 0: this one; -1: none."},
         {"id", 2, get_id, "ID", "Returns this connection's ID."},
         {"info", 2, info, "INFO", "Describes this connection."},
         {"kill", -3, kill_client, "KILL <address> | (ID|ADDR|LADDR|TYPE|USER|SKIPME) <value> [...]",
@@ -435,7 +425,11 @@ void command_run_client(struct call *call)
         {"setinfo", 4, set_info, "SETINFO (LIB-NAME|LIB-VER) <value>",
          "Sets the client library's name or version."},
         {"setname", 3, set_name, "SETNAME <name>", "Sets this connection's name."},
-        {"tracking", -3, tracking, "TRACKING OFF", "Has no effect; ON is not supported."},
+        {"tracking", -3, client_run_tracking,
+         "TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> ...] [OPTIN|OPTOUT] [NOLOOP]",
+         "Turns invalidation messages for client-side caching on or off."},
+        {"trackinginfo", 2, client_run_trackinginfo, "TRACKINGINFO",
+         "Returns this connection's tracking options."},
         {"unblock", -3, unblock, "UNBLOCK <id> [TIMEOUT|ERROR]",
          "Ends a client's blocking command with a null reply or an error."},
     };

@@ -9,8 +9,9 @@
 /* clang-format on */
 
 static const char *const open_acl[] = {"whoami", NULL};
-static const char *const open_client[] = {"getname", "getredir", "id",      "info",     "no-touch",
-                                          "reply",   "setinfo",  "setname", "tracking", NULL};
+static const char *const open_client[] = {"caching", "getname",  "getredir",     "id",
+                                          "info",    "no-touch", "reply",        "setinfo",
+                                          "setname", "tracking", "trackinginfo", NULL};
 
 /* Columns: name, arity, ordering, ACL, flags, handler, group, syntax, summary. */
 static const struct local_command local_commands[] = {

@@ -129,15 +129,16 @@ static void write_server(struct clients *clients, const struct server_status *st
     (void)uname(&name);
     u64 uptime_s = (clients->now_ns - clients->started_ns) / NS_PER_S;
     buffer_append_format(to,
-                         "redis_version:" REDIS_VERSION "\r\n"
+                         "redis_version:%s\r\n"
                          "mailraft_version:" MAILRAFT_VERSION "\r\n"
                          "os:%s %s %s\r\n"
                          "arch_bits:%zu\r\n"
                          "multiplexing_api:epoll\r\n"
                          "gcc_version:%d.%d.%d\r\n"
                          "process_id:%ld\r\n",
-                         name.sysname, name.release, name.machine, sizeof(void *) * 8, __GNUC__,
-                         __GNUC_MINOR__, __GNUC_PATCHLEVEL__, (long)getpid());
+                         reported_version(clients), name.sysname, name.release, name.machine,
+                         sizeof(void *) * 8, __GNUC__, __GNUC_MINOR__, __GNUC_PATCHLEVEL__,
+                         (long)getpid());
     buffer_append_format(to,
                          "run_id:%040x\r\n"
                          "tcp_port:%u\r\n"
@@ -159,9 +160,10 @@ static void write_clients(struct clients *clients, const struct server_status *s
                          "connected_clients:%u\r\n"
                          "cluster_connections:0\r\n"
                          "maxclients:%u\r\n"
-                         "blocked_clients:%u\r\n",
+                         "blocked_clients:%u\r\n"
+                         "tracking_clients:%u\r\n",
                          clients->connection_count, clients->admission.limit,
-                         clients->waiters.blocked_count);
+                         clients->waiters.blocked_count, clients->tracking.table.count);
     buffer_append_format(to,
                          "max_command_bytes:%llu\r\n"
                          "max_key_bytes:%llu\r\n"
@@ -259,6 +261,13 @@ static void write_stats(struct clients *clients, const struct server_status *sta
         (unsigned long long)clients->watches.compacted,
         subscribers_topics(&clients->pubsub.subscribers, TOPIC_CHANNEL),
         subscribers_topics(&clients->pubsub.subscribers, TOPIC_PATTERN), (unsigned long long)lost);
+    const struct tracking_table *table = &clients->tracking.table;
+    buffer_append_format(to,
+                         "tracking_total_keys:%u\r\n"
+                         "tracking_total_items:%llu\r\n"
+                         "tracking_total_prefixes:%u\r\n",
+                         tracking_table_keys(table), (unsigned long long)table->items,
+                         tracking_table_prefixes(table));
 }
 
 static void write_replication(struct clients *clients, const struct server_status *status,

@@ -111,7 +111,7 @@ static void write_hello(struct completion *completion)
     reply_string(reply, "server");
     reply_string(reply, "redis");
     reply_string(reply, "version");
-    reply_string(reply, REDIS_VERSION);
+    reply_string(reply, reported_version(completion->clients));
     reply_string(reply, "proto");
     reply_integer(reply, reply->protocol);
     reply_string(reply, "id");

@@ -48,7 +48,8 @@ bool call_authenticate(struct call *call, const struct kv_argument *user,
     const struct kv_user *admitted = access_admit(&clients->access, user, &digest);
     /* Subscriptions end when their user loses the right to them, so they must stay with that user.
      */
-    if (admitted != NULL && !connection_is_streaming(connection)) {
+    if (admitted != NULL && !connection_is_streaming(connection) &&
+        !tracking_is_broadcast(connection)) {
         if (connection->transaction != NULL)
             login_save(connection);
         login_begin(connection, admitted, &digest);
@@ -152,7 +153,7 @@ static void follow(struct clients *clients, struct connection *connection)
         return;
     if (connection->transaction != NULL)
         connection->transaction->spoilt = true;
-    if (now == NULL || connection_is_streaming(connection))
+    if (now == NULL || connection_is_streaming(connection) || tracking_is_broadcast(connection))
         port_close(clients, connection);
     else if (connection->user == NULL)
         bounds_note(clients, connection); /* starts the timeout for AUTH */

@@ -27,6 +27,7 @@ struct subscription {
     struct subscription *previous;
     struct subscription *next_own; /* of the subscriber's, among its kind */
     struct subscription *previous_own;
+    struct slot_range slots;
 };
 
 /* ---- topics and subscriptions ---- */
@@ -234,6 +235,23 @@ bool subscriber_oldest(const struct subscriber *subscriber, enum topic_kind kind
         return false;
     *name = (struct kv_argument){first->topic->name, first->topic->size};
     return true;
+}
+
+void subscriber_each(const struct subscriber *subscriber, enum topic_kind kind,
+                     void (*each)(void *context, const struct kv_argument *name), void *context)
+{
+    for (const struct subscription *at = subscriber->first[kind]; at != NULL; at = at->next_own)
+        each(context, &(struct kv_argument){at->topic->name, at->topic->size});
+}
+
+struct slot_range *subscribers_slots(const struct subscribers *subscribers,
+                                     const struct subscriber *subscriber, enum topic_kind kind,
+                                     const struct kv_argument *name)
+{
+    const struct topic *topic = find_topic(subscribers, kind, name);
+    struct subscription *subscription =
+        topic == NULL ? NULL : find_subscription(subscribers, topic, subscriber);
+    return subscription == NULL ? NULL : &subscription->slots;
 }
 
 u32 subscribers_count(const struct subscribers *subscribers, enum topic_kind kind,

@@ -34,6 +34,12 @@ struct subscriber {
     u64 memory; /* bytes that its subscriptions take; a topic's own count for each */
 };
 
+/* The reply slots of a client's first and last read of a key (tracking_table.h). */
+struct slot_range {
+    u64 first;
+    u64 last;
+};
+
 struct subscribers {
     u64 seed;                               /* nobody outside knows where a name goes */
     struct topic_table topics[TOPIC_KINDS]; /* by name */
@@ -60,6 +66,14 @@ void subscribers_remove_all(struct subscribers *subscribers, struct subscriber *
 /* What it has listened to for longest; false: to nothing of the kind. Borrowed until that ends. */
 bool subscriber_oldest(const struct subscriber *subscriber, enum topic_kind kind,
                        struct kv_argument *name);
+
+/* Calls `each` for the subscriber's topics of this kind, oldest first. */
+void subscriber_each(const struct subscriber *subscriber, enum topic_kind kind,
+                     void (*each)(void *context, const struct kv_argument *name), void *context);
+/* Storage for the owner of a subscription, zero at first; NULL: there is no such subscription. */
+struct slot_range *subscribers_slots(const struct subscribers *subscribers,
+                                     const struct subscriber *subscriber, enum topic_kind kind,
+                                     const struct kv_argument *name);
 
 /* How many listen to that. */
 u32 subscribers_count(const struct subscribers *subscribers, enum topic_kind kind,

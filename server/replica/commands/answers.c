@@ -70,6 +70,16 @@ void server_answer(struct server *server, struct command *command, const u8 *ans
         command_answer(command, answer, size);
 }
 
+void server_answer_applied(struct server *server, struct command *command, u64 index,
+                           const u8 *answer, size_t size)
+{
+    note_sink(server, command);
+    give_gathered(server);
+    command->is_applied = true;
+    command->wait_index = index;
+    command_answer(command, answer, size);
+}
+
 void server_fail(struct server *server, struct command *command, enum command_failure failure)
 {
     note_sink(server, command);

@@ -8,6 +8,10 @@
 
 /* Answers through the command's sink, which is flushed at the end of the pile. */
 void server_answer(struct server *server, struct command *command, const u8 *answer, size_t size);
+/* For a barrier or a write `by_own_log`. The sink gets the reply and its log index at once, so it
+ * knows a write's revision before the history shows it. */
+void server_answer_applied(struct server *server, struct command *command, u64 index,
+                           const u8 *answer, size_t size);
 void server_fail(struct server *server, struct command *command, enum command_failure failure);
 void server_fail_order(struct server *server, struct command *command, enum transfer_result result,
                        server_id about);

@@ -37,7 +37,8 @@ void barrier_settle(struct server *server)
         if (command->wait_index <= server->raft.last_applied) {
             buffer_clear(&server->answer);
             value_integer(&server->answer, (i64)server->raft.last_applied);
-            server_answer(server, command, server->answer.data, server->answer.size);
+            server_answer_applied(server, command, server->raft.last_applied, server->answer.data,
+                                  server->answer.size);
         } else if (now_ns >= server_deadline_ns(server, command)) {
             server_fail(server, command, COMMAND_BEHIND);
         } else {

@@ -58,7 +58,8 @@ static u8 class_of(const struct command *command)
     return command->class == COMMAND_WRITE ? CLASS_WRITE : CLASS_READ;
 }
 
-static void encode_commands(const struct command_list *commands, struct message *message)
+static void encode_commands(const struct raft *raft, const struct command_list *commands,
+                            struct message *message)
 {
     size_t size = 0;
     for (const struct command *c = commands->first; c != NULL; c = c->next)
@@ -68,6 +69,8 @@ static void encode_commands(const struct command_list *commands, struct message 
     for (const struct command *c = commands->first; c != NULL; c = c->next) {
         to[0] = class_of(c);
         to[1] = (u8)((c->after_write ? FLAG_AFTER_WRITE : 0) | (c->again ? FLAG_AGAIN : 0));
+        if (c->by_own_log && raft->configuration.feature >= FEATURE_REFUSALS)
+            to[1] |= FLAG_OWN_LOG;
         store_u16(to + 2, 0);
         store_u32(to + 4, c->body.size);
         if (c->body.size > 0)
@@ -153,7 +156,7 @@ bool forwarding_next(struct forwarding *forwarding, struct raft *raft, u64 bytes
         .first_write = batch->first_write,
         .previous_write = writes || any_after_write(&batch->commands) ? newest : 0,
         .session = batch->session};
-    encode_commands(&batch->commands, message);
+    encode_commands(raft, &batch->commands, message);
     batch->call = message->call;
     batch->deadline_ns = deadline_ns;
     keep_batch(forwarding, batch);

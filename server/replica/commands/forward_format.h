@@ -15,7 +15,8 @@ enum {
     CLASS_READ = 2,
     CLASS_ORDER = 3,
     FLAG_AFTER_WRITE = 1, /* a read: its client has a write under way, which it must see */
-    FLAG_AGAIN = 2        /* a write with a session: another leader may have taken it before */
+    FLAG_AGAIN = 2,       /* a write with a session: another leader may have taken it before */
+    FLAG_OWN_LOG = 8      /* a write `by_own_log`; from FEATURE_REFUSALS on */
 };
 
 /* The leader knows no answer to this write, which has a session: it is in the log already, or may

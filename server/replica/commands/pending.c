@@ -170,6 +170,11 @@ enum pending_verdict pending_take_write(struct raft *raft, struct leader_pending
     stamp_date(raft, lead, command);
     command->wait_index = append(raft, lead, command);
     command_list_put(&lead->writes, command);
+    struct progress *origin = command->by_own_log && command->forwarded
+                                  ? leadership_peer(&lead->leadership, command->taker)
+                                  : NULL;
+    if (origin != NULL)
+        origin->commit_awaited = command->wait_index;
     return PENDING_APPENDED;
 }
 

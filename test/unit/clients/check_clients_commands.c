@@ -48,7 +48,9 @@ START_TEST(local__client)
     ask(fd, "CLIENT SETINFO colour red\r\n", "-ERR Unrecognized option 'colour'\r\n");
     ask(fd, "CLIENT NO-EVICT on\r\nCLIENT NO-TOUCH off\r\n", "+OK\r\n+OK\r\n");
     ask(fd, "CLIENT TRACKING off\r\n", "+OK\r\n");
-    ask(fd, "CLIENT TRACKING on\r\n", "-ERR client tracking is not supported\r\n");
+    ask(fd, "CLIENT TRACKING on\r\n",
+        "-ERR client tracking needs the change history, which is disabled on this server "
+        "(watch-history-bytes)\r\n");
     int other = dial(rig);
     ask(other, "PING\r\n", "+PONG\r\n");
     say(fd, "CLIENT LIST\r\n");

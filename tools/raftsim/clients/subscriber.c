@@ -23,7 +23,7 @@ void subscriber_detach(struct sim_server *server)
     server->changes = NULL;
 }
 
-static void resume(struct subscriber *subscriber, struct sim_server *server)
+static void resume(struct watch_subscriber *subscriber, struct sim_server *server)
 {
     const struct oracle *oracle = &server->cluster->checks.oracle;
     u64 from = u64_max(subscriber->revision, kv_history_oldest(server->changes));
@@ -40,6 +40,8 @@ static void resume(struct subscriber *subscriber, struct sim_server *server)
     while (valid && kv_reader_next(&reader, &change)) {
         valid = change.revision >= revision;
         revision = change.revision;
+        if (change.kind >= KV_CHANGE_EXPIRES) /* noted for the caches */
+            continue;
         sum += model_change(revision, &change.key,
                             change.kind == KV_CHANGE_SET ? &change.value : NULL);
     }

@@ -203,7 +203,8 @@ static void load_with_leases(const struct chaos_options *options, struct cluster
         cluster_leases(cluster, options->duration_ns + 2 * NS_PER_S);
 }
 
-/* Half of the runs add transactions, sessions and users; half of those add RAFT.WATCH. */
+/* Half of the runs add transactions, sessions and users; half of those add RAFT.WATCH, and half
+ * of those client-side caches. */
 static void load_with_scripts(const struct chaos_options *options, struct cluster *cluster)
 {
     struct rng rng;
@@ -211,8 +212,11 @@ static void load_with_scripts(const struct chaos_options *options, struct cluste
     if (rng_chance(&rng, 1, 2))
         return;
     workload_start(cluster, load_of(options), options->duration_ns);
+    if (!rng_chance(&rng, 1, 2))
+        return;
+    subscriber_start(cluster, options->duration_ns + 2 * NS_PER_S);
     if (rng_chance(&rng, 1, 2))
-        subscriber_start(cluster, options->duration_ns + 2 * NS_PER_S);
+        caches_start(cluster, options->duration_ns);
 }
 
 /* A quarter of the runs add blocking pops. */

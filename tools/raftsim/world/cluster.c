@@ -104,6 +104,7 @@ void cluster_destroy(struct cluster *cluster)
     servers_deinit(cluster);
     timed_deinit(cluster);
     consumers_deinit(cluster);
+    caches_deinit(cluster);
     clients_deinit(cluster);
     network_deinit(cluster);
     for (u32 i = 0; i < cluster->world.heap_count; i++) {

@@ -320,7 +320,7 @@ struct lease_holder {
     bool over;    /* it is gone, or nobody knows whether it ever was there */
 };
 
-struct subscriber {
+struct watch_subscriber {
     u64 until_ns; /* 0: there is none */
     u64 revision; /* it has seen the changes through this */
 };
@@ -378,7 +378,8 @@ struct cluster {
     struct load *loads;
     u64 load_count;
     u64 holder_count;
-    struct subscriber subscriber;
+    struct watch_subscriber subscriber;
+    struct caches *caches; /* may be NULL */
     struct long_command long_command;
     struct consumers *consumers; /* NULL: no client blocks */
     struct history history;
@@ -628,6 +629,12 @@ void consumers_start(struct cluster *cluster, u64 duration_ns);
 /* Lets a starting server's store wake blocked clients, and drops those of its last process. */
 void consumers_attach(struct sim_server *server, struct machine *machine);
 void consumers_deinit(struct cluster *cluster);
+
+/* ---- caches.c ---- */
+
+/* Needs the histories that subscriber_start makes the servers keep. */
+void caches_start(struct cluster *cluster, u64 duration_ns);
+void caches_deinit(struct cluster *cluster);
 
 /* ---- subscriber.c ---- */
 
