@@ -1,17 +1,21 @@
-"""With default settings and 2 GiB of memory, ordinary work on a large backlog is not refused."""
+"""With default settings and 2 GiB of memory, ordinary work on a large backlog is not refused, and costly work fits."""
+import datetime
 import json
 import os
 import resource
+import sys
 import unittest
 import uuid
 
 import celery
+import redis
 import rq
 
 from cluster import PATIENCE, SLOW, TOP, Case, limited, run, wait_until
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 BACKLOG = 100_000
+MILLION = 1_000_000
 CHUNK = 5000
 MEMORY = 2 << 30
 
@@ -34,6 +38,19 @@ class SmallServer(Case):
     def seed(self, count, statements, *arguments):
         for first in range(0, count, CHUNK):
             self.client.eval(f"for i = {first}, {min(first + CHUNK, count) - 1} do {statements} end", 0, *arguments)
+
+    def measure(self, *command):
+        """Returns the reply or the error, and prints the server's CPU time."""
+        def seconds():
+            info = self.client.info("cpu")
+            return info["used_cpu_user"] + info["used_cpu_sys"]
+        before = seconds()
+        try:
+            reply = self.client.execute_command(*command)
+        except redis.ResponseError as error:
+            reply = error
+        print(f"{seconds() - before:.2f} s: {' '.join(map(str, command[:6]))[:90]}")
+        return reply
 
 
 class Libraries(SmallServer):
@@ -59,6 +76,14 @@ class Libraries(SmallServer):
         self.seed(BACKLOG, "redis.call('lpush', 'celery', ARGV[1])", self.client.rpop("celery"))
         self.assertEqual(app.control.purge(), BACKLOG)
 
+    def test_huey_releases_due_tasks(self):
+        sys.path.append(os.path.join(TOP, "build", "huey"))
+        import huey
+        storage = huey.RedisHuey("q", host="127.0.0.1", port=self.server.port).storage
+        self.seed(BACKLOG, "redis.call('zadd', ARGV[1], i, i .. ARGV[2])", storage.schedule_key, order(0))
+        self.assertEqual(len(storage.read_schedule(datetime.datetime.now())), BACKLOG)
+        self.assertEqual(storage.schedule_size(), 0)
+
 
 def node_test(case):
     def test(self):
@@ -72,3 +97,40 @@ def node_test(case):
 for name in """bullmq_trim bullmq_clean bullmq_release bullmq_drain bullmq_bulk bullmq_flow
                bull_trim bull_release bull_drain bull_bulk bee_release""".split():
     setattr(Libraries, "test_" + name, node_test(name))
+
+
+class Collections(SmallServer):
+    def test_sets_of_a_million_members(self):
+        self.seed(MILLION, "redis.call('sadd', 'a', 'user:' .. i) redis.call('sadd', 'b', 'user:' .. i + 500000)")
+        for command, count in (("SUNIONSTORE c a b", 1_500_000), ("SINTERSTORE c a b", 500_000),
+                               ("SDIFFSTORE c a b", 500_000), ("SINTERCARD 2 a a", MILLION)):
+            self.assertEqual(self.measure(*command.split()), count, command)
+        self.assertEqual(len(self.client.smembers("a")), MILLION)
+
+    def test_sorted_sets_of_a_million_members(self):
+        self.seed(MILLION, "redis.call('zadd', 'a', i, 'user:' .. i) redis.call('zadd', 'b', i, 'user:' .. i + 500000)")
+        for command, count in (("ZUNIONSTORE c 2 a b", 1_500_000), ("ZINTERSTORE c 2 a a", MILLION),
+                               ("ZDIFFSTORE c 2 a b", 500_000), ("ZRANGESTORE c a 0 -1", MILLION),
+                               ("ZREMRANGEBYSCORE c 0 499999", 500_000)):
+            self.assertEqual(self.measure(*command.split()), count, command)
+        self.assertEqual(len(self.client.zrange("a", 0, -1, withscores=True)), MILLION)
+
+
+class FullServer(SmallServer):
+    def test_it_survives_the_costliest_entries(self):
+        """Each entry uses up a budget while the data fills the quota."""
+        self.seed(MILLION, "redis.call('zadd', 'z', i, 'user:' .. i)")
+        self.seed(1_700_000, "redis.call('hset', 'h', i, ARGV[1])", "v" * 490)
+        self.assertGreater(self.client.info("memory")["used_memory_dataset"], 0.95 * 896 * (1 << 20))
+        hold = "local t = {} for i = 1, 50 do t[i] = (('x'):rep(1000) .. i):rep(1000) end "
+        self.assertIsNone(self.client.eval(hold, 0))
+        for script in (hold + "for i = 1, 1e9 do redis.call('hset', 'h', i * 7919 % 1700000, 'x') end",
+                       hold + "for i = 1, 1e9 do redis.call('set', i, ARGV[1]) end",
+                       "for i = 1, 1e9 do redis.call('zscore', 'z', 'user:' .. i * 7919 % 1000000) end",
+                       "while true do end"):
+            self.assertRegex(str(self.measure("EVAL", script, 0, "v" * 1000)), "script-max-")
+        for command in ("ZUNIONSTORE u 3 z z z WEIGHTS 1 -3 7", "ZINTERCARD 9 z z z z z z z z z",
+                        "ZRANDMEMBER z -7000000"):
+            self.assertRegex(str(self.measure(*command.split())), "max-(steps|memory|answer)")
+        with open(f"/proc/{self.server.process.pid}/status") as status:
+            print(*(line for line in status if line.startswith("VmHWM")))
