@@ -44,6 +44,7 @@ struct quota_usage {
     u64 used_bytes;
     u64 uncounted_bytes;       /* of scripts and users, which are in snapshots too */
     u64 memory_bytes;          /* the memory quota, enforced or advisory; 0: none */
+    u64 deducted_bytes;        /* from a derived one, for the structures of the current keys */
     const char *memory_source; /* "command", "configuration", "derived" or "advisory" */
     u64 script_cluster; /* UUID of the last cluster that logged a script at level 9 or above */
 };

@@ -48,7 +48,8 @@ static u32 fit_reply(const struct clients *clients, u64 bytes)
     const struct clients_options *options = &clients->options;
     if (clients->configuration.feature < FEATURE_REFUSALS)
         bytes = u64_min(bytes, options->input_bytes_max);
-    return (u32)u64_max(bytes, options->reply_bytes_min);
+    u64 value_bytes = options->agreed != NULL ? limits_value_bytes(options->agreed) + KIB : 0;
+    return (u32)u64_max(bytes, u64_max(options->reply_bytes_min, value_bytes));
 }
 
 void budgets_refresh(struct clients *clients)

@@ -110,8 +110,7 @@ static enum resp_result fail_size(struct resp_parser *parser, const struct resp_
     (void)snprintf(parser->error, sizeof(parser->error),
                    "ERR Protocol error: the command is larger than %llu bytes (%s)",
                    (unsigned long long)limits->bytes_max,
-                   limits->before_auth ? "the limit before AUTH"
-                                       : "client-input-bytes in cluster.conf");
+                   limits->before_auth ? "the limit before AUTH" : "client-input-bytes");
     return RESP_ERROR;
 }
 

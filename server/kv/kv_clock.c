@@ -1,6 +1,7 @@
 /* kv_clock.c - see kv_clock.h. */
 #include "server/kv/kv_clock.h"
 
+#include "server/kv/kv_store.h"
 #include "server/kv/kv_transaction.h"
 
 static bool has_clock(const u8 *data, size_t size)
@@ -38,4 +39,13 @@ void kv_clock_set(u8 *data, size_t size, u64 wall_us)
     size_t at = 0;
     for (size_t offset; (offset = next_clock(data, size, &at)) != 0;)
         store_u64(data + offset, wall_us);
+}
+
+u64 kv_clock_now_us(const struct kv *kv)
+{
+    bool is_read = kv->now.id.term == 0;
+    u64 majority_us = kv->now.date_ms * 1000;
+    if (!is_read || majority_us == 0)
+        return kv->origin.wall_us;
+    return u64_min(u64_max(kv->origin.wall_us, majority_us), majority_us + 1999);
 }

@@ -16,4 +16,9 @@ u64 kv_clock_get(const u8 *data, size_t size);
 
 void kv_clock_set(u8 *data, size_t size, u64 wall_us);
 
+struct kv;
+/* The majority's date for the running command. A write carries it. A read carries its own server's
+ * clock, which is kept, with its microseconds, if it is within 2 ms of that date. */
+u64 kv_clock_now_us(const struct kv *kv);
+
 #endif

@@ -1,5 +1,7 @@
 /* kv_glob.c - Redis glob patterns, matched in a bounded number of steps. See kv.h. */
-#include "server/kv/kv.h"
+#include "server/kv/kv_glob.h"
+
+enum { PROGRESS_STEPS = 128 * 1024 };
 
 /* Reads the class behind a '[' at `*at`, and moves `*at` behind its ']'. Says whether `c` is in it.
  * As in Redis: '^' in front inverts, '\' takes the next character as it is, a range may be written
@@ -49,8 +51,8 @@ static void take_steps(u64 *steps_left, u64 steps)
     *steps_left -= u64_min(*steps_left, steps);
 }
 
-bool kv_glob_match(const struct kv_argument *pattern, const struct kv_argument *text,
-                   u64 *steps_left)
+bool kv_glob_match_reporting(const struct kv_argument *pattern, const struct kv_argument *text,
+                             u64 *steps_left, struct machine_progress *progress)
 {
     u32 p = 0;
     u32 t = 0;
@@ -64,7 +66,9 @@ bool kv_glob_match(const struct kv_argument *pattern, const struct kv_argument *
         u32 at = p;
         bool star = p < pattern->size && pattern->data[p] == '*';
         bool matches = !star && p < pattern->size && element_matches(pattern, &p, text->data[t]);
+        u64 before = *steps_left;
         take_steps(steps_left, 1 + (u64)(p - at)); /* a class may be long */
+        machine_note_progress(progress, before, *steps_left, PROGRESS_STEPS);
         if (star) {
             starred = true;
             p_star = ++p;
@@ -83,6 +87,12 @@ bool kv_glob_match(const struct kv_argument *pattern, const struct kv_argument *
         p++;
     take_steps(steps_left, p - at);
     return p == pattern->size && t == text->size;
+}
+
+bool kv_glob_match(const struct kv_argument *pattern, const struct kv_argument *text,
+                   u64 *steps_left)
+{
+    return kv_glob_match_reporting(pattern, text, steps_left, NULL);
 }
 
 bool kv_glob_match_word(const struct kv_argument *pattern, const char *word)

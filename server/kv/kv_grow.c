@@ -2,8 +2,8 @@
  *
  * Ten thousand APPENDs of a byte to a value of 8 MiB are half a megabyte of log: were each to copy
  * the value, and to hash it for the digest, a follower would be at it for minutes. So a value that
- * is appended to gets room behind it, half as much again, and what comes is written there; and the
- * hash of all of it is kept as the state of a hash that goes on. Both lie in the value's block:
+ * is appended to gets room behind it, an eighth of its size, and what comes is written there; and
+ * the hash of all of it is kept as the state of a hash that goes on. Both lie in the value's block:
  *
  *     bytes of the value | room | state of the hash (aligned)
  *
@@ -47,7 +47,7 @@ static void hash_more(struct block *block, const u8 *data, u32 size)
 static struct block *block_with_room(struct kv *kv, const struct kv_item *item, u64 size,
                                      u32 size_max)
 {
-    u64 capacity = u64_min(size + size / 2, u64_max(size, size_max));
+    u64 capacity = u64_min(size + size / 8, u64_max(size, size_max));
     struct block *block = block_create((u32)capacity + STATE_ROOM);
     u32 old_size = item == NULL ? 0 : item->size;
     if (old_size > 0)

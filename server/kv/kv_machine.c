@@ -215,7 +215,7 @@ static void kv_set_quota(struct machine *machine, const struct machine_context *
 {
     struct kv *kv = kv_of(machine);
     begin_entry(kv, context);
-    kv->quota.logged = *quota;
+    kv_quota_set(kv, quota);
 }
 
 static struct quota_usage kv_usage(const struct machine *machine)
@@ -233,13 +233,8 @@ static bool begin_budget(struct kv *kv, enum kv_command command, u32 count, stru
     return kv_budget_begin(kv, &kv->origin.script, is_script, count, answer);
 }
 
-static void kv_apply(struct machine *machine, const struct machine_context *context, const u8 *data,
-                     size_t size, struct buffer *answer)
+static void execute_entry(struct kv *kv, const u8 *data, size_t size, struct buffer *answer)
 {
-    struct kv *kv = kv_of(machine);
-    begin_entry(kv, context);
-    kv_lives_end(kv, KV_END_EACH_COMMAND);
-    kv_end_due_sessions(kv);
     if (kv_transaction_is(data, size)) {
         kv_execute_transaction(kv, data, size, answer);
         return;
@@ -259,12 +254,26 @@ static void kv_apply(struct machine *machine, const struct machine_context *cont
     (void)kv_garbage_free(kv, KV_GARBAGE_EACH_COMMAND);
 }
 
+static void kv_apply(struct machine *machine, const struct machine_context *context, const u8 *data,
+                     size_t size, struct buffer *answer)
+{
+    struct kv *kv = kv_of(machine);
+    begin_entry(kv, context);
+    u64 base_bytes = kv_quota_begin_entry(kv);
+    kv_lives_end(kv, KV_END_EACH_COMMAND);
+    kv_end_due_sessions(kv);
+    execute_entry(kv, data, size, answer);
+    kv_quota_end_entry(kv, base_bytes);
+}
+
 static void kv_pass_time(struct machine *machine, const struct machine_context *context)
 {
     struct kv *kv = kv_of(machine);
     begin_entry(kv, context);
+    u64 base_bytes = kv_quota_begin_entry(kv);
     kv_lives_end(kv, KV_END_EACH_TICK);
     kv_end_due_sessions(kv);
+    kv_quota_end_entry(kv, base_bytes);
 }
 
 static u64 kv_due_ns(const struct machine *machine)

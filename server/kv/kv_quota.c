@@ -3,10 +3,15 @@
  * An entry is checked once, before its first write, so it is applied whole or not at all. The state
  * can therefore exceed a quota by what one entry adds.
  *
+ * Above a quota, queues must still drain, and a consumer adds a little before it deletes: a lock, a
+ * pending entry, a list of active jobs. So there are two more bounds:
+ *
+ *   - Up to the margin, an eighth above the quota, a script that begins by deleting may add data.
+ *   - Beyond it only consumers may, from an overdraft that every deletion repays. It is relative,
+ *     because a lowered quota or one large entry can leave the data anywhere above the margin.
+ *
  * Thread: the state machine's. */
 #include "server/kv/kv_execute.h"
-
-enum { MOVE_NAME_BYTES_MAX = 256, MOVE_KEYS_BYTES_MIN = 1024 * 1024 };
 
 /* What the operator has chosen, or MAXMEMORY_AUTO. */
 static u64 chosen_limit(const struct kv_quota *quota)
@@ -15,49 +20,109 @@ static u64 chosen_limit(const struct kv_quota *quota)
 }
 
 /* 0: none. */
+static u64 derived_limit(const struct kv_quota *quota)
+{
+    u64 derived = quota->logged.derived_bytes;
+    if (derived == 0 || !quota->deducts_structure)
+        return derived;
+    return derived - u64_min(derived - 1, quota->structure_bytes);
+}
+
+/* 0: none. */
 static u64 enforced_limit(const struct kv_quota *quota)
 {
     u64 chosen = chosen_limit(quota);
     if (chosen == MAXMEMORY_AUTO)
-        return quota->logged.advisory ? 0 : quota->logged.derived_bytes;
+        return quota->logged.advisory ? 0 : derived_limit(quota);
     return chosen == MAXMEMORY_UNLIMITED ? 0 : chosen;
 }
 
-const char *kv_quota_error(const struct kv_quota *quota)
+static const char *error_at(const struct kv_quota *quota, u64 used_bytes)
 {
     u64 memory_bytes = enforced_limit(quota);
-    if (memory_bytes != 0 && quota->used_bytes > memory_bytes)
+    if (memory_bytes != 0 && used_bytes > memory_bytes)
         return "OOM command not allowed when used memory > 'maxmemory'.";
-    if (quota_lacks_disk(&quota->logged, quota->used_bytes))
+    if (quota_lacks_disk(&quota->logged, used_bytes))
         return KV_NO_SPACE;
     return NULL;
 }
 
-const char *kv_quota_margin_error(const struct kv_quota *quota, u64 used_bytes)
+const char *kv_quota_error(const struct kv_quota *quota)
 {
-    struct kv_quota discounted = *quota;
-    discounted.used_bytes = used_bytes - used_bytes / 9;
-    return kv_quota_error(&discounted);
+    return error_at(quota, quota->used_bytes);
 }
 
-/* A move adds no element, so a full queue can drain. It can create a key, though. That is allowed
- * up to an eighth above the quota, and beyond it while keys are a small part of the data. */
-static bool allows_move(const struct kv *kv, const struct kv_argument *target)
+void kv_quota_set(struct kv *kv, const struct quota *logged)
 {
-    u64 used = kv->quota.used_bytes;
-    u64 keys_bytes = kv->count * (KV_KEY_OVERHEAD + MOVE_NAME_BYTES_MAX);
-    return kv_quota_margin_error(&kv->quota, used) == NULL ||
-           (target->size <= MOVE_NAME_BYTES_MAX && keys_bytes <= MOVE_KEYS_BYTES_MIN + used / 8);
+    struct kv_quota *quota = &kv->quota;
+    if (kv->now.level >= FEATURE_REFUSALS && quota->logged.derived_bytes == 0)
+        quota->deducts_structure = logged->derived_bytes != 0;
+    quota->logged = *logged;
+}
+
+/* ---- draining ---- */
+
+static const char *error_beyond_margin(const struct kv_quota *quota, u64 used_bytes)
+{
+    return error_at(quota, used_bytes - used_bytes / 9);
+}
+
+static u64 overdraft_limit(u64 used_bytes)
+{
+    return MIB + used_bytes / 32;
+}
+
+const char *kv_quota_margin_error(const struct kv_quota *quota, u64 used_before, bool consumes)
+{
+    if (consumes &&
+        quota->overdraft_bytes + quota->used_bytes <= used_before + overdraft_limit(used_before))
+        return NULL;
+    return error_beyond_margin(quota, used_before);
+}
+
+/* Returns the size at which the overdraft would be repaid. */
+u64 kv_quota_begin_entry(const struct kv *kv)
+{
+    const struct kv_quota *quota = &kv->quota;
+    if (kv->now.level < FEATURE_REFUSALS || error_beyond_margin(quota, quota->used_bytes) == NULL)
+        return UINT64_MAX;
+    return quota->used_bytes - u64_min(quota->used_bytes, quota->overdraft_bytes);
+}
+
+void kv_quota_end_entry(struct kv *kv, u64 base_bytes)
+{
+    kv->quota.overdraft_bytes = kv->quota.used_bytes - u64_min(kv->quota.used_bytes, base_bytes);
+}
+
+bool kv_command_consumes(enum kv_command command)
+{
+    static const bool consumes[KV_COMMAND_END] = {
+        [KV_LPOP] = true,       [KV_RPOP] = true,     [KV_LMPOP] = true,   [KV_BLPOP] = true,
+        [KV_BRPOP] = true,      [KV_BLMPOP] = true,   [KV_LMOVE] = true,   [KV_BLMOVE] = true,
+        [KV_RPOPLPUSH] = true,  [KV_LREM] = true,     [KV_SPOP] = true,    [KV_SMOVE] = true,
+        [KV_BRPOPLPUSH] = true, [KV_ZPOPMIN] = true,  [KV_ZPOPMAX] = true, [KV_ZMPOP] = true,
+        [KV_BZPOPMIN] = true,   [KV_BZPOPMAX] = true, [KV_BZMPOP] = true,  [KV_ZREM] = true,
+        [KV_XREADGROUP] = true, [KV_XACK] = true,     [KV_XCLAIM] = true,  [KV_XAUTOCLAIM] = true};
+    return consumes[command];
+}
+
+/* A move adds no element, but it can create a key. It has twice the overdraft, so that it still
+ * works when scripts have used up theirs. */
+static bool allows_move(const struct kv_quota *quota)
+{
+    return quota->overdraft_bytes <= 2 * overdraft_limit(quota->used_bytes) ||
+           error_beyond_margin(quota, quota->used_bytes) == NULL;
 }
 
 bool kv_quota_refuses(const struct kv *kv, const struct kv_command_info *info,
                       const struct kv_argument *arguments, u32 count)
 {
-    const struct kv_argument *target = kv_command_move_target(info, arguments, count);
-    if (target != NULL && kv->now.level >= FEATURE_REFUSALS)
-        return !allows_move(kv, target);
+    if (kv->now.level >= FEATURE_REFUSALS && kv_command_move_target(info, arguments, count) != NULL)
+        return !allows_move(&kv->quota);
     return kv_command_grows(info, arguments, count);
 }
+
+/* ---- admission and reports ---- */
 
 bool kv_admit(const struct kv *kv, enum kv_command command, const struct kv_argument *arguments,
               u32 count, struct buffer *answer)
@@ -76,7 +141,8 @@ struct quota_usage kv_quota_usage(const struct kv_quota *quota)
                                 .used_bytes = quota->used_bytes,
                                 .script_cluster = quota->script_cluster};
     if (chosen_limit(quota) == MAXMEMORY_AUTO) {
-        usage.memory_bytes = quota->logged.derived_bytes;
+        usage.memory_bytes = derived_limit(quota);
+        usage.deducted_bytes = quota->logged.derived_bytes - usage.memory_bytes;
         usage.memory_source = quota->logged.advisory ? "advisory" : "derived";
     } else {
         usage.memory_bytes = enforced_limit(quota);
@@ -89,7 +155,8 @@ struct quota_usage kv_quota_usage(const struct kv_quota *quota)
 static u64 spare_bytes(const struct kv_quota *quota)
 {
     u64 half = quota->logged.derived_bytes;
-    return 2 * half - u64_min(2 * half, u64_max(half, enforced_limit(quota)));
+    u64 data = u64_max(enforced_limit(quota), quota->used_bytes) + quota->structure_bytes;
+    return 2 * half - u64_min(2 * half, u64_max(half, data));
 }
 
 void kv_quota_publish(const struct kv_quota *quota)
@@ -105,8 +172,13 @@ u64 kv_quota_digest(const struct kv_quota *quota)
 {
     const struct quota *logged = &quota->logged;
     /* `advisory` is a local observation until the first quota entry overwrites it. */
-    const u64 fields[] = {quota->maxmemory, logged->derived_bytes, logged->configured_bytes,
-                          logged->disk_bytes, logged->advisory && logged->derived_bytes != 0};
+    const u64 fields[] = {quota->maxmemory,
+                          logged->derived_bytes,
+                          logged->configured_bytes,
+                          logged->disk_bytes,
+                          logged->advisory && logged->derived_bytes != 0,
+                          quota->deducts_structure,
+                          quota->overdraft_bytes};
     u64 digest = 0;
     for (u32 i = 0; i < ARRAY_LENGTH(fields); i++)
         digest += fields[i] == 0 ? 0 : kv_hash_pair(i, fields[i]);

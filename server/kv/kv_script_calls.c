@@ -141,6 +141,7 @@ static const char *run_store_command(struct kv_script_caller *caller,
         kv_script_list_keys(&execution, info->command, &caller->scan);
     else
         kv_execute(kv, info->command, limit, arguments, count, &caller->reply);
+    kv->scripting.consumed |= kv->journal.bytes > 0 && kv_command_consumes(info->command);
     return NULL;
 }
 

@@ -8,6 +8,7 @@
  * script keeps the remaining matches, so that a loop visits the database only once. */
 #include <stdlib.h>
 
+#include "server/kv/kv_glob.h"
 #include "server/kv/kv_script_calls.h"
 
 enum {
@@ -23,20 +24,37 @@ struct key {
     u64 cursor; /* 0 while keys are ordered by name */
 };
 
+/* Counts visits or comparisons for reports of progress. Their order and number differ between
+ * servers, so they must not count as the entry's work. */
+struct effort {
+    struct machine_progress *progress;
+    u64 bytes;
+};
+
 struct listing {
+    struct effort effort;
     const struct kv_scan_options *options;
     u64 glob_steps;      /* left */
     struct buffer *keys; /* of struct key */
     u64 bytes;           /* of their names */
 };
 
+static void note_effort(struct effort *effort, const struct kv_argument *name)
+{
+    u64 before = effort->bytes;
+    effort->bytes += KV_VISIT_WORK + (u64)name->size;
+    machine_note_progress(effort->progress, before, effort->bytes, KV_PROGRESS_WORK);
+}
+
 static void collect(void *context, const struct kv_item *item)
 {
     struct listing *listing = context;
     const struct key key = {.name = {item->data, item->key_size}};
     const struct kv_argument *pattern = listing->options->match;
+    note_effort(&listing->effort, &key.name);
     if (listing->glob_steps == 0 || !kv_scan_wants_type(listing->options, item) ||
-        (pattern != NULL && !kv_glob_match(pattern, &key.name, &listing->glob_steps)))
+        (pattern != NULL && !kv_glob_match_reporting(pattern, &key.name, &listing->glob_steps,
+                                                     listing->effort.progress)))
         return;
     buffer_append(listing->keys, &key, sizeof(key));
     listing->bytes += key.name.size;
@@ -47,10 +65,11 @@ static size_t count_of(const struct buffer *keys)
     return keys->size / sizeof(struct key);
 }
 
-static int compare(const void *first, const void *second)
+static int compare(const void *first, const void *second, void *effort)
 {
     const struct key *one = first;
     const struct key *other = second;
+    note_effort(effort, &one->name);
     if (one->cursor != other->cursor)
         return one->cursor > other->cursor ? 1 : -1;
     int order = memcmp(one->name.data, other->name.data, u64_min(one->name.size, other->name.size));
@@ -58,10 +77,11 @@ static int compare(const void *first, const void *second)
                       : (one->name.size > other->name.size) - (one->name.size < other->name.size);
 }
 
-static void sort(struct buffer *keys)
+static void sort(const struct kv *kv, struct buffer *keys)
 {
+    struct effort effort = {.progress = kv->forest.progress};
     if (keys->size > 0)
-        qsort(keys->data, count_of(keys), sizeof(struct key), compare);
+        qsort_r(keys->data, count_of(keys), sizeof(struct key), compare, &effort);
 }
 
 /* Fills `keys` with the matches, or with none if the budget is exceeded. The charge covers sorting
@@ -74,7 +94,10 @@ static void list(struct kv *kv, const struct kv_scan_options *options, struct bu
     if (!script_spend(budget, KV_TABLES + kv_selected(kv)->count * VISIT_STEPS))
         return;
     u64 allowed = (budget->steps + 1) * GLOB_STEPS_PER_STEP;
-    struct listing listing = {.options = options, .glob_steps = allowed, .keys = keys};
+    struct listing listing = {.effort.progress = kv->forest.progress,
+                              .options = options,
+                              .glob_steps = allowed,
+                              .keys = keys};
     for (u32 table = 0; table < KV_TABLES; table++)
         kv_table_visit(kv, table, collect, &listing);
     u64 steps = (allowed - listing.glob_steps) / GLOB_STEPS_PER_STEP;
@@ -103,7 +126,7 @@ static void begin_scan(struct kv *kv, const struct kv_scan_options *options,
         }
     }
     scan->keys.size = count * sizeof(*keys);
-    sort(&scan->keys);
+    sort(kv, &scan->keys);
     buffer_clear(&scan->names);
     u8 *copy = buffer_reserve(&scan->names, bytes + 1);
     for (size_t i = 0; i < count; i++) {
@@ -172,7 +195,7 @@ void kv_script_list_keys(struct execution *execution, enum kv_command command,
     } else {
         list(kv, &options, &found);
     }
-    sort(&found);
+    sort(kv, &found);
     const struct key *keys = (const void *)found.data;
     size_t count = count_of(&found);
     if (command == KV_SCAN) {

@@ -14,6 +14,7 @@
  *   7 the script cache: kv_scripts.h
  *   8 recent removals, from FEATURE_LIBRARIES on, oldest first: u64 name, u64 index
  *   9 u64 UUID of the last cluster that logged a script, from FEATURE_REFUSALS on
+ *  10 from FEATURE_REFUSALS on: u64 overdraft, u8 whether the derived quota deducts structures
  *
  * A kind that is not known makes the state one that cannot be read: it would be lost. */
 #include "server/kv/kv_snapshot.h"
@@ -46,7 +47,8 @@ enum section_kind {
     SECTION_FLUSHES = 6,
     SECTION_SCRIPTS = 7,
     SECTION_RECENT = 8,
-    SECTION_SCRIPT_CLUSTER = 9
+    SECTION_SCRIPT_CLUSTER = 9,
+    SECTION_QUOTA_STATE = 10
 };
 
 struct section {
@@ -174,6 +176,24 @@ static bool read_quota(struct kv *kv, const u8 *data, size_t size)
     return quota_decode(data + 8, size - 8, &kv->quota.logged);
 }
 
+static void write_quota_state(const struct kv *kv, struct buffer *to)
+{
+    u8 bytes[9];
+    store_u64(bytes, kv->quota.overdraft_bytes);
+    bytes[8] = kv->quota.deducts_structure;
+    if (kv->quota.overdraft_bytes != 0 || kv->quota.deducts_structure)
+        buffer_append(to, bytes, sizeof(bytes));
+}
+
+static bool read_quota_state(struct kv *kv, const u8 *data, size_t size)
+{
+    if (size != 9 || data[8] > 1)
+        return false;
+    kv->quota.overdraft_bytes = load_u64(data);
+    kv->quota.deducts_structure = data[8] != 0;
+    return kv->quota.overdraft_bytes != 0 || kv->quota.deducts_structure;
+}
+
 /* ---- databases and scripts ---- */
 
 static void write_flushes(const struct kv *kv, struct buffer *to)
@@ -232,7 +252,8 @@ static const struct section sections[] = {
     {SECTION_FLUSHES, write_flushes, read_flushes},
     {SECTION_SCRIPTS, write_scripts, read_scripts},
     {SECTION_RECENT, write_recent, read_recent},
-    {SECTION_SCRIPT_CLUSTER, write_script_cluster, read_script_cluster}};
+    {SECTION_SCRIPT_CLUSTER, write_script_cluster, read_script_cluster},
+    {SECTION_QUOTA_STATE, write_quota_state, read_quota_state}};
 
 _Static_assert(CONTENTS_SIZE_MAX + ARRAY_LENGTH(sections) * FIXED_SIZE_MAX <= KV_SECTIONS_SIZE_MAX,
                "a state that reaches all its limits at once must fit in a snapshot");

@@ -63,6 +63,13 @@ static u64 logical_size(const struct kv_item *item)
     return item == NULL ? 0 : (u64)item->key_size + kv_item_value_size(item) + KV_KEY_OVERHEAD;
 }
 
+static u64 structure_size(const struct kv_item *item)
+{
+    if (item == NULL)
+        return 0;
+    return item->type == KV_TYPE_STRING ? KV_STRING_STRUCTURE : KV_COLLECTION_STRUCTURE;
+}
+
 /* These two wrap around to subtract. */
 static void add_bytes(struct kv *kv, u8 database, u64 bytes)
 {
@@ -74,6 +81,16 @@ static void add_digest(struct kv *kv, u8 database, u64 digest)
 {
     kv->digest_sum += digest;
     kv->databases[database].digest_sum += digest;
+}
+
+/* Counts `item` in the place of `old`. Either may be NULL. */
+static void count_item(struct kv *kv, u8 database, const struct kv_item *old,
+                       const struct kv_item *item)
+{
+    u64 structure = structure_size(item) - structure_size(old);
+    add_bytes(kv, database, logical_size(item) - logical_size(old));
+    kv->quota.structure_bytes += structure;
+    kv->databases[database].structure_bytes += structure;
 }
 
 static void save_for_undo(struct kv *kv, const struct kv_item *item)
@@ -280,7 +297,7 @@ static void put_item(struct kv *kv, u64 hash, struct kv_item *old, struct kv_ite
         kv_journal_save(kv, &key, old);
     kv_item_set_database(item, kv->database);
     allocate_tables(kv, kv->database);
-    add_bytes(kv, kv->database, logical_size(item) - logical_size(old));
+    count_item(kv, kv->database, old, item);
     live(kv, old, item, due_ms);
     note_written(kv, old, item, value_hash);
     if (old == NULL) {
@@ -506,7 +523,7 @@ static void unlink_item(struct kv *kv, struct kv_item *item, u64 hash)
     --*name_class_of(kv, item);
     kv->count--;
     kv->databases[item->database].count--;
-    add_bytes(kv, item->database, 0 - logical_size(item));
+    count_item(kv, item->database, item, NULL);
     add_digest(kv, item->database, 0 - item->digest);
     if (kv_snapshot_wants(kv, item))
         kv_items_append(&kv->taking.kept, item);
@@ -568,6 +585,7 @@ static void replace_database(struct kv *kv, u8 number, const struct kv_database 
     struct kv_database *database = &kv->databases[number];
     kv->count += with->count - database->count;
     kv->quota.used_bytes += with->used_bytes - database->used_bytes;
+    kv->quota.structure_bytes += with->structure_bytes - database->structure_bytes;
     kv->digest_sum += with->digest_sum - database->digest_sum;
     *database = *with;
 }
@@ -649,7 +667,7 @@ void kv_revert_key(struct kv *kv, struct kv_item *saved, bool existed)
     }
     saved->epoch = kv->epoch & KV_EPOCH_MASK; /* a snapshot in progress has the original */
     live(kv, NULL, saved, kv_item_due(saved));
-    add_bytes(kv, saved->database, logical_size(saved));
+    count_item(kv, saved->database, NULL, saved);
     add_digest(kv, saved->database, saved->digest);
     add_item(kv, hash, saved);
 }

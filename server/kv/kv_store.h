@@ -94,6 +94,7 @@ struct kv_database {
     u64 count;                /* its parts of the totals in struct kv */
     u64 digest_sum;
     u64 used_bytes;
+    u64 structure_bytes;
     u64 flushed; /* index of the last FLUSHDB that removed a key; 0: none */
 };
 
@@ -126,6 +127,7 @@ struct kv_scripting {
     const char *quota_error; /* for a first write that enlarges the state; NULL: none */
     bool refused;            /* by a quota, or because the script is not cached */
     bool wrote;              /* a write command was called */
+    bool consumed;           /* a command took an element from a queue */
 };
 
 /* See kv_budget.h. */
@@ -183,10 +185,17 @@ struct kv_restoring {
 /* Logical bytes per key, on top of its name and value. A change needs a feature level. */
 enum { KV_KEY_OVERHEAD = 80 };
 
+/* Memory that a key can need beyond its logical bytes: for an expiry, and for the roots of its
+ * trees. A change needs a feature level. */
+enum { KV_STRING_STRUCTURE = 32, KV_COLLECTION_STRUCTURE = 128 };
+
 struct kv_quota {
     struct quota logged;        /* by the leader */
     u64 maxmemory;              /* set by RAFT.MAXMEMORY; takes precedence unless MAXMEMORY_AUTO */
     u64 used_bytes;             /* of all keys; recomputed when a snapshot is loaded */
+    u64 structure_bytes;        /* likewise */
+    bool deducts_structure;     /* from the derived quota; not in an upgraded cluster */
+    u64 overdraft_bytes;        /* net growth since the data passed the margin (kv_quota.c) */
     u64 script_cluster;         /* as in struct quota_usage */
     struct kv_quota_view *view; /* borrowed; may be NULL */
 };
@@ -374,8 +383,19 @@ void kv_scripting_end(struct kv *kv, const char *unit, struct buffer *answer);
 /* The error for a write that can enlarge the state, or NULL if no quota is exceeded. */
 const char *kv_quota_error(const struct kv_quota *quota);
 
-/* The same once the data is an eighth above a quota. */
-const char *kv_quota_margin_error(const struct kv_quota *quota, u64 used_bytes);
+/* The error for an entry that has enlarged the data from `used_before`, or is about to, although
+ * it began by deleting or moving. `consumes`: it takes an element from a queue. */
+const char *kv_quota_margin_error(const struct kv_quota *quota, u64 used_before, bool consumes);
+
+/* Whether the command takes elements from a queue, if it changes anything. */
+bool kv_command_consumes(enum kv_command command);
+
+/* Applies a quota entry. */
+void kv_quota_set(struct kv *kv, const struct quota *logged);
+
+/* These enclose every other entry. Pass the first one's result to the second. */
+u64 kv_quota_begin_entry(const struct kv *kv);
+void kv_quota_end_entry(struct kv *kv, u64 base_bytes);
 
 /* Whether this call counts as enlarging the state while a quota is exceeded. */
 bool kv_quota_refuses(const struct kv *kv, const struct kv_command_info *info,

@@ -31,6 +31,7 @@ void limits_init(struct limits *limits, const struct member_limits *own)
     limits->own = *own;
     for (u32 i = 0; i < LIMITS_AGREED; i++)
         atomic_init(&limits->agreed[i], limit_of(own, (enum limit)i));
+    atomic_init(&limits->frame_bytes, own->frame_bytes);
     atomic_init(&limits->wide, false);
     mutex_init(&limits->lock);
 }
@@ -76,6 +77,18 @@ static void agree_locked(struct limits *limits)
         }
         atomic_store_explicit(&limits->agreed[which], smallest, memory_order_relaxed);
     }
+    u64 frame_bytes = limits->own.frame_bytes;
+    for (u32 i = 0; i < limits->count; i++)
+        frame_bytes = u64_min(frame_bytes, limits->told[i].frame_bytes);
+    atomic_store_explicit(&limits->frame_bytes, frame_bytes, memory_order_relaxed);
+}
+
+void limits_set_own(struct limits *limits, const struct member_limits *own)
+{
+    mutex_lock(&limits->lock);
+    limits->own = *own;
+    agree_locked(limits);
+    mutex_unlock(&limits->lock);
 }
 
 void limits_learn(struct limits *limits, server_id other, const struct member_limits *told,
@@ -85,9 +98,10 @@ void limits_learn(struct limits *limits, server_id other, const struct member_li
     bool news = note_locked(limits, other, told);
     if (news)
         agree_locked(limits);
+    const struct member_limits here = limits->own;
     mutex_unlock(&limits->lock);
     for (u32 i = 0; news && i < LIMITS_AGREED; i++) {
-        u64 own = limit_of(&limits->own, (enum limit)i);
+        u64 own = limit_of(&here, (enum limit)i);
         u64 its = limit_of(told, (enum limit)i);
         if (its != 0 && its != own)
             REPORT(
@@ -112,6 +126,14 @@ u64 limits_arguments(const struct limits *limits)
 u64 limits_command_bytes(const struct limits *limits)
 {
     return atomic_load_explicit(&limits->agreed[LIMIT_COMMAND], memory_order_relaxed);
+}
+
+u64 limits_transaction_bytes(const struct limits *limits)
+{
+    u64 command_bytes = limits_command_bytes(limits);
+    u64 frame_bytes = atomic_load_explicit(&limits->frame_bytes, memory_order_relaxed);
+    u64 segment_bytes = frame_bytes - u64_min(frame_bytes, 64 * KIB);
+    return u64_max(command_bytes, u64_min(2 * command_bytes, segment_bytes / 2));
 }
 
 u64 limits_key_bytes(const struct limits *limits)

@@ -32,17 +32,21 @@ enum {
 };
 
 struct limits {
-    struct member_limits own;
     _Atomic u64 agreed[LIMITS_AGREED]; /* in the order of the fields; read without the lock */
+    _Atomic u64 frame_bytes;           /* the smallest; likewise */
     _Atomic bool wide;
     struct mutex lock; /* a leaf */
     u32 count;         /* Guarded by lock, as all below. */
+    struct member_limits own;
     server_id others[SERVERS_MAX];
     struct member_limits told[SERVERS_MAX]; /* by the others, when last met */
 };
 
 void limits_init(struct limits *limits, const struct member_limits *own);
 void limits_deinit(struct limits *limits);
+
+/* This server's settings have changed. */
+void limits_set_own(struct limits *limits, const struct member_limits *own);
 
 /* Another member has told its limits. All 0 forgets that server. */
 void limits_learn(struct limits *limits, server_id other, const struct member_limits *told,
@@ -56,6 +60,8 @@ void limits_allow_wide(struct limits *limits);
 /* What holds now. Never blocks. */
 u64 limits_arguments(const struct limits *limits); /* of one command, with its name */
 u64 limits_command_bytes(const struct limits *limits);
+/* Up to twice that of a command, as far as that is at most half of every member's segment. */
+u64 limits_transaction_bytes(const struct limits *limits);
 u64 limits_key_bytes(const struct limits *limits);
 u64 limits_value_bytes(const struct limits *limits);
 

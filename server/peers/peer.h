@@ -73,6 +73,7 @@ struct peer {
     struct resolver resolver;
     char called[ADDRESS_SIZE]; /* The writer's: where it was called last, as the two below. */
     u64 shown_readmitted;      /* what it was shown then (struct identity) */
+    struct member_limits shown_limits; /* likewise */
     struct tls_stream *tls; /* The writer's: of our connection; NULL: it is plain. It changes only
                                while `outgoing` is -1, so that others may look whether it is */
     bool tls_failed;        /* the next one is to be plain, where TLS is only offered */

@@ -114,6 +114,17 @@ static void follow_members(struct peers *peers, const struct configuration *conf
         note_member(peers->peer[i], configuration_member(configuration, peers->peer[i]->id));
 }
 
+static void wake_writers(struct peers *peers, bool reconnects)
+{
+    for (u32 i = 0; i < atomic_load_explicit(&peers->count, memory_order_acquire); i++) {
+        struct peer *peer = peers->peer[i];
+        mutex_lock(&peer->lock);
+        peer->outgoing_broken = peer->outgoing_broken || reconnects;
+        mutex_unlock(&peer->lock);
+        wake_post(peer->wake);
+    }
+}
+
 /* Who was told to join may do so at once, and who was refused may be no stranger any more. That
  * this server counts again is shown to all at once, by new connections: nobody asks it for its vote
  * before. */
@@ -128,13 +139,22 @@ static void transport_identify(struct transport *transport, const struct identit
     take_configuration(peers, configuration);
     mutex_unlock(&peers->lock);
     follow_members(peers, configuration);
-    for (u32 i = 0; i < atomic_load_explicit(&peers->count, memory_order_acquire); i++) {
-        struct peer *peer = peers->peer[i];
-        mutex_lock(&peer->lock);
-        peer->outgoing_broken = peer->outgoing_broken || anew;
-        mutex_unlock(&peer->lock);
-        wake_post(peer->wake);
-    }
+    wake_writers(peers, anew);
+}
+
+void peers_set_limits(struct peers *peers, const struct member_limits *limits)
+{
+    struct member_limits own = *limits;
+    own.frame_bytes = peers->options.frame_bytes_max;
+    mutex_lock(&peers->lock);
+    bool changed = memcmp(&own, &peers->identity.limits, sizeof(own)) != 0;
+    peers->identity.limits = own;
+    mutex_unlock(&peers->lock);
+    if (!changed)
+        return;
+    if (peers->options.limits != NULL)
+        limits_set_own(peers->options.limits, &own);
+    wake_writers(peers, true);
 }
 
 static void transport_busy(struct transport *transport, bool begins)

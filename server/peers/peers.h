@@ -93,6 +93,10 @@ void peers_dial(struct peers *peers, const struct dials *dials);
  * anew. Thread: any. */
 void peers_set_tls(struct peers *peers, enum tls_mode mode);
 
+/* Sets this server's size limits, and reconnects to announce them if they have changed. The limit
+ * on frames stays. Thread: any, but one at a time. */
+void peers_set_limits(struct peers *peers, const struct member_limits *limits);
+
 /* From now on this happens to messages to others, and nothing else. Thread: any. */
 void peers_spoil(struct peers *peers, const struct faults *faults);
 

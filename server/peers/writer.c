@@ -69,6 +69,7 @@ static enum error_code shake_hands(struct peer *peer, int socket, u64 deadline_n
     const struct peer_secrets *secrets = &peer->peers->options.secrets;
     struct hello hello = handshake_hello(peer->peers, peer->id);
     peer->shown_readmitted = hello.readmitted;
+    peer->shown_limits = hello.limits;
     peer->joining = false;
     if (secrets->count > 0)
         challenge_make(hello.challenge);
@@ -124,6 +125,12 @@ static void post(struct peer *peer, enum mail_kind kind)
     (void)mail_post(peer->peers->slot, mail);
 }
 
+static bool has_shown_old_limits(struct peer *peer)
+{
+    const struct member_limits limits = handshake_hello(peer->peers, peer->id).limits;
+    return memcmp(&limits, &peer->shown_limits, sizeof(limits)) != 0;
+}
+
 /* From now on the server's thread sends on it. */
 static void publish(struct peer *peer, int socket, const struct hello *answer)
 {
@@ -144,7 +151,8 @@ static void publish(struct peer *peer, int socket, const struct hello *answer)
     peer->said = (struct pulse){0};
     mutex_unlock(&peer->lock);
     /* What this server shows may have become another while hands were shaken: once more then. */
-    if (handshake_hello(peers, peer->id).readmitted != peer->shown_readmitted) {
+    if (handshake_hello(peers, peer->id).readmitted != peer->shown_readmitted ||
+        has_shown_old_limits(peer)) {
         mutex_lock(&peer->lock);
         peer->outgoing_broken = true;
         mutex_unlock(&peer->lock);
@@ -200,11 +208,22 @@ static const char *pump(struct peer *peer, int socket)
     return socket_fate(socket);
 }
 
-static void retract(struct peer *peer, const char *fate)
+/* A follower starts an election when its leader's connection ends. So one that is renewed only to
+ * announce other limits stays open in `*retired`, until the peer has replaced it with the next. */
+static void retract(struct peer *peer, const char *fate, int *retired)
 {
     struct peers *peers = peer->peers;
+    bool renews = has_shown_old_limits(peer);
+    door_hang_up(retired);
     mutex_lock(&peer->lock);
     peer_queue_clear_locked(peer);
+    if (renews) {
+        *retired = peer->outgoing;
+        peer->outgoing = -1;
+        tls_stream_destroy(peer->tls);
+        peer->tls = NULL;
+        fate = "renewed to announce changed limits";
+    }
     hang_up(peer, &peer->outgoing);
     bool room = peer_has_room_again_locked(peer);
     mutex_unlock(&peer->lock);
@@ -251,6 +270,7 @@ void writer_run(void *argument)
     const struct peers_options *options = &peer->peers->options;
     u64 wait_ns = options->reconnect_ns_min;
     struct said said[2] = {{.text = ""}, {.text = ""}};
+    int retired = -1;
     while (!peers_stopping(peer->peers)) {
         if (!is_wanted(peer)) {
             (void)socket_wait(-1, 0, peer->wake, UINT64_MAX);
@@ -271,12 +291,15 @@ void writer_run(void *argument)
         if (code == ERROR_NONE) {
             said[0].text[0] = said[1].text[0] = '\0';
             publish(peer, socket, &answer);
-            retract(peer, pump(peer, socket));
+            retract(peer, pump(peer, socket), &retired);
         } else {
+            door_hang_up(&retired);
             complain(peer, &said[look_elsewhere(peer)], &error);
         }
         if (peers_stopping(peer->peers))
-            return;
+            break;
+        if (retired >= 0 && has_shown_old_limits(peer))
+            continue;
         /* A connection that did not last is as bad as none. */
         if (clock_monotonic_ns() - since_ns > options->reconnect_ns_max)
             wait_ns = options->reconnect_ns_min;
@@ -287,4 +310,5 @@ void writer_run(void *argument)
         else
             wait_ns = u64_min(wait_ns * 2, options->reconnect_ns_max);
     }
+    door_hang_up(&retired);
 }

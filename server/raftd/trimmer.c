@@ -38,8 +38,16 @@ static void discard_pages(struct held *block, size_t size, size_t page)
     (void)madvise(start + skipped, length, MADV_DONTNEED);
 }
 
+/* Without a gap, malloc extends the heap or maps a block: above the heap or, if the stack is
+ * unlimited, below it. */
+static bool is_gap(const struct held *block, size_t size, uintptr_t start, uintptr_t end)
+{
+    uintptr_t block_end = (uintptr_t)block + size;
+    return block != NULL && block_end > start && block_end <= end;
+}
+
 /* Other threads cannot use the gaps meanwhile, so the pass ends early if the heap grows much. */
-static void release_gaps(void)
+static void release_gaps(uintptr_t start)
 {
     size_t page = (size_t)sysconf(_SC_PAGESIZE);
     uintptr_t end = (uintptr_t)sbrk(0);
@@ -47,7 +55,7 @@ static void release_gaps(void)
     size_t size = BLOCK_MAX;
     while (size >= page + page / 2 && (uintptr_t)sbrk(0) < end + MEMORY_TRIM_MIN) {
         struct held *block = malloc(size);
-        if (block == NULL || (uintptr_t)block + size > end) { /* no gap is this large */
+        if (!is_gap(block, size, start, end)) {
             free(block);
             size -= size / 8;
             continue;
@@ -87,7 +95,7 @@ static u64 excess_over(u64 data_bytes)
 
 /* A pass is due when the excess has grown. While it stays high, passes repeat ever less often:
  * deleted data is freed gradually, a snapshot may hold it, and the kernel refills huge pages. */
-static void look(struct schedule *schedule, u64 data_bytes)
+static void look(struct schedule *schedule, uintptr_t heap_start, u64 data_bytes)
 {
     u64 excess = excess_over(data_bytes);
     u64 now_ns = clock_monotonic_ns();
@@ -97,7 +105,7 @@ static void look(struct schedule *schedule, u64 data_bytes)
         (!has_grown && now_ns < schedule->passed_ns + schedule->retry_ns))
         return;
     u64 cpu_ns = thread_cpu_ns();
-    release_gaps();
+    release_gaps(heap_start);
     schedule->passed_ns = clock_monotonic_ns();
     schedule->rest_until_ns = schedule->passed_ns + REST_FACTOR * (thread_cpu_ns() - cpu_ns);
     schedule->retry_ns = has_grown ? NS_PER_S : u64_min(2 * schedule->retry_ns, RETRY_NS_MAX);
@@ -114,7 +122,7 @@ void trimmer_run(struct trimmer *trimmer, struct mailraft *server)
         mutex_unlock(&trimmer->lock);
         struct mailraft_status status = MAILRAFT_STATUS;
         if (mailraft_status(server, &status, NULL) == MAILRAFT_OK)
-            look(&schedule, status.state_bytes);
+            look(&schedule, trimmer->heap_start, status.state_bytes);
         mutex_lock(&trimmer->lock);
     }
     mutex_unlock(&trimmer->lock);
@@ -130,6 +138,7 @@ void trimmer_stop(struct trimmer *trimmer)
 
 void trimmer_init(struct trimmer *trimmer)
 {
+    trimmer->heap_start = (uintptr_t)sbrk(0);
     trimmer->stopped = false;
     mutex_init(&trimmer->lock);
     condition_init(&trimmer->changed);

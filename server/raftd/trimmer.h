@@ -10,6 +10,7 @@
 #include "server/include/mailraft.h"
 
 struct trimmer {
+    uintptr_t heap_start; /* the heap's end at trimmer_init, when it held next to nothing */
     struct mutex lock;
     struct condition changed;
     bool stopped; /* guarded by lock */

@@ -296,11 +296,11 @@ static bool apply_row(struct server *server, struct leader_pending *lead, struct
 static void note_usage(struct server *server)
 {
     struct quota_usage *usage = &server->raft.usage;
-    u64 before = usage->memory_bytes;
+    u64 before = usage->memory_bytes + usage->deducted_bytes;
     const struct lua_record lua_before = usage->quota.lua;
     *usage = server->machine->ops->usage(server->machine);
     lua_build_follow(server, &lua_before);
-    if (usage->memory_bytes != before)
+    if (usage->memory_bytes + usage->deducted_bytes != before)
         REPORT(server->world.report, REPORT_INFO, "server", "maxmemory is %llu bytes (source: %s)",
                (unsigned long long)usage->memory_bytes, usage->memory_source);
 }

@@ -227,6 +227,7 @@ bool server_save(struct server *server)
 u64 server_room(struct server *server)
 {
     u64 unsaved = server->raft.log.unsaved_bytes + server->queued_bytes;
+    storage_expect_records(server->storage, server->options.record_bytes_max);
     u64 room = storage_room(server->storage);
     return room > unsaved ? room - unsaved : 0;
 }

@@ -163,7 +163,9 @@ void settings_server_options(const struct settings *settings, u64 seed,
     *options = values->server;
     options->design = settings->design;
     options->memory_bytes = settings->memory_bytes;
-    options->answer_bytes_max = options->record_bytes_max = largest_payload(values);
+    options->answer_bytes_max = largest_payload(values);
+    options->record_bytes_max = /* see limits_transaction_bytes */
+        u64_max(largest_payload(values), values->server.segment_bytes / 2 + 64 * KIB);
     options->seed = seed;
 }
 
@@ -342,6 +344,8 @@ enum error_code settings_set(void *context, const char *change, size_t size,
         settings->values = changed;
         settings_server_options(settings, options->seed, options);
     }
+    struct member_limits limits;
+    settings_limits(settings, &limits);
     struct peers *peers = settings->peers;
     struct clients *clients = settings->clients;
     mutex_unlock(&settings->lock);
@@ -353,6 +357,7 @@ enum error_code settings_set(void *context, const char *change, size_t size,
         spoil_clock(settings->report, &changed.faults.clock);
     if (peers != NULL) {
         peers_dial(peers, &changed.dials);
+        peers_set_limits(peers, &limits);
         peers_set_tls(peers, changed.peers.tls_mode);
         if (is_in_change("fault", change, size))
             peers_spoil(peers, &changed.faults);

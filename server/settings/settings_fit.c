@@ -65,7 +65,6 @@ enum error_code settings_check_fit(const struct settings_values *values, struct 
         return error_set(error, ERROR_CONFIG,
                          "segment-bytes must exceed client-input-bytes by 64KiB, or the largest "
                          "command would not fit into a log segment");
-    /* The bound on frames follows from client-input-bytes and is fixed while the server runs. */
     if (values->server.message_bytes_max > values->clients.input_bytes_max)
         return error_set(error, ERROR_CONFIG,
                          "message-bytes must be at most client-input-bytes, or peers would refuse "

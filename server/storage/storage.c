@@ -654,6 +654,11 @@ u64 storage_room(struct storage *storage)
     return room_with(storage, spare);
 }
 
+void storage_expect_records(struct storage *storage, u64 bytes_max)
+{
+    storage->record_bytes_max = bytes_max;
+}
+
 u64 storage_room_soon(struct storage *storage)
 {
     if (atomic_load_explicit(&storage->has_failed, memory_order_acquire))

@@ -226,6 +226,8 @@ WARN_UNUSED enum error_code storage_check(struct storage *storage, struct error 
  * while the next segment is being made it is what is left of the one in use, which may be nothing.
  */
 u64 storage_room(struct storage *storage);
+/* Changes storage_options.record_bytes_max. */
+void storage_expect_records(struct storage *storage, u64 bytes_max);
 /* The same as soon as the next segment is made: more than storage_room only while a job is at it
  * and nothing is in its way. What fits in here and not in there has to wait, and not for long; what
  * does not fit in here finds the disk full. */

@@ -28,7 +28,7 @@ def order(number):
 class SmallServer(Case):
     def setUp(self):
         super().setUp()
-        cluster = self.cluster(1)
+        cluster = self.cluster(1, "segment-bytes 64MiB\n")  # the default, which the harness lowers
         cluster.init()
         self.server = cluster[1]
         self.server.start(prepare=limited({resource.RLIMIT_DATA: MEMORY}))
@@ -39,18 +39,23 @@ class SmallServer(Case):
         for first in range(0, count, CHUNK):
             self.client.eval(f"for i = {first}, {min(first + CHUNK, count) - 1} do {statements} end", 0, *arguments)
 
-    def measure(self, *command):
-        """Returns the reply or the error, and prints the server's CPU time."""
+    def timed(self, name, function):
+        """Prints the server's CPU time."""
         def seconds():
             info = self.client.info("cpu")
             return info["used_cpu_user"] + info["used_cpu_sys"]
         before = seconds()
         try:
-            reply = self.client.execute_command(*command)
+            return function()
+        finally:
+            print(f"{seconds() - before:.2f} s: {name}")
+
+    def measure(self, *command):
+        """Returns the reply or the error."""
+        try:
+            return self.timed(" ".join(map(str, command))[:70], lambda: self.client.execute_command(*command))
         except redis.ResponseError as error:
-            reply = error
-        print(f"{seconds() - before:.2f} s: {' '.join(map(str, command[:6]))[:90]}")
-        return reply
+            return error
 
 
 class Libraries(SmallServer):
@@ -77,7 +82,9 @@ class Libraries(SmallServer):
         self.assertEqual(app.control.purge(), BACKLOG)
 
     def test_huey_releases_due_tasks(self):
-        sys.path.append(os.path.join(TOP, "build", "huey"))
+        directory = os.path.join(TOP, "build", "huey")
+        self.assertTrue(os.path.exists(directory), "run tools/setup huey")
+        sys.path.append(directory)
         import huey
         storage = huey.RedisHuey("q", host="127.0.0.1", port=self.server.port).storage
         self.seed(BACKLOG, "redis.call('zadd', ARGV[1], i, i .. ARGV[2])", storage.schedule_key, order(0))
@@ -94,7 +101,7 @@ def node_test(case):
     return test
 
 
-for name in """bullmq_trim bullmq_clean bullmq_release bullmq_drain bullmq_bulk bullmq_flow
+for name in """bullmq_trim bullmq_clean bullmq_release bullmq_drain bullmq_above_quota bullmq_bulk bullmq_flow
                bull_trim bull_release bull_drain bull_bulk bee_release""".split():
     setattr(Libraries, "test_" + name, node_test(name))
 
@@ -117,20 +124,63 @@ class Collections(SmallServer):
 
 
 class FullServer(SmallServer):
-    def test_it_survives_the_costliest_entries(self):
-        """Each entry uses up a budget while the data fills the quota."""
-        self.seed(MILLION, "redis.call('zadd', 'z', i, 'user:' .. i)")
-        self.seed(1_700_000, "redis.call('hset', 'h', i, ARGV[1])", "v" * 490)
-        self.assertGreater(self.client.info("memory")["used_memory_dataset"], 0.95 * 896 * (1 << 20))
-        hold = "local t = {} for i = 1, 50 do t[i] = (('x'):rep(1000) .. i):rep(1000) end "
-        self.assertIsNone(self.client.eval(hold, 0))
-        for script in (hold + "for i = 1, 1e9 do redis.call('hset', 'h', i * 7919 % 1700000, 'x') end",
-                       hold + "for i = 1, 1e9 do redis.call('set', i, ARGV[1]) end",
-                       "for i = 1, 1e9 do redis.call('zscore', 'z', 'user:' .. i * 7919 % 1000000) end",
-                       "while true do end"):
-            self.assertRegex(str(self.measure("EVAL", script, 0, "v" * 1000)), "script-max-")
-        for command in ("ZUNIONSTORE u 3 z z z WEIGHTS 1 -3 7", "ZINTERCARD 9 z z z z z z z z z",
-                        "ZRANDMEMBER z -7000000"):
-            self.assertRegex(str(self.measure(*command.split())), "max-(steps|memory|answer)")
+    """Each entry uses up a budget while the data fills the quota. Running out of memory would end the server."""
+
+    def fill(self, statements, *arguments):
+        with self.assertRaisesRegex(redis.ResponseError, "^OOM"):
+            self.seed(20 * MILLION, statements, *arguments)
+
+    def make_room(self, statements):
+        """Deletes just enough for the quota to admit another entry."""
+        self.seed(2 * CHUNK, statements)
+        self.client.set("admitted", 1)
+
+    def report_peak(self):
         with open(f"/proc/{self.server.process.pid}/status") as status:
-            print(*(line for line in status if line.startswith("VmHWM")))
+            peak = next(int(line.split()[1]) << 10 for line in status if line.startswith("VmHWM"))
+        print(f"peak resident memory: {peak >> 20} MiB")
+        self.assertLess(peak, MEMORY)
+
+    def exhaust_memory(self):
+        """A script that holds a full heap, a command's largest reply, its own, and as many writes as it may."""
+        limits = self.client.info("clients")
+        count = limits["max_answer_bytes"] // (MILLION + 100)
+        writes = limits["script_max_memory"] * 98 // 100 // 4250
+        script = """local all, value = redis.call('lrange', 'large', 1, ARGV[1]), ('v'):rep(4000)
+                    for i = 1, ARGV[3] do local garbage = all[1] .. i end
+                    for i = 1, ARGV[2] do redis.call('set', 'new' .. i, value) end
+                    return all"""
+        garbage = limits["script_max_memory"] // MILLION - count - 10
+        self.assertRegex(str(self.measure("EVAL", script, 0, count, 2 * writes, garbage)), "script-max-memory")
+        self.assertEqual(len(self.measure("EVAL", script, 0, count, writes, garbage)), count)
+        self.report_peak()
+
+    def add_large_list(self):
+        for number in range(140):
+            self.client.rpush("large", str(number).ljust(MILLION))
+
+    def test_with_tiny_keys(self):
+        self.add_large_list()
+        self.fill("redis.call('zadd', i, 1, 'a') redis.call('expire', i, 9999)")
+        self.make_room("redis.call('del', i)")
+        self.exhaust_memory()
+
+    def test_with_large_collections(self):
+        self.add_large_list()
+        self.seed(2 * MILLION, "redis.call('zadd', 'z', i * 7919 % 2000003, 'user:' .. i)")
+        self.fill("redis.call('hset', 'h', i, ARGV[1])", "v" * 480)
+        self.make_room("redis.call('hdel', 'h', i)")
+        for script in ("for i = 1, 1e9 do redis.call('hset', 'h', i * 7919 % 1200000, 'x') end",
+                       "for i = 1, 1e9 do redis.call('set', i, 1, 'ex', 9999) end",
+                       "for i = 1, 1e9 do redis.call('zincrby', 'z', i, 'user:' .. i * 7919 % 2000000) end",
+                       "for i = 1, 1e9 do redis.call('zrank', 'z', 'user:' .. i * 7919 % 2000000) end",
+                       "for i = 1, 1e9 do redis.call('zrangestore', 'c', 'z', 0, 300000) end",
+                       "while true do end"):
+            self.assertRegex(str(self.measure("EVAL", script, 0)), "script-max-")
+        for command in ("ZUNIONSTORE u 3 z z z WEIGHTS 1 -3 7", "ZINTERCARD 9 z z z z z z z z z", "ZRANDMEMBER z -9000000"):
+            self.assertRegex(str(self.measure(*command.split())), "max-(steps|memory|answer)")
+        transaction = self.client.pipeline()
+        for _ in range(40):
+            transaction.zrangestore("c", "z", 0, 99999)
+        self.assertRaisesRegex(redis.ResponseError, "command-max-", self.timed, "MULTI ZRANGESTORE", transaction.execute)
+        self.exhaust_memory()

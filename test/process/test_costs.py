@@ -97,7 +97,7 @@ class Costs(Case):
                 self.assertIn(b"invalid multibulk length", connection.recv(1000))
             with through.raw() as connection:
                 connection.sendall(b"*2\r\n$4\r\nECHO\r\n$16777216\r\n")
-                self.assertIn(b"larger than 16777216 bytes (client-input-bytes in cluster.conf)",
+                self.assertIn(b"larger than 16777216 bytes (client-input-bytes)",
                               connection.recv(1000))
         digests = cluster.wait_until_equal()
         self.assertEqual(len(set(digests)), 1, digests)

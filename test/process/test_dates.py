@@ -17,6 +17,9 @@ class Dates(Case):
             self.assertEqual(client.pipeline().set("login", 1).expireat("login", date).exists("login").execute()[2], 1)
             script = "redis.call('expireat', 'login', ARGV[1]) return redis.call('exists', 'login')"
             self.assertEqual(client.eval(script, 0, date), 1)
+            for command in ("EVAL", "EVAL_RO"):
+                seconds = client.execute_command(command, "return redis.call('time')[1]", 0)
+                self.assertAlmostEqual(int(seconds), time.time(), delta=600)
             self.assertAlmostEqual(client.ttl("lock"), date - time.time(), delta=30)
             self.assertEqual(client.pipeline().expireat("lock", date - 700).exists("lock").execute(), [True, 0])
             wait_until("the offset is reported", lambda: abs(server.info()["raft_clock_ahead_ms"] - 3600000) < 5000)

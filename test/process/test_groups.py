@@ -74,10 +74,11 @@ class OneServer(Blocking):
         read = "XREADGROUP GROUP g c COUNT 1 STREAMS s >"
         ask.pipeline("XGROUP CREATECONSUMER s g c", "CONFIG SET maxmemory 1")
         self.assertEqual(ids(ask(read)), ["1-1"])
-        for command in (read, "XREADGROUP GROUP g d STREAMS s 0", "XCLAIM s g d 0 1-1", "XGROUP CREATE s h 0",
-                        "XGROUP CREATECONSUMER s g d", "XSETID s 99"):
+        self.assertEqual(ids(ask("XREADGROUP GROUP g d COUNT 1 STREAMS s >")), ["2-1"])
+        self.assertEqual(ask("XCLAIM s g e 0 1-1 JUSTID"), ["1-1"])
+        for command in ("XGROUP CREATE s h 0", "XGROUP CREATECONSUMER s g f", "XSETID s 99"):
             self.assertRegex(ask(command), "^-OOM", command)
-        self.assertEqual([ask("XACK s g 1-1"), ids(ask(read)), ask("XGROUP DESTROY s g")], [1, ["2-1"], 1])
+        self.assertEqual([ask("XACK s g 1-1"), ids(ask(read)), ask("XGROUP DESTROY s g")], [1, ["3-1"], 1])
 
     def test_a_session_repeats_a_delivery(self):
         ask = self.start()

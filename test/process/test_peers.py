@@ -164,6 +164,44 @@ class Peers(Case):
                              2 if server.number == 3 else 1)
             self.assertEqual(len(re.findall(r"server \d+ closed: ", server.log())), 0)
 
+    def test_limits_change_at_run_time(self):
+        cluster = self.cluster(3, "election-timeout 1s..2s\nsegment-bytes 8MiB\nclient-input-bytes 1MiB\n"
+                                  "max-value-bytes 1KiB\nmax-key-bytes 8\nmax-answer-bytes 1KiB\n").start()
+        term = cluster.wait_for_leader().info()["raft_current_term"]
+        clients = [server.client(patient=False) for server in cluster.servers]
+        key, value = "k" * 100, "v" * 6 * MIB
+
+        def wait_for(size):
+            wait_until("all servers apply it", lambda: all(c.info("clients")["max_value_bytes"] == size for c in clients))
+
+        for client in clients:
+            self.assertRaisesRegex(redis.ResponseError, "max-key-bytes", client.set, key, 1)
+            client.execute_command("CONFIG", "SET", "client-input-bytes", "7MiB", "max-value-bytes", "6MiB",
+                                   "max-key-bytes", 100)
+        wait_for(6 * MIB)
+        for client in clients:
+            self.assertEqual(client.pipeline().set(key, value).get(key).execute(), [True, value])
+        self.assertRaisesRegex(redis.ResponseError, "segment-bytes", clients[0].config_set, "client-input-bytes", "8MiB")
+        clients[0].config_set("max-value-bytes", 10)
+        wait_for(10)
+        for client in clients:
+            self.assertRaisesRegex(redis.ResponseError, "max-value-bytes", client.set, key, "v" * 11)
+            self.assertEqual(client.get(key), value)
+        self.assertEqual({server.info()["raft_current_term"] for server in cluster.servers}, {term})
+
+    def test_a_transaction_may_be_twice_as_large_as_a_command(self):
+        cluster = self.cluster(3, CALM + "segment-bytes 4MiB\nclient-input-bytes 1MiB\nmax-value-bytes 512KiB\n").start()
+        for server in cluster.servers:
+            client = server.client()
+
+            def append(count):
+                transaction = client.pipeline()
+                for _ in range(count):
+                    transaction.rpush(server.number, "v" * 100000)
+                return transaction.execute()
+            self.assertRaisesRegex(redis.ResponseError, r"2097152 bytes \(client-input-bytes\)", append, 22)
+            self.assertEqual(append(20)[-1], 20)
+
     def test_what_was_taken_before_a_member_with_smaller_limits_came(self):
         """It gets that all the same, and nobody hangs up on anybody."""
         cluster = self.cluster(3, CALM)

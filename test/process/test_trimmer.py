@@ -1,13 +1,25 @@
 """Freed memory goes back to the system."""
-from cluster import SLOW, Case, wait_until
+import resource
+
+from cluster import SLOW, Case, limited, wait_until
 
 
 class Trimmer(Case):
     def test_gaps_between_live_values_are_released(self):
+        self.check_gaps({})
+
+    def test_mappings_below_the_heap_are_no_gaps(self):
+        """Linux places them there if the stack is unlimited."""
+        self.check_gaps({resource.RLIMIT_STACK: resource.getrlimit(resource.RLIMIT_STACK)[1]})
+
+    def check_gaps(self, limits):
         if SLOW > 1:
             self.skipTest("sanitizers bring their own allocator")
-        server = self.cluster(1).start()[1]
-        client = server.client()
+        cluster = self.cluster(1)
+        cluster.init()
+        server = cluster[1]
+        server.start(prepare=limited({**limits, resource.RLIMIT_AS: 16 << 30}))
+        client = cluster.wait_for_leader().client()
         each = "for i = ARGV[1], ARGV[1] + 999 do %s end"
         batches = range(0, 12000, 1000)
         for first in batches:
@@ -19,3 +31,5 @@ class Trimmer(Case):
         wait_until("half of the memory is returned", lambda: server.memory_kib() < full / 2)
         for key in range(0, 12000, 10):
             self.assertEqual(client.get(key), "\0" * 20000 + str(key))
+        with open(f"/proc/{server.process.pid}/status") as status:
+            self.assertLess(next(int(line.split()[1]) << 10 for line in status if line.startswith("VmPeak")), 8 << 30)

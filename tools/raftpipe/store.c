@@ -426,6 +426,12 @@ u64 storage_room_to_lead(struct storage *storage)
     return storage_room_soon(storage);
 }
 
+void storage_expect_records(struct storage *storage, u64 bytes_max)
+{
+    (void)storage;
+    (void)bytes_max;
+}
+
 u64 storage_room_soon(struct storage *storage)
 {
     return storage_room(storage);

@@ -50,6 +50,14 @@ bool command_is_queued(const struct connection *connection, const struct kv_argu
            !command_has(command_table_find(name), LOCAL_UNQUEUED);
 }
 
+static u64 size_limit(const struct clients *clients)
+{
+    const struct limits *agreed = clients->options.agreed;
+    return agreed != NULL && clients->configuration.feature >= FEATURE_REFUSALS
+               ? limits_transaction_bytes(agreed)
+               : clients->limits.bytes_max;
+}
+
 /* Whether one more command of so many words fits; if not, the reply says so. */
 static bool has_room(const struct transaction *transaction, const struct clients *clients,
                      u32 words, struct reply *reply)
@@ -62,9 +70,9 @@ static bool has_room(const struct transaction *transaction, const struct clients
     else if (transaction->words + words > clients->limits.arguments_max)
         reply_error(reply, "ERR a transaction is limited to %u arguments",
                     clients->limits.arguments_max);
-    else if (transaction->commands.size > clients->limits.bytes_max)
+    else if (transaction->commands.size > size_limit(clients))
         reply_error(reply, "ERR a transaction is limited to %llu bytes (client-input-bytes)",
-                    (unsigned long long)clients->limits.bytes_max);
+                    (unsigned long long)size_limit(clients));
     else
         return true;
     return false;
@@ -257,12 +265,11 @@ void command_run_exec(struct call *call)
     bool known = connection_take_watched(call->connection, &watched);
     if (transaction->spoilt || !known) {
         reply_error(&call->reply, "EXECABORT Transaction discarded because of previous errors.");
-    } else if (kv_transaction_size(&watched, &transaction->commands) >
-               call->clients->limits.bytes_max) {
+    } else if (kv_transaction_size(&watched, &transaction->commands) > size_limit(call->clients)) {
         reply_error(
             &call->reply,
             "ERR the transaction and its watched keys exceed %llu bytes (client-input-bytes)",
-            (unsigned long long)call->clients->limits.bytes_max);
+            (unsigned long long)size_limit(call->clients));
     } else {
         submit_transaction(call, &watched);
     }

@@ -1,6 +1,8 @@
 /* kv_execute_collections.c - see kv_execute_collections.h. */
 #include "server/kv/commands/kv_execute_collections.h"
 
+#include "server/kv/kv_glob.h"
+
 bool kv_passes(const struct execution *execution, const char *error)
 {
     if (error != NULL)
@@ -212,7 +214,8 @@ static u64 gather(const struct execution *execution, const struct kv_tree *tree,
             return hash;
         previous = hash;
         kv_forest_note_work(tree->forest, entry.key.size);
-        if (pattern == NULL || kv_glob_match(pattern, &entry.key, &scan->steps_left)) {
+        if (pattern == NULL || kv_glob_match_reporting(pattern, &entry.key, &scan->steps_left,
+                                                       tree->forest->progress)) {
             format->write(gathered, &entry);
             scan->matches++;
         }

@@ -45,7 +45,7 @@ const char *kv_delivery_quota_error(const struct kv_handle *stream, const struct
                                     const struct kv_argument *consumer, bool adds_pending)
 {
     const struct kv_quota *quota = &stream->kv->quota;
-    const char *error = kv_quota_margin_error(quota, quota->used_bytes);
+    const char *error = kv_quota_margin_error(quota, quota->used_bytes, true);
     struct kv_consumer found;
     if (error == NULL || !kv_consumer_find(&stream->value, group->number, consumer, &found))
         return error;

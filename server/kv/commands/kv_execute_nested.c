@@ -1,5 +1,6 @@
 /* kv_execute_nested.c - TIME, PUBLISH and SPUBLISH inside transactions and scripts. Elsewhere the
  * client port handles them, without the log. */
+#include "server/kv/kv_clock.h"
 #include "server/kv/kv_execute.h"
 
 static void reply_digits(struct buffer *answer, u64 number)
@@ -10,7 +11,7 @@ static void reply_digits(struct buffer *answer, u64 number)
 
 void kv_execute_time(struct execution *execution)
 {
-    u64 wall_us = execution->kv->origin.wall_us;
+    u64 wall_us = kv_clock_now_us(execution->kv);
     value_array(execution->answer, 2);
     reply_digits(execution->answer, wall_us / 1000000);
     reply_digits(execution->answer, wall_us % 1000000);

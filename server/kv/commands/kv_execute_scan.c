@@ -14,8 +14,10 @@
  *
  * COUNT is a hint in Redis, too: here it is bounded, so that no client stops the server thread. */
 #include "server/kv/commands/kv_listing_cost.h"
+#include "server/kv/kv_glob.h"
 
 struct scan {
+    struct kv *kv;
     const struct kv_scan_options *options;
     struct buffer *gathered; /* the keys that match, as RESP values */
     u64 seen;
@@ -29,11 +31,13 @@ static void scan_key(void *context, const struct kv_item *item)
     struct scan *scan = context;
     const struct kv_argument *key = &(struct kv_argument){item->data, item->key_size};
     scan->seen++;
+    kv_note_work(scan->kv, KV_KEY_WORK);
     if (!kv_scan_wants_type(scan->options, item) || scan->steps_left == 0 ||
         scan->gathered->size > scan->bytes_max)
         return;
     if (scan->options->match != NULL &&
-        !kv_glob_match(scan->options->match, key, &scan->steps_left))
+        !kv_glob_match_reporting(scan->options->match, key, &scan->steps_left,
+                                 scan->kv->forest.progress))
         return;
     scan->matches++;
     value_bytes(scan->gathered, key->data, key->size);
@@ -56,10 +60,9 @@ static u64 kv_cursor_of(const struct kv *kv, u64 table)
     return table < KV_TABLES ? mark_of(kv->machine.seed) << KV_TABLE_BITS | table : 0;
 }
 
-static void note_scan(struct kv *kv, const struct scan *scan, u64 steps_max)
+static void note_matching(const struct scan *scan, u64 steps_max)
 {
-    kv_note_work(kv, scan->seen * KV_KEY_WORK);
-    kv_note_work(kv, (steps_max - scan->steps_left) * KV_GLOB_WORK);
+    kv_note_work(scan->kv, (steps_max - scan->steps_left) * KV_GLOB_WORK);
 }
 
 void kv_execute_scan(struct execution *execution)
@@ -78,7 +81,8 @@ void kv_execute_scan(struct execution *execution)
     /* A page that is paid for must not fail. */
     u64 steps_max = kv->budget.charges_listings ? UINT64_MAX : kv_glob_steps_left(kv);
     u64 keys_wanted = u64_min(options.count, KV_SCAN_KEYS_MAX);
-    struct scan scan = {.options = &options,
+    struct scan scan = {.kv = kv,
+                        .options = &options,
                         .gathered = &kv->gathered,
                         .steps_left = steps_max,
                         .bytes_max = UINT64_MAX};
@@ -89,7 +93,7 @@ void kv_execute_scan(struct execution *execution)
         kv_table_visit(kv, (u32)table, scan_key, &scan);
         table++;
     }
-    note_scan(kv, &scan, steps_max);
+    note_matching(&scan, steps_max);
     if (scan.steps_left == 0) {
         kv_refuse_pattern(execution);
         return;
@@ -110,7 +114,7 @@ static void answer_keys(struct execution *execution, struct scan *scan)
     u64 steps_max = scan->steps_left;
     for (u32 table = 0; table < KV_TABLES; table++)
         kv_table_visit(execution->kv, table, scan_key, scan);
-    note_scan(execution->kv, scan, steps_max);
+    note_matching(scan, steps_max);
     if (scan->steps_left == 0) {
         kv_refuse_pattern(execution);
         return;
@@ -145,7 +149,8 @@ void kv_execute_keys(struct execution *execution)
     const struct kv_scan_options options = {.match = &execution->arguments[0]};
     struct buffer gathered; /* of its own, since it may be large, and what is scratch stays */
     buffer_init(&gathered);
-    struct scan scan = {.options = &options,
+    struct scan scan = {.kv = execution->kv,
+                        .options = &options,
                         .gathered = &gathered,
                         .steps_left = kv_glob_steps_left(execution->kv),
                         .bytes_max = execution->limit};

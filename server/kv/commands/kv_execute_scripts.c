@@ -22,13 +22,13 @@ void kv_scripting_begin(struct kv *kv, const struct kv_script_limits *limits,
 }
 
 /* A script that begins by deleting or moving may add data above a quota, so that a queue can drain.
- * That ends an eighth above the quota. Returns the error for an entry that adds data there;
- * otherwise NULL.
- */
+ * Returns the error for an entry that adds too much; otherwise NULL. */
 static const char *growth_error(const struct kv *kv)
 {
     u64 before = kv->scripting.used_before;
-    return kv->quota.used_bytes > before ? kv_quota_margin_error(&kv->quota, before) : NULL;
+    bool consumes = kv->scripting.consumed && kv->now.level >= FEATURE_REFUSALS;
+    return kv->quota.used_bytes > before ? kv_quota_margin_error(&kv->quota, before, consumes)
+                                         : NULL;
 }
 
 static void refuse_for_limit(struct kv *kv, struct buffer *answer)

@@ -3,6 +3,7 @@
  * Their replies nest deeply, so they are drafted first and paid for as they grow. The draft is
  * built even if no client waits: every server must refuse the same commands. */
 #include "server/kv/commands/kv_execute_streams.h"
+#include "server/kv/kv_clock.h"
 
 enum {
     FULL_COUNT_DEFAULT = 10,
@@ -128,7 +129,7 @@ static bool list_consumers(struct report *report)
 static i64 date_of(const struct report *report, i64 time_ms)
 {
     const struct execution *execution = report->execution;
-    return (i64)(execution->kv->origin.wall_us / 1000 - (u64)kv_idle_ms(execution, time_ms));
+    return (i64)(kv_clock_now_us(execution->kv) / 1000 - (u64)kv_idle_ms(execution, time_ms));
 }
 
 /* `consumer` 0: the entries of the whole group, with their owners. */

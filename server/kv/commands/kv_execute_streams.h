@@ -58,8 +58,9 @@ void kv_reply_subcommand_syntax(const struct execution *execution, const char *c
  */
 void kv_reply_draft(const struct execution *execution);
 
-/* Groups can drain a stream above a quota. From an eighth above it, they may add no consumer, and
- * no pending entry to a consumer that has one. Returns the quota's error then; otherwise NULL. */
+/* Groups can drain a stream above a quota. Once the overdraft is used up (kv_quota.c), they may add
+ * no consumer, and no pending entry to a consumer that has one. Returns the quota's error then;
+ * otherwise NULL. */
 const char *kv_delivery_quota_error(const struct kv_handle *stream, const struct kv_group *group,
                                     const struct kv_argument *consumer, bool adds_pending);
 

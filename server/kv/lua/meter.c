@@ -357,6 +357,17 @@ double meter_fpconv_strtod(const char *text, char **end)
     return fpconv_strtod(text, end);
 }
 
+void meter_fpconv_init(void)
+{
+}
+
+const struct lconv *meter_localeconv(void)
+{
+    static char point[] = ".";
+    static const struct lconv conventions = {.decimal_point = point};
+    return &conventions;
+}
+
 void *const meter_stdin = NULL;
 void *const meter_stdout = NULL;
 void *const meter_stderr = NULL;

@@ -59,6 +59,11 @@ const char *meter_json_input(lua_State *lua, int index, size_t *size);
 int meter_fpconv_g_fmt(char *to, double number, int precision);
 double meter_fpconv_strtod(const char *text, char **end);
 
+/* The originals store the decimal point in variables that all threads share. Scripts always run in
+ * the C locale. */
+void meter_fpconv_init(void);
+const struct lconv *meter_localeconv(void);
+
 /* Only functions that scripts cannot reach use the standard streams. Debian's references to them
  * are not position-independent, and could not be linked into a shared library. */
 #pragma GCC visibility push(hidden)

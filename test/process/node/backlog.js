@@ -10,10 +10,11 @@ const {FlowProducer, Queue, Worker} = require("bullmq");
 const Redis = require("ioredis");
 
 const BACKLOG = 100000, BULK = 10000, KEPT = 1000, CHUNK = 5000;
+const NAME = "customer-notifications", RETRIES = {attempts: 5, backoff: {type: "exponential", delay: 1000}};
 const connection = {host: "127.0.0.1", port: Number(process.argv[3])};
 const redis = new Redis(connection);
 const order = (id, size) => ({id, to: `customer${id}@example.com`, template: "receipt", text: "lorem ipsum ".repeat(size / 12)});
-const bulk = more => Array.from({length: BULK}, (_, id) => ({name: "mail", data: order(id, 500), ...more}));
+const bulk = more => Array.from({length: BULK}, (_, id) => ({name: "mail", data: order(id, 950), ...more}));
 
 function fail(error) {
   console.error(error);
@@ -71,13 +72,23 @@ const cases = {
     await (await seedBull(bullmq(), "wait")).drain();
     await checkDeleted();
   },
+  async bullmq_above_quota() {
+    await bullmq().addBulk(bulk({opts: {removeOnComplete: true}}).map((job, id) =>
+      ({...job, opts: {...job.opts, ...[{}, {priority: 1}, {delay: 1}][id % 3]}})).slice(0, 4000));
+    await redis.config("set", "maxmemory", 100000);
+    let completed = 0;
+    await new Promise(resolve => new Worker("q", async () => "sent", {connection, concurrency: 50, skipStalledCheck: true})
+      .on("error", fail).on("completed", () => ++completed === 4000 && resolve()));
+    await checkDeleted();
+  },
   async bullmq_bulk() {
-    await bullmq().addBulk(bulk());
-    assert.equal(await redis.llen("bull:q:wait"), BULK);
+    await new Queue(NAME, {connection}).addBulk(bulk({opts: RETRIES}));
+    assert.equal(await redis.llen(`bull:${NAME}:wait`), BULK);
   },
   async bullmq_flow() {
-    await new FlowProducer({connection}).add({name: "all", queueName: "parents", children: bulk({queueName: "q"})});
-    assert.equal(await redis.llen("bull:q:wait"), BULK);
+    await new FlowProducer({connection}).add({name: "all", queueName: "monthly-invoices",
+                                              children: bulk({queueName: NAME, opts: RETRIES})});
+    assert.equal(await redis.llen(`bull:${NAME}:wait`), BULK);
   },
   async bull_trim() {
     const queue = await seedBull(bull(), "completed");

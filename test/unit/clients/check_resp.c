@@ -120,7 +120,7 @@ START_TEST(parse__inline_line_too_long)
 END_TEST
 
 static const char too_large[] = "!ERR Protocol error: the command is larger than 1048576 bytes "
-                                "(client-input-bytes in cluster.conf)";
+                                "(client-input-bytes)";
 
 START_TEST(parse__malformed_lengths)
 {

@@ -165,6 +165,43 @@ START_TEST(derived_quota__only_warns_after_an_upgrade)
 }
 END_TEST
 
+START_TEST(derived_quota__deducts_structures_unless_upgraded)
+{
+    for (u32 upgraded = 0; upgraded < 2; upgraded++) {
+        open_store(upgraded ? FEATURE_LIBRARIES : FEATURE_REFUSALS);
+        log_quota((struct quota){.derived_bytes = 1000});
+        context.level = FEATURE_REFUSALS;
+        log_quota((struct quota){.derived_bytes = 400});
+        expect("set a 1; rpush b 1; rpush c 1; set c 1", "*4");
+        reload_store(7);
+        ck_assert_uint_eq(store->ops->usage(store).memory_bytes, upgraded ? 400 : 400 - 192);
+        expect("set a 2", upgraded ? "+OK" : "-OOM");
+        expect("raft.maxmemory 400", "+OK");
+        expect("set a 2", "+OK");
+        expect("raft.maxmemory auto", "+OK");
+        expect("del b", ":1");
+        expect("flushall", "+OK");
+        ck_assert_uint_eq(store->ops->usage(store).memory_bytes, 400);
+        close_store();
+    }
+}
+END_TEST
+
+START_TEST(spare_memory__allows_for_the_data_without_a_quota)
+{
+    struct kv_quota_view view = {0};
+    open_store(FEATURE_REFUSALS);
+    kv_show_quota(store, &view);
+    log_quota((struct quota){.derived_bytes = 200});
+    expect("raft.maxmemory 0", "+OK");
+    ck_assert_uint_eq(view.spare_bytes, 200);
+    expect("set a 1; set b 1", "*2");
+    store->ops->applied(store, context.id.index);
+    ck_assert_uint_eq(view.spare_bytes, 400 - 2 * (82 + 32));
+    close_store();
+}
+END_TEST
+
 START_TEST(random_entries__keep_the_accounts_and_grow_only_if_declared)
 {
     struct rng rng;

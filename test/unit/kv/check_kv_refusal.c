@@ -4,7 +4,7 @@
 #include "common/rng.h"
 #include "common/value.h"
 #include "server/kv/kv_transaction.h"
-#include "test/unit/support/kv_unit.h"
+#include "test/unit/support/kv_snapshot_unit.h"
 
 static const struct kv_limits ample = {64 * KIB, 8 * MIB, 16 * MIB};
 static const struct kv_limits tight = {32, 200, 1000};
@@ -345,22 +345,85 @@ START_TEST(quota__a_full_queue_drains)
 }
 END_TEST
 
+static u64 used_bytes(void)
+{
+    return servers[0]->ops->usage(servers[0]).used_bytes;
+}
+
 START_TEST(quota__moves_cannot_create_keys_without_limit)
 {
-    for (u32 name_size = 250; name_size <= 1000; name_size += 750) {
-        char text[64];
-        u32 moved = 0;
+    char text[64];
+    u32 moved = 0;
+    start(FEATURE_NEWEST);
+    (void)apply_repeated("", "rpush q %u;", 20000, "");
+    set_quota((struct quota){.derived_bytes = 240000});
+    do
+        (void)snprintf(text, sizeof(text), "rpoplpush q k#1000:%u", moved++);
+    while (apply(&ample, text)[0] == '$');
+    ck_assert_uint_gt(moved, 1000);
+    ck_assert_uint_lt(used_bytes(), 5 * MIB / 2);
+    stop();
+}
+END_TEST
+
+/* A job is a key and an element of a list. A worker locks it before it deletes it. */
+START_TEST(quota__consumers_drain_however_far_it_is_exceeded)
+{
+    static const char take[] = "eval return~redis.call('set','lock'..redis.call('rpoplpush',"
+                               "'wait','active'),('x'):rep(500)) 0";
+    static const char finish[] = "eval local~id=redis.call('rpop','active')~"
+                                 "return~redis.call('del','job'..id,'lock'..id) 0";
+    const struct quota quotas[] = {{.derived_bytes = 1000}, {.disk_bytes = 1000}};
+    for (size_t i = 0; i < ARRAY_LENGTH(quotas); i++) {
         start(FEATURE_NEWEST);
-        (void)apply_repeated("", "rpush q %u;", 20000, "");
-        set_quota((struct quota){.derived_bytes = 240000});
-        do
-            (void)snprintf(text, sizeof(text), "rpoplpush q k#%u:%u", name_size, moved++);
-        while (apply(&ample, text)[0] == '$');
-        ck_assert_uint_gt(moved, 10);
-        ck_assert_uint_lt(servers[0]->ops->usage(servers[0]).used_bytes,
-                          name_size == 250 ? 3 * MIB / 2 : 272000);
+        (void)apply_repeated("", "set job%u x#100;", 4000, "");
+        (void)apply_repeated("", "rpush wait %u;", 4000, "");
+        set_quota(quotas[i]);
+        for (u32 job = 0; job < 4000; job++) {
+            ck_assert_str_eq(apply(&ample, take), "+OK");
+            ck_assert_str_eq(apply(&ample, finish), ":2");
+        }
+        ck_assert_uint_eq(used_bytes(), 0);
         stop();
     }
+}
+END_TEST
+
+START_TEST(quota__the_overdraft_is_bounded_and_only_for_consumers)
+{
+    static const char keep[] = "eval redis.call('lpop',KEYS[1])~"
+                               "return~redis.call('rpush','results',('x'):rep(300000)) 1 %s";
+    char keeps[sizeof(keep) + 8];
+    start(FEATURE_NEWEST);
+    (void)apply(&ample, "rpush q 1 2 3 4 5 6 7 x#9000;xadd s 1 f v;xadd s 2 f v;xadd s 3 f v;"
+                        "xgroup create s g 0");
+    set_quota((struct quota){.configured_bytes = 1000});
+    (void)snprintf(keeps, sizeof(keeps), keep, "empty");
+    ck_assert_mem_eq(apply(&ample, keeps), "-OOM", 4);
+    (void)snprintf(keeps, sizeof(keeps), keep, "q");
+    for (u32 i = 0; i < 3; i++)
+        ck_assert_int_eq(apply(&ample, keeps)[0], ':');
+
+    struct buffer state = {0};
+    take_state(servers[1], KIB, &state);
+    servers[1]->ops->destroy(servers[1]);
+    servers[1] = restored(state.data, state.size, KIB);
+    buffer_deinit(&state);
+    assert_undone(&ample, keeps);
+    (void)apply(&ample, "lpop results");
+    ck_assert_str_eq(apply(&ample, keeps), ":3");
+
+    /* Moves use up the rest. Then a known consumer still gets one batch at a time. */
+    ck_assert_ptr_nonnull(strstr(apply(&ample, "xreadgroup group g c count 1 streams s >"), "-0"));
+    ck_assert_int_eq(apply(&ample, "lmove q k#60000 left left;lmove q l#60000 left left;"
+                                   "lmove q m#60000 left left;lmove q n#60000 left left")[0],
+                     '*');
+    ck_assert_mem_eq(apply(&ample, "xreadgroup group g d count 1 streams s >"), "-OOM", 4);
+    ck_assert_mem_eq(apply(&ample, "xclaim s g d 0 1"), "-OOM", 4);
+    ck_assert_mem_eq(apply(&ample, "xreadgroup group g c count 1 streams s >"), "-OOM", 4);
+    ck_assert_str_eq(apply(&ample, "xack s g 1"), ":1");
+    ck_assert_ptr_nonnull(strstr(apply(&ample, "xreadgroup group g c count 1 streams s >"), "-0"));
+    stop();
 }
 END_TEST
 

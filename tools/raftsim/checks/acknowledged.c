@@ -9,6 +9,7 @@
 #include "server/rules/lineage.h"
 #include "tools/raftsim/checks/checks_see.h"
 #include "tools/raftsim/checks/dates.h"
+#include "tools/raftsim/checks/tiny_budgets.h"
 
 static const char lost[] = "no acknowledged write is lost";
 
@@ -202,11 +203,31 @@ static struct sim_server *server_of(const struct machine *machine)
     return CONTAINER_OF(witness, struct sim_server, witness);
 }
 
+static bool has_tiny_budget(const struct sim_server *server, const u8 *command, size_t size)
+{
+    return server->cluster->config.guest == NULL && tiny_budget_is_carried(command, size);
+}
+
+/* A command with a tiny budget must be the latest that the machine has applied. */
+static void see_applied(struct sim_server *server, struct machine *machine,
+                        const struct machine_context *context, const u8 *command, size_t size)
+{
+    server->witness.is_over_budget =
+        has_tiny_budget(server, command, size) && tiny_budget_was_exceeded(machine);
+    see(server, machine, context, command, size);
+    server->witness.is_over_budget = false;
+}
+
 static void witness_apply(struct machine *machine, const struct machine_context *context,
                           const u8 *command, size_t size, struct buffer *answer)
 {
     struct sim_server *server = server_of(machine);
     long_command_apply(server, context);
+    if (has_tiny_budget(server, command, size)) {
+        server->witness.inner->apply(machine, context, command, size, answer);
+        see_applied(server, machine, context, command, size);
+        return;
+    }
     see(server, machine, context, command, size);
     if (server->cluster->config.guest == NULL) {
         server->witness.inner->apply(machine, context, command, size, answer);
@@ -227,10 +248,13 @@ static void witness_read(struct machine *machine, const struct machine_context *
     struct sim_server *server = server_of(machine);
     long_command_read(server, context);
     server->witness.inner->read(machine, context, question, size, answer);
+    server->witness.is_over_budget =
+        has_tiny_budget(server, question, size) && tiny_budget_was_exceeded(machine);
     if (server->cluster->config.guest != NULL)
         guest_read_note(server->cluster, context, question, size, answer);
     else if (!server->cluster->failed)
         oracle_read(server, context, question, size, answer->size > 0 && answer->data[0] == '-');
+    server->witness.is_over_budget = false;
 }
 
 static void witness_snapshot_begin(struct machine *machine)
@@ -249,9 +273,18 @@ static u32 witness_apply_batch(struct machine *machine, struct machine_command *
             count = i > 0 ? i : 1; /* it is a batch of its own */
     }
     long_command_apply(server, &commands[0].context);
-    u32 done = server->witness.inner->apply_batch(machine, commands, count, work_max, answers);
-    for (u32 i = 0; i < done; i++)
-        see(server, machine, &commands[i].context, commands[i].data, commands[i].size);
+    u32 done = 0;
+    do { /* a batch ends after a tiny budget, but one without a work limit must be applied whole */
+        u32 end = done + 1;
+        while (end < count &&
+               !has_tiny_budget(server, commands[end - 1].data, commands[end - 1].size))
+            end++;
+        end = done + server->witness.inner->apply_batch(machine, commands + done, end - done,
+                                                        work_max, answers);
+        for (; done < end; done++)
+            see_applied(server, machine, &commands[done].context, commands[done].data,
+                        commands[done].size);
+    } while (done < count && work_max == UINT64_MAX);
     return done;
 }
 

@@ -84,6 +84,7 @@ struct witness {
     bool known;                    /* false: that came in a snapshot, and is not known */
     bool restored;                 /* some of it did */
     bool is_executing;             /* it is in the middle of a long command */
+    bool is_over_budget;           /* the command that the oracle is to see (tiny_budgets.h) */
 };
 
 void acknowledged_deinit(struct cluster *cluster);

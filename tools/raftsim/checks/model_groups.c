@@ -81,17 +81,6 @@ static void add_consumer(const struct access *access, const struct kv_argument *
     model_resize(access->model, access->item, CONSUMER_BYTES + 2 * (u64)name->size, 0);
 }
 
-/* An eighth above a quota, only a known consumer gets entries, and new ones only if it has none. */
-static struct model_answer admit(const struct access *access, u32 consumer, bool adds_pending)
-{
-    const struct model_consumer_group *group = access->item->group;
-    u64 used = access->model->used_bytes;
-    bool is_exempt = has_consumer(group, consumer);
-    for (u32 i = 0; adds_pending && i < group->count; i++)
-        is_exempt &= group->pending[i].consumer != consumer;
-    return is_exempt ? model_number(MODEL_OK) : model_quota_error(access->model, used - used / 9);
-}
-
 /* XGROUP CREATE key group 0 */
 static struct model_answer create(const struct access *access)
 {
@@ -119,9 +108,6 @@ static struct model_answer deliver(const struct access *access)
     struct model_entry entry;
     if (!find_undelivered(item, &entry))
         return model_number(MODEL_ABORTED); /* a null array */
-    const struct model_answer admitted = admit(access, checksum(name), true);
-    if (admitted.refused)
-        return admitted;
     add_consumer(access, name);
     i64 entries = 0;
     for (u64 i = 0; i < model_argument(access->call, 4) && find_undelivered(item, &entry); i++) {
@@ -187,9 +173,6 @@ static struct model_answer claim(const struct access *access)
         found = access->now_ms - pending->delivered_ms >= model_argument(access->call, 3);
         if (!found)
             continue;
-        const struct model_answer admitted = admit(access, checksum(name), false);
-        if (admitted.refused)
-            return admitted;
         add_consumer(access, name);
         *pending =
             (struct pending){entry.id, checksum(name), pending->deliveries + 1, access->now_ms};

@@ -80,8 +80,6 @@ bool model_stream_seek(const struct model_item *item, struct kv_stream_id id,
 void model_resize(struct model *model, struct model_item *item, u64 added, u64 removed);
 /* Counts the record of a stream's totals, unless it has one. */
 void model_add_totals(struct model *model, struct model_item *item);
-/* The error if so many bytes exceed a quota, else OK. */
-struct model_answer model_quota_error(const struct model *model, u64 used_bytes);
 
 /* Whether it is such a command, and the feature level does not allow it yet. */
 bool model_is_too_new(const struct model *model, enum kv_command code);

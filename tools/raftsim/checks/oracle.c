@@ -2,6 +2,7 @@
 #include "tools/raftsim/checks/oracle.h"
 
 #include "tools/raftsim/checks/checks_see.h"
+#include "tools/raftsim/checks/model_state.h"
 
 static const struct {
     const char *property;
@@ -52,6 +53,8 @@ static struct model_answer replay(const struct oracle *oracle, const struct orac
     model_pass_time(model, &entry->context);
     if (entry->size == 0)
         return (struct model_answer){0};
+    if (entry->is_over_budget)
+        return model_error("ERR");
     return model_apply(model, oracle->commands + entry->offset, entry->size);
 }
 
@@ -63,7 +66,8 @@ struct model_answer oracle_apply(struct sim_server *server, const struct machine
     oracle->entries = sim_grow(oracle->entries, &oracle->entry_capacity, oracle->entry_count,
                                sizeof(*oracle->entries));
     struct oracle_entry *entry = &oracle->entries[oracle->entry_count++];
-    *entry = (struct oracle_entry){*context, oracle->quota, oracle->commands_size, size, 0};
+    *entry = (struct oracle_entry){
+        *context, oracle->quota, oracle->commands_size, size, 0, server->witness.is_over_budget};
     oracle->commands_size += size;
     oracle->commands =
         sim_grow(oracle->commands, &oracle->commands_capacity, oracle->commands_size, 1);
@@ -117,7 +121,9 @@ void oracle_read(struct sim_server *server, const struct machine_context *contex
         return;
     causes_read(server, ledger->operations[id].invoked_ns);
     struct model_answer expected =
-        model_read(model_at(checks, context->id.index), context, command, size);
+        server->witness.is_over_budget
+            ? model_error("ERR")
+            : model_read(model_at(checks, context->id.index), context, command, size);
     if (refused && !expected.refused) /* the ledger would take it for a definite error */
         report(server, LEDGER_WRONG_REPLY, id, "an error from the state machine");
     report(server, ledger_execute(ledger, id, context->id.index, expected), id, "");

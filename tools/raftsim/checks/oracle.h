@@ -16,10 +16,11 @@ enum { ORACLE_LIMIT_BASE = 1024 * 1024 };
 /* An entry that the model has applied. */
 struct oracle_entry {
     struct machine_context context;
-    struct quota quota; /* in force */
-    u64 offset;         /* of its command in oracle.commands */
-    u64 size;           /* 0: no command */
-    u64 changes;        /* model.changes after the entry */
+    struct quota quota;  /* in force */
+    u64 offset;          /* of its command in oracle.commands */
+    u64 size;            /* 0: no command */
+    u64 changes;         /* model.changes after the entry */
+    bool is_over_budget; /* see tiny_budgets.h */
 };
 
 struct oracle {

@@ -5,6 +5,7 @@
 #include "common/clock.h"
 #include "server/kv/kv_transaction.h"
 #include "tools/raftsim/checks/model_scripts.h"
+#include "tools/raftsim/checks/tiny_budgets.h"
 #include "tools/raftsim/world/inside.h"
 
 enum { WORDS_MAX = 12 };
@@ -75,15 +76,34 @@ static const char *parse_line(const char *at, const char *user, u64 wall_ns,
     return at;
 }
 
-static struct span line_body(const struct kv_limits *limits, const struct asked *request,
+/* Returns 0 for an ample budget. A RAFT.DO renews its session even if its command is refused. */
+static u64 budget_seed(const struct client_call *call)
+{
+    if (!call->client->draws_budgets || call->request->code == KV_RAFT_DO)
+        return 0;
+    u64 seed = world_stream(&call->client->cluster->world, "budgets", call->operation);
+    return seed % 2 == 0 ? seed : 0;
+}
+
+static void set_budget(u64 seed, struct kv_origin *origin)
+{
+    if (seed == 0)
+        return;
+    origin->extended = true;
+    tiny_budget_draw(seed, &origin->script);
+}
+
+static struct span line_body(const struct kv_limits *limits, const struct client_call *call,
                              u64 wall_ns, struct buffer *watched)
 {
+    const struct asked *request = call->request;
     struct command_line line;
     if (request->code == KV_NONE) {
         struct buffer commands;
         buffer_init(&commands);
         for (const char *at = request->key + strlen("exec"); *at != '\0';) {
             at = parse_line(at + 1, request->value, wall_ns, &line);
+            set_budget(budget_seed(call), &line.origin);
             kv_transaction_add_from(&commands, limits, &line.origin, line.code, line.arguments,
                                     line.count);
         }
@@ -91,6 +111,9 @@ static struct span line_body(const struct kv_limits *limits, const struct asked 
     }
     u8 *to;
     (void)parse_line(request->key, request->value, wall_ns, &line);
+    if (line.code == KV_EVAL ||
+        kv_command_needs_budget(kv_command_info(line.code), line.arguments, line.count))
+        set_budget(budget_seed(call), &line.origin);
     size_t size = kv_origin_encoded_size(&line.origin, line.arguments, line.count);
     struct span body = body_create(size, &to);
     kv_origin_encode(limits, &line.origin, line.code, line.arguments, line.count, to);
@@ -211,6 +234,6 @@ struct span client_body(const struct client_call *call, struct buffer *watched)
     const struct kv_limits limits = {.key_bytes_max = 64 * 1024,
                                      .value_bytes_max = ORACLE_LIMIT_BASE + call->operation,
                                      .answer_bytes_max = ORACLE_LIMIT_BASE + call->operation};
-    return request->op == CLIENT_COMMAND ? line_body(&limits, request, clock_wall_ns(), watched)
+    return request->op == CLIENT_COMMAND ? line_body(&limits, call, clock_wall_ns(), watched)
                                          : fixed_body(&limits, request);
 }

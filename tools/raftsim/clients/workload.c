@@ -247,6 +247,8 @@ void workload_start(struct cluster *cluster, u64 per_second, u64 duration_ns)
     /* Always in the upgrade from the only level that has scripts and lacks these features. */
     bool uses_libraries = cluster->config.feature == FEATURE_QUOTAS ||
                           world_stream(&cluster->world, "libraries", 0) % 4 == 0;
+    bool draws_budgets =
+        cluster->config.feature == 0 && world_stream(&cluster->world, "budgets", 0) % 2 == 0;
     cluster_keep(cluster, actors);
     for (u32 i = 0; i < CLIENTS; i++) {
         struct actor *actor = &actors[i];
@@ -262,6 +264,7 @@ void workload_start(struct cluster *cluster, u64 per_second, u64 duration_ns)
                                 .reopen = true,
                                 .sequence = 1};
         rng_init(&actor->rng, world_stream(&cluster->world, "workload", i));
+        actor->client->draws_budgets = draws_budgets;
         actor->client->observe = observe;
         actor->client->observer = actor;
         client_pipeline(actor->client, PIPELINE);

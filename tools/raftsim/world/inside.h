@@ -288,10 +288,11 @@ struct client {
     struct asked *last;
     struct flight *flights;
     u32 flight_count;
-    u32 pipeline;    /* commands in flight at most */
-    bool unrecorded; /* checked by the oracle, but left out of the search's history */
-    u64 serial;      /* of the newest command sent */
-    server_id to;    /* whom it was sent to */
+    u32 pipeline;       /* commands in flight at most */
+    bool unrecorded;    /* checked by the oracle, but left out of the search's history */
+    bool draws_budgets; /* some of its commands get a tiny one (checks/tiny_budgets.h) */
+    u64 serial;         /* of the newest command sent */
+    server_id to;       /* whom it was sent to */
     u64 incarnation;
     struct client_connection connections[CLUSTER_SERVERS_MAX + 1]; /* by server */
     u64 last_arrival_ns;                                           /* of what was sent to `to` */

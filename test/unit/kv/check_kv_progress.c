@@ -1,0 +1,60 @@
+/* check_kv_progress.c - listings report progress while they run, which keeps keep-alives going. */
+#include "server/kv/kv_origin.h"
+#include "test/unit/support/kv_log_unit.h"
+
+static u32 reports;
+
+static void count_report(struct machine_progress *progress)
+{
+    (void)progress;
+    reports++;
+}
+
+static void eval(const char *source)
+{
+    static const struct kv_limits sizes = {64 * KIB, MIB, 16 * MIB};
+    static const struct kv_origin origin = {
+        .extended = true, .wall_us = 1, .script = {64 * KIB, 16 * MIB, 100000000, 64 * MIB}};
+    const struct kv_argument words[] = {{(const u8 *)source, (u32)strlen(source)},
+                                        {(const u8 *)"0", 1}};
+    struct buffer reply = {0};
+    u8 entry[KIB];
+    kv_origin_encode(&sizes, &origin, KV_EVAL, words, 2, entry);
+    context.id.index++;
+    store->ops->apply(store, &context, entry, kv_origin_encoded_size(&origin, words, 2), &reply);
+    ck_assert_msg(reply.data[0] != '-', "%.*s", (int)reply.size, (const char *)reply.data);
+    buffer_deinit(&reply);
+}
+
+#define MANY_KEYS "for i = 1, 50000 do redis.call('set', i, 1) end"
+#define LONG_KEY  "redis.call('set', ('a'):rep(60000), 1)"
+#define SLOW      "*aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaab"
+
+static const struct {
+    const char *setup, *transaction, *script;
+} listings[] = {
+    {MANY_KEYS, "keys x;get x", NULL},
+    {MANY_KEYS, NULL, "redis.call('randomkey')"},
+    {LONG_KEY, "keys " SLOW ";get x", NULL},
+    {LONG_KEY, "scan 0 match " SLOW ";get x", NULL},
+    {LONG_KEY, NULL, "redis.call('keys', '" SLOW "')"},
+    {"redis.call('sadd', 's', ('a'):rep(60000))", "sscan s 0 match " SLOW ";get x", NULL}};
+
+START_TEST(listing__reports_progress)
+{
+    struct machine_progress progress = {count_report};
+    open_store(FEATURE_NEWEST);
+    eval(listings[_i].setup);
+    context.progress = &progress;
+    reports = 0;
+    if (listings[_i].script != NULL)
+        eval(listings[_i].script);
+    else
+        expect(listings[_i].transaction, "*2");
+    ck_assert_uint_ge(reports, 20);
+    context.progress = NULL;
+    close_store();
+}
+END_TEST
+
+UNIT_MAIN_TIMES(ARRAY_LENGTH(listings), "kv_progress")
