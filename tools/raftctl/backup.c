@@ -14,6 +14,7 @@
 #include "common/clock.h"
 #include "common/progress_bar.h"
 #include "server/storage/snapshot.h"
+#include "tools/raftctl/permanent.h"
 
 enum {
     PIECE_BYTES = 512 * 1024, /* asked for at once */
@@ -83,7 +84,7 @@ static enum error_code find_acknowledged(struct raftctl *raftctl, u64 *index, st
             }
             (void)error_set(error, ERROR_UNAVAILABLE, "%s: %s", leader->address, leader->trouble);
         }
-        if (clock_monotonic_ns() >= deadline_ns)
+        if (clock_monotonic_ns() >= deadline_ns || refused_by_majority(raftctl) != NULL)
             return error_add(error, "no leader confirmed the commit index");
         rest();
     }
@@ -387,8 +388,9 @@ static enum error_code make_backup(struct backup *backup, struct raftctl *raftct
 }
 
 enum error_code backup_make(struct raftctl *raftctl, const struct backup_series *series,
-                            struct error *error)
+                            struct backup_metrics *metrics, struct error *error)
 {
+    u64 began_wall_ns = clock_wall_ns();
     struct backup backup = {.raftctl = raftctl, .series = series};
     enum error_code code = make_backup(&backup, raftctl, error);
     if (code == ERROR_NONE && backup.is_there)
@@ -399,6 +401,12 @@ enum error_code backup_make(struct raftctl *raftctl, const struct backup_series 
                " bytes, from server %u\n",
                raftctl->file, backup.cluster_id, backup.info.last.index, backup.info.size,
                backup.server->answered_id);
+    if (code == ERROR_NONE) {
+        char name[WORD_SIZE];
+        (void)snprintf(metrics->cluster_id, CLUSTER_ID_SIZE, "%.*s", CLUSTER_ID_SIZE - 1,
+                       info_value(backup.server, "raft_cluster_id", name));
+        metrics->backup_wall_ns = began_wall_ns;
+    }
     vfs_close(backup.file);
     if ((code != ERROR_NONE || backup.is_there) && backup.file != NULL) {
         struct error ignored;

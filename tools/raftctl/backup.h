@@ -9,7 +9,7 @@
 #define MAILRAFT_TOOLS_RAFTCTL_BACKUP_H
 
 #include "server/storage/snapshot.h"
-#include "tools/raftctl/ask.h"
+#include "tools/raftctl/backup_metrics.h"
 
 /* Backups in one directory, each under a name that says what it is (series.c). */
 struct backup_series {
@@ -22,11 +22,12 @@ struct backup_series {
 /* Takes a snapshot on raftctl->where. Errors: ERROR_UNAVAILABLE. Blocks. */
 enum error_code snapshot_run(struct raftctl *raftctl, struct error *error);
 
-/* Makes a backup in raftctl->file; `series` may be NULL. Errors: ERROR_UNAVAILABLE (no leader, or
- * the server is gone or refuses), ERROR_EXISTS (the file, without raftctl->force), ERROR_MISSING
- * (its directory), ERROR_CORRUPT (what came is damaged), ERROR_IO, ERROR_NO_SPACE. Blocks. */
+/* Makes a backup in raftctl->file, and notes it in `metrics`; `series` may be NULL. Errors:
+ * ERROR_UNAVAILABLE (no leader, or the server is gone or refuses), ERROR_EXISTS (the file, without
+ * raftctl->force), ERROR_MISSING (its directory), ERROR_CORRUPT (what came is damaged), ERROR_IO,
+ * ERROR_NO_SPACE. Blocks. */
 enum error_code backup_make(struct raftctl *raftctl, const struct backup_series *series,
-                            struct error *error);
+                            struct backup_metrics *metrics, struct error *error);
 
 struct loaded_backup {
     struct machine *machine;
@@ -43,7 +44,8 @@ WARN_UNUSED enum error_code backup_load(const char *path, struct loaded_backup *
                                         struct error *error);
 
 /* series.c: one backup; or one after the other in the directory raftctl->file; or none, but a look
- * at all of that file (raftctl->verify). Errors: as above. Blocks, with raftctl->every_ns for ever.
+ * at all of that file (raftctl->verify). Errors: as above. Blocks, with raftctl->every_ns until a
+ * permanent error.
  */
 enum error_code backup_run(struct raftctl *raftctl, struct error *error);
 

@@ -78,6 +78,7 @@ enum {
     OPTION_NO_WAIT,
     OPTION_EVERY,
     OPTION_KEEP,
+    OPTION_METRICS,
     OPTION_VERIFY
 };
 
@@ -119,6 +120,8 @@ static const struct argp_option backup_options[] = {
     {"force", 'f', NULL, 0, "overwrite FILE", 0},
     {"every", OPTION_EVERY, "TIME", 0, "write a backup to DIR now and at this interval", 0},
     {"keep", OPTION_KEEP, "N", 0, "keep only the newest N backups in DIR", 0},
+    {"metrics", OPTION_METRICS, "PATH", 0,
+     "write the time of the last backup to PATH, for node_exporter's textfile collector", 0},
     {"verify", OPTION_VERIFY, NULL, 0, "verify FILE offline by restoring it in memory", 0},
     {0}};
 
@@ -336,6 +339,10 @@ static error_t parse_backup(int key, char *value, struct argp_state *state)
         raftctl->verify = true;
         return 0;
     }
+    if (key == OPTION_METRICS) {
+        raftctl->metrics_file = value;
+        return 0;
+    }
     if (key == OPTION_EVERY) {
         if (!quantity_parse_duration(value, &raftctl->every_ns) || raftctl->every_ns < NS_PER_S)
             argp_error(state, "--every %s: expected a duration of at least 1s, such as 1h", value);
@@ -518,7 +525,8 @@ static const struct command_row commands[] = {
       "snapshot-taken, snapshot-installed, disk-slow, disk-full, lost, diverged. "
       "The default omits commit "
       "and heartbeat; \"all\" includes them. Unreachable servers are retried.\n\n"
-      "Exit status: 64 usage error; 78 invalid configuration.",
+      "Exit status: 69 the servers reject the credentials; 64 usage error; 78 invalid "
+      "configuration.",
       children, NULL, NULL}},
     {"log",
      log_run,
@@ -554,7 +562,8 @@ static const struct command_row commands[] = {
       "Back up a running cluster, including every write acknowledged so far.\v"
       "SERVER is an ID or HOST:PORT (default: the leader). Backups in DIR are named by time, index "
       "and checksum, and are skipped while nothing changes. Restore with \"raftd --restore "
-      "FILE\".\n\n"
+      "FILE\". After its first backup, --every retries while the cluster is unavailable or the "
+      "disk is full, and exits on other errors.\n\n"
       "Examples:\n"
       "  $ raftctl backup backup.snap\n"
       "  $ raftctl backup --every 1h --keep 24 backups\n\n"

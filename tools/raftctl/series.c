@@ -21,6 +21,7 @@
 #include "server/kv/kv.h"
 #include "server/machine/adapter.h"
 #include "tools/raftctl/backup.h"
+#include "tools/raftctl/permanent.h"
 
 enum { PATH_SIZE = 4096, STAMP_SIZE = 17 /* "20260131T120000Z" and a NUL */ };
 
@@ -309,12 +310,15 @@ static enum error_code make_next(struct raftctl *raftctl, const char *directory,
 {
     char path[PATH_SIZE];
     struct backup_series series = {.name = name_next};
+    struct backup_metrics metrics = {0};
     (void)snprintf(path, sizeof(path), "%s/mailraft.new", directory);
     find_newest(directory, &series.newest);
     raftctl->file = path;
-    enum error_code code = backup_make(raftctl, &series, error);
+    enum error_code code = backup_make(raftctl, &series, &metrics, error);
     if (code == ERROR_NONE)
         code = remove_old(directory, raftctl->file, raftctl->keep, error);
+    if (code == ERROR_NONE)
+        code = backup_metrics_write(raftctl, &metrics, error);
     raftctl->file = directory;
     (void)fflush(stdout);
     return code;
@@ -348,8 +352,8 @@ static enum error_code make_row(struct raftctl *raftctl, struct error *error)
         due_ns = u64_max(due_ns + raftctl->every_ns, clock_monotonic_ns());
         rest_until(raftctl, named, due_ns);
         while (make_next(raftctl, directory, error) != ERROR_NONE) {
-            error_print("raftctl", error);
-            error_clear(error);
+            if (tolerate_if_transient(raftctl, error) != ERROR_NONE)
+                return error->code;
             rest_until(raftctl, named, clock_monotonic_ns() + u64_min(AGAIN_NS, raftctl->every_ns));
         }
     }
@@ -362,5 +366,7 @@ enum error_code backup_run(struct raftctl *raftctl, struct error *error)
         return verify_file(raftctl, error);
     if (raftctl->every_ns != 0 || raftctl->keep != 0)
         return make_row(raftctl, error);
-    return backup_make(raftctl, NULL, error);
+    struct backup_metrics metrics = {0};
+    enum error_code code = backup_make(raftctl, NULL, &metrics, error);
+    return code == ERROR_NONE ? backup_metrics_write(raftctl, &metrics, error) : code;
 }

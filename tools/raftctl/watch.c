@@ -16,6 +16,7 @@
 #include "common/tcp.h"
 #include "server/include/mailraft.h"
 #include "tools/lib/explain/json.h"
+#include "tools/raftctl/permanent.h"
 
 enum { FIELDS = 8, KINDS_MAX = 32, KEEPALIVE_S = 15 };
 
@@ -32,6 +33,7 @@ struct watched {
     struct caller *connection; /* NULL: none */
     bool hears;                /* and was answered */
     bool said;                 /* that it cannot be reached */
+    bool rejected;             /* its last reply was a permanent refusal */
     u64 deadline_ns;           /* for the answer; without a connection: when to try again */
 };
 
@@ -40,6 +42,7 @@ struct watching {
     const char *question[KINDS_MAX + 1]; /* RAFT.EVENTS and the kinds */
     u32 question_size;
     struct watched servers[SERVERS_MAX]; /* beside raftctl->targets */
+    char refusal[ERROR_TEXT_SIZE];       /* the last permanent one */
 };
 
 /* ---- lines ---- */
@@ -194,6 +197,9 @@ static void hang_up(struct watching *watching, u32 i, const char *why)
     if (!server->said)
         print_reach(watching, &watching->raftctl->targets[i], why);
     server->said = true;
+    server->rejected = refusal_is_permanent(why);
+    if (server->rejected)
+        (void)snprintf(watching->refusal, sizeof(watching->refusal), "%s", why);
     caller_end(server->connection);
     server->connection = NULL;
     server->deadline_ns = clock_monotonic_ns() + AGAIN_NS;
@@ -306,6 +312,19 @@ static enum error_code choose_kinds(struct watching *watching, struct error *err
     return ERROR_NONE;
 }
 
+/* Whether no server is being watched, and a majority rejects the credentials. */
+static bool is_rejected(const struct watching *watching)
+{
+    u32 count = 0;
+    for (u32 i = 0; i < watching->raftctl->target_count; i++) {
+        const struct watched *server = &watching->servers[i];
+        if (server->connection != NULL && server->hears)
+            return false;
+        count += server->rejected;
+    }
+    return count * 2 > watching->raftctl->target_count;
+}
+
 enum error_code watch_run(struct raftctl *raftctl, struct error *error)
 {
     struct watching watching = {.raftctl = raftctl};
@@ -324,6 +343,10 @@ enum error_code watch_run(struct raftctl *raftctl, struct error *error)
             if (polled[i].revents != 0)
                 members = take_replies(&watching, i) || members;
         }
+        if (is_rejected(&watching))
+            return error_set(error, ERROR_UNAVAILABLE,
+                             "the servers refuse raftctl (%s): restart it with valid credentials",
+                             watching.refusal);
         if (members)
             ask_members(raftctl);
     }

@@ -42,14 +42,15 @@ struct raftctl {
     bool json;
     bool wait;
     u64 wait_ns;
-    const char *where; /* snapshot, backup, log: HOST:PORT or the number; NULL: the leader */
-    const char *file;  /* backup: where it goes */
-    bool force;        /* backup: a file that is there may be replaced; member: see there */
-    bool verify;       /* backup: look at the file, and make none */
-    u64 every_ns;      /* the same: one after the other, so often, in a directory; 0: one */
-    u64 keep;          /* the same: so many of them stay; 0: all */
-    bool voter;        /* health: the server must also be a caught-up voter */
-    bool learner;      /* member, as all below */
+    const char *where;        /* snapshot, backup, log: HOST:PORT or the number; NULL: the leader */
+    const char *file;         /* backup: where it goes */
+    bool force;               /* backup: a file that is there may be replaced; member: see there */
+    bool verify;              /* backup: look at the file, and make none */
+    u64 every_ns;             /* the same: one after the other, so often, in a directory; 0: one */
+    u64 keep;                 /* the same: so many of them stay; 0: all */
+    const char *metrics_file; /* backup: for Prometheus; NULL: none */
+    bool voter;               /* health: the server must also be a caught-up voter */
+    bool learner;             /* member, as all below */
     bool no_wait;
     char fault[512]; /* fault: the words, with blanks between */
     const char *words[SERVERS_MAX + 1];

@@ -1,0 +1,74 @@
+"""Commands that run until stopped exit on errors that no retry can cure, and backups export their time."""
+import pathlib
+import re
+import shutil
+import subprocess
+import time
+
+from cluster import CALM, PATIENCE, RAFTCTL, Case, die_with_parent, run, wait_until
+
+
+class PermanentErrors(Case):
+    def setUp(self):
+        super().setUp()
+        self.servers = self.cluster(1, settings=CALM).start()
+        self.backups = pathlib.Path(self.directory, "backups")
+        self.backups.mkdir()
+
+    def spawn(self, command, *words):
+        process = subprocess.Popen([RAFTCTL, command, "-c", self.servers.config, *words], text=True,
+                                   stdout=subprocess.PIPE, stderr=subprocess.PIPE, preexec_fn=die_with_parent)
+        self.addCleanup(process.communicate)
+        self.addCleanup(process.kill)
+        self.assertTrue(process.stdout.readline())
+        return process
+
+    def assert_exits(self, process, code, text):
+        errors = process.communicate(timeout=PATIENCE)[1]
+        self.assertEqual(process.returncode, code, errors)
+        self.assertIn(text, errors)
+
+    def test_a_changed_password_ends_backup_and_watch(self):
+        backup, watch = self.spawn("backup", "--every", "1s", self.backups), self.spawn("watch")
+        self.servers[1].client().execute_command("ACL", "SETUSER", "default", "resetpass", ">changed")
+        self.assert_exits(backup, 69, "NOAUTH")
+        self.servers[1].kill()  # closes the connection that was open before the change
+        self.servers[1].start()
+        self.assert_exits(watch, 69, "restart it with valid credentials")
+
+    def test_a_missing_directory_ends_backup(self):
+        backup = self.spawn("backup", "--every", "1s", self.backups)
+        shutil.rmtree(self.backups.rename(self.backups.with_name("moved")), ignore_errors=True)
+        self.assert_exits(backup, 66, "giving up")
+
+    def test_a_backup_that_cannot_be_verified_ends_backup(self):
+        """This is how a backup of a newer release looks."""
+        backup = self.spawn("backup", "--every", "1s", self.backups)
+        snapshots = pathlib.Path(self.servers[1].data, "snapshots")
+
+        def corrupt_the_next():
+            for path in [*snapshots.glob("*.snap"), *self.backups.glob("*.snap")]:
+                try:
+                    with open(path, "r+b") as file:
+                        file.seek(8)
+                        file.write(b"none")
+                except FileNotFoundError:
+                    pass
+            return backup.poll() is not None
+        wait_until("the exit", corrupt_the_next)
+        self.assert_exits(backup, 65, "restart with the new raftctl")
+
+    def test_the_time_of_the_last_backup_is_exported(self):
+        metrics = self.backups / "backup.prom"
+        words = [RAFTCTL, "backup", "-c", self.servers.config, "--metrics", metrics]
+        for target in [self.backups / "one.snap"], ["--keep", "1", self.backups], ["--keep", "1", self.backups]:
+            metrics.unlink(missing_ok=True)
+            before = int(time.time())
+            code, text = run(*words, *target)
+            self.assertEqual(code, 0, text)
+            found = re.search(r'^mailraft_backup_last_success_timestamp_seconds{cluster_id="test"} (\d+)$',
+                              metrics.read_text(), re.M)
+            self.assertTrue(before <= int(found[1]) <= time.time())
+        metrics.write_text("old")
+        self.assertEqual(run(*words, self.backups / "one.snap")[0], 73)
+        self.assertEqual(metrics.read_text(), "old")

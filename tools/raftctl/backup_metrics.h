@@ -1,0 +1,20 @@
+/* backup_metrics.h - raftctl backup --metrics FILE, for node_exporter's textfile collector.
+ *
+ * The file holds timestamps, not ages, so it stays true when raftctl hangs or has exited. Servers
+ * cannot export this: they do not know whether a file that they sent was verified and stored. */
+#ifndef MAILRAFT_TOOLS_RAFTCTL_BACKUP_METRICS_H
+#define MAILRAFT_TOOLS_RAFTCTL_BACKUP_METRICS_H
+
+#include "tools/raftctl/ask.h"
+
+struct backup_metrics {
+    char cluster_id[CLUSTER_ID_SIZE];
+    u64 backup_wall_ns; /* a backup has every write that was acknowledged before this time */
+};
+
+/* Replaces raftctl->metrics_file atomically, if there is one. Errors: as vfs_error_code. Blocks. */
+WARN_UNUSED enum error_code backup_metrics_write(const struct raftctl *raftctl,
+                                                 const struct backup_metrics *metrics,
+                                                 struct error *error);
+
+#endif
