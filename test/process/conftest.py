@@ -18,8 +18,8 @@ HOST_SKIPS = r"core files|no IPv6|no address but loopback"
 # Whole files outside the standard tier, by the time budgets of `tools/setup test` and `.ci/run`. A marker can move a
 # single test to a later tier.
 FILES = {
-    "extended": """adversaries compat costs day_two docs exhaustion lab_grades migration observers raftcheck raftsim
-                   recipes redis_collections resource_limits sim_live stress tools""".split(),
+    "extended": """adversaries compat costs day_two docs exhaustion import_follow lab_grades migration observers
+                   raftcheck raftsim recipes redis_collections resource_limits sim_live stress tools""".split(),
     "nightly": "alerts attach backlogs bench book compare cost lab page record".split(),
 }
 

@@ -363,6 +363,7 @@ class FromRedisCluster(Migration):
                          f"would copy {len(keys[second])} keys")
         self.assert_result(self.run_import("--prune", url=f"redis://127.0.0.1:{first}"), 64, "each master without it")
         self.assert_result(self.run_import(url=f"redis://127.0.0.1:{replica}"), 64, "is a replica")
+        self.assert_result(self.run_import("--follow", url=f"redis://127.0.0.1:{first}"), 64, "does not support")
         self.assertCountEqual(connect(self.one.port).keys(), keys[first] + keys[second])
 
 

@@ -55,7 +55,8 @@ static struct answer *ask(struct group_reading *reading, const struct kv_argumen
     if (reading->code != ERROR_NONE || is_table(reply, width_min))
         return reply;
     /* Where XINFO STREAM has failed too, the server has no consumer groups at all. */
-    if (reading->key->last_id[0] != '\0' || reading->key->group_parts > 0)
+    reading->key->is_unreadable = reading->key->last_id[0] != '\0' || reading->key->group_parts > 0;
+    if (reading->key->is_unreadable)
         key_set_problem(reading->key, "its consumer groups cannot be read: %s",
                         reply->kind == VALUE_ERROR ? reply->text : "unexpected reply");
     answer_free(reply);

@@ -2,7 +2,8 @@
  *
  * It reads with ordinary commands rather than DUMP or SYNC, so it depends on no version of the RDB
  * format and works with hosted Redis. Three passes follow each other: copy, compare, and find keys
- * that only the cluster has. Each works on pages of keys, and repeats a page after a failover. */
+ * that only the cluster has. Each works on pages of keys, and repeats a page after a failover.
+ * import_follow.h describes --follow. */
 #ifndef MAILRAFT_TOOLS_RAFTCTL_IMPORT_H
 #define MAILRAFT_TOOLS_RAFTCTL_IMPORT_H
 

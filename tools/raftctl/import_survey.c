@@ -45,11 +45,6 @@ static void name_instance(const struct answer *info, char *to, size_t size)
     (void)snprintf(to, size, "%.*s", (int)strcspn(id, "\r\n"), id);
 }
 
-struct key_counts {
-    u64 all;
-    u64 persistent;
-};
-
 /* `text` follows "dbN:". */
 static struct key_counts parse_counts(const char *text)
 {
@@ -63,11 +58,24 @@ static struct key_counts parse_counts(const char *text)
     return counts;
 }
 
+struct key_counts survey_counts(const struct answer *info, u64 first, u64 last)
+{
+    struct key_counts sum = {0};
+    for (const char *at = strstr(info->text, "\ndb"); at != NULL; at = strstr(at + 1, "\ndb")) {
+        char *rest;
+        u64 database = strtoull(at + 3, &rest, 10);
+        if (*rest != ':' || database < first || database > last)
+            continue;
+        const struct key_counts counts = parse_counts(rest + 1);
+        sum.all += counts.all;
+        sum.persistent += counts.persistent;
+    }
+    return sum;
+}
+
 static struct key_counts counts_of(const struct answer *info, u32 database)
 {
-    char name[16];
-    (void)snprintf(name, sizeof(name), "db%u", database);
-    return parse_counts(survey_field(info, name));
+    return survey_counts(info, database, database);
 }
 
 static enum error_code check_holds_data(const char *name, const struct answer *info,

@@ -24,6 +24,13 @@ struct survey {
 const char *survey_field(const struct answer *info, const char *name);
 u64 survey_number(const struct answer *info, const char *name);
 
+struct key_counts {
+    u64 all;
+    u64 persistent; /* without a TTL */
+};
+/* What a reply to INFO counts in these databases, both inclusive. */
+struct key_counts survey_counts(const struct answer *info, u64 first, u64 last);
+
 /* `info` is the source's reply to INFO all. Prints the databases that do not fit.
  * Errors: ERROR_USAGE, ERROR_UNAVAILABLE, and as endpoint_take. */
 WARN_UNUSED enum error_code survey_begin(struct survey *survey, struct endpoint *source,

@@ -300,7 +300,8 @@ static enum error_code take_part(struct reading *reading, const struct answer *r
     struct key *key = reading->key;
     if (reply->kind == VALUE_ERROR) { /* the part may exceed mailraft's max-answer-bytes */
         reading->part_elements /= 8;
-        if (reading->part_elements == 0)
+        key->is_unreadable = reading->part_elements == 0;
+        if (key->is_unreadable)
             key_set_problem(key, "%s", reply->text);
         return ERROR_NONE;
     }

@@ -27,6 +27,8 @@ struct key {
     u64 entries_added;              /* to a stream, ever; 0: unknown */
     bool has_groups;                /* a stream that has, or may have, consumer groups */
     u64 group_parts;                /* read so far */
+    size_t first_part;              /* for the visitor */
+    bool is_unreadable;             /* its problem may be that it changed while it was read */
     char problem[KEY_PROBLEM_SIZE]; /* why it cannot be copied; reading stops when this is set */
 };
 

@@ -575,13 +575,15 @@ static const struct command_row commands[] = {
      import_run,
      {import_options, import_parse, "URL",
       "Copy all keys of a Redis server into the cluster, then compare the two.\v"
-      "WARNING: stop all writers first. The copy is not atomic, and replaces keys of the same "
-      "name. "
-      "It can be repeated.\n\n"
+      "WARNING: stop all writers first, or use --follow. The copy is not atomic, and replaces keys "
+      "of the same name. It can be repeated.\n\n"
+      "--follow needs Redis 6 or later, and an empty cluster or --prune. For the cutover, stop all "
+      "writers, press Enter or send SIGUSR1, and wait for exit status 0.\n\n"
       "URL is redis://[[USER]:PASSWORD@]HOST[:PORT][/DB], or rediss://... for TLS. Without DB, all "
       "databases are copied. MAILRAFT_SOURCE_PASSWORD keeps the password off the command line.\n\n"
       "Examples:\n"
       "  $ raftctl import --dry-run redis://10.0.0.9\n"
+      "  $ raftctl import --follow redis://10.0.0.9\n"
       "  $ raftctl import redis://10.0.0.9:6379/2\n\n"
       "Exit status: 0 success; 65 some keys do not fit or differ, or --dry-run found an obstacle; "
       "69 a server is unreachable or refuses; 64 usage error; 78 invalid configuration.",

@@ -64,9 +64,10 @@ struct raftctl {
     server_id with[SERVERS_MAX]; /* must follow too, before --wait is content */
     u32 with_count;
     const char *source;          /* import: the URL */
-    struct tls_files source_tls; /* import, as the next two */
+    struct tls_files source_tls; /* import, as the next three */
     bool dry_run;
     bool prune;
+    bool follows_source;
     struct settings settings;
     struct target targets[SERVERS_MAX];
     u32 target_count;
