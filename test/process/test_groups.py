@@ -1,8 +1,11 @@
-"""Consumer groups in a cluster: waiting, failover, snapshots, limits and permissions.
+"""Consumer groups in a cluster: waiting, failover, snapshots, restore, full disks, limits and permissions.
 
 test_redis_groups.py compares the replies with Redis."""
-from cluster import CALM, wait_until
+import os
+
+from cluster import CALM, RAFTCTL, run, wait_until
 from test_blocking import PATIENT, SHORT_LOG, Blocking
+from test_disk_full import MIB, SmallDisks, resize
 from wire import Wire
 
 READ = "XREADGROUP GROUP {} COUNT 1 BLOCK 0 STREAMS s >"
@@ -98,6 +101,53 @@ class OneServer(Blocking):
                         "XCLAIM {} streams c 0 1", "XAUTOCLAIM {} streams c 0 0"):
             self.assertRegex(app(command.format("s")), "^-NOPERM", command)
             self.assertNotRegex(str(app(command.format("app:a"))), "^-", command)
+
+
+class Restored(Blocking):
+    def test_a_restored_cluster_continues_each_group(self):
+        old = self.cluster(1, CALM, name="old", cluster_id="old").start()
+        ask = Wire(self, old[1])
+        ask("EVAL", ADD_MANY, 0, 5, 1)
+        ask.pipeline("XGROUP CREATE s g 0", "XREADGROUP GROUP g a COUNT 4 STREAMS s >", "XACK s g 1-1",
+                     "XCLAIM s g b 0 2-1 IDLE 3600000 RETRYCOUNT 7", "XDEL s 3-1")
+        groups, pending = ask("XINFO GROUPS s"), ask("XPENDING s g - + 9")
+        backup = os.path.join(self.directory, "backup.snap")
+        self.assertEqual(run(RAFTCTL, "-c", old.config, "backup", backup)[0], 0)
+        new = self.cluster(1, CALM, name="new", cluster_id="new")
+        self.assertEqual(run(*new[1].words("--restore", backup))[0], 0)
+        new[1].start()
+        ask = Wire(self, new.wait_for_leader())
+        self.assertEqual(ask("XINFO GROUPS s"), groups)
+        for before, after in zip(pending, ask("XPENDING s g - + 9"), strict=True):
+            self.assertGreaterEqual(after.pop(2), before.pop(2))
+            self.assertEqual(after, before)
+        self.assertEqual(ask("XAUTOCLAIM s g c 3600000 0 JUSTID"), ["0-0", ["2-1"], ["3-1"]])
+        self.assertEqual(ids(ask(READ.format("g c"))), ["5-1"])
+
+
+class FullDisks(SmallDisks):
+    def test_a_refused_delivery_or_acknowledgement_changes_nothing(self):
+        cluster = self.cluster_on_small_disks(12 * MIB).start()
+        ask = Wire(self, cluster.wait_for_leader())
+        ask("EVAL", ADD_MANY, 0, 2000, 1)
+        ask("XGROUP CREATE s g 0")
+        for server in cluster.servers:
+            disk = os.statvfs(server.data)
+            resize([server], (disk.f_blocks - disk.f_bfree) * disk.f_frsize)
+        read = READ.format("g " + "c" * 30000)  # the long name fills the log
+        received = []
+        while isinstance(reply := ask(read), list):
+            received += ids(reply)
+        self.assertRegex(reply, "^-NOSPACE")
+        self.assertGreater(len(received), 2)
+        acknowledged = ask("XACK s g 1-1" + " 0" * 10000)
+        self.assertRegex(str(acknowledged), "^(1|-NOSPACE.*)$")
+        self.assertEqual(ask("XPENDING s g")[0], len(received) - (acknowledged == 1))
+        resize(cluster.servers, 24 * MIB)
+        rest = wait_until("it delivers again", lambda: isinstance(
+            reply := ask("XREADGROUP GROUP g d STREAMS s >"), list) and reply)
+        self.assertEqual(received + ids(rest), [f"{i}-1" for i in range(1, 2001)])
+        self.assertEqual(len(set(cluster.wait_until_equal())), 1)
 
 
 class ThreeServers(Blocking):

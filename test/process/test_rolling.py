@@ -169,6 +169,31 @@ class Rolling(SmallDisks):
         cluster.wait_until_equal()
         self.assertNotIn("has lost entries", cluster[2].log())
 
+    @unittest.skipIf(FROM_0_1, "0.1.0 has no streams")
+    def test_an_old_stream_gets_groups_once_all_are_upgraded(self):
+        cluster = self.old_cluster()
+        Wire(self, cluster[1]).pipeline("XADD s 1-1 f v", "XADD s 2-1 f v", "XADD s 3-1 f v", "XDEL s 2-1")
+        refused = ("XGROUP CREATE s g 0", "XREADGROUP GROUP g c BLOCK 0 STREAMS s >", "XACK s g 1-1", "XSETID s 9",
+                   "XPENDING s g", "XPENDING s g - + 1", "XCLAIM s g c 0 1-1", "XAUTOCLAIM s g c 0 0", "XINFO GROUPS s")
+        for upgraded in cluster.servers[:-1]:
+            self.change(upgraded)
+            for leader in upgraded, cluster.servers[-1]:
+                self.lead(cluster, leader)
+                for ask in (Wire(self, server) for server in cluster.servers):
+                    for command in refused:
+                        self.assertRegex(str(ask(command)), "^-.*(unknown command|upgrade)", command)
+                    self.assertRegex(str(ask("EVAL", "return redis.call(unpack(ARGV))", 0, *refused[0].split())), "^-")
+                    self.assertRegex(str(ask.pipeline("MULTI", "XDEL s 1-1", refused[0], "EXEC")[-1]), "^-")
+        self.change(cluster.servers[-1])
+        self.wait_for_newest_level(cluster)
+        self.assertEqual(Wire(self, cluster[1])(refused[0]), "+OK")
+        self.assertEqual([entry[0] for entry in Wire(self, cluster[2])(refused[1])[0][1]], ["1-1", "3-1"])
+        self.assertEqual(Wire(self, cluster[3])(refused[2]), 1)
+        for server in cluster.servers:
+            self.change(server)
+        self.assertEqual(len(set(cluster.wait_until_equal())), 1)
+        self.assertEqual(Wire(self, cluster[3])("XPENDING s g"), [1, "3-1", "3-1", [["c", "1"]]])
+
     def test_no_way_back_costs_no_data(self):
         """All are started on the old build by mistake: they refuse a newer level, and what they hold stays."""
         cluster = self.old_cluster()

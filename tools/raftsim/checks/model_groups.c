@@ -1,6 +1,6 @@
 /* model_groups.c - the model's consumer groups.
  *
- * Simulated clients use one stream with one group, whose name is a letter, and send each command in
+ * Simulated clients give a stream one group, whose name is a letter, and send each command in
  * the one form that is named above its function. */
 #include "tools/raftsim/checks/model_state.h"
 #include "tools/raftsim/world/world.h"
@@ -81,13 +81,14 @@ static void add_consumer(const struct access *access, const struct kv_argument *
     model_resize(access->model, access->item, CONSUMER_BYTES + 2 * (u64)name->size, 0);
 }
 
-/* XGROUP CREATE key group 0 */
+/* XGROUP CREATE key group ms */
 static struct model_answer create(const struct access *access)
 {
     struct model_item *item = access->item;
     if (item->value == NULL || item->group != NULL)
         return model_error(item->value == NULL ? "ERR" : "BUSYGROUP");
     item->group = sim_alloc_zero(1, sizeof(*item->group));
+    item->group->delivered.ms = model_argument(access->call, 3);
     model_add_totals(access->model, item);
     model_resize(access->model, item, GROUP_BYTES, 0);
     model_touch(access->model, item);
@@ -100,7 +101,13 @@ static bool find_undelivered(const struct model_item *item, struct model_entry *
     return kv_stream_id_increment(&next) && model_stream_seek(item, next, entry);
 }
 
-/* XREADGROUP GROUP group consumer COUNT n STREAMS key > */
+bool model_group_is_ready(const struct model_item *item)
+{
+    struct model_entry entry;
+    return item->group != NULL && find_undelivered(item, &entry);
+}
+
+/* XREADGROUP GROUP group consumer COUNT n [BLOCK ms] STREAMS key > */
 static struct model_answer deliver(const struct access *access)
 {
     struct model_item *item = access->item;
@@ -123,19 +130,28 @@ static struct model_answer deliver(const struct access *access)
     return model_number(array_of((const i64[]){crc32c(0, item->key, item->key_size), entries}, 2));
 }
 
-/* XACK key group ms */
-static struct model_answer acknowledge(const struct access *access)
+/* Finds the position of the pending entry whose ID is this argument. */
+static bool find_pending(const struct access *access, u32 argument, u32 *at)
 {
     const struct model_consumer_group *group = access->item->group;
-    for (u32 i = 0; group != NULL && i < group->count; i++) {
-        const struct kv_stream_id id = group->pending[i].id;
-        if (id.ms == model_argument(access->call, 2) && id.sequence == 0) {
-            remove_pending(access, i);
-            model_touch(access->model, access->item);
-            return model_number(1);
-        }
+    struct kv_stream_id id;
+    ASSERT(kv_stream_id_parse(&access->call->arguments[argument], &id, NULL));
+    for (*at = 0; group != NULL && *at < group->count; ++*at) {
+        if (group->pending[*at].id.ms == id.ms && group->pending[*at].id.sequence == id.sequence)
+            return true;
     }
-    return model_number(0);
+    return false;
+}
+
+/* XACK key group id */
+static struct model_answer acknowledge(const struct access *access)
+{
+    u32 at;
+    if (!find_pending(access, 2, &at))
+        return model_number(0);
+    remove_pending(access, at);
+    model_touch(access->model, access->item);
+    return model_number(1);
 }
 
 /* XPENDING key group - + n */
@@ -152,32 +168,67 @@ static struct model_answer list_pending(const struct access *access)
     return model_number(rows);
 }
 
-/* XAUTOCLAIM key group consumer idle 0 COUNT 1 */
+/* Finds the stream's entry, or else drops it from the pending ones. */
+static bool find_or_drop(const struct access *access, u32 at, struct model_entry *entry)
+{
+    const struct kv_stream_id id = access->item->group->pending[at].id;
+    if (model_stream_seek(access->item, id, entry) && !kv_stream_id_is_less(id, entry->id))
+        return true;
+    remove_pending(access, at);
+    model_touch(access->model, access->item);
+    return false;
+}
+
+static bool is_idle_enough(const struct access *access, u32 at)
+{
+    return access->now_ms - access->item->group->pending[at].delivered_ms >=
+           model_argument(access->call, 3);
+}
+
+/* Gives the pending entry to the claiming consumer. */
+static void transfer(const struct access *access, u32 at, bool is_delivery)
+{
+    const struct kv_argument *name = &access->call->arguments[2];
+    struct pending *pending = &access->item->group->pending[at];
+    add_consumer(access, name);
+    *pending = (struct pending){pending->id, checksum(name), pending->deliveries + is_delivery,
+                                access->now_ms};
+    model_touch(access->model, access->item);
+}
+
+/* XCLAIM key group consumer idle id [JUSTID] */
 static struct model_answer claim(const struct access *access)
 {
-    struct model_consumer_group *group = access->item->group;
-    const struct kv_argument *name = &access->call->arguments[2];
+    bool only_ids = access->call->count > 5;
+    struct model_entry entry;
+    u32 at;
+    if (!find_pending(access, 4, &at) || !find_or_drop(access, at, &entry) ||
+        !is_idle_enough(access, at))
+        return model_number(0);
+    transfer(access, at, !only_ids);
+    i64 reply = only_ids ? id_reply(entry.id) : entry.reply;
+    return model_number(array_of(&reply, 1));
+}
+
+/* XAUTOCLAIM key group consumer idle 0 COUNT 1 */
+static struct model_answer claim_first(const struct access *access)
+{
+    const struct model_consumer_group *group = access->item->group;
     i64 reply[3] = {0}; /* cursor, claimed entries, deleted IDs */
     bool found = false;
     u32 next = 0;
     for (; !found && next < u64_min(group->count, 10); next++) {
-        struct pending *pending = &group->pending[next];
+        const struct kv_stream_id id = group->pending[next].id;
         struct model_entry entry;
-        if (!model_stream_seek(access->item, pending->id, &entry) ||
-            kv_stream_id_is_less(pending->id, entry.id)) {
-            reply[2] = model_answer_add(0, id_reply(pending->id));
-            remove_pending(access, next);
-            model_touch(access->model, access->item);
+        if (!find_or_drop(access, next, &entry)) {
+            reply[2] = model_answer_add(0, id_reply(id));
             break;
         }
-        found = access->now_ms - pending->delivered_ms >= model_argument(access->call, 3);
+        found = is_idle_enough(access, next);
         if (!found)
             continue;
-        add_consumer(access, name);
-        *pending =
-            (struct pending){entry.id, checksum(name), pending->deliveries + 1, access->now_ms};
+        transfer(access, next, true);
         reply[1] = model_answer_add(0, entry.reply);
-        model_touch(access->model, access->item);
     }
     reply[0] = id_reply(next < group->count ? group->pending[next].id : KV_STREAM_ID_MIN);
     return model_number(array_of(reply, ARRAY_LENGTH(reply)));
@@ -186,7 +237,8 @@ static struct model_answer claim(const struct access *access)
 struct model_answer model_group_command(struct model *model, const struct model_call *call)
 {
     enum kv_command code = call->code;
-    u32 key = code == KV_XGROUP ? 1 : code == KV_XREADGROUP ? call->count - 2 : 0;
+    bool reads_group = code == KV_XREADGROUP || code == KV_RAFT_XREADY;
+    u32 key = code == KV_XGROUP ? 1 : reads_group ? call->count - 2 : 0;
     const struct access access = {model, call, model_item(model, &call->arguments[key]),
                                   model->now.time_ns / NS_PER_MS};
     if (model_is_too_new(model, code))
@@ -195,8 +247,10 @@ struct model_answer model_group_command(struct model *model, const struct model_
         return code == KV_XGROUP ? create(&access) : acknowledge(&access);
     if (access.item->group == NULL)
         return model_error("NOGROUP");
-    ASSERT(code != KV_XCLAIM);
+    if (code == KV_RAFT_XREADY)
+        return model_number(model_group_is_ready(access.item));
     return code == KV_XREADGROUP ? deliver(&access)
            : code == KV_XPENDING ? list_pending(&access)
-                                 : claim(&access);
+           : code == KV_XCLAIM   ? claim(&access)
+                                 : claim_first(&access);
 }

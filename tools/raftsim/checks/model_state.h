@@ -68,6 +68,8 @@ struct model_answer model_key_command(struct model *model, const struct model_ca
 struct model_answer model_collection_command(struct model *model, const struct model_call *call);
 /* Executes a command on a consumer group: model_groups.c. */
 struct model_answer model_group_command(struct model *model, const struct model_call *call);
+/* Whether the item has a group with an undelivered entry. */
+bool model_group_is_ready(const struct model_item *item);
 
 struct model_entry {
     struct kv_stream_id id;

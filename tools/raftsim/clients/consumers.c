@@ -1,4 +1,5 @@
-/* consumers.c - clients that wait in blocking pops, and a producer for their queues.
+/* consumers.c - clients that wait in blocking pops, and a producer for their queues. The queues are
+ * lists, or in some runs streams with one consumer group.
  *
  * Each server gets the client port's waiters, signalled by its own store and driven by
  * server/clients/push/blocking_steps.h. The steps travel as ordinary commands of a simulated
@@ -14,7 +15,7 @@
 enum {
     CONSUMERS = 6,
     QUEUES = 4,
-    WORDS_MAX = 3,
+    WORDS_MAX = 10,
     LINE_SIZE = 96,
     ROUND_DELAY_US_MAX = 1000, /* from the event that wakes the port to its round */
     CHECK_MS = 20,
@@ -50,7 +51,8 @@ struct consumers {
     u64 until_ns;
     u64 push_gap_ns_max;
     u64 think_ns_max; /* between one consumer's commands */
-    u64 elements;     /* pushed so far */
+    bool uses_groups;
+    u64 elements; /* pushed so far */
     struct client *producer;
     struct consumer each[CONSUMERS];
     struct waiting_port ports[CLUSTER_SERVERS_MAX + 1]; /* by server ID */
@@ -69,7 +71,7 @@ static u64 local_ns(const struct waiting_port *port)
 static void fail(const struct consumer *consumer, const char *property, const char *what)
 {
     server_id id = consumer->port->server->id;
-    const struct kv_argument *key = &consumer->steps.words[1];
+    const struct kv_argument *key = &consumer->steps.words[1 + consumer->steps.form.first_key];
     cluster_fail(consumer->all->cluster, property, cluster_set_of(id),
                  "%s %.*s of client %s at server %u %s", consumer->steps.info->name, (int)key->size,
                  (const char *)key->data, consumer->client->name, id, what);
@@ -131,7 +133,8 @@ static void submit_step(struct consumer *consumer)
     blocking_steps_request(&consumer->steps, &step);
     const struct kv_command_info *info = kv_command_info(step.command);
     if (info->writes && consumer->queue_set == 1U << QUEUES)
-        fail(consumer, "idle waiters append nothing", "writes, although its key has never existed");
+        fail(consumer, "idle waiters append nothing",
+             "writes, although its queue was always empty");
     char line[LINE_SIZE];
     char *to = stpcpy(line, info->name);
     for (u32 i = 0; i < step.count; i++)
@@ -228,10 +231,52 @@ static void take_reply(void *observer, const struct flight *flight)
 
 /* ---- the workload ---- */
 
-static void begin_command(void *object, u64 argument)
+struct blocking_call {
+    enum kv_command code;
+    u32 count;
+    struct kv_argument words[WORDS_MAX];
+};
+
+/* Only the first consumer also waits on the queue that stays empty. */
+static u64 draw_queue(struct consumer *consumer)
+{
+    struct consumers *all = consumer->all;
+    u64 queue = rng_range(&all->rng, 0, consumer == all->each ? QUEUES : QUEUES - 1);
+    consumer->queue_set = 1U << queue;
+    return queue;
+}
+
+static struct blocking_call draw_pop(struct consumer *consumer)
 {
     static const enum kv_command commands[] = {KV_BLPOP, KV_BRPOP, KV_BRPOPLPUSH};
     static const char *const timeouts[] = {"0", "0", "5", "0.5", "0.01"};
+    struct rng *rng = &consumer->all->rng;
+    enum kv_command code = commands[rng_range(rng, 0, ARRAY_LENGTH(commands) - 1)];
+    bool moves = code == KV_BRPOPLPUSH;
+    u64 first = draw_queue(consumer);
+    u64 second = (first + rng_range(rng, 1, QUEUES - 1)) % QUEUES;
+    u32 count = moves || rng_chance(rng, 1, 3) ? 3 : 2;
+    struct blocking_call command = {code, count, {word_of(queues[first]), word_of(queues[second])}};
+    command.words[count - 1] = word_of(timeouts[rng_range(rng, 0, ARRAY_LENGTH(timeouts) - 1)]);
+    consumer->queue_set |= count == 3 && !moves ? 1U << second : 0;
+    return command;
+}
+
+static struct blocking_call draw_group_read(struct consumer *consumer)
+{
+    static const char *const timeouts_ms[] = {"0", "0", "5000", "500", "10"};
+    const char *key = queues[draw_queue(consumer)];
+    u64 timeout = rng_range(&consumer->all->rng, 0, ARRAY_LENGTH(timeouts_ms) - 1);
+    return (struct blocking_call){KV_XREADGROUP,
+                                  WORDS_MAX,
+                                  {word_of("group"), word_of("g"), word_of(consumer->client->name),
+                                   word_of("count"), word_of("1"), word_of("block"),
+                                   word_of(timeouts_ms[timeout]), word_of("streams"), word_of(key),
+                                   word_of(">")}};
+}
+
+static void begin_command(void *object, u64 argument)
+{
     (void)argument;
     struct consumer *consumer = object;
     struct consumers *all = consumer->all;
@@ -241,20 +286,14 @@ static void begin_command(void *object, u64 argument)
         think(consumer);
         return;
     }
-    const struct kv_command_info *info =
-        kv_command_info(commands[rng_range(rng, 0, ARRAY_LENGTH(commands) - 1)]);
-    bool moves = info->command == KV_BRPOPLPUSH;
-    u64 first = rng_range(rng, 0, consumer == all->each ? QUEUES : QUEUES - 1);
-    u64 second = (first + rng_range(rng, 1, QUEUES - 1)) % QUEUES;
-    struct kv_argument words[WORDS_MAX] = {word_of(queues[first]), word_of(queues[second])};
-    u32 count = moves || rng_chance(rng, 1, 3) ? 3 : 2;
-    words[count - 1] = word_of(timeouts[rng_range(rng, 0, ARRAY_LENGTH(timeouts) - 1)]);
+    const struct blocking_call command =
+        all->uses_groups ? draw_group_read(consumer) : draw_pop(consumer);
+    const struct kv_command_info *info = kv_command_info(command.code);
     struct blocking_form form;
-    ASSERT(blocking_form_parse(info, words, count, &form));
-    consumer->queue_set = 1U << first | (count == 3 && !moves ? 1U << second : 0);
+    ASSERT(blocking_form_parse(info, command.words, command.count, &form));
     consumer->port = port;
-    (void)blocking_steps_begin(&consumer->steps, &port->waiters, 0, info, words, count, &form,
-                               local_ns(port));
+    (void)blocking_steps_begin(&consumer->steps, &port->waiters, 0, info, command.words,
+                               command.count, &form, local_ns(port));
     wake_port(port);
     submit_step(consumer);
 }
@@ -272,6 +311,43 @@ static void interrupt(struct consumer *consumer, bool disconnects)
     }
 }
 
+static const struct model_item *modelled(const struct consumers *all, u64 queue)
+{
+    struct model *model = &all->cluster->checks.acknowledged.model;
+    const struct kv_argument key = word_of(queues[queue]);
+    model_reserve(model);
+    return model_item(model, &key);
+}
+
+static void draw_push(struct consumers *all, char line[LINE_SIZE])
+{
+    int size = snprintf(line, LINE_SIZE, "rpush %s", queues[rng_range(&all->rng, 0, QUEUES - 1)]);
+    for (u64 left = rng_chance(&all->rng, 1, 4) ? 3 : 1; left > 0; left--)
+        size += snprintf(line + size, LINE_SIZE - (size_t)size, " e%" PRIu64, ++all->elements);
+}
+
+/* The group of the last queue starts after every entry that will be added. */
+static void draw_stream_write(struct consumers *all, char line[LINE_SIZE])
+{
+    u64 queue = rng_range(&all->rng, 0, QUEUES);
+    const char *key = queues[queue];
+    u64 draw = rng_range(&all->rng, 0, 11);
+    u64 element = ++all->elements;
+    if (modelled(all, queue)->group == NULL)
+        (void)snprintf(line, LINE_SIZE, "exec xadd %s maxlen 9 * f e,xgroup create %s g %s", key,
+                       key, queue == QUEUES ? "99999999999999" : "0");
+    else if (draw == 0)
+        (void)snprintf(line, LINE_SIZE, "del %s", key);
+    else if (draw == 1)
+        (void)snprintf(line, LINE_SIZE, "xautoclaim %s g producer 100 0 count 1", key);
+    else if (draw <= 4)
+        (void)snprintf(line, LINE_SIZE,
+                       "exec xadd %s maxlen 9 * f e,xadd %s maxlen 9 * f e%" PRIu64, key, key,
+                       element);
+    else
+        (void)snprintf(line, LINE_SIZE, "xadd %s maxlen 9 * f e%" PRIu64, key, element);
+}
+
 static void produce(void *object, u64 argument)
 {
     (void)argument;
@@ -284,10 +360,11 @@ static void produce(void *object, u64 argument)
         return;
     }
     char line[LINE_SIZE];
-    int size = snprintf(line, sizeof(line), "rpush %s", queues[rng_range(rng, 0, QUEUES - 1)]);
-    for (u64 left = rng_chance(rng, 1, 4) ? 3 : 1; left > 0; left--)
-        size += snprintf(line + size, sizeof(line) - (size_t)size, " e%" PRIu64, ++all->elements);
-    const struct client_request request = {.op = CLIENT_COMMAND, .key = line};
+    if (all->uses_groups)
+        draw_stream_write(all, line);
+    else
+        draw_push(all, line);
+    const struct client_request request = {.op = CLIENT_COMMAND, .key = line, .value = ""};
     if (all->producer->first == NULL)
         client_send(all->producer, &request);
     if (rng_chance(rng, 1, 8)) {
@@ -300,14 +377,16 @@ static void produce(void *object, u64 argument)
 
 /* ---- invariants of waiting clients ---- */
 
-/* Whether the queue has an element, and the server has applied the queue's latest change. */
+/* Whether the queue has an element or has lost its group, and the server has applied the queue's
+ * latest change. */
 static bool has_element(const struct waiting_port *port, u32 queue)
 {
-    struct model *model = &port->all->cluster->checks.acknowledged.model;
-    const struct kv_argument key = word_of(queues[queue]);
-    model_reserve(model);
-    const struct model_item *item = model_item(model, &key);
-    return item->value != NULL && item->modified <= port->server->server->raft.last_applied;
+    const struct model_item *item = modelled(port->all, queue);
+    bool ends_waits = port->all->uses_groups ? item->group == NULL || model_group_is_ready(item)
+                                             : item->value != NULL;
+    u64 cleared = port->all->cluster->checks.acknowledged.model.cleared;
+    u64 changed = item->value != NULL ? item->modified : u64_max(item->removed, cleared);
+    return ends_waits && changed <= port->server->server->raft.last_applied;
 }
 
 /* Holds during faults too: one of a non-empty queue's waiters at each server is making an attempt,
@@ -386,6 +465,7 @@ void consumers_start(struct cluster *cluster, u64 duration_ns)
     all->push_gap_ns_max =
         paces_ms[rng_range(&all->rng, 0, ARRAY_LENGTH(paces_ms) - 1)] * NS_PER_MS;
     all->think_ns_max = paces_ms[rng_range(&all->rng, 0, ARRAY_LENGTH(paces_ms) - 1)] * NS_PER_MS;
+    all->uses_groups = world_stream(&cluster->world, "consumer groups", 0) % 3 == 0;
     all->producer = cluster_client(cluster, "producer");
     for (server_id id = 1; id <= cluster->count; id++) {
         struct waiting_port *port = &all->ports[id];

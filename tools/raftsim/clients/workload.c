@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "common/value.h"
+#include "server/kv/kv_stream.h"
 #include "tools/raftsim/world/inside.h"
 
 enum { CLIENTS = 3, KEYS = 4, MEMBERS = 12, PIPELINE = 8, PADDING_MAX = 1500, SEQUENCE_MAX = 500 };
@@ -15,7 +16,7 @@ enum { CLIENTS = 3, KEYS = 4, MEMBERS = 12, PIPELINE = 8, PADDING_MAX = 1500, SE
  *   K, L  two keys     V  a unique value      T  a TTL or size    R  the last revision read
  *   S     the session  O  another's session   U  a user
  *   N     the next sequence number            P  a recent one, to retry or acknowledge
- *   M     a field, member or consumer         I  the time in the ID of the last XADD
+ *   M     a field, member or consumer         I  the ID that an XADD last returned
  *   D     a date in the near future           @n  the Lua script n of model_scripts.h */
 static const char *const scripts[] = {
     "set K V;get K",
@@ -57,10 +58,10 @@ static const char *const collection_scripts[] = {
     "zincrby zset T M;zincrby zset T M;zrem zset M;zrange zset 0 -1 withscores",
     "zincrby zset 1 M;zincrby zset 1 M;zpopmin zset;llen zset;llen K",
     "xadd stream maxlen 20 * f V;raft.do S N xadd stream maxlen 20 * f V;xrange stream - +",
-    "xadd stream maxlen 20 * f V;xgroup create stream g 0;"
-    "xreadgroup group g M count 9 streams stream >;xack stream g I",
-    "xadd stream maxlen 20 * f V;raft.do S N xreadgroup group g M count 2 streams stream >;"
-    "xautoclaim stream g M T 0 count 1;exec xpending stream g - + 5",
+    ("xadd stream maxlen 20 * f V;xgroup create stream g 0;"
+     "xreadgroup group g M count 9 streams stream >;xclaim stream g M 0 I justid;xack stream g I"),
+    ("xadd stream maxlen 20 * f V;raft.do S N xreadgroup group g M count 2 streams stream >;"
+     "xclaim stream g M T I;xautoclaim stream g M T 0 count 1;exec xpending stream g - + 5"),
 };
 
 /* These end sessions or block writes, and so run less often. */
@@ -113,7 +114,7 @@ struct actor {
     bool reopen;  /* the session has ended */
     u64 sequence; /* the highest used in the session */
     u64 revision;
-    u64 added_ms; /* the wall clock at the last XADD */
+    struct kv_stream_id added;
 };
 
 static char *put_number(char *to, u64 number)
@@ -141,11 +142,8 @@ static char *expand(struct actor *actor, char letter, char *to)
         u64 date_ns = SIM_WALL_BEGIN_NS + NS_PER_S + actor->client->cluster->world.now_ns;
         return put_number(to, date_ns / NS_PER_MS + rng_range(rng, 1, 500));
     }
-    case '*':
-        actor->added_ms = (SIM_WALL_BEGIN_NS + actor->client->cluster->world.now_ns) / NS_PER_MS;
-        return stpcpy(to, "*");
     case 'I':
-        return put_number(to, actor->added_ms);
+        return to + kv_stream_id_format(actor->added, (u8 *)to);
     case 'R':
         return put_number(to, actor->revision);
     case 'S':
@@ -233,6 +231,9 @@ static void observe(void *observer, const struct flight *flight)
         actor->session = (u64)flight->reply.number;
         actor->sequence = 1;
         actor->reopen = false;
+    } else if (code == KV_XADD) {
+        const struct kv_argument id = {flight->incoming_value, flight->incoming_size};
+        (void)kv_stream_id_parse(&id, &actor->added, NULL);
     } else if (code == KV_RAFT_GET) {
         const char *colon = memrchr(flight->incoming_value, ':', flight->incoming_size);
         actor->revision = colon != NULL ? strtoull(colon + 1, NULL, 10) : 0;
