@@ -65,16 +65,22 @@ void value_integer(struct buffer *to, i64 number)
         append_head(to, ':', number);
 }
 
+u8 *value_bytes_reserve(struct buffer *to, size_t size)
+{
+    append_head(to, '$', (i64)size);
+    u8 *at = buffer_reserve(to, size + 2);
+    memcpy(at + size, "\r\n", 2);
+    to->size += size + 2;
+    return at;
+}
+
 void value_bytes(struct buffer *to, const void *data, size_t size)
 {
     if (to == NULL)
         return;
-    append_head(to, '$', (i64)size);
-    u8 *at = buffer_reserve(to, size + 2);
+    u8 *at = value_bytes_reserve(to, size);
     if (size > 0)
         memcpy(at, data, size);
-    memcpy(at + size, "\r\n", 2);
-    to->size += size + 2;
 }
 
 void value_string(struct buffer *to, const char *text)

@@ -32,6 +32,8 @@ void value_null(struct buffer *to);
 void value_word(struct buffer *to, const char *word);
 void value_integer(struct buffer *to, i64 number);
 void value_bytes(struct buffer *to, const void *data, size_t size);
+/* The same, but returns where the caller must write the bytes. `to` must not be NULL. */
+u8 *value_bytes_reserve(struct buffer *to, size_t size);
 void value_string(struct buffer *to, const char *text);
 /* The head of a list: its `count` values follow. */
 void value_array(struct buffer *to, size_t count);

@@ -157,6 +157,7 @@ void command_run_quit(struct call *call);
 void command_run_reset(struct call *call);
 void command_run_time(struct call *call);
 void command_run_wait(struct call *call);
+void command_run_waitaof(struct call *call);
 void command_run_ok(struct call *call);
 void command_run_config(struct call *call);
 void command_run_redirect(struct call *call);

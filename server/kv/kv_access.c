@@ -2,6 +2,7 @@
 #include "server/kv/kv_access.h"
 
 #include "common/value.h"
+#include "server/kv/kv_lives.h"
 
 static const struct kv_argument everything = {(const u8 *)"*", 1};
 
@@ -15,6 +16,22 @@ static const struct kv_argument *scanned(const struct kv_argument *arguments, u3
     return pattern;
 }
 
+static bool has_word(const struct kv_argument *arguments, u32 first, u32 count, const char *word)
+{
+    for (u32 i = first; i < count; i++)
+        if (kv_word_is(&arguments[i], word))
+            return true;
+    return false;
+}
+
+/* Whether a write that otherwise needs no read access returns or compares the value. */
+static bool examines_value(enum kv_command command, const struct kv_argument *arguments, u32 count)
+{
+    if (command == KV_SET)
+        return has_word(arguments, 2, count, "get") || kv_set_has_condition(arguments, count);
+    return command == KV_DELEX && count > 1;
+}
+
 /* What a command needs of the key at `position`. As in Redis, a write needs read access too if it
  * returns, compares or moves the value; so does every write whose row has no flag for it. */
 static enum kv_scope scope_of(const struct kv_command_info *info,
@@ -22,11 +39,15 @@ static enum kv_scope scope_of(const struct kv_command_info *info,
 {
     if (!info->writes || (info->command == KV_COPY && position == 0))
         return KV_SCOPE_READ;
+    if (info->command == KV_BITFIELD && !has_word(arguments, 1, count, "set") &&
+        !has_word(arguments, 1, count, "incrby"))
+        return KV_SCOPE_READ;
+    if (info->command == KV_PFMERGE && position == 0)
+        return KV_SCOPE_KEYS;
     if ((info->flags & KV_STORES) != 0)
-        return position == 0 ? KV_SCOPE_WRITE : KV_SCOPE_READ;
-    for (u32 i = 2; info->command == KV_SET && i < count; i++)
-        if (kv_word_is(&arguments[i], "get"))
-            return KV_SCOPE_KEYS;
+        return position == (info->command == KV_BITOP ? 1U : 0U) ? KV_SCOPE_WRITE : KV_SCOPE_READ;
+    if (examines_value(info->command, arguments, count))
+        return KV_SCOPE_KEYS;
     bool is_target = position == 1 && ((info->flags & KV_MOVES) != 0 || info->command == KV_COPY);
     return is_target || (info->flags & KV_BLIND) != 0 ? KV_SCOPE_WRITE : KV_SCOPE_KEYS;
 }

@@ -70,26 +70,31 @@ static bool cursor_parse(const struct kv_argument *argument, u64 *cursor)
     return true;
 }
 
-const char *kv_scan_options_parse(const struct kv_argument *arguments, u32 count,
-                                  struct kv_scan_options *options)
+static const char *parse_scan(const struct kv_argument *arguments, u32 count, bool of_hash,
+                              struct kv_scan_options *options)
 {
     *options = (struct kv_scan_options){.count = 10};
     if (!cursor_parse(&arguments[0], &options->cursor))
         return "ERR invalid cursor";
-    for (u32 i = 1; i < count; i += 2) {
-        if (i + 1 == count)
+    for (u32 i = 1; i < count; i++) {
+        const struct kv_argument *name = &arguments[i];
+        if (of_hash && kv_word_is(name, "novalues")) {
+            options->no_values = true;
+            continue;
+        }
+        if (++i == count)
             return "ERR syntax error";
-        const struct kv_argument *value = &arguments[i + 1];
+        const struct kv_argument *value = &arguments[i];
         i64 number;
-        if (kv_word_is(&arguments[i], "count")) {
+        if (kv_word_is(name, "count")) {
             if (!kv_number_parse(value->data, value->size, &number))
                 return "ERR value is not an integer or out of range";
             if (number < 1)
                 return "ERR syntax error";
             options->count = (u64)number;
-        } else if (kv_word_is(&arguments[i], "match")) {
+        } else if (kv_word_is(name, "match")) {
             options->match = value;
-        } else if (kv_word_is(&arguments[i], "type")) {
+        } else if (kv_word_is(name, "type")) {
             options->has_type = true;
             options->type = 0;
             while (options->type < KV_TYPES &&
@@ -100,6 +105,18 @@ const char *kv_scan_options_parse(const struct kv_argument *arguments, u32 count
         }
     }
     return NULL;
+}
+
+const char *kv_scan_options_parse(const struct kv_argument *arguments, u32 count,
+                                  struct kv_scan_options *options)
+{
+    return parse_scan(arguments, count, false, options);
+}
+
+const char *kv_hash_scan_options_parse(const struct kv_argument *arguments, u32 count,
+                                       struct kv_scan_options *options)
+{
+    return parse_scan(arguments, count, true, options);
 }
 
 const char *kv_flushall_parse(const struct kv_argument *arguments, u32 count)

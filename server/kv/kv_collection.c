@@ -8,10 +8,9 @@ enum { SHORT_KEY_MAX = 128 };
 
 struct kv_collection kv_collection_of(enum kv_type type, struct kv_forest *forest)
 {
-    ASSERT(type != KV_TYPE_STRING);
-    enum kv_order order = type == KV_TYPE_LIST     ? KV_BY_POSITION
-                          : type == KV_TYPE_STREAM ? KV_BY_KEY
-                                                   : KV_BY_HASH;
+    enum kv_order order = type == KV_TYPE_LIST                               ? KV_BY_POSITION
+                          : type == KV_TYPE_STREAM || type == KV_TYPE_STRING ? KV_BY_KEY
+                                                                             : KV_BY_HASH;
     return (struct kv_collection){type, {NULL, order, forest}, {NULL, KV_BY_KEY, forest}};
 }
 
@@ -211,7 +210,7 @@ static bool is_well_formed(enum kv_type type, const struct kv_entry *entry)
     case KV_TYPE_HASH:
         return true;
     case KV_TYPE_STRING:
-        break;
+        return entry->key.size == KV_PAGE_KEY_SIZE && entry->value.size == KV_PAGE_SIZE;
     }
     return false;
 }

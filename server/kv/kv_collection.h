@@ -6,6 +6,7 @@
  *   set         by hash: member -> nothing              empty
  *   sorted set  by hash: member -> score                by key: score, member -> nothing
  *   stream      by key: ID -> fields                    the metadata, and kv_groups.h
+ *   string      by key: page number -> page             empty; only if paged (kv_string.h)
  *
  * kv_score.h and kv_stream.h define the encodings of scores and streams. Read both trees directly.
  * Change a sorted set only through the functions below, which maintain its index; the entries of
@@ -20,7 +21,10 @@
 
 enum {
     /* Logical bytes per entry, for the quotas. A change needs a feature level. */
-    KV_ENTRY_OVERHEAD = 8
+    KV_ENTRY_OVERHEAD = 8,
+    /* Sizes of the entries of a paged string; they are part of the snapshot format. */
+    KV_PAGE_KEY_SIZE = 8,
+    KV_PAGE_SIZE = 256
 };
 
 struct kv_collection {

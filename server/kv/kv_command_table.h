@@ -29,7 +29,8 @@ enum kv_key_step {
     KV_STEP_STORE = -5,   /* the first argument, and the keys that the second one counts */
     KV_STEP_BUT_LAST = -6,
     KV_STEP_STREAMS = -7, /* the first half of the arguments after STREAMS */
-    KV_STEP_SECOND = -8   /* the one after the subcommand */
+    KV_STEP_SECOND = -8,  /* the one after the subcommand */
+    KV_STEP_BUT_FIRST = -9
 };
 
 enum kv_flag {
@@ -69,8 +70,8 @@ enum kv_cost {
       "string", "key", "Returns the value of a key.") \
     X(SET, "set", 2, -1, FIRST, WRITE, KV_GROWS | KV_BLIND, SET, 0, kv_execute_set, \
       "string", \
-      "key value [NX|XX] [GET] [EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT " \
-      "unix-time-milliseconds|KEEPTTL|SESSION id]", \
+      "key value [NX|XX|IFEQ value|IFNE value|IFDEQ digest|IFDNE digest] [GET] [EX seconds|PX " \
+      "milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|KEEPTTL|SESSION id]", \
       "Sets the value of a key. With SESSION, the key is deleted when that session ends.") \
     X(MGET, "mget", 1, -1, EACH, READ, 0, VALUES, 0, kv_execute_mget, \
       "string", "key [key ...]", "Returns the values of several keys.") \
@@ -319,7 +320,8 @@ enum kv_cost {
     X(HRANDFIELD, "hrandfield", 1, -1, FIRST, READ, 0, SMALL, 7, kv_execute_hrandfield, \
       "hash", "key [count [WITHVALUES]]", "Returns random fields.") \
     X(HSCAN, "hscan", 2, -1, FIRST, READ, 0, SMALL, 7, kv_execute_hscan, \
-      "hash", "key cursor [MATCH pattern] [COUNT count]", "Iterates over fields and values.") \
+      "hash", "key cursor [MATCH pattern] [COUNT count] [NOVALUES]", \
+      "Iterates over fields and values.") \
     X(SADD, "sadd", 2, -1, FIRST, WRITE, KV_GROWS | KV_BLIND, SMALL, 7, kv_execute_sadd, \
       "set", "key member [member ...]", "Adds members to a set and returns how many are new.") \
     X(SREM, "srem", 2, -1, FIRST, WRITE, KV_BLIND, SMALL, 7, kv_execute_srem, \
@@ -371,10 +373,10 @@ enum kv_cost {
       "sorted-set", "key member", "Returns the score of a member.") \
     X(ZMSCORE, "zmscore", 2, -1, FIRST, READ, 0, SMALL, 7, kv_execute_zmscore, \
       "sorted-set", "key member [member ...]", "Returns the scores of several members.") \
-    X(ZRANK, "zrank", 2, 2, FIRST, READ, 0, SMALL, 7, kv_execute_zrank, \
-      "sorted-set", "key member", "Returns a member's rank by ascending score.") \
-    X(ZREVRANK, "zrevrank", 2, 2, FIRST, READ, 0, SMALL, 7, kv_execute_zrevrank, \
-      "sorted-set", "key member", "Returns a member's rank by descending score.") \
+    X(ZRANK, "zrank", 2, -1, FIRST, READ, 0, SMALL, 7, kv_execute_zrank, \
+      "sorted-set", "key member [WITHSCORE]", "Returns a member's rank by ascending score.") \
+    X(ZREVRANK, "zrevrank", 2, -1, FIRST, READ, 0, SMALL, 7, kv_execute_zrevrank, \
+      "sorted-set", "key member [WITHSCORE]", "Returns a member's rank by descending score.") \
     X(ZRANDMEMBER, "zrandmember", 1, -1, FIRST, READ, 0, SMALL, 7, kv_execute_zrandmember, \
       "sorted-set", "key [count [WITHSCORES]]", "Returns random members of a sorted set.") \
     X(ZSCAN, "zscan", 2, -1, FIRST, READ, 0, SMALL, 7, kv_execute_zscan, \
@@ -501,7 +503,41 @@ enum kv_cost {
       "Sets a stream's last ID and its counters.") \
     X(RAFT_XREADY, "raft.xready", 6, -1, STREAMS, READ, 0, SMALL, 9, kv_execute_xready, \
       "stream", "GROUP group consumer STREAMS key [key ...] >|id [>|id ...]", \
-      "Returns how many streams XREADGROUP would return, without delivering anything.")
+      "Returns how many streams XREADGROUP would return, without delivering anything.") \
+    X(SETBIT, "setbit", 3, 3, FIRST, WRITE, KV_GROWS, SMALL, 9, kv_execute_setbit, \
+      "bitmap", "key offset value", "Sets or clears one bit and returns its previous value.") \
+    X(GETBIT, "getbit", 2, 2, FIRST, READ, 0, SMALL, 9, kv_execute_getbit, \
+      "bitmap", "key offset", "Returns one bit of a string.") \
+    X(BITCOUNT, "bitcount", 1, -1, FIRST, READ, 0, SMALL, 9, kv_execute_bitcount, \
+      "bitmap", "key [start end [BYTE|BIT]]", "Counts the bits that are set.") \
+    X(BITPOS, "bitpos", 2, -1, FIRST, READ, 0, SMALL, 9, kv_execute_bitpos, \
+      "bitmap", "key bit [start [end [BYTE|BIT]]]", \
+      "Returns the position of the first set or clear bit.") \
+    X(BITOP, "bitop", 3, -1, BUT_FIRST, WRITE, KV_GROWS | KV_STORES, SMALL, 9, kv_execute_bitop, \
+      "bitmap", "AND|OR|XOR|NOT destination key [key ...]", \
+      "Stores a bitwise operation on strings and returns its length.") \
+    X(BITFIELD, "bitfield", 1, -1, FIRST, WRITE, KV_GROWS, SMALL, 9, kv_execute_bitfield, \
+      "bitmap", "key [GET type offset|SET type offset value|INCRBY type offset increment|" \
+      "OVERFLOW WRAP|SAT|FAIL ...]", "Reads and changes integers of any width in a string.") \
+    X(BITFIELD_RO, "bitfield_ro", 1, -1, FIRST, READ, 0, SMALL, 9, kv_execute_bitfield, \
+      "bitmap", "key [GET type offset ...]", "Reads integers of any width in a string.") \
+    X(PFADD, "pfadd", 1, -1, FIRST, WRITE, KV_GROWS | KV_BLIND, SMALL, 9, kv_execute_pfadd, \
+      "hyperloglog", "key [element ...]", \
+      "Adds elements to a HyperLogLog; returns 1 if it changed, otherwise 0.") \
+    X(PFCOUNT, "pfcount", 1, -1, EACH, READ, 0, SMALL, 9, kv_execute_pfcount, \
+      "hyperloglog", "key [key ...]", \
+      "Estimates the number of distinct elements in the union of HyperLogLogs.") \
+    X(PFMERGE, "pfmerge", 1, -1, EACH, WRITE, KV_GROWS | KV_STORES, SMALL, 9, kv_execute_pfmerge, \
+      "hyperloglog", "destination [key ...]", "Merges HyperLogLogs into the destination.") \
+    X(DELIFEQ, "delifeq", 2, 2, FIRST, WRITE, 0, SMALL, 9, kv_execute_delifeq, \
+      "string", "key value", "Deletes a key if it has this value; returns 1 if it did.") \
+    X(DELEX, "delex", 1, -1, FIRST, WRITE, KV_BLIND, SMALL, 9, kv_execute_delex, \
+      "string", "key [IFEQ value|IFNE value|IFDEQ digest|IFDNE digest]", \
+      "Deletes a key if its value meets a condition; returns 1 if it did.") \
+    X(DIGEST, "digest", 1, 1, FIRST, READ, 0, SMALL, 9, kv_execute_digest, \
+      "string", "key", "Returns the hash of a string that IFDEQ and IFDNE compare.") \
+    X(OBJECT, "object", 1, -1, SECOND, READ, 0, SMALL, 9, kv_execute_object, \
+      "generic", "ENCODING key", "Returns the encoding that Redis would use for a value.")
 /* clang-format on */
 
 #endif

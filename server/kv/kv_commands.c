@@ -114,12 +114,30 @@ bool kv_command_uses_session(const struct kv_command_info *info,
     return (info->flags & KV_SESSIONS) != 0 || is_session_set(info, arguments, count);
 }
 
+static bool is_rank_with_option(enum kv_command command, u32 count)
+{
+    return (command == KV_ZRANK || command == KV_ZREVRANK) && count > 2;
+}
+
+/* Whether an older command has an option that FEATURE_REFUSALS added. */
+static bool has_new_option(enum kv_command command, const struct kv_argument *arguments, u32 count)
+{
+    struct kv_scan_options scan;
+    if (command == KV_HSCAN && count > 2)
+        return kv_hash_scan_options_parse(arguments + 1, count - 1, &scan) == NULL &&
+               scan.no_values;
+    return command == KV_SET ? kv_set_has_condition(arguments, count)
+                             : is_rank_with_option(command, count);
+}
+
 u32 kv_command_level(const struct kv_command_info *info, const struct kv_argument *arguments,
                      u32 count)
 {
     struct kv_do call;
     if (info->command == KV_RAFT_DO && kv_do_parse(arguments, count, &call) == NULL)
         return (u32)u64_max(info->level, kv_command_level(call.info, call.arguments, call.count));
+    if (has_new_option(info->command, arguments, count))
+        return FEATURE_REFUSALS;
     struct kv_copy_options copy;
     if (info->command == KV_COPY && count > 2 &&
         kv_copy_options_parse(arguments, count, &copy) == NULL && copy.needs_databases)
@@ -164,7 +182,8 @@ bool kv_command_needs_budget(const struct kv_command_info *info,
         [KV_HMSET] = true,      [KV_HGET] = true,   [KV_HDEL] = true,      [KV_HLEN] = true,
         [KV_HINCRBY] = true,    [KV_SADD] = true,   [KV_SREM] = true,      [KV_SCARD] = true,
         [KV_SISMEMBER] = true,  [KV_ZADD] = true,   [KV_ZINCRBY] = true,   [KV_ZREM] = true,
-        [KV_ZCARD] = true,      [KV_ZSCORE] = true, [KV_XACK] = true};
+        [KV_ZCARD] = true,      [KV_ZSCORE] = true, [KV_XACK] = true,      [KV_GETBIT] = true,
+        [KV_PFADD] = true,      [KV_DELIFEQ] = true};
     struct kv_do call;
     enum kv_command command = info->command;
     if (count > KV_UNBUDGETED_ARGUMENTS_MAX)
@@ -240,6 +259,8 @@ bool kv_command_is_key(const struct kv_command_info *info, const struct kv_argum
         return position == 0;
     case KV_STEP_SECOND:
         return position == 1;
+    case KV_STEP_BUT_FIRST:
+        return position > 0;
     case KV_STEP_PAIRS:
         return position % 2 == 0;
     case KV_STEP_TWO:
@@ -554,6 +575,8 @@ int kv_command_decode(const u8 *data, size_t size, enum kv_command *command,
 
 u32 kv_encoding_level(const u8 *data)
 {
+    if (is_rank_with_option(kv_opcode_of(data), kv_command_count(data)))
+        return FEATURE_REFUSALS;
     if (data[0] == KV_EXTENDED)
         return (u32)u64_max(FEATURE_QUOTAS, infos[kv_opcode_of(data)].level);
     return data[0] == KV_SET && kv_command_names_user(data) ? FEATURE_QUOTAS : infos[data[0]].level;

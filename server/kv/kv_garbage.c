@@ -26,7 +26,7 @@ struct kv_tables kv_no_tables;
 
 static void free_item(struct kv *kv, struct kv_item *item)
 {
-    if (item->type != KV_TYPE_STRING) {
+    if (kv_item_has_trees(item)) {
         struct kv_collection collection = kv_item_collection(item, &kv->forest);
         kv_collection_release(&collection);
     }
@@ -35,7 +35,7 @@ static void free_item(struct kv *kv, struct kv_item *item)
 
 void kv_discard(struct kv *kv, struct kv_item *item)
 {
-    if (item->size >= KV_VALUE_LARGE)
+    if (kv_item_flat_size(item) >= KV_VALUE_LARGE)
         kv_garbage_item(kv, item);
     else
         free_item(kv, item);
@@ -127,8 +127,8 @@ bool kv_garbage_free(struct kv *kv, u32 items_max)
             kv->garbage.first != NULL ? kv_items_take(&kv->garbage) : next_in_tables(kv);
         if (item == NULL)
             continue;
-        cost += (u64)item->size / ITEM_BYTES;
-        kv_note_work(kv, ITEM_WORK + (u32)item->size / BYTES_EACH_WORK);
+        cost += kv_item_flat_size(item) / ITEM_BYTES;
+        kv_note_work(kv, ITEM_WORK + kv_item_flat_size(item) / BYTES_EACH_WORK);
         free_item(kv, item);
     }
     return kv_garbage_is_any(kv);

@@ -1,6 +1,8 @@
 /* kv_group_arguments.c - see kv_group_arguments.h. */
 #include "server/kv/kv_group_arguments.h"
 
+#include <stdio.h>
+
 #include "common/value.h"
 
 #define SYNTAX_ERROR "ERR syntax error"
@@ -67,7 +69,7 @@ const char *kv_group_read_parse(const struct kv_argument *arguments, u32 count,
     return read->group == NULL ? "ERR Missing GROUP option for XREADGROUP" : NULL;
 }
 
-/* ---- XGROUP and XINFO ---- */
+/* ---- XGROUP, XINFO and OBJECT ---- */
 
 static const struct subcommand {
     enum kv_command command;
@@ -96,10 +98,15 @@ static const struct subcommand {
      "    Lists the groups of a stream."},
     {KV_XINFO, KV_XINFO_STREAM, "stream", 2, UINT32_MAX, "STREAM <key> [FULL [COUNT <count>]]",
      "    Describes a stream."},
-    {KV_XINFO, KV_SUBCOMMAND_HELP, "help", 1, 1, "HELP", "    Prints this help."}};
+    {KV_XINFO, KV_SUBCOMMAND_HELP, "help", 1, 1, "HELP", "    Prints this help."},
+    {KV_OBJECT, KV_OBJECT_ENCODING, "encoding", 2, 2, "ENCODING <key>",
+     "    Returns the encoding that Redis would use for the value."},
+    {KV_OBJECT, KV_SUBCOMMAND_HELP, "help", 1, 1, "HELP", "    Prints this help."}};
 
 static const char *upper_name(enum kv_command command)
 {
+    if (command == KV_OBJECT)
+        return "OBJECT";
     return command == KV_XGROUP ? "XGROUP" : "XINFO";
 }
 
@@ -129,8 +136,10 @@ void kv_stream_subcommand_help(enum kv_command command, struct buffer *answer)
     for (size_t i = 0; i < ARRAY_LENGTH(subcommands); i++)
         count += subcommands[i].command == command;
     value_array(answer, 1 + 2 * count);
-    value_word(answer, command == KV_XGROUP ? "XGROUP <subcommand> [<arg> ...]. Subcommands are:"
-                                            : "XINFO <subcommand> [<arg> ...]. Subcommands are:");
+    char title[64];
+    (void)snprintf(title, sizeof(title),
+                   "%s <subcommand> [<arg> ...]. Subcommands are:", upper_name(command));
+    value_word(answer, title);
     for (size_t i = 0; i < ARRAY_LENGTH(subcommands); i++) {
         if (subcommands[i].command == command) {
             value_word(answer, subcommands[i].usage);

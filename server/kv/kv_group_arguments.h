@@ -33,13 +33,14 @@ enum kv_stream_subcommand {
     KV_XINFO_STREAM,
     KV_XINFO_GROUPS,
     KV_XINFO_CONSUMERS,
+    KV_OBJECT_ENCODING,
     KV_SUBCOMMAND_HELP,
     KV_SUBCOMMAND_WRONG_ARITY,
     KV_SUBCOMMAND_UNKNOWN
 };
 
-/* The subcommand of XGROUP or XINFO. For the last two results it also replies with an error;
- * `answer` may be NULL. */
+/* The subcommand of XGROUP, XINFO or OBJECT. For the last two results it also replies with an
+ * error; `answer` may be NULL. */
 enum kv_stream_subcommand kv_stream_subcommand_parse(enum kv_command command,
                                                      const struct kv_argument *arguments, u32 count,
                                                      struct buffer *answer);

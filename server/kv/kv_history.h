@@ -22,7 +22,7 @@ enum kv_change_kind {
     KV_CHANGE_REMOVED,  /* it is gone */
     KV_CHANGE_ENDED,    /* the same; its time was over */
     KV_CHANGE_CLEARED,  /* all keys of the database are gone */
-    KV_CHANGE_MODIFIED, /* it holds a collection that changed; `value` names the event */
+    KV_CHANGE_MODIFIED, /* its collection or paged string changed; `value` names the event */
     /* Of these there are none unless they are wanted: kv_history_mark_wanted and
      * kv_history_track_expiry. */
     KV_CHANGE_EXPIRES, /* the key was given a time at which it ends */

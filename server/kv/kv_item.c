@@ -29,7 +29,7 @@ static size_t before(bool lives)
 
 static struct kv_item *create(const struct kv_argument *key, u64 more, u32 size, bool lives)
 {
-    ASSERT(key->size <= INT32_MAX);
+    ASSERT(key->size <= KV_KEY_SIZE_MAX);
     u8 *memory = memory_alloc(before(lives) + memory_of(key->size, more));
     struct kv_item *item = (void *)(memory + before(lives));
     item->next = NULL;
@@ -37,7 +37,8 @@ static struct kv_item *create(const struct kv_argument *key, u64 more, u32 size,
     item->epoch = 0;
     item->type = KV_TYPE_STRING;
     item->database = 0;
-    item->key_size = key->size & INT32_MAX;
+    item->key_size = key->size & KV_KEY_SIZE_MAX;
+    item->paged = false;
     item->lives = lives;
     item->size = size & INT32_MAX;
     item->grows = false;
@@ -78,6 +79,16 @@ struct kv_item *kv_item_create_collection(const struct kv_argument *key,
     return item;
 }
 
+struct kv_item *kv_item_create_paged(const struct kv_argument *key,
+                                     const struct kv_collection *pages, u32 size, bool lives)
+{
+    ASSERT(size >= KV_APART_MIN);
+    struct kv_item *item = create(key, ROOT_SIZE, size, lives);
+    item->paged = true;
+    kv_item_set_roots(item, pages);
+    return item;
+}
+
 struct kv_collection kv_item_collection(const struct kv_item *item, struct kv_forest *forest)
 {
     struct kv_collection collection = kv_collection_of((enum kv_type)item->type, forest);
@@ -100,10 +111,11 @@ struct kv_item *kv_item_copy(const struct kv_item *item, bool lives)
 {
     const struct kv_argument key = {item->data, item->key_size};
     struct kv_item *copy;
-    if (item->type != KV_TYPE_STRING) {
+    if (kv_item_has_trees(item)) {
         const struct kv_collection collection = kv_item_collection(item, NULL);
         kv_collection_hold(&collection);
-        copy = kv_item_create_collection(&key, &collection, lives);
+        copy = item->paged ? kv_item_create_paged(&key, &collection, item->size, lives)
+                           : kv_item_create_collection(&key, &collection, lives);
     } else if (kv_item_is_apart(item)) {
         copy = kv_item_create_apart(&key, block_hold(kv_item_block(item)), item->size, lives);
     } else {
@@ -127,7 +139,7 @@ struct kv_item *kv_item_clone(const struct kv_item *item)
 
 bool kv_item_fits(const struct kv_item *item, u32 size)
 {
-    return item->type == KV_TYPE_STRING && !kv_item_is_apart(item) && size < KV_APART_MIN &&
+    return !kv_item_has_trees(item) && !kv_item_is_apart(item) && size < KV_APART_MIN &&
            memory_of(item->key_size, size) == memory_of(item->key_size, item->size);
 }
 

@@ -2,8 +2,8 @@
  *
  * A small value stands behind its key, all in one piece of memory, and may be written over where it
  * is. A large one is a block apart, whose bytes never change, so that a snapshot can share it
- * (kv_grow.c writes behind them). For a collection, the roots of its trees take the place of a
- * small value.
+ * (kv_grow.c writes behind them). For a collection or a paged string (kv_string.h), the roots of
+ * its trees take the place of a small value.
  *
  * Thread: the machine's. */
 #ifndef MAILRAFT_MACHINE_KV_ITEM_H
@@ -29,7 +29,8 @@ struct kv_item {
     u32 epoch : 25; /* kv->epoch when it was last written, or taken for a snapshot */
     u32 type : 3;   /* enum kv_type */
     u32 database : 4;
-    u32 key_size : 31; /* bytes */
+    u32 key_size : 30; /* bytes */
+    u32 paged : 1;     /* a string in the form of kv_string.h */
     u32 lives : 1;     /* a struct kv_life stands in front of it */
     u32 size : 31;     /* of the value, bytes; of a block the first ones */
     u32 grows : 1;     /* the block has room behind it, and more (kv_grow.c) */
@@ -54,7 +55,8 @@ struct kv_life {
 #define KV_DUE_DATED (KV_DUE_BOUND + ((u64)1 << 56))
 #define KV_DATE_MAX  (UINT64_MAX - KV_DUE_DATED)
 
-#define KV_EPOCH_MASK 0x1FFFFFFU
+#define KV_EPOCH_MASK   0x1FFFFFFU
+#define KV_KEY_SIZE_MAX 0x3FFFFFFFU
 
 static inline bool kv_due_is_bound(u64 due_ms)
 {
@@ -90,9 +92,20 @@ static inline int kv_item_compare(const struct kv_item *one, const struct kv_ite
                       : (one->key_size > other->key_size) - (one->key_size < other->key_size);
 }
 
+static inline bool kv_item_has_trees(const struct kv_item *item)
+{
+    return item->type != KV_TYPE_STRING || item->paged;
+}
+
+/* Bytes of a string that the item holds in one piece, inline or apart; else 0. */
+static inline u32 kv_item_flat_size(const struct kv_item *item)
+{
+    return kv_item_has_trees(item) ? 0 : item->size;
+}
+
 static inline bool kv_item_is_apart(const struct kv_item *item)
 {
-    return item->size >= KV_APART_MIN;
+    return item->size >= KV_APART_MIN && !item->paged;
 }
 
 /* The block of a value that is apart. */
@@ -131,9 +144,10 @@ static inline u32 kv_item_place(const struct kv_item *item)
     return ((const struct kv_life *)(const void *)item - 1)->place;
 }
 
-/* The value's bytes, item->size of them. Borrowed until the item's next change. */
+/* The bytes of a flat string, item->size of them. Borrowed until the item's next change. */
 static inline const u8 *kv_value_data(const struct kv_item *item)
 {
+    ASSERT(!item->paged);
     return kv_item_is_apart(item) ? kv_item_block(item)->data : item->data + item->key_size;
 }
 
@@ -146,7 +160,10 @@ struct kv_item *kv_item_create_apart(const struct kv_argument *key, struct block
 /* A new item that takes over the references of a collection. */
 struct kv_item *kv_item_create_collection(const struct kv_argument *key,
                                           const struct kv_collection *collection, bool lives);
-/* The item's collection, without references of its own. `forest` may be NULL for measuring it. */
+/* The same of the pages of a string of so many bytes. */
+struct kv_item *kv_item_create_paged(const struct kv_argument *key,
+                                     const struct kv_collection *pages, u32 size, bool lives);
+/* The item's trees, without references of their own. `forest` may be NULL for measuring them. */
 struct kv_collection kv_item_collection(const struct kv_item *item, struct kv_forest *forest);
 /* Stores new roots, after the collection was changed through the item's references. */
 void kv_item_set_roots(struct kv_item *item, const struct kv_collection *collection);

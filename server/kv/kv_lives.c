@@ -81,6 +81,27 @@ const char *kv_due_option_error(enum kv_command command, const struct kv_due_opt
                       option->kind == KV_DUE_EX || option->kind == KV_DUE_PX, true);
 }
 
+bool kv_condition_parse(const struct kv_argument words[2], struct kv_condition *condition)
+{
+    static const char *const names[] = {"ifeq", "ifne", "ifdeq", "ifdne"};
+    for (u32 i = 0; i < ARRAY_LENGTH(names); i++) {
+        if (kv_word_is(&words[0], names[i])) {
+            *condition = (struct kv_condition){&words[1], i % 2 == 1, i >= 2};
+            return true;
+        }
+    }
+    return false;
+}
+
+bool kv_set_has_condition(const struct kv_argument *arguments, u32 count)
+{
+    struct kv_set_options options;
+    if (count < 4)
+        return false;
+    (void)kv_set_options_parse(arguments + 2, count - 2, &options);
+    return options.condition.operand != NULL;
+}
+
 const char *kv_set_options_parse(const struct kv_argument *arguments, u32 count,
                                  struct kv_set_options *options)
 {
@@ -95,10 +116,13 @@ const char *kv_set_options_parse(const struct kv_argument *arguments, u32 count,
             options->get = true;
         else if (kv_word_is(&arguments[i], "session") && i + 1 < count && session == NULL)
             session = &arguments[++i];
-        else if (!kv_due_option_read(arguments, count, true, &i, &options->due))
+        else if (kv_due_option_read(arguments, count, true, &i, &options->due))
+            continue;
+        else if (++i == count || options->condition.operand != NULL ||
+                 !kv_condition_parse(&arguments[i - 1], &options->condition))
             return "ERR syntax error";
     }
-    if (options->if_absent && options->if_present)
+    if (options->if_absent + options->if_present + (options->condition.operand != NULL) > 1)
         return "ERR syntax error";
     if (session != NULL && options->due.kind != KV_DUE_NONE)
         return "ERR syntax error: SESSION cannot be combined with EX, PX, EXAT, PXAT or KEEPTTL";
@@ -232,7 +256,8 @@ static bool time_set(struct kv_timed *timed, const struct kv_argument *arguments
                      u64 wall_ms)
 {
     struct kv_set_options options;
-    if (kv_set_options_parse(arguments + 2, count - 2, &options) != NULL)
+    if (kv_set_options_parse(arguments + 2, count - 2, &options) != NULL ||
+        options.condition.operand != NULL) /* with a date, it has the extended header */
         return false;
     timed->own[timed->count++] = arguments[1];
     if (!time_option(timed, KV_SET, &options.due, wall_ms))

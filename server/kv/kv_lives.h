@@ -34,12 +34,25 @@ bool kv_due_option_read(const struct kv_argument *arguments, u32 count, bool set
 /* What is wrong with the time of an option, or NULL. */
 const char *kv_due_option_error(enum kv_command command, const struct kv_due_option *option);
 
+/* IFEQ, IFNE, IFDEQ or IFDNE. A missing key equals nothing. */
+struct kv_condition {
+    const struct kv_argument *operand; /* NULL: there is no condition */
+    bool negated;
+    bool by_digest;
+};
+
+/* Reads a condition's name and operand. Returns false for any other word. */
+bool kv_condition_parse(const struct kv_argument words[2], struct kv_condition *condition);
+/* Whether these arguments of SET have a condition, even if they also have an error. */
+bool kv_set_has_condition(const struct kv_argument *arguments, u32 count);
+
 struct kv_set_options {
-    bool if_absent;           /* NX */
-    bool if_present;          /* XX */
-    bool get;                 /* answer the old value */
-    u64 session;              /* SESSION: the key is bound to it; 0: none */
-    struct kv_due_option due; /* when the key ends */
+    struct kv_condition condition; /* also set if a later option is wrong */
+    bool if_absent;                /* NX */
+    bool if_present;               /* XX */
+    bool get;                      /* answer the old value */
+    u64 session;                   /* SESSION: the key is bound to it; 0: none */
+    struct kv_due_option due;      /* when the key ends */
 };
 
 /* Read the options behind SET key value, and behind GETEX key. Return NULL, or the text of the

@@ -355,7 +355,7 @@ static void kv_expect(const struct machine *machine, const struct machine_comman
     for (u32 i = 0; i < count; i++) {
         if (items[i] == NULL)
             continue;
-        u64 size = kv_item_is_apart(items[i]) ? 0 : (u64)items[i]->size;
+        u64 size = items[i]->size >= KV_APART_MIN ? 0 : (u64)items[i]->size;
         u64 lines = (size + items[i]->key_size + sizeof(struct kv_item)) / LINE_SIZE + 1;
         for (u64 line = 1; line < lines && line < LINES_MAX; line++)
             __builtin_prefetch((const u8 *)items[i] + line * LINE_SIZE, 1);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "common/value.h"
+#include "server/kv/kv_lives.h"
 #include "server/kv/kv_score.h"
 
 enum { EXAMINED_MAX = 8 /* arguments */ };
@@ -29,13 +30,14 @@ void kv_reply_aborted(const struct kv *kv, const char *unit, size_t start, struc
     value_error(answer, "%s; nothing in this %s was executed", kv->refusal.error, unit);
 }
 
-/* With GET it returns a value, and with SESSION it adds to the keys of a session. */
+/* With GET it returns a value, with SESSION it adds to the keys of a session, and a condition can
+ * compute a digest. */
 static bool set_can_be_refused(const struct kv_argument *arguments, int count)
 {
     for (int i = 2; i < count; i++)
         if (kv_word_is(&arguments[i], "get") || kv_word_is(&arguments[i], "session"))
             return true;
-    return false;
+    return count > 0 && kv_set_has_condition(arguments, (u32)count);
 }
 
 /* Scores are every second argument from the end. The options before them look plain. */
@@ -59,7 +61,8 @@ bool kv_can_be_refused(const struct kv_argument *encoded)
         [KV_LLEN] = true,    [KV_LTRIM] = true,    [KV_HSET] = true,      [KV_HMSET] = true,
         [KV_HSETNX] = true,  [KV_HDEL] = true,     [KV_HLEN] = true,      [KV_HINCRBY] = true,
         [KV_SADD] = true,    [KV_SREM] = true,     [KV_SCARD] = true,     [KV_ZREM] = true,
-        [KV_ZCARD] = true,   [KV_XADD] = true,     [KV_XACK] = true,      [KV_RAFT_PUBLISH] = true};
+        [KV_ZCARD] = true,   [KV_XADD] = true,     [KV_XACK] = true,      [KV_RAFT_PUBLISH] = true,
+        [KV_DELIFEQ] = true};
     enum kv_command command = kv_opcode_of(encoded->data);
     if (command != KV_SET && command != KV_ZADD)
         return !unlimited[command];

@@ -118,7 +118,8 @@ static bool add_key(struct kv *kv, const u8 *data)
     const struct kv_argument key = {data + record_head_size(kv, data), key_size(kv, data)};
     const struct kv_argument value = {key.data + key.size, value_size(kv, data)};
     u64 due_ms;
-    if (value.size > KV_VALUE_SIZE_MAX || key.size > INT32_MAX || !read_life(kv, data, &due_ms))
+    if (value.size > KV_VALUE_SIZE_MAX || key.size > KV_KEY_SIZE_MAX ||
+        !read_life(kv, data, &due_ms))
         return false;
     const u8 *tag = key.data - tag_size(kv, data);
     if (tag != key.data && ((tag[0] == 0 && tag[1] == 0) || tag[0] >= KV_DATABASES))
@@ -127,16 +128,32 @@ static bool add_key(struct kv *kv, const u8 *data)
     u64 hash = kv_hash(kv->machine.seed, &key);
     if (kv_find(kv, &key, hash) != NULL)
         return false;
-    if (kv->restoring.collection.type == KV_TYPE_STRING)
+    if (kv->restoring.paged_size != 0)
+        kv_put_pages(kv, &key, hash, NULL, &kv->restoring.collection, kv->restoring.paged_size,
+                     due_ms, "");
+    else if (kv->restoring.collection.type == KV_TYPE_STRING)
         kv_put_due(kv, &key, hash, NULL, &value, due_ms);
     else
         kv_put_collection(kv, &key, hash, NULL, &kv->restoring.collection, due_ms, "");
     kv->restoring.collection = (struct kv_collection){.type = KV_TYPE_STRING};
+    kv->restoring.paged_size = 0;
     if (!is_retimed(kv, data))
         return true;
     u64 retimed = load_u64(tag - 8);
     kv_set_life(kv, hash, kv_find(kv, &key, hash), due_ms, retimed);
     return retimed != 0;
+}
+
+/* Checks the value of a record that entries follow. */
+static bool has_valid_counts(u8 type, const u8 *value, u32 size)
+{
+    if (type == KV_RECORD_PAGED)
+        return size == KV_ENTRY_COUNT_SIZE + sizeof(u32) &&
+               load_u32(value + KV_ENTRY_COUNT_SIZE) >= KV_APART_MIN &&
+               load_u32(value + KV_ENTRY_COUNT_SIZE) <= KV_VALUE_SIZE_MAX;
+    if (type == KV_TYPE_STREAM)
+        return size >= KV_ENTRY_COUNT_SIZE;
+    return type < KV_TYPES && size == KV_ENTRY_COUNT_SIZE && load_u64(value) > 0;
 }
 
 static bool read_record(struct kv *kv, const u8 *data)
@@ -148,9 +165,12 @@ static bool read_record(struct kv *kv, const u8 *data)
         return add_key(kv, data);
     const u8 *value = key + key_size(kv, data);
     u32 size = value_size(kv, data);
-    if (type >= KV_TYPES || size < KV_ENTRY_COUNT_SIZE ||
-        (type != KV_TYPE_STREAM && (size > KV_ENTRY_COUNT_SIZE || load_u64(value) == 0)))
+    if (!has_valid_counts(type, value, size))
         return false;
+    if (type == KV_RECORD_PAGED) {
+        type = KV_TYPE_STRING;
+        restoring->paged_size = load_u32(value + KV_ENTRY_COUNT_SIZE);
+    }
     restoring->collection = kv_collection_of((enum kv_type)type, &kv->forest);
     restoring->entries_left = load_u64(value);
     const struct kv_argument metadata = {value + KV_ENTRY_COUNT_SIZE, size - KV_ENTRY_COUNT_SIZE};

@@ -71,6 +71,17 @@ static const char *check_user(struct kv *kv, const struct kv_command_info *info,
                : USER_CANNOT "access at least one of the keys mentioned in the command arguments";
 }
 
+/* The arguments that decide on access. Before FEATURE_REFUSALS, GET is SET's only such option. */
+static u32 checked_count(const struct kv *kv, const struct kv_command_info *info,
+                         const struct kv_argument *arguments, u32 count)
+{
+    if (info->command != KV_SET || kv->now.level >= FEATURE_REFUSALS)
+        return count;
+    while (count > 2 && !kv_word_is(&arguments[count - 1], "get"))
+        count--;
+    return count;
+}
+
 /* The quotas are checked once, at the entry's first write. */
 static const char *check_write(const struct kv_script_caller *caller,
                                const struct kv_command_info *info,
@@ -101,10 +112,16 @@ static u64 hidden_steps(struct execution *execution, enum kv_command command)
             steps += 2 + kv->sessions.slots[i].session->bound.count;
     } else if (command == KV_APPEND) { /* the first one may copy the value */
         const struct kv_item *item = kv_place_of(execution, 0).item;
-        if (item != NULL && item->revision != kv->now.id.index)
+        if (item != NULL && !item->paged && item->revision != kv->now.id.index)
             steps = (u64)item->size / BYTES_PER_STEP;
     }
     return steps;
+}
+
+static bool lacks_rank_option(const struct kv *kv, enum kv_command command, u32 count)
+{
+    return (command == KV_ZRANK || command == KV_ZREVRANK) && count > 2 &&
+           kv->now.level < FEATURE_REFUSALS;
 }
 
 static const char *run_store_command(struct kv_script_caller *caller,
@@ -114,7 +131,8 @@ static const char *run_store_command(struct kv_script_caller *caller,
     struct kv *kv = caller->kv;
     const struct kv_limits limits = {kv->origin.script.key_bytes, caller->value_bytes_max,
                                      kv->origin.script.reply_bytes};
-    if (!kv_command_takes(info, count) || ((info->flags & KV_PUBLISHES) != 0 && count != 2))
+    if (!kv_command_takes(info, count) || ((info->flags & KV_PUBLISHES) != 0 && count != 2) ||
+        lacks_rank_option(kv, info->command, count))
         return WRONG_ARITY;
     if ((info->flags & (KV_NO_MULTI | KV_SCRIPTING)) != 0 || info->command == KV_STATE)
         return NOT_ALLOWED;
@@ -129,7 +147,7 @@ static const char *run_store_command(struct kv_script_caller *caller,
         kv_refuse(kv, NULL, "%.*s", (int)line->size - 3, (const char *)line->data + 1);
         return NULL;
     }
-    const char *error = check_user(kv, info, arguments, count);
+    const char *error = check_user(kv, info, arguments, checked_count(kv, info, arguments, count));
     if (error == NULL && info->writes)
         error = check_write(caller, info, arguments, count);
     u32 limit = info->writes ? limits.value_bytes_max : limits.answer_bytes_max;

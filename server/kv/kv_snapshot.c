@@ -23,6 +23,9 @@
  * key, u32 size of the value, key, value. A sorted set's index is rebuilt from them. The records of
  * a stream's groups (kv_groups.h) follow its entries in the same form, and count among them.
  *
+ * From FEATURE_REFUSALS on, the type may be KV_RECORD_PAGED. The value is then the number of pages
+ * (kv_string.h), a u64, and the size of the string, a u32. The pages follow as entries.
+ *
  * Until the machine has met an entry of level FEATURE_LIVES, it writes what older servers read:
  *    0  u8[8] "kvstate1"
  *    8  number of keys, sum of digests, as above
@@ -96,10 +99,10 @@ static u32 store_record_head(const struct kv_taking *taking, const struct kv_ite
         store_u64(head + size, kv_item_retimed(item));
         size += 8;
     }
-    if (item->database != 0 || item->type != KV_TYPE_STRING) {
+    if (item->database != 0 || kv_item_has_trees(item)) {
         store_u32(head, load_u32(head) | KV_RECORD_TAGGED);
         head[size++] = item->database;
-        head[size++] = item->type;
+        head[size++] = item->paged ? KV_RECORD_PAGED : item->type;
     }
     return size;
 }
@@ -198,7 +201,7 @@ static bool write_entries(struct kv_taking *taking, struct piece *piece, const s
 static bool write_first(struct kv_taking *taking, struct piece *piece)
 {
     const struct kv_item *item = taking->kept.first;
-    if (item->type == KV_TYPE_STRING)
+    if (!kv_item_has_trees(item))
         return write_first_record(taking, piece,
                                   (struct kv_argument){kv_value_data(item), item->size},
                                   (struct kv_argument){NULL, 0});
@@ -208,8 +211,12 @@ static bool write_first(struct kv_taking *taking, struct piece *piece)
     u64 entries = kv_collection_count(&collection);
     u64 groups_rank = kv_collection_groups_rank(&collection);
     store_u64(count, entries + kv_tree_count(&collection.index) - groups_rank);
+    u8 size[sizeof(u32)];
+    store_u32(size, item->size);
+    const struct kv_argument metadata = item->paged ? (struct kv_argument){size, sizeof(size)}
+                                                    : kv_collection_metadata(&collection);
     return write_first_record(taking, piece, (struct kv_argument){count, sizeof(count)},
-                              kv_collection_metadata(&collection)) &&
+                              metadata) &&
            write_entries(taking, piece, &collection.entries, taking->first_entries) &&
            write_entries(taking, piece, &collection.index,
                          groups_rank + taking->first_entries - entries);
@@ -237,7 +244,7 @@ static bool write_kept(struct kv *kv, struct piece *piece)
 static bool take_item(struct kv *kv, struct kv_item *item, struct piece *piece)
 {
     item->epoch = kv->epoch & KV_EPOCH_MASK;
-    if (item->type == KV_TYPE_STRING && write_record(&kv->taking, piece, item))
+    if (!kv_item_has_trees(item) && write_record(&kv->taking, piece, item))
         return true;
     kv_items_append(&kv->taking.kept, kv_item_clone(item));
     piece->keys_left++; /* write_kept counts it again */

@@ -16,7 +16,8 @@ enum {
     KV_RECORD_SIZES_SIZE = 8,                /* what older records had before the key */
     KV_RECORD_HEAD_SIZE_MAX = KV_RECORD_SIZES_SIZE + 26,
     KV_ENTRY_SIZES_SIZE = 8,
-    KV_ENTRY_COUNT_SIZE = 8
+    KV_ENTRY_COUNT_SIZE = 8,
+    KV_RECORD_PAGED = 128 /* in place of the type: a paged string */
 };
 
 #define KV_RECORD_ENDS    ((u32)1 << 31) /* in the size of the value */

@@ -233,7 +233,7 @@ static bool concerns_waiters(const struct kv *kv, const struct kv_collection *co
 {
     enum kv_command command = kv->executing;
     if (collection->type != KV_TYPE_STREAM)
-        return collection->type != KV_TYPE_HASH && collection->type != KV_TYPE_SET &&
+        return (collection->type == KV_TYPE_LIST || collection->type == KV_TYPE_ZSET) &&
                kv_collection_count(collection) > 0;
     return command != KV_XREADGROUP && command != KV_XACK && command != KV_XCLAIM &&
            command != KV_XAUTOCLAIM && command != KV_XDEL && command != KV_XTRIM;
@@ -278,7 +278,7 @@ static void note_written(struct kv *kv, const struct kv_item *old, struct kv_ite
     item->digest = kv_hash_pair(key_hash, value_hash + revision_part) +
                    digest_of_due(key_hash, kv_item_due(item));
     add_digest(kv, item->database, item->digest - digest_before);
-    if (item->type != KV_TYPE_STRING)
+    if (kv_item_has_trees(item))
         return;             /* see note_collection */
     if (kv->journal.active) /* APPEND does not copy a large value */
         kv->journal.bytes += kv->executing == KV_APPEND && kv_item_is_apart(item)
@@ -332,7 +332,7 @@ void kv_set_life(struct kv *kv, u64 hash, struct kv_item *item, u64 due_ms, u64 
         target->grows = item->grows; /* it is the one in the table now */
         target->epoch = kv->epoch & KV_EPOCH_MASK;
         target->digest = item->digest;
-        kv_note_work(kv, kv_item_is_apart(item) ? 0 : 2 * (u64)item->size);
+        kv_note_work(kv, item->size >= KV_APART_MIN ? 0 : 2 * (u64)item->size);
     }
     live(kv, item, target, due_ms);
     u64 key_hash = name_hash(item);
@@ -376,9 +376,8 @@ static void put_small(struct kv *kv, const struct kv_argument *key, u64 hash, st
     note_written(kv, item, item, value_hash);
 }
 
-/* Gives the key the first bytes of a block, whose reference is taken over. */
-static void put_taken(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
-                      struct block *block, u32 size, u64 due_ms)
+void kv_put_taken(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
+                  struct block *block, u32 size, u64 due_ms)
 {
     if (size < KV_APART_MIN) {
         const struct kv_argument value = {block->data, size};
@@ -400,28 +399,25 @@ void kv_put_due(struct kv *kv, const struct kv_argument *key, u64 hash, struct k
         return;
     }
     kv_note_work(kv, value->size);
-    put_taken(kv, key, hash, item, block_create_copy(value->data, value->size), value->size,
-              due_ms);
-}
-
-void kv_put_taken(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
-                  struct block *block, u32 size)
-{
-    put_taken(kv, key, hash, item, block, size, item == NULL ? 0 : kv_item_due(item));
+    kv_put_taken(kv, key, hash, item, block_create_copy(value->data, value->size), value->size,
+                 due_ms);
 }
 
 void kv_put_copy(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
                  const struct kv_item *from, u64 due_ms)
 {
-    const struct kv_argument value = {kv_value_data(from), from->size};
-    if (from->type != KV_TYPE_STRING) {
+    if (kv_item_has_trees(from)) {
         const struct kv_collection collection = kv_item_collection(from, &kv->forest);
         kv_collection_hold(&collection);
         kv->journal.shared_bytes += kv_collection_size(&collection);
-        kv_put_collection(kv, key, hash, item, &collection, due_ms, "");
+        if (from->paged)
+            kv_put_pages(kv, key, hash, item, &collection, from->size, due_ms, "");
+        else
+            kv_put_collection(kv, key, hash, item, &collection, due_ms, "");
     } else if (kv_item_is_apart(from)) {
-        put_taken(kv, key, hash, item, block_hold(kv_item_block(from)), from->size, due_ms);
+        kv_put_taken(kv, key, hash, item, block_hold(kv_item_block(from)), from->size, due_ms);
     } else {
+        const struct kv_argument value = {kv_value_data(from), from->size};
         kv_put_due(kv, key, hash, item, &value, due_ms);
     }
 }
@@ -506,6 +502,31 @@ void kv_update_collection(struct kv *kv, struct kv_item *item,
     add_bytes(kv, item->database, kv_collection_size(collection) - size_before);
     note_written(kv, item, item, kv_collection_digest(collection));
     note_collection(kv, item, collection, false, event);
+}
+
+/* ---- paged strings ---- */
+
+static u64 digest_of_pages(const struct kv_collection *pages, u32 size)
+{
+    return kv_hash_pair(kv_collection_digest(pages), size);
+}
+
+void kv_put_pages(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
+                  const struct kv_collection *pages, u32 size, u64 due_ms, const char *event)
+{
+    bool is_new = item == NULL;
+    struct kv_item *made = kv_item_create_paged(key, pages, size, due_ms != 0);
+    put_item(kv, hash, item, made, digest_of_pages(pages, size), due_ms);
+    note_collection(kv, made, pages, is_new, event);
+}
+
+void kv_update_pages(struct kv *kv, struct kv_item *item, const struct kv_collection *pages,
+                     u32 size, const char *event)
+{
+    kv_item_set_roots(item, pages);
+    resize_item(kv, item, size);
+    note_written(kv, item, item, digest_of_pages(pages, size));
+    note_collection(kv, item, pages, false, event);
 }
 
 /* ---- removing ---- */

@@ -179,6 +179,7 @@ struct kv_restoring {
     struct buffer pending; /* of a record, an entry or the head that came in part */
     u64 entries_left;      /* of the collection that is being read; 0: none is */
     struct kv_collection collection;
+    u32 paged_size;       /* if that is the pages of a string: its size; else 0 */
     struct buffer record; /* that it belongs to */
 };
 
@@ -299,9 +300,9 @@ void kv_put_block(struct kv *kv, const struct kv_argument *key, u64 hash, struct
 void kv_append(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
                const struct kv_argument *tail, u32 size_max);
 /* Gives the key the first bytes of a block, whose reference is taken over; they change no more.
- * Its due time stays. */
+ * `due_ms` is as for kv_put_due. */
 void kv_put_taken(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
-                  struct block *block, u32 size);
+                  struct block *block, u32 size, u64 due_ms);
 /* Gives the key the value that `from`, the item of another key, has, and a due time. */
 void kv_put_copy(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
                  const struct kv_item *from, u64 due_ms);
@@ -316,6 +317,11 @@ bool kv_may_edit_in_place(const struct kv *kv, const struct kv_item *item);
 void kv_update_collection(struct kv *kv, struct kv_item *item,
                           const struct kv_collection *collection, u64 size_before,
                           const char *event);
+/* As kv_put_collection and kv_update_collection, for a paged string of `size` bytes. */
+void kv_put_pages(struct kv *kv, const struct kv_argument *key, u64 hash, struct kv_item *item,
+                  const struct kv_collection *pages, u32 size, u64 due_ms, const char *event);
+void kv_update_pages(struct kv *kv, struct kv_item *item, const struct kv_collection *pages,
+                     u32 size, const char *event);
 /* Emits a keyspace event for a collection in the selected database. */
 void kv_note_event(struct kv *kv, const struct kv_argument *key, enum kv_type type, bool is_new,
                    const char *event);
@@ -453,7 +459,8 @@ struct kv_scan_options {
     u64 count;                       /* 1 and up */
     const struct kv_argument *match; /* NULL: all keys */
     bool has_type;
-    u32 type; /* enum kv_type, or KV_TYPES for an unknown name */
+    u32 type;       /* enum kv_type, or KV_TYPES for an unknown name */
+    bool no_values; /* HSCAN's NOVALUES */
 };
 
 static inline bool kv_scan_wants_type(const struct kv_scan_options *options,
@@ -499,6 +506,9 @@ struct kv_range {
  * or the text of the error without '-' and line end. */
 const char *kv_scan_options_parse(const struct kv_argument *arguments, u32 count,
                                   struct kv_scan_options *options);
+/* As kv_scan_options_parse, but also accepts NOVALUES. */
+const char *kv_hash_scan_options_parse(const struct kv_argument *arguments, u32 count,
+                                       struct kv_scan_options *options);
 const char *kv_flushall_parse(const struct kv_argument *arguments, u32 count);
 const char *kv_copy_options_parse(const struct kv_argument *arguments, u32 count,
                                   struct kv_copy_options *options);

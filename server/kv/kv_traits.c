@@ -104,6 +104,7 @@ static const struct kv_traits rows[] = {
     ROW("del", IN_KEYSPACE, WRITE, .keys = {REST(1, RM | DELETE)}, .tips = MULTI_SHARD | SUM),
     ROW("delex", IN_STRING, WRITE | FAST, .keys = {KEY(1, RW | DELETE | VARIABLE)}),
     ROW("delifeq", IN_STRING, WRITE | FAST, .keys = {KEY(1, RM | ACCESS | DELETE)}),
+    ROW("digest", IN_STRING, READONLY | FAST, .keys = {KEY(1, RO | ACCESS)}),
     ROW("discard", IN_TRANSACTION, ANYTIME | FAST | ALLOW_BUSY),
     ROW("echo", IN_CONNECTION, ANYTIME | FAST),
     ROW("eval", IN_SCRIPTING, STALE | SKIP_MONITOR | NO_MANDATORY_KEYS,

@@ -370,9 +370,10 @@ static u64 bytes_of_padded(struct kv *kv, u32 limit, const struct kv_argument *a
 static u64 bytes_of_set(struct kv *kv, const struct kv_argument *arguments, u32 count)
 {
     struct kv_set_options set;
-    /* To an older server SESSION is a syntax error, which costs nothing. */
+    /* To an older server SESSION or a condition is a syntax error, which costs nothing. */
     bool valid = kv_set_options_parse(arguments + 2, count - 2, &set) == NULL &&
-                 (set.session == 0 || kv->now.level >= FEATURE_QUOTAS);
+                 (set.session == 0 || kv->now.level >= FEATURE_QUOTAS) &&
+                 (set.condition.operand == NULL || kv->now.level >= FEATURE_REFUSALS);
     return valid && set.get ? bytes_of_values(kv, arguments, 1) : 0;
 }
 

@@ -31,8 +31,9 @@ static inline struct kv_argument draw_option(struct rng *rng, const char *syntax
     return option;
 }
 
-/* Random words almost never name a stream and its group, so half of these calls begin well. */
-static inline void draw_group_call(struct rng *rng, struct drawn_call *call)
+/* Random words almost never name a stream and its group, or a field, so half of these calls begin
+ * well. */
+static inline void draw_valid_beginning(struct rng *rng, struct drawn_call *call)
 {
     static const char *const beginnings[KV_COMMAND_END][3] = {
         [KV_XADD] = {"a * b c", "a * b c", "a maxlen 2 * b c"},
@@ -43,7 +44,15 @@ static inline void draw_group_call(struct rng *rng, struct drawn_call *call)
         [KV_XPENDING] = {"a b", "a b - + 2", "a b idle 1 - + 9 c"},
         [KV_XCLAIM] = {"a b a 0 1000", "a b c 1 1000-1 force", "a b c 0 1000 1000 justid"},
         [KV_XAUTOCLAIM] = {"a b a 0 0", "a b c 2 - count 1", "a b c 0 0 justid"},
-        [KV_XINFO] = {"stream a full", "groups a", "consumers a b"}};
+        [KV_XINFO] = {"stream a full", "groups a", "consumers a b"},
+        [KV_SETBIT] = {"a 7 1", "a 40000 1", "b 32767 0"},
+        [KV_BITCOUNT] = {"a 1 -1", "a 3 40001 bit", "b -9 -1 byte"},
+        [KV_BITPOS] = {"a 0 1", "a 1 3 40001 bit", "b 0 -9 -1"},
+        [KV_BITOP] = {"not a b", "and a a b", "xor c a b"},
+        [KV_BITFIELD] = {"a incrby i64 32765 -1", "a overflow sat set u5 #3 100 get i9 2",
+                         "c set u40 0 310735817728 set u8 98424 1"}, /* a dense HyperLogLog */
+        [KV_BITFIELD_RO] = {"a get u63 1", "a get i64 32761", "b get u1 #9"},
+        [KV_OBJECT] = {"encoding a", "encoding b", "encoding c"}};
     const char *const *choices = beginnings[call->info->command];
     if (choices[0] == NULL || rng_chance(rng, 1, 2))
         return;
@@ -93,7 +102,7 @@ static inline struct drawn_call draw_call(struct rng *rng)
                                 ? option
                                 : (struct kv_argument){(const u8 *)word, (u32)strlen(word)};
     }
-    draw_group_call(rng, &call);
+    draw_valid_beginning(rng, &call);
     return call;
 }
 

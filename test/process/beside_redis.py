@@ -33,18 +33,19 @@ def pack(text):
 class BesideRedis(Case):
     """`self.one` is a cluster of one server, and redis-server answers at `self.redis_port`."""
     settings = CALM
+    redis_program = "redis-server"
     redis_options = ()
 
     def setUp(self):
         super().setUp()
-        if shutil.which("redis-server") is None:
+        if shutil.which(self.redis_program) is None:
             self.skipTest("redis-server is not installed (Debian: apt-get install redis-server)")
         self.one = self.cluster(1, self.settings).start()[1]
         self.redis_port, = free_ports(1)
         home = os.path.join(self.directory, "redis")
         os.mkdir(home)
         process = launcher.Process(
-            ["redis-server", "--port", str(self.redis_port), "--bind", "127.0.0.1", "--save", "",
+            [self.redis_program, "--port", str(self.redis_port), "--bind", "127.0.0.1", "--save", "",
              "--dir", home, *self.redis_options], home + ".log", self.redis_port)
         process.spawn()
         self.addCleanup(process.kill)

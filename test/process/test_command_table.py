@@ -56,6 +56,7 @@ class CommandTable(BesideRedis):
         theirs = table(reference)
         shared = self.table.keys() & theirs.keys()
         self.assertGreater(len(shared), 200)
+        theirs["zrank"][1] = theirs["zrevrank"][1] = -3  # since Redis 7.2 added WITHSCORE
         self.assertEqual({name: (comparable(self.table[name]), comparable(theirs[name])) for name in shared
                           if comparable(self.table[name]) != comparable(theirs[name])}, {})
         categories = reference("ACL CAT")

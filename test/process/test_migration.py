@@ -380,12 +380,12 @@ class Limits(Migration):
         source.xadd("wide", {i: "x" * 4000 for i in range(5)})
         source.xgroup_create("grouped", "w" * 5000, mkstream=True)
         source.rpush("fits", *["x" * 4000] * 100)
-        source.pfadd("visitors", 1)
+        source.geoadd("visitors", (0, 0, "a"))
         source.client_pause(1)
         connect(self.redis_port, 17).set("k", 1)
         unfit = ['"n{100}"...: .*max-key-bytes', '"string": .*max-value-bytes', '"list": .*max-value-bytes',
                  '"wide": .*client-input-bytes', '"grouped": .*max-value-bytes', "db 17, 1 keys", "6 keys do not fit"]
-        self.assert_result(self.run_import("--dry-run"), 65, *unfit, r"unsupported command: pfadd \(1 calls\)",
+        self.assert_result(self.run_import("--dry-run"), 65, *unfit, r"unsupported command: geoadd \(1 calls\)",
                            "unsupported command: client pause", "2 commands in use")
         self.assert_result(self.run_import(), 65, *unfit, "2 keys are equal")
         self.assertEqual(sorted(connect(self.one.port).keys()), [b"fits", b"visitors"])

@@ -69,6 +69,27 @@ class Rolling(SmallDisks):
     def levels(self, cluster):
         return {server.info().get("raft_feature_level") for server in cluster.running()}
 
+    def test_bitmaps_and_conditions_wait_for_the_last_server(self):
+        cluster = self.old_cluster()
+        self.assertEqual(Wire(self, cluster[1]).pipeline(["SET", "bits", "@" * 5000], "SET lock me"), ["+OK"] * 2)
+        for server in cluster.servers[:2]:
+            self.change(server)
+        self.lead(cluster, cluster[1])
+        digests = cluster.wait_until_equal()
+        newer = {"SETBIT bits 1 0": 1, "BITCOUNT bits": 4999, "PFADD visits a": 1, "SET lock you IFEQ me": "+OK",
+                 "DELIFEQ lock you": 1, "ZRANK none m WITHSCORE": None, "HSCAN none 0 NOVALUES": ["0", []]}
+        ask = Wire(self, cluster[1])
+        for command in newer:
+            self.assertIn("upgrade every server", ask(command), command)
+            self.assertRegex(ask.pipeline("MULTI", "SET other 1", command, "EXEC")[-1], "^-", command)
+        for command in "SETBIT bits 1 0", "SET lock you IFEQ me":
+            self.assertRegex(ask("EVAL", "return redis.call(unpack(ARGV))", 0, *command.split()), "^-", command)
+        self.assertEqual(cluster.wait_until_equal(), digests)
+        self.change(cluster[3])
+        self.wait_for_newest_level(cluster)
+        self.assertEqual(Wire(self, cluster[3]).pipeline(*newer), list(newer.values()))
+        cluster.wait_until_equal()
+
     def check_collections_work(self, cluster):
         for server in cluster.running():
             with server.client(username="app", password="pw") as client:

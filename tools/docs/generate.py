@@ -85,8 +85,8 @@ def commands(port: int) -> str:
         access = "write" if "write" in flags[name] else "read" if "readonly" in flags[name] else ""
         group = "raft" if name.startswith("raft.") else doc["group"]
         groups.setdefault(group, []).append([f"`{' '.join(syntax)}`", access, escape(doc["summary"])])
-    return "\n".join(f"## {group.capitalize()} commands\n\n" + table(["Command", "Access", "Description"], rows)
-                     for group, rows in sorted(groups.items()))
+    return "\n".join(f"## {group.capitalize().replace('Hyperloglog', 'HyperLogLog')} commands\n\n"
+                     + table(["Command", "Access", "Description"], rows) for group, rows in sorted(groups.items()))
 
 
 def metrics(port: int) -> str:

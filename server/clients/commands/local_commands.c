@@ -68,23 +68,55 @@ void command_run_select(struct call *call)
     reply_simple(&call->reply, "OK");
 }
 
-/* Runs after the connection's earlier commands, whose writes are then durable on a majority. */
+/* Checks the timeout, which is the last argument. Returns false after replying with an error. */
+static bool check_wait_timeout(struct call *call)
+{
+    i64 timeout;
+    if (!argument_integer(&call->arguments[call->count - 1], &timeout))
+        reply_error(&call->reply, "ERR timeout is not an integer or out of range");
+    else if (timeout < 0)
+        reply_error(&call->reply, "ERR timeout is negative");
+    else
+        return true;
+    return false;
+}
+
+/* The size of a majority, less one. */
+static u32 durable_replicas(struct clients *clients)
+{
+    const struct configuration *members = &clients->configuration;
+    u32 voters = 0;
+    dispatch_take_members(clients);
+    for (u32 i = 0; i < members->count; i++)
+        voters += configuration_keeps_vote(members, members->members[i].id);
+    return voters / 2;
+}
+
+/* These two run after the connection's earlier commands, whose writes are then durable on a
+ * majority. */
 void command_run_wait(struct call *call)
 {
-    const struct configuration *members = &call->clients->configuration;
-    i64 number;
-    if (!argument_integer(&call->arguments[1], &number)) {
+    i64 replicas;
+    if (!argument_integer(&call->arguments[1], &replicas))
         reply_error(&call->reply, "ERR value is not an integer or out of range");
-    } else if (!argument_integer(&call->arguments[2], &number)) {
-        reply_error(&call->reply, "ERR timeout is not an integer or out of range");
-    } else if (number < 0) {
-        reply_error(&call->reply, "ERR timeout is negative");
-    } else {
-        u32 voters = 0;
-        dispatch_take_members(call->clients);
-        for (u32 i = 0; i < members->count; i++)
-            voters += configuration_keeps_vote(members, members->members[i].id);
-        reply_integer(&call->reply, voters / 2);
+    else if (check_wait_timeout(call))
+        reply_integer(&call->reply, durable_replicas(call->clients));
+}
+
+void command_run_waitaof(struct call *call)
+{
+    i64 local;
+    i64 replicas;
+    if (!argument_integer(&call->arguments[1], &local)) {
+        reply_error(&call->reply, "ERR value is not an integer or out of range");
+    } else if (local < 0 || local > 1) {
+        reply_error(&call->reply, "ERR value is out of range, value must between 0 and 1");
+    } else if (!argument_integer(&call->arguments[2], &replicas) || replicas < 0) {
+        reply_error(&call->reply, "ERR value is out of range, must be positive");
+    } else if (check_wait_timeout(call)) {
+        reply_array(&call->reply, 2);
+        reply_integer(&call->reply, 1);
+        reply_integer(&call->reply, durable_replicas(call->clients));
     }
 }
 

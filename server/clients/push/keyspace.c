@@ -50,9 +50,10 @@ static bool renames(const struct kv_change *change)
 static void tell_set(struct keyspace *keyspace, u32 wanted, const struct kv_change *change)
 {
     static const char *const events[KV_COMMAND_END] = {
-        [KV_INCR] = "incrby",      [KV_INCRBY] = "incrby", [KV_DECR] = "incrby",
-        [KV_DECRBY] = "incrby",    [KV_APPEND] = "append", [KV_INCRBYFLOAT] = "incrbyfloat",
-        [KV_SETRANGE] = "setrange"};
+        [KV_INCR] = "incrby",       [KV_INCRBY] = "incrby", [KV_DECR] = "incrby",
+        [KV_DECRBY] = "incrby",     [KV_APPEND] = "append", [KV_INCRBYFLOAT] = "incrbyfloat",
+        [KV_SETRANGE] = "setrange", [KV_SETBIT] = "setbit", [KV_BITFIELD] = "setbit",
+        [KV_PFADD] = "pfadd",       [KV_PFMERGE] = "pfadd"};
     /* In Redis a key that is copied or renamed to is removed first, so it always is a new one. */
     if (change->is_new || renames(change) || change->command == KV_COPY)
         tell_event(keyspace, wanted, CLASS_NEW, "new", &change->key);
@@ -63,11 +64,10 @@ static void tell_set(struct keyspace *keyspace, u32 wanted, const struct kv_chan
     } else if (change->command == KV_COPY) {
         tell_event(keyspace, wanted, CLASS_GENERIC, "copy_to", &change->key);
     } else if (change->kind == KV_CHANGE_MODIFIED) {
-        static const u32 classes[KV_TYPES] = {[KV_TYPE_LIST] = CLASS_LIST,
-                                              [KV_TYPE_HASH] = CLASS_HASH,
-                                              [KV_TYPE_SET] = CLASS_SET,
-                                              [KV_TYPE_ZSET] = CLASS_ZSET,
-                                              [KV_TYPE_STREAM] = CLASS_STREAM};
+        static const u32 classes[KV_TYPES] = {
+            [KV_TYPE_STRING] = CLASS_STRING, [KV_TYPE_LIST] = CLASS_LIST,
+            [KV_TYPE_HASH] = CLASS_HASH,     [KV_TYPE_SET] = CLASS_SET,
+            [KV_TYPE_ZSET] = CLASS_ZSET,     [KV_TYPE_STREAM] = CLASS_STREAM};
         if (change->value.size > 0) /* as in Redis, deliveries and acknowledgements have no event */
             tell_named(keyspace, wanted, classes[change->type], &change->value, &change->key);
     } else {

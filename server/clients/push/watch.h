@@ -9,7 +9,8 @@
  *            The value of a collection is [type].
  *   now      then a revision: from here on the client knows the state as it was then
  *   changes  then a revision, and all that it has changed: [set, key, value], [del, key],
- *            [expired, key], [flushall], and [modified, key, type] for a collection
+ *            [expired, key], [flushall], and [modified, key, type] for a collection or a
+ *            paged string
  *   progress then a revision: all changes through it were sent (only with PROGRESS)
  * Between the first chunk and `now` a key may come more than once, also in changes: the last
  * counts. The end is an error, COMPACTED or another, as such for RESP2, and in a push for RESP3.

@@ -223,9 +223,20 @@ static u64 gather(const struct execution *execution, const struct kv_tree *tree,
     return 0;
 }
 
+static const char *scan_error(const struct execution *execution, enum kv_type type,
+                              struct kv_scan_options *options)
+{
+    const struct kv_argument *arguments = execution->arguments + 1;
+    const char *error = type == KV_TYPE_HASH && execution->kv->now.level >= FEATURE_REFUSALS
+                            ? kv_hash_scan_options_parse(arguments, execution->count - 1, options)
+                            : kv_scan_options_parse(arguments, execution->count - 1, options);
+    return error == NULL && options->has_type ? KV_SYNTAX_ERROR : error;
+}
+
 void kv_reply_scan(const struct execution *execution, enum kv_type type,
                    const struct kv_format *format)
 {
+    static const struct kv_format keys_only = {1, NULL, kv_write_key};
     struct kv *kv = execution->kv;
     struct kv_handle handle;
     struct entry_scan scan = {0};
@@ -234,11 +245,11 @@ void kv_reply_scan(const struct execution *execution, enum kv_type type,
         !kv_open(execution, 0, type, &handle))
         return;
     if (handle.place.item != NULL &&
-        (!kv_passes(execution,
-                    kv_scan_options_parse(arguments, execution->count - 1, &scan.options)) ||
-         !kv_passes(execution, scan.options.has_type ? KV_SYNTAX_ERROR : NULL) ||
+        (!kv_passes(execution, scan_error(execution, type, &scan.options)) ||
          !kv_afford(execution, 0, 1)))
         return;
+    if (scan.options.no_values)
+        format = &keys_only;
     buffer_clear(&kv->gathered);
     scan.steps_left = scan.steps_max = kv_glob_steps_left(kv);
     u64 work_before = kv->forest.work;

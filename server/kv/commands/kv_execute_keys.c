@@ -30,7 +30,7 @@ void kv_execute_copy(struct execution *execution)
     const struct kv_place to = place_in(execution, target, 1);
     bool copies = from.item != NULL && (to.item == NULL || options.replaces);
     u64 due_ms = copies ? kv_item_due(from.item) : 0;
-    if (copies && from.item->type != KV_TYPE_STRING) /* shared, but the quotas count it twice */
+    if (copies && kv_item_has_trees(from.item)) /* shared, but the quotas count it twice */
         kv->journal.bytes += kv_item_value_size(from.item);
     if (copies) /* but it ends with no session: those have few keys, and it is another one */
         kv_put_copy(kv, to.key, to.hash, to.item, from.item, kv_due_is_bound(due_ms) ? 0 : due_ms);

@@ -1,7 +1,7 @@
 /* kv_execute_values.c - handlers of the string commands. */
-#include "server/kv/kv_execute.h"
+#include "server/kv/commands/kv_execute_conditions.h"
 #include "server/kv/kv_float.h"
-#include "server/kv/kv_lives.h"
+#include "server/kv/kv_string.h"
 
 static struct kv_item *find(struct kv *kv, const struct kv_argument *key)
 {
@@ -14,7 +14,7 @@ void kv_answer_value(struct buffer *answer, const struct kv_item *item)
         value_null(answer);
         return;
     }
-    value_bytes(answer, kv_value_data(item), item->size);
+    kv_string_reply(answer, item, 0, item->size);
 }
 
 void kv_execute_get(struct execution *execution)
@@ -86,6 +86,8 @@ void kv_execute_set(struct execution *execution)
     struct kv_set_options options;
     const char *error =
         kv_set_options_parse(execution->arguments + 2, execution->count - 2, &options);
+    if (options.condition.operand != NULL && execution->kv->now.level < FEATURE_REFUSALS)
+        error = "ERR syntax error";
     if (error != NULL) {
         value_error(execution->answer, "%s", error);
         return;
@@ -99,6 +101,9 @@ void kv_execute_set(struct execution *execution)
     u64 due_ms;
 
     if (options.get && !kv_has_type(execution, item, KV_TYPE_STRING))
+        return;
+    if (options.condition.operand != NULL &&
+        !kv_condition_check(execution, &options.condition, item, &sets))
         return;
     if (options.session != 0 && !check_session(execution, options.session, item, sets))
         return;
@@ -160,7 +165,7 @@ static void add(struct execution *execution, i64 by)
         return;
     i64 number = 0;
     if (item != NULL) {
-        if (!kv_number_parse(kv_value_data(item), item->size, &number)) {
+        if (item->paged || !kv_number_parse(kv_value_data(item), item->size, &number)) {
             value_error(execution->answer, "ERR value is not an integer or out of range");
             return;
         }
@@ -190,17 +195,16 @@ static void execute_add_argument(struct execution *execution, bool negated)
     add(execution, negated ? -by : by);
 }
 
-/* Above 512 MiB Redis fails too, so there it is an ordinary error. */
-static bool is_too_large(const struct execution *execution, u64 size)
+/* APPEND and SETRANGE keep a paged string paged, so that bit operations stay cheap. */
+static void write_paged(const struct execution *execution, u64 offset,
+                        const struct kv_argument *part, const char *event)
 {
-    static const char error[] = "ERR string exceeds maximum allowed size (max-value-bytes)";
-    if (size <= u64_min(execution->limit, KV_VALUE_SIZE_MAX))
-        return false;
-    if (size > 512 * MIB)
-        value_error(execution->answer, "%s", error);
-    else
-        kv_refuse(execution->kv, execution->answer, "%s", error);
-    return true;
+    struct kv_string string;
+    if (!kv_string_open(execution, 0, &string) || !kv_string_edit(&string, offset + part->size))
+        return;
+    kv_string_put(&string, offset, part->data, part->size);
+    kv_string_commit(&string, event);
+    value_integer(execution->answer, string.size);
 }
 
 void kv_execute_append(struct execution *execution)
@@ -212,8 +216,12 @@ void kv_execute_append(struct execution *execution)
     if (!kv_has_type(execution, item, KV_TYPE_STRING))
         return;
     u64 size = (item == NULL ? 0 : (u64)item->size) + tail->size;
-    if (is_too_large(execution, size))
+    if (!kv_string_fits(execution, size))
         return;
+    if (item != NULL && item->paged) {
+        write_paged(execution, item->size, tail, "append");
+        return;
+    }
     kv_append(execution->kv, key, hash, item, tail, execution->limit);
     value_integer(execution->answer, (i64)size);
 }
@@ -228,8 +236,7 @@ void kv_execute_cas(struct execution *execution)
     struct kv_item *item = kv_find(execution->kv, key, hash);
     if (!kv_has_type(execution, item, KV_TYPE_STRING))
         return;
-    bool matches = item != NULL && item->size == expected->size &&
-                   memcmp(kv_value_data(item), expected->data, expected->size) == 0;
+    bool matches = item != NULL && kv_string_equals(item, expected);
     if (matches)
         kv_change(execution->kv, key, hash, item, &execution->arguments[2]);
     value_integer(execution->answer, matches);
@@ -307,7 +314,7 @@ void kv_execute_getrange(struct execution *execution)
     if (nothing || first > last)
         value_string(execution->answer, "");
     else
-        value_bytes(execution->answer, kv_value_data(item) + first, (size_t)(last - first + 1));
+        kv_string_reply(execution->answer, item, (u64)first, (u64)(last - first + 1));
 }
 
 /* The value with `part` over it from `offset` on, both within what it has. It is made anew: bytes
@@ -321,7 +328,8 @@ static void write_over(struct execution *execution, const struct kv_place *place
     memcpy(block->data, kv_value_data(place->item), old_size);
     memcpy(block->data + offset, part->data, part->size);
     kv_note_work(execution->kv, old_size);
-    kv_put_taken(execution->kv, place->key, place->hash, place->item, block, block->size);
+    kv_put_taken(execution->kv, place->key, place->hash, place->item, block, block->size,
+                 kv_item_due(place->item));
 }
 
 /* The value with zeros behind it up to `offset`, and `part` there. */
@@ -355,8 +363,12 @@ void kv_execute_setrange(struct execution *execution)
         value_integer(execution->answer, old_size);
         return;
     }
-    if (is_too_large(execution, offset + part->size))
+    if (!kv_string_fits(execution, offset + part->size))
         return;
+    if (place.item != NULL && place.item->paged) {
+        write_paged(execution, offset, part, "setrange");
+        return;
+    }
     if (offset < old_size)
         write_over(execution, &place, (u32)offset, part);
     else
@@ -373,8 +385,11 @@ void kv_execute_incrbyfloat(struct execution *execution)
     if (!kv_has_type(execution, place.item, KV_TYPE_STRING) || !kv_afford_float(execution))
         return;
     struct kv_argument value = zero;
-    if (place.item != NULL)
-        value = (struct kv_argument){kv_value_data(place.item), place.item->size};
+    u8 copy[KV_FLOAT_TEXT_MAX + 1]; /* enough to tell that a value is too long */
+    if (place.item != NULL) {
+        value = (struct kv_argument){copy, (u32)u64_min(place.item->size, sizeof(copy))};
+        kv_string_read(place.item, 0, copy, value.size);
+    }
     u8 text[KV_FLOAT_SUM_SIZE];
     u32 size = 0;
     u64 work;
@@ -393,7 +408,7 @@ void kv_execute_incrbyfloat(struct execution *execution)
     case KV_FLOAT_DONE:
         break;
     }
-    if (is_too_large(execution, size))
+    if (!kv_string_fits(execution, size))
         return;
     const struct kv_argument sum = {text, size};
     kv_change(execution->kv, place.key, place.hash, place.item, &sum);

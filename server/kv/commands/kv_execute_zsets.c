@@ -211,15 +211,26 @@ static void reply_rank(const struct execution *execution, bool reversed)
 {
     struct kv_handle handle;
     struct kv_entry entry;
-    if (!kv_open(execution, 0, KV_TYPE_ZSET, &handle))
+    bool with_score = execution->count > 2;
+    if (execution->count > 3) {
+        value_error(execution->answer, KV_WRONG_ARITY, reversed ? "zrevrank" : "zrank");
+        return;
+    }
+    bool is_valid = !with_score || kv_word_is(&execution->arguments[2], "withscore");
+    if (!kv_passes(execution, is_valid ? NULL : KV_SYNTAX_ERROR) ||
+        !kv_open(execution, 0, KV_TYPE_ZSET, &handle))
         return;
     if (!kv_tree_find(&handle.value.entries, &execution->arguments[1], NULL, &entry)) {
-        value_null(execution->answer);
+        (with_score ? value_null_array : value_null)(execution->answer);
         return;
     }
     u64 rank = kv_collection_rank(&handle.value, &entry);
     u64 last = kv_collection_count(&handle.value) - 1;
+    if (with_score)
+        value_array(execution->answer, 2);
     value_integer(execution->answer, (i64)(reversed ? last - rank : rank));
+    if (with_score)
+        kv_zset_write_score(execution->answer, kv_score_load(entry.value.data));
 }
 
 void kv_execute_zrank(struct execution *execution)

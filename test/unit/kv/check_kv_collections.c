@@ -153,8 +153,30 @@ static const char *const random_commands[] = {"rpush l%u l%u %u %u",
                                               "copy h%u c%u%u replace",
                                               "set c%u%u%u %u"};
 
+/* The same for strings, which are paged and replaced in turn. */
+static const char *const string_commands[] = {"setbit b%u %u%u%u 1",
+                                              "setbit b%u 4%u%u%u 0",
+                                              "bitfield b%u incrby i64 3%u%u 7%u",
+                                              "append b%u %u%u%u",
+                                              "setrange b%u 4%u%u %u",
+                                              "bitop xor b%u b%u b0",
+                                              "rename b%u b%u",
+                                              "copy b%u b%u replace",
+                                              "pexpire b%u 1%u%u",
+                                              "bitcount b%u %u %u%u",
+                                              "pfadd p%u %u %u %u",
+                                              "pfmerge p%u p%u",
+                                              "set b%u %u ifdne 0123456789abcdef",
+                                              "getrange b%u %u %u%u"};
+
 static void queue_random(struct rng *rng)
 {
+    if (context.level >= FEATURE_REFUSALS) {
+        queue(string_commands[rng_range(rng, 0, ARRAY_LENGTH(string_commands) - 1)],
+              (u32)rng_range(rng, 0, 2), (u32)rng_range(rng, 0, 2), (u32)rng_range(rng, 0, 99),
+              (u32)rng_range(rng, 0, 99));
+        return;
+    }
     const char *format = random_commands[rng_range(rng, 0, ARRAY_LENGTH(random_commands) - 1)];
     queue(format, (u32)rng_range(rng, 0, 2), (u32)rng_range(rng, 0, 2), (u32)rng_range(rng, 0, 299),
           (u32)rng_range(rng, 0, 299));
@@ -227,6 +249,78 @@ START_TEST(snapshot__is_unaffected_by_writes_and_replicas_agree)
         }
         end();
     }
+}
+END_TEST
+
+START_TEST(snapshot__is_unaffected_by_writes_to_paged_strings)
+{
+    for (u64 seed = 1; seed <= 3; seed++) {
+        struct rng rng;
+        rng_init(&rng, seed);
+        begin();
+        context.level = FEATURE_REFUSALS;
+        fill("pfadd p0", 0, 1);
+        fill("pfadd p0", 1000, 3);
+        for (u32 round = 0; round < 3; round++) {
+            run_during_snapshot(&rng);
+            install_snapshot(&rng);
+        }
+        end();
+    }
+}
+END_TEST
+
+/* Of changes to one bit: alone, under a snapshot, in a script that is undone, and after APPEND. */
+static u64 work_of_bit_changes(u32 size)
+{
+    struct rng rng;
+    rng_init(&rng, 1);
+    begin();
+    context.level = FEATURE_REFUSALS;
+    (void)call("setbit zeros %u 0", (size * 8) - 1);
+    (void)call("bitop not ones zeros");
+    ck_assert_str_eq(call("setbit ones 0 0"), ":1");
+    install_snapshot(&rng);
+    while (follower->ops->tidy(follower))
+        continue;
+    (void)follower->ops->work(follower);
+    follower->ops->snapshot_begin(follower);
+    for (u32 bit = 1; bit < 20; bit++) {
+        expect_prefix(
+            call("eval redis.call('setbit','ones',%u,0)redis.call('setbit','a',2^31,0) 0", bit),
+            "-ERR string exceeds");
+        ck_assert_str_eq(call("setbit ones %u 0", bit), ":1");
+        (void)call("append ones x");
+        ck_assert_str_eq(call("setbit ones %u 1", (size + (bit * 1000)) * 8), ":0");
+    }
+    follower->ops->snapshot_end(follower);
+    u64 work = follower->ops->work(follower);
+    end();
+    return work;
+}
+
+START_TEST(setbit__costs_the_same_in_a_large_string)
+{
+    ck_assert_uint_lt(work_of_bit_changes(900 * KIB), work_of_bit_changes(8 * KIB) * 11 / 10);
+}
+END_TEST
+
+/* A server of the previous release must compute the same state and script results. */
+START_TEST(level_8__has_no_newer_options)
+{
+    begin();
+    (void)call("hset hash f v");
+    (void)call("zadd zset 1 m");
+    ck_assert_str_eq(call("set k v ifne x"), "-ERR syntax error");
+    ck_assert_str_eq(call("set k v ifeq x ex 0"), "-ERR syntax error");
+    ck_assert_str_eq(call("hscan hash 0 novalues"), "-ERR syntax error");
+    expect_prefix(call("eval return\tredis.pcall('zrank','zset','m','withscore') 0"),
+                  "-ERR Wrong number of args");
+    queue("set k v");
+    queue("zrank zset m withscore");
+    ck_assert_str_eq(exec(), "-" KV_LEVEL_ERROR);
+    ck_assert_str_eq(call("exists k"), ":0");
+    end();
 }
 END_TEST
 

@@ -85,7 +85,7 @@ START_TEST(kv_command_find__other_words_are_no_commands)
                                         "ge",
                                         "gett",
                                         "get ",
-                                        "pfadd",
+                                        "geoadd",
                                         ("\xc7" /* apart, for \xc7e would be one number */
                                          "et"),
                                         "@et"};

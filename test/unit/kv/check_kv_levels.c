@@ -33,7 +33,9 @@ static const char *const commands_by_level[FEATURE_NEWEST + 1] = {
           "150:zinter 151:zinterstore 152:zintercard 153:zdiff 154:zdiffstore 155:xadd 156:xtrim "
           "157:xdel 158:xlen 159:xrange 160:xrevrange 161:xread ",
     [9] = "162:xgroup 163:xreadgroup 164:xack 165:xpending 166:xclaim 167:xautoclaim 168:xinfo "
-          "169:xsetid 170:raft.xready ",
+          "169:xsetid 170:raft.xready 171:setbit 172:getbit 173:bitcount 174:bitpos 175:bitop "
+          "176:bitfield 177:bitfield_ro 178:pfadd 179:pfcount 180:pfmerge 181:delifeq 182:delex "
+          "183:digest 184:object ",
 };
 
 START_TEST(table__each_level_has_exactly_its_commands)

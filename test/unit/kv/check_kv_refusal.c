@@ -183,6 +183,8 @@ static const char *const refused_commands[] = {
     "mget big big",
     "append big x",
     "setrange job 999 x",
+    "setbit job 9999 1",
+    "bitfield job set u8 0 1 incrby u8 9999 1",
     "incrbyfloat float 1e300",
     "keys *",
     "sscan slow 0 match *a#4000x",
@@ -244,12 +246,13 @@ static void fill_collections(void)
 
 START_TEST(budget__its_errors_name_the_setting_that_lifts_them)
 {
-    static const char *const costly[] = {"zunionstore d 2 z s",   "zinterstore d 2 z s",
-                                         "zdiffstore d 2 z none", "zrangestore d z 0 -1",
-                                         "sunionstore d s s",     "sinterstore d s s",
-                                         "sdiffstore d s none",   "srandmember s -30000;"};
+    static const char *const costly[] = {
+        "zunionstore d 2 z s",  "zinterstore d 2 z s", "zdiffstore d 2 z none",
+        "zrangestore d z 0 -1", "sunionstore d s s",   "sinterstore d s s",
+        "sdiffstore d s none",  "bitop not d bits",    "srandmember s -30000;"};
     start(FEATURE_NEWEST);
     fill_collections();
+    (void)apply(&ample, "setbit bits 9999999 1");
     for (size_t i = 0; i < ARRAY_LENGTH(costly); i++) {
         command_steps = 10000;
         assert_refused(costly[i], "command-max-steps (10000)");
@@ -650,6 +653,8 @@ static void draw_command(struct rng *rng, u32 level, struct buffer *to)
     int count = info->arguments_min + (int)rng_range(rng, 0, 2);
     while (!kv_command_takes(info, (u32)count))
         count--;
+    if ((info->command == KV_ZRANK || info->command == KV_ZREVRANK) && level < FEATURE_REFUSALS)
+        count = info->arguments_min;
     buffer_append_string(to, info->name);
     for (int i = 0; i < count; i++)
         buffer_append_format(
