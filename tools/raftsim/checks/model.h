@@ -1,7 +1,8 @@
 /* model.h - a sequential specification of the key-value store.
  *
- * It shares only the command encoding with server/kv. It covers the commands and options that
- * simulated clients send, and asserts on any other. Memory comes from the simulator. */
+ * It shares only the encodings of commands and HyperLogLogs with server/kv. It covers the commands
+ * and options that simulated clients send, and asserts on any other. Memory comes from the
+ * simulator. */
 #ifndef MAILRAFT_TEST_SIM_MODEL_H
 #define MAILRAFT_TEST_SIM_MODEL_H
 
@@ -22,6 +23,7 @@ struct model_item {
     u32 hash;
     u8 *value; /* NULL: the key is absent */
     u32 value_size;
+    bool paged;           /* a string whose changes watchers get without the value */
     enum kv_type type;    /* a collection's value is in the form of model_collections.c */
     u64 collection_bytes; /* its logical size */
     bool has_totals; /* a stream that has been trimmed or given a group, from FEATURE_REFUSALS on */

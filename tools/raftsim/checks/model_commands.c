@@ -65,6 +65,12 @@ static struct model_answer scan(struct model *model, const struct model_call *ca
     return model_number(sum);
 }
 
+static bool has_value(const struct model_item *item, const struct kv_argument *value)
+{
+    const struct kv_argument stored = {item->value, item->value_size};
+    return item->value != NULL && kv_argument_equals(&stored, value);
+}
+
 static struct model_answer set(struct model *model, const struct model_call *call)
 {
     struct model_item *item = model_item(model, &call->arguments[0]);
@@ -80,6 +86,10 @@ static struct model_answer set(struct model *model, const struct model_call *cal
             date_ms = model_argument(call, ++i);
         } else if (kv_word_is(option, "session")) {
             session = model_argument(call, ++i);
+        } else if (kv_word_is(option, "ifeq")) {
+            if (model->now.level < FEATURE_REFUSALS)
+                return model_error("ERR");
+            wanted = has_value(item, &call->arguments[++i]);
         } else {
             ASSERT(kv_word_is(option, "nx") || kv_word_is(option, "xx"));
             wanted = (item->value == NULL) == kv_word_is(option, "nx");
@@ -125,7 +135,7 @@ static struct model_answer append(struct model *model, const struct model_call *
     struct model_item *item = model_item(model, &call->arguments[0]);
     if ((u64)item->value_size + call->arguments[1].size > call->value_bytes_max)
         return model_error("ERR");
-    model_write(model, item, item->value_size, &call->arguments[1]);
+    model_write_part(model, item, item->value_size, &call->arguments[1], item->paged);
     return model_number(item->value_size);
 }
 
@@ -145,8 +155,7 @@ static struct model_answer incr(struct model *model, const struct model_call *ca
 static struct model_answer cas(struct model *model, const struct model_call *call)
 {
     struct model_item *item = model_item(model, &call->arguments[0]);
-    const struct kv_argument old = {item->value, item->value_size};
-    bool matches = item->value != NULL && kv_argument_equals(&old, &call->arguments[1]);
+    bool matches = has_value(item, &call->arguments[1]);
     if (matches)
         model_write(model, item, 0, &call->arguments[2]);
     return model_number(matches);
@@ -158,6 +167,14 @@ static struct model_answer del(struct model *model, const struct model_call *cal
     for (u32 i = 0; i < call->count; i++)
         removed += model_remove(model, model_item(model, &call->arguments[i]));
     return model_number(removed);
+}
+
+/* DELIFEQ, and DELEX with IFEQ. */
+static struct model_answer delete_if_equal(struct model *model, const struct model_call *call)
+{
+    struct model_item *item = model_item(model, &call->arguments[0]);
+    return model_number(has_value(item, &call->arguments[call->count - 1]) &&
+                        model_remove(model, item));
 }
 
 static struct model_answer getdel(struct model *model, const struct model_call *call)
@@ -263,6 +280,8 @@ static struct model_answer (*const commands[KV_COMMAND_END])(struct model *,
     [KV_CAS] = cas,
     [KV_DEL] = del,
     [KV_GETDEL] = getdel,
+    [KV_DELIFEQ] = delete_if_equal,
+    [KV_DELEX] = delete_if_equal,
     [KV_FLUSHALL] = flushall,
     [KV_RENAME] = rename_key,
     [KV_EXPIRE] = expire,
@@ -276,6 +295,8 @@ static struct model_answer (*const commands[KV_COMMAND_END])(struct model *,
 
 struct model_answer model_key_command(struct model *model, const struct model_call *call)
 {
+    if (call->code >= KV_SETBIT && call->code <= KV_PFMERGE)
+        return model_bitmap_command(model, call);
     if (commands[call->code] == NULL)
         return model_collection_command(model, call);
     return commands[call->code](model, call);

@@ -91,7 +91,7 @@ static void note_change(struct model *model, const struct model_item *item)
 {
     const struct kv_argument key = {item->key, item->key_size};
     const struct kv_argument value = {item->value, item->value_size};
-    bool is_string = item->value != NULL && item->type == KV_TYPE_STRING;
+    bool is_string = item->value != NULL && item->type == KV_TYPE_STRING && !item->paged;
     model->changes += model_change(model->now.id.index, &key, is_string ? &value : NULL);
 }
 
@@ -124,7 +124,14 @@ void model_touch(struct model *model, struct model_item *item)
 void model_write(struct model *model, struct model_item *item, u32 offset,
                  const struct kv_argument *data)
 {
+    model_write_part(model, item, offset, data, false);
+}
+
+void model_write_part(struct model *model, struct model_item *item, u32 offset,
+                      const struct kv_argument *data, bool paged)
+{
     store(model, item, offset, data, KV_TYPE_STRING, 0);
+    item->paged = paged;
     model_touch(model, item);
 }
 
@@ -137,6 +144,7 @@ void model_copy(struct model *model, struct model_item *target, const struct mod
 {
     const struct kv_argument value = {source->value, source->value_size};
     store(model, target, 0, &value, source->type, source->collection_bytes);
+    target->paged = source->paged;
     model_touch(model, target);
 }
 

@@ -40,6 +40,9 @@ u32 model_group(const struct model_item *item);
 /* Keeps the first `offset` bytes of the value and writes `data` after them. Keeps the expiry. */
 void model_write(struct model *model, struct model_item *item, u32 offset,
                  const struct kv_argument *data);
+/* The same, for a command after which the string may be paged. */
+void model_write_part(struct model *model, struct model_item *item, u32 offset,
+                      const struct kv_argument *data, bool paged);
 /* Makes an absent key an empty collection. */
 void model_create(struct model *model, struct model_item *item, enum kv_type type);
 /* Gives a changed value its revision, and notes the change for watchers. */
@@ -66,6 +69,8 @@ void model_end_session(struct model *model, struct model_session *session);
 struct model_answer model_key_command(struct model *model, const struct model_call *call);
 /* Executes a command on a collection: model_collections.c. */
 struct model_answer model_collection_command(struct model *model, const struct model_call *call);
+/* Executes a command on a bitmap or HyperLogLog: model_bitmaps.c. */
+struct model_answer model_bitmap_command(struct model *model, const struct model_call *call);
 /* Executes a command on a consumer group: model_groups.c. */
 struct model_answer model_group_command(struct model *model, const struct model_call *call);
 /* Whether the item has a group with an undelivered entry. */

@@ -11,13 +11,15 @@
 #include "tools/raftsim/world/inside.h"
 
 enum { CLIENTS = 3, KEYS = 4, MEMBERS = 12, PIPELINE = 8, PADDING_MAX = 1500, SEQUENCE_MAX = 500 };
+enum { BITMAP_BYTES_MAX = 6000 };
 
 /* Commands are separated by ';'. Capital letters are placeholders:
  *   K, L  two keys     V  a unique value      T  a TTL or size    R  the last revision read
  *   S     the session  O  another's session   U  a user
  *   N     the next sequence number            P  a recent one, to retry or acknowledge
  *   M     a field, member or consumer         I  the ID that an XADD last returned
- *   D     a date in the near future           @n  the Lua script n of model_scripts.h */
+ *   D     a date in the near future           @n  the Lua script n of model_scripts.h
+ *   B     the offset of a bit                 Y  the same at the start of a byte */
 static const char *const scripts[] = {
     "set K V;get K",
     "set K V;get K;get L;mget K L;exists K L",
@@ -62,6 +64,19 @@ static const char *const collection_scripts[] = {
      "xreadgroup group g M count 9 streams stream >;xclaim stream g M 0 I justid;xack stream g I"),
     ("xadd stream maxlen 20 * f V;raft.do S N xreadgroup group g M count 2 streams stream >;"
      "xclaim stream g M T I;xautoclaim stream g M T 0 count 1;exec xpending stream g - + 5"),
+};
+
+/* Bitmaps, which become paged; a sparse and a dense HyperLogLog; and conditional locks. */
+static const char *const string_scripts[] = {
+    "setbit bits B 1;setbit bits B 1;getbit bits B;bitcount bits",
+    "raft.do S N bitfield bits incrby u8 Y T;raft.do S P setbit bits B 0;get bits",
+    "watch bits;setbit mask B 1;exec bitop or mask mask bits,append bits x;setbit mask B 0",
+    "exec setbit bits B 1,pfadd visits V,rename bits mask,setrange huge 99999999 x;get bits",
+    "pexpire mask T;rename bits mask;setbit bits 7 1;bitcount mask",
+    "pfadd visits V;raft.do S N pfadd visits V;pfcount visits",
+    "exec set dense HYLL,setbit dense 98431 0;pfadd dense V;pfadd dense V;pfcount dense",
+    "set K me nx px T;set K me ifeq me px T;delifeq K me",
+    "set K me;raft.do S N delex K ifeq me;raft.do S P delex K ifeq me;get K",
 };
 
 /* These end sessions or block writes, and so run less often. */
@@ -138,6 +153,10 @@ static char *expand(struct actor *actor, char letter, char *to)
         return put_number(stpcpy(to, "m"), rng_range(rng, 1, MEMBERS));
     case 'T':
         return put_number(to, rng_range(rng, 1, 2000));
+    case 'B':
+    case 'Y':
+        return put_number(to, rng_range(rng, 0, BITMAP_BYTES_MAX) * 8 +
+                                  (letter == 'B' ? rng_range(rng, 0, 7) : 0));
     case 'D': {
         u64 date_ns = SIM_WALL_BEGIN_NS + NS_PER_S + actor->client->cluster->world.now_ns;
         return put_number(to, date_ns / NS_PER_MS + rng_range(rng, 1, 500));
@@ -188,6 +207,8 @@ static void begin_script(struct actor *actor, struct cluster *cluster)
         actor->script = refused_scripts[rng_range(rng, 0, ARRAY_LENGTH(refused_scripts) - 1)];
     else if (rng_chance(rng, 1, 12))
         actor->script = rare_scripts[rng_range(rng, 0, ARRAY_LENGTH(rare_scripts) - 1)];
+    else if (rng_chance(rng, 1, 10))
+        actor->script = string_scripts[rng_range(rng, 0, ARRAY_LENGTH(string_scripts) - 1)];
     else if (rng_chance(rng, 1, 3))
         actor->script = collection_scripts[rng_range(rng, 0, ARRAY_LENGTH(collection_scripts) - 1)];
     else
