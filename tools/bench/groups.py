@@ -20,7 +20,12 @@ def measure(bench: Any) -> Any:
 
 
 def show(rows: Any) -> None:
-    turns.table(["", "server", "entries/s", "of Redis", "errors"],
+    redis_runs = next(row["runs"] for row in rows if row["server"] == "Redis")
+
+    def ratio_range(row: Any) -> str:
+        ratios = [run["rate"] / max(base["rate"], 1) for run, base in zip(row["runs"], redis_runs)]
+        return "%.2f to %.2f" % (min(ratios), max(ratios))
+    turns.table(["", "server", "entries/s", "of Redis", "range", "errors"],
                 [[row["load"], row["server"], turns.number(row["rate"] / COMMANDS_PER_ENTRY),
-                  turns.number(row["of_redis"]), str(row["errors"])] for row in rows])
+                  turns.number(row["of_redis"]), ratio_range(row), str(row["errors"])] for row in rows])
     turns.show_costs(rows)

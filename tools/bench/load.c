@@ -13,6 +13,8 @@
  *   --etcd        speaks etcd's protocol; else Redis'
  *   --lock SHA    each client acquires a lock of its own and releases it with this script, in turn
  *   --group       each client adds a stream entry, reads one in a group and acknowledges it
+ *   --setbit      writes set a bit of one string; the key's number is the offset
+ *   --pfadd       writes add a new element to a HyperLogLog
  *   --tls FILE    speaks TLS, and trusts the authorities in this file
  *   --user NAME   logs in as this user, with the password in LOAD_PASSWORD
  *
@@ -281,7 +283,7 @@ static void usage(void)
 {
     fprintf(stderr,
             "usage: load [--keys N] [--first N] [--value N] [--gets N] [--rate N] [--fill] [--etcd]"
-            " [--pairs] [--lock SHA] [--group]"
+            " [--pairs] [--lock SHA] [--group] [--setbit] [--pfadd]"
             " [--tls FILE] [--user NAME] PORT CLIENTS PIPELINE SECONDS\n");
     exit(EX_USAGE);
 }
@@ -289,11 +291,11 @@ static void usage(void)
 static void read_options(int argc, char **argv)
 {
     static const struct option options[] = {
-        {"keys", 1, NULL, 'k'}, {"first", 1, NULL, 'n'}, {"value", 1, NULL, 'v'},
-        {"gets", 1, NULL, 'g'}, {"rate", 1, NULL, 'r'},  {"fill", 0, NULL, 'f'},
-        {"etcd", 0, NULL, 'e'}, {"tls", 1, NULL, 't'},   {"user", 1, NULL, 'u'},
-        {"lock", 1, NULL, 'l'}, {"group", 0, NULL, 'G'}, {"pairs", 0, NULL, 'p'},
-        {NULL, 0, NULL, 0},
+        {"keys", 1, NULL, 'k'},   {"first", 1, NULL, 'n'}, {"value", 1, NULL, 'v'},
+        {"gets", 1, NULL, 'g'},   {"rate", 1, NULL, 'r'},  {"fill", 0, NULL, 'f'},
+        {"etcd", 0, NULL, 'e'},   {"tls", 1, NULL, 't'},   {"user", 1, NULL, 'u'},
+        {"lock", 1, NULL, 'l'},   {"group", 0, NULL, 'G'}, {"pairs", 0, NULL, 'p'},
+        {"setbit", 0, NULL, 'b'}, {"pfadd", 0, NULL, 'h'}, {NULL, 0, NULL, 0},
     };
     for (int option; (option = getopt_long(argc, argv, "", options, NULL)) != -1;) {
         if (option == 'k')
@@ -316,6 +318,8 @@ static void read_options(int argc, char **argv)
             load_release_sha = optarg;
         else if (option == 'G')
             protocol = &load_groups;
+        else if (option == 'b' || option == 'h')
+            load_write = option == 'b' ? LOAD_SETBIT : LOAD_PFADD;
         else if (option == 't')
             authorities = optarg;
         else if (option == 'u')

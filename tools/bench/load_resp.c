@@ -25,6 +25,7 @@ struct reader {
 };
 
 const char *load_release_sha;
+enum load_write load_write;
 static char *value; /* "v" in all places */
 
 static void join(struct client *client)
@@ -74,6 +75,28 @@ static void ask_lock(struct client *client)
     memcpy(load_room(client, (size_t)size), text, (size_t)size);
 }
 
+static void ask_bit_or_element(struct client *client, u32 key)
+{
+    static u32 element;
+    static int run;
+    char text[128];
+    char offset[16];
+    int size;
+    if (run == 0)
+        run = getpid(); /* an earlier run has added its own elements */
+    if (load_write == LOAD_SETBIT) {
+        int digits = snprintf(offset, sizeof(offset), "%u", key);
+        size = snprintf(text, sizeof(text),
+                        "*4\r\n$6\r\nSETBIT\r\n$4\r\nbits\r\n$%d\r\n%s\r\n$1\r\n1\r\n", digits,
+                        offset);
+    } else {
+        size = snprintf(text, sizeof(text),
+                        "*3\r\n$5\r\nPFADD\r\n$16\r\nhll:%012u\r\n$18\r\n%08d%010u\r\n", key, run,
+                        element++);
+    }
+    memcpy(load_room(client, (size_t)size), text, (size_t)size);
+}
+
 static void ask(struct client *client, const struct asked *asked)
 {
     static const char GET[] = "*2\r\n$3\r\nGET\r\n$16\r\nkey:",
@@ -90,6 +113,10 @@ static void ask(struct client *client, const struct asked *asked)
         memcpy(at, GET, sizeof(GET) - 1);
         load_digits(at + sizeof(GET) - 1, asked->key);
         memcpy(at + sizeof(GET) - 1 + DIGITS, "\r\n", 2);
+        return;
+    }
+    if (load_write != LOAD_SET) {
+        ask_bit_or_element(client, asked->key);
         return;
     }
     if (head_size == 0)
@@ -141,6 +168,8 @@ static void take_line(struct client *client, u64 now)
         return;
     }
     bool right = !get && size == sizeof(OK) - 1 && memcmp(reader->line, OK, size) == 0;
+    if (!get && load_write != LOAD_SET)
+        right = reader->line[0] == ':';
     if (load_release_sha != NULL && reader->locks_answered++ % 2 != 0)
         right = strcmp(reader->line, ":1\r\n") == 0;
     answered(client, right ? NULL : reader->line, size, now);
