@@ -5,10 +5,11 @@
  * caller's. The same table types the file, the command line, CONFIG SET and CONFIG GET, so that
  * all of them take the same words and refuse with the same sentence.
  *
- * The file: one key a line, then its value. `#` at the beginning of a word starts a comment. Words
- * are separated by blanks; "..." and '...' keep blanks, and take the escapes \" \\ \n \r \t \a \b
- * \xHH in double quotes, \' in single ones. A key that is unknown or given twice is refused: a
- * setting that silently has no effect is worse than a server that does not start.
+ * The file: one key a line, then its value. `#` at the beginning of a word starts a comment, except
+ * for a password hash in a `user` line. Words are separated by blanks; "..." and '...' keep blanks,
+ * and take the escapes \" \\ \n \r \t \a \b \xHH in double quotes, \' in single ones. A key that is
+ * unknown or given twice is refused: a setting that silently has no effect is worse than a server
+ * that does not start.
  *
  * Every error is ERROR_CONFIG, and says "file:line: key: what is wrong; what was expected".
  * Thread: any, one at a time for the same values. */

@@ -77,14 +77,21 @@ static const char *take_quoted(const char *from, char *to, struct error *error)
     return from;
 }
 
-enum error_code config_split_words(char *text, char *words[], size_t words_max, size_t *count,
-                                   struct error *error)
+/* Far fewer digits than a SHA-256 suffice, so that a truncated hash is reported. */
+static bool is_hash(const char *word)
+{
+    return strspn(word + 1, "0123456789abcdefABCDEF") >= 16;
+}
+
+/* With `has_hashes`, a password hash in Redis' notation does not start a comment. */
+static enum error_code split(char *text, bool has_hashes, char *words[], size_t words_max,
+                             size_t *count, struct error *error)
 {
     char *at = text;
     for (*count = 0;;) {
         while (is_blank(*at))
             at++;
-        if (*at == '\0' || *at == '#')
+        if (*at == '\0' || (*at == '#' && !(has_hashes && is_hash(at))))
             return ERROR_NONE;
         if (*count == words_max)
             return error_set(error, ERROR_FORMAT, "more than %zu words", words_max);
@@ -101,6 +108,12 @@ enum error_code config_split_words(char *text, char *words[], size_t words_max, 
                 *at++ = '\0';
         }
     }
+}
+
+enum error_code config_split_words(char *text, char *words[], size_t words_max, size_t *count,
+                                   struct error *error)
+{
+    return split(text, false, words, words_max, count, error);
 }
 
 const char *config_word_value(const char *word, const char *name)
@@ -127,7 +140,8 @@ enum error_code config_split_line(char *text, struct config_line *line, struct e
     line->has_separator = key_size > 0 && separator != NULL;
     if (line->has_separator)
         text[separator - text] = ' ';
-    return config_split_words(text, line->words, CONFIG_WORDS_MAX, &line->count, error);
+    bool is_user = key_size == 4 && strncasecmp(key, "user", key_size) == 0;
+    return split(text, is_user, line->words, CONFIG_WORDS_MAX, &line->count, error);
 }
 
 bool config_has_key(const char *lines, const char *key)

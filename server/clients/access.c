@@ -10,12 +10,14 @@
 
 static const struct kv_argument default_name = {(const u8 *)"default", 7};
 static const struct kv_argument everything = {(const u8 *)"*", 1};
+static const struct access_verdict granted = {.answer = ACCESS_GRANTED};
 
 /* ---- who ---- */
 
 static bool may_do_all(const struct kv_user *user)
 {
-    return user->rights == KV_MAY_ALL && kv_user_may_match(user, KV_SCOPE_CHANNELS, &everything) &&
+    return kv_rules_allow_all(&user->rules) &&
+           kv_user_may_match(user, KV_SCOPE_CHANNELS, &everything) &&
            kv_user_may_match(user, KV_SCOPE_KEYS, &everything);
 }
 
@@ -140,27 +142,43 @@ struct kv_argument access_name(const struct access *access, const struct kv_user
         return none;
     bool is_rescuer = access_is_rescuer(access, user);
     bool opens = info->command == KV_RAFT_SESSION && kv_word_is(&arguments[0], "open");
-    return is_rescuer || ((user->rights & KV_MAY_ADMIN) != 0 && !opens) ? none : user->name;
+    return is_rescuer || (!opens && kv_rules_make_administrator(&user->rules)) ? none : user->name;
 }
 
-enum access_answer access_to_machine(const struct access *access, const struct kv_user *user,
-                                     const struct kv_command_info *info,
-                                     const struct kv_argument *arguments, u32 count)
+static struct access_verdict deny_command(const char *name, const struct kv_argument *arguments,
+                                          u32 count)
+{
+    const struct kv_traits *row = kv_traits_of_call(name, arguments, count);
+    const char *whole = row != NULL ? row->name : name;
+    return (struct access_verdict){ACCESS_NO_COMMAND, {(const u8 *)whole, (u32)strlen(whole)}};
+}
+
+static struct access_verdict verdict_on(bool is_allowed, enum access_answer otherwise,
+                                        const struct kv_argument *name)
+{
+    return is_allowed ? granted : (struct access_verdict){otherwise, *name};
+}
+
+struct access_verdict access_to_machine(const struct access *access, const struct kv_user *user,
+                                        const struct kv_command_info *info,
+                                        const struct kv_argument *arguments, u32 count)
 {
     if (info->command == KV_RAFT_DO && count >= 3) { /* session, serial, and a command */
         const struct kv_command_info *done = kv_command_find(arguments[2].data, arguments[2].size);
-        enum access_answer answer = ACCESS_GRANTED;
+        struct access_verdict verdict = granted;
         if (done != NULL && done->command != KV_RAFT_DO)
-            answer = access_to_machine(access, user, done, arguments + 3, count - 3);
-        if (answer != ACCESS_GRANTED)
-            return answer;
+            verdict = access_to_machine(access, user, done, arguments + 3, count - 3);
+        if (verdict.answer != ACCESS_GRANTED)
+            return verdict;
     }
-    if ((user->rights & info->right) == 0)
-        return ACCESS_NO_COMMAND;
+    if (!kv_rules_allow(&user->rules, info->name, info->right, arguments, count))
+        return deny_command(info->name, arguments, count);
     if (!access->knows_owners && kv_command_uses_session(info, arguments, count) &&
-        !kv_user_may_match(user, KV_SCOPE_KEYS, &everything))
-        return ACCESS_NO_KEY; /* older servers would let him use any */
-    return kv_access_to_keys(user, info, arguments, count) ? ACCESS_GRANTED : ACCESS_NO_KEY;
+        !kv_user_may_match(user, KV_SCOPE_KEYS,
+                           &everything)) /* older servers would let him use any */
+        return (struct access_verdict){ACCESS_NO_KEY, everything};
+    const struct kv_argument *denied = kv_access_denied_key(user, info, arguments, count);
+    return denied == NULL ? granted : (struct access_verdict){ACCESS_NO_KEY, *denied};
 }
 
 /* ---- commands of the port ---- */
@@ -173,30 +191,32 @@ u8 access_right_of(const struct port_access *rule, const struct kv_argument *arg
     return rule->right;
 }
 
-enum access_answer access_to_port(const struct kv_user *user, const struct port_access *rule,
-                                  const struct kv_argument *arguments, u32 count)
+struct access_verdict access_to_port(const struct kv_user *user, const char *name,
+                                     const struct port_access *rule,
+                                     const struct kv_argument *arguments, u32 count)
 {
     u8 right = access_right_of(rule, arguments, count);
-    if (right != 0 && (user->rights & right) == 0)
-        return ACCESS_NO_COMMAND;
+    if (!kv_rules_allow(&user->rules, name, right, arguments, count))
+        return deny_command(name, arguments, count);
     if (rule->keys == PORT_KEYS_SECOND && count > 1)
-        return kv_user_may_touch(user, KV_SCOPE_READ, &arguments[1]) ? ACCESS_GRANTED
-                                                                     : ACCESS_NO_KEY;
+        return verdict_on(kv_user_may_touch(user, KV_SCOPE_READ, &arguments[1]), ACCESS_NO_KEY,
+                          &arguments[1]);
     if (rule->keys == PORT_KEYS_PREFIX && count > 0)
-        return kv_user_may_touch_all(user, KV_SCOPE_READ, &arguments[0]) ? ACCESS_GRANTED
-                                                                         : ACCESS_NO_KEY;
+        return verdict_on(kv_user_may_touch_all(user, KV_SCOPE_READ, &arguments[0]), ACCESS_NO_KEY,
+                          &arguments[0]);
     bool is_pattern = rule->keys == PORT_KEYS_PATTERNS;
     bool publishes = rule->keys == PORT_KEYS_CHANNEL;
     if (!is_pattern && !publishes && rule->keys != PORT_KEYS_CHANNELS)
-        return ACCESS_GRANTED;
+        return granted;
     if (publishes && count > 0)
-        return kv_access_to_publish(user, &arguments[0]) ? ACCESS_GRANTED : ACCESS_NO_CHANNEL;
+        return verdict_on(kv_access_to_publish(user, &arguments[0]), ACCESS_NO_CHANNEL,
+                          &arguments[0]);
     /* Any user may query the facts in Sentinel's topics with SENTINEL. */
     for (u32 i = 0; i < count; i++)
         if (!kv_access_to_channel(user, &arguments[i], is_pattern) &&
             !kv_is_sentinel_topic(&arguments[i]))
-            return ACCESS_NO_CHANNEL;
-    return ACCESS_GRANTED;
+            return (struct access_verdict){ACCESS_NO_CHANNEL, arguments[i]};
+    return granted;
 }
 
 /* ---- from where ---- */

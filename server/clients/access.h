@@ -7,7 +7,7 @@
  * (`guarded` is false). Then only clients of this very machine are let in, unless protected-mode is
  * off: a server must not be open to a whole network because nobody has thought of it.
  *
- * Rights are given by category: read, write, admin. Commands about the connection itself need none.
+ * kv/kv_rules.h decides which commands a user may run.
  * Without channel rules, patterns of keys hold for channels, too; what would show or touch keys
  * that cannot be told beforehand needs a pattern that holds for all of them.
  *
@@ -69,11 +69,16 @@ const struct kv_user *access_admit(const struct access *access, const struct kv_
 
 enum access_answer { ACCESS_GRANTED, ACCESS_NO_COMMAND, ACCESS_NO_KEY, ACCESS_NO_CHANNEL };
 
+struct access_verdict {
+    enum access_answer answer;
+    struct kv_argument denied; /* the command's name, the key or the channel; borrowed */
+};
+
 /* Whether the user may give this command; NULL: a client that has not said who it is. `arguments`:
  * without the command's name. */
-enum access_answer access_to_machine(const struct access *access, const struct kv_user *user,
-                                     const struct kv_command_info *info,
-                                     const struct kv_argument *arguments, u32 count);
+struct access_verdict access_to_machine(const struct access *access, const struct kv_user *user,
+                                        const struct kv_command_info *info,
+                                        const struct kv_argument *arguments, u32 count);
 /* The name that such a command takes with it, for the machine to see whether a session is the
  * user's; of size 0: none, he may use all. Borrowed from the user, who may be NULL. */
 struct kv_argument access_name(const struct access *access, const struct kv_user *user,
@@ -98,8 +103,9 @@ struct port_access {
 };
 
 /* Whether the user may run a port command with these arguments. */
-enum access_answer access_to_port(const struct kv_user *user, const struct port_access *rule,
-                                  const struct kv_argument *arguments, u32 count);
+struct access_verdict access_to_port(const struct kv_user *user, const char *name,
+                                     const struct port_access *rule,
+                                     const struct kv_argument *arguments, u32 count);
 
 /* The category that such a command needs; 0: none. */
 u8 access_right_of(const struct port_access *rule, const struct kv_argument *arguments, u32 count);

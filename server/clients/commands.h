@@ -179,8 +179,11 @@ void command_run_acl(struct call *call);
 bool command_is_allowed(struct clients *clients, const struct connection *connection,
                         const struct kv_command_info *info, const struct local_command *local,
                         const struct kv_argument *arguments, u32 count, struct reply *reply);
-/* command_info.c: the names of all commands that need this right. */
-void command_put_category(struct reply *reply, u8 right);
+/* Whether the cluster can enforce the rules of a RAFT.USER. If not, the reply says why. */
+bool users_check_rules(struct clients *clients, const struct kv_argument *arguments, u32 count,
+                       struct buffer *reply);
+/* command_info.c */
+void command_run_acl_cat(struct call *call);
 /* Whether the client is that user from now on; if not, the reply says so. */
 bool call_authenticate(struct call *call, const struct kv_argument *user,
                        const struct kv_argument *password);

@@ -55,6 +55,7 @@ struct clients_options {
     bool admin_only;          /* the state machine is not the key-value store */
     bool is_protected;        /* without a password, clients of this machine alone are let in */
     const struct kv_users *written_users; /* written_users.h; borrowed; NULL: none */
+    const char *acl_file;                 /* the path for ACL LOAD; borrowed; NULL or "": none */
     struct password password;
     struct password rescue; /* of user "rescue", who may do all; of this start (credentials.h) */
     struct kv_users_board *users; /* who may do what; borrowed; NULL: `password` alone says that */

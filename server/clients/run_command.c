@@ -81,6 +81,8 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
            dispatch_check_level(clients, info->name, kv_command_level(info, arguments, count),
                                 &clients->reply) &&
            !dispatch_refuses(clients, connection);
+    if (good && info->command == KV_RAFT_USER)
+        good = users_check_rules(clients, arguments, count, &clients->reply);
     if (good && info->command == KV_KEYS && key_listing_is_needed(clients, connection))
         return dispatch_listing(clients, connection, &arguments[0]);
     struct blocking_form form;

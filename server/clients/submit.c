@@ -98,7 +98,7 @@ void dispatch_prepare(struct clients *clients, const struct connection *connecti
         origin->script = budgets_of(clients, is_script);
     if (is_script && user != NULL && !access_is_rescuer(&clients->access, user)) {
         origin->user = user->name;
-        origin->any_session = (user->rights & KV_MAY_ADMIN) != 0;
+        origin->any_session = kv_rules_make_administrator(&user->rules);
     }
 }
 

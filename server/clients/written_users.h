@@ -1,4 +1,4 @@
-/* written_users.h - the `user` lines of cluster.conf.
+/* written_users.h - the `user` lines of cluster.conf or of an aclfile.
  *
  * They become part of the state that a cluster is founded with. From then on the log counts, and
  * the lines are only compared with it. A table of *written* users holds each password's plain
@@ -12,12 +12,18 @@
 #include "server/kv/kv_users.h"
 
 /* Adds the user of a line "user NAME WORD..." to `*written`, which is NULL at first. Errors:
- * ERROR_CONFIG; the sentence repeats no word, since any may be a password. */
+ * ERROR_CONFIG; the sentence repeats only command rules, since other words may be passwords. */
 WARN_UNUSED enum error_code written_users_add(struct kv_users **written,
                                               const struct config_line *line, struct error *error);
 
-/* The table to found a cluster with: these users, and "default" with `requirepass` ("": none).
- * Ownership: the caller's. */
+/* The same for a line of an aclfile, with at least two words. The user has Redis' categories. */
+WARN_UNUSED enum error_code written_users_add_redis(struct kv_users **written, char *const *words,
+                                                    size_t count, struct error *error);
+/* Adds "default" with `requirepass` ("": none) and Redis' categories, unless the table has it. */
+void written_users_add_default(struct kv_users **written, const char *requirepass);
+
+/* The table to found a cluster with: these users and, unless it is among them, "default" with
+ * `requirepass` ("": none). Ownership: the caller's. */
 struct kv_users *written_users_salt(const struct kv_users *written, const char *requirepass,
                                     u64 revision);
 

@@ -52,28 +52,37 @@ static enum kv_scope scope_of(const struct kv_command_info *info,
     return is_target || (info->flags & KV_BLIND) != 0 ? KV_SCOPE_WRITE : KV_SCOPE_KEYS;
 }
 
-bool kv_access_to_keys(const struct kv_user *user, const struct kv_command_info *info,
-                       const struct kv_argument *arguments, u32 count)
+static const struct kv_argument *denied_pattern(const struct kv_user *user, enum kv_scope scope,
+                                                const struct kv_argument *pattern)
+{
+    return kv_user_may_match(user, scope, pattern) ? NULL : pattern;
+}
+
+const struct kv_argument *kv_access_denied_key(const struct kv_user *user,
+                                               const struct kv_command_info *info,
+                                               const struct kv_argument *arguments, u32 count)
 {
     if ((info->flags & KV_PUBLISHES) != 0)
-        return count == 0 || kv_access_to_publish(user, &arguments[0]);
+        return count == 0 || kv_access_to_publish(user, &arguments[0]) ? NULL : &arguments[0];
     if ((info->flags & KV_ALL_KEYS) != 0)
-        return kv_user_may_match(user, scope_of(info, arguments, count, 0), &everything);
+        return denied_pattern(user, scope_of(info, arguments, count, 0), &everything);
     switch ((int)info->command) {
     case KV_KEYS:
-        return count == 0 || kv_user_may_match(user, KV_SCOPE_READ, &arguments[0]);
+        return count == 0 ? NULL : denied_pattern(user, KV_SCOPE_READ, &arguments[0]);
     case KV_SCAN:
-        return kv_user_may_match(user, KV_SCOPE_READ, scanned(arguments, count));
+        return denied_pattern(user, KV_SCOPE_READ, scanned(arguments, count));
     case KV_STATE:
-        return count < 2 || kv_user_may_touch_all(user, KV_SCOPE_READ, &arguments[1]);
+        return count < 2 || kv_user_may_touch_all(user, KV_SCOPE_READ, &arguments[1])
+                   ? NULL
+                   : &arguments[1];
     default:
         break;
     }
     for (u32 i = 0; i < count; i++)
         if (kv_command_is_key(info, arguments, count, i) &&
             !kv_user_may_touch(user, scope_of(info, arguments, count, i), &arguments[i]))
-            return false;
-    return true;
+            return &arguments[i];
+    return NULL;
 }
 
 static bool may_use(const struct kv_user *user, enum kv_scope scope, const struct kv_argument *name,
@@ -140,6 +149,6 @@ bool kv_is_sentinel_topic(const struct kv_argument *topic)
 /* Sentinel clients send their password to the address that a message in such a topic names. */
 bool kv_access_to_publish(const struct kv_user *user, const struct kv_argument *channel)
 {
-    return (!kv_is_sentinel_topic(channel) || (user->rights & KV_MAY_ADMIN) != 0) &&
+    return (!kv_is_sentinel_topic(channel) || kv_rules_make_administrator(&user->rules)) &&
            kv_access_to_channel(user, channel, false);
 }

@@ -9,9 +9,11 @@
 
 #include "server/kv/kv_users.h"
 
-/* `arguments` exclude the command's name; any number will do. */
-bool kv_access_to_keys(const struct kv_user *user, const struct kv_command_info *info,
-                       const struct kv_argument *arguments, u32 count);
+/* The first key, pattern or channel that the user may not use, or NULL. `arguments` exclude the
+ * command's name; any number will do. */
+const struct kv_argument *kv_access_denied_key(const struct kv_user *user,
+                                               const struct kv_command_info *info,
+                                               const struct kv_argument *arguments, u32 count);
 bool kv_access_to_channel(const struct kv_user *user, const struct kv_argument *channel,
                           bool is_pattern);
 bool kv_access_to_publish(const struct kv_user *user, const struct kv_argument *channel);

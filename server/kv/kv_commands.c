@@ -292,17 +292,24 @@ static const char *number_error(const struct kv_argument *argument, bool negated
     return negated && number == INT64_MIN ? "ERR decrement would overflow" : NULL;
 }
 
-const char *kv_user_call_check(const struct kv_argument *arguments, u32 count)
+const char *kv_user_call_check(const struct kv_argument *arguments, u32 count, u32 level)
 {
     bool deletes = kv_word_is(&arguments[0], "delete");
-    if (!deletes && !kv_word_is(&arguments[0], "set") && !kv_word_is(&arguments[0], "seed"))
+    bool loads = level >= FEATURE_REFUSALS && kv_word_is(&arguments[0], "load");
+    if (!deletes && !loads && !kv_word_is(&arguments[0], "set") &&
+        !kv_word_is(&arguments[0], "seed"))
         return "ERR syntax error: RAFT.USER SET|SEED name word..., DELETE name...";
+    bool is_name = true;
     for (u32 i = 1; i < count; i++) {
-        bool is_name = deletes || i == 1;
-        if (is_name && !kv_user_name_is_sound(&arguments[i]))
+        const struct kv_argument *word = &arguments[i];
+        bool separates = loads && !is_name && i + 1 < count && kv_word_is(word, "user");
+        if (is_name && !kv_user_name_is_sound(word))
             return "ERR Usernames can't contain spaces or null characters";
-        if (!is_name && kv_user_check(&arguments[i]) != NULL)
+        if (!is_name && !separates &&
+            (kv_user_check(word) != NULL ||
+             (level < FEATURE_REFUSALS && kv_rule_is_extended(word))))
             return "ERR RAFT.USER takes words of the log alone: ACL SETUSER makes them";
+        is_name = deletes || separates;
     }
     return NULL;
 }
@@ -340,7 +347,7 @@ static const char *options_error(enum kv_command command, const struct kv_argume
     case KV_COPY:
         return kv_copy_options_parse(arguments, count, &copy);
     case KV_RAFT_USER:
-        return kv_user_call_check(arguments, count);
+        return kv_user_call_check(arguments, count, FEATURE_NEWEST);
     case KV_MSET:
     case KV_MSETNX:
         return kv_pairs_check(command, count);

@@ -9,7 +9,7 @@
 #define UNKNOWN     "ERR Unknown Redis command called from script"
 #define USER_CANNOT "ERR The user executing the script can't "
 
-enum { CALL_STEPS = 30, ARGUMENT_STEPS = 8, BYTES_PER_STEP = 16 };
+enum { CALL_STEPS = 30, ARGUMENT_STEPS = 8, BYTES_PER_STEP = 16, RULE_BYTES_PER_STEP = 64 };
 
 /* Commands that the client port handles, as of FEATURE_QUOTAS. */
 static bool is_port_command(const struct kv_argument *name)
@@ -26,6 +26,14 @@ static bool is_port_command(const struct kv_argument *name)
     return false;
 }
 
+static bool may_run(struct kv *kv, const struct kv_user *user, const char *name, u8 right,
+                    const struct kv_argument *arguments, u32 count)
+{
+    if (user->rules.size != 0)
+        (void)script_spend(&kv->scripting.budget, user->rules.size / RULE_BYTES_PER_STEP);
+    return kv_rules_allow(&user->rules, name, right, arguments, count);
+}
+
 /* Returns an error, or NULL after replying. */
 static const char *run_port_command(struct kv_script_caller *caller,
                                     const struct kv_argument *words, u32 count)
@@ -34,6 +42,12 @@ static const char *run_port_command(struct kv_script_caller *caller,
     bool selects = kv_word_is(&words[0], "select");
     if (!pings && !selects && !kv_word_is(&words[0], "echo"))
         return is_port_command(&words[0]) ? NOT_ALLOWED : UNKNOWN;
+    const struct kv_user *user = caller->kv->origin.user.size != 0
+                                     ? kv_users_find(caller->kv->users, &caller->kv->origin.user)
+                                     : NULL;
+    if (user != NULL &&
+        !may_run(caller->kv, user, kv_traits_find(&words[0])->name, 0, words + 1, count - 1))
+        return USER_CANNOT "run this command or subcommand";
     if (pings && count == 1) {
         value_word(&caller->reply, "PONG");
         return NULL;
@@ -56,15 +70,15 @@ static const char *check_user(struct kv *kv, const struct kv_command_info *info,
     if (kv->origin.user.size == 0 || kv->users == NULL)
         return NULL;
     const struct kv_user *user = kv_users_find(kv->users, &kv->origin.user);
-    if (user == NULL || !user->is_on ||
-        ((user->rights & info->right) == 0 && info->command != KV_RAFT_TIME))
+    u8 right = info->command == KV_RAFT_TIME ? 0 : info->right;
+    if (user == NULL || !user->is_on || !may_run(kv, user, info->name, right, arguments, count))
         return USER_CANNOT "run this command or subcommand";
     u64 name_bytes = 0;
     for (u32 i = 0; i < count; i++)
         if (i == 0 || kv_command_is_key(info, arguments, count, i))
             name_bytes += 8 + arguments[i].size;
     if (script_spend(&kv->scripting.budget, name_bytes * user->pattern_count / 2) &&
-        kv_access_to_keys(user, info, arguments, count))
+        kv_access_denied_key(user, info, arguments, count) == NULL)
         return NULL;
     return (info->flags & KV_PUBLISHES) != 0
                ? USER_CANNOT "publish to the channel mentioned in the command"

@@ -29,7 +29,7 @@ enum {
     FIXED_SIZE_MAX = 64, /* of the fixed-size fields of a user, a session or a section */
     USER_SIZE_MAX = FIXED_SIZE_MAX + KV_USER_NAME_MAX +
                     KV_USER_PASSWORDS_MAX * (KV_SALT_SIZE + SHA256_SIZE) +
-                    KV_USER_PATTERNS_MAX * (2 + KV_USER_PATTERN_MAX),
+                    KV_USER_PATTERNS_MAX * (2 + KV_USER_PATTERN_MAX) + KV_RULES_SIZE_MAX,
     SESSIONS_SIZE_MAX =
         KV_SESSIONS_MAX * (FIXED_SIZE_MAX + KV_USER_NAME_MAX) + KV_SESSIONS_COST_MAX,
     SCRIPTS_SIZE_MAX = KV_SCRIPTS_MAX * FIXED_SIZE_MAX + KV_SCRIPTS_BYTES_MAX,

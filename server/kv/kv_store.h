@@ -555,7 +555,7 @@ const char *kv_do_parse(const struct kv_argument *arguments, u32 count, struct k
 const char *kv_bind_parse(const struct kv_argument *arguments, u64 *session);
 
 /* RAFT.USER: what is wrong with it, or NULL. */
-const char *kv_user_call_check(const struct kv_argument *arguments, u32 count);
+const char *kv_user_call_check(const struct kv_argument *arguments, u32 count, u32 level);
 
 /* Whether the command may have so many arguments. */
 bool kv_command_takes(const struct kv_command_info *info, u32 count);

@@ -26,15 +26,19 @@ enum { KV_TIPS(X) };
 #define SUB(text, words, in, ...) ROW(text, in, __VA_ARGS__, .arity = (words))
 /* clang-format on */
 
-/* Subcommands follow their command. NOSCRIPT, MOVABLEKEYS and a command's DENYOOM are derived. */
+/* Sorted by name, with subcommands after their command. NOSCRIPT, MOVABLEKEYS and a command's
+ * DENYOOM are derived. */
 static const struct kv_traits rows[] = {
     ROW("acl", 0, 0),
     SUB("acl|cat", -2, 0, ANYTIME),
     SUB("acl|deluser", -3, 0, ADMIN | ANYTIME),
+    SUB("acl|dryrun", -4, 0, ADMIN | ANYTIME),
     SUB("acl|genpass", -2, 0, ANYTIME),
     SUB("acl|getuser", 3, 0, ADMIN | ANYTIME),
     SUB("acl|help", 2, 0, ANYTIME),
     SUB("acl|list", 2, 0, ADMIN | ANYTIME),
+    SUB("acl|load", 2, 0, ADMIN | ANYTIME),
+    SUB("acl|save", 2, 0, ADMIN | ANYTIME),
     SUB("acl|setuser", -3, 0, ADMIN | ANYTIME),
     SUB("acl|users", 2, 0, ADMIN | ANYTIME),
     SUB("acl|whoami", 2, 0, ANYTIME),
@@ -358,12 +362,56 @@ static const struct kv_traits rows[] = {
     ROW("zunionstore", IN_SORTEDSET, WRITE, .keys = {KEY(1, OW | UPDATE), COUNTED(2, RO | ACCESS)}),
 };
 
+_Static_assert(ARRAY_LENGTH(rows) <= KV_TRAITS_ROWS_MAX, "raise the limit");
+
+/* Ignores case, and puts '|' before all other characters. */
+static int rank(u8 c)
+{
+    return c == '|' ? 1 : 2 + c + (c >= 'A' && c <= 'Z' ? 'a' - 'A' : 0);
+}
+
+static int compare(const struct kv_argument *name, const char *row)
+{
+    u32 i = 0;
+    while (i < name->size && row[i] != '\0' && rank(name->data[i]) == rank((u8)row[i]))
+        i++;
+    return (i < name->size ? rank(name->data[i]) : 0) - (row[i] != '\0' ? rank((u8)row[i]) : 0);
+}
+
 const struct kv_traits *kv_traits_find(const struct kv_argument *name)
 {
-    for (size_t i = 0; i < ARRAY_LENGTH(rows); i++)
-        if (kv_word_is(name, rows[i].name))
-            return &rows[i];
+    for (size_t low = 0, high = ARRAY_LENGTH(rows); low < high;) {
+        size_t middle = (low + high) / 2;
+        int order = compare(name, rows[middle].name);
+        if (order == 0)
+            return &rows[middle];
+        if (order < 0)
+            high = middle;
+        else
+            low = middle + 1;
+    }
     return NULL;
+}
+
+const struct kv_traits *kv_traits_of_call(const char *name, const struct kv_argument *arguments,
+                                          u32 count)
+{
+    const struct kv_argument command = {(const u8 *)name, (u32)strlen(name)};
+    const struct kv_traits *row = kv_traits_find(&command);
+    for (u32 i = row != NULL && count > 0 ? kv_traits_subcommands(row) : 0; i > 0; i--)
+        if (kv_word_is(&arguments[0], row[i].name + command.size + 1))
+            return &row[i];
+    return row;
+}
+
+const struct kv_traits *kv_traits_at(u32 position)
+{
+    return position < ARRAY_LENGTH(rows) ? &rows[position] : NULL;
+}
+
+u32 kv_traits_position(const struct kv_traits *traits)
+{
+    return (u32)(traits - rows);
 }
 
 u32 kv_traits_subcommands(const struct kv_traits *traits)

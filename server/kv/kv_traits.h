@@ -3,6 +3,7 @@
  * One table covers the store's commands, the client port's and their subcommands, by name. It is
  * in this module so that scripts can use it too. test_command_table.py compares it with
  * redis-server. The store finds the keys of a call with kv_command_is_key, not with this table.
+ * Apply checks scripts against the categories, so those of a released command must not change.
  *
  * Thread: any. */
 #ifndef MAILRAFT_KV_TRAITS_H
@@ -71,7 +72,7 @@ struct kv_key_spec {
     u32 uses; /* enum kv_key_use */
 };
 
-enum { KV_KEY_SPECS_MAX = 2 };
+enum { KV_KEY_SPECS_MAX = 2, KV_TRAITS_ROWS_MAX = 512 };
 
 struct kv_traits {
     const char *name; /* lower case; "client|id" for a subcommand */
@@ -82,8 +83,14 @@ struct kv_traits {
     int arity; /* of a subcommand, with both words; 0 for a command */
 };
 
-/* The row with this name in any case, or NULL. Takes time linear in the size of the table. */
+/* The row with this name in any case, or NULL. */
 const struct kv_traits *kv_traits_find(const struct kv_argument *name);
+/* The row of the subcommand that the first argument names, or else the command's own, or NULL. */
+const struct kv_traits *kv_traits_of_call(const char *name, const struct kv_argument *arguments,
+                                          u32 count);
+/* Rows by position; NULL after the last. Positions change between releases: never store one. */
+const struct kv_traits *kv_traits_at(u32 position);
+u32 kv_traits_position(const struct kv_traits *traits);
 /* The number of subcommands. They are the rows that follow the command's own. */
 u32 kv_traits_subcommands(const struct kv_traits *traits);
 

@@ -16,6 +16,9 @@ enum {
     FLAG_ON = 1,
     FLAG_NO_PASSWORD = 2,
     FLAG_CHANNEL_RULES = 4,
+    FLAG_REDIS_CATEGORIES = 8,
+    FLAG_COMMAND_RULES = 16,
+    FLAGS_END = 32,
     SCOPE_UNIT = 1 << 14, /* in the size of a stored pattern */
     /* Of comparing one key with all patterns. They are an administrator's, and short. */
     MATCH_STEPS_MAX = 1024 * 1024
@@ -49,7 +52,7 @@ void kv_user_open(struct kv_user *user)
     *user = (struct kv_user){.name = default_name,
                              .is_on = true,
                              .needs_no_password = true,
-                             .rights = KV_MAY_ALL,
+                             .rules.rights = KV_MAY_ALL,
                              .pattern_count = 1,
                              .patterns = {everything}};
 }
@@ -57,6 +60,11 @@ void kv_user_open(struct kv_user *user)
 void kv_user_new(struct kv_user *user, const struct kv_argument *name)
 {
     *user = (struct kv_user){.name = *name};
+}
+
+void kv_user_new_redis(struct kv_user *user, const struct kv_argument *name)
+{
+    *user = (struct kv_user){.name = *name, .rules.are_redis = true, .has_channel_rules = true};
 }
 
 static bool parse_password(const struct kv_argument *word, struct kv_password *password)
@@ -161,28 +169,6 @@ static bool has_no_effect(const struct kv_argument *word)
            is_word(word, "clearselectors");
 }
 
-static const char *change_rights(struct kv_user *user, const struct kv_argument *word)
-{
-    static const struct {
-        const char *name;
-        u8 rights;
-    } categories[] = {{"@all", KV_MAY_ALL},
-                      {"@read", KV_MAY_READ},
-                      {"@write", KV_MAY_WRITE},
-                      {"@admin", KV_MAY_ADMIN}};
-    const struct kv_argument name = {word->data + 1, word->size - 1};
-    for (size_t i = 0; i < ARRAY_LENGTH(categories); i++) {
-        if (!is_word(&name, categories[i].name))
-            continue;
-        if (word->data[0] == '+')
-            user->rights |= categories[i].rights;
-        else
-            user->rights &= (u8)~categories[i].rights;
-        return NULL;
-    }
-    return "rights are given by category: @read, @write, @admin or @all";
-}
-
 /* Words without a value. */
 static bool change_plainly(struct kv_user *user, const struct kv_argument *word)
 {
@@ -191,10 +177,6 @@ static bool change_plainly(struct kv_user *user, const struct kv_argument *word)
         user->is_on = true;
     else if (is_word(word, "off"))
         user->is_on = false;
-    else if (is_word(word, "allcommands"))
-        user->rights = KV_MAY_ALL;
-    else if (is_word(word, "nocommands"))
-        user->rights = 0;
     else if (is_word(word, "resetkeys"))
         drop_patterns(user, KV_SCOPE_KEYS);
     else if (is_word(word, "resetchannels"))
@@ -204,7 +186,7 @@ static bool change_plainly(struct kv_user *user, const struct kv_argument *word)
         user->needs_no_password = is_word(word, "nopass");
     } else if (resets) {
         const struct kv_argument name = user->name;
-        kv_user_new(user, &name);
+        (user->rules.are_redis ? kv_user_new_redis : kv_user_new)(user, &name);
     } else {
         return false;
     }
@@ -216,6 +198,8 @@ const char *kv_user_change(struct kv_user *user, const struct kv_argument *word)
     struct kv_password password;
     if (change_plainly(user, word) || has_no_effect(word))
         return NULL;
+    if (kv_rules_take(word))
+        return kv_rules_change(&user->rules, word);
     if (is_word(word, "allkeys"))
         return add_pattern(user, KV_SCOPE_KEYS, &everything);
     if (is_word(word, "allchannels"))
@@ -226,10 +210,7 @@ const char *kv_user_change(struct kv_user *user, const struct kv_argument *word)
     case '&':
         return add_prefixed_pattern(user, word);
     case '(':
-        return "selectors are not supported";
-    case '+':
-    case '-':
-        return change_rights(user, word);
+        return "selectors are not supported; create a user for each set of permissions";
     case '#':
         return parse_password(word, &password) ? add_password(user, &password)
                                                : "this is no digest of a password";
@@ -252,6 +233,8 @@ const char *kv_user_check(const struct kv_argument *word)
 
 u32 kv_user_word_level(const struct kv_argument *word)
 {
+    if (kv_rule_is_extended(word))
+        return FEATURE_REFUSALS;
     bool is_new = word->data[0] == '%' || word->data[0] == '&' || has_no_effect(word) ||
                   is_word(word, "allchannels") || is_word(word, "resetchannels");
     return is_new ? FEATURE_QUOTAS : FEATURE_USERS;
@@ -359,7 +342,8 @@ bool kv_user_may_match(const struct kv_user *user, enum kv_scope scope,
 
 bool kv_user_is_alike(const struct kv_user *user, const struct kv_user *other)
 {
-    if (user->rights != other->rights || user->pattern_count != other->pattern_count ||
+    if (!kv_rules_are_equal(&user->rules, &other->rules) ||
+        user->pattern_count != other->pattern_count ||
         user->has_channel_rules != other->has_channel_rules)
         return false;
     for (u32 i = 0; i < user->pattern_count; i++)
@@ -375,14 +359,16 @@ static u32 encoded_size(const struct kv_user *user)
     u32 size = USER_HEAD_SIZE + user->name.size + user->password_count * PASSWORD_SIZE;
     for (u32 i = 0; i < user->pattern_count; i++)
         size += 2 + user->patterns[i].size;
-    return size;
+    return size + (user->rules.size != 0 ? 2U + user->rules.size : 0);
 }
 
 static void encode_user(const struct kv_user *user, u8 *to)
 {
     to[0] = (u8)((user->is_on ? FLAG_ON : 0) | (user->needs_no_password ? FLAG_NO_PASSWORD : 0) |
-                 (user->has_channel_rules ? FLAG_CHANNEL_RULES : 0));
-    to[1] = user->rights;
+                 (user->has_channel_rules ? FLAG_CHANNEL_RULES : 0) |
+                 (user->rules.are_redis ? FLAG_REDIS_CATEGORIES : 0) |
+                 (user->rules.size != 0 ? FLAG_COMMAND_RULES : 0));
+    to[1] = user->rules.rights;
     to[2] = (u8)user->password_count;
     to[3] = (u8)user->pattern_count;
     store_u16(to + 4, (u16)user->name.size);
@@ -401,14 +387,18 @@ static void encode_user(const struct kv_user *user, u8 *to)
             memcpy(to + 2, pattern->data, pattern->size);
         to += 2 + pattern->size;
     }
+    if (user->rules.size != 0) {
+        store_u16(to, user->rules.size);
+        memcpy(to + 2, user->rules.text, user->rules.size);
+    }
 }
 
 static bool head_is_sound(const u8 *data)
 {
     u32 name = load_u16(data + 4);
-    return (data[0] & ~(FLAG_ON | FLAG_NO_PASSWORD | FLAG_CHANNEL_RULES)) == 0 &&
-           (data[1] & ~KV_MAY_ALL) == 0 && data[2] <= KV_USER_PASSWORDS_MAX &&
-           data[3] <= KV_USER_PATTERNS_MAX && name > 0 && name <= KV_USER_NAME_MAX;
+    return data[0] < FLAGS_END && (data[1] & ~KV_MAY_ALL) == 0 &&
+           data[2] <= KV_USER_PASSWORDS_MAX && data[3] <= KV_USER_PATTERNS_MAX && name > 0 &&
+           name <= KV_USER_NAME_MAX;
 }
 
 /* Borrows the bytes. Returns how many they were; 0: this is no user. */
@@ -423,7 +413,8 @@ static size_t decode_user(const u8 *data, size_t size, struct kv_user *user)
                              .is_on = (data[0] & FLAG_ON) != 0,
                              .needs_no_password = (data[0] & FLAG_NO_PASSWORD) != 0,
                              .has_channel_rules = (data[0] & FLAG_CHANNEL_RULES) != 0,
-                             .rights = data[1],
+                             .rules.rights = data[1],
+                             .rules.are_redis = (data[0] & FLAG_REDIS_CATEGORIES) != 0,
                              .password_count = data[2],
                              .pattern_count = data[3]};
     for (u32 i = 0; i < user->password_count; i++, at += PASSWORD_SIZE) {
@@ -440,7 +431,12 @@ static size_t decode_user(const u8 *data, size_t size, struct kv_user *user)
         user->patterns[i] = (struct kv_argument){data + at + 2, length};
         at += 2 + (size_t)user->patterns[i].size;
     }
-    return at;
+    if ((data[0] & FLAG_COMMAND_RULES) == 0)
+        return at;
+    bool fits = size - at >= 2 && load_u16(data + at) <= size - at - 2;
+    return fits && kv_rules_restore(&user->rules, data + at + 2, load_u16(data + at))
+               ? at + 2 + user->rules.size
+               : 0;
 }
 
 /* ---- tables ---- */
@@ -453,6 +449,7 @@ static struct kv_user_item *make_item(const struct kv_user *user, u64 since, boo
     encode_user(user, item->data);
     size_t decoded = decode_user(item->data, size, &item->user);
     ASSERT(decoded == size);
+    kv_rules_compile(&item->user.rules);
     item->user.since = since;
     item->user.is_restored = is_restored;
     return item;
@@ -518,6 +515,21 @@ const struct kv_user *kv_users_find(const struct kv_users *users, const struct k
     bool found;
     u32 place = place_of(users, name, &found);
     return found ? &users->items[place]->user : NULL;
+}
+
+void kv_users_before_change(const struct kv_users *users, const struct kv_argument *name,
+                            struct kv_user *user)
+{
+    const struct kv_user *before = kv_users_find(users, name);
+    const struct kv_user *model = kv_users_find(users, &default_name);
+    if (before != NULL)
+        *user = *before;
+    else if (equals(name, &default_name))
+        kv_user_open(user);
+    else if (model != NULL && model->rules.are_redis)
+        kv_user_new_redis(user, name);
+    else
+        kv_user_new(user, name);
 }
 
 static struct kv_users *make_table(u32 count, u64 revision)

@@ -12,10 +12,11 @@
  * Of a password only a digest is kept, with a random number before it: equal passwords do not look
  * equal. It is made by the server that takes the command, so no password comes into the log.
  *
- * A user in a snapshot, little-endian: u8 flags (1 on, 2 no password, 4 channel rules), u8 rights,
- * u8 number of passwords, u8 of patterns, u16 size of the name, then the name, each password's salt
- * and digest, and of each pattern u16 size (its top two bits: enum kv_scope) and bytes. Before them
- * all: u64 revision, u32 number of users, who come by their names.
+ * A user in a snapshot, little-endian: u8 flags (1 on, 2 no password, 4 channel rules, 8 Redis'
+ * categories, 16 command rules), u8 rights, u8 number of passwords, u8 of patterns, u16 size of the
+ * name, then the name, each password's salt and digest, of each pattern u16 size (its top two bits:
+ * enum kv_scope) and bytes, and with flag 16 the u16 size and text of the rules (kv_rules.h).
+ * Before them all: u64 revision, u32 number of users, who come by their names.
  *
  * Thread: any, but the board's writer is the machine's. */
 #ifndef MAILRAFT_MACHINE_KV_USERS_H
@@ -26,7 +27,7 @@
 #include "common/bytes.h"
 #include "common/sha256.h"
 #include "common/sync.h"
-#include "server/kv/kv.h"
+#include "server/kv/kv_rules.h"
 
 /* These bounds decide what a change does: other values need a feature level of their own. */
 enum {
@@ -38,9 +39,6 @@ enum {
     KV_SALT_SIZE = 16,
     KV_PASSWORD_TEXT_SIZE = 2 * (KV_SALT_SIZE + SHA256_SIZE) /* of "#..." behind the "#" */
 };
-
-/* What a user may do; as bits. Commands about the connection itself need none. */
-enum kv_right { KV_MAY_READ = 1, KV_MAY_WRITE = 2, KV_MAY_ADMIN = 4, KV_MAY_ALL = 7 };
 
 /* What a pattern grants, or a command needs. All but the first need FEATURE_QUOTAS. */
 enum kv_scope {
@@ -63,7 +61,7 @@ struct kv_user {
     struct kv_argument name;
     bool is_on;
     bool needs_no_password;
-    u8 rights;
+    struct kv_rules rules;
     u32 password_count;
     u32 pattern_count;
     struct kv_password passwords[KV_USER_PASSWORDS_MAX];
@@ -80,6 +78,8 @@ struct kv_user {
 void kv_user_open(struct kv_user *user);
 /* A new user: off, without a password, may do nothing. */
 void kv_user_new(struct kv_user *user, const struct kv_argument *name);
+/* The same with Redis' categories, and without channels, as in Redis. */
+void kv_user_new_redis(struct kv_user *user, const struct kv_argument *name);
 
 /* Changes the user by one word of ACL SETUSER, as it is in the log: a password is "#" and
  * KV_PASSWORD_TEXT_SIZE digits, or "!" and these to be forgotten. Pattern words are borrowed.
@@ -137,6 +137,9 @@ void kv_users_release(struct kv_users *users);
 const struct kv_user *kv_users_at(const struct kv_users *users, u32 position);
 /* NULL: there is no such user. Borrowed from the table, which may be NULL. */
 const struct kv_user *kv_users_find(const struct kv_users *users, const struct kv_argument *name);
+/* The user that a change of this name starts from. A new one has the categories of "default". */
+void kv_users_before_change(const struct kv_users *users, const struct kv_argument *name,
+                            struct kv_user *user);
 /* The table with this user, in place of the one of that name. NULL: there would be too many.
  * `users`: NULL when there is none yet. */
 struct kv_users *kv_users_with(const struct kv_users *users, const struct kv_user *user,

@@ -261,7 +261,7 @@ static void compare_users(struct mailraft *server)
         server->users != NULL && server->users->users == NULL)
         REPORT(&server->report, REPORT_WARN, "raftd",
                "the cluster was bootstrapped without the user lines of %s: they apply only at "
-               "bootstrap; use ACL SETUSER",
+               "bootstrap; use ACL SETUSER, or ACL LOAD for an aclfile",
                name_config(server));
 }
 

@@ -35,7 +35,8 @@ static void note_difference(void *context, const struct config_key *key, const c
     struct changes *changes = context;
     if (strcmp(key->name, "user") == 0) {
         REPORT(changes->report, REPORT_WARN, "raftd",
-               "%s has changed user lines: they apply only at bootstrap; use ACL SETUSER",
+               "%s has changed user lines: they apply only at bootstrap; use ACL SETUSER, "
+               "or ACL LOAD for an aclfile",
                changes->path);
     } else if (now == NULL) {
         REPORT(changes->report, REPORT_WARN, "raftd",

@@ -385,6 +385,7 @@ void settings_clients_options(struct settings *settings, struct clients_options 
     options->limits.answer_bytes_max = (u32)options->reply_bytes_min;
     options->leader_wait_ns = values->server.leader_wait_ns;
     options->written_users = values->users;
+    options->acl_file = values->acl_file;
     options->password =
         (struct password){values->requirepass[0] != '\0',
                           sha256_of(values->requirepass, strlen(values->requirepass))};

@@ -31,6 +31,7 @@ struct settings_values {
     char *sentinel_name;
     char *cluster_secret_file;
     char *requirepass_file;
+    char *acl_file;
     struct dials dials;   /* the `dial` lines */
     struct faults faults; /* `fault`: a bad network on purpose */
     bool faults_allowed;  /* by the command line */
@@ -41,7 +42,7 @@ struct settings_values {
     bool admin_port;
     bool is_insecure; /* `insecure` */
     char *requirepass;
-    struct kv_users *users; /* the `user` lines (clients/written_users.h); NULL: none */
+    struct kv_users *users; /* `user` lines or aclfile (clients/written_users.h); NULL: none */
     char *tls_cert_file;    /* "": none, as the two below */
     char *tls_key_file;
     char *tls_ca_cert_file;

@@ -117,7 +117,8 @@ void settings_warn_of_secrets(const struct settings_values *values, const char *
                "cluster-secret also admits peers without a secret; remove the empty one once "
                "every server has the new one");
     const char *const paths[] = {values->file_has_secrets ? path : NULL, values->requirepass_file,
-                                 values->cluster_secret_file, values->http_token_file};
+                                 values->cluster_secret_file, values->http_token_file,
+                                 values->acl_file};
     for (size_t i = 0; i < ARRAY_LENGTH(paths); i++) {
         if (paths[i] != NULL && stat(paths[i], &file) == 0 && (file.st_mode & S_IROTH) != 0)
             REPORT(report, REPORT_WARN, "raftd",

@@ -3,6 +3,8 @@
 
 #include "common/address.h"
 #include "common/text_file.h"
+#include "server/clients/acl_file.h"
+#include "server/clients/written_users.h"
 #include "server/settings/settings.h"
 
 static enum error_code parse_file(struct settings_values *values, const char *path,
@@ -51,6 +53,19 @@ static enum error_code read_secret(struct settings_values *values, const char *k
     return error_add(error, "%s-file", key);
 }
 
+static enum error_code read_acl_file(struct settings_values *values, struct error *error)
+{
+    if (values->acl_file[0] == '\0')
+        return ERROR_NONE;
+    if (values->users != NULL)
+        return error_set(error, ERROR_CONFIG,
+                         "aclfile and user lines are both set; move the lines into the aclfile");
+    enum error_code code = acl_file_read(values->acl_file, &values->users, error);
+    if (code == ERROR_NONE)
+        written_users_add_default(&values->users, values->requirepass);
+    return code;
+}
+
 static enum error_code complete(struct settings *settings, struct error *error)
 {
     struct settings_values *values = &settings->values;
@@ -63,6 +78,8 @@ static enum error_code complete(struct settings *settings, struct error *error)
     if (code == ERROR_NONE)
         code = read_secret(values, "cluster-secret", values->cluster_secret_file,
                            values->peers.secrets.count > 0, error);
+    if (code == ERROR_NONE)
+        code = read_acl_file(values, error);
     settings->written = values->configuration;
     for (u32 p = 0; p < values->configuration.count; p++) {
         struct member *member = &values->configuration.members[p];

@@ -115,6 +115,7 @@ static const struct config_key keys[] = {
     STRING("requirepass", CONFIG_SECRET, requirepass, "", 0, CREDENTIAL_SIZE - 1),
     STRING("requirepass-file", 0, requirepass_file, "", 0, PATH_LENGTH_MAX),
     LINE("user", CONFIG_REPEATED, settings_user_syntax),
+    STRING("aclfile", 0, acl_file, "", 0, PATH_LENGTH_MAX),
     LINE("cluster-secret", CONFIG_SECRET, settings_secret_syntax),
     STRING("cluster-secret-file", 0, cluster_secret_file, "", 0, PATH_LENGTH_MAX),
     YES_NO("insecure", 0, is_insecure, "no"),
@@ -143,7 +144,6 @@ static const struct config_hint hints[] = {
     {"maxclients", "use max-clients"},
     {"cluster-enabled", "use redis-mode cluster or redis-mode standalone"},
     {"maxmemory-clients", "use clients-memory-bytes"},
-    {"aclfile", "put its user lines into this file"},
     {"oom-score-adj", "set OOMScoreAdjust in the systemd unit, or start raftd with choom"},
     {NULL, NULL},
 };

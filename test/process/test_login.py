@@ -155,7 +155,7 @@ class Rules(Logins):
         server = self.start(1)[1]
         self.ok("ACL SETUSER a on sanitize-payload ~* allchannels +@all")
         self.ok("ACL SETUSER b %R~r* %W~w* %R~x %W~x &gone resetchannels &news")
-        for rule in "+get", "-@dangerous", "(~a +@read)", "%X~a":
+        for rule in "+frob", "-@frob", "(~a +@read)", "%X~a":
             self.assertIn("modifier '%s'" % rule, self.admin("ACL", "SETUSER", "b", "on", rule))
         for command in "PING", "RAFT.SNAPSHOT":
             Wire(self, server)(command)

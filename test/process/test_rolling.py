@@ -215,6 +215,21 @@ class Rolling(SmallDisks):
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
         self.assertEqual(Wire(self, cluster[3])("XPENDING s g"), [1, "3-1", "3-1", [["c", "1"]]])
 
+    def test_command_rules_wait_for_the_last_server(self):
+        cluster = self.old_cluster()
+        self.assertEqual(Wire(self, cluster[1])("ACL SETUSER app on >pw ~* +@read +@write"), "+OK")
+        for server in cluster.servers[:2]:
+            self.change(server)
+        cluster.wait_until_equal()
+        for command in "ACL SETUSER app -flushall", "ACL SETUSER x redis-categories", "RAFT.USER SET app -flushall":
+            self.assertIn("upgrade every server", Wire(self, cluster[1])(command))
+        self.change(cluster[3])
+        self.wait_for_newest_level(cluster)
+        self.assertEqual(Wire(self, cluster[1])("ACL SETUSER app -flushall"), "+OK")
+        cluster.wait_until_equal()
+        replies = Wire(self, cluster[3], "app", "pw").pipeline("PING", ["EVAL", "return 1", 0], "FLUSHALL")
+        self.assertEqual([str(reply).split()[0] for reply in replies], ["+PONG", "1", "-NOPERM"])
+
     def test_no_way_back_costs_no_data(self):
         """All are started on the old build by mistake: they refuse a newer level, and what they hold stays."""
         cluster = self.old_cluster()

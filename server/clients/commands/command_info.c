@@ -244,9 +244,36 @@ static void put_filtered(const struct name_filter *filter, struct reply *reply)
     buffer_deinit(&names);
 }
 
-void command_put_category(struct reply *reply, u8 right)
+/* A category has the meaning that it has for "default", and so for new users. */
+void command_run_acl_cat(struct call *call)
 {
-    put_filtered(&(struct name_filter){.right = right}, reply);
+    struct reply *reply = &call->reply;
+    char word[64];
+    (void)argument_text(&call->arguments[call->count == 3 ? 2 : 1], word, sizeof(word));
+    if (call->count > 3) {
+        reply_error(reply,
+                    "ERR unknown subcommand or wrong number of arguments for '%s'. Try ACL HELP.",
+                    word);
+        return;
+    }
+    if (call->count == 2) {
+        reply_array(reply, KV_CATEGORY_COUNT);
+        for (size_t i = 0; i < KV_CATEGORY_COUNT; i++)
+            reply_string(reply, category_names[i]);
+        return;
+    }
+    static const u8 classic[KV_CATEGORY_COUNT] = {[KV_CATEGORY_READ] = KV_MAY_READ,
+                                                  [KV_CATEGORY_WRITE] = KV_MAY_WRITE,
+                                                  [KV_CATEGORY_ADMIN] = KV_MAY_ADMIN};
+    const struct kv_user *model =
+        kv_users_find(call->clients->access.users, &(struct kv_argument){(const u8 *)"default", 7});
+    enum kv_category category = kv_category_find(&call->arguments[2]);
+    if (category == KV_CATEGORY_COUNT)
+        reply_error(reply, "ERR Unknown category '%s'", word);
+    else if (classic[category] != 0 && !model->rules.are_redis)
+        put_filtered(&(struct name_filter){.right = classic[category]}, reply);
+    else
+        put_filtered(&(struct name_filter){.categories = 1U << category}, reply);
 }
 
 static void list_names(struct call *call)

@@ -257,7 +257,15 @@ static void submit_transaction(struct call *call, const struct buffer *watched)
 void command_run_exec(struct call *call)
 {
     struct transaction *transaction = call->connection->transaction;
+    const struct kv_user *user = call->connection->user;
     struct buffer watched;
+    if (user != NULL && !kv_rules_allow(&user->rules, "exec", 0, NULL, 0)) {
+        reply_error(&call->reply,
+                    "EXECABORT Transaction discarded because of: NOPERM this user has "
+                    "no permissions to run the 'exec' command");
+        drop(call);
+        return;
+    }
     if (transaction == NULL) {
         reply_error(&call->reply, "ERR EXEC without MULTI");
         return;

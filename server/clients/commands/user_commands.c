@@ -12,8 +12,10 @@
 #include "common/clock.h"
 #include "common/memory.h"
 #include "common/rng.h"
+#include "server/clients/acl_file.h"
 #include "server/clients/commands.h"
 #include "server/clients/login.h"
+#include "server/clients/rule_names.h"
 #include "server/clients/transaction.h"
 #include "server/clients/written_users.h"
 
@@ -97,30 +99,43 @@ void command_run_auth(struct call *call)
 
 /* ---- what it may do ---- */
 
+/* `arguments` include the command's name. */
+static struct access_verdict check(struct clients *clients, const struct kv_user *user,
+                                   const struct kv_command_info *info,
+                                   const struct local_command *local,
+                                   const struct kv_argument *arguments, u32 count)
+{
+    if (command_has(local, LOCAL_NO_AUTH))
+        return (struct access_verdict){.answer = ACCESS_GRANTED};
+    if (info == NULL)
+        return access_to_port(user, local->name, &local->access, arguments + 1, count - 1);
+    if (kv_command_uses_session(info, arguments + 1, count - 1)) {
+        dispatch_take_members(clients);
+        clients->access.knows_owners = clients->configuration.feature >= FEATURE_OWNERS;
+    }
+    return access_to_machine(&clients->access, user, info, arguments + 1, count - 1);
+}
+
 bool command_is_allowed(struct clients *clients, const struct connection *connection,
                         const struct kv_command_info *info, const struct local_command *local,
                         const struct kv_argument *arguments, u32 count, struct reply *reply)
 {
-    const char *name = info != NULL ? info->name : local != NULL ? local->name : "";
     if (connection->user == NULL && !command_has(local, LOCAL_NO_AUTH)) {
         reply_error(reply, "NOAUTH Authentication required.");
         return false;
     }
     if (connection->user == NULL || (info == NULL && local == NULL))
         return true;
-    if (info != NULL && kv_command_uses_session(info, arguments + 1, count - 1)) {
-        dispatch_take_members(clients);
-        clients->access.knows_owners = clients->configuration.feature >= FEATURE_OWNERS;
-    }
-    enum access_answer answer =
-        info != NULL
-            ? access_to_machine(&clients->access, connection->user, info, arguments + 1, count - 1)
-            : access_to_port(connection->user, &local->access, arguments + 1, count - 1);
-    switch (answer) {
+    if (local != NULL && local->run == command_run_exec)
+        return true; /* it checks for itself, because a refusal discards the transaction */
+    const struct access_verdict verdict =
+        check(clients, connection->user, info, local, arguments, count);
+    switch (verdict.answer) {
     case ACCESS_GRANTED:
         return true;
     case ACCESS_NO_COMMAND:
-        reply_error(reply, "NOPERM this user has no permissions to run the '%s' command", name);
+        reply_error(reply, "NOPERM this user has no permissions to run the '%.*s' command",
+                    (int)verdict.denied.size, (const char *)verdict.denied.data);
         break;
     case ACCESS_NO_KEY:
         reply_error(reply, "NOPERM this user has no permissions to access one of the keys used as "
@@ -191,7 +206,7 @@ static void compare_written(struct clients *clients)
     if (example != NULL && count > clients->users.differing)
         REPORT(clients->report, REPORT_WARN, "clients",
                "the configuration differs from the cluster in user %.*s and %u more: user lines "
-               "apply only at bootstrap; use ACL SETUSER",
+               "apply only at bootstrap; use ACL SETUSER, or ACL LOAD for an aclfile",
                (int)example->name.size, (const char *)example->name.data, count - 1);
     clients->users.differing = count;
 }
@@ -293,12 +308,34 @@ static bool translate(struct call *call, struct translation *to, const struct kv
         (void)snprintf(shown, sizeof(shown), "%c...", word->data[0]);
     else
         (void)argument_text(word, shown, sizeof(shown));
-    const char *error = is_password ? translate_password(to, word) : put_word(to, word);
+    const char *error = is_password ? translate_password(to, word) : rule_names_check(word);
+    if (error == NULL && !is_password)
+        error = put_word(to, word);
     if (error == NULL)
         return kv_user_word_level(word) == FEATURE_USERS ||
                dispatch_check_level(call->clients, shown, kv_user_word_level(word), call->reply.to);
     reply_error(&call->reply, "ERR Error in ACL SETUSER modifier '%s': %s", shown, error);
     return false;
+}
+
+bool users_check_rules(struct clients *clients, const struct kv_argument *arguments, u32 count,
+                       struct buffer *reply)
+{
+    bool loads = kv_word_is(&arguments[0], "load");
+    bool is_extended = loads;
+    bool is_name = true;
+    for (u32 i = 1; i < count && !kv_word_is(&arguments[0], "delete"); i++) {
+        const char *error = is_name ? NULL : rule_names_check(&arguments[i]);
+        if (error != NULL) {
+            reply_error(&(struct reply){reply, 2}, "ERR Error in RAFT.USER argument %u: %s", i + 1,
+                        error);
+            return false;
+        }
+        is_extended |= !is_name && kv_rule_is_extended(&arguments[i]);
+        is_name = !is_name && kv_word_is(&arguments[i], "user");
+    }
+    return !is_extended ||
+           dispatch_check_level(clients, loads ? "acl|load" : "raft.user", FEATURE_REFUSALS, reply);
 }
 
 void users_log_change(const struct call *call, const char *name)
@@ -324,6 +361,14 @@ static void submit_change(struct call *call, const struct kv_argument *words, u3
                                           .by_own_log = true});
 }
 
+static bool is_seeding(struct call *call)
+{
+    if (call->clients->access.is_of_log || !call->clients->options.password.is_set)
+        return false;
+    reply_error(&call->reply, "BUSY requirepass is still being replicated; try again");
+    return true;
+}
+
 static void set_user(struct call *call)
 {
     struct clients *clients = call->clients;
@@ -332,17 +377,11 @@ static void set_user(struct call *call)
         reply_error(&call->reply, "ERR Usernames can't contain spaces or null characters");
         return;
     }
-    if (!clients->access.is_of_log && clients->options.password.is_set) {
-        reply_error(&call->reply, "BUSY requirepass is still being replicated; try again");
+    if (is_seeding(call))
         return;
-    }
     dispatch_take_members(clients);
     struct translation to = {.repeats = clients->configuration.feature >= FEATURE_QUOTAS};
-    const struct kv_user *before = kv_users_find(clients->access.users, name);
-    if (before != NULL)
-        to.user = *before;
-    else
-        kv_user_new(&to.user, name);
+    kv_users_before_change(clients->access.users, name, &to.user);
     to.words = memory_alloc_zero(call->count + KV_USER_PASSWORDS_MAX, sizeof(*to.words));
     to.texts = memory_alloc_zero(call->count + KV_USER_PASSWORDS_MAX, sizeof(*to.texts));
     to.words[to.count++] = (struct kv_argument){(const u8 *)"set", 3};
@@ -418,15 +457,6 @@ void users_seed(struct clients *clients)
 
 /* ---- ACL ---- */
 
-static void write_rights(const struct kv_user *user, struct buffer *to)
-{
-    static const char *const names[] = {" +@read", " +@write", " +@admin"};
-    buffer_append_string(to, user->rights == KV_MAY_ALL ? "+@all" : "-@all");
-    for (u32 i = 0; i < ARRAY_LENGTH(names) && user->rights != KV_MAY_ALL; i++)
-        if ((user->rights & 1U << i) != 0)
-            buffer_append_string(to, names[i]);
-}
-
 /* Appends the channel rules or the key rules, each followed by a blank. */
 static void write_patterns(const struct kv_user *user, bool channels, struct buffer *to)
 {
@@ -441,32 +471,168 @@ static void write_patterns(const struct kv_user *user, bool channels, struct buf
     }
 }
 
+/* Appends the words that follow the passwords in a user's line. */
+static void write_permissions(const struct kv_user *user, struct buffer *to)
+{
+    write_patterns(user, false, to);
+    if (user->has_channel_rules) {
+        if (!kv_user_may_touch_all(user, KV_SCOPE_CHANNELS, &(struct kv_argument){0}))
+            buffer_append_string(to, "resetchannels ");
+        write_patterns(user, true, to);
+    }
+    kv_rules_write(&user->rules, to);
+}
+
+static void write_head(const struct kv_user *user, struct buffer *to)
+{
+    buffer_append_string(to, "user ");
+    buffer_append(to, user->name.data, user->name.size);
+    buffer_append_string(to, user->is_on ? " on " : " off ");
+    if (user->needs_no_password)
+        buffer_append_string(to, "nopass ");
+}
+
 static void list_users(struct call *call)
 {
     const struct kv_users *users = call->clients->access.users;
+    bool default_is_redis = kv_users_find(users, &default_name)->rules.are_redis;
     struct buffer line;
     buffer_init(&line);
     reply_array(&call->reply, users->count);
     for (u32 i = 0; i < users->count; i++) {
         const struct kv_user *user = kv_users_at(users, i);
         buffer_clear(&line);
-        buffer_append_string(&line, "user ");
-        buffer_append(&line, user->name.data, user->name.size);
-        buffer_append_string(&line, user->is_on ? " on " : " off ");
-        if (user->needs_no_password)
-            buffer_append_string(&line, "nopass ");
+        write_head(user, &line);
         for (u32 n = 0; n < user->password_count; n++)
             buffer_append_string(&line, "#hidden ");
-        write_patterns(user, false, &line);
-        if (user->has_channel_rules) {
-            if (!kv_user_may_touch_all(user, KV_SCOPE_CHANNELS, &(struct kv_argument){0}))
-                buffer_append_string(&line, "resetchannels ");
-            write_patterns(user, true, &line);
-        }
-        write_rights(user, &line);
+        if (user->rules.are_redis != default_is_redis)
+            buffer_append_string(&line,
+                                 default_is_redis ? "classic-categories " : "redis-categories ");
+        write_permissions(user, &line);
         reply_bulk(&call->reply, line.data, line.size);
     }
     buffer_deinit(&line);
+}
+
+/* Appends " user NAME WORD..." for each user, with salted passwords. Returns the number of words,
+ * none of which contains a space. */
+static u32 write_for_log(const struct kv_users *written, struct buffer *to)
+{
+    for (u32 i = 0; i < written->count; i++) {
+        const struct kv_user *user = kv_users_at(written, i);
+        buffer_append_string(to, " ");
+        write_head(user, to);
+        for (u32 n = 0; n < user->password_count; n++) {
+            char text[KV_PASSWORD_TEXT_SIZE + 1];
+            const struct kv_password salted = access_salt(&user->passwords[n].digest);
+            kv_password_format(&salted, text);
+            buffer_append_format(to, "#%s ", text);
+        }
+        if (!user->rules.are_redis)
+            buffer_append_string(to, "classic-categories ");
+        write_permissions(user, to);
+    }
+    u32 count = 0;
+    for (size_t i = 0; i < to->size; i++)
+        count += to->data[i] == ' ';
+    return count;
+}
+
+static void submit_load(struct call *call, const struct kv_users *written)
+{
+    struct buffer text;
+    buffer_init(&text);
+    u32 count = write_for_log(written, &text);
+    struct kv_argument *words = memory_alloc_zero(count, sizeof(*words));
+    for (size_t i = 0, next = 0; i < text.size; i++) {
+        if (text.data[i] == ' ')
+            words[next++].data = text.data + i + 1;
+        else
+            words[next - 1].size++;
+    }
+    words[0] = (struct kv_argument){(const u8 *)"load", 4};
+    call->clients->options.written_users = NULL; /* the file as it was at startup */
+    if (kv_command_size(words, count) > call->clients->limits.bytes_max)
+        reply_error(&call->reply,
+                    "ERR the users of the aclfile exceed %llu bytes (client-input-bytes)",
+                    (unsigned long long)call->clients->limits.bytes_max);
+    else
+        submit_change(call, words, count);
+    memory_free(words);
+    buffer_deinit(&text);
+}
+
+static void load_users(struct call *call)
+{
+    const char *path = call->clients->options.acl_file;
+    if (path == NULL || path[0] == '\0') {
+        reply_error(&call->reply,
+                    "ERR This server is not configured to use an ACL file: set aclfile");
+        return;
+    }
+    if (is_seeding(call) ||
+        !dispatch_check_level(call->clients, "acl|load", FEATURE_REFUSALS, call->reply.to))
+        return;
+    struct kv_users *written = NULL;
+    struct error error;
+    if (acl_file_read(path, &written, &error) != ERROR_NONE)
+        reply_error(&call->reply, "ERR %s. No user was changed", error.text);
+    else if (written == NULL)
+        reply_error(&call->reply, "ERR aclfile %s has no users; to delete users, use ACL DELUSER",
+                    path);
+    else
+        submit_load(call, written);
+    kv_users_release(written);
+}
+
+static void refuse_save(struct call *call)
+{
+    reply_error(&call->reply, "ERR ACL SAVE is not supported: users are replicated and durable "
+                              "already, and an aclfile cannot hold their salted passwords");
+}
+
+static void put_verdict(struct reply *reply, const struct access_verdict *verdict)
+{
+    static const char *const kinds[] = {
+        [ACCESS_NO_COMMAND] = "command", [ACCESS_NO_KEY] = "key", [ACCESS_NO_CHANNEL] = "channel"};
+    if (verdict->answer == ACCESS_GRANTED) {
+        reply_simple(reply, "OK");
+        return;
+    }
+    struct buffer text;
+    buffer_init(&text);
+    buffer_append_format(&text, "This user has no permissions to %s the '",
+                         verdict->answer == ACCESS_NO_COMMAND ? "run" : "access");
+    buffer_append(&text, verdict->denied.data, verdict->denied.size);
+    buffer_append_format(&text, "' %s", kinds[verdict->answer]);
+    reply_bulk(reply, text.data, text.size);
+    buffer_deinit(&text);
+}
+
+static void dry_run(struct call *call)
+{
+    const struct kv_user *user = kv_users_find(call->clients->access.users, &call->arguments[2]);
+    const struct kv_argument *words = call->arguments + 3;
+    u32 count = call->count - 3;
+    const struct kv_command_info *info = kv_command_find(words[0].data, words[0].size);
+    const struct local_command *local = info != NULL ? NULL : command_table_find(&words[0]);
+    const char *name = info != NULL ? info->name : local != NULL ? local->name : "";
+    const struct kv_traits *row = kv_traits_of_call(name, words + 1, count - 1);
+    char shown[KV_USER_NAME_MAX + 1];
+    (void)argument_text(user == NULL ? &call->arguments[2] : &words[0], shown, sizeof(shown));
+    if (user == NULL) {
+        reply_error(&call->reply, "ERR User '%s' not found", shown);
+    } else if (row == NULL || (count > 1 && kv_traits_subcommands(row) > 0)) {
+        reply_error(&call->reply, "ERR Command '%s' not found", shown);
+    } else if (!command_arity_fits(row->arity != 0 ? row->arity
+                                   : info != NULL  ? command_arity(info)
+                                                   : local->arity,
+                                   count)) {
+        reply_error(&call->reply, "ERR wrong number of arguments for '%s' command", row->name);
+    } else {
+        const struct access_verdict verdict = check(call->clients, user, info, local, words, count);
+        put_verdict(&call->reply, &verdict);
+    }
 }
 
 static void name_users(struct call *call)
@@ -490,16 +656,18 @@ static void get_user(struct call *call)
     buffer_init(&text);
     reply_map(reply, 6);
     reply_string(reply, "flags");
-    reply_set(reply, user->needs_no_password ? 2 : 1);
+    reply_set(reply, 1U + user->needs_no_password + user->rules.are_redis);
     reply_string(reply, user->is_on ? "on" : "off");
     if (user->needs_no_password)
         reply_string(reply, "nopass");
+    if (user->rules.are_redis)
+        reply_string(reply, "redis-categories");
     reply_string(reply, "passwords");
     reply_array(reply, user->password_count);
     for (u32 i = 0; i < user->password_count; i++)
         reply_string(reply, "hidden");
     reply_string(reply, "commands");
-    write_rights(user, &text);
+    kv_rules_write(&user->rules, &text);
     reply_bulk(reply, text.data, text.size);
     for (int channels = 0; channels <= 1; channels++) {
         buffer_clear(&text);
@@ -535,39 +703,25 @@ static void generate(struct call *call)
     reply_bulk(&call->reply, (const u8 *)text, digits);
 }
 
-static void show_categories(struct call *call)
-{
-    static const char *const names[] = {"read", "write", "admin"};
-    if (call->count == 2) {
-        reply_array(&call->reply, ARRAY_LENGTH(names));
-        for (size_t i = 0; i < ARRAY_LENGTH(names); i++)
-            reply_string(&call->reply, names[i]);
-        return;
-    }
-    for (u32 i = 0; i < ARRAY_LENGTH(names); i++) {
-        if (kv_word_is(&call->arguments[2], names[i])) {
-            command_put_category(&call->reply, (u8)(1U << i));
-            return;
-        }
-    }
-    char word[64];
-    (void)argument_text(&call->arguments[2], word, sizeof(word));
-    reply_error(&call->reply, "ERR Unknown category '%s'", word);
-}
-
 void command_run_acl(struct call *call)
 {
     static const struct subcommand subcommands[] = {
-        {"cat", -2, show_categories, "CAT [<category>]",
+        {"cat", -2, command_run_acl_cat, "CAT [<category>]",
          "Lists the ACL categories, or the commands in one."},
         {"deluser", -3, delete_users, "DELUSER <username> [<username> ...]",
          "Deletes users and closes their connections."},
+        {"dryrun", -4, dry_run, "DRYRUN <username> <command> [<argument> ...]",
+         "Returns whether a user may run a command, without running it."},
         {"genpass", -2, generate, "GENPASS [<bits>]", "Generates a random password."},
         {"getuser", 3, get_user, "GETUSER <username>", "Returns a user's permissions."},
         {"list", 2, list_users, "LIST", "Lists all users with their permissions."},
+        {"load", 2, load_users, "LOAD",
+         "Replaces the cluster's users by those of this server's aclfile."},
+        {"save", 2, refuse_save, "SAVE", "Not supported: users are stored in the replicated log."},
         {"setuser", -3, set_user, "SETUSER <username> <word> [<word> ...]",
          "Changes a user: on off >PASSWORD <PASSWORD nopass resetpass ~PATTERN allkeys resetkeys "
-         "%R~PATTERN %W~PATTERN &PATTERN allchannels resetchannels +@CATEGORY -@CATEGORY reset."},
+         "%R~PATTERN %W~PATTERN &PATTERN allchannels resetchannels +@CATEGORY -@CATEGORY "
+         "+COMMAND -COMMAND +COMMAND|SUBCOMMAND redis-categories classic-categories reset."},
         {"users", 2, name_users, "USERS", "Lists all user names."},
         {"whoami", 2, who_am_i, "WHOAMI", "Returns this connection's user name."},
     };

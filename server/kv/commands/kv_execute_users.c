@@ -3,8 +3,11 @@
  *   SET name word...      changes a user, or makes one
  *   SEED name word...     the same if nothing was said of any user before, else nothing
  *   DELETE name...        answers how many there were
+ *   LOAD name word... [USER name word...]...
+ *                         replaces all users, or none; "default" stays unless it is named
  *
- * It is what the client port makes of ACL SETUSER, ACL DELUSER and requirepass. */
+ * It is what the client port makes of ACL SETUSER, ACL DELUSER, ACL LOAD and requirepass. */
+#include "common/memory.h"
 #include "server/kv/kv_execute.h"
 #include "server/kv/kv_users.h"
 
@@ -24,44 +27,115 @@ void kv_give_users(struct machine *machine, struct kv_users *users)
     take_table(kv_of(machine), users);
 }
 
-static const char *change(struct kv *kv, const struct kv_argument *arguments, u32 count)
+/* Replaces `*users` by a table that has the user after these words, and "default". */
+static const char *put_user(const struct kv *kv, struct kv_users **users, struct kv_user *user,
+                            const struct kv_argument *words, u32 count)
 {
-    struct kv_user user;
-    u64 revision = kv->now.id.index;
-    const struct kv_argument *name = &arguments[0];
-    const struct kv_user *before = kv_users_find(kv->users, name);
-    if (before != NULL)
-        user = *before;
-    else if (kv_argument_equals(name, &default_name))
-        kv_user_open(&user);
-    else
-        kv_user_new(&user, name);
-    for (u32 i = 1; i < count; i++) {
-        if (kv->now.level < kv_user_word_level(&arguments[i]))
+    for (u32 i = 0; i < count; i++) {
+        if (kv->now.level < kv_user_word_level(&words[i]))
             return "a rule needs a newer feature level; upgrade every server to this release";
-        if (kv->now.level >= FEATURE_QUOTAS && kv_user_repeats_password(&user, &arguments[i]))
+        if (kv->now.level >= FEATURE_QUOTAS && kv_user_repeats_password(user, &words[i]))
             continue;
-        const char *error = kv_user_change(&user, &arguments[i]);
+        const char *error = kv_user_change(user, &words[i]);
         if (error != NULL)
             return error;
     }
-    struct kv_users *made = kv_users_with(kv->users, &user, revision);
+    struct kv_users *made = kv_users_with(*users, user, kv->now.id.index);
     if (made == NULL)
         return "there are too many users";
-    if (kv_users_find(made, &default_name) == NULL) {
-        struct kv_users *first = made;
-        kv_user_open(&user);
-        made = kv_users_with(first, &user, revision);
-        kv_users_release(first);
+    kv_users_release(*users);
+    *users = made;
+    if (kv_users_find(made, &default_name) != NULL)
+        return NULL;
+    kv_user_open(user);
+    *users = kv_users_with(made, user, kv->now.id.index);
+    kv_users_release(made);
+    return NULL;
+}
+
+static const char *change(struct kv *kv, const struct kv_argument *arguments, u32 count)
+{
+    struct kv_user user;
+    struct kv_users *users = kv_users_hold(kv->users);
+    kv_users_before_change(users, &arguments[0], &user);
+    const char *error = put_user(kv, &users, &user, arguments + 1, count - 1);
+    if (error == NULL)
+        take_table(kv, users);
+    else
+        kv_users_release(users);
+    return error;
+}
+
+/* Closes the sessions of the users that the next table lacks, and returns how many users that is.
+ */
+static i64 disown(struct kv *kv, const struct kv_users *next)
+{
+    i64 count = 0;
+    for (u32 i = 0; kv->users != NULL && i < kv->users->count; i++) {
+        const struct kv_argument *name = &kv_users_at(kv->users, i)->name;
+        if (kv_users_find(next, name) != NULL)
+            continue;
+        (void)kv_sessions_disown(&kv->sessions, name);
+        kv_note_work(kv, kv->sessions.count * sizeof(struct kv_session));
+        count++;
     }
-    take_table(kv, made);
+    return count;
+}
+
+/* The position of the USER that follows the name at `at` and its words, or `count`. */
+static u32 end_of_user(const struct kv_argument *arguments, u32 count, u32 at)
+{
+    while (++at < count && !kv_word_is(&arguments[at], "user"))
+        continue;
+    return at;
+}
+
+/* The users that LOAD names, and "default". The others go first, to make room for new ones. */
+static struct kv_users *users_kept(const struct kv *kv, const struct kv_argument *arguments,
+                                   u32 count)
+{
+    if (kv->users == NULL)
+        return NULL;
+    struct kv_argument *absent = memory_alloc_zero(kv->users->count, sizeof(*absent));
+    u32 absent_count = 0;
+    for (u32 i = 0; i < kv->users->count; i++) {
+        const struct kv_argument *name = &kv_users_at(kv->users, i)->name;
+        u32 at = 0;
+        while (at < count && !kv_argument_equals(&arguments[at], name))
+            at = end_of_user(arguments, count, at) + 1;
+        if (at >= count && !kv_argument_equals(name, &default_name))
+            absent[absent_count++] = *name;
+    }
+    struct kv_users *kept = kv_users_without(kv->users, absent, absent_count, kv->now.id.index);
+    memory_free(absent);
+    return kept != NULL ? kept : kv_users_hold(kv->users);
+}
+
+static const char *load(struct kv *kv, const struct kv_argument *arguments, u32 count)
+{
+    struct kv_users *users = users_kept(kv, arguments, count);
+    for (u32 at = 0, loaded = 0; at < count; loaded++) {
+        struct kv_user user;
+        u32 end = end_of_user(arguments, count, at);
+        kv_user_new_redis(&user, &arguments[at]);
+        const char *error = loaded == KV_USERS_MAX
+                                ? "there are too many users"
+                                : put_user(kv, &users, &user, arguments + at + 1, end - at - 1);
+        if (error != NULL) {
+            kv_users_release(users);
+            return error;
+        }
+        kv_note_work(kv, users->size);
+        at = end + 1;
+    }
+    (void)disown(kv, users);
+    take_table(kv, users);
     return NULL;
 }
 
 static void delete_users(struct execution *execution)
 {
     struct kv *kv = execution->kv;
-    i64 count = 0;
     for (u32 i = 1; i < execution->count; i++) {
         const struct kv_argument *name = &execution->arguments[i];
         if (kv_argument_equals(name, &default_name)) {
@@ -71,14 +145,7 @@ static void delete_users(struct execution *execution)
     }
     struct kv_users *left = kv_users_without(kv->users, execution->arguments + 1,
                                              execution->count - 1, kv->now.id.index);
-    for (u32 i = 0; left != NULL && i < kv->users->count; i++) {
-        const struct kv_argument *name = &kv_users_at(kv->users, i)->name;
-        if (kv_users_find(left, name) != NULL)
-            continue;
-        (void)kv_sessions_disown(&kv->sessions, name);
-        kv_note_work(kv, kv->sessions.count * sizeof(struct kv_session));
-        count++;
-    }
+    i64 count = left != NULL ? disown(kv, left) : 0;
     if (left != NULL)
         take_table(kv, left);
     value_integer(execution->answer, count);
@@ -87,7 +154,7 @@ static void delete_users(struct execution *execution)
 void kv_execute_user(struct execution *execution)
 {
     struct kv *kv = execution->kv;
-    const char *error = kv_user_call_check(execution->arguments, execution->count);
+    const char *error = kv_user_call_check(execution->arguments, execution->count, kv->now.level);
     if (error != NULL) {
         value_error(execution->answer, "%s", error);
         return;
@@ -97,10 +164,14 @@ void kv_execute_user(struct execution *execution)
         return;
     }
     bool is_late = kv_word_is(&execution->arguments[0], "seed") && kv->users != NULL;
-    if (!is_late)
+    bool loads = kv_word_is(&execution->arguments[0], "load");
+    if (loads)
+        error = load(kv, execution->arguments + 1, execution->count - 1);
+    else if (!is_late)
         error = change(kv, execution->arguments + 1, execution->count - 1);
     if (error != NULL)
-        value_error(execution->answer, "ERR Error in ACL SETUSER: %s", error);
+        value_error(execution->answer, "ERR Error in ACL %s: %s", loads ? "LOAD" : "SETUSER",
+                    error);
     else
         value_ok(execution->answer);
 }

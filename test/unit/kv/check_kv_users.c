@@ -43,7 +43,7 @@ static void assert_words(const char *words, bool is_on, u8 rights, u32 passwords
         ck_assert_msg(error == NULL, "%s: %s", at, error);
     }
     ck_assert_int_eq(user.is_on, is_on);
-    ck_assert_uint_eq(user.rights, rights);
+    ck_assert_uint_eq(user.rules.rights, rights);
     ck_assert_uint_eq(user.password_count, passwords);
     ck_assert_uint_eq(user.pattern_count, patterns);
 }
@@ -69,8 +69,8 @@ START_TEST(change__refused_words)
 {
     struct kv_user user;
     static const char *const words[] = {
-        "",     "frob", "+get",      "+@frob", ">secret", "<secret", "#12", "!" SALT DIGEST,
-        "%X~a", "%R",   "(~a +get)", "+",      "-",       "%~a"};
+        "",     "frob", "+get|",     "+a b", ">secret", "<secret", "#12", "!" SALT DIGEST,
+        "%X~a", "%R",   "(~a +get)", "+",    "-",       "%~a"};
     for (size_t i = 0; i < ARRAY_LENGTH(words); i++) {
         const struct kv_argument word = argument(words[i]);
         const struct kv_argument name = argument("somebody");
@@ -124,10 +124,10 @@ START_TEST(raft_user__changes_what_is_shown)
     ck_assert_uint_eq(board->users->count, 2); /* with "default", who may do what he could */
     ck_assert(find(board, "default")->is_on);
     ck_assert(find(board, "default")->needs_no_password);
-    ck_assert_uint_eq(find(board, "bob")->rights, KV_MAY_READ);
+    ck_assert_uint_eq(find(board, "bob")->rules.rights, KV_MAY_READ);
     ck_assert_uint_ne(machine->ops->digest(machine), digest);
     ck_assert_str_eq(tell(machine, "raft.user set bob +@write"), "+OK");
-    ck_assert_uint_eq(find(board, "bob")->rights, KV_MAY_READ | KV_MAY_WRITE);
+    ck_assert_uint_eq(find(board, "bob")->rules.rights, KV_MAY_READ | KV_MAY_WRITE);
     ck_assert_str_eq(tell(machine, "raft.user seed default off"), "+OK"); /* too late */
     ck_assert(find(board, "default")->is_on);
     ck_assert_str_eq(tell(machine, "flushall"), "+OK");
@@ -184,6 +184,31 @@ START_TEST(raft_user__is_in_a_snapshot)
 }
 END_TEST
 
+START_TEST(command_rules__need_their_feature_level)
+{
+    struct machine *machine = create();
+    context.level = FEATURE_LIBRARIES;
+    static const char refusal[] =
+        "-ERR RAFT.USER takes words of the log alone: ACL SETUSER makes them";
+    ck_assert_str_eq(tell(machine, "raft.user set ann -flushall"), refusal);
+    ck_assert_str_eq(tell(machine, "raft.user set ann redis-categories"), refusal);
+    ck_assert_ptr_nonnull(strstr(tell(machine, "raft.user load ann on"), "syntax error"));
+    context.level = FEATURE_REFUSALS;
+    /* A later release may know these names, and must get the same result. */
+    ck_assert_str_eq(tell(machine, "raft.user set ann +future -@future"), "OK");
+    machine->ops->destroy(machine);
+}
+END_TEST
+
+START_TEST(traits__are_sorted)
+{
+    for (u32 i = 0; kv_traits_at(i) != NULL; i++) {
+        const struct kv_argument name = argument(kv_traits_at(i)->name);
+        ck_assert_msg(kv_traits_find(&name) == kv_traits_at(i), "%s", kv_traits_at(i)->name);
+    }
+}
+END_TEST
+
 START_TEST(decode__believes_nothing)
 {
     struct kv_user user;
@@ -192,6 +217,8 @@ START_TEST(decode__believes_nothing)
     buffer_init(&bytes);
     struct kv_users *one = kv_users_with(NULL, &user, 7);
     user.name = argument("zoe");
+    const struct kv_argument rule = argument("-client|kill");
+    ck_assert_ptr_null(kv_user_change(&user, &rule));
     struct kv_users *users = kv_users_with(one, &user, 8);
     kv_users_encode(users, &bytes);
     for (size_t size = 0; size < bytes.size; size++)

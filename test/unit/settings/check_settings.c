@@ -259,9 +259,10 @@ START_TEST(load__each_refusal_says_where_and_what)
                           "client-tls offer or client-tls require"},
         {"user app on hush",
          ":1: user: word 4: Syntax error; expected: user NAME on >PASSWORD ~PATTERN +@CATEGORY"},
-        {"user app on #0123 ~*",
-         ":1: user: no password; expected >PASSWORD, \"#SHA256\" in quotes, or nopass"},
-        {"user default off", ":1: user: user default is set by requirepass and ACL SETUSER"},
+        {"user app on #0123 ~*", ":1: user: no password; expected >PASSWORD, #SHA256 or nopass"},
+        {"user ann off #0123456789abcdef0 +@all",
+         ":1: user: word 4: a password's SHA-256 has 64 lowercase hexadecimal digits; expected: "
+         "user NAME on >PASSWORD ~PATTERN +@CATEGORY"},
         {"user app off\nuser app off", ":2: user: duplicate user; expected each once"},
         {"heartbeet 50ms", ":1: unknown key \"heartbeet\"; did you mean \"heartbeat\"?"},
         {"heartbeat 50",
