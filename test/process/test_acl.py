@@ -140,6 +140,20 @@ class OneServer(Case):
         self.assertRegex(user("PUBLISH +switch-master x"), "^-NOPERM")
         self.assertGreater(user("RAFT.CAS a 0 b"), 0)
 
+    def test_a_waiting_command_needs_only_its_own_rule_and_loses_it(self):
+        self.user("")
+        self.assertEqual(self.root("XGROUP CREATE s g 0 MKSTREAM"), "+OK")
+        for waiting, write in ("BLPOP l 0", "RPUSH l x"), ("XREADGROUP GROUP g c BLOCK 0 STREAMS s >", "XADD s * f v"):
+            name = waiting.split()[0].lower()
+            user = self.user("redis-categories +" + name)
+            for rule in "+", "-":
+                user.send(waiting)
+                wait_until("the client waits", lambda: "blocked_clients:1" in self.root("INFO clients"))
+                self.assertEqual(self.root.pipeline(f"ACL SETUSER u {rule}{name}", write)[0], "+OK")
+                reply = user.read()
+                self.assertTrue(isinstance(reply, list) if rule == "+" else reply == denial(name), reply)
+        self.assertEqual([self.root("LLEN l"), self.root("XPENDING s g")[0]], [1, 1])
+
     def test_rules_that_cannot_be_enforced_are_refused(self):
         self.user("+get")
         many = [f"+select|{number}" for number in range(400)]

@@ -75,6 +75,17 @@ class CommandTable(BesideRedis):
                 # SCRIPT KILL never finds a script to kill, so HELP omits it.
                 self.assertEqual({sub[0] for sub in entry[9]} - {"script|kill"}, helped)
 
+    def test_commands_that_redis_7_0_lacks_have_categories(self):
+        theirs = table(Wire(self, SimpleNamespace(port=self.redis_port)))
+        kinds = {"+@" + name for name in "keyspace string list hash set sortedset stream bitmap hyperloglog".split()}
+        # RAFT.TIME and RAFT.USAGE follow TIME and MEMORY USAGE. Redis gives containers and HELP only @slow.
+        for name in self.table.keys() - theirs.keys() - {"raft.time", "raft.usage"}:
+            categories = set(self.table[name][6])
+            if not self.table[name][9] and not name.endswith("|help"):
+                self.assertTrue(categories - {"+@fast", "+@slow"}, name)
+            if any("+not_key" not in pairs(spec)["flags"] for spec in self.table[name][8]):
+                self.assertTrue(categories & kinds and categories & {"+@read", "+@write"}, name)
+
     def test_key_specs_name_the_keys_that_the_server_checks(self):
         for name, entry in self.table.items():
             words, keys = example(entry)
