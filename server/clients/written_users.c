@@ -100,6 +100,7 @@ void written_users_add_default(struct kv_users **written, const char *requirepas
     struct kv_user user;
     kv_user_open(&user);
     user.rules.are_redis = true;
+    (void)take_word(&user, "allchannels");
     user.needs_no_password = requirepass[0] == '\0';
     user.password_count = !user.needs_no_password;
     user.passwords[0].digest = sha256_of(requirepass, strlen(requirepass));
