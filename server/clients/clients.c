@@ -277,6 +277,8 @@ static void free_clients(struct clients *clients)
     census_deinit(&clients->census);
     waiters_deinit(&clients->waiters);
     tracking_deinit(&clients->tracking);
+    monitors_deinit(&clients->monitors);
+    error_counts_deinit(&clients->bounds.errors);
     keyspace_deinit(&clients->keyspace);
     hosts_deinit(&clients->hosts);
     slow_log_deinit(&clients->slow_log);

@@ -8,6 +8,7 @@ void port_end_streams(struct clients *clients, struct connection *connection)
     subscribers_remove_all(&port_pubsub(clients, connection)->subscribers, &connection->listens);
     watch_forget(&clients->watches, connection);
     tracking_disable(connection);
+    monitors_remove(&clients->monitors, connection);
     raft_events_select(&clients->events, connection, 0);
 }
 

@@ -147,6 +147,8 @@ void command_run_latency(struct call *call);
 void call_note(struct call *call, u64 began_ns);
 /* As INFO commandstats shows them. */
 void command_times_write(struct command_times *times, struct buffer *to);
+/* As INFO latencystats does. */
+void command_times_write_quantiles(struct command_times *times, struct buffer *to);
 
 /* ---- connection and server ---- */
 void command_run_ping(struct call *call);
@@ -158,6 +160,7 @@ void command_run_reset(struct call *call);
 void command_run_time(struct call *call);
 void command_run_wait(struct call *call);
 void command_run_waitaof(struct call *call);
+void command_run_monitor(struct call *call);
 void command_run_ok(struct call *call);
 void command_run_config(struct call *call);
 void command_run_redirect(struct call *call);

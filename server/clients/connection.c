@@ -239,12 +239,19 @@ static void release_refusals_locked(struct connection *connection)
         connection->refusal = NULL;
 }
 
+static void count_if_error(const struct connection *connection, const u8 *reply, size_t size)
+{
+    if (size > 0 && reply[0] == '-')
+        error_counts_add(&connection->bounds->errors, reply, size);
+}
+
 /* An answer in the client's protocol comes to its place. */
 static void settle_locked(struct connection *connection, u64 number, const u8 *bytes, size_t size)
 {
     struct place *place = place_at(connection, number);
     ASSERT(place->state != PLACE_ANSWERED);
     place->state = PLACE_ANSWERED;
+    count_if_error(connection, bytes, size);
     if (place->muted)
         size = 0;
     const char *refusal = refusal_in(bytes, size);
@@ -265,10 +272,13 @@ static void settle_locked(struct connection *connection, u64 number, const u8 *b
 void connection_answer_local(struct connection *connection, const u8 *bytes, size_t size)
 {
     mutex_lock(&connection->lock);
-    if (connection->first != connection->end || refusal_in(bytes, size) != NULL)
+    if (connection->first != connection->end || refusal_in(bytes, size) != NULL) {
         settle_locked(connection, give_place_locked(connection), bytes, size);
-    else if (!connection->quiet && !connection->quiet_this)
-        output_append(&connection->output, bytes, size);
+    } else {
+        count_if_error(connection, bytes, size);
+        if (!connection->quiet && !connection->quiet_this)
+            output_append(&connection->output, bytes, size);
+    }
     mutex_unlock(&connection->lock);
 }
 

@@ -33,6 +33,7 @@
 #include "common/sha256.h"
 #include "common/sync.h"
 #include "server/clients/continuation.h"
+#include "server/clients/error_counts.h"
 #include "server/clients/ordering.h"
 #include "server/clients/output.h"
 #include "server/clients/push/subscribers.h"
@@ -57,11 +58,12 @@ enum {
 
 /* What all connections share. */
 struct connection_bounds {
-    u64 output_max;           /* bytes of unsent answers of one connection */
-    _Atomic u64 memory_max;   /* bytes that all connections together may hold */
-    _Atomic u64 memory;       /* bytes that they hold */
-    _Atomic u32 connections;  /* how many there are */
-    _Atomic u64 output_bytes; /* sent to all of them */
+    u64 output_max;             /* bytes of unsent answers of one connection */
+    _Atomic u64 memory_max;     /* bytes that all connections together may hold */
+    _Atomic u64 memory;         /* bytes that they hold */
+    _Atomic u32 connections;    /* how many there are */
+    _Atomic u64 output_bytes;   /* sent to all of them */
+    struct error_counts errors; /* among their replies */
 };
 
 enum place_state {
@@ -195,6 +197,7 @@ struct connection {
     u64 blocked_memory;              /* bytes of that */
     u64 tracking_memory;             /* bytes of `tracked` */
     struct ear *ear;                 /* NULL: it hears no events of the server's */
+    bool is_monitor;                 /* it has sent MONITOR */
     struct subscriber listens;       /* to what others publish */
     struct connection *pushed_next;  /* in the list of those that were told something this round */
     u8 patience;                     /* enum connection_patience */
@@ -406,7 +409,8 @@ static inline bool connection_listens(const struct connection *connection)
 /* Whether the client receives push messages of any kind. */
 static inline bool connection_is_streaming(const struct connection *connection)
 {
-    return connection_listens(connection) || connection->watch != NULL || connection->ear != NULL;
+    return connection_listens(connection) || connection->watch != NULL || connection->ear != NULL ||
+           connection->is_monitor;
 }
 
 /* A RESP2 client cannot tell such messages from replies, so it may run only a few commands. */

@@ -21,6 +21,7 @@
 #include "server/clients/options.h"
 #include "server/clients/push/census.h"
 #include "server/clients/push/keyspace.h"
+#include "server/clients/push/monitors.h"
 #include "server/clients/push/raft_events.h"
 #include "server/clients/push/tracking.h"
 #include "server/clients/push/waiters.h"
@@ -44,6 +45,9 @@ struct clients_counters {
     u64 vanished;         /* its host does not answer any more */
     u64 slow_subscribers; /* ended because they read what they listen to too slowly */
     u64 input_bytes;
+    u64 hits_before; /* the store's counts at the last CONFIG RESETSTAT */
+    u64 misses_before;
+    u64 expired_before;
     u64 rate;         /* commands a second, over the last full second that had any event */
     u64 rate_from_ns; /* where the measured second began, and how many commands there were then */
     u64 rate_commands;
@@ -218,6 +222,7 @@ struct clients {
     struct watches watches;
     struct tracking tracking;
     struct raft_events events;
+    struct monitors monitors;
     struct waiters waiters; /* blocked clients */
     struct sentinel sentinel;
 };
@@ -240,7 +245,7 @@ void port_run(void *clients);
 /* Closes at the end of the round's work on it, without another answer. Thread: port. */
 void port_close(struct clients *clients, struct connection *connection);
 
-/* Cancels the connection's subscriptions, watch, events and tracking. Thread: port. */
+/* Cancels the connection's subscriptions, watch, events, tracking and MONITOR. Thread: port. */
 void port_end_streams(struct clients *clients, struct connection *connection);
 
 /* Takes in the connections that wait to be accepted, some at a time. Returns whether there may be

@@ -296,6 +296,16 @@ static enum dispatched dispatch_over_limit(struct clients *clients, struct conne
     return DISPATCH_END;
 }
 
+/* As in Redis, MONITOR omits administrative commands. They and unknown ones can hold passwords. */
+static bool is_monitored(const struct kv_command_info *info, const struct local_command *local,
+                         const struct kv_argument *arguments, u32 count)
+{
+    if (info != NULL)
+        return info->command != KV_RAFT_USER && command_arity_fits(command_arity(info), count);
+    return local != NULL && command_arity_fits(local->arity, count) &&
+           access_right_of(&local->access, arguments + 1, count - 1) != KV_MAY_ADMIN;
+}
+
 static enum dispatched dispatch_one(struct clients *clients, struct connection *connection,
                                     const struct kv_argument *arguments, u32 count)
 {
@@ -350,6 +360,8 @@ static enum dispatched dispatch_one(struct clients *clients, struct connection *
     if (may_be_due && login_is_due(clients, connection, local, arguments, count) &&
         !confirm_login(clients, connection, info, local, &result))
         return result;
+    if (monitors_exist(&clients->monitors) && is_monitored(info, local, arguments, count))
+        monitors_prepare(&clients->monitors, connection, arguments, count);
     if (command_is_queued(connection, &arguments[0]))
         return dispatch_queued(clients, connection, arguments, count);
     if (name != NULL && is_restricted(connection, local, arity, count))
@@ -372,6 +384,8 @@ enum dispatched dispatch_command(struct clients *clients, struct connection *con
         tracking_begin_command(connection, &arguments[0]);
     enum dispatched done = dispatch_one(clients, connection, arguments, count);
     connection->quiet_this = false;
+    if (clients->monitors.line.size > 0)
+        monitors_finish(&clients->monitors, &clients->push, done != DISPATCH_WAIT);
     if (done == DISPATCH_WAIT) {
         connection->quiet_next = quiet;
         return done;

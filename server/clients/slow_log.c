@@ -88,6 +88,8 @@ void slow_log_put(struct slow_log *log, struct slow_entry *entry)
 {
     mutex_lock(&log->lock);
     entry->id = log->next_id++;
+    log->spike = (struct slow_spike){entry->wall_s, entry->took_us,
+                                     u64_max(entry->took_us, log->spike.longest_us)};
     entry->older = log->newest;
     if (log->newest != NULL)
         log->newest->newer = entry;

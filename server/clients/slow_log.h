@@ -42,6 +42,13 @@ struct slow_entry {
     char name[64]; /* of the client, cut */
 };
 
+/* For LATENCY LATEST: the slow commands since the last LATENCY RESET. */
+struct slow_spike {
+    u64 wall_s; /* of the latest; 0: there was none */
+    u64 latest_us;
+    u64 longest_us;
+};
+
 struct slow_log {
     _Atomic i64 ns_min; /* INT64_MAX: nothing comes in */
     struct mutex lock;
@@ -51,6 +58,7 @@ struct slow_log {
     u32 length;
     u32 length_max;
     u64 next_id;
+    struct slow_spike spike;
 };
 
 void slow_log_init(struct slow_log *log, const struct slow_log_bounds *bounds);

@@ -228,6 +228,12 @@ void kv_show_quota(struct machine *machine, struct kv_quota_view *view);
 struct kv_view {
     _Atomic u64 keys[KV_DATABASES];
     _Atomic u64 expires[KV_DATABASES]; /* keys with a TTL or an expiry date */
+    _Atomic u64 scripts;               /* in the script cache */
+    _Atomic u64 script_bytes;          /* of their sources */
+    /* Since the start, and written only by the state machine's thread: */
+    _Atomic u64 hits;    /* keys that read-only commands have found, */
+    _Atomic u64 misses;  /* and have not found */
+    _Atomic u64 expired; /* keys, in entries after replayed_index */
     /* Called at apply, for entries after replayed_index. They must not block, and may be NULL. */
     void (*publish)(void *context, const struct kv_argument *channel,
                     const struct kv_argument *message, bool sharded);

@@ -13,9 +13,15 @@ void kv_execute(struct kv *kv, enum kv_command command, u32 limit,
 {
     struct execution execution = {kv, limit, arguments, count, answer};
     enum kv_command around = kv->executing; /* RAFT.DO */
+    const struct kv_command_info *info = kv_command_info(command);
     kv->executing = command;
+    if (!info->writes && (info->flags & KV_SCRIPTING) == 0 && command != KV_WATCH && count > 0) {
+        kv->uncounted = arguments;
+        kv->uncounted_end = arguments + count;
+    }
     /* Older servers, who do not know it, change nothing either. */
-    if (kv_knows(kv, kv_command_info(command)->level, answer))
+    if (kv_knows(kv, info->level, answer))
         handlers[command](&execution);
     kv->executing = around;
+    kv->uncounted = kv->uncounted_end = NULL;
 }

@@ -106,7 +106,11 @@ void kv_show(struct machine *machine, struct kv_view *view)
 
 static void update_view(const struct kv *kv)
 {
-    for (u32 i = 0; kv->view != NULL && i < KV_DATABASES; i++) {
+    if (kv->view == NULL)
+        return;
+    atomic_store_explicit(&kv->view->scripts, kv->scripts.count, memory_order_relaxed);
+    atomic_store_explicit(&kv->view->script_bytes, kv->scripts.bytes, memory_order_relaxed);
+    for (u32 i = 0; i < KV_DATABASES; i++) {
         const struct kv_database *database = &kv->databases[i];
         u64 expires = (u64)database->tables->dues.count + database->tables->dates.count;
         atomic_store_explicit(&kv->view->keys[i], database->count, memory_order_relaxed);

@@ -50,10 +50,24 @@ static u64 name_hash(const struct kv_item *item)
     return XXH3_64bits_withSeed(item->data, item->key_size, item->database);
 }
 
+/* There is one writer, so no locked instruction is needed. */
+static void increment(_Atomic u64 *counter)
+{
+    u64 count = atomic_load_explicit(counter, memory_order_relaxed);
+    atomic_store_explicit(counter, count + 1, memory_order_relaxed);
+}
+
 struct kv_item *kv_find(struct kv *kv, const struct kv_argument *key, u64 hash)
 {
     kv_note_work(kv, KV_KEY_WORK);
-    return kv_table_find(table_of(kv, kv->database, hash), hash, key);
+    struct kv_item *item = kv_table_find(table_of(kv, kv->database, hash), hash, key);
+    /* A handler may visit its keys twice; only the first pass counts. */
+    if ((uintptr_t)key < (uintptr_t)kv->uncounted_end &&
+        (uintptr_t)key >= (uintptr_t)kv->uncounted && kv->view != NULL) {
+        kv->uncounted = key + 1;
+        increment(item != NULL ? &kv->view->hits : &kv->view->misses);
+    }
+    return item;
 }
 
 /* ---- items that come and go ---- */
@@ -569,6 +583,8 @@ void kv_remove(struct kv *kv, struct kv_item *item, u64 hash)
         record_removal(kv, item);
     else if (kv->now.level >= FEATURE_LIVES)
         *kv_removal_of(kv, item) = kv->now.id.index;
+    if (kv->executing == KV_NONE && kv->view != NULL && kv->now.id.index > kv->view->replayed_index)
+        increment(&kv->view->expired);
     if (kv->history != NULL)
         note_change(kv, kv->executing == KV_NONE ? KV_CHANGE_ENDED : KV_CHANGE_REMOVED, item,
                     false);

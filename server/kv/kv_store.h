@@ -233,10 +233,13 @@ struct kv {
     struct buffer gathered; /* scratch: the keys of a SCAN's answer */
     struct kv_item **found; /* scratch: what the keys of an MGET have */
     u32 found_capacity;
-    struct kv_argument hinted;  /* a key of the command that is being executed; data NULL: none */
-    u64 hinted_hash;            /* its hash */
-    enum kv_command executing;  /* KV_NONE: none; what changes then does so by itself */
-    struct kv_history *history; /* where changes are noted; NULL: nowhere, or not yet */
+    struct kv_argument hinted; /* a key of the command that is being executed; data NULL: none */
+    u64 hinted_hash;           /* its hash */
+    enum kv_command executing; /* KV_NONE: none; what changes then does so by itself */
+    /* The arguments of a read-only command that no lookup has passed; otherwise empty. */
+    const struct kv_argument *uncounted;
+    const struct kv_argument *uncounted_end;
+    struct kv_history *history;      /* where changes are noted; NULL: nowhere, or not yet */
     struct kv_history *history_next; /* the same as soon as it is known which state this is */
     u64 work;                        /* bytes touched since that was last asked */
     u64 draws;                       /* random reads answered: no part of the state */

@@ -274,6 +274,10 @@ struct server_status {
     struct status_head head;
     STATUS_FIELDS(X)
     struct status_histogram histograms[STATUS_HISTOGRAMS];
+    /* Only for Redis' sections of INFO. The times are monotonic; 0: never since the start. */
+    u64 snapshot_taken_ns;
+    u64 snapshot_failed_ns;
+    u64 leader_heard_ns; /* also 0 while there is no connection to the leader */
     u32 transition_count;
     struct status_transition transitions[STATUS_TRANSITIONS];
     u32 peer_count;

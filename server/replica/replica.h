@@ -148,6 +148,7 @@ struct server_snapshot {
     u64 begun_ns;                /* when the last one was begun, */
     u64 took_ns;                 /* and how long the last that was taken took; 0: none was */
     u64 taken_ns;                /* when that was; 0: none was */
+    u64 failed_ns;               /* when one last failed; 0: none did */
     struct entry_id pinned;      /* the snapshot that a client fetches for a backup, */
     u64 pinned_until_ns;         /* and so keeps; a little longer with each piece */
     u64 taken;                   /* since the start: how many were taken, */

@@ -90,7 +90,8 @@ static void write_client(struct clients *clients, struct connection *connection,
     u64 memory = connection_memory(connection);
     const struct tracked_client *tracked = connection->tracked;
     char flags[8] = "";
-    (void)snprintf(flags, sizeof(flags), "%s%s%s%s%s%s", connection_listens(connection) ? "P" : "",
+    (void)snprintf(flags, sizeof(flags), "%s%s%s%s%s%s%s", connection->is_monitor ? "O" : "",
+                   connection_listens(connection) ? "P" : "",
                    blocked_is_waiting(connection) ? "b" : "", tracked != NULL ? "t" : "",
                    tracked != NULL && tracked->is_target_lost ? "R" : "",
                    tracking_is_broadcast(connection) ? "B" : "", connection->no_evict ? "e" : "");

@@ -19,7 +19,7 @@ typedef void section_function(struct clients *clients, const struct server_statu
 
 static section_function write_server, write_clients, write_memory, write_persistence, write_stats,
     write_replication, write_cpu, write_command_times, write_cluster, write_keyspace, write_raft,
-    write_sentinel;
+    write_sentinel, write_errors, write_quantiles;
 
 static const struct {
     const char *name;
@@ -31,11 +31,13 @@ static const struct {
     {"server", "Server", write_server, false, false},
     {"clients", "Clients", write_clients, false, false},
     {"memory", "Memory", write_memory, false, false},
-    {"persistence", "Persistence", write_persistence, false, false},
+    {"persistence", "Persistence", write_persistence, true, false},
     {"stats", "Stats", write_stats, false, false},
     {"replication", "Replication", write_replication, true, false},
     {"cpu", "CPU", write_cpu, false, false},
     {"commandstats", "Commandstats", write_command_times, false, true},
+    {"errorstats", "Errorstats", write_errors, false, false},
+    {"latencystats", "Latencystats", write_quantiles, false, true},
     {"cluster", "Cluster", write_cluster, false, false},
     {"keyspace", "Keyspace", write_keyspace, true, false},
     {"raft", "Raft", write_raft, true, false},
@@ -120,6 +122,22 @@ void info_note_rate(struct clients *clients)
 }
 
 /* ---- the sections ---- */
+
+static void put_number(struct buffer *to, const char *name, u64 number)
+{
+    buffer_append_format(to, "%s:%llu\r\n", name, (unsigned long long)number);
+}
+
+static u64 age_ns(u64 monotonic_ns)
+{
+    return clock_monotonic_ns() - monotonic_ns;
+}
+
+/* Inside MULTI there is no status, and a server that stalls at its start has given none. */
+static bool is_known(const struct server_status *status)
+{
+    return status != NULL && (status->head.parts & STATUS_SERVER) != 0;
+}
 
 static void write_server(struct clients *clients, const struct server_status *status,
                          struct buffer *to)
@@ -211,15 +229,40 @@ static void write_memory(struct clients *clients, const struct server_status *st
                          (unsigned long long)atomic_load(&clients->bounds.memory),
                          (unsigned long long)clients->bounds.memory_max);
     quota_write_info(clients, to);
+    struct rusage usage = {0};
+    (void)getrusage(RUSAGE_SELF, &usage);
+    put_number(to, "used_memory_peak", u64_max((u64)usage.ru_maxrss * KIB, resident));
+    put_number(to, "mem_clients_normal", clients->bounds.memory);
+    const struct kv_view *store = clients->options.store;
+    if (store != NULL) {
+        put_number(to, "used_memory_scripts", store->script_bytes);
+        put_number(to, "number_of_cached_scripts", store->scripts);
+    }
 }
 
-/* Some client libraries do not speak before "loading" is 0. */
+/* Snapshots are reported as RDB files and the log as the AOF. Some client libraries do not speak
+ * before "loading" is 0. */
 static void write_persistence(struct clients *clients, const struct server_status *status,
                               struct buffer *to)
 {
     (void)clients;
-    (void)status;
     buffer_append_string(to, "loading:0\r\naof_enabled:1\r\n");
+    if (!is_known(status))
+        return;
+    u64 applied = status->raft_last_applied;
+    put_number(to, "rdb_changes_since_last_save",
+               applied - u64_min(applied, status->raft_snapshot_index));
+    put_number(to, "rdb_bgsave_in_progress", status->raft_snapshot_going_on);
+    if (status->snapshot_taken_ns != 0) {
+        u64 age = age_ns(status->snapshot_taken_ns);
+        put_number(to, "rdb_last_save_time", (clock_wall_ns() - age) / NS_PER_S);
+        put_number(to, "rdb_last_bgsave_time_sec", status->raft_snapshot_us * NS_PER_US / NS_PER_S);
+    }
+    buffer_append_format(to, "rdb_last_bgsave_status:%s\r\naof_last_write_status:%s\r\n",
+                         status->snapshot_failed_ns > status->snapshot_taken_ns ? "err" : "ok",
+                         status->raft_full ? "err" : "ok");
+    put_number(to, "aof_current_size", status->raft_disk_bytes);
+    put_number(to, "aof_base_size", status->raft_snapshot_bytes);
 }
 
 static void write_stats(struct clients *clients, const struct server_status *status,
@@ -268,10 +311,48 @@ static void write_stats(struct clients *clients, const struct server_status *sta
                          "tracking_total_prefixes:%u\r\n",
                          tracking_table_keys(table), (unsigned long long)table->items,
                          tracking_table_prefixes(table));
+    put_number(to, "total_error_replies", clients->bounds.errors.total);
+    const struct kv_view *store = clients->options.store;
+    if (store != NULL) {
+        put_number(to, "keyspace_hits", store->hits - counters->hits_before);
+        put_number(to, "keyspace_misses", store->misses - counters->misses_before);
+        put_number(to, "expired_keys", store->expired - counters->expired_before);
+        put_number(to, "evicted_keys", 0); /* the only policy is noeviction */
+    }
 }
 
-static void write_replication(struct clients *clients, const struct server_status *status,
-                              struct buffer *to)
+/* Connected followers. As in ROLE, one without a client address is not listed. */
+static void write_followers(const struct clients *clients, const struct server_status *status,
+                            struct buffer *to)
+{
+    struct buffer lines = {0};
+    u32 count = 0;
+    u32 listed = 0;
+    for (u32 i = 0; i < status->peer_count; i++) {
+        const struct status_peer *peer = &status->peers[i];
+        const struct member *member =
+            configuration_member(&clients->configuration, peer->head.server);
+        if (member == NULL || cluster_member_is_down(clients, status, member->id))
+            continue;
+        count++;
+        if (member->client_address[0] == '\0')
+            continue;
+        char host[ADDRESS_SIZE];
+        u32 port = 0;
+        address_split(member->client_address, host, &port);
+        buffer_append_format(
+            &lines, "slave%u:ip=%s,port=%u,state=%s,offset=%llu,lag=%llu\r\n", listed++, host, port,
+            peer->head.parts & STATUS_SNAPSHOT ? "send_bulk" : "online",
+            (unsigned long long)peer->match, (unsigned long long)(peer->contact_ms / 1000));
+    }
+    put_number(to, "connected_slaves", count);
+    if (listed > 0)
+        buffer_append(to, lines.data, lines.size);
+    buffer_deinit(&lines);
+}
+
+static void write_role(const struct clients *clients, const struct server_status *status,
+                       struct buffer *to)
 {
     if (clients->options.mode == REDIS_MODE_STANDALONE) {
         buffer_append_string(to, "role:master\r\nconnected_slaves:0\r\n");
@@ -279,7 +360,12 @@ static void write_replication(struct clients *clients, const struct server_statu
     }
     server_id leader =
         status != NULL ? (server_id)status->raft_leader_id : atomic_load(&clients->sentinel.leader);
-    if (status != NULL ? status_leads(status) : leader == clients->options.self) {
+    if (status != NULL && status_leads(status)) {
+        buffer_append_string(to, "role:master\r\n");
+        write_followers(clients, status, to);
+        return;
+    }
+    if (status == NULL && leader == clients->options.self) {
         buffer_append_format(to, "role:master\r\nconnected_slaves:%u\r\n",
                              clients->configuration.count > 0 ? clients->configuration.count - 1
                                                               : 0);
@@ -298,6 +384,20 @@ static void write_replication(struct clients *clients, const struct server_statu
                          "slave_read_only:0\r\n"
                          "connected_slaves:0\r\n",
                          host, port, member != NULL ? "up" : "down");
+    if (!is_known(status))
+        return;
+    if (status->leader_heard_ns != 0)
+        put_number(to, "master_last_io_seconds_ago", age_ns(status->leader_heard_ns) / NS_PER_S);
+    put_number(to, "master_sync_in_progress", status->raft_snapshot_incoming_size != 0);
+    put_number(to, "slave_repl_offset", status->raft_last_index);
+}
+
+static void write_replication(struct clients *clients, const struct server_status *status,
+                              struct buffer *to)
+{
+    write_role(clients, status, to);
+    if (is_known(status))
+        put_number(to, "master_repl_offset", status->raft_last_index);
 }
 
 static void write_cpu(struct clients *clients, const struct server_status *status,
@@ -317,6 +417,20 @@ static void write_command_times(struct clients *clients, const struct server_sta
 {
     (void)status;
     command_times_write(&clients->times, to);
+}
+
+static void write_quantiles(struct clients *clients, const struct server_status *status,
+                            struct buffer *to)
+{
+    (void)status;
+    command_times_write_quantiles(&clients->times, to);
+}
+
+static void write_errors(struct clients *clients, const struct server_status *status,
+                         struct buffer *to)
+{
+    (void)status;
+    error_counts_write(&clients->bounds.errors, to);
 }
 
 static void write_cluster(struct clients *clients, const struct server_status *status,

@@ -24,7 +24,7 @@ void command_run_ping(struct call *call)
 {
     if (call->count > 2) {
         call_wrong_arity(call, "ping");
-    } else if (connection_is_restricted(call->connection)) {
+    } else if (connection_is_restricted(call->connection) && !call->connection->is_monitor) {
         reply_array(&call->reply, 2);
         reply_string(&call->reply, "pong");
         reply_bulk(&call->reply, call->count == 2 ? call->arguments[1].data : (const u8 *)"",
@@ -223,6 +223,12 @@ void command_run_reset(struct call *call)
     reply_simple(&call->reply, "RESET");
 }
 
+void command_run_monitor(struct call *call)
+{
+    monitors_add(&call->clients->monitors, call->connection);
+    reply_simple(&call->reply, "OK");
+}
+
 void command_run_redirect(struct call *call)
 {
     bool on = kv_word_is(&call->arguments[1], "on");
@@ -379,6 +385,11 @@ static u32 get_redis_parameters(const struct clients *clients, const char *patte
         reply_format(to, "%llu", (unsigned long long)clients->bounds.memory_max);
         count++;
     }
+    if (kv_glob_match_word(&wanted, "maxclients")) {
+        reply_string(to, "maxclients");
+        reply_format(to, "%u", clients->tunables.connections_max);
+        count++;
+    }
     for (size_t i = 0; i < ARRAY_LENGTH(redis_parameters); i++) {
         const char *name = redis_parameters[i][0];
         if (!kv_glob_match_word(&wanted, name))
@@ -432,6 +443,8 @@ static enum error_code take_pairs(struct call *call, struct buffer *change, char
             return error_set(error, ERROR_CONFIG, "argument is too long or contains a NUL byte");
         if (strcasecmp(key, memory_parameter) == 0)
             (void)snprintf(key, SETTING_TEXT_MAX, "clients-memory-bytes");
+        if (strcasecmp(key, "maxclients") == 0)
+            (void)snprintf(key, SETTING_TEXT_MAX, "max-clients");
         for (u32 other = 2; other < i; other += 2) {
             const struct kv_argument *name = &call->arguments[other];
             if (name->size == strlen(key) &&
@@ -487,6 +500,13 @@ static void config_reset_statistics(struct call *call)
     call->clients->pubsub.lost = 0;
     call->clients->watches.compacted = 0;
     command_times_reset(&call->clients->times);
+    error_counts_reset(&call->clients->bounds.errors);
+    const struct kv_view *store = call->clients->options.store;
+    if (store != NULL) {
+        call->clients->counters.hits_before = store->hits;
+        call->clients->counters.misses_before = store->misses;
+        call->clients->counters.expired_before = store->expired;
+    }
     call_submit(call, (struct submission){.class = COMMAND_RESET_STATISTICS});
 }
 

@@ -209,17 +209,51 @@ static void latency_histogram(struct call *call)
     buffer_deinit(&found);
 }
 
+static void latency_latest(struct call *call)
+{
+    struct slow_log *log = &call->clients->slow_log;
+    mutex_lock(&log->lock);
+    const struct slow_spike spike = log->spike;
+    mutex_unlock(&log->lock);
+    reply_array(&call->reply, spike.wall_s != 0);
+    if (spike.wall_s == 0)
+        return;
+    reply_array(&call->reply, 4);
+    reply_string(&call->reply, "command");
+    reply_integer(&call->reply, (i64)spike.wall_s);
+    reply_integer(&call->reply, (i64)(spike.latest_us / 1000));
+    reply_integer(&call->reply, (i64)(spike.longest_us / 1000));
+}
+
+static void latency_reset(struct call *call)
+{
+    struct slow_log *log = &call->clients->slow_log;
+    bool is_chosen = call->count == 2;
+    for (u32 i = 2; i < call->count; i++)
+        is_chosen |= kv_word_is(&call->arguments[i], "command");
+    mutex_lock(&log->lock);
+    bool resets = is_chosen && log->spike.wall_s != 0;
+    if (resets)
+        log->spike = (struct slow_spike){0};
+    mutex_unlock(&log->lock);
+    reply_integer(&call->reply, resets);
+}
+
 void command_run_latency(struct call *call)
 {
     static const struct subcommand subcommands[] = {
         {"histogram", -2, latency_histogram, "HISTOGRAM [<command> ...]",
          "Returns each command's cumulative latency distribution in microseconds."},
+        {"latest", 2, latency_latest, "LATEST",
+         "Returns the time and milliseconds of the latest slow command, and the longest duration."},
+        {"reset", -2, latency_reset, "RESET [<event> ...]",
+         "Clears what LATEST returns. The only event is \"command\"."},
     };
     static const struct container container = {"LATENCY", subcommands, ARRAY_LENGTH(subcommands)};
     call_subcommand(call, &container);
 }
 
-/* ---- INFO commandstats ---- */
+/* ---- INFO commandstats and latencystats ---- */
 
 void command_times_write(struct command_times *times, struct buffer *to)
 {
@@ -236,6 +270,29 @@ void command_times_write(struct command_times *times, struct buffer *to)
                              times->names[i], (unsigned long long)time->calls,
                              (unsigned long long)us, each, (unsigned long long)time->rejected,
                              (unsigned long long)time->failed);
+    }
+    mutex_unlock(&times->lock);
+}
+
+/* The upper limit of the bucket that holds this quantile. */
+static unsigned long long quantile_us(const struct command_time *time, u64 per_mille)
+{
+    u64 rank = (time->calls * per_mille + 999) / 1000;
+    u32 bucket = 0;
+    for (u64 sum = time->buckets[0]; sum < rank && bucket + 1 < TIME_BUCKETS;)
+        sum += time->buckets[++bucket];
+    return 1ULL << bucket;
+}
+
+void command_times_write_quantiles(struct command_times *times, struct buffer *to)
+{
+    mutex_lock(&times->lock);
+    for (u32 i = 1; i < times->count; i++) {
+        const struct command_time *time = &times->commands[i];
+        if (time->calls > 0)
+            buffer_append_format(to, "latency_percentiles_usec_%s:p50=%llu,p99=%llu,p99.9=%llu\r\n",
+                                 times->names[i], quantile_us(time, 500), quantile_us(time, 990),
+                                 quantile_us(time, 999));
     }
     mutex_unlock(&times->lock);
 }

@@ -26,6 +26,7 @@ static void take_server(const struct server *server, struct server_status *statu
     status->raft_current_term = raft->current_term;
     status->raft_voted_for = raft->voted_for;
     status->raft_leader_id = raft->leader;
+    status->leader_heard_ns = raft->leader_heard_ns;
     status->raft_elections_begun = raft->elections;
     status->raft_leader_changes = server->news.leader_changes;
     status->raft_election_timeout_ms = raft->election_timeout_ns_max / NS_PER_MS;
@@ -160,6 +161,8 @@ static void take_snapshots(const struct server *server, struct server_status *st
     status->raft_snapshot_incoming_size = raft->incoming.name.size;
     status->raft_snapshot_written_bytes = going_on ? self->pace.handed_bytes : 0;
     status->raft_snapshot_us = self->took_ns / NS_PER_US;
+    status->snapshot_taken_ns = self->taken_ns;
+    status->snapshot_failed_ns = self->failed_ns;
 }
 
 /* ---- durations ---- */

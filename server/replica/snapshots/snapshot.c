@@ -246,6 +246,7 @@ void server_snapshot_taken(struct server *server, u64 order, bool success)
     }
     self->going_on = false;
     self->failed++;
+    self->failed_ns = clock_monotonic_ns();
     self->log_bytes = u64_max(self->log_bytes, enough_log(server)); /* still in no snapshot */
     self->retry_ns = clock_monotonic_ns() + RETRY_NS;
     struct command *command;
