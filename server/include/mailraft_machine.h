@@ -63,7 +63,8 @@ struct mailraft_machine {
      * digest, so they must be deterministic even if no client is waiting. */
     void (*apply)(void *state, const struct mailraft_entry *entry, const void *command,
                   size_t command_size, struct mailraft_writer *answer);
-    /* Replies to a non-empty query without changing the state. Optional; without it, reads fail. */
+    /* Replies to a non-empty query without changing the state, on the leader or on a follower.
+     * Optional; without it, reads fail. */
     void (*read)(void *state, const struct mailraft_entry *entry, const void *question,
                  size_t question_size, struct mailraft_writer *answer);
 

@@ -118,6 +118,8 @@ static const struct row rows[] = {
      "Reads waiting for confirmation or reply queue space (leader only)."},
     {"uncommitted_bytes", gauge, "raft_uncommitted_bytes", 1,
      "Size of uncommitted entries (leader only)."},
+    {"follower_reads_total", counter, "raft_follower_reads", 1,
+     "Reads that this server executed as a follower, without forwarding them."},
     {"answers_lost_total", counter, "raft_answers_lost", 1,
      "Executed writes whose reply was lost to a snapshot installation."},
     {"diverged", gauge, "raft_diverged", 1,

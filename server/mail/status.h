@@ -152,6 +152,7 @@ enum status_part {
     X(GAUGE, raft_feature_level, STATUS_PLAIN, STATUS_SERVER)             \
     X(GAUGE, raft_readmitted, STATUS_PLAIN, STATUS_SERVER)                \
     X(GAUGE, raft_session, STATUS_PLAIN, STATUS_SERVER)                   \
+    X(GAUGE, raft_follower_reads, STATUS_PLAIN, STATUS_SERVER)            \
     X(GAUGE, raft_answers_lost, STATUS_PLAIN, STATUS_SERVER)              \
     X(FLAG, raft_may_vote, STATUS_PLAIN, STATUS_SERVER)                   \
     X(FLAG, raft_voting, STATUS_PLAIN, STATUS_SERVER)                     \

@@ -50,14 +50,13 @@ static struct machine_context context_of_command(const struct configuration *mem
 }
 
 /* What the reads that are executed now may know. */
-static struct machine_context context_of_reads(struct server *server,
-                                               const struct leadership *leadership)
+static struct machine_context context_of_reads(struct server *server, u64 time_ns, u64 date_ms)
 {
     const struct raft *raft = &server->raft;
     return (struct machine_context){.id.index = raft->last_applied,
                                     .commit_index = raft->commit_index,
-                                    .time_ns = leadership_time_ns(leadership),
-                                    .date_ms = dates_majority_ms(raft, leadership),
+                                    .time_ns = time_ns,
+                                    .date_ms = date_ms,
                                     .progress = &server->long_work.progress,
                                     .level = lineage_at(raft, raft->last_applied)->feature};
 }
@@ -376,6 +375,7 @@ void server_apply_committed(struct server *server, struct leader_pending *lead)
     raft->due_date_ms = ops->due_date_ms != NULL ? ops->due_date_ms(server->machine) : 0;
     if (raft->last_applied != before)
         server_note_applied(server);
+    server->apply_lags = raft->last_applied < raft->commit_index;
     barrier_settle(server);
 }
 
@@ -386,7 +386,7 @@ static u64 execute_read(struct server *server, struct command *read,
     server_id taker = read->taker;
     buffer_clear(&server->answer);
     if (barrier_is(read))
-        value_integer(&server->answer, (i64)server->raft.last_applied);
+        barrier_reply(&server->raft, read, context, &server->answer);
     else
         server->machine->ops->read(server->machine, context, read->body.data, read->body.size,
                                    &server->answer);
@@ -417,7 +417,7 @@ u64 server_begin_reads(struct server *server, const struct machine_context *cont
     return ANSWERED_READ_BYTES_MAX - u64_min(batch.work, ANSWERED_READ_BYTES_MAX / 2);
 }
 
-void server_answer_reads(struct server *server, struct leader_pending *lead)
+static void answer_as_leader(struct server *server, struct leader_pending *lead)
 {
     const struct ways_back *ways = &server->ways_back;
     lead->reads_left = false;
@@ -426,7 +426,9 @@ void server_answer_reads(struct server *server, struct leader_pending *lead)
     if (divergence_is_quarantined(&server->raft.divergence))
         return; /* they go to the next leader */
     u64 confirmed = reads_confirmed_round(&server->raft, &lead->leadership);
-    struct machine_context context = context_of_reads(server, &lead->leadership);
+    struct machine_context context =
+        context_of_reads(server, leadership_time_ns(&lead->leadership),
+                         dates_majority_ms(&server->raft, &lead->leadership));
     struct work_batch batch;
     struct command *read;
     u32 expected = 0;
@@ -443,4 +445,36 @@ void server_answer_reads(struct server *server, struct leader_pending *lead)
     long_work_end(server);
     lead->reads_left =
         (work_batch_is_over(&batch) && lead->reads.first != NULL) || ways_back_left(ways);
+}
+
+static void answer_as_follower(struct server *server)
+{
+    struct forwarding *forwarding = &server->forwarding;
+    const struct read_index *index = &forwarding->read_index;
+    if (forwarding_peek_local(forwarding) == NULL || server->snapshot.state_freed ||
+        server->raft.last_applied < index->applied.index)
+        return;
+    struct machine_context context =
+        context_of_reads(server, read_index_time_ns(&server->raft, index), index->date_ms);
+    struct work_batch batch;
+    struct command *read;
+    long_work_begin(server, NULL);
+    work_batch_begin(&batch, ANSWERED_READ_BYTES_MAX);
+    for (u32 expected = 0; !work_batch_is_over(&batch); expected--) {
+        if (expected == 0)
+            expected = expect_reads(server, forwarding_peek_local(forwarding));
+        if ((read = forwarding_take_local(forwarding)) == NULL)
+            break;
+        server->follower_reads++;
+        work_batch_add(&batch, execute_read(server, read, &context));
+    }
+    long_work_end(server);
+}
+
+void server_answer_reads(struct server *server, struct leader_pending *lead)
+{
+    if (lead != NULL)
+        answer_as_leader(server, lead);
+    else if (!server->raft.metadata_unsaved) /* a long read needs keep-alives */
+        answer_as_follower(server);
 }

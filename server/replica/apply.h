@@ -48,7 +48,7 @@ void server_apply_committed(struct server *server, struct leader_pending *lead);
 
 /* Answers the reads whose round is confirmed and whose index is applied, up to a bound of bytes:
  * what is left (reads_left) waits for the next flush, so that no crowd of large reads keeps the
- * leader from its heartbeats. */
+ * leader from its heartbeats. If `lead` is NULL, answers a follower's local reads (forward.h). */
 void server_answer_reads(struct server *server, struct leader_pending *lead);
 
 /* Tells the machine through which entry everything has been applied. */

@@ -27,8 +27,7 @@ static void commit_and_apply(struct server *server, struct leader_pending *lead)
         events_committed(&server->events);
     server->committed_seen = server->raft.commit_index;
     server_apply_committed(server, lead);
-    if (lead != NULL)
-        server_answer_reads(server, lead);
+    server_answer_reads(server, lead);
 }
 
 static void limit_to_durable(struct server *server)

@@ -296,6 +296,8 @@ struct server {
     u64 write_serial;      /* of the newest write that it has taken from a client (streams.h) */
     u64 skipped_serial;    /* through this one a snapshot may have taken answers away */
     u64 answers_lost;      /* so often it did */
+    u64 follower_reads;    /* reads that it has executed as a follower */
+    bool apply_lags;       /* the last batch left committed entries unapplied */
     u32 arrivals;          /* command.arrival of the newest command */
     enum raft_state state; /* of the loop that runs */
     u64 state_since_ns;

@@ -49,6 +49,13 @@ void keep_alive_take(struct progress *progress, u64 now_ns)
         progress->contact_ns = u64_max(progress->contact_ns, now_ns);
 }
 
+void keep_alive_relay(const struct raft *raft, struct leadership *leadership, u64 busy_ns,
+                      u64 now_ns)
+{
+    leadership->peer_busy_ns = busy_ns;
+    leadership->relay_until_ns = now_ns + 2 * raft->heartbeat_ns;
+}
+
 u64 keep_alive_busy_ns(const struct raft *raft, const struct message *message)
 {
     if (message->term != raft->current_term)

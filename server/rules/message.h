@@ -70,7 +70,7 @@ struct append_request {
     enum digest_verdict verdict; /* on the receiver's state */
     bool checks_commit;          /* the sender compares append_reply.committed (lost_commit.h) */
     struct entry_id lacking;     /* such an entry that its log lacks; {0, 0}: none */
-    u64 busy_ns;                 /* not 0: a keep-alive (keep_alive.h) */
+    u64 busy_ns;                 /* not 0: a keep-alive, or one relayed (keep_alive.h) */
     struct clock_offset offset;  /* of the receiver's wall clock (dates.h) */
 };
 

@@ -149,6 +149,8 @@ struct leadership {
     u64 woke_ns;           /* when that sleep ended */
     u64 woke_call;         /* answers to calls before this one are of before that sleep */
     u64 keep_alives;       /* sent since the last poll (keep_alive.h) */
+    u64 peer_busy_ns;      /* from the newest keep-alive of a follower, */
+    u64 relay_until_ns;    /* which AppendEntries repeat until then */
     struct checkpoints checkpoints;
     /* By position in the newest configuration, the own one unused but for its id; behind the
      * members come servers that leave, and are to hear of it. */

@@ -59,6 +59,24 @@ class LongCommands(Case):
         for server in cluster.servers:
             self.assertNotIn("has been busy", server.log())
 
+    def test_a_long_read_at_a_follower_that_the_majority_needs(self):
+        """The other follower learns of it only from the leader."""
+        cluster = self.cluster(5, "election-timeout 500ms..600ms\nforward-timeout 1s\nleader-wait 1s\n").start()
+        leader = cluster.wait_for_leader()
+        busy, idle, *absent = cluster.followers()
+        for server in absent:
+            server.kill()
+        client, other = (server.client(patient=False, socket_timeout=120) for server in (busy, idle))
+        calibrate(client, 2)
+        wait_until("it executes reads", lambda: not client.get("key") and busy.info()["raft_follower_reads"])
+        term = leader.info()["raft_current_term"]
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            script = pool.submit(client.execute_command, "EVAL_RO", FOREVER, 0)
+            while not script.done():
+                other.incr("count")
+            self.assertIn("script-max-steps", str(script.exception()))
+        self.assertEqual(leader.info()["raft_current_term"], term)
+
     def test_restart_and_catch_up_skip_entries_that_were_slow_to_apply(self):
         cluster = self.cluster(settings=CALM + "snapshot-apply-time 20ms\n").start()
         leader = cluster.wait_for_leader()

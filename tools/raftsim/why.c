@@ -45,6 +45,7 @@ static const char *rule_of(const char *property)
         {"connection order", "thesis §6.3: a client's pipelined commands take effect in order"},
         {"definite errors", "§8: a command that was rejected is never executed"},
         {"reads need a quorum", "§8: a leader confirms its leadership before it serves a read"},
+        {"reads see the time", "thesis §6.4: a read has the leader's current log time"},
         {"registrations move forward", "thesis §6.3: an expired session is never reopened"},
         {"applied in order", "All Servers 1, §5.3: committed entries are applied in log order"},
         {"applied once", "§8: each command is executed once"},

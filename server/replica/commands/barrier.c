@@ -4,10 +4,26 @@
 #include "common/clock.h"
 #include "common/value.h"
 #include "server/replica/commands/answers.h"
+#include "server/replica/commands/read_index_format.h"
 
 bool barrier_is(const struct command *command)
 {
     return command->class == COMMAND_READ && command->body.size == 0;
+}
+
+void barrier_reply(const struct raft *raft, const struct command *barrier,
+                   const struct machine_context *context, struct buffer *reply)
+{
+    if (!barrier->forwarded || !read_index_is_known(raft)) {
+        value_integer(reply, (i64)raft->last_applied);
+        return;
+    }
+    const struct read_index index = {
+        .applied = {.term = log_term_at(&raft->log, raft->last_applied),
+                    .index = raft->last_applied},
+        .time_ns = context->time_ns,
+        .date_ms = context->date_ms};
+    read_index_encode(&index, reply);
 }
 
 void barrier_hold(struct server *server, struct command *command, const u8 *answer, size_t size)
@@ -17,7 +33,10 @@ void barrier_hold(struct server *server, struct command *command, const u8 *answ
     bool known = value_read(answer, size, &value) == size && value.kind == VALUE_INTEGER;
     for (size_t i = 0; known && i < value.size; i++)
         index = index * 10 + (u64)(value.data[i] - '0');
-    if (!known) { /* a leader of an older version takes it for a question */
+    struct read_index read_index;
+    if (read_index_decode(answer, size, &read_index)) {
+        index = read_index.applied.index;
+    } else if (!known) { /* a leader of an older version takes it for a question */
         server_answer(server, command, answer, size);
         return;
     }

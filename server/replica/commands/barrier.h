@@ -13,6 +13,11 @@
 
 bool barrier_is(const struct command *command);
 
+/* Appends the reply to a barrier that may pass. Another server gets a read index, if it knows that
+ * format (read_index_format.h). */
+void barrier_reply(const struct raft *raft, const struct command *barrier,
+                   const struct machine_context *context, struct buffer *reply);
+
 /* The leader has answered an own client's. Consumes it. */
 void barrier_hold(struct server *server, struct command *command, const u8 *answer, size_t size);
 

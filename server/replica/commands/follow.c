@@ -81,12 +81,23 @@ static void end_passed(struct server *server)
     }
 }
 
+/* A lagging or unverified follower leaves its reads to the leader. */
+static void choose_read_path(struct server *server)
+{
+    struct forwarding *forwarding = &server->forwarding;
+    read_index_commit(&server->raft, &forwarding->read_index);
+    bool serves =
+        read_index_may_serve(&server->raft, &forwarding->read_index) && !server->apply_lags;
+    forwarding_choose_path(forwarding, serves, &server->parked);
+}
+
 void follow_forward(struct server *server, u64 now_ns)
 {
     struct forwarding *forwarding = &server->forwarding;
     if (forwarding_has_outlived(forwarding, now_ns))
         follow_forwarding_lost(server);
     end_passed(server);
+    choose_read_path(server);
     forwarding_retry_deferred(forwarding, &server->raft, now_ns, &server->parked);
     bool holds = forwarding_awaits_session(forwarding, &server->raft, now_ns) ||
                  server->raft.leader == SERVER_NONE || forwarding_is_closed(forwarding);

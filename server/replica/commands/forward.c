@@ -4,6 +4,7 @@
 #include "common/memory.h"
 #include "server/replica/commands/forward_format.h"
 #include "server/replica/commands/parked.h"
+#include "server/replica/commands/read_index_format.h"
 
 enum {
     CLOSED_PART = 4 /* of an election timeout: so long it waits before it takes over */
@@ -97,6 +98,16 @@ static void take_batch(struct command_list *from, u64 bytes_max, struct forward_
     }
 }
 
+/* Returns whether there were any. */
+static bool take_unmarked(struct command_list *from, struct command_list *to)
+{
+    struct command_list marked = {0};
+    for (struct command *read; (read = command_list_take(from)) != NULL;)
+        command_list_put(read->after_write ? &marked : to, read);
+    *from = marked;
+    return to->first != NULL;
+}
+
 static void keep_batch(struct forwarding *forwarding, struct forward_batch *batch)
 {
     if (forwarding->last != NULL)
@@ -143,20 +154,26 @@ bool forwarding_next(struct forwarding *forwarding, struct raft *raft, u64 bytes
     struct forward_batch *batch = memory_alloc_zero(1, sizeof(*batch));
     batch->writes = writes;
     batch->attempt = taker->attempt;
-    take_batch(commands, bytes_max, batch);
+    batch->local =
+        !writes && forwarding->reads_locally && take_unmarked(commands, &batch->commands);
+    if (!batch->local)
+        take_batch(commands, bytes_max, batch);
+    struct command index_request = {.class = COMMAND_READ}; /* a read without a body */
+    const struct command_list only_request = {&index_request, &index_request, 1, 0};
+    const struct command_list *sent = batch->local ? &only_request : &batch->commands;
     u64 newest = forwarding->batches_of_writes > 0 ? forwarding->newest_write : 0;
     if (writes)
         name_writes(batch, raft_own_session(raft));
     raft_message(raft, MESSAGE_FORWARD, raft->leader, NULL, message);
-    message->as.forward_request = (struct forward_request){
-        .start = taker->start,
-        .serial = ++taker->message,
-        .count = batch->commands.count,
-        .attempt = batch->attempt,
-        .first_write = batch->first_write,
-        .previous_write = writes || any_after_write(&batch->commands) ? newest : 0,
-        .session = batch->session};
-    encode_commands(raft, &batch->commands, message);
+    message->as.forward_request =
+        (struct forward_request){.start = taker->start,
+                                 .serial = ++taker->message,
+                                 .count = sent->count,
+                                 .attempt = batch->attempt,
+                                 .first_write = batch->first_write,
+                                 .previous_write = writes || any_after_write(sent) ? newest : 0,
+                                 .session = batch->session};
+    encode_commands(raft, sent, message);
     batch->call = message->call;
     batch->deadline_ns = deadline_ns;
     keep_batch(forwarding, batch);
@@ -299,6 +316,49 @@ void forwarding_retry_deferred(struct forwarding *forwarding, const struct raft 
         *until_ns = now_ns + raft->heartbeat_ns;
 }
 
+static struct forward_batch *first_local(const struct forwarding *forwarding)
+{
+    struct forward_batch *batch = forwarding->reads_locally ? forwarding->first : NULL;
+    while (batch != NULL && !batch->local)
+        batch = batch->next;
+    return batch;
+}
+
+void forwarding_choose_path(struct forwarding *forwarding, bool reads_locally,
+                            struct command_list *again)
+{
+    const struct forward_batch *batch = reads_locally ? NULL : first_local(forwarding);
+    if (batch != NULL)
+        take_back_reads(forwarding, batch->call, again);
+    forwarding->reads_locally = reads_locally;
+}
+
+static struct forward_batch *first_covered(const struct forwarding *forwarding)
+{
+    struct forward_batch *batch = first_local(forwarding);
+    return batch != NULL && batch->call <= forwarding->read_index_call ? batch : NULL;
+}
+
+const struct command *forwarding_peek_local(const struct forwarding *forwarding)
+{
+    const struct forward_batch *batch = first_covered(forwarding);
+    return batch != NULL ? batch->commands.first : NULL;
+}
+
+struct command *forwarding_take_local(struct forwarding *forwarding)
+{
+    for (struct forward_batch *batch; (batch = first_covered(forwarding)) != NULL;) {
+        struct command *read = command_list_take(&batch->commands);
+        bool waits = is_blocked(forwarding, batch, read);
+        if (batch->commands.first == NULL)
+            memory_free(take_call(forwarding, batch->call));
+        if (!waits)
+            return read;
+        parked_put(&forwarding->deferred, read);
+    }
+    return NULL;
+}
+
 /* Ends a batch whose commands may or may not have been executed. */
 static void lose_batch(struct forward_batch *batch, const struct forwarding_outcome *outcome)
 {
@@ -380,6 +440,33 @@ static bool answer_batch(struct forwarding *forwarding, struct forward_batch *ba
     return reply->as.forward_reply.count > 0;
 }
 
+/* The reply to a local batch: a read index, or an error for all of its reads. */
+static void take_read_index(struct forwarding *forwarding, struct forward_batch *batch,
+                            const struct message *reply, const struct forwarding_outcome *outcome)
+{
+    const struct span *span = &reply->spans[0];
+    if (batch->call <= forwarding->read_index_call)
+        return; /* a duplicate, or a later reply has overtaken it */
+    if (reply->span_count != 1 || span->size <= ANSWER_HEADER_SIZE ||
+        load_u32(span->data) != span->size - ANSWER_HEADER_SIZE) {
+        take_back_reads(forwarding, batch->call, outcome->again);
+        return;
+    }
+    const u8 *answer = span->data + ANSWER_HEADER_SIZE;
+    size_t size = span->size - ANSWER_HEADER_SIZE;
+    if (read_index_decode(answer, size, &forwarding->read_index)) {
+        forwarding->read_index_call = batch->call;
+        return;
+    }
+    for (struct command *read; (read = command_list_take(&batch->commands)) != NULL;) {
+        if (answer[0] == '-')
+            outcome->answer(outcome->context, read, answer, size);
+        else
+            outcome->fail(outcome->context, read, COMMAND_LEADER_LOST);
+    }
+    memory_free(take_call(forwarding, batch->call));
+}
+
 struct command *forwarding_take_executed(struct forwarding *forwarding, u64 serial)
 {
     struct command *command = command_list_take_write(&forwarding->open, serial);
@@ -423,6 +510,10 @@ bool forwarding_replied(struct forwarding *forwarding, const struct message *rep
         return false;
     switch (reply->as.forward_reply.result) {
     case FORWARD_DONE:
+        if (batch->local) {
+            take_read_index(forwarding, batch, reply, outcome);
+            return true;
+        }
         if (answer_batch(forwarding, batch, reply, outcome) && batch->commands.first != NULL)
             return true; /* the rest is on its way */
         if (batch->commands.first != NULL && batch->session != 0)
@@ -495,7 +586,7 @@ void forwarding_expire(struct forwarding *forwarding, u64 now_ns,
 
 u64 forwarding_deadline_ns(const struct forwarding *forwarding)
 {
-    if (may_retry_deferred(forwarding))
+    if (may_retry_deferred(forwarding) || first_covered(forwarding) != NULL)
         return 1; /* at once */
     u64 until_ns = forwarding->closed_until_ns != 0 ? forwarding->closed_until_ns : UINT64_MAX;
     if (forwarding->session_until_ns != 0)
@@ -557,4 +648,5 @@ void forwarding_lost(struct forwarding *forwarding, const struct forwarding_outc
         forwarding->session_until_ns = 0;
     forwarding->closed_until_ns = 0;
     forwarding->earlier_term = false;
+    forwarding->read_index = (struct read_index){0};
 }

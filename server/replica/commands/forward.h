@@ -24,6 +24,16 @@
  * is used only if all earlier commands of its connection have theirs. Otherwise the read is
  * deferred until they do, and is then sent again, along with the reads that follow it.
  *
+ * A follower that is caught up does not send its reads. They form a *local* batch, whose FORWARD
+ * asks only for a read index (rules/read_index.h), and are executed here once that is applied.
+ * Until then a local batch is deferred, taken back, lost and timed out like any other. Two rules
+ * keep a connection's reads from going back in time when the path changes:
+ *
+ * - The leader answers in order, so a read index covers what earlier forwarded reads have seen.
+ * - This server's state may be newer than the leader's was when it answered a later read. So all
+ *   local batches are taken back before reads are forwarded again. Reads marked `after_write` are
+ *   always forwarded: no unmarked read of their connection is in flight (clients/ordering.h).
+ *
  * How commands and answers lie in a message is said in forward_format.h.
  *
  * Thread: the server's. */
@@ -33,7 +43,7 @@
 #include "server/mail/mail.h"
 #include "server/replica/commands/pauses.h"
 #include "server/rules/outbox.h"
-#include "server/rules/raft.h"
+#include "server/rules/read_index.h"
 
 /* ---- at the follower ---- */
 
@@ -50,6 +60,7 @@ struct forward_batch {
     u64 deadline_ns;
     u64 attempt;
     bool writes;
+    bool local;      /* reads that this server executes itself */
     u64 session;     /* of the writes; 0: none */
     u64 first_write; /* serial of the first; the others follow it */
     u32 answered;    /* commands that have had an answer of the leader's */
@@ -75,6 +86,10 @@ struct forwarding {
     u64 session_until_ns; /* until then nothing is sent, since this start is about to get its
                              session; 0: no leader was known yet; UINT64_MAX: that is over */
     bool earlier_term;    /* closed, and what is under way went to the leader of an earlier term */
+    bool
+        reads_locally; /* new batches of unmarked reads are local; if not, there is no such batch */
+    struct read_index read_index; /* the newest from this leader; all zeros: none */
+    u64 read_index_call;          /* it covers the local batches through this call */
 };
 
 /* `taker` is borrowed, and outlives it. */
@@ -94,6 +109,15 @@ void forwarding_put(struct forwarding *forwarding, struct command *command);
 /* Takes back what was put in since the last message, into `commands`, which is in the order of
  * arrival and stays so. */
 void forwarding_take_back(struct forwarding *forwarding, struct command_list *commands);
+
+/* Chooses the path of the following reads. If that is the leader, local batches go into `again`. */
+void forwarding_choose_path(struct forwarding *forwarding, bool reads_locally,
+                            struct command_list *again);
+
+/* The oldest local read and, by `next`, the rest of its batch, if the read index covers them. */
+const struct command *forwarding_peek_local(const struct forwarding *forwarding);
+/* Takes out the next local read that may be executed once the read index is applied, or NULL. */
+struct command *forwarding_take_local(struct forwarding *forwarding);
 
 /* The end of a pile: fills the next message that carries what was put in, writes first; call again
  * until it returns false. The leader is known. */

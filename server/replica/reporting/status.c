@@ -33,6 +33,7 @@ static void take_server(const struct server *server, struct server_status *statu
     status->raft_directory_id = server->metadata.directory_id;
     status->raft_start_count = server->metadata.start_count;
     status->raft_parked_commands = server->parked.count;
+    status->raft_follower_reads = server->follower_reads;
     status->raft_answers_lost = server->answers_lost;
     status->raft_machine_digest = machine->digest(server->machine);
     status->machine_keys = machine->items != NULL ? machine->items(server->machine) : 0;

@@ -347,8 +347,7 @@ static void apply_and_answer(struct step_node *node)
         return;
     server_apply_committed(server, lead);
     node->disk_failed = node->disk_failed || server->failure.code != ERROR_NONE;
-    if (lead != NULL)
-        server_answer_reads(server, lead);
+    server_answer_reads(server, lead);
     if (!server->raft.metadata_unsaved)
         outbox_send_early(&server->outbox, server->transport);
     server_flush_answers(server);

@@ -89,9 +89,9 @@ START_TEST(oracle__stale_read_without_the_search)
     struct client *client = send_line("a", 2, "get k");
     run_ms(50);
     struct span body = client_body(client->connections[2].calls, NULL);
-    const struct machine_context context = {.id.index =
-                                                cluster->checks.oracle.ledger.executions[1].index};
-    cluster->checks.causes[2].confirmed_ns = TIME_NEVER;
+    const struct machine_context context = {
+        .id.index = cluster->checks.oracle.ledger.executions[1].index, .time_ns = TIME_NEVER};
+    cluster->checks.causes[2].vouched_ns = TIME_NEVER;
     oracle_read(nth(2), &context, body.data, body.size, false);
     span_release(&body);
     forge_reply(2, client, "$3\r\none\r\n");

@@ -13,6 +13,8 @@ static struct causes *causes_of(const struct sim_server *server)
 
 /* ---- reads ---- */
 
+static void vouch(struct sim_server *leader, server_id follower);
+
 void causes_sent(struct sim_server *server, const struct message *message)
 {
     struct causes *causes = causes_of(server);
@@ -22,6 +24,8 @@ void causes_sent(struct sim_server *server, const struct message *message)
         for (server_id id = 1; id <= server->cluster->count; id++)
             causes->supported_ns[id] = u64_min(causes->supported_ns[id], now_ns);
     }
+    if (message->kind == MESSAGE_FORWARD_REPLY && message->as.forward_reply.result == FORWARD_DONE)
+        vouch(server, message->to);
     bool appends = message->kind == MESSAGE_APPEND_ENTRIES;
     if (!appends && message->kind != MESSAGE_INSTALL_SNAPSHOT)
         return;
@@ -97,7 +101,8 @@ static void follow_configuration(const struct sim_server *server, struct causes 
     causes->voters[1] = members_set(configuration, configuration->voters_old);
 }
 
-void causes_read(struct sim_server *server, u64 arrived_ns)
+/* Until when the server may take its leadership as confirmed. */
+static u64 confirmed_until_ns(struct sim_server *server)
 {
     struct causes *causes = causes_of(server);
     follow_configuration(server, causes);
@@ -106,11 +111,24 @@ void causes_read(struct sim_server *server, u64 arrived_ns)
      * the stale reads that it causes. */
     bool slow_clock =
         server->server->raft.lease_ns != 0 && server->clock.rate_ppm < CLOCK_RATE_TRUE / 100 * 99;
-    if (causes->confirmed_ns < arrived_ns && !slow_clock)
+    return slow_clock ? server->cluster->world.now_ns : causes->confirmed_ns;
+}
+
+static void vouch(struct sim_server *leader, server_id follower)
+{
+    struct causes *causes = &leader->cluster->checks.causes[follower];
+    causes->vouched_ns = u64_max(causes->vouched_ns, confirmed_until_ns(leader));
+}
+
+void causes_read(struct sim_server *server, u64 arrived_ns)
+{
+    u64 confirmed_ns =
+        server->server->lead != NULL ? confirmed_until_ns(server) : causes_of(server)->vouched_ns;
+    if (confirmed_ns < arrived_ns)
         cluster_fail(server->cluster, "reads need a quorum", cluster_set_of(server->id),
                      "server %u serves a read that arrived at " U64
-                     " us, but replies and leases confirm its leadership only until " U64 " us",
-                     server->id, arrived_ns / NS_PER_US, causes->confirmed_ns / NS_PER_US);
+                     " us, but replies and leases confirm a leader only until " U64 " us",
+                     server->id, arrived_ns / NS_PER_US, confirmed_ns / NS_PER_US);
 }
 
 /* ---- registrations ---- */

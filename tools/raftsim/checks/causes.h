@@ -4,7 +4,7 @@
  * fail on the protocol error alone:
  *   - A read is served only after a quorum answered requests sent after the read arrived, or
  *     promised a lease that lasted until then. The evidence is the messages on the network, not the
- *     leader's round counters.
+ *     leader's round counters. A follower needs a reply from a leader that had this evidence.
  *   - Each registration of a server names a later start than its previous registration. */
 #ifndef MAILRAFT_SIM_CAUSES_H
 #define MAILRAFT_SIM_CAUSES_H
@@ -27,6 +27,7 @@ struct causes {
     u64 transfer_ns; /* its latest TimeoutNow, which ends earlier leases */
     u64 supported_ns[CLUSTER_SERVERS_MAX + 1]; /* until when each peer backed no newer leader */
     u64 confirmed_ns;                          /* the same for a quorum */
+    u64 vouched_ns; /* the latest confirmed_ns of a leader that replied to this server's FORWARD */
     u64 configuration_index;
     cluster_set voters[2]; /* new and old, in that configuration */
 

@@ -39,6 +39,8 @@ struct ledger_operation {
     const char *client; /* borrowed */
     server_id server;   /* that the client is connected to */
     u64 invoked_ns;
+    u64 term;        /* of the newest leader at invocation; 0: there was none */
+    u64 log_time_ns; /* that leader's log time then */
 
     /* Set by the ledger. */
     enum ledger_outcome outcome;

@@ -111,6 +111,36 @@ static struct model *model_at(struct checks *checks, u64 index)
     return &oracle->past;
 }
 
+u32 oracle_invoke(struct cluster *cluster, struct ledger_operation *operation)
+{
+    for (server_id id = 1; id <= cluster->count; id++) {
+        const struct sim_server *other = &cluster->servers[id];
+        if (!sim_server_is_live(other) || other->stray || other->server->lead == NULL ||
+            other->server->raft.current_term < operation->term)
+            continue;
+        operation->term = other->server->raft.current_term;
+        operation->log_time_ns = leadership_time_ns(&other->server->lead->leadership);
+    }
+    return ledger_invoke(&cluster->checks.oracle.ledger, operation);
+}
+
+/* A read with too early a time overstates TTLs. Log times of different leaders are not comparable,
+ * unless they are in one log. */
+static void check_read_time(struct sim_server *server, const struct machine_context *context,
+                            const struct ledger_operation *read)
+{
+    const struct raft *raft = &server->server->raft;
+    u64 earliest_ns = log_time_at(&raft->log, context->id.index);
+    if (raft->current_term == read->term &&
+        log_term_at(&raft->log, context->id.index) == read->term)
+        earliest_ns = u64_max(earliest_ns, read->log_time_ns);
+    if (context->time_ns < earliest_ns)
+        cluster_fail(server->cluster, "reads see the time", cluster_set_of(server->id),
+                     "server %u executes a read of client %s with a log time that is " U64
+                     " ns too early",
+                     server->id, read->client, earliest_ns - context->time_ns);
+}
+
 void oracle_read(struct sim_server *server, const struct machine_context *context,
                  const u8 *command, size_t size, bool refused)
 {
@@ -119,6 +149,7 @@ void oracle_read(struct sim_server *server, const struct machine_context *contex
     u32 id = operation_of(&checks->oracle, command, size);
     if (id == 0)
         return;
+    check_read_time(server, context, &ledger->operations[id]);
     causes_read(server, ledger->operations[id].invoked_ns);
     struct model_answer expected =
         server->witness.is_over_budget

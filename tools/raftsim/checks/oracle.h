@@ -40,6 +40,8 @@ void oracle_deinit(struct oracle *oracle);
 /* The first server applies an entry; `size` is 0 without a command. Returns the model's reply. */
 struct model_answer oracle_apply(struct sim_server *server, const struct machine_context *context,
                                  const u8 *command, size_t size);
+/* A client's command has reached a server. Completes `operation`, and returns its ID. */
+u32 oracle_invoke(struct cluster *cluster, struct ledger_operation *operation);
 /* A server has executed a read; `refused` if its state machine replied with an error. */
 void oracle_read(struct sim_server *server, const struct machine_context *context,
                  const u8 *command, size_t size, bool refused);

@@ -274,15 +274,15 @@ static struct command *command_of(struct sim_server *server, struct client_call 
     struct cluster *cluster = server->cluster;
     struct client_connection *connection = &call->client->connections[server->id];
     enum command_class class = call->request->class;
-    const struct ledger_operation operation = {.connection = connection->number,
-                                               .writes = class == COMMAND_WRITE,
-                                               .client = call->client->name,
-                                               .server = server->id,
-                                               .invoked_ns = cluster->world.now_ns};
+    struct ledger_operation operation = {.connection = connection->number,
+                                         .writes = class == COMMAND_WRITE,
+                                         .client = call->client->name,
+                                         .server = server->id,
+                                         .invoked_ns = cluster->world.now_ns};
     if (class == COMMAND_TRANSFER)
         healthy_disturb(cluster);
     else if (cluster->config.guest == NULL)
-        call->operation = ledger_invoke(&cluster->checks.oracle.ledger, &operation);
+        call->operation = oracle_invoke(cluster, &operation);
     struct command *command =
         command_create(class, client_body(call, &connection->watched), &server->sink);
     if (class == COMMAND_WRITE)

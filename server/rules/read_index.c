@@ -1,0 +1,37 @@
+/* read_index.c - see read_index.h. */
+#include "server/rules/read_index.h"
+
+#include "server/rules/lineage.h"
+#include "server/rules/lost_commit.h"
+
+bool read_index_is_known(const struct raft *raft)
+{
+    return lineage_at(raft, raft->last_applied)->feature >= FEATURE_REFUSALS;
+}
+
+/* Equal index and term imply equal logs up to there (Log Matching, §5.3). */
+void read_index_commit(struct raft *raft, const struct read_index *index)
+{
+    if (index->applied.index > raft->commit_index && log_holds(&raft->log, index->applied))
+        raft->commit_index = index->applied.index;
+}
+
+/* A restart or a snapshot clears the sample, so such a state is compared before it is used. */
+static bool state_is_verified(const struct digest_report *own)
+{
+    return own->version == 0 ||
+           (own->verdict == DIGEST_AGREES && own->sample.index != 0 && !own->wants_snapshot);
+}
+
+bool read_index_may_serve(const struct raft *raft, const struct read_index *newest)
+{
+    bool caught_up = raft->commit_index >= u64_max(raft->heard_commit_index, newest->applied.index);
+    return caught_up && !lost_commit_contradicts(raft, newest->applied) &&
+           state_is_verified(&raft->divergence.own) && !raft->trust.own.non_voter &&
+           raft->acked_through.index == 0 && read_index_is_known(raft);
+}
+
+u64 read_index_time_ns(const struct raft *raft, const struct read_index *index)
+{
+    return u64_max(index->time_ns, log_time_at(&raft->log, raft->last_applied));
+}
