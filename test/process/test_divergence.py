@@ -97,6 +97,8 @@ class Divergence(Case):
     def test_a_disputed_state_is_kept_before_a_snapshot_replaces_it(self):
         cluster = self.cluster(settings=CALM + NO_TRAIL).start()
         leader, wrong, away = begin_dispute(cluster)
+        self.assertEqual(wrong.client().get("key"), "fresh-value")  # from the leader's state
+        self.assertEqual(wrong.info()["raft_follower_reads"], 0)
         wrong.kill()
         away.start()
         compact_past(cluster.wait_for_leader(), leader.info()["raft_last_index"])

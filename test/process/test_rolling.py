@@ -16,6 +16,7 @@ from fixtures import newest_level
 from test_collections import ADD
 from test_disk_full import MIB, SETTINGS, SmallDisks
 from test_divergence import NO_TRAIL, begin_dispute, compact_past, is_disputed, lose_a_write
+from test_follower_reads import wait_until_it_serves
 from wire import Wire
 
 PREVIOUS = os.environ.get("PREVIOUS_RAFTD")
@@ -135,6 +136,7 @@ class Rolling(SmallDisks):
                         pipeline.append("order", "%d," % number)
                     pipeline.get("order")
                     self.assertEqual(pipeline.execute()[-1], "".join("%d," % n for n in range(300)))
+            self.assertEqual(server.info().get("raft_follower_reads", 0), 0)
 
     def test_server_by_server_under_load(self):
         cluster = self.old_cluster(CALM + SMALL_LOGS)
@@ -160,6 +162,8 @@ class Rolling(SmallDisks):
         load.stop()
         load.check(self, cluster)
         # What the new one can do works now.
+        for follower in cluster.followers():
+            wait_until_it_serves(follower)
         with cluster[2].client(username="app", password="pw") as client:
             own = client.execute_command("raft.session", "open")
             self.assertEqual(client.execute_command("raft.do", own, 1, "incr", "app:n"), 1)

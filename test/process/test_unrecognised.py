@@ -81,6 +81,8 @@ class Unrecognised(Case):
         load.wait_for_more()
         load.stop()
         load.check(self, cluster)  # through the lost one, too
+        self.assertEqual(lost.client().get("absent"), None)
+        self.assertEqual(lost.info()["raft_follower_reads"], 0)
         self.no_leader_without(cluster, next(s for s in cluster.followers() if s is not lost), lost)
         # It remembers, and is remembered.
         for server in cluster.servers:
