@@ -27,6 +27,7 @@ struct liveness {
     _Atomic u64 stalled_ns;  /* the watcher's: since when it has stalled */
     _Atomic u64 stale_ns;    /* from then on the applied state counts as stale; 0: never */
     _Atomic u64 paused_ns;   /* total time that did not count against clients' timeouts */
+    _Atomic bool logs_reads; /* clients may send reads through the log */
     _Atomic bool on_disk;    /* the watcher's: it is the disk that it waits for */
     _Atomic bool loading;    /* the watcher's: that wait loads a snapshot */
     _Atomic bool watched;    /* somebody looks: copies of the status are wanted */

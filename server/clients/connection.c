@@ -116,7 +116,7 @@ static u64 give_place_locked(struct connection *connection)
 static void place_command_locked(struct connection *connection, struct command *command,
                                  const struct continuation *then, u32 argument)
 {
-    enum command_class class = command->class;
+    enum command_class class = command->logged_read ? COMMAND_READ : command->class;
     command->owner = connection;
     command->slot = give_place_locked(connection);
     ordering_submit(&connection->ordering, command);
@@ -126,6 +126,7 @@ static void place_command_locked(struct connection *connection, struct command *
     place->flying = COMMAND_SIZE + command->body.size;
     connection->flying_bytes += place->flying;
     place->class = (u8) class;
+    place->logged_read = command->logged_read;
     place->given_ms = (u32)(command->arrived_ns / NS_PER_MS);
 }
 
@@ -332,10 +333,11 @@ static void settle_overflow_locked(struct connection *connection, u64 number,
     settle_locked(connection, number, (const u8 *)overflow_text, sizeof(overflow_text) - 1);
 }
 
-static void note_answer_locked(struct connection *connection, enum command_class class, size_t size)
+static void note_answer_locked(struct connection *connection, const struct place *place,
+                               size_t size)
 {
-    ordering_complete(&connection->ordering, class);
-    if (class != COMMAND_READ)
+    ordering_complete(&connection->ordering, (enum command_class)place->class, place->logged_read);
+    if (place->class != COMMAND_READ)
         return;
     u64 typical = connection->answer_typical;
     connection->answer_typical = u64_max(size, typical - typical / 8);
@@ -360,15 +362,14 @@ static bool overflows_locked(const struct connection *connection, size_t size)
 }
 
 /* The place that the server answers, no longer under way; NULL: nobody waits for that any more. */
-static struct place *answered_place_locked(struct connection *connection, u64 number,
-                                           enum command_class class, size_t size)
+static struct place *answered_place_locked(struct connection *connection, u64 number, size_t size)
 {
     ASSERT(number < connection->end);
     /* A place that was given up has its answer, and may have gone with it. */
     if (number < connection->first || place_at(connection, number)->given_up)
         return NULL;
-    note_answer_locked(connection, class, size);
     struct place *place = place_at(connection, number);
+    note_answer_locked(connection, place, size);
     connection->flying_bytes -= place->flying;
     return connection->closed ? NULL : place;
 }
@@ -387,7 +388,7 @@ u32 connection_answer_status(struct connection *connection, u64 number,
 {
     u32 notice = NOTICE_NONE;
     mutex_lock(&connection->lock);
-    struct place *place = answered_place_locked(connection, number, COMMAND_STATUS, 0);
+    struct place *place = answered_place_locked(connection, number, 0);
     if (place != NULL) {
         complete_locked(connection, place, status, status_size(status));
         notice = ask_for_port_locked(connection);
@@ -400,10 +401,12 @@ u32 connection_answer_status(struct connection *connection, u64 number,
 static u32 answer_place_locked(struct connection *connection, u64 number, enum command_class class,
                                const u8 *value, size_t size)
 {
-    struct place *place = answered_place_locked(connection, number, class, size);
+    struct place *place = answered_place_locked(connection, number, size);
     if (place == NULL)
         return NOTICE_NONE;
-    ordering_note_reply(&connection->ordering, class, value, size);
+    if (place->logged_read)
+        class = COMMAND_READ;
+    ordering_note_reply(&connection->ordering, class, place->logged_read, value, size);
     struct filtered_reply filtered;
     if (place->then != NULL) {
         bool lacks_status = class == COMMAND_STATUS; /* the value is an error */
@@ -480,7 +483,7 @@ static void give_up_locked(struct connection *connection, u64 number,
     place->given_up = true;
     connection->ordering.in_doubt |= class == COMMAND_WRITE;
     connection->flying_bytes -= place->flying;
-    note_answer_locked(connection, class, 0);
+    note_answer_locked(connection, place, 0);
     if (class == COMMAND_STATUS)
         complete_locked(connection, place, answers->status, status_size(answers->status));
     else if (place->then != NULL && place->then->resume != NULL)

@@ -79,8 +79,9 @@ struct place {
     const struct continuation *then; /* NULL: none */
     u32 argument;                    /* for the continuation */
     u8 state;                        /* enum place_state */
-    u8 class;                        /* enum command_class */
-    bool muted : 1;                  /* the client does not want to hear this answer */
+    u8 class;                        /* enum command_class; COMMAND_READ for a logged read */
+    bool logged_read : 1;
+    bool muted : 1;    /* the client does not want to hear this answer */
     bool given_up : 1; /* the port has answered it, as the server did not; that answer is dropped */
     bool refused : 1;  /* holds a -CLUSTERDOWN that the port has not released */
     u32 flying;        /* bytes of the command under way */
@@ -275,8 +276,16 @@ void connection_release(struct connection *connection, u32 count);
 
 /* How many commands of that kind may be taken now, one behind the other; but for reads and writes
  * it is one at a time. 0: none; then the reason is noted, and the port gets the connection back
- * when it has gone. All that were taken before have their places. Thread: port. */
-u32 connection_may_take(struct connection *connection, enum connection_take take);
+ * when it has gone. All that were taken before have their places. */
+struct allowance {
+    u32 count;
+    /* If the commands go to the log (ordering.h): how many may, and how many of them may be reads.
+     * Both are 0 otherwise. */
+    u32 logged;
+    u32 logged_reads;
+};
+/* Thread: port. */
+struct allowance connection_may_take(struct connection *connection, enum connection_take take);
 
 /* Gives the next places to commands that have arrived and go to the server: to `first` and all that
  * follow it in its list. Sets the `slot` of each; its `owner`, with a reference; and its

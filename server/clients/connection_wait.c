@@ -7,11 +7,16 @@ u64 connection_unsent_locked(const struct connection *connection)
     return connection->output.size + connection->stored_bytes;
 }
 
+static u64 reads_in_flight(const struct ordering *ordering)
+{
+    return (u64)ordering->reads + ordering->logged_reads;
+}
+
 /* Answers of reads under way are counted by what answers of this client have typically been. */
 static bool output_is_full_locked(const struct connection *connection, u64 max)
 {
     u64 unsent = connection_unsent_locked(connection);
-    return unsent + connection->ordering.reads * connection->answer_typical > max;
+    return unsent + reads_in_flight(&connection->ordering) * connection->answer_typical > max;
 }
 
 static enum connection_wait wait_for_locked(const struct connection *connection,
@@ -29,29 +34,34 @@ static enum connection_wait wait_for_locked(const struct connection *connection,
 }
 
 /* How many may be taken one behind the other, if one may. */
-static u32 row_locked(const struct connection *connection, enum connection_take take)
+static struct allowance allowance_locked(const struct connection *connection,
+                                         enum connection_take take)
 {
     u64 places = PLACES_MAX - (connection->end - connection->first);
-    if (take == TAKE_WRITE)
-        return (u32)places;
-    if (take != TAKE_READ)
-        return 1;
+    if (take != TAKE_READ && take != TAKE_WRITE)
+        return (struct allowance){.count = 1};
     /* As many as have room for their answers, by the guess of output_is_full_locked. */
     u64 max = connection_output_max(connection);
     u64 room = max - u64_min(max, connection_unsent_locked(connection));
     u64 answers = room / u64_max(connection->answer_typical, 1);
-    u64 more = answers - u64_min(answers, connection->ordering.reads);
-    return (u32)u64_min(places, more + 1);
+    u64 more = answers - u64_min(answers, reads_in_flight(&connection->ordering));
+    u32 reads = (u32)u64_min(places, more + 1);
+    if (take == TAKE_READ && !ordering_logs_read(&connection->ordering))
+        return (struct allowance){.count = reads};
+    return (struct allowance){.count = take == TAKE_READ ? reads : (u32)places,
+                              .logged = (u32)places,
+                              .logged_reads = reads};
 }
 
-u32 connection_may_take(struct connection *connection, enum connection_take take)
+struct allowance connection_may_take(struct connection *connection, enum connection_take take)
 {
     mutex_lock(&connection->lock);
     enum connection_wait wait = wait_for_locked(connection, take);
     connection->wait = (u8)wait;
-    u32 row = wait == WAIT_NOTHING ? row_locked(connection, take) : 0;
+    struct allowance allowance =
+        wait == WAIT_NOTHING ? allowance_locked(connection, take) : (struct allowance){0};
     mutex_unlock(&connection->lock);
-    return row;
+    return allowance;
 }
 
 /* Half of a bound must be free again, so that the port is not woken for each single answer. */

@@ -1,8 +1,12 @@
 /* ordering.h - the client port's part in executing one connection's commands in order.
  *
- * Writes go through the log and reads do not, so either could overtake the other. The port holds a
- * write until all earlier reads are answered, and marks a read that has to wait for an earlier
- * write. The simulator's connections use the same functions.
+ * Writes go through the log and plain reads do not, so either could overtake the other. The port
+ * holds a write until all earlier unlogged reads are answered. A read after a write in flight is
+ * logged too, so the next write need not wait for it, and a mixed pipeline shares its syncs.
+ *
+ * Any other read that must see a command in the log is marked, and the leader makes it wait. That
+ * is always correct, and is used whenever the server does not allow logged reads. The simulator's
+ * connections use the same functions.
  *
  * Thread: any; the caller serialises access. */
 #ifndef MAILRAFT_CLIENTS_ORDERING_H
@@ -14,15 +18,22 @@
 
 /* Commands submitted to the server and not yet answered. */
 struct ordering {
-    u32 reads;
+    u32 reads; /* unlogged ones */
+    u32 logged_reads;
     u32 writes;
-    bool after_write; /* of the newest read */
-    bool in_doubt;    /* a write has timed out, and no read has succeeded since */
+    bool after_write; /* of the newest unlogged read */
+    bool in_doubt;    /* a write has timed out, and no unlogged read has succeeded since */
 };
 
 static inline bool ordering_may_write(const struct ordering *ordering)
 {
     return ordering->reads == 0;
+}
+
+/* A logged read alone is no reason to log the next: overlapping reads would never leave the log. */
+static inline bool ordering_logs_read(const struct ordering *ordering)
+{
+    return ordering->writes > 0 && ordering_may_write(ordering);
 }
 
 /* Counts the command as in flight and sets its `after_write`. */
@@ -31,26 +42,32 @@ static inline void ordering_submit(struct ordering *ordering, struct command *co
     if (command->class == COMMAND_READ) {
         /* A leader may hold a marked read, so the reads that follow it are marked as well. */
         bool follows_marked = ordering->reads > 0 && ordering->after_write;
-        ordering->after_write = ordering->writes > 0 || ordering->in_doubt || follows_marked;
+        bool follows_entry = ordering->writes > 0 || ordering->logged_reads > 0;
+        ordering->after_write = follows_entry || ordering->in_doubt || follows_marked;
         command->after_write = ordering->after_write;
     }
     ordering->reads += command->class == COMMAND_READ;
-    ordering->writes += command->class == COMMAND_WRITE;
+    ordering->logged_reads += command->logged_read;
+    ordering->writes += command->class == COMMAND_WRITE && !command->logged_read;
 }
 
-static inline void ordering_complete(struct ordering *ordering, enum command_class class)
+/* Here and below, the class is the client's view: COMMAND_READ for a logged read. */
+static inline void ordering_complete(struct ordering *ordering, enum command_class class,
+                                     bool logged_read)
 {
-    ordering->reads -= class == COMMAND_READ;
+    ordering->reads -= class == COMMAND_READ && !logged_read;
+    ordering->logged_reads -= logged_read;
     ordering->writes -= class == COMMAND_WRITE;
 }
 
 /* A write that timed out may still be in the leader's queue or log. Once a marked read has
- * succeeded, that write has either taken effect or never will. */
+ * succeeded, that write has either taken effect or never will. A logged read proves nothing, since
+ * it may precede that write. */
 static inline void ordering_note_reply(struct ordering *ordering, enum command_class class,
-                                       const u8 *reply, size_t size)
+                                       bool logged_read, const u8 *reply, size_t size)
 {
     static const char timeout[] = "-TIMEOUT";
-    if (class == COMMAND_READ && size > 0 && reply[0] != '-')
+    if (class == COMMAND_READ && !logged_read && size > 0 && reply[0] != '-')
         ordering->in_doubt = false;
     if (class == COMMAND_WRITE && size >= sizeof(timeout) &&
         memcmp(reply, timeout, sizeof(timeout) - 1) == 0)

@@ -37,6 +37,7 @@ struct clients_counters {
     u64 accepted;
     u64 rejected;
     u64 commands;
+    u64 logged_reads;
     u64 protocol_errors;
     u64 evicted;          /* ended because all together held too much */
     u64 half_commands;    /* ended because the rest of a command did not come */
@@ -59,6 +60,7 @@ struct row {
     struct connection *connection; /* NULL: there is none */
     enum connection_take take;
     u32 left;              /* how many more may be taken without asking the connection */
+    u32 logged_reads_left; /* how many of those may be reads, in a row of writes */
     struct command *first; /* that has no place yet, in the list of this round's commands; NULL: all
                               have theirs */
 };

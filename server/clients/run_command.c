@@ -14,17 +14,57 @@ enum {
 
 /* ---- to the server ---- */
 
+static struct allowance begin_row(struct clients *clients, struct connection *connection,
+                                  enum connection_take take)
+{
+    dispatch_row_ends(clients);
+    struct allowance allowance = connection_may_take(connection, take);
+    clients->batch.row = (struct row){.connection = connection,
+                                      .take = take,
+                                      .left = allowance.count,
+                                      .logged_reads_left = allowance.logged_reads};
+    return allowance;
+}
+
 /* Whether the next command may be taken; if not, the connection knows what for it waits. */
 static bool may_take(struct clients *clients, struct connection *connection,
                      enum connection_take take)
 {
     struct row *row = &clients->batch.row;
-    if (row->left == 0 || row->take != take) {
-        dispatch_row_ends(clients);
-        *row = (struct row){connection, take, connection_may_take(connection, take), NULL};
-        if (row->left == 0)
+    if ((row->left == 0 || row->take != take) && begin_row(clients, connection, take).count == 0)
+        return false;
+    row->left--;
+    return true;
+}
+
+/* Once clients_stop has returned the server may be gone, and its liveness with it. */
+static bool server_logs_reads(const struct clients *clients)
+{
+    const struct liveness *liveness = clients->options.liveness;
+    return !clients->stopping && liveness != NULL &&
+           atomic_load_explicit(&liveness->logs_reads, memory_order_relaxed);
+}
+
+/* As may_take, for a read that can be logged. If it follows a write in flight, it joins a row of
+ * writes and `*is_logged` is set. */
+static bool may_take_read(struct clients *clients, struct connection *connection, bool *is_logged)
+{
+    struct row *row = &clients->batch.row;
+    if (!server_logs_reads(clients))
+        return may_take(clients, connection, TAKE_READ);
+    bool continues =
+        row->take == TAKE_READ || (row->take == TAKE_WRITE && row->logged_reads_left > 0);
+    if (row->left == 0 || !continues) {
+        struct allowance allowance = begin_row(clients, connection, TAKE_READ);
+        if (allowance.count == 0)
             return false;
+        if (allowance.logged > 0) {
+            row->take = TAKE_WRITE;
+            row->left = allowance.logged;
+        }
     }
+    *is_logged = row->take == TAKE_WRITE;
+    row->logged_reads_left -= *is_logged;
     row->left--;
     return true;
 }
@@ -92,7 +132,10 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
                                 : blocks    ? TAKE_ALONE
                                 : is_logged ? TAKE_WRITE
                                             : TAKE_READ;
-    if (!may_take(clients, connection, take))
+    const struct continuation *then = info->command == KV_WATCH ? &remember_watched : NULL;
+    bool logged_read = false;
+    if (take == TAKE_READ && then == NULL ? !may_take_read(clients, connection, &logged_read)
+                                          : !may_take(clients, connection, take))
         return DISPATCH_WAIT;
     connection->last_command = info->name;
     if (!good || dispatch_refuses_pipeline(clients, connection)) {
@@ -115,10 +158,13 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
     }
     struct prepared prepared;
     dispatch_prepare(clients, connection, connection->database, info, arguments, count, &prepared);
+    prepared.logged_read = logged_read;
+    clients->counters.logged_reads += logged_read;
     submit(clients, connection,
-           &(struct submission){.class = is_logged ? COMMAND_WRITE : COMMAND_READ,
+           &(struct submission){.class = is_logged || logged_read ? COMMAND_WRITE : COMMAND_READ,
+                                .logged_read = logged_read,
                                 .body = dispatch_encode(clients, &prepared),
-                                .then = info->command == KV_WATCH ? &remember_watched : NULL,
+                                .then = then,
                                 .number = (u16)info->command});
     return DISPATCH_DONE;
 }

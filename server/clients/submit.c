@@ -81,6 +81,7 @@ void dispatch_prepare(struct clients *clients, const struct connection *connecti
     struct kv_origin *origin = &prepared->origin;
     if (may_cache_reply(connection))
         tracking_note_keys(connection, info, arguments, count);
+    prepared->logged_read = false;
     *origin =
         (struct kv_origin){.user = access_name(&clients->access, user, info, arguments, count)};
     bool is_budgeted = needs_budget(clients, connection->transaction, info, arguments, count);
@@ -124,9 +125,10 @@ struct span dispatch_encode(struct clients *clients, const struct prepared *prep
     const struct kv_timed *timed = &prepared->timed;
     u32 size = (u32)kv_origin_encoded_size(&prepared->origin, timed->arguments, timed->count);
     u8 *to;
-    struct span body = kv_command_is_logged(timed->info, timed->arguments, timed->count)
-                           ? submit_write_body(clients, size, &to)
-                           : chunk_take(&clients->batch.reads, size, READS_SIZE, &to);
+    struct span body =
+        prepared->logged_read || kv_command_is_logged(timed->info, timed->arguments, timed->count)
+            ? submit_write_body(clients, size, &to)
+            : chunk_take(&clients->batch.reads, size, READS_SIZE, &to);
     kv_origin_encode(&clients->options.limits, &prepared->origin, timed->info->command,
                      timed->arguments, timed->count, to);
     return body;
@@ -150,6 +152,7 @@ void submit(struct clients *clients, struct connection *connection,
         in_block ? command_add(&clients->batch.block, class, submission->body, &clients->sink)
                  : command_create(class, submission->body, &clients->sink);
     command->record_room = class == COMMAND_WRITE;
+    command->logged_read = submission->logged_read;
     command->by_own_log = submission->by_own_log;
     command->number = submission->number;
     command->arrived_ns = clients->now_ns;

@@ -14,6 +14,7 @@
 struct prepared {
     struct kv_origin origin;
     struct kv_timed timed;
+    bool logged_read; /* false, unless the caller sets it after dispatch_prepare */
 };
 
 /* Adds the database, user, clock and limits that a valid command needs. If the connection tracks,
@@ -33,6 +34,7 @@ struct submission {
     const struct continuation *then; /* NULL: the client gets the reply as it is */
     struct span body;                /* consumed */
     u16 number;                      /* in command_times.h; 0: not timed */
+    bool logged_read;                /* a read with the class of a write (ordering.h) */
     bool by_own_log;                 /* a write that completes when this server has applied it */
     bool to_config_writer;           /* goes to options.config_rewrite, not to the server thread */
 };

@@ -2,6 +2,7 @@
 #include "common/value.h"
 #include "server/kv/kv_budget.h"
 #include "server/kv/kv_clock.h"
+#include "server/kv/kv_group_arguments.h"
 #include "server/kv/kv_transaction.h"
 
 enum {
@@ -237,6 +238,30 @@ static bool begin_budget(struct kv *kv, enum kv_command command, u32 count, stru
     return kv_budget_begin(kv, &kv->origin.script, is_script, count, answer);
 }
 
+static void begin_read(struct kv *kv, const struct machine_context *context)
+{
+    kv->now = *context;
+    kv->forest.progress = context->progress;
+    kv->budget = KV_BUDGET_UNUSED;
+    kv->refusal.aborts = false;
+    kv->picks = ++kv->draws << 32;
+}
+
+/* Runs exactly as an unlogged read would after this entry. So it changes no replicated state, and
+ * servers where no client waits can skip it. */
+static void apply_read(struct kv *kv, enum kv_command command, const u8 *data, u32 count,
+                       struct buffer *answer)
+{
+    if (answer == NULL)
+        return;
+    struct machine_context context = kv->now;
+    context.id.term = 0;
+    context.cluster = 0;
+    begin_read(kv, &context);
+    if (begin_budget(kv, command, count, answer))
+        kv_execute(kv, command, load_u32(data + 4), kv->arguments, count, answer);
+}
+
 static void execute_entry(struct kv *kv, const u8 *data, size_t size, struct buffer *answer)
 {
     if (kv_transaction_is(data, size)) {
@@ -248,6 +273,11 @@ static void execute_entry(struct kv *kv, const u8 *data, size_t size, struct buf
     /* It is committed, so every server meets it: all of them must say the same and go on. */
     if (!kv_decode(kv, data, size, &command, &count)) {
         value_error(answer, "ERR the committed bytes are no command");
+        return;
+    }
+    if (kv->now.level >= FEATURE_REFUSALS &&
+        !kv_command_is_logged(kv_command_info(command), kv->arguments, count)) {
+        apply_read(kv, command, data, count, answer);
         return;
     }
     /* RAFT.DO checks the quotas itself: a retry must get its cached reply. */
@@ -418,11 +448,7 @@ static void kv_read(struct machine *machine, const struct machine_context *conte
                     size_t size, struct buffer *answer)
 {
     struct kv *kv = kv_of(machine);
-    kv->now = *context;
-    kv->forest.progress = context->progress;
-    kv->budget = KV_BUDGET_UNUSED;
-    kv->refusal.aborts = false;
-    kv->picks = ++kv->draws << 32;
+    begin_read(kv, context);
     if (size == 1 && data[0] == KV_USERS_PROBE) {
         value_integer(answer, kv_users_version(kv->users));
         return;

@@ -96,6 +96,7 @@ static mailraft_AppendRequest append_to_wire(const struct append_request *reques
         .has_lacking = request->lacking.index != 0,
         .lacking = id_to_wire(request->lacking),
         .busy_ns = request->busy_ns,
+        .lacks_space = request->lacks_space,
         .clock_ahead_ms = request->offset.ahead_ms,
         .clock_behind_ms = request->offset.behind_ms,
     };
@@ -317,6 +318,7 @@ static enum error_code append_from_wire(const mailraft_AppendRequest *wire,
         .checks_commit = wire->checks_commit,
         .lacking = id_from_wire(&wire->lacking),
         .busy_ns = wire->busy_ns,
+        .lacks_space = wire->lacks_space,
         .offset = {wire->clock_ahead_ms, wire->clock_behind_ms},
     };
     if (!id_is_sound(request->prev) || request->prev.term > message->term)

@@ -5,6 +5,7 @@
 #include "server/replica/batch.h"
 #include "server/replica/commands/answers.h"
 #include "server/replica/commands/barrier.h"
+#include "server/replica/commands/logged_reads.h"
 #include "server/replica/commands/own_writes.h"
 #include "server/replica/commands/pending.h"
 #include "server/replica/long_work.h"
@@ -179,7 +180,8 @@ void unheard_row_end(struct unheard_row *row, struct machine *machine)
 static void reply_to_write(struct server *server, struct command *writer, u64 index,
                            const u8 *reply, size_t size)
 {
-    if (divergence_is_quarantined(&server->raft.divergence))
+    if (divergence_is_quarantined(&server->raft.divergence) ||
+        logged_read_is_left_to_origin(server, writer, size))
         server_fail(server, writer, COMMAND_UNKNOWN_OUTCOME);
     else if (writer->by_own_log)
         server_answer_applied(server, writer, index, reply, size);
@@ -268,7 +270,7 @@ static bool apply_row(struct server *server, struct leader_pending *lead, struct
         return false;
     u64 own = raft_own_session(raft);
     for (u32 i = 0; i < given; i++)
-        row[i].waits = lead != NULL || own_serial(&admitted[i], own) != 0;
+        row[i].waits = own_writes_may_await(server, lead, first + i, own_serial(&admitted[i], own));
     buffer_clear(&server->answer);
     u32 count =
         ops->apply_batch(server->machine, row, given, work_batch_at_once(batch), &server->answer);

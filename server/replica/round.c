@@ -3,6 +3,7 @@
 #include "server/replica/reporting/news.h"
 
 #include "common/clock.h"
+#include "server/replica/commands/logged_reads.h"
 #include "server/replica/elections.h"
 #include "server/replica/reporting/events.h"
 #include "server/replica/reporting/loop_time.h"
@@ -52,6 +53,8 @@ void server_end_round(struct server *server)
     struct loop_time_clocks clocks = clocks_at(server, clock_monotonic_ns());
     tell_busy(server, false);
     loop_time_end(&server->loop_time, &clocks);
+    atomic_store_explicit(&server->liveness.logs_reads, logged_reads_are_allowed(server),
+                          memory_order_relaxed);
     liveness_end_round(&server->liveness);
 }
 

@@ -69,6 +69,7 @@ struct append_request {
     u64 checkpoint; /* sample the state digest at this index (divergence.h); 0: none */
     enum digest_verdict verdict; /* on the receiver's state */
     bool checks_commit;          /* the sender compares append_reply.committed (lost_commit.h) */
+    bool lacks_space;            /* the sender refuses growing writes (reserve.h) */
     struct entry_id lacking;     /* such an entry that its log lacks; {0, 0}: none */
     u64 busy_ns;                 /* not 0: a keep-alive, or one relayed (keep_alive.h) */
     struct clock_offset offset;  /* of the receiver's wall clock (dates.h) */

@@ -6,6 +6,7 @@
 #include "server/rules/install.h"
 #include "server/rules/keep_alive.h"
 #include "server/rules/peer_identity.h"
+#include "server/rules/reserve.h"
 
 /* What replicate() wants from the disk. */
 static struct fetch_order order_of(const struct raft *raft, const struct progress *progress,
@@ -27,6 +28,7 @@ static struct fetch_order order_of(const struct raft *raft, const struct progres
 void replicate_to_peers(struct raft *raft, struct leadership *leadership, u64 now_ns,
                         struct outbox *outbox, struct fetch_orders *orders)
 {
+    leadership->lacks_space = reserve_stops_growth(raft, leadership);
     orders->count = 0;
     leadership_begin_round(raft, leadership);
     divergence_settle(raft, leadership, now_ns);

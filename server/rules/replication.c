@@ -55,6 +55,7 @@ void leadership_begin(struct raft *raft, struct leadership *leadership, u64 now_
     leadership->began_ns = now_ns;
     leadership->base_time_ns = log_time_at(&raft->log, raft->log.last_index);
     leadership->tick_index = 0;
+    leadership->lacks_space = false;
     leadership->tick_date_ms = 0;
     leadership->quota_index = 0;
     leadership->round = 0;
@@ -186,6 +187,7 @@ static void begin_append(struct raft *raft, struct leadership *leadership,
     append->leader_commit = raft->commit_index;
     append->round = leadership->round;
     append->checks_commit = true;
+    append->lacks_space = leadership->lacks_space;
     append->lacking = progress->ahead;
     append->offset = progress->clock.offset;
     append->busy_ns = now_ns < leadership->relay_until_ns ? leadership->peer_busy_ns : 0;

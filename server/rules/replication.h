@@ -144,6 +144,7 @@ struct leadership {
     u64 round;             /* newest confirming round that was begun */
     bool round_due;        /* reads came: the next messages carry a new round */
     bool hands_over;       /* a successor was told to campaign: from then on there is no lease */
+    bool lacks_space;      /* growing writes were refused when it last replicated (reserve.h) */
     u64 awake_ns;          /* when it last looked into its mail; its clock */
     u64 slept_ns;          /* since when it had not, when it last slept; 0: it never slept */
     u64 woke_ns;           /* when that sleep ended */

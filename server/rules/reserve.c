@@ -65,3 +65,9 @@ enum log_shortage reserve_check(const struct raft *raft, const struct leadership
                   trust_quorum_value(raft, answers) != 0;
     return blocks ? shortage : SHORTAGE_NONE;
 }
+
+bool reserve_stops_growth(const struct raft *raft, const struct leadership *leadership)
+{
+    return reserve_check(raft, leadership, 0, true) != SHORTAGE_NONE ||
+           leadership_lacks_disks(raft, leadership);
+}

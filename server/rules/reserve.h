@@ -28,4 +28,7 @@ bool reserve_holds_back(const struct raft *raft, const struct leadership *leader
 enum log_shortage reserve_check(const struct raft *raft, const struct leadership *leadership,
                                 u64 size, bool grows);
 
+/* Whether even the smallest growing write is refused, here or for lack of a quorum with space. */
+bool reserve_stops_growth(const struct raft *raft, const struct leadership *leadership);
+
 #endif

@@ -11,6 +11,7 @@ import pytest
 import redis
 
 from cluster import CALM, RAFTCTL, SLOW, Case, run, wait_until
+from wire import Wire, logged_reads
 
 MIB = 1024 * 1024
 SETTINGS = """
@@ -103,6 +104,24 @@ class DiskFull(SmallDisks):
                 assert what in str(error), error
                 return done  # a full leader hands over: until that has settled the client waits
         raise AssertionError("2000 writes, and no error")
+
+    def test_reads_after_writes_stay_out_of_a_full_log(self):
+        cluster = self.cluster_on_small_disks(12 * MIB).start()
+        fillers = [self.fill(server) for server in cluster.servers]
+        with cluster.wait_for_leader().client() as client:
+            value = self.write_until(client, "NOSPACE")["full:0"]
+
+        def logs_reads(server):
+            before = logged_reads(server)
+            replies = Wire(self, server).pipeline(*[("SET", "another", "x" * 4000), "GET full:0"] * 5)
+            self.assertEqual(replies[1::2], [value] * 5)
+            return logged_reads(server) > before
+        for server in cluster.servers:
+            wait_until("reads are not logged", lambda server=server: not logs_reads(server))
+        for filler in fillers:
+            os.unlink(filler)
+        for server in cluster.servers:
+            wait_until("reads are logged again", lambda server=server: logs_reads(server))
 
     def test_all_disks_full_reads_go_on_and_then_writes(self):
         cluster = self.cluster_on_small_disks(12 * MIB).start()

@@ -17,7 +17,7 @@ from test_collections import ADD
 from test_disk_full import MIB, SETTINGS, SmallDisks
 from test_divergence import NO_TRAIL, begin_dispute, compact_past, is_disputed, lose_a_write
 from test_follower_reads import wait_until_it_serves
-from wire import Wire
+from wire import Wire, alternate, logged_reads
 
 PREVIOUS = os.environ.get("PREVIOUS_RAFTD")
 # 0.1.0 has no collections, scripts or quotas.
@@ -137,6 +137,8 @@ class Rolling(SmallDisks):
                     pipeline.get("order")
                     self.assertEqual(pipeline.execute()[-1], "".join("%d," % n for n in range(300)))
             self.assertEqual(server.info().get("raft_follower_reads", 0), 0)
+            alternate(self, Wire(self, server), "pairs", 20)
+            self.assertEqual(logged_reads(server), 0)
 
     def test_server_by_server_under_load(self):
         cluster = self.old_cluster(CALM + SMALL_LOGS)
@@ -164,6 +166,9 @@ class Rolling(SmallDisks):
         # What the new one can do works now.
         for follower in cluster.followers():
             wait_until_it_serves(follower)
+        for server in cluster.servers:
+            alternate(self, Wire(self, server), "pairs", 20)
+            self.assertGreater(logged_reads(server), 0)
         with cluster[2].client(username="app", password="pw") as client:
             own = client.execute_command("raft.session", "open")
             self.assertEqual(client.execute_command("raft.do", own, 1, "incr", "app:n"), 1)

@@ -44,3 +44,17 @@ class Wire:
 
     def __call__(self, *words):
         return self.pipeline(words[0] if len(words) == 1 else words)[0]
+
+
+def alternate(case, wire, key, pairs):
+    """Pipelines INCR and GET in turn, and checks that each read sees just the writes before it. Returns the count."""
+    replies = wire.pipeline(*[(name, key) for _ in range(pairs) for name in ("INCR", "GET")])
+    case.assertIsInstance(replies[0], int)
+    case.assertEqual(replies, [reply for n in range(replies[0], replies[0] + pairs) for reply in (n, str(n))])
+    return replies[-2]
+
+
+def logged_reads(server):
+    """Older releases have no such field."""
+    with server.client() as client:
+        return client.info("stats").get("logged_reads", 0)

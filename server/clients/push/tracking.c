@@ -191,7 +191,7 @@ void tracking_submit(struct connection *connection, struct command *command)
     struct tracked_client *client = connection->tracked;
     struct tracking_table *table = &client->tracking->table;
     /* A stale server may not apply the write soon, and its clients have nothing cached. */
-    if (command->class == COMMAND_WRITE && !table->is_stale)
+    if (command->class == COMMAND_WRITE && !command->logged_read && !table->is_stale)
         command->by_own_log = true;
     if (connection->transaction != NULL && command->class != COMMAND_WRITE)
         return; /* the keys are for EXEC */

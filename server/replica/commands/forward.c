@@ -69,7 +69,8 @@ static void encode_commands(const struct raft *raft, const struct command_list *
     u8 *to = block->data;
     for (const struct command *c = commands->first; c != NULL; c = c->next) {
         to[0] = class_of(c);
-        to[1] = (u8)((c->after_write ? FLAG_AFTER_WRITE : 0) | (c->again ? FLAG_AGAIN : 0));
+        to[1] = (u8)((c->after_write ? FLAG_AFTER_WRITE : 0) | (c->again ? FLAG_AGAIN : 0) |
+                     (c->logged_read ? FLAG_LOGGED_READ : 0));
         if (c->by_own_log && raft->configuration.feature >= FEATURE_REFUSALS)
             to[1] |= FLAG_OWN_LOG;
         store_u16(to + 2, 0);
@@ -465,6 +466,20 @@ static void take_read_index(struct forwarding *forwarding, struct forward_batch 
             outcome->fail(outcome->context, read, COMMAND_LEADER_LOST);
     }
     memory_free(take_call(forwarding, batch->call));
+}
+
+static bool begins_by(const struct command_list *commands, u64 serial)
+{
+    return commands->first != NULL && commands->first->serial <= serial;
+}
+
+bool forwarding_may_await(const struct forwarding *forwarding, u64 serial)
+{
+    const struct forward_batch *oldest = forwarding->first;
+    while (oldest != NULL && !oldest->writes)
+        oldest = oldest->next;
+    return (oldest != NULL && begins_by(&oldest->commands, serial)) ||
+           begins_by(&forwarding->open, serial) || begins_by(&forwarding->writes, serial);
 }
 
 struct command *forwarding_take_executed(struct forwarding *forwarding, u64 serial)

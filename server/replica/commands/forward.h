@@ -138,6 +138,9 @@ struct forwarding_outcome {
 bool forwarding_replied(struct forwarding *forwarding, const struct message *reply,
                         const struct forwarding_outcome *outcome);
 
+/* False if the write with this serial certainly has its reply. */
+bool forwarding_may_await(const struct forwarding *forwarding, u64 serial);
+
 /* This server executes one of its own writes: takes out the command, which is to have the answer;
  * NULL: it had one before. */
 struct command *forwarding_take_executed(struct forwarding *forwarding, u64 serial);

@@ -16,6 +16,7 @@ enum {
     CLASS_ORDER = 3,
     FLAG_AFTER_WRITE = 1, /* a read: its client has a write under way, which it must see */
     FLAG_AGAIN = 2,       /* a write with a session: another leader may have taken it before */
+    FLAG_LOGGED_READ = 4, /* a write that only reads; from FEATURE_REFUSALS on */
     FLAG_OWN_LOG = 8      /* a write `by_own_log`; from FEATURE_REFUSALS on */
 };
 

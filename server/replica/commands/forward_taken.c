@@ -220,7 +220,8 @@ static size_t encoded_size(const u8 *at, size_t left)
         (at[0] == CLASS_ORDER && !command_order_is_sound(at + COMMAND_HEADER_SIZE, size)))
         return 0;
     /* What a newer version means by other bits must not be lost on the way. */
-    if ((at[1] & ~(FLAG_AFTER_WRITE | FLAG_AGAIN | FLAG_OWN_LOG)) != 0 || load_u16(at + 2) != 0)
+    if ((at[1] & ~(FLAG_AFTER_WRITE | FLAG_AGAIN | FLAG_LOGGED_READ | FLAG_OWN_LOG)) != 0 ||
+        load_u16(at + 2) != 0)
         return 0;
     return COMMAND_HEADER_SIZE + (size_t)size;
 }
@@ -255,6 +256,7 @@ static struct command *unpack_command(const u8 *at, size_t size, struct block *b
     command->after_write = (at[1] & FLAG_AFTER_WRITE) != 0;
     command->again = (at[1] & FLAG_AGAIN) != 0;
     command->by_own_log = (at[1] & FLAG_OWN_LOG) != 0;
+    command->logged_read = (at[1] & FLAG_LOGGED_READ) != 0;
     command->forwarded = true;
     return command;
 }

@@ -16,6 +16,16 @@ struct command *own_writes_take_writer(struct server *server, struct leader_pend
     return writer != NULL ? writer : command_list_take_write(&server->parked, serial);
 }
 
+bool own_writes_may_await(const struct server *server, const struct leader_pending *lead, u64 index,
+                          u64 serial)
+{
+    if (lead != NULL)
+        return serial != 0 ||
+               (lead->writes.first != NULL && lead->writes.first->wait_index <= index);
+    return serial != 0 &&
+           (server->parked.first != NULL || forwarding_may_await(&server->forwarding, serial));
+}
+
 /* Serials deduplicate only within a session, so a write that a leader may already have taken must
  * never be retried in another. */
 static bool session_has_ended(const struct raft *raft, const struct command *command)

@@ -13,6 +13,10 @@
 struct command *own_writes_take_writer(struct server *server, struct leader_pending *lead,
                                        struct entry_id id, u64 serial);
 
+/* False if own_writes_take_writer will certainly find no command, so no reply is needed. */
+bool own_writes_may_await(const struct server *server, const struct leader_pending *lead, u64 index,
+                          u64 serial);
+
 /* Whether this write, which is about to be handed to a leader, needs none: it or a later one has
  * been executed, so that it never will be any more. Then it is failed. */
 bool own_writes_end_passed(struct server *server, struct command *command);

@@ -163,7 +163,7 @@ static void port_takes(void)
     if (now.waits || now.taken == COMMANDS)
         return;
     now.wanted = takes[rng_range(&now.rng, 0, ARRAY_LENGTH(takes) - 1)];
-    u32 row = connection_may_take(now.connection, now.wanted);
+    u32 row = connection_may_take(now.connection, now.wanted).count;
     if (row == 0) {
         now.waits = true;
         return;
@@ -293,14 +293,14 @@ START_TEST(connection__an_answer_while_the_port_looks_calls_it_again)
 {
     begin(1);
     u64 read = give_places(COMMAND_READ, 1);
-    ck_assert(!connection_may_take(now.connection, TAKE_WRITE));
+    ck_assert(!connection_may_take(now.connection, TAKE_WRITE).count);
     u32 notice =
         connection_answer_place(now.connection, read, COMMAND_READ, (const u8 *)"+a\r\n", 4);
     ck_assert_uint_eq(notice, NOTICE_PORT | NOTICE_DIRTY);
     connection_note_taken(now.connection);
     ck_assert(connection_may_go_on(now.connection));
     read = give_places(COMMAND_READ, 1);
-    ck_assert(!connection_may_take(now.connection, TAKE_WRITE));
+    ck_assert(!connection_may_take(now.connection, TAKE_WRITE).count);
     notice = connection_answer_place(now.connection, read, COMMAND_READ, (const u8 *)"+b\r\n", 4);
     ck_assert_uint_eq(notice, NOTICE_PORT); /* it is dirty still */
     for (int i = 0; i < 5; i++)

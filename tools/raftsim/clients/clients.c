@@ -12,6 +12,7 @@
 #include "common/memory.h"
 #include "common/value.h"
 #include "server/kv/kv_transaction.h"
+#include "server/replica/commands/logged_reads.h"
 #include "tools/raftsim/world/inside.h"
 
 enum {
@@ -239,8 +240,9 @@ static void call_answered(struct sim_server *server, struct client_call *call, c
     if (call->request->code == KV_WATCH)
         keep_watched(world, connection, data, size);
     if (call->connection == connection->number) {
-        ordering_complete(&connection->ordering, call->request->class);
-        ordering_note_reply(&connection->ordering, call->request->class, data, size);
+        ordering_complete(&connection->ordering, call->request->class, call->logged_read);
+        ordering_note_reply(&connection->ordering, call->request->class, call->logged_read, data,
+                            size);
     }
     if (connection->held != NULL && ordering_may_write(&connection->ordering))
         world_at(world, world->now_ns, resume_connection, client, server->id);
@@ -269,6 +271,20 @@ const struct command_sink_ops client_sink_ops = {.answer = sink_answer, .flush =
 
 /* ---- the way there ---- */
 
+/* The port's view of the server can be out of date, so any read may take the marked path. With
+ * mixed paths, a third of the connections always do that, and a third keep switching. */
+static bool logs_read(const struct sim_server *server, const struct client_connection *connection,
+                      const struct client_call *call)
+{
+    const struct cluster_config *config = &server->cluster->config;
+    u64 habit = config->mixes_read_paths ? (connection->number + config->seed / 3) % 3 : 0;
+    if (habit == 1 || (habit == 2 && call->serial / 4 % 2 == 0))
+        return false;
+    return call->request->class == COMMAND_READ && call->request->code != KV_WATCH &&
+           config->guest == NULL && ordering_logs_read(&connection->ordering) &&
+           logged_reads_are_allowed(server->server);
+}
+
 static struct command *command_of(struct sim_server *server, struct client_call *call)
 {
     struct cluster *cluster = server->cluster;
@@ -283,8 +299,12 @@ static struct command *command_of(struct sim_server *server, struct client_call 
         healthy_disturb(cluster);
     else if (cluster->config.guest == NULL)
         call->operation = oracle_invoke(cluster, &operation);
+    call->logged_read = logs_read(server, connection, call);
+    if (call->logged_read)
+        class = COMMAND_WRITE;
     struct command *command =
         command_create(class, client_body(call, &connection->watched), &server->sink);
+    command->logged_read = call->logged_read;
     if (class == COMMAND_WRITE)
         call->request->body_crc =
             acknowledged_sent(cluster, command, connection->first_number, call->serial);

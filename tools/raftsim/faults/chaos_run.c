@@ -27,6 +27,7 @@ static void vary(struct cluster_config *config, struct rng *rng)
         config->feature = (u32)rng_range(rng, FEATURE_IDENTITY, FEATURE_NEWEST - 1);
     config->observe_events = rng_chance(rng, 1, 4);
     config->plain_machine = rng_chance(rng, 1, 10);
+    config->mixes_read_paths = config->seed % 3 != 0;
 }
 
 struct waiting {

@@ -241,7 +241,8 @@ struct client_call {
     u64 serial; /* of the client's command */
     server_id to;
     u64 incarnation;
-    bool alone;       /* the client had nothing else in flight */
+    bool alone; /* the client had nothing else in flight */
+    bool logged_read;
     u64 connection;   /* that it arrived on */
     u64 submitted_ns; /* by the server's clock, once it is no longer held */
     u32 operation;    /* its ID in the ledger; 0: none */

@@ -1,0 +1,51 @@
+/* check_ordering.c - which path a read takes, and what a write waits for. */
+#include "server/clients/ordering.h"
+#include "test/unit/support/unit.h"
+
+static struct command submit(struct ordering *ordering, enum command_class class)
+{
+    struct command command = {.class = class};
+    if (class == COMMAND_READ && ordering_logs_read(ordering))
+        command = (struct command){.class = COMMAND_WRITE, .logged_read = true};
+    ordering_submit(ordering, &command);
+    return command;
+}
+
+START_TEST(ordering__a_write_waits_only_for_unlogged_reads)
+{
+    struct ordering ordering = {0};
+    ck_assert(!submit(&ordering, COMMAND_READ).logged_read);
+    ck_assert(!ordering_may_write(&ordering));
+    ordering_complete(&ordering, COMMAND_READ, false);
+    (void)submit(&ordering, COMMAND_WRITE);
+    ck_assert(submit(&ordering, COMMAND_READ).logged_read);
+    ck_assert(ordering_may_write(&ordering));
+}
+END_TEST
+
+START_TEST(ordering__reads_leave_the_log_once_the_write_is_answered)
+{
+    struct ordering ordering = {0};
+    (void)submit(&ordering, COMMAND_WRITE);
+    ck_assert(submit(&ordering, COMMAND_READ).logged_read);
+    ordering_complete(&ordering, COMMAND_WRITE, false);
+    struct command read = submit(&ordering, COMMAND_READ);
+    ck_assert(!read.logged_read && read.after_write);
+    ordering_complete(&ordering, COMMAND_READ, true);
+    ordering_complete(&ordering, COMMAND_READ, false);
+    ck_assert(!submit(&ordering, COMMAND_READ).after_write);
+}
+END_TEST
+
+START_TEST(ordering__a_logged_read_does_not_settle_a_timeout)
+{
+    static const u8 timeout[] = "-TIMEOUT outcome unknown\r\n";
+    static const u8 value[] = ":1\r\n";
+    struct ordering ordering = {0};
+    ordering_note_reply(&ordering, COMMAND_WRITE, false, timeout, sizeof(timeout) - 1);
+    ordering_note_reply(&ordering, COMMAND_READ, true, value, sizeof(value) - 1);
+    ck_assert(submit(&ordering, COMMAND_READ).after_write);
+}
+END_TEST
+
+UNIT_MAIN("ordering")
