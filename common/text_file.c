@@ -50,6 +50,8 @@ enum error_code text_file_first_line(const char *path, char *line, size_t line_s
         return error_set(error, ERROR_USAGE, "%s: the file is UTF-16; expected UTF-8", path);
     const char *start = text + text_file_bom_size(text, strlen(text));
     size_t size = strcspn(start, "\r\n");
+    while (size > 0 && (start[size - 1] == ' ' || start[size - 1] == '\t'))
+        size--;
     if (size >= line_size)
         return error_set(error, ERROR_USAGE, "%s: longer than %zu bytes", path, line_size - 1);
     memcpy(line, start, size);

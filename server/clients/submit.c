@@ -36,7 +36,7 @@ bool dispatch_check_level(struct clients *clients, const char *name, u32 level,
         return true;
     value_error(reply,
                 KV_LEVEL_ERROR ": '%s' needs feature level %u and the cluster is at level %u; "
-                               "upgrade every server to this release",
+                               "upgrade every server to this release, then run raftctl upgrade",
                 name, level, known->feature);
     return false;
 }

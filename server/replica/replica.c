@@ -36,6 +36,7 @@ void server_apply_options(struct server *server)
     raft->election_timeout_ns_min = server->options.election_timeout_ns_min;
     raft->election_timeout_ns_max = server->options.election_timeout_ns_max;
     raft->heartbeat_ns = server->options.heartbeat_ns;
+    raft->holds_feature_level = server->options.holds_feature_level;
     raft->paper_only = server->options.paper_only;
     raft->lease_ns = raft->paper_only ? 0 : server->options.read_lease_ns;
     raft->capacity.memory_bytes = server->options.memory_bytes;

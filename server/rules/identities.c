@@ -74,7 +74,8 @@ u64 identities_settle(struct raft *raft, struct leadership *leadership)
 {
     if (raft->configuration_complete || !reconfigure_may(raft, leadership))
         return 0;
-    u32 level = raft->configuration.feature < FEATURE_NEWEST ? level_of_all(raft) : 0;
+    bool may_rise = raft->configuration.feature < FEATURE_NEWEST && !raft->holds_feature_level;
+    u32 level = may_rise ? level_of_all(raft) : 0;
     if (level > raft->configuration.feature)
         return reconfigure_feature(raft, leadership, level);
     if (raft->configuration.feature < FEATURE_IDENTITY || !may_know_more(raft))

@@ -145,6 +145,9 @@ struct raft {
     u64 sync_ns;           /* how long its batches take (slow_disk.h); 0: unknown */
     u64 writing_ns;        /* when the log writer was given its batch; 0: none is in flight */
 
+    /* As leader it does not raise the feature level, so a downgrade stays possible. */
+    bool holds_feature_level;
+
     /* For teaching: elections follow Figure 2 alone, without pre-vote, leader stickiness, fast
      * failover, backoff or withdrawal. Read leases need stickiness, so they are off too. */
     bool paper_only;

@@ -323,6 +323,41 @@ class Rolling(SmallDisks):
             self.assertEqual(client.get("counter"), "8")
             self.assertEqual(client.dbsize(), 101)
 
+    def test_a_held_level_keeps_the_way_back(self):
+        cluster = self.old_cluster(CALM + SMALL_LOGS)
+        load = Load(cluster.servers)
+
+        def roll(servers, *flags, **options):
+            for server in servers:
+                self.assertEqual(server.end(signal.SIGTERM), 0)
+                server.start(*flags, **options)
+                self.lead(cluster, server)
+                load.wait_for_more()
+
+        def upgrade():
+            return run(RAFTCTL, "upgrade", "-c", cluster.config)
+
+        roll(cluster.servers[:2], "--hold-feature-level", "yes")
+        code, text = upgrade()
+        self.assertEqual(code, 69, text)
+        self.assertIn("server 3 runs an older release", text)
+        roll(cluster.servers[2:], "--hold-feature-level", "yes")
+        for server in cluster.servers:
+            self.lead(cluster, server)
+            load.wait_for_more()
+            self.assertEqual(run(RAFTCTL, "snapshot", str(server.number), "-c", cluster.config)[0], 0)
+        self.assertEqual(self.levels(cluster), {self.old_level})
+        roll(cluster.servers, binary=PREVIOUS)
+        roll(cluster.servers, "--hold-feature-level", "yes")
+        self.assertEqual(self.levels(cluster), {self.old_level})
+        self.assertEqual(upgrade(), (0, "feature level raised from %d to %d\n" % (self.old_level, newest_level())))
+        self.wait_for_newest_level(cluster)
+        self.assertIn("already at feature level", upgrade()[1])
+        with cluster.wait_for_leader().client() as client:
+            self.assertEqual(client.config_get("hold-feature-level"), {"hold-feature-level": "yes"})
+        load.stop()
+        load.check(self, cluster)
+
     def test_upgrades_and_ways_back_while_leaders_are_killed(self):
         code, text = run(os.path.join(TOP, "tools", "raftstress"), "run", "--build", BUILD, "--other-build",
                          os.path.dirname(PREVIOUS), "--servers", "3", "--nemesis", "rolling,kill:leader",

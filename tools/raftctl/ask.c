@@ -10,6 +10,7 @@
 #include "common/clock.h"
 #include "common/memory.h"
 #include "server/settings/overrides.h"
+#include "tools/lib/explain/judge.h"
 #include "tools/raftctl/conf.h"
 #include "tools/raftctl/secure.h"
 
@@ -293,8 +294,7 @@ enum error_code ask_for_server(struct raftctl *raftctl, const struct target **ch
 {
     *chosen = ask_for_leader(raftctl);
     if (raftctl->where == NULL)
-        return *chosen != NULL ? ERROR_NONE
-                               : error_set(error, ERROR_UNAVAILABLE, "there is no leader");
+        return *chosen != NULL ? ERROR_NONE : no_leader_error(raftctl, error);
     u64 id = 0;
     bool by_id = quantity_parse_u64(raftctl->where, &id);
     for (u32 i = 0; i < raftctl->target_count; i++) {

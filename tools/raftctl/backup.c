@@ -15,6 +15,7 @@
 #include "common/progress_bar.h"
 #include "server/storage/snapshot.h"
 #include "tools/raftctl/permanent.h"
+#include "tools/lib/explain/judge.h"
 
 enum {
     PIECE_BYTES = 512 * 1024, /* asked for at once */
@@ -73,7 +74,7 @@ static enum error_code find_acknowledged(struct raftctl *raftctl, u64 *index, st
         const struct target *leader = ask_for_leader(raftctl);
         enum error_code code = ERROR_UNAVAILABLE;
         if (leader == NULL)
-            (void)error_set(error, code, "there is no leader");
+            (void)no_leader_error(raftctl, error);
         else
             code = read_at_leader(raftctl, leader, error);
         if (code == ERROR_NONE) {

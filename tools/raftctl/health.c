@@ -39,7 +39,7 @@ static bool is_meant(const struct raftctl *raftctl, const struct target *target)
     u64 id = 0;
     if (raftctl->where == NULL)
         return true;
-    return quantity_parse_u64(raftctl->where, &id) ? target->id == id
+    return quantity_parse_u64(raftctl->where, &id) ? target_known_id(target) == id
                                                    : strcmp(target->address, raftctl->where) == 0;
 }
 
@@ -57,16 +57,43 @@ static bool ask_health(const struct raftctl *raftctl, const struct target *targe
     return ready;
 }
 
+/* A probe of given addresses, or of one configured server, must not wait for other servers. */
+static bool needs_members(const struct raftctl *raftctl)
+{
+    if (raftctl->where == NULL)
+        return raftctl->targets[0].id != SERVER_NONE;
+    for (u32 i = 0; i < raftctl->target_count; i++) {
+        if (is_meant(raftctl, &raftctl->targets[i]))
+            return false;
+    }
+    return true;
+}
+
+/* Adds the members that the file lacks. Returns the leader, whose list is current, or NULL. */
+static const struct target *find_members(struct raftctl *raftctl)
+{
+    ask_follow_members(raftctl, raftctl->target_count);
+    ask_members(raftctl);
+    return ask_leader(raftctl);
+}
+
 enum error_code health_run(struct raftctl *raftctl, struct error *error)
 {
     u32 asked = 0;
     u32 ready = 0;
-    if (raftctl->voter)
+    const struct target *leader = NULL;
+    if (needs_members(raftctl))
+        leader = find_members(raftctl);
+    else if (raftctl->voter)
         ask_all(raftctl);
     for (u32 i = 0; i < raftctl->target_count; i++) {
         const struct target *target = &raftctl->targets[i];
         if (!is_meant(raftctl, target))
             continue;
+        if (leader != NULL && target->id != SERVER_NONE && !is_member(leader, target->id)) {
+            printf("%s skipped: server %u is not a member\n", target->address, target->id);
+            continue;
+        }
         asked++;
         ready += ask_health(raftctl, target);
     }

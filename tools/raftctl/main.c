@@ -16,6 +16,7 @@
  *     raftctl import       copies the data of a Redis server into the cluster
  *     raftctl export       writes a backup as Redis commands
  *     raftctl repair       replaces the state of a diverged server
+ *     raftctl upgrade      raises a feature level that is held
  *     raftctl fault        makes the network between the servers worse, for trials
  *     raftctl servers      the servers of cluster.conf, one a line, for scripts
  *
@@ -46,6 +47,7 @@
 #include "tools/raftctl/top.h"
 #include "tools/raftctl/trace.h"
 #include "tools/raftctl/transfer.h"
+#include "tools/raftctl/upgrade.h"
 #include "tools/raftctl/watch.h"
 #include "tools/raftctl/web/web.h"
 #include "tools/raftctl/why.h"
@@ -436,7 +438,7 @@ static const struct command_row commands[] = {
      health_run,
      {health_options, parse_health, "[SERVER]",
       "Run health checks and print any problems.\v"
-      "SERVER is an ID or HOST:PORT (default: all servers).\n\n"
+      "SERVER is an ID or HOST:PORT (default: all members, or the servers given with -s).\n\n"
       "Exit status: 0 healthy, possibly with warnings; 69 a server is unhealthy or unreachable; 64 "
       "usage error; 78 invalid configuration.",
       children, NULL, NULL}},
@@ -555,6 +557,15 @@ static const struct command_row commands[] = {
       "Exit status: 0 the server matches the majority again; 69 the repair was rejected or failed; "
       "64 usage error; 78 invalid configuration.",
       children, NULL, NULL}},
+    {"upgrade",
+     upgrade_run,
+     {NULL, parse_plain, NULL,
+      "Raise the feature level that the setting hold-feature-level holds.\v"
+      "WARNING: afterwards the servers cannot go back to the previous release. Every member must "
+      "be running this release.\n\n"
+      "Exit status: 0 the cluster is at the newest level; 69 a member is older or unreachable, or "
+      "there is no leader; 64 usage error; 78 invalid configuration.",
+      children, NULL, NULL}},
     {"backup",
      backup_run,
      {backup_options, parse_backup,
@@ -662,11 +673,25 @@ static error_t parse_main(int key, char *value, struct argp_state *state)
     case ARGP_KEY_NO_ARGS:
         argp_error(state, "a command is missing: status, health, ok-to-stop, why, transfer, "
                           "member, top, web, slowlog, "
-                          "watch, log, snapshot, repair, "
+                          "watch, log, snapshot, repair, upgrade, "
                           "backup, import, export, fault, trace, conf or servers");
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;
+    }
+}
+
+/* argp knows only --help and -?. Rewrites "-h", "help" and "help COMMAND" to that. */
+static void accept_help_spellings(int argc, char **argv)
+{
+    static char help[] = "--help";
+    if (argc > 1 && strcmp(argv[1], "help") == 0) {
+        argv[1] = argc > 2 ? argv[2] : help;
+        argv[argc > 2 ? 2 : 1] = help;
+    }
+    for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++) {
+        if (strcmp(argv[i], "-h") == 0)
+            argv[i] = help;
     }
 }
 
@@ -693,6 +718,7 @@ static void parse_arguments(int argc, char **argv, struct choice *choice)
         "  transfer   transfer leadership\n"
         "  snapshot   take a snapshot on one server\n"
         "  repair     replace a diverged server's state\n"
+        "  upgrade    raise a feature level that is held\n"
         "  backup     create or verify a backup\n"
         "  import     copy the data of a Redis server into the cluster\n"
         "  export     write a backup as commands for redis-cli --pipe\n"
@@ -712,6 +738,7 @@ static void parse_arguments(int argc, char **argv, struct choice *choice)
         NULL,
         NULL};
     argp_err_exit_status = error_exit_code(ERROR_USAGE);
+    accept_help_spellings(argc, argv);
     (void)argp_parse(&argp, argc, argv, ARGP_IN_ORDER, NULL, choice);
     static char name[64]; /* argp keeps it, for its messages */
     (void)snprintf(name, sizeof(name), "raftctl %s", choice->command->name);

@@ -11,6 +11,7 @@
 #include "common/clock.h"
 #include "common/progress_bar.h"
 #include "tools/lib/explain/json.h"
+#include "tools/lib/explain/judge.h"
 
 /* The entry that begins a change must be committed. */
 #define ANSWER_NS (10 * NS_PER_S)
@@ -25,20 +26,6 @@ static void rest(void)
 {
     struct timespec pause = {.tv_nsec = LOOK_NS};
     (void)nanosleep(&pause, NULL);
-}
-
-static enum error_code no_leader(const struct raftctl *raftctl, struct error *error)
-{
-    /* Who is not talked to cannot know that there is none. */
-    for (u32 i = 0; i < raftctl->target_count; i++) {
-        const struct target *target = &raftctl->targets[i];
-        if (target->refuses)
-            return error_set(error, ERROR_UNAVAILABLE, "no leader was found, but %s refuses: %s",
-                             target->address, target->trouble);
-    }
-    return error_set(error, ERROR_UNAVAILABLE,
-                     "there is no leader: see raftctl status. If a majority is permanently lost, "
-                     "recover with raftd --force-new-cluster");
 }
 
 /* ---- members, as a server lists them ---- */
@@ -163,7 +150,7 @@ static enum error_code list(struct raftctl *raftctl, struct error *error)
 {
     const struct target *leader = ask_for_leader(raftctl);
     if (leader == NULL)
-        return no_leader(raftctl, error);
+        return no_leader_error(raftctl, error);
     print_members(raftctl, leader);
     return ERROR_NONE;
 }
@@ -254,7 +241,7 @@ static enum error_code follow(struct raftctl *raftctl, u64 change, struct error 
             return error_add(error, "change %" PRIu64 " resumes as soon as there is a leader",
                              change);
         if (leader == NULL) {
-            (void)no_leader(raftctl, error);
+            (void)no_leader_error(raftctl, error);
             continue;
         }
         heard_ns = now_ns;
@@ -341,7 +328,7 @@ static enum error_code give(struct raftctl *raftctl, struct order *order, u64 *c
     for (;; rest()) {
         const struct target *leader = ask_for_leader(raftctl);
         struct answer *reply = NULL;
-        code = leader == NULL ? no_leader(raftctl, error) : check_level(leader, order, error);
+        code = leader == NULL ? no_leader_error(raftctl, error) : check_level(leader, order, error);
         if (code == ERROR_NONE)
             code = ask_one(leader, ANSWER_NS, order->count, order->words, &reply, error);
         if (reply != NULL && reply->kind == VALUE_INTEGER)

@@ -24,16 +24,13 @@ static enum error_code check(struct raftctl *raftctl, struct error *error)
     ask_members(raftctl);
     struct verdict verdict = judge(raftctl);
     if (verdict.leader == NULL || verdict.clusters > 1)
-        return verdict_complain(&verdict, error);
+        return verdict_complain(raftctl, &verdict, error);
     if (info_number(verdict.leader, "raft_change_joint") != 0)
         return error_set(error, ERROR_UNAVAILABLE, "a membership change is in progress");
     u32 remaining = verdict.healthy;
     u32 quorum = verdict.voters / 2 + 1;
     for (u32 i = 0; i < raftctl->with_count; i++) {
-        char key[32];
-        char value[WORD_SIZE];
-        (void)snprintf(key, sizeof(key), "raft_member_%u", raftctl->with[i]);
-        if (info_value(verdict.leader, key, value)[0] == '\0')
+        if (!is_member(verdict.leader, raftctl->with[i]))
             return error_set(error, ERROR_USAGE, "server %u is not a member", raftctl->with[i]);
         remaining -= counts(raftctl, verdict.leader, raftctl->with[i]);
     }

@@ -15,6 +15,7 @@
 
 enum {
     AGAIN_MS = 20,   /* pause between two rounds of --wait */
+    SETTLE_S = 2,    /* how much longer --wait gives running voters to catch up */
     INDEX_WIDTH = 10 /* at least; indexes have 16 digits after a restore */
 };
 
@@ -41,7 +42,9 @@ static void print_row(const struct raftctl *raftctl, const struct verdict *verdi
     char commit[24] = "-";
     char trails[24] = "-";
     char contact[24] = "-";
-    const char *state = target->info == NULL ? "unreachable" : "stranger";
+    const char *state = target->refuses        ? "refuses"
+                        : target->info == NULL ? "unreachable"
+                                               : "stranger";
     if (target_known_id(target) != 0)
         (void)snprintf(id, sizeof(id), "%u", target_known_id(target));
     if (target_is_valid(target)) {
@@ -168,7 +171,7 @@ static void print_verdict(const struct raftctl *raftctl, const struct verdict *v
         printf("further failures tolerated: %u\n", verdict->tolerated);
     for (u32 i = 0; i < reasons.count; i++)
         printf("%s\n", reasons.list[i].text);
-    if (verdict->leader == NULL)
+    if (verdict->leader == NULL && verdict->refuser == NULL)
         print_absent(raftctl, verdict);
 }
 
@@ -298,11 +301,15 @@ static void print_json(const struct raftctl *raftctl, const struct verdict *verd
 enum error_code status_run(struct raftctl *raftctl, struct error *error)
 {
     u64 deadline_ns = clock_monotonic_ns() + raftctl->wait_ns;
+    u64 settled_ns = UINT64_MAX;
     struct verdict verdict;
     for (;;) {
         ask_members(raftctl);
         verdict = judge(raftctl);
-        bool content = verdict_is_good(&verdict);
+        if (settled_ns == UINT64_MAX && verdict_is_good(&verdict))
+            settled_ns = clock_monotonic_ns() + SETTLE_S * NS_PER_S;
+        bool content = verdict_is_good(&verdict) &&
+                       (verdict.healthy == verdict.counted || clock_monotonic_ns() >= settled_ns);
         if (!raftctl->wait || content || clock_monotonic_ns() >= deadline_ns)
             break;
         struct timespec pause = {.tv_nsec = (long)(AGAIN_MS * NS_PER_MS)};
@@ -312,5 +319,5 @@ enum error_code status_run(struct raftctl *raftctl, struct error *error)
         print_json(raftctl, &verdict);
     else
         status_print(raftctl, &verdict);
-    return verdict_is_good(&verdict) ? ERROR_NONE : verdict_complain(&verdict, error);
+    return verdict_is_good(&verdict) ? ERROR_NONE : verdict_complain(raftctl, &verdict, error);
 }

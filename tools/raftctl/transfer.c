@@ -4,6 +4,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "tools/lib/explain/judge.h"
+
 /* The order is answered when the next leader is known, which may take an election. */
 #define PATIENCE_NS (10 * NS_PER_S)
 
@@ -11,7 +13,7 @@ enum error_code transfer_run(struct raftctl *raftctl, struct error *error)
 {
     const struct target *leader = ask_for_leader(raftctl);
     if (leader == NULL)
-        return error_set(error, ERROR_UNAVAILABLE, "there is no leader: see raftctl status");
+        return no_leader_error(raftctl, error);
     char to[16];
     (void)snprintf(to, sizeof(to), "%u", raftctl->to);
     const char *words[] = {"RAFT.TRANSFER", to};

@@ -192,6 +192,9 @@ void explain_cluster(const struct verdict *verdict, struct reasons *reasons)
                           " voters follow it%s",
                           leader->answered_id, leader->term, verdict->following, verdict->voters,
                           verdict->agreed ? "" : ", which is not a majority");
+    else if (verdict->refuser != NULL)
+        (void)reasons_add(reasons, REASON_NO_LEADER, SERVER_NONE,
+                          "the leader is unknown: %s refuses raftctl", verdict->refuser->address);
     else if (verdict->voters == 0)
         (void)reasons_add(reasons, REASON_NO_LEADER, SERVER_NONE, "no leader");
     else

@@ -23,6 +23,14 @@ static bool is_voter(const struct target *by, server_id id)
     return field_number(info_value(by, key, value), "voter", &voter) && voter != 0;
 }
 
+bool is_member(const struct target *by, server_id id)
+{
+    char key[32];
+    char value[WORD_SIZE];
+    (void)snprintf(key, sizeof(key), "raft_member_%u", id);
+    return info_value(by, key, value)[0] != '\0';
+}
+
 static u32 count_voters(const struct target *by)
 {
     u32 count = 0;
@@ -204,6 +212,8 @@ struct verdict judge(const struct raftctl *raftctl)
         const struct target *target = &raftctl->targets[i];
         if (members == NULL && target_is_valid(target))
             members = target;
+        if (target->refuses && verdict.refuser == NULL)
+            verdict.refuser = target;
         if (target_is_valid(target) && stalled_ms(target) != 0)
             verdict.stalled = target;
         if (target_is_valid(target) && (info_number(target, "raft_diverged") != 0 ||
@@ -233,13 +243,51 @@ bool verdict_is_good(const struct verdict *verdict)
            verdict->missing == 0 && verdict->stalled == NULL && verdict->diverged == 0;
 }
 
-enum error_code verdict_complain(const struct verdict *verdict, struct error *error)
+static const char *advice_for(const char *refusal)
+{
+    if (strstr(refusal, "WRONGPASS") != NULL || strstr(refusal, "NOAUTH") != NULL)
+        return "give the password that the cluster has stored, in REDISCLI_AUTH or "
+               "MAILRAFT_PASSWORD_FILE";
+    if (strstr(refusal, "NOPERM") != NULL)
+        return "name a user with more rights in MAILRAFT_USER";
+    if (strstr(refusal, "max number of clients") != NULL)
+        return "close idle connections, or raise max-clients and reload the server";
+    return "check the address and the TLS options";
+}
+
+enum error_code no_leader_error(const struct raftctl *raftctl, struct error *error)
+{
+    struct verdict verdict = judge(raftctl);
+    const struct target *first = &raftctl->targets[0];
+    bool answered = false;
+    for (u32 i = 0; i < raftctl->target_count; i++)
+        answered |= target_is_valid(&raftctl->targets[i]);
+    if (verdict.refuser != NULL)
+        return error_set(error, ERROR_UNAVAILABLE, "%s refuses raftctl (%s): %s",
+                         verdict.refuser->address, verdict.refuser->trouble,
+                         advice_for(verdict.refuser->trouble));
+    if (!answered)
+        return error_set(error, ERROR_UNAVAILABLE,
+                         "no server can be reached (%s: %s): start the servers, or check the "
+                         "addresses",
+                         first->address, first->trouble);
+    if (verdict.voters != 0 && verdict.counted * 2 <= verdict.voters)
+        return error_set(error, ERROR_UNAVAILABLE,
+                         "there is no leader, and only %u of %u voters are running and eligible: "
+                         "start the others. If they are permanently lost, see \"A majority is "
+                         "lost\" in backup-recovery.md (raftd --force-new-cluster)",
+                         verdict.counted, verdict.voters);
+    return error_set(error, ERROR_UNAVAILABLE, "there is no leader: run raftctl why");
+}
+
+enum error_code verdict_complain(const struct raftctl *raftctl, const struct verdict *verdict,
+                                 struct error *error)
 {
     if (verdict->clusters > 1)
         return error_set(error, ERROR_UNAVAILABLE,
                          "%u clusters share one name; keep only one of them", verdict->clusters);
     if (verdict->leader == NULL)
-        return error_set(error, ERROR_UNAVAILABLE, "there is no leader");
+        return no_leader_error(raftctl, error);
     if (!verdict->agreed)
         return error_set(error, ERROR_UNAVAILABLE, "a majority does not follow the leader");
     if (verdict->stalled != NULL)

@@ -23,6 +23,7 @@ struct verdict {
     bool writable;                /* the leader has room for writes, and a majority with it */
     const struct target *stalled; /* one that has stalled; NULL: none */
     server_id diverged;           /* one that is diverged or in dispute; 0: none */
+    const struct target *refuser; /* one that rejects this tool, so its state is unknown; or NULL */
     u32 clusters;                 /* to which those who answered belong */
     server_id missing;            /* one of --with that does not follow; 0: none */
 };
@@ -32,7 +33,13 @@ struct verdict judge(const struct raftctl *raftctl);
 /* Nothing is wrong: what exit status 0 says. */
 bool verdict_is_good(const struct verdict *verdict);
 /* What is wrong, in one sentence that begins with no capital letter. */
-enum error_code verdict_complain(const struct verdict *verdict, struct error *error);
+enum error_code verdict_complain(const struct raftctl *raftctl, const struct verdict *verdict,
+                                 struct error *error);
+/* Why the answers show no leader, and what to do. Returns ERROR_UNAVAILABLE. */
+enum error_code no_leader_error(const struct raftctl *raftctl, struct error *error);
+
+/* Whether `by` lists that server as a member. */
+bool is_member(const struct target *by, server_id id);
 
 /* Whether the servers go by what it says: the leader's word counts; where there is none, one that
  * does not recognise it is enough, or its own word. */

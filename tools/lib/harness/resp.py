@@ -199,7 +199,7 @@ def credentials():
     user = os.environ.get("MAILRAFT_USER", "default")
     password = os.environ.get("REDISCLI_AUTH")
     if password is None and "MAILRAFT_PASSWORD_FILE" in os.environ:
-        password = inputs.read_text(os.environ["MAILRAFT_PASSWORD_FILE"], 1).partition("\n")[0].rstrip("\r")
+        password = inputs.read_text(os.environ["MAILRAFT_PASSWORD_FILE"], 1).partition("\n")[0].rstrip("\r \t")
     return (user, password) if password else None
 
 

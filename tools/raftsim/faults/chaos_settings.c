@@ -37,6 +37,7 @@ static const struct {
     {"uncommitted-bytes", "1KiB", "16MiB"},
     {"leader-wait", "0ms", "1s"},
     {"forward-timeout", "10ms", "2s"},
+    {"hold-feature-level", "yes", "no"},
 };
 
 static void configure(struct cluster *cluster, cluster_set set, const char *key, const char *value)

@@ -1,0 +1,117 @@
+/* upgrade.c - see upgrade.h.
+ *
+ * The leader's setting decides, so the command lifts the hold there until the level has risen. */
+#include "tools/raftctl/upgrade.h"
+
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/clock.h"
+#include "common/feature.h"
+#include "tools/lib/explain/judge.h"
+
+enum { POLL_MS = 50, WAIT_S = 10 };
+
+static const char setting[] = "hold-feature-level";
+
+static u64 level_of(const struct target *target)
+{
+    return info_number(target, "raft_feature_level");
+}
+
+static enum error_code get_hold(const struct raftctl *raftctl, const struct target *server,
+                                bool *holds, struct error *error)
+{
+    const char *words[] = {"CONFIG", "GET", setting};
+    struct answer *reply;
+    enum error_code code = ask_one(server, raftctl->timeout_ns, 3, words, &reply, error);
+    if (code != ERROR_NONE)
+        return error_add(error, "server %u", server->answered_id);
+    if (reply->count == 2)
+        *holds = strcmp(reply->items[1].text, "yes") == 0;
+    else
+        code = error_set(error, ERROR_UNAVAILABLE,
+                         "server %u runs an older release; upgrade it first", server->answered_id);
+    answer_free(reply);
+    return code;
+}
+
+static enum error_code set_hold(const struct raftctl *raftctl, const struct target *leader,
+                                const char *value, struct error *error)
+{
+    const char *words[] = {"CONFIG", "SET", setting, value};
+    struct answer *reply;
+    enum error_code code = ask_one(leader, raftctl->timeout_ns, 4, words, &reply, error);
+    answer_free(reply);
+    return code == ERROR_NONE ? code
+                              : error_add(error, "CONFIG SET %s %s on server %u", setting, value,
+                                          leader->answered_id);
+}
+
+/* A member that is down could return with the older release, and would be rejected. */
+static enum error_code check_members(const struct raftctl *raftctl, const struct target *leader,
+                                     struct error *error)
+{
+    enum error_code code = ERROR_NONE;
+    for (u32 i = 0; code == ERROR_NONE && i < raftctl->target_count; i++) {
+        const struct target *target = &raftctl->targets[i];
+        bool holds;
+        if (!is_member(leader, target_known_id(target)))
+            continue;
+        code = target_is_valid(target) ? get_hold(raftctl, target, &holds, error)
+                                       : error_set(error, ERROR_UNAVAILABLE,
+                                                   "server %u: %s; start it or remove it first",
+                                                   target_known_id(target), target->trouble);
+    }
+    return code;
+}
+
+static bool await_newest_level(struct raftctl *raftctl, const struct target *leader)
+{
+    u64 deadline_ns = clock_monotonic_ns() + WAIT_S * NS_PER_S;
+    u64 appended = 0;
+    while (clock_monotonic_ns() < deadline_ns) {
+        (void)poll(NULL, 0, POLL_MS);
+        ask_all(raftctl);
+        if (ask_leader(raftctl) != leader)
+            return false;
+        if (appended == 0 && level_of(leader) >= FEATURE_NEWEST)
+            appended = info_number(leader, "raft_last_index");
+        if (appended != 0 && leader->commit >= appended)
+            return true;
+    }
+    return false;
+}
+
+enum error_code upgrade_run(struct raftctl *raftctl, struct error *error)
+{
+    ask_members(raftctl);
+    const struct target *leader = ask_leader(raftctl);
+    if (leader == NULL)
+        return no_leader_error(raftctl, error);
+    u64 before = level_of(leader);
+    if (before >= FEATURE_NEWEST) {
+        printf("the cluster is already at feature level %" PRIu64 "\n", before);
+        return ERROR_NONE;
+    }
+    bool holds = false;
+    enum error_code code = check_members(raftctl, leader, error);
+    if (code == ERROR_NONE)
+        code = get_hold(raftctl, leader, &holds, error);
+    if (code == ERROR_NONE)
+        code = set_hold(raftctl, leader, "no", error);
+    if (code != ERROR_NONE)
+        return code;
+    bool risen = await_newest_level(raftctl, leader);
+    if (risen)
+        printf("feature level raised from %" PRIu64 " to %" PRIu64 "\n", before, level_of(leader));
+    if (holds)
+        code = set_hold(raftctl, leader, "yes", error);
+    return risen || code != ERROR_NONE
+               ? code
+               : error_set(error, ERROR_UNAVAILABLE,
+                           "the new feature level is not confirmed, and may still take effect; "
+                           "check raftctl status, and run this command again");
+}
