@@ -1,4 +1,4 @@
-"""The list and stream workloads of raftstress: each rule of their checkers fails; one Redis passes, and two unrelated fail."""
+"""The list and stream workloads of raftstress: each checker rule can fail; one Redis passes, two unrelated fail."""
 import os
 from types import SimpleNamespace
 from unittest import mock

@@ -14,8 +14,8 @@
 #include "common/clock.h"
 #include "common/progress_bar.h"
 #include "server/storage/snapshot.h"
-#include "tools/raftctl/permanent.h"
 #include "tools/lib/explain/judge.h"
+#include "tools/raftctl/permanent.h"
 
 enum {
     PIECE_BYTES = 512 * 1024, /* asked for at once */

@@ -79,7 +79,8 @@ static const char *check_mode(const struct call *call, const struct tracking_req
                            (request->opt_out && client->mode == TRACKING_OPT_IN)))
         return "ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, "
                "and then re-enabling it with a different mode.";
-    if (request->broadcast && (call->connection->user->rights & KV_MAY_READ) == 0)
+    if (request->broadcast &&
+        !kv_rules_allow(&call->connection->user->rules, "get", KV_MAY_READ, NULL, 0))
         return "NOPERM this user has no permissions to read keys, which BCAST needs";
     u32 count = client != NULL ? tracker_prefix_count(&client->tracker) : 0;
     u64 bytes = client != NULL ? client->prefix_bytes : 0;

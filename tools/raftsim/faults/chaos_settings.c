@@ -33,10 +33,8 @@ static const struct {
     const char *tight;
     const char *usual;
 } limits[] = {
-    {"window-bytes", "1KiB", "256KiB"},
-    {"uncommitted-bytes", "1KiB", "16MiB"},
-    {"leader-wait", "0ms", "1s"},
-    {"forward-timeout", "10ms", "2s"},
+    {"window-bytes", "1KiB", "256KiB"},  {"uncommitted-bytes", "1KiB", "16MiB"},
+    {"leader-wait", "0ms", "1s"},        {"forward-timeout", "10ms", "2s"},
     {"hold-feature-level", "yes", "no"},
 };
 
