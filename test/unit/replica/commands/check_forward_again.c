@@ -260,11 +260,11 @@ START_TEST(ordering_submit__marks_the_reads_that_follow_a_marked_read)
     struct ordering ordering = {.writes = 1};
     struct command read = {.class = COMMAND_READ};
     ordering_submit(&ordering, &read);
-    ordering_complete(&ordering, COMMAND_WRITE);
+    ordering_complete(&ordering, COMMAND_WRITE, false);
     ordering_submit(&ordering, &read);
     ck_assert(read.after_write);
-    ordering_complete(&ordering, COMMAND_READ);
-    ordering_complete(&ordering, COMMAND_READ);
+    ordering_complete(&ordering, COMMAND_READ, false);
+    ordering_complete(&ordering, COMMAND_READ, false);
     ordering_submit(&ordering, &read);
     ck_assert(!read.after_write);
 }
