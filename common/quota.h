@@ -42,7 +42,7 @@ struct quota_usage {
     bool supported;
     struct quota quota; /* as last applied */
     u64 used_bytes;
-    u64 uncounted_bytes;       /* of scripts and users, which are in snapshots too */
+    u64 uncounted_bytes;       /* of scripts, users and sessions: in snapshots too */
     u64 memory_bytes;          /* the memory quota, enforced or advisory; 0: none */
     u64 deducted_bytes;        /* from a derived one, for the structures of the current keys */
     const char *memory_source; /* "command", "configuration", "derived" or "advisory" */

@@ -3,6 +3,7 @@
 #include "server/kv/kv_budget.h"
 #include "server/kv/kv_clock.h"
 #include "server/kv/kv_group_arguments.h"
+#include "server/kv/kv_snapshot.h"
 #include "server/kv/kv_transaction.h"
 
 enum {
@@ -227,7 +228,7 @@ static struct quota_usage kv_usage(const struct machine *machine)
 {
     const struct kv *kv = kv_of_const(machine);
     struct quota_usage usage = kv_quota_usage(&kv->quota);
-    usage.uncounted_bytes = kv->scripts.bytes + (kv->users != NULL ? kv->users->size : 0);
+    usage.uncounted_bytes = kv_sections_estimate(kv);
     return usage;
 }
 

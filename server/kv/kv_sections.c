@@ -273,6 +273,12 @@ void kv_sections_write(const struct kv *kv, struct buffer *to)
     }
 }
 
+u64 kv_sections_estimate(const struct kv *kv)
+{
+    return kv->scripts.bytes + (kv->users != NULL ? kv->users->size : 0) + kv->sessions.cost +
+           (u64)kv->sessions.count * FIXED_SIZE_MAX;
+}
+
 /* Sections come in the order of their kinds, each once: what is read is written again the same. */
 bool kv_sections_read(struct kv *kv, const u8 *data, size_t size)
 {

@@ -26,6 +26,8 @@ enum {
 
 /* Appends all sections. */
 void kv_sections_write(const struct kv *kv, struct buffer *to);
+/* The approximate size of the sections that can be large. Takes constant time. */
+u64 kv_sections_estimate(const struct kv *kv);
 /* Reads all sections into a machine without any. false: they are none. */
 bool kv_sections_read(struct kv *kv, const u8 *data, size_t size);
 u64 kv_sections_checksum(const u8 *data, size_t size);

@@ -294,4 +294,35 @@ START_TEST(session__frees_the_memory_of_evicted_replies)
 }
 END_TEST
 
+static void check_snapshot_estimate(void)
+{
+    struct buffer state = {0};
+    take_state(store, MIB, &state);
+    const struct quota_usage usage = store->ops->usage(store);
+    u64 estimate = usage.used_bytes + usage.uncounted_bytes;
+    ck_assert_uint_gt(state.size, 100 * KIB);
+    ck_assert_uint_ge(estimate, state.size / 10 * 9);
+    ck_assert_uint_le(estimate, state.size / 10 * 11);
+    buffer_deinit(&state);
+    close_store();
+}
+
+START_TEST(usage__estimates_a_snapshot_of_sessions_or_users)
+{
+    open_store(FEATURE_REFUSALS);
+    expect("raft.session open", ":2");
+    for (u32 serial = 1; serial <= 4; serial++)
+        cache_large_reply(kv_of(store)->sessions.slots[0].session, serial);
+    check_snapshot_estimate();
+
+    char text[512];
+    open_store(FEATURE_REFUSALS);
+    for (u32 i = 0; i < 600; i++) {
+        (void)snprintf(text, sizeof(text), "raft.user set u%u ~%0200u", i / 8, i);
+        expect(text, "+OK");
+    }
+    check_snapshot_estimate();
+}
+END_TEST
+
 UNIT_MAIN("kv_quota")
