@@ -19,7 +19,8 @@ enum { BITMAP_BYTES_MAX = 6000 };
  *   N     the next sequence number            P  a recent one, to retry or acknowledge
  *   M     a field, member or consumer         I  the ID that an XADD last returned
  *   D     a date in the near future           @n  the Lua script n of model_scripts.h
- *   B     the offset of a bit                 Y  the same at the start of a byte */
+ *   B     the offset of a bit                 Y  the same at the start of a byte
+ *   H     the bytes that start a HyperLogLog */
 static const char *const scripts[] = {
     "set K V;get K",
     "set K V;get K;get L;mget K L;exists K L",
@@ -74,7 +75,7 @@ static const char *const string_scripts[] = {
     "exec setbit bits B 1,pfadd visits V,rename bits mask,setrange huge 99999999 x;get bits",
     "pexpire mask T;rename bits mask;setbit bits 7 1;bitcount mask",
     "pfadd visits V;raft.do S N pfadd visits V;pfcount visits",
-    "exec set dense HYLL,setbit dense 98431 0;pfadd dense V;pfadd dense V;pfcount dense",
+    "exec set dense H,setbit dense 98431 0;pfadd dense V;pfadd dense V;pfcount dense",
     "set K me nx px T;set K me ifeq me px T;delifeq K me",
     "set K me;raft.do S N delex K ifeq me;raft.do S P delex K ifeq me;get K",
 };
@@ -157,6 +158,8 @@ static char *expand(struct actor *actor, char letter, char *to)
     case 'Y':
         return put_number(to, rng_range(rng, 0, BITMAP_BYTES_MAX) * 8 +
                                   (letter == 'B' ? rng_range(rng, 0, 7) : 0));
+    case 'H':
+        return stpcpy(to, "HYLL");
     case 'D': {
         u64 date_ns = SIM_WALL_BEGIN_NS + NS_PER_S + actor->client->cluster->world.now_ns;
         return put_number(to, date_ns / NS_PER_MS + rng_range(rng, 1, 500));
