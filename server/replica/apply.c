@@ -393,7 +393,10 @@ static u64 execute_read(struct server *server, struct command *read,
         server->machine->ops->read(server->machine, context, read->body.data, read->body.size,
                                    &server->answer);
     u64 size = server->answer.size;
-    server_answer(server, read, server->answer.data, size);
+    if (barrier_is(read) && !forwarded)
+        server_answer_applied(server, read, server->raft.last_applied, server->answer.data, size);
+    else
+        server_answer(server, read, server->answer.data, size);
     trim_answer(server);
     if (forwarded)
         ways_back_answered(&server->ways_back, taker, size);

@@ -192,6 +192,14 @@ class OneServer(Case):
         self.writer("SET k 3")
         self.assertEqual([cache.sync() for cache in caches], [[["k"]], [["k"]]])
 
+    def test_a_barrier_at_the_leader_follows_a_backlog_of_invalidations(self):
+        self.start()
+        cache = Cache(self, self.server, "bcast")
+        cache.sync()
+        for _ in range(3):
+            self.writer("EVAL", "for i = 1, 50000 do redis.call('set', 'k', i) end redis.call('set', 'last', 1)", 0)
+            self.assertEqual([keys[-1] for keys in cache.sync()][-1:], ["last"])
+
     def test_a_blocking_read_is_tracked_from_its_reply(self):
         self.start()
         cache = Cache(self, self.server, "optin")
