@@ -303,9 +303,10 @@ struct model_answer model_apply(struct model *model, const u8 *command, size_t s
         return model_error("ERR");
     size_t at = kv_transaction_first(command, size);
     struct kv_argument part;
-    for (size_t next = at; kv_transaction_next(command, size, &next, &part);) {
+    for (size_t next = at; kv_transaction_next(command, size, &next, &part);)
         if (model_is_too_new(model, kv_opcode_of(part.data)))
             return model_error("ERR");
+    for (size_t next = at; kv_transaction_next(command, size, &next, &part);) {
         struct model_answer admitted = admit(model, kv_opcode_of(part.data));
         if (admitted.refused)
             return admitted;

@@ -76,10 +76,12 @@ static const char *parse_line(const char *at, const char *user, u64 wall_ns,
     return at;
 }
 
-/* Returns 0 for an ample budget. A RAFT.DO renews its session even if its command is refused. */
+/* Returns 0 for an ample budget. A RAFT.DO renews its session even if its command is refused, and
+ * an XREADGROUP outside a transaction delivers as much as its budget allows. */
 static u64 budget_seed(const struct client_call *call)
 {
-    if (!call->client->draws_budgets || call->request->code == KV_RAFT_DO)
+    enum kv_command code = call->request->code;
+    if (!call->client->draws_budgets || code == KV_RAFT_DO || code == KV_XREADGROUP)
         return 0;
     u64 seed = world_stream(&call->client->cluster->world, "budgets", call->operation);
     return seed % 2 == 0 ? seed : 0;
