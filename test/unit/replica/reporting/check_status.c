@@ -7,6 +7,7 @@
 #include "server/clients/commands/status_text.h"
 #include "server/clients/port.h"
 #include "server/replica/elections.h"
+#include "server/replica/long_work.h"
 #include "test/unit/support/server_unit.h"
 
 enum { KEYS_MAX = 256, KEY_SIZE = 64 };
@@ -517,6 +518,22 @@ START_TEST(server_note_status__leaves_a_copy_when_somebody_looks)
     describe_stall();
     CK_VALUE("raft_id", "1");
     CK_VALUE("raft_stalled_on", "work");
+    end();
+}
+END_TEST
+
+START_TEST(server_note_status__pauses_cannot_keep_a_stuck_follower_fresh)
+{
+    begin("1");
+    server->raft.heard_commit_index = 9; /* it never stores these entries */
+    server_note_status(server, NULL);
+    u64 stale_ns = atomic_load(&server->liveness.stale_ns);
+    u64 now_ns = stale_ns - NS_PER_MS;
+    for (u32 seconds = 0; seconds < 100; seconds++, now_ns += NS_PER_S) {
+        long_work_pause_clients(server, NS_PER_S, now_ns);
+        server_note_status(server, NULL);
+    }
+    ck_assert_uint_eq(atomic_load(&server->liveness.stale_ns), stale_ns + PAUSE_NS_MAX);
     end();
 }
 END_TEST
