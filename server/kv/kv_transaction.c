@@ -359,6 +359,9 @@ static u64 bytes_of_range(struct kv *kv, const struct kv_argument *arguments)
 /* Quotas are checked once per entry, so a transaction must not allocate without limit. */
 static u64 bytes_of_padded(struct kv *kv, u32 limit, const struct kv_argument *arguments)
 {
+    const struct kv_item *item = kv_find(kv, arguments, kv_hash_here(kv, arguments));
+    if (item != NULL && item->paged) /* it is not copied, and kv_string_edit charges the padding */
+        return 0;
     u64 offset;
     u64 size = bytes_of_values(kv, arguments, 1);
     if (kv->now.level < FEATURE_QUOTAS || arguments[2].size == 0 ||

@@ -54,6 +54,15 @@ class OneServer(Case):
             self.assertRegex(ask(command), "^-OOM", command)
         self.assertEqual(ask.pipeline("BITCOUNT k0", "PFCOUNT b", "DELIFEQ lock me", "DELEX k0 IFNE x"), [1, 0, 1, 1])
 
+    def test_a_transaction_pays_only_for_the_pages_that_it_changes(self):
+        ask = self.start()
+        ask(f"SETBIT big {LAST_BIT} 1")
+        self.assertEqual(ask.pipeline("MULTI", *[f"SETRANGE big {at} x" for at in range(20)], "EXEC")[-1],
+                         [2 ** 23] * 20)
+        ask.pipeline("CONFIG SET command-max-memory 256MiB", *[f"SETBIT k{number} 39999 1" for number in range(33)])
+        grow = [f"SETRANGE k{number} {2 ** 23 - 1} x" for number in range(33)]
+        self.assertRegex(ask.pipeline("MULTI", *grow, "EXEC")[-1], "command-max-memory .*nothing")
+
     def test_a_lock_works_in_a_session(self):
         ask = self.start()
         session = ask("RAFT.SESSION OPEN")
