@@ -27,6 +27,7 @@ WRITES = [
     "RPOP list", "HSET hash m{k} {v}", "SREM set m{k}", "XADD x{k} * f {v}", "XGROUP CREATE x{k} g 0 MKSTREAM",
     "XREADGROUP GROUP g c{j} COUNT 2 STREAMS x{k} >", "XAUTOCLAIM x{k} g c{j} 0 0 COUNT 1", "XTRIM x{k} MAXLEN 3",
     "XGROUP DELCONSUMER x{k} g c{j}", "XGROUP DESTROY x{k} g", "SET bulk{b} {v}", "DEL bulk{b}",
+    "SETBIT bitmap {b} 1", "PFADD visitors {v}",
 ]
 
 
@@ -175,26 +176,68 @@ class Changes(Follow):
         self.wait_for_exit(0, 'differs: db 0, key "counter"', '"jobs": its consumer groups differ', "cutover complete")
         self.assertEqual(connect(self.one.port).get("counter"), self.source.get("counter"))
 
-    def test_a_write_that_arrives_late_after_a_broken_connection(self):
+    def test_a_writer_of_keys_that_expire_soon_cancels_the_cutover(self):
+        self.source.set("held", "me", px=25000)
+        self.follow()
+        for count, command in enumerate(("PEXPIRE held 25000", "SET taken{} me NX PX 25000"), 1):
+            self.wait_for(READY, count)
+            self.process.send_signal(signal.SIGUSR1)
+            while self.shown().count("cutover cancelled") < count and self.process.poll() is None:
+                self.source.execute_command(*command.format(time.monotonic_ns()).split())
+                time.sleep(0.05)
+        self.wait_for(READY, 3)
+        self.process.send_signal(signal.SIGUSR1)
+        self.wait_for_exit(0, '"held": its PTTL', '"taken.*missing from the cluster', "cutover complete")
+        self.assertEqual(sorted(connect(self.one.port).keys()), sorted(self.source.keys()))
+
+    def follow_through_a_relay(self, passes, *options):
+        """The relay to the cluster breaks a connection whose next bytes `passes` rejects."""
         listener = socket.create_server(("127.0.0.1", 0))
         self.addCleanup(listener.close)
-        held = []
 
         def relay(near):
             with near, socket.create_connection(("127.0.0.1", self.one.port)) as far:
-                while data := (ready := select.select([near, far], [], [])[0][0]).recv(65536):
-                    if b"\r\nstale\r\n" in data and not held:
-                        return held.append(data)
+                while (data := (ready := select.select([near, far], [], [])[0][0]).recv(65536)) and passes(data):
                     (far if ready is near else near).sendall(data)
 
         def accept():
             while True:
                 threading.Thread(target=relay, args=[listener.accept()[0]], daemon=True).start()
         threading.Thread(target=accept, daemon=True).start()
+        self.follow(*options, target=("-s", f"127.0.0.1:{listener.getsockname()[1]}"))
+        self.wait_for(READY)
+
+    def follow_and_hold_a_write(self):
+        """Returns a list that gets the first write of the value "stale", whose connection breaks."""
+        held = []
+        self.follow_through_a_relay(lambda data: held or b"\r\nstale\r\n" not in data or held.append(data))
+        return held
+
+    def test_a_key_that_the_source_holds_only_while_the_cluster_is_pruned(self):
+        connect(self.one.port, 3).set("k", "old", px=HOUR_MS)
+        steps = [(3, "SET k brief"), (4, "DEL k")]
+
+        def passes(data):
+            if steps and pack(f"SELECT {steps[0][0]}") in data:
+                connect(self.redis_port, 3).execute_command(*steps.pop(0)[1].split())
+            return True
+        self.follow_through_a_relay(passes, "--prune")
+        self.cut_over()
+        self.assertEqual((steps, connect(self.one.port, 3).dbsize()), ([], 0))
+
+    def test_a_connection_that_breaks_during_the_cutover(self):
+        self.follow_and_hold_a_write()
+        self.process.send_signal(signal.SIGSTOP)
+        self.source.set("k", "stale")
+        self.process.send_signal(signal.SIGUSR1)
+        self.process.send_signal(signal.SIGCONT)
+        self.wait_for_exit(0, "retrying", "cutover complete")
+        self.assertIn("cutover: copying", self.shown().partition("retrying")[2])
+
+    def test_a_write_that_arrives_late_after_a_broken_connection(self):
         ours = connect(self.one.port)
         self.source.set("k", "stale")
-        self.follow(target=("-s", f"127.0.0.1:{listener.getsockname()[1]}"))
-        self.wait_for(READY)
+        held = self.follow_and_hold_a_write()
         for key in "k", "copied after k was compared":
             self.source.set(key, "fresh")
             wait_until("it is copied", lambda: ours.get(key) == b"fresh")
@@ -231,12 +274,31 @@ class Restarts(Follow):
             self.assertEqual(contents(self.one.port), contents(self.redis_port))
         self.cut_over()
 
-    def test_a_source_that_restarts_with_and_without_its_data(self):
+    def start_redis(self):
         port, = free_ports(1)
         server = launcher.Process(["redis-server", "--port", str(port), "--bind", "127.0.0.1", "--save", "", "--dir",
-                                   self.directory], os.path.join(self.directory, "restarted.log"), port)
+                                   self.directory, "--repl-diskless-sync-delay", "0"],
+                                  os.path.join(self.directory, f"{port}.log"), port)
         self.addCleanup(server.kill)
-        server.spawn()
+        server.start()
+        return server, port
+
+    def test_a_replica_whose_master_has_lost_the_wanted_database(self):
+        (_, port), (_, master) = self.start_redis(), self.start_redis()
+        replica = connect(port, 2)
+        replica.mset({"a": 1, "b": 2})
+        connect(master).mset({"c": 1, "d": 2})
+        self.follow(url=f"redis://127.0.0.1:{port}/2")
+        self.wait_for(READY)
+        self.process.send_signal(signal.SIGSTOP)
+        replica.replicaof("127.0.0.1", master)
+        wait_until("it has resynchronised", lambda: replica.info("replication")["master_link_status"] == "up")
+        self.process.send_signal(signal.SIGCONT)
+        self.wait_for_exit(69, "has 0 keys without a TTL instead of 2")
+        self.assertEqual(connect(self.one.port, 2).dbsize(), 2)
+
+    def test_a_source_that_restarts_with_and_without_its_data(self):
+        server, port = self.start_redis()
 
         def is_saved():
             with contextlib.suppress(redis.ConnectionError):

@@ -44,6 +44,8 @@ def fill(port):
         pipe.xreadgroup(BINARY, "", {"stream": ">"}, size // 2).xreadgroup(BINARY, "b", {"stream": ">"}, 2)
         pipe.xgroup_createconsumer("stream", "idle", "c").xgroup_create("unused", "g", "0", mkstream=True)
         pipe.xclaim("stream", BINARY, "c", 0, ["1-0"], idle=HOUR_MS, retrycount=7).xdel("stream", "1-0")
+        pipe.setbit("bitmap", 7, 1).setbit("bitmap", 100 * size, 1)
+        pipe.pfadd("visitors", *range(3 * size)).pfadd("visitors", "a")
         for key in ("k0", "list", "set", "hash", "zset", "stream") if database else ():
             pipe.pexpire(key, HOUR_MS)
         pipe.execute()
@@ -112,6 +114,17 @@ class Import(Migration):
         self.assertEqual(connect(self.one.port).get("k1"), b"1")
         self.assert_result(self.run_import("--prune"), 0, "1 keys exist only in the cluster; they were deleted")
         self.assertEqual(contents(self.one.port), contents(self.redis_port))
+
+    def test_hyperloglogs_keep_counting(self):
+        source = connect(self.redis_port)
+        for key, count in ("sparse", 100), ("dense", 20000):
+            source.pipeline().pfadd(key, *range(count)).pfcount(key).execute()
+        self.assert_result(self.run_import(), 0, "2 keys are equal")
+        for key in "sparse", "dense":
+            ours, theirs = [client.pipeline().pfcount(key).pfadd(key, *range(50)).pfadd(key, *range(-500, 0))
+                            .pfcount(key).pfcount("sparse", "dense").execute()
+                            for client in (connect(self.one.port), source)]
+            self.assertEqual(ours, theirs)
 
     def test_the_comparison_finds_a_writer(self):
         source = connect(self.redis_port)

@@ -154,12 +154,12 @@ static enum error_code write_page(struct import *import, struct key_page *page, 
 }
 
 static enum error_code compare_page(struct import *import, struct key_page *page,
-                                    struct error *error)
+                                    enum comparison comparison, struct error *error)
 {
     if (import_describe_source(import, page, error) != ERROR_NONE)
         return error->code;
     return keys_compare(&import->source, &import->cluster, page->keys, page->count,
-                        import->retrying, COMPARE_EXACT, error);
+                        import->retrying, comparison, error);
 }
 
 /* A key that changes meanwhile fails too, until the next round copies it. */
@@ -167,7 +167,7 @@ static enum error_code copy_page(struct import *import, struct key_page *page, s
 {
     enum error_code code = write_page(import, page, error);
     if (code == ERROR_NONE)
-        code = compare_page(import, page, error);
+        code = compare_page(import, page, COMPARE_EXACT, error);
     for (u32 i = 0; i < page->count && code == ERROR_NONE; i++) {
         if (page->keys[i].problem[0] != '\0')
             (void)name_set_add(&import->follow->failed, page->keys[i].name);
@@ -175,9 +175,13 @@ static enum error_code copy_page(struct import *import, struct key_page *page, s
     return code;
 }
 
+/* A key that stays may be gone from the source before a round finds its database in use. */
 static enum error_code prune_page(struct import *import, struct key_page *page, struct error *error)
 {
-    return flush_page(import, page, import_find_extra(import, page, error), error);
+    enum error_code code = import_find_extra(import, page, error);
+    for (u32 i = 0; i < page->count && code == ERROR_NONE; i++)
+        import->follow->is_active[import->database] |= page->keys[i].type != KEY_MISSING;
+    return flush_page(import, page, code, error);
 }
 
 /* Finds the streams that have changed unreported, and registers all that still exist again. */
@@ -199,10 +203,11 @@ static enum error_code sweep_page(struct import *import, struct key_page *page, 
 }
 
 /* Reports the keys that differ, and makes them wait. Deletes those that have expired. */
-static enum error_code check_page(struct import *import, struct key_page *page, struct error *error)
+static enum error_code check_page(struct import *import, struct key_page *page,
+                                  enum comparison comparison, struct error *error)
 {
     struct follow *follow = import->follow;
-    if (compare_page(import, page, error) != ERROR_NONE)
+    if (compare_page(import, page, comparison, error) != ERROR_NONE)
         return error->code;
     for (const struct key *key = page->keys; key < page->keys + page->count; key++) {
         if (key->problem[0] == '\0' && key->type == KEY_MISSING)
@@ -214,6 +219,18 @@ static enum error_code check_page(struct import *import, struct key_page *page, 
             import_print_key(import, "differs", key, key->problem);
     }
     return flush_page(import, page, ERROR_NONE, error);
+}
+
+static enum error_code check_changed_page(struct import *import, struct key_page *page,
+                                          struct error *error)
+{
+    return check_page(import, page, COMPARE_RECENT, error);
+}
+
+static enum error_code check_failed_page(struct import *import, struct key_page *page,
+                                         struct error *error)
+{
+    return check_page(import, page, COMPARE_EXACT, error);
 }
 
 /* ---- rounds ---- */
@@ -368,8 +385,8 @@ static enum error_code compare_counts(struct import *import, void *context, stru
     return code;
 }
 
-/* Compares what has changed since the last round. Expiry is the only change that passes. `counts`
- * gets the source's. */
+/* Compares what has changed since the last round. Only expiry passes, and what resembles it: the
+ * deletion or a shorter TTL of a key that is about to expire. `counts` gets the source's. */
 static enum error_code find_writers(struct follow *follow, struct key_counts *counts,
                                     struct error *error)
 {
@@ -381,8 +398,9 @@ static enum error_code find_writers(struct follow *follow, struct key_counts *co
     follow->differences = 0;
     if (code == ERROR_NONE)
         code = sweep_streams(follow, error);
-    return code == ERROR_NONE ? run_round(follow, &follow->tracker.changed, check_page, error)
-                              : code;
+    if (code == ERROR_NONE)
+        code = run_round(follow, &follow->tracker.changed, check_changed_page, error);
+    return code;
 }
 
 static enum error_code cut_over(struct follow *follow, bool *is_done, struct error *error)
@@ -404,12 +422,14 @@ static enum error_code cut_over(struct follow *follow, bool *is_done, struct err
         prompt();
         return ERROR_NONE;
     }
-    if (run_round(follow, &follow->failed, check_page, error) != ERROR_NONE ||
+    if (run_round(follow, &follow->failed, check_failed_page, error) != ERROR_NONE ||
         import_retry(import, 0, confirm_source, NULL, error) != ERROR_NONE)
         return error->code;
     if (follow->differences > 0)
         return error_set(error, ERROR_FORMAT, "%" PRIu64 " keys do not fit or differ, see above",
                          follow->differences);
+    if (follow->suspect.count > 0) /* a connection has broken meanwhile: repeat the cutover */
+        return ERROR_NONE;
     if (import_retry(import, 0, compare_counts, counts, error) != ERROR_NONE)
         return error->code;
     u64 keys = 0;
@@ -503,12 +523,33 @@ static void end_attempt(struct follow *follow)
     *follow = (struct follow){.import = follow->import, .suspect = follow->suspect};
 }
 
-/* If the source has lost its data in a restart, the cluster may hold the only copy. */
+/* What the latest INFO says of the source's data. */
+struct holdings {
+    /* Changes in a restart or failover, and when a replica takes another master's data. */
+    char origin[128];
+    u64 persistent; /* keys without a TTL in the wanted databases */
+};
+
+static struct holdings holdings_of(const struct follow *follow)
+{
+    const struct import *import = follow->import;
+    const struct answer *info = follow->tracker.info;
+    const char *history = survey_field(info, "master_replid");
+    struct holdings holdings = {0};
+    (void)snprintf(holdings.origin, sizeof(holdings.origin), "%s %.*s", import->survey.instance,
+                   (int)strcspn(history, "\r\n"), history);
+    for (u32 database = 0; database < KV_DATABASES; database++) {
+        if (import_is_wanted(import, database))
+            holdings.persistent += survey_counts(info, database, database).persistent;
+    }
+    return holdings;
+}
+
+/* If the source or its master has lost its data, the cluster may hold the only copy. */
 static enum error_code restart(struct follow *follow, struct error *error)
 {
     struct import *import = follow->import;
-    const struct survey before = import->survey;
-    u64 had = survey_counts(follow->tracker.info, 0, UINT64_MAX).persistent;
+    const struct holdings had = holdings_of(follow);
     import_clear_progress(import);
     printf("restarting the copy: %s\n", error->text);
     error_clear(error);
@@ -516,14 +557,14 @@ static enum error_code restart(struct follow *follow, struct error *error)
     (void)poll(NULL, 0, IMPORT_RETRY_MS);
     if (begin_attempt(follow, error) != ERROR_NONE)
         return error->code;
-    u64 has = survey_counts(follow->tracker.info, 0, UINT64_MAX).persistent;
-    if (strcmp(before.instance, import->survey.instance) == 0 || 2 * has >= had)
+    const struct holdings has = holdings_of(follow);
+    if (strcmp(had.origin, has.origin) == 0 || 2 * has.persistent >= had.persistent)
         return ERROR_NONE;
     return error_set(error, ERROR_UNAVAILABLE,
                      "%s has restarted or failed over, and has %" PRIu64 " keys without a TTL "
                      "instead of %" PRIu64 ": the cluster keeps its copy, which --prune would "
                      "replace",
-                     import->url.address, has, had);
+                     import->url.address, has.persistent, had.persistent);
 }
 
 enum error_code import_follow(struct import *import, struct error *error)

@@ -11,6 +11,10 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#define PTTL_DIFFERS "its PTTL is %" PRId64 " in the source and %" PRId64 " in the cluster"
+
+enum { CLOCK_SLACK_MS = 100 }; /* between two measurements of one expiry time */
+
 /* The digest is a sum, because scans return elements in any order. */
 static enum error_code add_to_digest(void *context, struct key *key,
                                      const struct kv_argument *words, u32 count,
@@ -76,8 +80,7 @@ static void compare(struct key *key, const struct key *copy)
     else if (copy->group_digest != key->group_digest)
         key_set_problem(key, "its consumer groups differ");
     else if ((ttl_ms < 0) != (copy_ttl_ms < 0) || llabs(ttl_ms - copy_ttl_ms) > TTL_TOLERANCE_MS)
-        key_set_problem(key, "its PTTL is %" PRId64 " in the source and %" PRId64 " in the cluster",
-                        ttl_ms, copy_ttl_ms);
+        key_set_problem(key, PTTL_DIFFERS, ttl_ms, copy_ttl_ms);
 }
 
 /* What key_writer.c cannot restore, or one side does not report, counts as equal. */
@@ -120,6 +123,19 @@ static void compare_exactly(struct key *key, const struct key *copy,
         key_set_problem(key, "the idle times of its pending entries differ");
 }
 
+/* Follows `compare`, whose tolerance would hide that a lock was just taken or renewed. */
+static void compare_expiry(struct key *key, const struct key *copy)
+{
+    i64 ttl_ms = key_ttl_ms(key);
+    i64 copy_ttl_ms = key_ttl_ms(copy);
+    if (key->problem[0] != '\0' || key->type == KEY_MISSING || ttl_ms <= CLOCK_SLACK_MS)
+        return;
+    if (copy->type == KEY_MISSING)
+        key_set_problem(key, "it is missing from the cluster");
+    else if (ttl_ms > copy_ttl_ms + CLOCK_SLACK_MS)
+        key_set_problem(key, PTTL_DIFFERS, ttl_ms, copy_ttl_ms);
+}
+
 static enum error_code read_digests(struct endpoint *endpoint, struct key *keys, u32 count,
                                     bool one_by_one, const struct key_visitor *visitor,
                                     struct error *error)
@@ -155,6 +171,8 @@ enum error_code keys_compare(struct endpoint *source, struct endpoint *copy, str
         compare(&keys[i], &copies[i]);
         if (comparison != COMPARE_COPIED)
             compare_exactly(&keys[i], &copies[i], &deliveries);
+        if (comparison == COMPARE_RECENT)
+            compare_expiry(&keys[i], &copies[i]);
     }
     buffer_deinit(&deliveries);
     memory_free(copies);
