@@ -76,15 +76,16 @@ class Rolling(SmallDisks):
         for server in cluster.servers[:2]:
             self.change(server)
         self.lead(cluster, cluster[1])
+        ask = Wire(self, cluster[1])
+        script = ask("SCRIPT", "LOAD", "return redis.call(unpack(ARGV))")
         digests = cluster.wait_until_equal()
         newer = {"SETBIT bits 1 0": 1, "BITCOUNT bits": 4999, "PFADD visits a": 1, "SET lock you IFEQ me": "+OK",
                  "DELIFEQ lock you": 1, "ZRANK none m WITHSCORE": None, "HSCAN none 0 NOVALUES": ["0", []]}
-        ask = Wire(self, cluster[1])
         for command in newer:
             self.assertIn("upgrade every server", ask(command), command)
             self.assertRegex(ask.pipeline("MULTI", "SET other 1", command, "EXEC")[-1], "^-", command)
         for command in "SETBIT bits 1 0", "SET lock you IFEQ me":
-            self.assertRegex(ask("EVAL", "return redis.call(unpack(ARGV))", 0, *command.split()), "^-", command)
+            self.assertRegex(ask("EVALSHA", script, 0, *command.split()), "^-ERR", command)
         self.assertEqual(cluster.wait_until_equal(), digests)
         self.change(cluster[3])
         self.wait_for_newest_level(cluster)
