@@ -72,3 +72,12 @@ class PermanentErrors(Case):
         metrics.write_text("old")
         self.assertEqual(run(*words, self.backups / "one.snap")[0], 73)
         self.assertEqual(metrics.read_text(), "old")
+
+    def test_a_metrics_error_does_not_disturb_the_schedule(self):
+        """After an exit, each restart by a supervisor would rotate an older backup away."""
+        metrics = pathlib.Path(self.directory, "missing", "backup.prom")
+        backup = self.spawn("backup", "--every", "1s", "--keep", "2", "--metrics", metrics, self.backups)
+        self.assertIn("--metrics", backup.stderr.readline())
+        metrics.parent.mkdir()
+        wait_until("the next backup", lambda: metrics.exists() or backup.poll() is not None)
+        self.assertIsNone(backup.poll())

@@ -56,9 +56,9 @@ static enum error_code read_at_leader(const struct raftctl *raftctl, const struc
     code = ask_on(connection, leader, 2, redirect, &reply, error);
     if (code == ERROR_NONE) {
         answer_free(reply);
-        code = ask_on(connection, leader, 1, read, &reply, error);
-        if (code != ERROR_NONE && strstr(error->text, "NOSTORE") != NULL)
-            code = ask_on(connection, leader, 1, barrier, &reply, error);
+        code = ask_on(connection, leader, 1, barrier, &reply, error);
+        if (code != ERROR_NONE && strstr(error->text, "unknown command") != NULL)
+            code = ask_on(connection, leader, 1, read, &reply, error);
     }
     if (code == ERROR_NONE)
         answer_free(reply);

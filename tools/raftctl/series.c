@@ -305,6 +305,21 @@ static void name_next(struct raftctl *raftctl, const char *cluster_id,
     raftctl->file = path;
 }
 
+/* With --every, an error here is only printed. A retry or a restart would save backups faster than
+ * the schedule does, and so rotate the older ones away. */
+static enum error_code follow_up(const struct raftctl *raftctl, const char *directory,
+                                 const struct backup_metrics *metrics, struct error *error)
+{
+    enum error_code code = remove_old(directory, raftctl->file, raftctl->keep, error);
+    if (code == ERROR_NONE)
+        code = backup_metrics_write(raftctl, metrics, error);
+    if (code == ERROR_NONE || raftctl->every_ns == 0)
+        return code;
+    error_print("raftctl", error);
+    error_clear(error);
+    return ERROR_NONE;
+}
+
 static enum error_code make_next(struct raftctl *raftctl, const char *directory,
                                  struct error *error)
 {
@@ -316,9 +331,7 @@ static enum error_code make_next(struct raftctl *raftctl, const char *directory,
     raftctl->file = path;
     enum error_code code = backup_make(raftctl, &series, &metrics, error);
     if (code == ERROR_NONE)
-        code = remove_old(directory, raftctl->file, raftctl->keep, error);
-    if (code == ERROR_NONE)
-        code = backup_metrics_write(raftctl, &metrics, error);
+        code = follow_up(raftctl, directory, &metrics, error);
     raftctl->file = directory;
     (void)fflush(stdout);
     return code;
