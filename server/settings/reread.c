@@ -48,6 +48,12 @@ static void note_difference(void *context, const struct config_key *key, const c
         REPORT(changes->report, REPORT_INFO, "raftd",
                "%s sets %s %s; it stays %s, because the command line takes precedence",
                changes->path, key->name, shown(wanted), shown(now));
+    } else if (strcmp(key->name, "hold-feature-level") == 0 && strcmp(wanted, "no") == 0) {
+        /* A rollback removes the line, and raising the level cannot be undone. */
+        REPORT(changes->report, REPORT_WARN, "raftd",
+               "%s no longer sets hold-feature-level; it stays yes until restart. To raise the "
+               "level, run raftctl upgrade",
+               changes->path);
     } else if ((key->flags & CONFIG_RUNTIME) == 0) {
         REPORT(changes->report, REPORT_WARN, "raftd", "%s sets %s %s; it stays %s until restart",
                changes->path, key->name, shown(wanted), shown(now));

@@ -200,6 +200,14 @@ class Signals(Case):
             self.assertRaisesRegex(redis.ResponseError, "Rewriting config file: open .*No such file",
                                    client.config_rewrite)
 
+    def test_hup_does_not_release_the_feature_level(self):
+        cluster, server = self.one_server(settings="hold-feature-level yes\n")
+        self.rewrite(cluster, "hold-feature-level yes", "")
+        server.signal(signal.SIGHUP)
+        self.await_line(server, "SIGHUP: .* reloaded")
+        self.assertEqual(self.config(server, "hold-feature-level"), "yes")
+        self.await_line(server, "run raftctl upgrade")
+
     def test_hup_that_was_ignored_stays_ignored(self):
         def nohup():
             die_with_parent()
