@@ -91,3 +91,18 @@ u64 memory_resident_bytes(void)
     (void)fclose(file);
     return pages != NULL ? strtoull(pages, NULL, 10) * (u64)sysconf(_SC_PAGESIZE) : 0;
 }
+
+u64 memory_resident_peak_bytes(void)
+{
+    static const char field[] = "VmHWM:";
+    char line[128];
+    u64 kib = 0;
+    FILE *file = fopen("/proc/self/status", "re");
+    if (file == NULL)
+        return 0;
+    while (kib == 0 && read_line(file, line, sizeof(line)))
+        if (strncmp(line, field, strlen(field)) == 0)
+            kib = strtoull(line + strlen(field), NULL, 10);
+    (void)fclose(file);
+    return kib * KIB;
+}

@@ -10,6 +10,8 @@ u64 memory_limit_bytes(void);
 
 /* The resident size of this process. 0: unknown. */
 u64 memory_resident_bytes(void);
+/* Its peak. Unlike getrusage's, this excludes the process that started this one. 0: unknown. */
+u64 memory_resident_peak_bytes(void);
 
 /* The smallest limit of the cgroups (v1 or v2) named in the file `membership`, and of their
  * ancestors, under the mount point `root`. UINT64_MAX: there is none. */

@@ -163,6 +163,8 @@ struct access_verdict access_to_machine(const struct access *access, const struc
                                         const struct kv_command_info *info,
                                         const struct kv_argument *arguments, u32 count)
 {
+    if (!kv_rules_allow(&user->rules, info->name, info->right, arguments, count))
+        return deny_command(info->name, arguments, count);
     if (info->command == KV_RAFT_DO && count >= 3) { /* session, serial, and a command */
         const struct kv_command_info *done = kv_command_find(arguments[2].data, arguments[2].size);
         struct access_verdict verdict = granted;
@@ -171,8 +173,6 @@ struct access_verdict access_to_machine(const struct access *access, const struc
         if (verdict.answer != ACCESS_GRANTED)
             return verdict;
     }
-    if (!kv_rules_allow(&user->rules, info->name, info->right, arguments, count))
-        return deny_command(info->name, arguments, count);
     if (!access->knows_owners && kv_command_uses_session(info, arguments, count) &&
         !kv_user_may_match(user, KV_SCOPE_KEYS,
                            &everything)) /* older servers would let him use any */
@@ -198,6 +198,10 @@ struct access_verdict access_to_port(const struct kv_user *user, const char *nam
     u8 right = access_right_of(rule, arguments, count);
     if (!kv_rules_allow(&user->rules, name, right, arguments, count))
         return deny_command(name, arguments, count);
+    if (rule->keys == PORT_KEYS_ALL)
+        return verdict_on(kv_rules_make_administrator(&user->rules) ||
+                              kv_user_may_match(user, KV_SCOPE_READ, &everything),
+                          ACCESS_NO_KEY, &everything);
     if (rule->keys == PORT_KEYS_SECOND && count > 1)
         return verdict_on(kv_user_may_touch(user, KV_SCOPE_READ, &arguments[1]), ACCESS_NO_KEY,
                           &arguments[1]);

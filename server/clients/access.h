@@ -88,6 +88,7 @@ struct kv_argument access_name(const struct access *access, const struct kv_user
 /* Which arguments of a port command are matched against the user's key patterns. */
 enum port_keys {
     PORT_KEYS_NONE,
+    PORT_KEYS_ALL,      /* the command returns all data */
     PORT_KEYS_SECOND,   /* the key that follows a subcommand */
     PORT_KEYS_PREFIX,   /* the first is a key prefix */
     PORT_KEYS_CHANNEL,  /* the first is a channel */

@@ -34,6 +34,20 @@ static bool read_code(const u8 *reply, size_t size, char code[CODE_SIZE])
     return length > 0;
 }
 
+static bool is_own(const char *code)
+{
+    static const char *const own[] = {
+        "BUSY",     "BUSYGROUP", "CLUSTERDOWN", "COMPACTED",  "DENIED",    "ERR",      "EXECABORT",
+        "EXECUTED", "FORGOTTEN", "INVALIDOBJ",  "MOVED",      "NOAUTH",    "NOGROUP",  "NOPERM",
+        "NOPROTO",  "NOSCRIPT",  "NOSESSION",   "NOSNAPSHOT", "NOSPACE",   "NOSTORE",  "NOTBUSY",
+        "OOM",      "TIMEOUT",   "TRYAGAIN",    "UNBLOCKED",  "WRONGPASS", "WRONGTYPE"};
+    _Static_assert(ARRAY_LENGTH(own) <= ERROR_CODES_MAX - ERROR_CODES_SHARED, "add slots");
+    for (size_t i = 0; i < ARRAY_LENGTH(own); i++)
+        if (strcmp(code, own[i]) == 0)
+            return true;
+    return false;
+}
+
 /* The code in this slot. A free slot takes `code`, unless another thread is first. */
 static const char *claim(_Atomic(char *) *slot, const char *code)
 {
@@ -55,6 +69,8 @@ void error_counts_add(struct error_counts *errors, const u8 *reply, size_t size)
     if (!read_code(reply, size, code))
         return;
     for (u32 i = 0; i < ERROR_CODES_MAX; i++) {
+        if (i == ERROR_CODES_SHARED && !is_own(code))
+            return;
         if (strcmp(claim(&errors->codes[i], code), code) == 0) {
             errors->counts[i]++;
             return;

@@ -8,7 +8,8 @@
 
 #include "common/bytes.h"
 
-enum { ERROR_CODES_MAX = 128 }; /* scripts can invent codes */
+/* Scripts can invent codes. The slots after the shared ones are for the server's own. */
+enum { ERROR_CODES_SHARED = 128, ERROR_CODES_MAX = ERROR_CODES_SHARED + 32 };
 
 /* All zeros is the initial state. */
 struct error_counts {

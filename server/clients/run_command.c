@@ -169,14 +169,23 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
     return DISPATCH_DONE;
 }
 
+static enum connection_take take_of(const struct local_command *command,
+                                    const struct kv_argument *arguments, u32 count)
+{
+    /* CLIENT CACHING precedes each read of a pipeline, and must not wait for the previous one. */
+    if (command->run == command_run_client && count > 1 && kv_word_is(&arguments[1], "caching"))
+        return TAKE_LOCAL;
+    /* Commands in flight would be counted after the reset. */
+    if (command->run == command_run_config && count > 1 && kv_word_is(&arguments[1], "resetstat"))
+        return TAKE_ALONE;
+    return command->take;
+}
+
 static enum dispatched dispatch_local(struct clients *clients, struct connection *connection,
                                       const struct local_command *command,
                                       const struct kv_argument *arguments, u32 count)
 {
-    /* CLIENT CACHING precedes each read of a pipeline, and must not wait for the previous one. */
-    bool is_caching =
-        command->run == command_run_client && count > 1 && kv_word_is(&arguments[1], "caching");
-    if (!may_take(clients, connection, is_caching ? TAKE_LOCAL : command->take))
+    if (!may_take(clients, connection, take_of(command, arguments, count)))
         return DISPATCH_WAIT;
     connection->last_command = command->name;
     buffer_clear(&clients->reply);
@@ -325,6 +334,8 @@ static const struct local_command *find_local(const struct clients *clients,
 static bool is_for_operators(const struct local_command *local, const struct kv_argument *arguments,
                              u32 count)
 {
+    if (local != NULL && local->run == command_run_acl)
+        return true;
     if (local == NULL || !command_is_administrative(local))
         return false;
     if (local->run == command_run_client)

@@ -238,7 +238,8 @@ const char *kv_rules_public_name(const char *name)
     static const char *const forms[][2] = {
         {"raft.maxmemory", "config|set"}, {"raft.publish", "publish"},
         {"raft.spublish", "spublish"},    {"raft.time", "time"},
-        {"raft.usage", "memory|usage"},   {"raft.user", "acl|setuser"}};
+        {"raft.usage", "memory|usage"},   {"raft.user", "acl|setuser"},
+        {"raft.xready", "xreadgroup"}};
     for (size_t i = 0; name[0] == 'r' && i < ARRAY_LENGTH(forms); i++)
         if (strcmp(name, forms[i][0]) == 0)
             return forms[i][1];

@@ -47,7 +47,7 @@ class AgainstRedis(BesideRedis):
 
     def test_random_rules_and_the_file_that_redis_saves(self):
         ours, theirs = table(self.ours), table(self.theirs)
-        calls = [example(entry)[0] for name, entry in ours.items() if name in theirs and not entry[9]]
+        calls = [example(theirs[name])[0] for name, entry in ours.items() if name in theirs and not entry[9]]
         calls += [["command"], ["select", "0"], ["select", "1"], ["echo", "Word"]]
         categories = ["@" + name for name in self.theirs("ACL CAT")] + ["@all"]
         containers = sorted(name for name, entry in theirs.items() if entry[9])
@@ -127,9 +127,10 @@ class OneServer(Case):
         self.assertIn("redis-categories", self.root("ACL LIST")[1])
 
     def test_raft_commands_offer_no_way_around_a_rule(self):
-        user = self.user("+@all -acl -config|set -publish -set")
+        user = self.user("+@all -acl -config|set -publish -set -xreadgroup")
         session = user("RAFT.SESSION OPEN")
         for call, name in (("RAFT.USER SET u +@all", "raft.user"), ("RAFT.MAXMEMORY 1", "raft.maxmemory"),
+                           ("RAFT.XREADY GROUP g c STREAMS s >", "raft.xready"),
                            ("RAFT.PUBLISH c m", "raft.publish"), (f"RAFT.DO {session} 1 SET a b", "set")):
             self.assertEqual(user(call), denial(name))
         self.assertIn(CANNOT, user("EVAL", CALL, 0, "raft.publish", "c", "m"))
@@ -153,6 +154,33 @@ class OneServer(Case):
                 reply = user.read()
                 self.assertTrue(isinstance(reply, list) if rule == "+" else reply == denial(name), reply)
         self.assertEqual([self.root("LLEN l"), self.root("XPENDING s g")[0]], [1, 1])
+
+    def test_backups_and_the_log_need_all_keys_or_an_administrator(self):
+        for rules, is_denied in (("resetkeys ~app:* +@all -acl", True), ("resetkeys %W~* +@all -acl", True),
+                                 ("resetkeys %R~* +@all -acl", False), ("resetkeys +@admin", False)):
+            for reply in self.user(rules).pipeline("RAFT.LOG 1 1000", "RAFT.BACKUP 1 1 1 1 0 1"):
+                self.assertEqual(str(reply).startswith("-NOPERM"), is_denied, (rules, reply))
+
+    def test_broadcast_tracking_needs_get(self):
+        for rules, reply in (("+@read", "+OK"), ("+@write", "-NOPERM"), ("+@all -get", "-NOPERM"),
+                             ("redis-categories +client +get", "+OK"), ("redis-categories +client +set", "-NOPERM")):
+            self.assertEqual(self.user(rules)("CLIENT TRACKING ON BCAST").split()[0], reply, rules)
+        user = self.user("redis-categories +hello +client +get")
+        self.assertEqual(user("CLIENT TRACKING ON BCAST"), "+OK")
+        self.assertEqual(self.root("ACL SETUSER u -get"), "+OK")
+        self.assertEqual(user.read(), "")
+
+    def test_reads_between_pipelined_writes_are_checked(self):
+        user = self.user("redis-categories +incr +get")
+        self.assertEqual(user.pipeline("INCR a", "GET a", "INCR a", "STRLEN a", "GET a"),
+                         [1, "1", 2, denial("strlen"), "2"])
+
+    def test_rules_change_above_the_quota(self):
+        user = self.user("+@all")
+        self.assertEqual(user.pipeline("SET a " + "x" * 100000, "CONFIG SET maxmemory 1"), ["+OK", "+OK"])
+        self.assertRegex(user("SET b 1"), "^-OOM")
+        self.assertEqual(self.root("ACL SETUSER u -del"), "+OK")
+        self.assertEqual(user("DEL a"), denial("del"))
 
     def test_rules_that_cannot_be_enforced_are_refused(self):
         self.user("+get")

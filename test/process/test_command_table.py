@@ -1,8 +1,12 @@
 """COMMAND, for every command that the server has: against redis-server, and against what the server does."""
+import os
 import re
 from types import SimpleNamespace
 
+import pytest
+
 from beside_redis import BesideRedis
+from cluster import TOP
 from wire import Wire
 
 # These flags describe mailraft's own behaviour.
@@ -106,3 +110,31 @@ class CommandTable(BesideRedis):
         for command in "SET a b", "LPUSH a b", "RENAME large larger", "LPOP a", "DEL a":
             flags = self.table[command.split()[0].lower()][2]
             self.assertEqual(str(self.ours(command)).startswith("-OOM"), "+denyoom" in flags, command)
+
+
+class NewerCommands:
+    """What Debian's Redis lacks is compared with the server that introduced it."""
+    settings = ""
+
+    def setUp(self):
+        self.assertTrue(os.path.exists(self.redis_program), "run tools/setup newer")
+        super().setUp()
+
+    def test_rows(self):
+        tables = table(Wire(self, self.one)), table(Wire(self, SimpleNamespace(port=self.redis_port)))
+        ours, theirs = ({name: comparable(rows[name]) for name in self.names} for rows in tables)
+        if "delifeq" in theirs:  # Its comparison needs read access here.
+            theirs["delifeq"]["key specs"][0]["flags"].insert(1, "+access")
+        self.assertEqual(ours, theirs)
+
+
+@pytest.mark.nightly
+class CurrentRedis(NewerCommands, BesideRedis):
+    redis_program = os.path.join(TOP, "build", "references", "redis", "bin", "redis-server")
+    names = "client|no-touch", "client|setinfo", "delex", "digest", "waitaof", "zrank", "zrevrank"
+
+
+@pytest.mark.nightly
+class Valkey(NewerCommands, BesideRedis):
+    redis_program = os.path.join(TOP, "build", "references", "valkey", "bin", "valkey-server")
+    names = ("delifeq",)

@@ -113,6 +113,13 @@ class OneServer(Case):
         found = info(self.client)
         self.assertEqual((found["total_error_replies"], [name for name in found if name.startswith("errorstat")]),
                          ("201", ["errorstat_E%d" % i for i in range(128)]))
+        self.client("NONSENSE")
+        self.assertEqual(info(self.client)["errorstat_ERR"], "count=1")
+
+    def test_peak_memory_is_not_the_parents(self):
+        ballast = b"x" * (256 << 20)
+        self.start()
+        self.assertLess(int(info(self.client)["used_memory_peak"]), len(ballast))
 
     def test_latency_and_maxclients(self):
         self.start("slowlog-log-slower-than -1\n")
@@ -161,27 +168,33 @@ class Exporter(Case):
         wire("SET k 2")
         cluster.wait_until_equal()
         scrape = self.exporter(leader)
-        metrics, raft = scrape(), leader.info()
+        raft = leader.info()
+        metrics = scrape()
         print(len({name.partition("{")[0] for name in metrics}), "metrics")
-        last = raft["raft_last_index"]
+        # The log can grow meanwhile: the exporter's own XINFO CONSUMERS is logged.
+        first, last = raft["raft_last_index"], leader.info()["raft_last_index"]
+        offset = 'connected_slave_offset_bytes{slave_ip="127.0.0.1",slave_port="%d",slave_state="online"}'
+        for index in (metrics["master_repl_offset"], metrics[offset % follower.port],
+                      metrics["rdb_changes_since_last_save"] + snapshot):
+            self.assertIn(index, range(first, last + 1))
         expected = {
             "up": 1, 'exporter_last_scrape_error{err=""}': 0, "config_maxclients": 123, "keyspace_hits_total": 3,
             "keyspace_misses_total": 1, "expired_keys_total": 1, "evicted_keys_total": 0, 'db_keys{db="db0"}': 2,
             'errors_total{err="WRONGTYPE"}': 1, "number_of_cached_scripts": 1, "memory_used_scripts_bytes": 8,
-            "master_repl_offset": last, "connected_slaves": 2, "rdb_changes_since_last_save": last - snapshot,
+            "connected_slaves": 2,
             "rdb_last_bgsave_status": 1, "aof_last_write_status": 1, "aof_base_size_bytes": raft["raft_snapshot_bytes"],
-            'latency_percentiles_usec_count{cmd="get"}': 3, 'stream_groups{db="db0",stream="x"}': 1,
-            'connected_slave_offset_bytes{slave_ip="127.0.0.1",slave_port="%d",slave_state="online"}'
-            % follower.port: last}
+            'latency_percentiles_usec_count{cmd="get"}': 3, 'stream_groups{db="db0",stream="x"}': 1}
         self.assertEqual({name: metrics.get(name) for name in expected}, expected)
         self.assertTrue(began <= metrics["rdb_last_save_timestamp_seconds"] <= time.time())
         self.assertGreaterEqual(metrics["memory_used_peak_bytes"], metrics["memory_used_bytes"])
         self.assertIn('latency_spike_last{event_name="command"}', metrics)
 
+        cluster.wait_until_equal()
         metrics = self.exporter(follower)()
         link = '{master_host="127.0.0.1",master_port="%d"}' % leader.port
-        names = "master_link_up" + link, "slave_repl_offset" + link, "master_sync_in_progress" + link
-        self.assertEqual([metrics[name] for name in (*names, "expired_keys_total")], [1, last, 0, 1])
+        names = "master_link_up" + link, "master_sync_in_progress" + link, "expired_keys_total"
+        self.assertEqual([metrics[name] for name in names], [1, 0, 1])
+        self.assertIn(metrics["slave_repl_offset" + link], range(last, follower.info()["raft_last_index"] + 1))
         self.assertIn("master_last_io_seconds_ago" + link, metrics)
         other.end(signal.SIGKILL)
         wait_until("one follower remains", lambda: scrape()["connected_slaves"] == 1)

@@ -229,9 +229,7 @@ static void write_memory(struct clients *clients, const struct server_status *st
                          (unsigned long long)atomic_load(&clients->bounds.memory),
                          (unsigned long long)clients->bounds.memory_max);
     quota_write_info(clients, to);
-    struct rusage usage = {0};
-    (void)getrusage(RUSAGE_SELF, &usage);
-    put_number(to, "used_memory_peak", u64_max((u64)usage.ru_maxrss * KIB, resident));
+    put_number(to, "used_memory_peak", u64_max(memory_resident_peak_bytes(), resident));
     put_number(to, "mem_clients_normal", clients->bounds.memory);
     const struct kv_view *store = clients->options.store;
     if (store != NULL) {

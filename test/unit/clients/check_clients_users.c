@@ -184,7 +184,7 @@ static void rig_knows_owners(struct rig *rig)
 
 #define NEEDS_UPGRADE(name)                                                                 \
     "-" KV_LEVEL_ERROR ": '" name "' needs feature level 7 and the cluster is at level 6; " \
-    "upgrade every server to this release\r\n"
+    "upgrade every server to this release, then run raftctl upgrade\r\n"
 
 static struct rig *rig_at_level_6(void)
 {

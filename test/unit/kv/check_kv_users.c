@@ -195,7 +195,7 @@ START_TEST(command_rules__need_their_feature_level)
     ck_assert_ptr_nonnull(strstr(tell(machine, "raft.user load ann on"), "syntax error"));
     context.level = FEATURE_REFUSALS;
     /* A later release may know these names, and must get the same result. */
-    ck_assert_str_eq(tell(machine, "raft.user set ann +future -@future"), "OK");
+    ck_assert_str_eq(tell(machine, "raft.user set ann +future -@future"), "+OK");
     machine->ops->destroy(machine);
 }
 END_TEST
