@@ -30,6 +30,7 @@ static bool measure(struct server *server, u64 now_ns)
     struct server_disk_space *space = &server->disk_space;
     const struct disk_budget *budget = &space->budget;
     u64 jobs;
+    u64 other_bytes_before = other_snapshot_bytes(server);
     if (server_snapshot_is_going_on(server) || server->snapshot.remove_due ||
         !snapshot_thread_is_idle(&server->snapshot.thread, &jobs) ||
         !storage_measure(server->storage, jobs != space->snapshot_jobs, &space->budget))
@@ -37,6 +38,8 @@ static bool measure(struct server *server, u64 now_ns)
     space->snapshot_jobs = jobs;
     space->measure_ns = now_ns + MEASURE_NS;
     u64 other_bytes = other_snapshot_bytes(server);
+    if (other_bytes < other_bytes_before) /* the last failure says nothing about the next attempt */
+        server->snapshot.retry_ns = 0;
     server->snapshot.remove_due =
         other_bytes > 0 && (space->tight || budget->snapshot_bytes > budget->share_bytes);
     u64 state_bytes = u64_min(budget->share_bytes, budget->free_bytes + other_bytes);
@@ -147,4 +150,16 @@ bool server_disk_fits_repair(const struct server *server)
     const struct disk_budget *budget = &server->disk_space.budget;
     return budget->log_bytes == 0 ||
            budget->free_bytes + budget->snapshot_bytes >= 3 * server->raft.snapshot.size;
+}
+
+bool server_disk_spares_copy(const struct server *server)
+{
+    const struct disk_budget *budget = &server->disk_space.budget;
+    const struct raft *raft = &server->raft;
+    /* The quota counts more than a snapshot holds. Assume the same ratio for the leader's state. */
+    u64 own_bytes = next_snapshot_bytes(raft);
+    double growth = (double)raft->incoming.name.size / (double)u64_max(raft->snapshot.size, 1);
+    double data_bytes = (double)u64_max(own_bytes, raft->snapshot.size) * (growth > 1 ? growth : 1);
+    return budget->log_bytes == 0 ||
+           data_bytes + (double)raft->snapshot.size / 3 <= (double)budget->share_bytes;
 }

@@ -20,4 +20,8 @@ void server_manage_disk_space(struct server *server);
 /* Whether a repair has space for a copy of the newest snapshot and for the leader's. */
 bool server_disk_fits_repair(const struct server *server);
 
+/* Whether the quota would still cover the data if a copy of the newest snapshot stayed on the disk.
+ */
+bool server_disk_spares_copy(const struct server *server);
+
 #endif

@@ -2,6 +2,7 @@
 #include "server/rules/divergence.h"
 
 #include "server/rules/install.h"
+#include "server/rules/lineage.h"
 
 static void set_own_verdict(struct raft *raft, enum digest_verdict verdict)
 {
@@ -76,7 +77,7 @@ static bool is_decisive(const struct raft *raft, const struct leadership *leader
         witnesses |= leadership->peers[p].digests.copied ? 0 : set & (member_set)1 << p;
     }
     /* Unanimity alone proves nothing: a snapshot may have replaced the other party's state. */
-    bool removed = raft->lineage.left_count != self->leavers || members == 1;
+    bool removed = lineage_has_lost_member(raft, self->leavers) || members == 1;
     if (agreeing == members && (removed || !divergence_is_suspect(self)))
         return true;
     /* A sole voter does not win a dispute by the demotion of the other party. */

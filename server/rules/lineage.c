@@ -147,6 +147,16 @@ bool lineage_leaves(const struct raft *raft, u32 place, server_id *id)
            raft->configuration.index > raft->commit_index;
 }
 
+bool lineage_has_lost_member(const struct raft *raft, u64 left_count)
+{
+    const struct lineage *lineage = &raft->lineage;
+    for (u64 n = left_count; n != lineage->left_count; n++) {
+        if (configuration_has_removed(&raft->configuration, lineage->left[n % SERVERS_MAX].id))
+            return true;
+    }
+    return false;
+}
+
 const struct configuration *lineage_at(const struct raft *raft, u64 index)
 {
     const struct lineage *lineage = &raft->lineage;

@@ -44,4 +44,8 @@ const struct configuration *lineage_at(const struct raft *raft, u64 index);
  * `resets`, and else a newer configuration behind it stays in force. */
 void lineage_replace(struct raft *raft, const struct configuration *configuration, bool resets);
 
+/* Whether a member was removed since `left_count` had this value, by an entry that is still in
+ * force. */
+bool lineage_has_lost_member(const struct raft *raft, u64 left_count);
+
 #endif

@@ -16,7 +16,7 @@ void read_index_commit(struct raft *raft, const struct read_index *index)
         raft->commit_index = index->applied.index;
 }
 
-/* A restart or a snapshot clears the sample, so such a state is compared before it is used. */
+/* A restart clears the verdict, so a recovered state is compared before it is used. */
 static bool state_is_verified(const struct digest_report *own)
 {
     return own->version == 0 ||

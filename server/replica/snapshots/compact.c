@@ -51,12 +51,15 @@ void server_snapshot_remove_old(struct server *server, const struct leadership *
     if (!self->remove_due || self->going_on)
         return;
     self->remove_due = false;
-    for (u32 position = 0; leadership != NULL && position < leadership->count; position++) {
+    /* A slow reader must not keep the space that the next snapshot needs to free the log. */
+    bool serves_readers = !server->disk_space.blocked || self->retry_ns == 0;
+    u32 peers = leadership != NULL && serves_readers ? leadership->count : 0;
+    for (u32 position = 0; position < peers; position++) {
         const struct progress *progress = &leadership->peers[position];
         if (install_uses(&server->raft, leadership, progress->snapshot.last))
             used[count++] = progress->snapshot.last;
     }
-    if (count < SERVERS_MAX && clock_monotonic_ns() < self->pinned_until_ns)
+    if (serves_readers && count < SERVERS_MAX && clock_monotonic_ns() < self->pinned_until_ns)
         used[count++] = self->pinned;
     /* A fallback must fit into the current snapshot's share, or the next one may find no space. */
     const struct disk_budget *budget = &server->disk_space.budget;

@@ -163,6 +163,9 @@ static void advance(struct server *server)
         } else if (!is_busy && !server_disk_fits_repair(server)) {
             fail(server,
                  "no disk space for a copy of the diverged state and the leader's snapshot");
+        } else if (!is_busy && repair->kind == REPAIR_ONLY_SAVES &&
+                   !server_disk_spares_copy(server)) {
+            fail(server, "a copy of the disputed state would lower the disk quota below the data");
         } else if (!is_busy) {
             snapshot_thread_keep(thread, &raft->snapshot);
             repair->phase = REPAIR_COPYING;
