@@ -117,7 +117,7 @@ static void store(struct model *model, struct model_item *item, u32 offset,
 void model_touch(struct model *model, struct model_item *item)
 {
     item->revision = model->now.level >= FEATURE_LIVES ? model->now.id.index : 1;
-    item->modified = item->revision;
+    item->modified = model->now.id.index;
     note_change(model, item);
 }
 
