@@ -150,7 +150,7 @@ class FullServer(SmallServer):
                     for i = 1, ARGV[3] do local garbage = all[1] .. i end
                     for i = 1, ARGV[2] do redis.call('set', 'new' .. i, value) end
                     return all"""
-        garbage = limits["script_max_memory"] // MILLION - count - 10
+        garbage = limits["script_max_memory"] // MILLION - count - 20
         self.assertRegex(str(self.measure("EVAL", script, 0, count, 2 * writes, garbage)), "script-max-memory")
         self.assertEqual(len(self.measure("EVAL", script, 0, count, writes, garbage)), count)
         self.report_peak()

@@ -15,6 +15,7 @@
  *   --group       each client adds a stream entry, reads one in a group and acknowledges it
  *   --setbit      writes set a bit of one string; the key's number is the offset
  *   --pfadd       writes add a new element to a HyperLogLog
+ *   --multi       writes are transactions that set the key and the next one
  *   --tls FILE    speaks TLS, and trusts the authorities in this file
  *   --user NAME   logs in as this user, with the password in LOAD_PASSWORD
  *
@@ -295,7 +296,7 @@ static void read_options(int argc, char **argv)
         {"gets", 1, NULL, 'g'},   {"rate", 1, NULL, 'r'},  {"fill", 0, NULL, 'f'},
         {"etcd", 0, NULL, 'e'},   {"tls", 1, NULL, 't'},   {"user", 1, NULL, 'u'},
         {"lock", 1, NULL, 'l'},   {"group", 0, NULL, 'G'}, {"pairs", 0, NULL, 'p'},
-        {"setbit", 0, NULL, 'b'}, {"pfadd", 0, NULL, 'h'}, {NULL, 0, NULL, 0},
+        {"setbit", 0, NULL, 'b'}, {"pfadd", 0, NULL, 'h'}, {"multi", 0, NULL, 'm'}, {NULL, 0, NULL, 0},
     };
     for (int option; (option = getopt_long(argc, argv, "", options, NULL)) != -1;) {
         if (option == 'k')
@@ -320,6 +321,8 @@ static void read_options(int argc, char **argv)
             protocol = &load_groups;
         else if (option == 'b' || option == 'h')
             load_write = option == 'b' ? LOAD_SETBIT : LOAD_PFADD;
+        else if (option == 'm')
+            load_write = LOAD_MULTI;
         else if (option == 't')
             authorities = optarg;
         else if (option == 'u')

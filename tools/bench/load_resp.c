@@ -22,6 +22,7 @@ struct reader {
     bool wrong;     /* this value is not the key's */
     u64 locks_sent; /* lock commands; the odd ones release */
     u64 locks_answered;
+    u32 transaction_lines; /* that have been read of the current one's replies */
 };
 
 const char *load_release_sha;
@@ -97,12 +98,36 @@ static void ask_bit_or_element(struct client *client, u32 key)
     memcpy(load_room(client, (size_t)size), text, (size_t)size);
 }
 
-static void ask(struct client *client, const struct asked *asked)
+static void ask_set(struct client *client, u32 key)
 {
-    static const char GET[] = "*2\r\n$3\r\nGET\r\n$16\r\nkey:",
-                      SET[] = "*3\r\n$3\r\nSET\r\n$16\r\nkey:";
+    static const char SET[] = "*3\r\n$3\r\nSET\r\n$16\r\nkey:";
     static char head[32]; /* of a value */
     static size_t head_size;
+    if (head_size == 0)
+        head_size = (size_t)snprintf(head, sizeof(head), "\r\n$%u\r\n", load_value_size);
+    char *at = load_room(client, sizeof(SET) - 1 + DIGITS + head_size + load_value_size + 2);
+    memcpy(at, SET, sizeof(SET) - 1);
+    at += sizeof(SET) - 1;
+    load_digits(at, key);
+    memcpy(at + DIGITS, head, head_size);
+    at += DIGITS + head_size;
+    memcpy(at, value, load_value_size);
+    load_digits(at, key);
+    memcpy(at + load_value_size, "\r\n", 2);
+}
+
+static void ask_transaction(struct client *client, u32 key)
+{
+    static const char MULTI[] = "*1\r\n$5\r\nMULTI\r\n", EXEC[] = "*1\r\n$4\r\nEXEC\r\n";
+    memcpy(load_room(client, sizeof(MULTI) - 1), MULTI, sizeof(MULTI) - 1);
+    ask_set(client, key);
+    ask_set(client, key + 1);
+    memcpy(load_room(client, sizeof(EXEC) - 1), EXEC, sizeof(EXEC) - 1);
+}
+
+static void ask(struct client *client, const struct asked *asked)
+{
+    static const char GET[] = "*2\r\n$3\r\nGET\r\n$16\r\nkey:";
     remember(client, asked);
     if (load_release_sha != NULL) {
         ask_lock(client);
@@ -115,21 +140,12 @@ static void ask(struct client *client, const struct asked *asked)
         memcpy(at + sizeof(GET) - 1 + DIGITS, "\r\n", 2);
         return;
     }
-    if (load_write != LOAD_SET) {
+    if (load_write == LOAD_SET)
+        ask_set(client, asked->key);
+    else if (load_write == LOAD_MULTI)
+        ask_transaction(client, asked->key);
+    else
         ask_bit_or_element(client, asked->key);
-        return;
-    }
-    if (head_size == 0)
-        head_size = (size_t)snprintf(head, sizeof(head), "\r\n$%u\r\n", load_value_size);
-    char *at = load_room(client, sizeof(SET) - 1 + DIGITS + head_size + load_value_size + 2);
-    memcpy(at, SET, sizeof(SET) - 1);
-    at += sizeof(SET) - 1;
-    load_digits(at, asked->key);
-    memcpy(at + DIGITS, head, head_size);
-    at += DIGITS + head_size;
-    memcpy(at, value, load_value_size);
-    load_digits(at, asked->key);
-    memcpy(at + load_value_size, "\r\n", 2);
 }
 
 static void answered(struct client *client, const char *wrong, size_t size, u64 now)
@@ -154,6 +170,21 @@ static bool is_value(const struct reader *reader, const char *bytes, u64 size)
            memcmp(bytes + of_digits, value, of_value) == 0;
 }
 
+/* An error in place of EXEC's array ends the transaction's replies. Any other fault ends the run. */
+static void take_transaction_line(struct client *client, u32 size, u64 now)
+{
+    static const char *const lines[] = {OK, "+QUEUED\r\n", "+QUEUED\r\n", "*2\r\n", OK, OK};
+    struct reader *reader = client->protocol;
+    const char *expected = lines[reader->transaction_lines++];
+    bool right = strcmp(reader->line, expected) == 0;
+    load_check(right || (expected[0] == '*' && reader->line[0] == '-'),
+               "unexpected reply in a transaction");
+    if (right && reader->transaction_lines < ARRAY_LENGTH(lines))
+        return;
+    reader->transaction_lines = 0;
+    answered(client, right ? NULL : reader->line, size, now);
+}
+
 /* A line has been read: all of the answer, or a value's size. */
 static void take_line(struct client *client, u64 now)
 {
@@ -165,6 +196,10 @@ static void take_line(struct client *client, u64 now)
         reader->body_left = strtoull(reader->line + 1, NULL, 10) + 2;
         reader->body_at = 0;
         reader->wrong = reader->body_left != load_value_size + 2;
+        return;
+    }
+    if (!get && load_write == LOAD_MULTI) {
+        take_transaction_line(client, size, now);
         return;
     }
     bool right = !get && size == sizeof(OK) - 1 && memcmp(reader->line, OK, size) == 0;
