@@ -357,7 +357,7 @@ static void apply_batch(struct server *server, struct leader_pending *lead)
     }
     long_work_end(server);
     u64 took_ns = clock_monotonic_ns() - began_ns;
-    server->snapshot.apply_ns += took_ns;
+    server_snapshot_note_apply_time(server, took_ns);
     latency_note_apply(&server->latency, took_ns);
 }
 

@@ -142,6 +142,9 @@ struct server_snapshot {
     struct command_list waiting; /* COMMAND_SNAPSHOT: answered when it has been taken */
     u64 log_bytes;               /* of entries applied since the last one was begun */
     u64 apply_ns;                /* the time that applying them took */
+    u64 long_ns;                 /* of that, in long batches, which hold up a snapshot */
+    u64 owed_ns;                 /* of that, since server_snapshot_work last ran */
+    u64 unhindered_ns;           /* took_ns without such batches */
     u64 retry_ns;                /* the last one failed: not before */
     u64 disk_busy_until_ns;      /* see server_snapshot_note_disk_busy */
     bool awaited;                /* somebody waits for the one that is going on */

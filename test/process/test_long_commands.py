@@ -1,8 +1,10 @@
 """Long entries, long reads and large replies delay other clients, but cause no election and no error."""
 import concurrent.futures
+import re
 import time
 import unittest
 
+import pytest
 import redis
 
 from cluster import CALM, SLOW, Case, wait_until
@@ -92,6 +94,24 @@ class LongCommands(Case):
         absent.start()
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
         self.assertGreater(absent.info()["raft_snapshots_installed"], 0)
+
+    @pytest.mark.nightly
+    def test_long_entries_do_not_starve_a_snapshot(self):
+        """The data is 128 slices, and each entry lasts for ten. With one slice a round, no snapshot would end."""
+        cluster = self.cluster(1, "snapshot-apply-time 200ms\n").start()
+        server = cluster.wait_for_leader()
+        client = server.client(patient=False, socket_timeout=300)
+        client.eval("for i = 1, 4000 do redis.call('set', i, ('v'):rep(4000)) end", 0)
+        calibrate(client, 0.1)
+        client.execute_command("RAFT.SNAPSHOT")
+        first = server.info()["raft_commit_index"]
+        pipeline = client.pipeline(transaction=False)
+        for _ in range(60):
+            pipeline.eval(FOREVER, 0)
+        pipeline.execute(raise_on_error=False)
+        client.execute_command("RAFT.SNAPSHOT")
+        wait_until("a second snapshot began during the series", lambda: sum(
+            first < int(index) < first + 60 for index in re.findall(r"snapshot of entry (\d+) taken", server.log())) >= 2)
 
     @unittest.skipIf(SLOW > 1, "too slow under a sanitizer")
     def test_a_reply_of_100_mb_at_every_server(self):

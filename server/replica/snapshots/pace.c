@@ -47,6 +47,11 @@ static u64 rest_behind(const struct snapshot_pace *pace, u64 bytes, bool is_awai
     return is_awaited ? rest_ns / AWAITED_FACTOR : rest_ns;
 }
 
+u64 snapshot_pace_missed(const struct snapshot_pace *pace, u64 busy_ns)
+{
+    return busy_ns / u64_max(rest_behind(pace, REST_UNIT_BYTES, false), 1);
+}
+
 u64 snapshot_pace_hand_over(struct snapshot_pace *pace, u64 bytes, bool is_awaited, u64 log_bytes,
                             u64 now_ns)
 {

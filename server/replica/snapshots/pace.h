@@ -36,6 +36,9 @@ bool snapshot_pace_lags(const struct snapshot_pace *pace, u64 log_bytes);
 /* Whether the next piece is due: it lags, or the rest is over. */
 bool snapshot_pace_is_due(const struct snapshot_pace *pace, u64 log_bytes, u64 now_ns);
 
+/* How many pieces became due while the server thread was busy for so long. */
+u64 snapshot_pace_missed(const struct snapshot_pace *pace, u64 busy_ns);
+
 /* A piece of so many bytes, perhaps none, is handed over. Returns the rest behind it in ns. */
 u64 snapshot_pace_hand_over(struct snapshot_pace *pace, u64 bytes, bool is_awaited, u64 log_bytes,
                             u64 now_ns);

@@ -3,6 +3,7 @@
 
 #include "common/clock.h"
 #include "common/value.h"
+#include "server/replica/batch.h"
 #include "server/replica/commands/answers.h"
 #include "server/rules/lineage.h"
 
@@ -15,6 +16,8 @@ enum {
 #define PINNED_NS (30 * NS_PER_S)
 /* Covers the removal of old files, which other threads do after a snapshot. */
 #define DISK_BUSY_NS (2 * NS_PER_S)
+/* A batch that takes this long contains a long entry. */
+#define LONG_BATCH_NS (3 * WORK_BATCH_NS_MAX)
 
 void server_snapshot_init(struct server *server, struct mail_slot *slot)
 {
@@ -39,6 +42,16 @@ void server_snapshot_deinit(struct server *server)
 void server_snapshot_note(struct server *server, u64 bytes)
 {
     server->snapshot.log_bytes += bytes;
+}
+
+void server_snapshot_note_apply_time(struct server *server, u64 batch_ns)
+{
+    struct server_snapshot *self = &server->snapshot;
+    self->apply_ns += batch_ns;
+    if (batch_ns < LONG_BATCH_NS)
+        return;
+    self->long_ns += batch_ns;
+    self->owed_ns += batch_ns;
 }
 
 void server_snapshot_note_read(struct server *server, struct leadership *leadership,
@@ -81,7 +94,7 @@ static bool is_replay_slow(const struct server *server)
 {
     u64 limit_ns = server->options.snapshot_apply_ns;
     return limit_ns != 0 &&
-           server->snapshot.apply_ns >= u64_max(limit_ns, server->snapshot.took_ns);
+           server->snapshot.apply_ns >= u64_max(limit_ns, server->snapshot.unhindered_ns);
 }
 
 static bool is_due(struct server *server)
@@ -122,7 +135,7 @@ static void begin(struct server *server)
     if (is_replay_slow(server))
         server->raft.slow_replay_index = raft->snapshot.last.index;
     self->log_bytes = 0;
-    self->apply_ns = 0;
+    self->apply_ns = self->long_ns = self->owed_ns = 0;
     self->order = raft_order(&server->raft);
     if (!snapshot_thread_begin(&self->thread, self->order, &head)) {
         server_snapshot_taken(server, self->order, false);
@@ -136,9 +149,9 @@ static void begin(struct server *server)
 }
 
 /* Whether the next slice can be handed over. If not, SNAPSHOT_PROGRESS will wake this thread. */
-static bool has_room(struct server *server)
+static bool has_room(struct server *server, u64 bytes_max)
 {
-    return snapshot_thread_take_room(&server->snapshot.thread) >= SNAPSHOT_SLICE_BYTES;
+    return snapshot_thread_take_room(&server->snapshot.thread, bytes_max) >= SNAPSHOT_SLICE_BYTES;
 }
 
 static void hand_over_slice(struct server *server)
@@ -161,13 +174,27 @@ static void hand_over_slice(struct server *server)
     snapshot_thread_end(&self->thread);
 }
 
+/* With one slice for each round, a series of long entries would starve the snapshot that is to
+ * spare a restart their replay. */
+static void hand_over_what_was_missed(struct server *server)
+{
+    struct server_snapshot *self = &server->snapshot;
+    u64 slices = u64_min(snapshot_pace_missed(&self->pace, self->owed_ns),
+                         SNAPSHOT_BURST_BYTES_MAX / SNAPSHOT_SLICE_BYTES);
+    for (; slices > 0 && self->going_on && has_room(server, SNAPSHOT_BURST_BYTES_MAX); slices--)
+        hand_over_slice(server);
+}
+
 /* One slice, and more only if the log would outgrow the snapshot. */
 static void hand_over_what_is_due(struct server *server)
 {
     struct server_snapshot *self = &server->snapshot;
+    hand_over_what_was_missed(server);
     if (!snapshot_pace_is_due(&self->pace, self->log_bytes, clock_monotonic_ns()))
         return; /* SNAPSHOT_PROGRESS comes when the rest is over */
-    for (u32 slices = 0; slices < SLICES_A_PILE && self->going_on && has_room(server); slices++) {
+    for (u32 slices = 0;
+         slices < SLICES_A_PILE && self->going_on && has_room(server, SNAPSHOT_TAKE_BYTES_MAX);
+         slices++) {
         if (slices > 0 && !snapshot_pace_lags(&self->pace, self->log_bytes))
             return;
         hand_over_slice(server);
@@ -188,6 +215,7 @@ void server_snapshot_work(struct server *server)
     /* Entries may be applied before they are durable here. A snapshot must not overtake the log. */
     if (server->snapshot.going_on && server->snapshot.index <= server->raft.log.durable_index)
         hand_over_what_is_due(server);
+    server->snapshot.owed_ns = 0;
     const struct machine_ops *ops = server->machine->ops;
     server->snapshot.tidy_left = ops->tidy != NULL && ops->tidy(server->machine);
 }
@@ -235,6 +263,7 @@ void server_snapshot_taken(struct server *server, u64 order, bool success)
     if (success) {
         self->taken++;
         self->took_ns = clock_monotonic_ns() - self->begun_ns;
+        self->unhindered_ns = self->took_ns - u64_min(self->took_ns, self->long_ns);
         self->taken_ns = self->begun_ns + self->took_ns;
         self->remove_due = true;
         server_snapshot_answer_waiting(server);

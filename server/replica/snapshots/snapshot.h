@@ -20,6 +20,8 @@ void server_snapshot_deinit(struct server *server);
 
 /* Counts an applied entry. */
 void server_snapshot_note(struct server *server, u64 bytes);
+/* A batch of entries has taken so long to apply. */
+void server_snapshot_note_apply_time(struct server *server, u64 batch_ns);
 
 /* Entries were wanted for a peer, and their reading has ended. If they are still waited for, and
  * could not be read, it must get a snapshot instead. To be called before the rules take the result.

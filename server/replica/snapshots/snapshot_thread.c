@@ -152,12 +152,12 @@ bool snapshot_thread_begin(struct snapshot_thread *snapshots, u64 number,
     return true;
 }
 
-u64 snapshot_thread_take_room(struct snapshot_thread *snapshots)
+u64 snapshot_thread_take_room(struct snapshot_thread *snapshots, u64 bytes_max)
 {
     mutex_lock(&snapshots->lock);
-    u64 bytes = u64_min(snapshots->take_bytes, SNAPSHOT_TAKE_BYTES_MAX);
+    u64 bytes = u64_min(snapshots->take_bytes, bytes_max);
     mutex_unlock(&snapshots->lock);
-    return SNAPSHOT_TAKE_BYTES_MAX - bytes;
+    return bytes_max - bytes;
 }
 
 void snapshot_thread_put(struct snapshot_thread *snapshots, const void *data, size_t size,

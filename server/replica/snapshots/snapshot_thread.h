@@ -26,6 +26,7 @@
 enum {
     SNAPSHOT_SLICE_BYTES = 128 * 1024,             /* asked of the machine at the end of one pile */
     SNAPSHOT_TAKE_BYTES_MAX = 1024 * 1024,         /* of one being taken, waiting to be written */
+    SNAPSHOT_BURST_BYTES_MAX = 8 * 1024 * 1024,    /* the same, after a long entry */
     SNAPSHOT_DEFERRED_BYTES_MAX = 8 * 1024 * 1024, /* of one received with deferred loading */
     SNAPSHOT_RECEIVE_BYTES_MAX = 32 * 1024 * 1024  /* the same of one being received */
 };
@@ -78,8 +79,8 @@ void snapshot_thread_deinit(struct snapshot_thread *snapshots);
 /* Begins a file; the news of it repeats `order`. False when there can be no thread. */
 WARN_UNUSED bool snapshot_thread_begin(struct snapshot_thread *snapshots, u64 order,
                                        const struct snapshot_head *head);
-/* Bytes that can be handed over now. */
-u64 snapshot_thread_take_room(struct snapshot_thread *snapshots);
+/* Bytes that can be handed over now, if at most `bytes_max` may wait to be written. */
+u64 snapshot_thread_take_room(struct snapshot_thread *snapshots, u64 bytes_max);
 /* The next bytes of the machine's state, copied. SNAPSHOT_PROGRESS follows when they have been
  * written, and so long after that. */
 void snapshot_thread_put(struct snapshot_thread *snapshots, const void *data, size_t size,
