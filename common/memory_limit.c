@@ -81,15 +81,33 @@ u64 memory_limit_bytes(void)
     return limit == UINT64_MAX ? 0 : limit;
 }
 
-u64 memory_resident_bytes(void)
+enum statm_field { STATM_SIZE = 0, STATM_RESIDENT = 1, STATM_DATA = 5 };
+
+/* 0: unknown. */
+static u64 statm_bytes(enum statm_field field)
 {
     char line[128];
     FILE *file = fopen("/proc/self/statm", "re");
     if (file == NULL)
         return 0;
-    const char *pages = read_line(file, line, sizeof(line)) ? strchr(line, ' ') : NULL;
+    char *rest = read_line(file, line, sizeof(line)) ? line : NULL;
     (void)fclose(file);
-    return pages != NULL ? strtoull(pages, NULL, 10) * (u64)sysconf(_SC_PAGESIZE) : 0;
+    u64 pages = 0;
+    for (u32 i = 0; rest != NULL && i <= field; i++)
+        pages = strtoull(rest, &rest, 10);
+    return pages * (u64)sysconf(_SC_PAGESIZE);
+}
+
+u64 memory_resident_bytes(void)
+{
+    return statm_bytes(STATM_RESIDENT);
+}
+
+bool memory_rlimit_is_half_used(void)
+{
+    struct rlimit rlimit;
+    return (getrlimit(RLIMIT_AS, &rlimit) == 0 && statm_bytes(STATM_SIZE) > rlimit.rlim_cur / 2) ||
+           (getrlimit(RLIMIT_DATA, &rlimit) == 0 && statm_bytes(STATM_DATA) > rlimit.rlim_cur / 2);
 }
 
 u64 memory_resident_peak_bytes(void)

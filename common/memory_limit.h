@@ -13,6 +13,9 @@ u64 memory_resident_bytes(void);
 /* Its peak. Unlike getrusage's, this excludes the process that started this one. 0: unknown. */
 u64 memory_resident_peak_bytes(void);
 
+/* Whether the process has mapped more than half of what RLIMIT_AS or RLIMIT_DATA allows. */
+bool memory_rlimit_is_half_used(void);
+
 /* The smallest limit of the cgroups (v1 or v2) named in the file `membership`, and of their
  * ancestors, under the mount point `root`. UINT64_MAX: there is none. */
 u64 memory_limit_of_cgroups(const char *membership, const char *root);

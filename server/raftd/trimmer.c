@@ -104,6 +104,10 @@ static void look(struct schedule *schedule, uintptr_t heap_start, u64 data_bytes
     if (excess < EXCESS_MIN || now_ns < schedule->rest_until_ns ||
         (!has_grown && now_ns < schedule->passed_ns + schedule->retry_ns))
         return;
+    /* While a pass holds the gaps, other threads need new address space. An rlimit counts that, and
+     * a pass returns none. */
+    if (memory_rlimit_is_half_used())
+        return;
     u64 cpu_ns = thread_cpu_ns();
     release_gaps(heap_start);
     schedule->passed_ns = clock_monotonic_ns();

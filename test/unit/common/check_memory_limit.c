@@ -1,8 +1,9 @@
-/* check_memory_limit.c - cgroup limits, read from a mock hierarchy. */
+/* check_memory_limit.c - rlimits, and cgroup limits read from a mock hierarchy. */
 #include "common/memory_limit.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -42,5 +43,20 @@ START_TEST(cgroups__the_smallest_ancestor_counts)
     ck_assert(chdir("/") == 0 && rmdir(root) == 0);
 }
 END_TEST
+
+#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__) /* they map terabytes */
+START_TEST(rlimit__is_half_used)
+{
+    struct rlimit before;
+    ck_assert_int_eq(getrlimit(RLIMIT_DATA, &before), 0);
+    ck_assert_int_eq(setrlimit(RLIMIT_DATA, &(struct rlimit){1024 * MIB, before.rlim_max}), 0);
+    ck_assert(!memory_rlimit_is_half_used());
+    void *volatile block = malloc(512 * MIB);
+    ck_assert(block != NULL && memory_rlimit_is_half_used());
+    free(block);
+    ck_assert_int_eq(setrlimit(RLIMIT_DATA, &before), 0);
+}
+END_TEST
+#endif
 
 UNIT_MAIN("memory_limit")
