@@ -25,6 +25,12 @@ static u64 limit_of(const struct member_limits *limits, enum limit which)
     UNREACHABLE();
 }
 
+static u64 transaction_bytes(u64 command_bytes, u64 frame_bytes)
+{
+    u64 segment_bytes = frame_bytes - u64_min(frame_bytes, 64 * KIB);
+    return u64_max(command_bytes, u64_min(2 * command_bytes, segment_bytes / 2));
+}
+
 void limits_init(struct limits *limits, const struct member_limits *own)
 {
     memset(limits, 0, sizeof(*limits));
@@ -110,6 +116,13 @@ void limits_learn(struct limits *limits, server_id other, const struct member_li
                 ": the smaller limit applies to clients of both; use the same value on all servers",
                 keys[i], own, its, other);
     }
+    if (news && told->command_bytes == here.command_bytes &&
+        transaction_bytes(here.command_bytes, told->frame_bytes) <
+            transaction_bytes(here.command_bytes, here.frame_bytes))
+        REPORT(report, REPORT_WARN, "server",
+               "segment-bytes is smaller on server %" PRIu32 ": it cannot receive the largest "
+               "transactions that are accepted in its absence; use the same value on all servers",
+               other);
 }
 
 void limits_allow_wide(struct limits *limits)
@@ -130,10 +143,8 @@ u64 limits_command_bytes(const struct limits *limits)
 
 u64 limits_transaction_bytes(const struct limits *limits)
 {
-    u64 command_bytes = limits_command_bytes(limits);
-    u64 frame_bytes = atomic_load_explicit(&limits->frame_bytes, memory_order_relaxed);
-    u64 segment_bytes = frame_bytes - u64_min(frame_bytes, 64 * KIB);
-    return u64_max(command_bytes, u64_min(2 * command_bytes, segment_bytes / 2));
+    return transaction_bytes(limits_command_bytes(limits),
+                             atomic_load_explicit(&limits->frame_bytes, memory_order_relaxed));
 }
 
 u64 limits_key_bytes(const struct limits *limits)

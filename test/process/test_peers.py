@@ -202,6 +202,16 @@ class Peers(Case):
             self.assertRaisesRegex(redis.ResponseError, r"2097152 bytes \(client-input-bytes\)", append, 22)
             self.assertEqual(append(20)[-1], 20)
 
+    def test_a_member_with_smaller_segments_limits_transactions(self):
+        cluster = self.cluster(2, CALM + "segment-bytes 4MiB\nclient-input-bytes 1MiB\nmax-value-bytes 512KiB\n")
+        self.own_file(cluster[2], lambda text: text.replace("segment-bytes 4MiB", "segment-bytes 2MiB"))
+        cluster.start()
+        wait_until("the warning", lambda: "segment-bytes is smaller on server 2" in cluster[1].log())
+        transaction = cluster[1].client().pipeline()
+        for _ in range(12):
+            transaction.rpush("list", "v" * 100000)
+        self.assertRaisesRegex(redis.ResponseError, r"1048576 bytes \(client-input-bytes\)", transaction.execute)
+
     def test_what_was_taken_before_a_member_with_smaller_limits_came(self):
         """It gets that all the same, and nobody hangs up on anybody."""
         cluster = self.cluster(3, CALM)

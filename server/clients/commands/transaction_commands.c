@@ -50,6 +50,9 @@ bool command_is_queued(const struct connection *connection, const struct kv_argu
            !command_has(command_table_find(name), LOCAL_UNQUEUED);
 }
 
+/* The limit can be above the setting, so a smaller increase may have no effect. */
+#define RAISE "; split it, or raise that setting above its size"
+
 static u64 size_limit(const struct clients *clients)
 {
     const struct limits *agreed = clients->options.agreed;
@@ -71,7 +74,7 @@ static bool has_room(const struct transaction *transaction, const struct clients
         reply_error(reply, "ERR a transaction is limited to %u arguments",
                     clients->limits.arguments_max);
     else if (transaction->commands.size > size_limit(clients))
-        reply_error(reply, "ERR a transaction is limited to %llu bytes (client-input-bytes)",
+        reply_error(reply, "ERR a transaction is limited to %llu bytes (client-input-bytes)" RAISE,
                     (unsigned long long)size_limit(clients));
     else
         return true;
@@ -276,7 +279,7 @@ void command_run_exec(struct call *call)
     } else if (kv_transaction_size(&watched, &transaction->commands) > size_limit(call->clients)) {
         reply_error(
             &call->reply,
-            "ERR the transaction and its watched keys exceed %llu bytes (client-input-bytes)",
+            "ERR the transaction and its watched keys exceed %llu bytes (client-input-bytes)" RAISE,
             (unsigned long long)size_limit(call->clients));
     } else {
         submit_transaction(call, &watched);

@@ -141,9 +141,9 @@ START_TEST(queue__holds_what_one_command_may_have)
     for (int i = 0; i < 3; i++) {
         say(fd, head);
         say_bytes(fd, value, VALUE + 2);
-        expect(fd,
-               i < 2 ? "+QUEUED\r\n"
-                     : "-ERR a transaction is limited to 16777216 bytes (client-input-bytes)\r\n");
+        expect(fd, i < 2 ? "+QUEUED\r\n"
+                         : "-ERR a transaction is limited to 16777216 bytes (client-input-bytes); "
+                           "split it, or raise that setting above its size\r\n");
     }
     ask(fd, "EXEC\r\n", aborted);
     ask(fd, "MULTI\r\n", "+OK\r\n");
