@@ -59,6 +59,14 @@ class Load(Case):
             key = next(client.scan_iter())
             self.assertEqual(client.get(key), key[-12:] + "v" * 244)
 
+    def test_a_transaction_counts_as_one_command(self):
+        leader = self.cluster(1).start().wait_for_leader()
+        before = leader.info()["raft_last_applied"]
+        code, text = run(LOAD, "--multi", "--keys", "1", str(leader.port), "2", "2", "0.1")
+        self.assertEqual((code, json.loads(text)["errors"]), (0, 0), text)
+        self.assertIn(leader.info()["raft_last_applied"] - before - json.loads(text)["sent"], range(6), text)
+        self.assertEqual(leader.client().dbsize(), 2)
+
     def test_errors_are_counted_and_the_first_is_shown(self):
         def answers():
             until = time.monotonic() + 0.4
