@@ -47,7 +47,9 @@ static void hash_more(struct block *block, const u8 *data, u32 size)
 static struct block *block_with_room(struct kv *kv, const struct kv_item *item, u64 size,
                                      u32 size_max)
 {
-    u64 capacity = u64_min(size + size / 8, u64_max(size, size_max));
+    /* A journal keeps outgrown blocks. With a third, they add up to three times the last one. */
+    bool is_repeated = kv->journal.active && item != NULL && item->revision == kv->now.id.index;
+    u64 capacity = u64_min(size + size / (is_repeated ? 3 : 8), u64_max(size, size_max));
     struct block *block = block_create((u32)capacity + STATE_ROOM);
     u32 old_size = item == NULL ? 0 : item->size;
     if (old_size > 0)

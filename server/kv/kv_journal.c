@@ -127,6 +127,7 @@ static void end_events(struct kv *kv, bool commits)
 {
     const struct buffer *events = &kv->journal.events;
     for (size_t at = 0; at < events->size;) {
+        size_t before = at;
         struct event event;
         memcpy(&event, events->data + at, sizeof(event));
         event.change.key.data = events->data + at + sizeof(event);
@@ -138,6 +139,7 @@ static void end_events(struct kv *kv, bool commits)
         if (commits)
             deliver(kv, &event.change, event.block);
         block_release(event.block);
+        kv_forest_note_progress(&kv->forest, before, at);
     }
 }
 
@@ -204,6 +206,7 @@ void kv_journal_end(struct kv *kv, bool commits)
             commit(kv, &records[i]);
         else
             roll_back(kv, &records[count - 1 - i]);
+        kv_forest_note_progress(&kv->forest, i * RECORD_BYTES, (i + 1) * RECORD_BYTES);
     }
     if (commits)
         commit_removals(kv);

@@ -504,6 +504,7 @@ static void execute_part(struct kv *kv, struct transaction *transaction,
     u32 flushes_before = kv->journal.flushes;
     bool is_script = (kv_command_info(command)->flags & KV_SCRIPTING) != 0;
     if (may_execute(allowance, bytes_wanted(kv, command, limit, kv->arguments, count))) {
+        kv->journal.bytes = 0;
         kv->budget.reply_bytes = 0;
         kv->budget.reply_room = allowance->is_used ? allowance->left : UINT64_MAX;
         if (is_script && kv->now.level >= FEATURE_REFUSALS)
@@ -518,6 +519,7 @@ static void execute_part(struct kv *kv, struct transaction *transaction,
     }
     if (kv->journal.active && !is_script) {
         u64 flushes = kv->journal.flushes - flushes_before;
+        kv->scripting.consumed |= kv->journal.bytes > 0 && kv_command_consumes(command);
         (void)kv_afford_memory(&(struct execution){.kv = kv, .answer = answer},
                                flushes * FLUSH_BYTES + kv_journal_copies(kv));
     }

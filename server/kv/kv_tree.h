@@ -49,6 +49,12 @@ struct kv_forest {
 /* Work between two reports of progress: about half a millisecond. */
 enum { KV_PROGRESS_WORK = 256 * 1024 };
 
+/* For effort that differs between servers, and so must not count as the entry's work. */
+static inline void kv_forest_note_progress(const struct kv_forest *forest, u64 before, u64 after)
+{
+    machine_note_progress(forest->progress, before, after, KV_PROGRESS_WORK);
+}
+
 static inline void kv_forest_note_work(struct kv_forest *forest, u64 work)
 {
     forest->work += work;

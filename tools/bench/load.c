@@ -296,7 +296,8 @@ static void read_options(int argc, char **argv)
         {"gets", 1, NULL, 'g'},   {"rate", 1, NULL, 'r'},  {"fill", 0, NULL, 'f'},
         {"etcd", 0, NULL, 'e'},   {"tls", 1, NULL, 't'},   {"user", 1, NULL, 'u'},
         {"lock", 1, NULL, 'l'},   {"group", 0, NULL, 'G'}, {"pairs", 0, NULL, 'p'},
-        {"setbit", 0, NULL, 'b'}, {"pfadd", 0, NULL, 'h'}, {"multi", 0, NULL, 'm'}, {NULL, 0, NULL, 0},
+        {"setbit", 0, NULL, 'b'}, {"pfadd", 0, NULL, 'h'}, {"multi", 0, NULL, 'm'},
+        {NULL, 0, NULL, 0},
     };
     for (int option; (option = getopt_long(argc, argv, "", options, NULL)) != -1;) {
         if (option == 'k')

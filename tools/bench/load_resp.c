@@ -170,7 +170,8 @@ static bool is_value(const struct reader *reader, const char *bytes, u64 size)
            memcmp(bytes + of_digits, value, of_value) == 0;
 }
 
-/* An error in place of EXEC's array ends the transaction's replies. Any other fault ends the run. */
+/* An error in place of EXEC's array ends the transaction's replies. Any other fault ends the run.
+ */
 static void take_transaction_line(struct client *client, u32 size, u64 now)
 {
     static const char *const lines[] = {OK, "+QUEUED\r\n", "+QUEUED\r\n", "*2\r\n", OK, OK};

@@ -166,8 +166,11 @@ void kv_write_span(struct buffer *to, const struct kv_tree *tree, struct kv_span
         return;
     if (format->head != NULL)
         format->head(to, span.count);
-    for (kv_span_open(&cursor, tree, span); kv_span_next(&cursor, &entry);)
+    for (kv_span_open(&cursor, tree, span); kv_span_next(&cursor, &entry);) {
+        size_t before = to->size;
         format->write(to, &entry);
+        kv_forest_note_progress(tree->forest, before, to->size);
+    }
 }
 
 bool kv_reply_span(const struct execution *execution, const struct kv_tree *tree,

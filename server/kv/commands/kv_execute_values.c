@@ -57,8 +57,11 @@ void kv_execute_mget(struct execution *execution)
         return;
     (void)buffer_reserve(execution->answer, size);
     value_array(execution->answer, execution->count);
-    for (u32 i = 0; i < execution->count; i++)
+    for (u32 i = 0; i < execution->count; i++) {
+        size_t before = execution->answer->size;
         kv_answer_value(execution->answer, execution->kv->found[i]);
+        kv_forest_note_progress(&execution->kv->forest, before, execution->answer->size);
+    }
 }
 
 void kv_execute_strlen(struct execution *execution)
@@ -207,6 +210,25 @@ static void write_paged(const struct execution *execution, u64 offset,
     value_integer(execution->answer, string.size);
 }
 
+/* A journal keeps every version of a small value. Of a large one it keeps the original, which the
+ * first APPEND may copy, and the blocks that the value outgrows (kv_grow.c). Whether a copy is made
+ * differs between servers, so the charge assumes one. */
+static bool afford_append(const struct execution *execution, const struct kv_item *item, u64 size)
+{
+    struct kv *kv = execution->kv;
+    if (!kv->journal.active || kv->now.level < FEATURE_REFUSALS)
+        return true;
+    if (size < KV_APART_MIN)
+        return kv_afford_memory(execution, size);
+    u64 tail = execution->arguments[1].size;
+    bool is_first = item == NULL || item->revision != kv->now.id.index;
+    u64 kept = is_first ? size - tail : u64_min(tail, size - tail);
+    if (!kv_afford(execution, kept / KV_VISIT_WORK, 0) || !kv_afford_memory(execution, kept + tail))
+        return false;
+    kv->journal.bytes += kept;
+    return true;
+}
+
 void kv_execute_append(struct execution *execution)
 {
     const struct kv_argument *key = &execution->arguments[0];
@@ -222,6 +244,8 @@ void kv_execute_append(struct execution *execution)
         write_paged(execution, item->size, tail, "append");
         return;
     }
+    if (!afford_append(execution, item, size))
+        return;
     kv_append(execution->kv, key, hash, item, tail, execution->limit);
     value_integer(execution->answer, (i64)size);
 }

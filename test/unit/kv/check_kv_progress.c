@@ -1,4 +1,4 @@
-/* check_kv_progress.c - listings report progress while they run, which keeps keep-alives going. */
+/* check_kv_progress.c - long commands report progress, which keeps keep-alives going. */
 #include "server/kv/kv_origin.h"
 #include "test/unit/support/kv_log_unit.h"
 
@@ -10,20 +10,27 @@ static void count_report(struct machine_progress *progress)
     reports++;
 }
 
-static void eval(const char *source)
+static void apply_words(enum kv_command command, const char *first, const char *second,
+                        const char *third)
 {
     static const struct kv_limits sizes = {64 * KIB, MIB, 16 * MIB};
     static const struct kv_origin origin = {
         .extended = true, .wall_us = 1, .script = {64 * KIB, 16 * MIB, 100000000, 64 * MIB}};
-    const struct kv_argument words[] = {{(const u8 *)source, (u32)strlen(source)},
-                                        {(const u8 *)"0", 1}};
+    const struct kv_argument words[] = {{(const u8 *)first, (u32)strlen(first)},
+                                        {(const u8 *)second, (u32)strlen(second)},
+                                        {(const u8 *)third, (u32)strlen(third)}};
     struct buffer reply = {0};
     u8 entry[KIB];
-    kv_origin_encode(&sizes, &origin, KV_EVAL, words, 2, entry);
+    kv_origin_encode(&sizes, &origin, command, words, 3, entry);
     context.id.index++;
-    store->ops->apply(store, &context, entry, kv_origin_encoded_size(&origin, words, 2), &reply);
+    store->ops->apply(store, &context, entry, kv_origin_encoded_size(&origin, words, 3), &reply);
     ck_assert_msg(reply.data[0] != '-', "%.*s", (int)reply.size, (const char *)reply.data);
     buffer_deinit(&reply);
+}
+
+static void eval(const char *source)
+{
+    apply_words(KV_EVAL, source, "0", "unused");
 }
 
 #define MANY_KEYS "for i = 1, 50000 do redis.call('set', i, 1) end"
@@ -52,6 +59,24 @@ START_TEST(listing__reports_progress)
     else
         expect(listings[_i].transaction, "*2");
     ck_assert_uint_ge(reports, 20);
+    context.progress = NULL;
+    close_store();
+}
+END_TEST
+
+START_TEST(large_reply__reports_progress)
+{
+    struct machine_progress progress = {count_report};
+    open_store(FEATURE_NEWEST);
+    eval("redis.call('set', 'k', ('a'):rep(300000)) "
+         "for i = 1, 3 do redis.call('rpush', 'l', ('a'):rep(300000)) end");
+    context.progress = &progress;
+    reports = 0;
+    apply_words(KV_MGET, "k", "k", "k");
+    ck_assert_uint_ge(reports, 3);
+    reports = 0;
+    apply_words(KV_LRANGE, "l", "0", "-1");
+    ck_assert_uint_ge(reports, 3);
     context.progress = NULL;
     close_store();
 }

@@ -308,6 +308,24 @@ START_TEST(budget__undo_copies_count_as_memory)
 }
 END_TEST
 
+/* The journal keeps what APPEND replaces, however few bytes it adds. */
+START_TEST(budget__appends_count_what_the_journal_keeps)
+{
+    start(FEATURE_NEWEST);
+    (void)apply(&ample, "set small x#4000");
+    (void)apply_repeated("", "set large%u x#100000;", 20, "");
+    memory_bytes = MIB;
+    ck_assert(is_abort(apply_repeated("", "append small x#0;exists %u;", 300, "")));
+    ck_assert(is_abort(apply_repeated("", "append large%u x;", 20, "")));
+    assert_refused("eval for~i=0,19~do~redis.call('append','large'..i,'x')~end 0",
+                   "script-max-memory");
+    assert_refused("eval local~s=('x'):rep(9000)~for~i=1,80~do~redis.call('append','new',s)~end 0",
+                   "script-max-memory");
+    ck_assert_int_eq(apply_repeated("", "append large0 %u;", 1000, "")[0], '*');
+    stop();
+}
+END_TEST
+
 START_TEST(budget__a_transaction_may_have_more_commands_than_before)
 {
     start(FEATURE_NEWEST);
@@ -330,7 +348,8 @@ START_TEST(quota__a_full_queue_drains)
                                         "brpoplpush q r 0",
                                         "smove s t a",
                                         "lmove q r left right;lrem r 1 x",
-                                        "eval return~redis.call('rpoplpush','q','r') 0"};
+                                        "eval return~redis.call('rpoplpush','q','r') 0",
+                                        "lmove q new left right;eval return~1 0"};
     for (u32 run = 0; run < 4; run++) {
         start(run < 2 ? FEATURE_LIBRARIES : FEATURE_REFUSALS);
         (void)apply(&ample, "rpush q 1 2 3 4 5 6 x#9000 7 8;sadd s a");
