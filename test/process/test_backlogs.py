@@ -177,10 +177,12 @@ class FullServer(SmallServer):
                        "for i = 1, 1e9 do redis.call('zrangestore', 'c', 'z', 0, 300000) end",
                        "while true do end"):
             self.assertRegex(str(self.measure("EVAL", script, 0)), "script-max-")
-        for command in ("ZUNIONSTORE u 3 z z z WEIGHTS 1 -3 7", "ZINTERCARD 9 z z z z z z z z z", "ZRANDMEMBER z -9000000"):
+        for command in ("ZUNIONSTORE u 3 z z z WEIGHTS 1 -3 7", "ZINTERCARD 9 z z z z z z z z z",
+                        "ZRANDMEMBER z -9000000"):
             self.assertRegex(str(self.measure(*command.split())), "max-(steps|memory|answer)")
         transaction = self.client.pipeline()
         for _ in range(40):
             transaction.zrangestore("c", "z", 0, 99999)
-        self.assertRaisesRegex(redis.ResponseError, "command-max-", self.timed, "MULTI ZRANGESTORE", transaction.execute)
+        self.assertRaisesRegex(redis.ResponseError, "command-max-", self.timed, "MULTI ZRANGESTORE",
+                               transaction.execute)
         self.exhaust_memory()

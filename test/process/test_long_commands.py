@@ -111,7 +111,8 @@ class LongCommands(Case):
         pipeline.execute(raise_on_error=False)
         client.execute_command("RAFT.SNAPSHOT")
         wait_until("a second snapshot began during the series", lambda: sum(
-            first < int(index) < first + 60 for index in re.findall(r"snapshot of entry (\d+) taken", server.log())) >= 2)
+            first < int(index) < first + 60
+            for index in re.findall(r"snapshot of entry (\d+) taken", server.log())) >= 2)
 
     @unittest.skipIf(SLOW > 1, "too slow under a sanitizer")
     def test_a_reply_of_100_mb_at_every_server(self):
