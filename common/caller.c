@@ -10,6 +10,7 @@
 #include "common/clock.h"
 #include "common/memory.h"
 #include "common/resolver.h"
+#include "common/text_file.h"
 
 enum {
     READ_SIZE = 64 * 1024,
@@ -31,8 +32,10 @@ struct caller {
     struct buffer out;      /* commands; those that were sent, too, while `spare` is there */
     size_t sent;            /* bytes of them */
     struct buffer in;
-    size_t taken;  /* bytes of answers that were taken */
-    bool says_who; /* the next answer is to that */
+    size_t taken;               /* bytes of answers that were taken */
+    bool says_who;              /* the next answer is to that */
+    struct buffer second_login; /* sent if the first AUTH is rejected; empty: there is none */
+    struct buffer held;         /* commands that wait while there is a second login */
 };
 
 /* ---- the connection ---- */
@@ -85,6 +88,8 @@ enum error_code caller_begin(const char *address, u64 timeout_ns, struct caller 
     caller->host = host_of(address);
     buffer_init(&caller->out);
     buffer_init(&caller->in);
+    buffer_init(&caller->second_login);
+    buffer_init(&caller->held);
     enum error_code code = resolver_ask(&resolver, address, false, -1,
                                         clock_monotonic_ns() + timeout_ns, &caller->found, error);
     resolver_deinit(&resolver);
@@ -110,6 +115,8 @@ void caller_end(struct caller *caller)
     memory_free(caller->host);
     buffer_deinit(&caller->out);
     buffer_deinit(&caller->in);
+    buffer_deinit(&caller->second_login);
+    buffer_deinit(&caller->held);
     memory_free(caller);
 }
 
@@ -149,19 +156,29 @@ static enum error_code go_on_connecting(struct caller *caller, bool *connected, 
 
 /* ---- bytes ---- */
 
+static void encode(struct buffer *to, u32 count, const char *const *words)
+{
+    buffer_append_format(to, "*%u\r\n", count);
+    for (u32 i = 0; i < count; i++) {
+        buffer_append_format(to, "$%zu\r\n", strlen(words[i]));
+        buffer_append_string(to, words[i]);
+        buffer_append_string(to, "\r\n");
+    }
+}
+
+static struct buffer *queue_of(struct caller *caller)
+{
+    return caller->second_login.size > 0 ? &caller->held : &caller->out;
+}
+
 void caller_put(struct caller *caller, u32 count, const char *const *words)
 {
-    buffer_append_format(&caller->out, "*%u\r\n", count);
-    for (u32 i = 0; i < count; i++) {
-        buffer_append_format(&caller->out, "$%zu\r\n", strlen(words[i]));
-        buffer_append_string(&caller->out, words[i]);
-        buffer_append_string(&caller->out, "\r\n");
-    }
+    encode(queue_of(caller), count, words);
 }
 
 void caller_put_encoded(struct caller *caller, const struct buffer *commands)
 {
-    buffer_append(&caller->out, commands->data, commands->size);
+    buffer_append(queue_of(caller), commands->data, commands->size);
 }
 
 void caller_say_who(struct caller *caller, const struct credentials *credentials)
@@ -171,6 +188,27 @@ void caller_say_who(struct caller *caller, const struct credentials *credentials
         return;
     caller_put(caller, ARRAY_LENGTH(words), words);
     caller->says_who = true;
+    char trimmed[CREDENTIAL_SIZE] = "";
+    memcpy(trimmed, credentials->password, text_file_trimmed_size(credentials->password));
+    words[2] = trimmed;
+    if (credentials->may_trim && trimmed[0] != '\0' && strcmp(trimmed, credentials->password) != 0)
+        encode(&caller->second_login, ARRAY_LENGTH(words), words);
+}
+
+/* Handles the reply to AUTH. Returns false if it is an error that the user must see. */
+static bool take_login(struct caller *caller, const struct answer *reply)
+{
+    bool failed = reply->kind == VALUE_ERROR;
+    bool retries =
+        failed && caller->second_login.size > 0 && strstr(reply->text, "WRONGPASS") != NULL;
+    if (retries)
+        buffer_append(&caller->out, caller->second_login.data, caller->second_login.size);
+    if (caller->held.size > 0 && (retries || !failed))
+        buffer_append(&caller->out, caller->held.data, caller->held.size);
+    buffer_clear(&caller->second_login);
+    buffer_clear(&caller->held);
+    caller->says_who = retries;
+    return retries || !failed;
 }
 
 short caller_events(const struct caller *caller)
@@ -423,9 +461,7 @@ enum error_code caller_take(struct caller *caller, struct answer **answer, struc
         buffer_drop_front(&caller->in, caller->taken);
         caller->taken = 0;
     }
-    bool is_known = caller->says_who && (*answer)->kind != VALUE_ERROR;
-    caller->says_who = false;
-    if (!is_known)
+    if (!caller->says_who || !take_login(caller, *answer))
         return ERROR_NONE;
     answer_free(*answer);
     return caller_take(caller, answer, error);

@@ -50,6 +50,7 @@ enum error_code credentials_find(struct credentials *credentials, const char *fa
         code = read_password(path, credentials->password, error);
     else if (fallback != NULL)
         code = copy(credentials->password, fallback, "requirepass", error);
+    credentials->may_trim = password == NULL;
     credentials->are_given = credentials->password[0] != '\0';
     return code;
 }

@@ -17,6 +17,7 @@ enum { CREDENTIAL_SIZE = 513 /* of a name or a password, with its NUL */ };
 
 struct credentials {
     bool are_given; /* else nothing is to be said */
+    bool may_trim;  /* if the password is rejected, try it without trailing white space */
     char user[CREDENTIAL_SIZE];
     char password[CREDENTIAL_SIZE];
 };

@@ -12,6 +12,14 @@ size_t text_file_bom_size(const char *text, size_t size)
     return size >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
 }
 
+size_t text_file_trimmed_size(const char *line)
+{
+    size_t size = strlen(line);
+    while (size > 0 && (line[size - 1] == ' ' || line[size - 1] == '\t'))
+        size--;
+    return size;
+}
+
 static bool is_utf16(const char *text, size_t size)
 {
     return size >= 2 && (memcmp(text, "\xff\xfe", 2) == 0 || memcmp(text, "\xfe\xff", 2) == 0);
@@ -50,8 +58,6 @@ enum error_code text_file_first_line(const char *path, char *line, size_t line_s
         return error_set(error, ERROR_USAGE, "%s: the file is UTF-16; expected UTF-8", path);
     const char *start = text + text_file_bom_size(text, strlen(text));
     size_t size = strcspn(start, "\r\n");
-    while (size > 0 && (start[size - 1] == ' ' || start[size - 1] == '\t'))
-        size--;
     if (size >= line_size)
         return error_set(error, ERROR_USAGE, "%s: longer than %zu bytes", path, line_size - 1);
     memcpy(line, start, size);

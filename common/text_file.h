@@ -13,7 +13,10 @@ size_t text_file_bom_size(const char *text, size_t size);
 WARN_UNUSED enum error_code text_file_check(const char *name, const char *text, size_t size,
                                             struct error *error);
 
-/* Reads the first line of a file that holds a secret, without byte order mark and trailing space.
+/* The size of a line without its trailing spaces and tabs. */
+size_t text_file_trimmed_size(const char *line);
+
+/* Reads the first line of a file that holds a secret, without byte order mark and line ending.
  * Errors: ERROR_MISSING, ERROR_IO, ERROR_USAGE (too long, or not UTF-8). Blocks. */
 WARN_UNUSED enum error_code text_file_first_line(const char *path, char *line, size_t line_size,
                                                  struct error *error);

@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 
 #include "common/rng.h"
+#include "common/text_file.h"
 #include "server/kv/kv_access.h"
 
 static const struct kv_argument default_name = {(const u8 *)"default", 7};
@@ -39,6 +40,16 @@ const struct kv_password *access_find_password(const struct kv_user *user,
     return NULL;
 }
 
+struct password access_password_of(const char *text, bool is_from_file)
+{
+    size_t size = strlen(text);
+    size_t trimmed_size = text_file_trimmed_size(text);
+    return (struct password){.is_set = size > 0,
+                             .digest = sha256_of(text, size),
+                             .has_trimmed = is_from_file && trimmed_size > 0 && trimmed_size < size,
+                             .trimmed = sha256_of(text, trimmed_size)};
+}
+
 struct kv_password access_salt(const struct digest *digest)
 {
     struct kv_password password;
@@ -59,6 +70,8 @@ struct kv_users *access_make_administrator(const struct kv_argument *name,
         user.passwords[user.password_count++] = access_salt(&password->digest);
         user.needs_no_password = false;
     }
+    if (password->has_trimmed)
+        user.passwords[user.password_count++] = access_salt(&password->trimmed);
     return kv_users_with(NULL, &user, 0);
 }
 
@@ -124,7 +137,9 @@ const struct kv_user *access_admit(const struct access *access, const struct kv_
     /* Whoever has written a password into the file does not mean to let everybody in, whatever the
      * log has said of "default" before. */
     bool is_asked = access->password.is_set && user == kv_users_find(access->users, &default_name);
-    bool is_right = digest_equal(digest, &access->password.digest);
+    bool is_right =
+        digest_equal(digest, &access->password.digest) ||
+        (access->password.has_trimmed && digest_equal(digest, &access->password.trimmed));
     return user->needs_no_password && (!is_asked || is_right) ? user : NULL;
 }
 

@@ -27,6 +27,9 @@ enum { STRANGER_OUTPUT_MAX = 24 * 1024 };
 struct password {
     bool is_set;
     struct digest digest; /* sha256_of it: nobody needs the password itself */
+    /* A line of a password file that ends in white space is valid with and without it. */
+    bool has_trimmed;
+    struct digest trimmed;
 };
 
 struct access {
@@ -42,6 +45,8 @@ struct access {
                         * last command about one */
 };
 
+/* The configured password `text` ("": none). Thread: any. */
+struct password access_password_of(const char *text, bool is_from_file);
 /* The password with this digest as it is kept: with a new salt. Thread: any, as the next two. */
 struct kv_password access_salt(const struct digest *digest);
 /* The user's password that has this digest, or NULL. */

@@ -3,7 +3,6 @@
 
 #include <string.h>
 
-#include "server/clients/access.h"
 #include "server/clients/rule_names.h"
 
 static const char form[] = "expected: user NAME on >PASSWORD ~PATTERN +@CATEGORY";
@@ -95,26 +94,26 @@ enum error_code written_users_add_redis(struct kv_users **written, char *const *
     return ERROR_NONE;
 }
 
-void written_users_add_default(struct kv_users **written, const char *requirepass)
+void written_users_add_default(struct kv_users **written, const struct password *password)
 {
     struct kv_user user;
     kv_user_open(&user);
     user.rules.are_redis = true;
     (void)take_word(&user, "allchannels");
-    user.needs_no_password = requirepass[0] == '\0';
-    user.password_count = !user.needs_no_password;
-    user.passwords[0].digest = sha256_of(requirepass, strlen(requirepass));
+    user.needs_no_password = !password->is_set;
+    if (password->is_set)
+        user.passwords[user.password_count++].digest = password->digest;
+    if (password->has_trimmed)
+        user.passwords[user.password_count++].digest = password->trimmed;
     if (kv_users_find(*written, &user.name) == NULL)
         put(written, &user, 0);
 }
 
-struct kv_users *written_users_salt(const struct kv_users *written, const char *requirepass,
+struct kv_users *written_users_salt(const struct kv_users *written, const struct password *password,
                                     u64 revision)
 {
-    const struct password password = {requirepass[0] != '\0',
-                                      sha256_of(requirepass, strlen(requirepass))};
     const struct kv_argument name = argument_of("default");
-    struct kv_users *users = access_make_administrator(&name, &password);
+    struct kv_users *users = access_make_administrator(&name, password);
     for (u32 i = 0; i < written->count; i++) {
         struct kv_user user = *kv_users_at(written, i);
         for (u32 n = 0; n < user.password_count; n++)

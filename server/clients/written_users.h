@@ -9,6 +9,7 @@
 #define MAILRAFT_CLIENTS_WRITTEN_USERS_H
 
 #include "common/config.h"
+#include "server/clients/access.h"
 #include "server/kv/kv_users.h"
 
 /* Adds the user of a line "user NAME WORD..." to `*written`, which is NULL at first. Errors:
@@ -19,12 +20,12 @@ WARN_UNUSED enum error_code written_users_add(struct kv_users **written,
 /* The same for a line of an aclfile, with at least two words. The user has Redis' categories. */
 WARN_UNUSED enum error_code written_users_add_redis(struct kv_users **written, char *const *words,
                                                     size_t count, struct error *error);
-/* Adds "default" with `requirepass` ("": none) and Redis' categories, unless the table has it. */
-void written_users_add_default(struct kv_users **written, const char *requirepass);
+/* Adds "default" with `password` and Redis' categories, unless the table has it. */
+void written_users_add_default(struct kv_users **written, const struct password *password);
 
 /* The table to found a cluster with: these users and, unless it is among them, "default" with
- * `requirepass` ("": none). Ownership: the caller's. */
-struct kv_users *written_users_salt(const struct kv_users *written, const char *requirepass,
+ * `password`. Ownership: the caller's. */
+struct kv_users *written_users_salt(const struct kv_users *written, const struct password *password,
                                     u64 revision);
 
 /* Whether `actual`, which may be NULL, is as the line says. */

@@ -30,7 +30,8 @@
     X(READMIT_NOT_MET,                                                                            \
       "ERR server %u is not connected to the leader: start it first; nothing changed")            \
     X(READMIT_WAIT, "BUSY server %u cannot be readmitted yet; nothing changed, try again")        \
-    X(READMIT_TOO_OLD, "ERR server %u can be readmitted when all servers run this version")       \
+    X(READMIT_TOO_OLD, "ERR server %u can be readmitted when all servers run this version and "   \
+                       "the feature level has risen: run raftctl upgrade")                        \
     X(MEMBER_UNKNOWN, "ERR server %u is not a member of the cluster; nothing changed")            \
     X(MEMBER_ID_USED,                                                                             \
       "ERR server %u existed before, and IDs are never reused: choose a higher ID")               \

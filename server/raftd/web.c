@@ -163,7 +163,7 @@ static void log_refusal(struct door *door, struct MHD_Connection *connection, co
 static bool is_token(const struct web *web, const char *given)
 {
     size_t size = strlen(web->token);
-    size_t given_size = strlen(given);
+    size_t given_size = text_file_trimmed_size(given);
     unsigned differs = size != given_size;
     for (size_t i = 0; i < given_size; i++)
         differs |= (unsigned)(given[i] ^ web->token[i % (size + 1)]);
@@ -338,6 +338,7 @@ static enum error_code read_token(struct web *web, const char *path, struct erro
 {
     if (text_file_first_line(path, web->token, sizeof(web->token), error) != ERROR_NONE)
         return error_add(error, "http-token-file");
+    web->token[text_file_trimmed_size(web->token)] = '\0';
     return web->token[0] != '\0'
                ? ERROR_NONE
                : error_set(error, ERROR_CONFIG, "http-token-file %s: the file contains no token",

@@ -386,9 +386,7 @@ void settings_clients_options(struct settings *settings, struct clients_options 
     options->leader_wait_ns = values->server.leader_wait_ns;
     options->written_users = values->users;
     options->acl_file = values->acl_file;
-    options->password =
-        (struct password){values->requirepass[0] != '\0',
-                          sha256_of(values->requirepass, strlen(values->requirepass))};
+    options->password = settings_password(values);
     options->arguments_max = KV_ARGUMENTS_MAX + 1;
     options->config_get = config_get;
     options->config_check = settings_check;

@@ -180,4 +180,7 @@ WARN_UNUSED enum error_code settings_tls(const struct settings_values *values, s
 enum error_code settings_set(void *context, const char *change, size_t size,
                              struct server_options *options, struct error *error);
 
+/* The password that requirepass or requirepass-file sets. */
+struct password settings_password(const struct settings_values *values);
+
 #endif

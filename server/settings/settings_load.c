@@ -53,6 +53,11 @@ static enum error_code read_secret(struct settings_values *values, const char *k
     return error_add(error, "%s-file", key);
 }
 
+struct password settings_password(const struct settings_values *values)
+{
+    return access_password_of(values->requirepass, values->requirepass_file[0] != '\0');
+}
+
 static enum error_code read_acl_file(struct settings_values *values, struct error *error)
 {
     if (values->acl_file[0] == '\0')
@@ -61,8 +66,9 @@ static enum error_code read_acl_file(struct settings_values *values, struct erro
         return error_set(error, ERROR_CONFIG,
                          "aclfile and user lines are both set; move the lines into the aclfile");
     enum error_code code = acl_file_read(values->acl_file, &values->users, error);
+    const struct password password = settings_password(values);
     if (code == ERROR_NONE)
-        written_users_add_default(&values->users, values->requirepass);
+        written_users_add_default(&values->users, &password);
     return code;
 }
 

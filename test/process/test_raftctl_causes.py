@@ -1,10 +1,12 @@
 """raftctl names the cause of a failure and the next step."""
 import os
+import re
 from pathlib import Path
 
-from cluster import CALM, RAFTCTL, Case, run, wait_until
+from cluster import CALM, RAFTCLUSTER, RAFTCTL, Case, run, wait_until
 
-COMMANDS = (["status"], ["transfer"], ["snapshot"], ["member", "list"], ["ok-to-stop", "1"], ["log"], ["upgrade"])
+COMMANDS = (["status"], ["transfer"], ["snapshot"], ["member", "list"], ["ok-to-stop", "1"], ["log"], ["upgrade"],
+            ["fault", "isolate", "leader"])
 
 
 class Causes(Case):
@@ -12,15 +14,39 @@ class Causes(Case):
         cluster = self.cluster(1).start()
         with cluster[1].client() as client:
             client.execute_command("ACL", "SETUSER", "default", "resetpass", ">right")
-        for words in COMMANDS:
+        source = self.cluster(1, name="source").start()[1]
+        for words in (*COMMANDS, ["import", "redis://127.0.0.1:%d" % source.port]):
             code, text = run(RAFTCTL, *words, "-c", cluster.config, env={**os.environ, "REDISCLI_AUTH": "wrong"})
             self.assertEqual(code, 69, text)
             self.assertRegex(text, "WRONGPASS.*REDISCLI_AUTH")
             self.assertNotIn("no leader", text)
-        secret = Path(cluster.directory, "password")
-        secret.write_text("right \t\r\n")
-        code, text = run(RAFTCTL, "status", "-c", cluster.config, env={**os.environ, "MAILRAFT_PASSWORD_FILE": str(secret)})
-        self.assertEqual(code, 0, text)
+
+    def test_a_full_connection_table_is_not_a_missing_leader(self):
+        cluster = self.cluster(1, "max-clients 2\n").start()
+
+        def has_room(command):
+            connection = self.enterContext(cluster[1].raw())
+            connection.sendall(command + b"\r\n")
+            return b"max number of clients" not in connection.recv(100)
+
+        def refusal(words):
+            """Fills the operators' reserve too. Its connections soon time out, so raftctl may get in."""
+            wait_until("the reserve is full", lambda: not has_room(b"RAFT.STATUS"))
+            code, text = run(RAFTCTL, *words, "-c", cluster.config)
+            return code == 69 and text
+
+        wait_until("the table is full", lambda: not has_room(b"GET key"))
+        for words in COMMANDS:
+            text = wait_until("raftctl is refused", lambda: refusal(words))
+            self.assertRegex(text, "max number of clients.*raise max-clients")
+            self.assertNotIn("no leader", text)
+
+    def test_a_new_cluster_tolerates_a_failure(self):
+        cluster = self.cluster(3)
+        options = ("-c", cluster.config, "-d", os.path.join(self.directory, "data"))
+        self.addCleanup(run, RAFTCLUSTER, "stop", *options)
+        code, text = run(RAFTCLUSTER, "start", *options)
+        self.assertEqual((code, re.findall(r"failures tolerated: (\d+)", text)), (0, ["1"]), text)
 
     def test_a_lost_majority_points_to_its_runbook(self):
         cluster = self.cluster().start()
@@ -37,7 +63,8 @@ class Causes(Case):
     def test_health_checks_the_members(self):
         cluster = self.cluster(settings=CALM).start()
         gone, other = cluster.followers()
-        wait_until("it is removed", lambda: run(RAFTCTL, "member", "remove", str(gone.number), "-c", cluster.config)[0] == 0)
+        wait_until("it is removed",
+                   lambda: run(RAFTCTL, "member", "remove", str(gone.number), "-c", cluster.config)[0] == 0)
         lines = Path(cluster.config).read_text().splitlines(keepends=True)
         stale = Path(cluster.directory, "stale.conf")
         stale.write_text("".join(line for line in lines if not line.startswith("server %d " % other.number)))

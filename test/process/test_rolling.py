@@ -274,6 +274,7 @@ class Rolling(SmallDisks):
             if leader is cluster[1]:
                 self.assertEqual(code, 69, text)
                 self.assertIn("can be readmitted when all servers run this version", text)
+                self.assertIn("run raftctl upgrade", text)
             else:
                 self.assertEqual(code, 0, text)
         # The readmission that the old leader began completes at the newest level.

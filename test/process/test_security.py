@@ -138,7 +138,7 @@ class Tools(Secured):
             with mock.patch.dict(os.environ, variables):
                 attach.take_secrets(BUILD, config)
                 self.assertEqual(os.environ.get("MAILRAFT_CACERT"), self.authority.certificate, lines)
-                self.assertEqual(resp.credentials(), credentials, lines)
+                self.assertEqual(resp.logins(), [("auth", *credentials)] if credentials else [], lines)
 
     def test_the_first_byte_is_tls(self):
         cluster = self.prepare(2, "requirepass hush\nclient-tls offer\n")

@@ -240,7 +240,7 @@ class Raftcluster(Case):
         # Without a leader nobody can be taken in.
         self.do("stop", code=0)
         for words in (["add"], ["replace", "4"]):
-            self.assertIn("there is no leader", self.do(*words, code=69))
+            self.assertIn("no server can be reached", self.do(*words, code=69))
         self.assertEqual(self.made(), before)
 
     def test_add_ends_if_the_new_server_does_not_start(self):

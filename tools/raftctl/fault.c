@@ -11,6 +11,7 @@
 
 #include "common/memory.h"
 #include "common/skew.h"
+#include "tools/lib/explain/judge.h"
 #include "tools/lib/scenario/scenario.h"
 
 /* A server, and what it does to messages. */
@@ -21,6 +22,7 @@ struct party {
 };
 
 struct network {
+    const struct raftctl *raftctl;
     struct party parties[SERVERS_MAX];
     u32 count;
     server_id leader; /* SERVER_NONE: nobody is known to lead */
@@ -56,6 +58,7 @@ static enum error_code read_faults(const struct raftctl *raftctl, struct party *
 static enum error_code look(struct raftctl *raftctl, struct network *network, struct error *error)
 {
     const struct target *leader = ask_for_leader(raftctl);
+    network->raftctl = raftctl;
     network->leader = leader != NULL ? leader->answered_id : SERVER_NONE;
     for (u32 i = 0; i < raftctl->target_count; i++) {
         const struct target *target = &raftctl->targets[i];
@@ -67,8 +70,7 @@ static enum error_code look(struct raftctl *raftctl, struct network *network, st
         if (code != ERROR_NONE)
             return code;
     }
-    return network->count > 0 ? ERROR_NONE
-                              : error_set(error, ERROR_UNAVAILABLE, "no server is reachable");
+    return network->count > 0 ? ERROR_NONE : no_leader_error(raftctl, error);
 }
 
 /* ---- who is meant ---- */
@@ -119,7 +121,7 @@ static enum error_code resolve(const struct network *network, const struct serve
     u32 all = everybody(network);
     u32 leader = network->leader != SERVER_NONE ? bit_of(network->leader) : 0;
     if ((list->words & (SERVERS_LEADER | SERVERS_FOLLOWERS)) != 0 && leader == 0)
-        return error_set(error, ERROR_UNAVAILABLE, "there is no leader now");
+        return no_leader_error(network->raftctl, error);
     *set = list->numbers;
     if ((list->words & SERVERS_ALL) != 0)
         *set |= all;

@@ -6,6 +6,8 @@
 #include <stdio.h>
 
 #include "common/clock.h"
+#include "tools/lib/explain/judge.h"
+#include "tools/raftctl/permanent.h"
 
 enum { NAME_SHOWN_MAX = 100 };
 
@@ -56,12 +58,10 @@ static enum error_code connect_both(struct import *import, struct error *error)
     if (code != ERROR_NONE)
         return code;
     const struct target *leader = ask_for_leader(import->raftctl);
-    const struct target *first = &import->raftctl->targets[0];
-    if (leader == NULL && !target_is_valid(first))
-        return error_set(error, ERROR_BUSY, "the cluster has no reachable leader; %s: %s",
-                         first->address, first->trouble);
-    if (leader == NULL)
-        return error_set(error, ERROR_BUSY, "the cluster has no leader");
+    if (leader == NULL) {
+        code = no_leader_error(import->raftctl, error);
+        return refused_by_majority(import->raftctl) != NULL ? code : (error->code = ERROR_BUSY);
+    }
     memcpy(import->cluster.name, leader->address, ADDRESS_SIZE);
     if (ask_connect(leader, timeout_ns, &import->cluster.caller, error) != ERROR_NONE)
         return error->code = ERROR_BUSY;

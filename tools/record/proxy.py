@@ -67,22 +67,27 @@ class Servers:
 
 async def ask(host, port, tls, commands):
     """The answers of one server. Raises OSError or asyncio.TimeoutError."""
-    answers, reader = [], Reader()
-    who = resp.credentials()
-    if who:  # if that is wrong, what follows says so
-        commands = [("auth", *who), *commands]
+    reader = Reader()
     stream, writer = await asyncio.wait_for(asyncio.open_connection(host, port, ssl=tls), CALL_SECONDS)
-    try:
-        writer.write(b"".join(map(resp.command, commands)))
-        while len(answers) < len(commands):
+
+    async def exchange(batch):
+        answers = []
+        writer.write(b"".join(map(resp.command, batch)))
+        while len(answers) < len(batch):
             data = await asyncio.wait_for(stream.read(1 << 18), CALL_SECONDS)
             if not data:
                 raise ConnectionError("%s:%d closed the connection" % (host, port))
             reader.feed(data)
             answers += iter(reader.next, MORE)
+        return answers
+
+    try:
+        for login in resp.logins():  # if all fail, the commands report it
+            if not isinstance((await exchange([login]))[0], resp.Error):
+                break
+        return await exchange(commands)
     finally:
         writer.close()
-    return answers[1:] if who else answers
 
 
 class Keys:

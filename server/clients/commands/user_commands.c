@@ -180,8 +180,8 @@ static void compare_password(struct clients *clients)
     const struct password *given = &clients->options.password;
     const struct kv_user *user = kv_users_find(clients->access.users, &default_name);
     bool fits = !given->is_set || user->needs_no_password; /* then he needs the file's (access.c) */
-    for (u32 i = 0; i < user->password_count; i++)
-        fits |= kv_password_fits(&user->passwords[i], &given->digest);
+    fits |= access_find_password(user, &given->digest) != NULL;
+    fits |= given->has_trimmed && access_find_password(user, &given->trimmed) != NULL;
     bool is_said = clients->users.password_differs;
     clients->users.password_differs = !fits;
     if (!fits && !is_said)
@@ -443,13 +443,16 @@ void users_seed(struct clients *clients)
     dispatch_take_members(clients);
     if (clients->configuration.feature < FEATURE_USERS)
         return;
-    char text[KV_PASSWORD_TEXT_SIZE + 2] = "#";
-    kv_password_format(&kv_users_find(clients->access.users, &default_name)->passwords[0],
-                       text + 1);
-    const struct kv_argument words[] = {
-        {(const u8 *)"seed", 4}, default_name, {(const u8 *)text, 1 + KV_PASSWORD_TEXT_SIZE}};
+    const struct kv_user *user = kv_users_find(clients->access.users, &default_name);
+    char texts[2][KV_PASSWORD_TEXT_SIZE + 2] = {"#", "#"};
+    struct kv_argument words[4] = {{(const u8 *)"seed", 4}, default_name};
+    u32 count = 2;
+    for (u32 i = 0; i < user->password_count && i < ARRAY_LENGTH(texts); i++) {
+        kv_password_format(&user->passwords[i], texts[i] + 1);
+        words[count++] = (struct kv_argument){(const u8 *)texts[i], 1 + KV_PASSWORD_TEXT_SIZE};
+    }
     struct command *command =
-        command_create(COMMAND_WRITE, encode(clients, words, ARRAY_LENGTH(words)), &seed_sink);
+        command_create(COMMAND_WRITE, encode(clients, words, count), &seed_sink);
     command->record_room = true;
     command->arrived_ns = clients->now_ns;
     command_list_put(&clients->batch.commands, command);

@@ -8,10 +8,11 @@
 
 static struct rig *rig_create_patient(u64 stall_ns)
 {
-    return rig_create_from((struct clients_options){.connections_max = 100,
-                                                    .output_bytes_max = MIB,
-                                                    .stall_ns_max = stall_ns,
-                                                    .password = {true, sha256_of("secret", 6)}});
+    return rig_create_from(
+        (struct clients_options){.connections_max = 100,
+                                 .output_bytes_max = MIB,
+                                 .stall_ns_max = stall_ns,
+                                 .password = access_password_of("secret", false)});
 }
 
 static struct rig *rig_create_guarded(void)
@@ -129,7 +130,7 @@ START_TEST(users__rights_and_keys)
         {"GET b1", NO_KEY},
         {"MGET a1 b1", NO_KEY},
         {"SET a1 x", NO_COMMAND("set")},
-        {"RAFT.DO 1 1 SET a1 x", NO_COMMAND("raft.do")},
+        {"RAFT.DO 1 1 SET a1 x", NO_COMMAND("set")},
         {"FLUSHALL", NO_COMMAND("flushall")},
         {"RAFT.USER SET bob +@all", NO_COMMAND("raft.user")},
         {"KEYS *", NO_KEY},

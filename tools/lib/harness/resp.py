@@ -194,13 +194,14 @@ def read_value(stream):
     return kind, content[:size]
 
 
-def credentials():
-    """User and password, as all tools find them (common/credentials.h); None: there is no password."""
+def logins():
+    """The AUTH commands to try until one succeeds, as all tools find them (common/credentials.h)."""
     user = os.environ.get("MAILRAFT_USER", "default")
-    password = os.environ.get("REDISCLI_AUTH")
-    if password is None and "MAILRAFT_PASSWORD_FILE" in os.environ:
-        password = inputs.read_text(os.environ["MAILRAFT_PASSWORD_FILE"], 1).partition("\n")[0].rstrip("\r \t")
-    return (user, password) if password else None
+    passwords = [os.environ.get("REDISCLI_AUTH")]
+    if passwords == [None] and "MAILRAFT_PASSWORD_FILE" in os.environ:
+        line = inputs.read_text(os.environ["MAILRAFT_PASSWORD_FILE"], 1).partition("\n")[0].rstrip("\r")
+        passwords = [line, line.rstrip(" \t")]
+    return [("auth", user, password) for password in dict.fromkeys(passwords) if password]
 
 
 def tls():
@@ -241,9 +242,9 @@ class Connection:
         if context:
             self.socket = context.wrap_socket(self.socket, server_hostname=host.strip("[]") or "localhost")
         self.reader = Reader()
-        who = credentials()
-        if who:
-            self.say("auth", *who)  # if that is wrong, what follows says so
+        for login in logins():  # if all fail, the next command reports it
+            if not isinstance(self.say(*login), Error):
+                break
 
     def __enter__(self):
         return self

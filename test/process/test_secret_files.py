@@ -1,0 +1,67 @@
+"""White space at the end of a secret file's line is optional, and passwords that end in it keep working."""
+import os
+import urllib.request
+from pathlib import Path
+from unittest import mock
+
+import redis
+
+from cluster import PATIENCE, RAFTCTL, Case, Server, free_http_base, run, wait_until
+from lib.harness import resp
+
+
+def accepts(server: Server, password: str) -> bool:
+    with server.client(password=password) as client:
+        try:
+            return bool(client.ping())
+        except redis.RedisError:
+            return False
+
+
+class SecretFiles(Case):
+    def write(self, name: str, text: str) -> str:
+        path = Path(self.directory, name)
+        path.write_text(text)
+        path.chmod(0o600)
+        return str(path)
+
+    def test_requirepass_file_is_valid_in_both_forms(self) -> None:
+        secret = self.write("secret", "hush \t\r\n")
+        users = self.write("users.acl", "user app on >other ~* +@all\n")
+        for number, more in enumerate(("", "user app on >other ~* +@all\n", f"aclfile {users}\n")):
+            cluster = self.cluster(1, f"requirepass-file {secret}\n{more}", name=f"cluster{number}")
+            cluster.password = "hush"
+            server = cluster.start()[1]
+            with server.client() as client:  # This waits until the password is in the log.
+                client.execute_command("ACL", "SETUSER", "unused")
+            self.assertEqual([accepts(server, form) for form in ("hush", "hush \t", "hush ")], [True, True, False])
+
+    def test_a_quoted_requirepass_is_exact(self) -> None:
+        cluster = self.cluster(1, 'requirepass "hush "\n')
+        cluster.password = "hush "
+        self.assertFalse(accepts(cluster.start()[1], "hush"))
+
+    def test_tools_find_the_stored_form(self) -> None:
+        server = self.cluster(1).start()[1]
+        address = f"127.0.0.1:{server.port}"
+        environment = {"MAILRAFT_USER": "tool", "MAILRAFT_PASSWORD_FILE": self.write("secret", "hush \n")}
+        for stored, status in (("hush ", 0), ("hush", 0), ("other", 69)):
+            with server.client() as client:
+                client.execute_command("ACL", "SETUSER", "tool", "reset", "on", ">" + stored, "~*", "+@all")
+            with mock.patch.dict(os.environ, environment):
+                for command in ("status", "snapshot"):
+                    code, text = run(RAFTCTL, command, "-s", address)
+                    self.assertEqual(code, status, text)
+                with resp.Connection(address, PATIENCE) as connection:
+                    self.assertEqual(connection.ask("acl", "whoami") == b"tool", status == 0)
+
+    def test_a_token_is_valid_in_both_forms(self) -> None:
+        base = free_http_base(1)
+        token = self.write("token", "sesame \n")
+        server = self.cluster(1, f"http-base 127.0.0.1:{base}\nhttp-token-file {token}\n").start()[1]
+        wait_until("it serves HTTP", lambda: "serving HTTP" in server.log())
+        for form in ("sesame", "sesame "):
+            request = urllib.request.Request(f"http://127.0.0.1:{base + 1}/metrics",
+                                             headers={"Authorization": "Bearer " + form})
+            with urllib.request.urlopen(request, timeout=PATIENCE) as reply:
+                self.assertEqual(reply.status, 200)
