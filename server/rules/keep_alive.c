@@ -49,11 +49,13 @@ void keep_alive_take(struct progress *progress, u64 now_ns)
         progress->contact_ns = u64_max(progress->contact_ns, now_ns);
 }
 
-void keep_alive_relay(const struct raft *raft, struct leadership *leadership, u64 busy_ns,
-                      u64 now_ns)
+void keep_alive_relay(struct leadership *leadership, const struct progress *sender, u64 busy_ns)
 {
-    leadership->peer_busy_ns = busy_ns;
-    leadership->relay_until_ns = now_ns + 2 * raft->heartbeat_ns;
+    for (u32 position = 0; position < leadership->count; position++) {
+        struct progress *peer = &leadership->peers[position];
+        if (peer != sender)
+            peer->relay_ns = u64_max(peer->relay_ns, busy_ns);
+    }
 }
 
 u64 keep_alive_busy_ns(const struct raft *raft, const struct message *message)

@@ -20,10 +20,9 @@ void keep_alive_stage(struct raft *raft, struct leadership *leadership, u64 busy
 /* The leader has received a follower's keep-alive. */
 void keep_alive_take(struct progress *progress, u64 now_ns);
 
-/* Passes a follower's keep-alive on with the next heartbeats. The other followers know nothing of
- * its long read, but their clients may need it for a quorum. */
-void keep_alive_relay(const struct raft *raft, struct leadership *leadership, u64 busy_ns,
-                      u64 now_ns);
+/* Passes a follower's keep-alive on to each other follower, with its next AppendEntries only. They
+ * know nothing of the long read, but their clients may need the sender for a quorum. */
+void keep_alive_relay(struct leadership *leadership, const struct progress *sender, u64 busy_ns);
 
 /* For how long the sender has been busy; 0 unless this is a keep-alive of the current term. */
 u64 keep_alive_busy_ns(const struct raft *raft, const struct message *message);

@@ -95,7 +95,7 @@ struct meeting replicate_take_reply(struct raft *raft, struct leadership *leader
         return (struct meeting){0};
     if (reply->as.append_reply.busy_ns != 0) {
         keep_alive_take(progress, now_ns);
-        keep_alive_relay(raft, leadership, reply->as.append_reply.busy_ns, now_ns);
+        keep_alive_relay(leadership, progress, reply->as.append_reply.busy_ns);
         return (struct meeting){0};
     }
     replicate_reply(raft, progress, reply, leadership_heard_ns(leadership, reply, now_ns));

@@ -66,7 +66,6 @@ void leadership_begin(struct raft *raft, struct leadership *leadership, u64 now_
     leadership->woke_ns = 0;
     leadership->woke_call = 0;
     leadership->keep_alives = 0;
-    leadership->relay_until_ns = 0;
     leadership->checkpoints = (struct checkpoints){0};
     leadership->uncommitted_bytes =
         log_bytes(&raft->log, raft->commit_index + 1, raft->log.last_index);
@@ -190,7 +189,8 @@ static void begin_append(struct raft *raft, struct leadership *leadership,
     append->lacks_space = leadership->lacks_space;
     append->lacking = progress->ahead;
     append->offset = progress->clock.offset;
-    append->busy_ns = now_ns < leadership->relay_until_ns ? leadership->peer_busy_ns : 0;
+    append->busy_ns = progress->relay_ns;
+    progress->relay_ns = 0;
     append->checkpoint = raft->divergence.checkpoint;
     if (progress->digests.verdict_index != 0)
         append->verdict = progress->digests.verdict;

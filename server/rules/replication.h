@@ -81,6 +81,7 @@ struct progress {
     u64 leased_until_ns; /* the same of the newest one that was given; 0: none was */
     u64 contact_ns;      /* when it last answered in this term; the leadership's start at first */
     u64 sent_ns;         /* when it was last sent anything; 0: never */
+    u64 relay_ns;        /* busy_ns of another follower, to pass on (keep_alive.h); 0: none */
     u64 timed_call;      /* its answer shows how long a round trip takes; 0: none is timed */
     u64 timed_ns;        /* when that was sent */
     u64 trip_ns;         /* a round trip with it, rather too long than too short; 0: not known */
@@ -150,8 +151,6 @@ struct leadership {
     u64 woke_ns;           /* when that sleep ended */
     u64 woke_call;         /* answers to calls before this one are of before that sleep */
     u64 keep_alives;       /* sent since the last poll (keep_alive.h) */
-    u64 peer_busy_ns;      /* from the newest keep-alive of a follower, */
-    u64 relay_until_ns;    /* which AppendEntries repeat until then */
     struct checkpoints checkpoints;
     /* By position in the newest configuration, the own one unused but for its id; behind the
      * members come servers that leave, and are to hear of it. */

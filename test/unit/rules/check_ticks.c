@@ -257,4 +257,18 @@ START_TEST(keep_alive__has_no_round_and_no_lease)
 }
 END_TEST
 
+START_TEST(keep_alive_relay__reaches_each_other_follower_once)
+{
+    lead(3, "1", 2);
+    keep_alive_relay(&leadership, peer(2), 20 * T_MS);
+    ck_assert_uint_eq(sent_to(2, T_BEGIN).as.append_request.busy_ns, 0);
+    struct message first = sent_to(3, T_BEGIN);
+    ck_assert_uint_eq(first.as.append_request.busy_ns, 20 * T_MS);
+    accepts(&first, T_BEGIN);
+    append_commands(1);
+    ck_assert_uint_eq(sent_to(3, T_BEGIN).as.append_request.busy_ns, 0);
+    release();
+}
+END_TEST
+
 UNIT_MAIN("ticks")
