@@ -17,18 +17,20 @@ void read_index_commit(struct raft *raft, const struct read_index *index)
 }
 
 /* A restart clears the verdict, so a recovered state is compared before it is used. */
-static bool state_is_verified(const struct digest_report *own)
+bool read_index_trusts_state(const struct raft *raft)
 {
-    return own->version == 0 ||
-           (own->verdict == DIGEST_AGREES && own->sample.index != 0 && !own->wants_snapshot);
+    const struct digest_report *own = &raft->divergence.own;
+    return !raft->trust.own.non_voter &&
+           (own->version == 0 ||
+            (own->verdict == DIGEST_AGREES && own->sample.index != 0 && !own->wants_snapshot));
 }
 
 bool read_index_may_serve(const struct raft *raft, const struct read_index *newest)
 {
     bool caught_up = raft->commit_index >= u64_max(raft->heard_commit_index, newest->applied.index);
     return caught_up && !lost_commit_contradicts(raft, newest->applied) &&
-           state_is_verified(&raft->divergence.own) && !raft->trust.own.non_voter &&
-           raft->acked_through.index == 0 && read_index_is_known(raft);
+           read_index_trusts_state(raft) && raft->acked_through.index == 0 &&
+           read_index_is_known(raft);
 }
 
 u64 read_index_time_ns(const struct raft *raft, const struct read_index *index)

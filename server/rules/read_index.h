@@ -27,8 +27,11 @@ bool read_index_is_known(const struct raft *raft);
  * same, but may be a heartbeat away. */
 void read_index_commit(struct raft *raft, const struct read_index *index);
 
-/* Whether a follower has committed all that it knows to be committed, and its state and identity
- * are verified. `newest` is the newest read index that it has received, or all zeros. */
+/* Whether a follower's state and identity are verified. */
+bool read_index_trusts_state(const struct raft *raft);
+
+/* Whether a follower has committed all that it knows to be committed, and its state is trusted.
+ * `newest` is the newest read index that it has received, or all zeros. */
 bool read_index_may_serve(const struct raft *raft, const struct read_index *newest);
 
 /* The log time of a read at the last applied entry, which may be later than the read index. */

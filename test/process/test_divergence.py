@@ -6,6 +6,7 @@ from pathlib import Path
 import redis
 
 from cluster import CALM, RAFTCTL, Case, run, wait_until
+from wire import Wire, logged_reads
 
 # A leader with so small a limit keeps few entries for an absent follower.
 NO_TRAIL = ("trailing-entries 0\nsnapshot-log-bytes 64KiB\nsnapshot-ratio 0\nsegment-bytes 1MiB\n"
@@ -98,7 +99,8 @@ class Divergence(Case):
         cluster = self.cluster(settings=CALM + NO_TRAIL).start()
         leader, wrong, away = begin_dispute(cluster)
         self.assertEqual(wrong.client().get("key"), "fresh-value")  # from the leader's state
-        self.assertEqual(wrong.info()["raft_follower_reads"], 0)
+        self.assertEqual(Wire(self, wrong).pipeline(*["SET other 1", "GET key"] * 20), ["+OK", "fresh-value"] * 20)
+        self.assertEqual((wrong.info()["raft_follower_reads"], logged_reads(wrong)), (0, 0))
         wrong.kill()
         away.start()
         compact_past(cluster.wait_for_leader(), leader.info()["raft_last_index"])

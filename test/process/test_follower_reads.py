@@ -3,6 +3,8 @@ import time
 import unittest
 
 from cluster import CALM, Case, wait_until
+from test_monitoring_tools import lines_until_end, monitor
+from wire import Wire, logged_reads
 
 SHORT_LOG = ("trailing-entries 0\nsnapshot-log-bytes 64KiB\nsnapshot-ratio 0\nsegment-bytes 256KiB\n"
              "client-input-bytes 128KiB\nmessage-bytes 64KiB\nmax-value-bytes 32KiB\nmax-key-bytes 1KiB\n")
@@ -47,6 +49,24 @@ class FollowerReads(Case):
                 transaction.execute_command("GET", "key")
                 self.assertEqual(transaction.immediate_execute_command("EXEC") is None, disturbed)
 
+    def test_both_paths_obey_acls_and_appear_in_monitor_once(self):
+        cluster = self.cluster(settings=CALM).start()
+        leader = cluster.wait_for_leader()
+        follower = cluster.others(leader)[0]
+        wait_until_it_serves(follower)
+        self.assertEqual(Wire(self, follower)("ACL SETUSER app on >pw ~app:* +@all -strlen"), "+OK")
+        app, other = Wire(self, follower, "app", "pw"), Wire(self, leader)
+        here, there = monitor(self, follower), monitor(self, leader)
+        reads = ["GET app:n", "GET other", "STRLEN app:n", ("EVAL_RO", "return redis.call('get', 'other')", 0),
+                 ("EVAL_RO", "return redis.call('strlen', KEYS[1])", 1, "app:n")]
+        logged = app.pipeline("SET app:n 7", *reads)[1:]
+        self.assertEqual((logged[0], [reply[0] for reply in logged[1:]]), ("7", ["-"] * 4))
+        self.assertEqual(app.pipeline(*reads), logged)
+        self.assertEqual([line.split('"')[1] for line in lines_until_end(here, app)],
+                         ["SET", *["GET", "EVAL_RO", "EVAL_RO"] * 2])
+        self.assertEqual(lines_until_end(there, other), [])
+        self.assertEqual(logged_reads(follower), 3)
+
     def test_after_a_snapshot_install_and_a_failover(self):
         cluster = self.cluster(settings=SHORT_LOG).start()
         leader = cluster.wait_for_leader()
@@ -63,6 +83,7 @@ class FollowerReads(Case):
         wait_until("the leader compacts its log", compacts)
         count = writer.get("count")
         absent.start()
+        wait_until("it listens", absent.info)
         self.assertEqual(absent.client().get("count"), count)
         wait_until("the snapshot is installed", lambda: absent.info()["raft_snapshots_installed"] > 0)
         self.assertEqual(wait_until_it_serves(absent).get("count"), count)

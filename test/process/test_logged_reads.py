@@ -2,6 +2,7 @@
 import signal
 
 from cluster import CALM, Case, wait_until
+from test_follower_reads import wait_until_it_serves
 from test_tracking import Cache
 from wire import Wire, alternate, logged_reads
 
@@ -11,14 +12,22 @@ SMALL_LOG = ("snapshot-log-bytes 64KiB\nsnapshot-ratio 0\ntrailing-entries 20\ns
 
 
 class LoggedReads(Case):
+    def verified_cluster(self, settings):
+        """A follower logs reads only once the leader has compared its state."""
+        cluster = self.cluster(settings=settings).start()
+        for follower in cluster.followers():
+            wait_until_it_serves(follower)
+        return cluster
+
     def assert_equal_states(self, cluster):
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
 
     def test_a_mixed_pipeline_shares_syncs_and_plain_reads_stay_out_of_the_log(self):
-        cluster = self.cluster(settings=CALM).start()
+        cluster = self.verified_cluster(CALM)
         leader = cluster.wait_for_leader()
         for server in leader, cluster.others(leader)[0]:
             wire, before = Wire(self, server), leader.info()["raft_syncs"]
+            wire("CONFIG RESETSTAT")
             alternate(self, wire, server.number, 1000)
             self.assertLess(leader.info()["raft_syncs"] - before, 100)
             logged = logged_reads(server)
@@ -29,7 +38,7 @@ class LoggedReads(Case):
                 self.assertEqual(client.info("commandstats")["cmdstat_get"]["calls"], 1100)
 
     def test_replies_are_those_of_plain_reads_and_no_state_changes(self):
-        cluster = self.cluster(settings=PATIENT + SMALL_LOG + "max-answer-bytes 256KiB\n").start()
+        cluster = self.verified_cluster(PATIENT + SMALL_LOG + "max-answer-bytes 256KiB\n")
         follower = cluster.followers()[0]
         wire = Wire(self, follower)
         wire.pipeline("SELECT 3", "SET s text PXAT 4398046511104", "HSET h f v", "ZADD z 1.5 m", "XADD x 1-1 f v",
@@ -54,7 +63,7 @@ class LoggedReads(Case):
         self.assertEqual(Wire(self, follower).pipeline("SELECT 3", *reads[:3])[1:], expected[:3])
 
     def test_with_transactions_blocking_commands_and_acls(self):
-        cluster = self.cluster(settings=PATIENT).start()
+        cluster = self.verified_cluster(PATIENT)
         follower = cluster.followers()[0]
         self.assertEqual(Wire(self, follower)("ACL SETUSER app on >pw ~app:* +@read +@write"), "+OK")
         wire = Wire(self, follower, "app", "pw")
@@ -65,7 +74,7 @@ class LoggedReads(Case):
         self.assertEqual(replies, [1, "1", "+OK", "+OK", "+QUEUED", "+QUEUED", [2, "2"], "2", 1, 1, ["app:l", "a"], 0])
 
     def test_a_logged_read_is_tracked(self):
-        cluster = self.cluster(settings=PATIENT).start()
+        cluster = self.verified_cluster(PATIENT)
         leader = cluster.wait_for_leader()
         writer = Wire(self, leader)
         writer("SET k 0")
@@ -84,7 +93,7 @@ class LoggedReads(Case):
             self.assertEqual((cache.read(), cache.pushes), ("+OK", [["k"]]))
 
     def test_reads_keep_their_position_in_a_failover(self):
-        cluster = self.cluster(settings=PATIENT).start()
+        cluster = self.verified_cluster(PATIENT)
         leader = cluster.wait_for_leader()
         wires = [Wire(self, server) for server in cluster.others(leader)]
         leader.signal(signal.SIGSTOP)
@@ -97,7 +106,7 @@ class LoggedReads(Case):
         self.assert_equal_states(cluster)
 
     def test_after_a_snapshot_install(self):
-        cluster = self.cluster(settings=PATIENT + SMALL_LOG).start()
+        cluster = self.verified_cluster(PATIENT + SMALL_LOG)
         leader = cluster.wait_for_leader()
         absent, other = cluster.others(leader)
         missing = absent.info()["raft_last_index"] + 100
@@ -107,13 +116,14 @@ class LoggedReads(Case):
                    leader.info()["raft_log_first_index"] > missing)
         absent.start()
         cluster.wait_until_joined()
+        wait_until_it_serves(absent)
         alternate(self, Wire(self, absent), "k" * 500, 100)
         self.assertGreater(logged_reads(absent), 0)
         self.assertGreater(absent.info()["raft_snapshots_installed"], 0)
         self.assert_equal_states(cluster)
 
     def test_large_replies_exceed_the_queue_between_servers(self):
-        cluster = self.cluster(settings=PATIENT + SMALL_LOG + "window-bytes 1MiB\npeer-queue-bytes 2MiB\n").start()
+        cluster = self.verified_cluster(PATIENT + SMALL_LOG + "window-bytes 1MiB\npeer-queue-bytes 2MiB\n")
         follower = cluster.followers()[0]
         wire, value = Wire(self, follower), "v" * 250000
         wire("SET", "large", value)

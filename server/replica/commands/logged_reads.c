@@ -14,6 +14,9 @@ bool logged_reads_are_allowed(const struct server *server)
     if (raft_own_session(raft) == 0 ||
         lineage_at(raft, raft->last_applied)->feature < FEATURE_REFUSALS)
         return false;
+    /* A follower replies from its own state if it applies the entry before the leader's reply. */
+    if (server->lead == NULL && !read_index_trusts_state(raft))
+        return false;
     return server->lead != NULL ? !reserve_stops_growth(raft, &server->lead->leadership)
                                 : !raft->leader_lacks_space && raft->shortage == SHORTAGE_NONE;
 }
