@@ -1,4 +1,7 @@
 # Prometheus alert rules (rule_files). The "for" durations keep routine elections and restarts from alerting.
+#
+# A cluster is identified by its job, its namespace if any, and the cluster-id in mailraft_info. Prometheus renames
+# that label to exported_cluster if the target has a cluster label of its own.
 groups:
   - name: mailraft
     rules:
@@ -10,12 +13,39 @@ groups:
           summary: "{{ $labels.instance }} is unreachable"
           description: "The cluster stays available while a majority runs. Check the others with raftctl status."
 
+      - record: cluster:mailraft_info:vanished
+        expr: |
+          group by (job, namespace, cluster, exported_cluster) (last_over_time(mailraft_info[1d]))
+          unless group by (job, namespace, cluster, exported_cluster) (mailraft_info)
+
+      # The second part covers servers that were never reached, or not within a day.
+      - alert: MailraftClusterDown
+        expr: |
+          cluster:mailraft_info:vanished
+          or on (job, namespace) max by (job, namespace, cluster) (up{job="mailraft"}) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No server of cluster {{ or $labels.exported_cluster $labels.cluster $labels.job }} is reachable"
+          description: "Run raftctl status. If the cluster was retired or renamed, silence this alert for a day."
+
+      - alert: MailraftNotScraped
+        expr: absent(up{job="mailraft"}) unless on () mailraft_info
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus has no mailraft target"
+          description: "No other alert can fire. Check the servers and the scrape configuration."
+
       - alert: MailraftNoLeader
-        expr: max(mailraft_leader_id) == 0
+        expr: |
+          group by (job, namespace, cluster, exported_cluster) (mailraft_info)
+          unless group by (job, namespace, cluster, exported_cluster) (
+            mailraft_info and on (job, namespace, instance) mailraft_leader_id > 0)
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "The cluster has no leader"
+          summary: "Cluster {{ or $labels.exported_cluster $labels.cluster }} has no leader"
           description: "Reads and writes fail. raftctl status shows which voters are missing, and why."
 
       - alert: MailraftNotReady
@@ -67,11 +97,14 @@ groups:
           description: "The server is down, stalled or partitioned from the leader, possibly in one direction only."
 
       - alert: MailraftManyElections
-        expr: sum(increase(mailraft_leader_changes_total[10m])) / count(mailraft_leads) > 3
+        expr: |
+          avg by (job, namespace, cluster, exported_cluster) (
+            mailraft_info * on (job, namespace, instance) group_left ()
+            sum by (job, namespace, instance) (increase(mailraft_leader_changes_total[10m]))) > 3
         for: 0s
         labels: {severity: warning}
         annotations:
-          summary: "The leader changes frequently"
+          summary: "The leader of cluster {{ or $labels.exported_cluster $labels.cluster }} changes frequently"
           description: "See the reasons in mailraft_transitions_total. Check for slow disks, CPU load and packet loss."
 
       - alert: MailraftClockWrong

@@ -1,0 +1,71 @@
+"""The shipped alert rules under promtool: absent series, and several clusters in one Prometheus."""
+import json
+import os
+from pathlib import Path
+
+import pytest
+
+from cluster import TOP, Case, run
+
+RULES = os.path.join(TOP, "tools", "package", "prometheus", "mailraft.rules.yml")
+Series = list[dict[str, str]]
+PROD, STAGING = 'job="mailraft",namespace="prod"', 'job="mailraft",namespace="staging"'
+JOB = 'job="mailraft"'
+
+
+def scraped(target: str, name: str, *, leader: int = 1, changes: int = 0, then: str = "", label: str = "cluster",
+            prefix: str = "") -> Series:
+    """Three servers, a sample a minute. From the fifth minute they may be "down", or "gone" from discovery."""
+    def values(first: int, step: int = 0) -> str:
+        return f"{first}+{step}x4 stale" if then else f"{first}+{step}x20"
+
+    series = {}
+    for number in (1, 2, 3):
+        labels = f'{target},pod="pod-{number}",instance="{prefix}{name}-{number}:8001"'
+        series[f"up{{{labels}}}"] = "1x4 0x15" if then == "down" else values(1)
+        series[f'mailraft_info{{{labels},{label}="{name}",server="{number}"}}'] = values(1)
+        series[f"mailraft_leader_id{{{labels}}}"] = values(leader)
+        series[f"mailraft_leads{{{labels}}}"] = values(int(leader == number))
+        series[f"mailraft_leader_changes_total{{{labels}}}"] = values(0, changes)
+    return [{"series": key, "values": value} for key, value in series.items()]
+
+
+def never_seen(target: str) -> Series:
+    return [{"series": f'up{{{target},instance="unseen-{number}:8001"}}', "values": "0x20"} for number in (1, 2, 3)]
+
+
+@pytest.mark.extended
+class AlertRules(Case):
+    def assert_firing(self, series: Series, *expected: tuple[str, str]) -> None:
+        """`expected`: the name and labels of every firing alert that is not about a single server."""
+        check = {"expr": 'count without (alertstate, severity) (ALERTS{alertstate="firing",instance=""})',
+                 "eval_time": "15m",
+                 "exp_samples": [{"labels": f'{{alertname="Mailraft{name}",{labels}}}', "value": 1}
+                                 for name, labels in expected]}
+        path = Path(self.directory, "test.yml")
+        path.write_text(json.dumps({"rule_files": [RULES], "tests": [
+            {"interval": "1m", "input_series": series, "promql_expr_test": [check]}]}))
+        code, text = run("promtool", "test", "rules", str(path))
+        self.assertEqual(code, 0, text)
+
+    def test_healthy_clusters_are_quiet(self) -> None:
+        self.assert_firing(scraped(PROD, "a") + scraped(STAGING, "b"))
+        self.assert_firing(scraped('job="renamed"', "a"))
+
+    def test_a_healthy_cluster_hides_no_other(self) -> None:
+        for options, alert in (({"leader": 0}, "NoLeader"), ({"then": "down"}, "ClusterDown"),
+                               ({"then": "gone"}, "ClusterDown"), ({"changes": 1}, "ManyElections")):
+            self.assert_firing(scraped(JOB, "a", **options) + scraped(JOB, "b"), (alert, JOB + ',cluster="a"'))
+            self.assert_firing(scraped(PROD, "a", **options) + scraped(STAGING, "a", prefix="other-"),
+                               (alert, PROD + ',cluster="a"'))
+
+    def test_targets_that_have_a_cluster_label(self) -> None:
+        site = JOB + ',cluster="site"'
+        self.assert_firing(scraped(site, "a", leader=0, label="exported_cluster") +
+                           scraped(site, "b", label="exported_cluster"), ("NoLeader", site + ',exported_cluster="a"'))
+
+    def test_servers_that_were_never_reached(self) -> None:
+        self.assert_firing(never_seen(PROD) + scraped(STAGING, "b"), ("ClusterDown", PROD))
+
+    def test_no_target_at_all(self) -> None:
+        self.assert_firing([], ("NotScraped", JOB))
