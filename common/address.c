@@ -2,6 +2,7 @@
 #include "common/address.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <netinet/in.h>
@@ -87,12 +88,13 @@ void address_complete(const char *host, const char *fallback, char *to, size_t t
         (void)snprintf(to, to_size, "%s", host);
 }
 
-static void interface_address(int family, char host[HOST_SIZE])
+/* Returns an errno, or 0. */
+static int interface_address(int family, char host[HOST_SIZE])
 {
     struct ifaddrs *all;
     (void)snprintf(host, HOST_SIZE, "%s", family == AF_INET ? "127.0.0.1" : "::1");
     if (getifaddrs(&all) != 0)
-        return;
+        return errno;
     for (const struct ifaddrs *at = all; at != NULL; at = at->ifa_next) {
         const struct sockaddr_in *v4 = (const void *)at->ifa_addr;
         const struct sockaddr_in6 *v6 = (const void *)at->ifa_addr;
@@ -105,18 +107,28 @@ static void interface_address(int family, char host[HOST_SIZE])
         break;
     }
     freeifaddrs(all);
+    return 0;
 }
 
-void address_replace_wildcard(char *address, size_t size, const char *other)
+enum error_code address_replace_wildcard(char *address, size_t size, const char *other,
+                                         struct error *error)
 {
     char host[HOST_SIZE];
     char port[HOST_SIZE];
+    int failure = 0;
     if (!address_is_wildcard(address))
-        return;
+        return ERROR_NONE;
     if (other[0] != '\0' && !address_is_wildcard(other))
         host_of(other, host);
     else
-        interface_address(strchr(address, ':') == port_of(address) ? AF_INET : AF_INET6, host);
+        failure =
+            interface_address(strchr(address, ':') == port_of(address) ? AF_INET : AF_INET6, host);
+    if (failure != 0)
+        return error_set_errno(error, ERROR_SYSTEM, failure,
+                               "%s: name a host in place of the wildcard, or allow AF_NETLINK; "
+                               "cannot list the network interfaces",
+                               address);
     (void)snprintf(port, sizeof(port), "%s", port_of(address));
     address_complete(host, port, address, size);
+    return ERROR_NONE;
 }

@@ -3,6 +3,7 @@
 #ifndef MAILRAFT_COMMON_ADDRESS_H
 #define MAILRAFT_COMMON_ADDRESS_H
 
+#include "common/error.h"
 #include "common/types.h"
 
 /* Whether it has a host and a port. */
@@ -26,7 +27,9 @@ bool address_has_name(const char *address, const char *name);
 void address_complete(const char *host, const char *fallback, char *to, size_t to_size);
 
 /* If the host is a wildcard, replaces it by the host of `other`. If that is empty or a wildcard
- * too, uses the first network interface that is up, and failing that, loopback. */
-void address_replace_wildcard(char *address, size_t size, const char *other);
+ * too, uses the first network interface that is up, and failing that, loopback.
+ * Errors: ERROR_SYSTEM, the interfaces cannot be listed. */
+WARN_UNUSED enum error_code address_replace_wildcard(char *address, size_t size, const char *other,
+                                                     struct error *error);
 
 #endif

@@ -182,9 +182,8 @@ static enum error_code split_listen(const char *listen, char peer[], char client
                          listen);
     (void)snprintf(peer, ADDRESS_SIZE, "%.*s", (int)first, listen);
     (void)snprintf(client, ADDRESS_SIZE, "%s", comma + 1);
-    address_replace_wildcard(peer, ADDRESS_SIZE, "");
-    address_replace_wildcard(client, ADDRESS_SIZE, peer);
-    return ERROR_NONE;
+    enum error_code code = address_replace_wildcard(peer, ADDRESS_SIZE, "", error);
+    return code == ERROR_NONE ? address_replace_wildcard(client, ADDRESS_SIZE, peer, error) : code;
 }
 
 /* Whether a member is at this address; ERROR_EXISTS: another one than this server. */

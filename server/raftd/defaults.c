@@ -34,7 +34,7 @@ static enum error_code choose_id(struct arguments *arguments, const struct confi
 {
     char name[HOST_NAME_MAX + 1] = "";
     u32 matches = 0;
-    (void)gethostname(name, sizeof(name) - 1);
+    int failure = gethostname(name, sizeof(name)) == 0 ? 0 : errno;
     for (u32 p = 0; p < members->count; p++) {
         bool is_only = members->count == 1 && arguments->join == NULL;
         if (is_only || address_has_name(members->members[p].peer_address, name)) {
@@ -44,6 +44,9 @@ static enum error_code choose_id(struct arguments *arguments, const struct confi
     }
     if (matches == 1)
         return ERROR_NONE;
+    if (failure != 0)
+        return error_set_errno(error, ERROR_SYSTEM, failure,
+                               "--id N is missing: read the host name");
     return error_set(error, ERROR_USAGE,
                      "--id N is missing, and %s configured server has the host name \"%s\": run "
                      "raftd --id N --auto-init for each server, or raftcluster start",

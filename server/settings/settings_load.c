@@ -87,10 +87,12 @@ static enum error_code complete(struct settings *settings, struct error *error)
     if (code == ERROR_NONE)
         code = read_acl_file(values, error);
     settings->written = values->configuration;
-    for (u32 p = 0; p < values->configuration.count; p++) {
+    for (u32 p = 0; code == ERROR_NONE && p < values->configuration.count; p++) {
         struct member *member = &values->configuration.members[p];
-        address_replace_wildcard(member->peer_address, ADDRESS_SIZE, "");
-        address_replace_wildcard(member->client_address, ADDRESS_SIZE, member->peer_address);
+        code = address_replace_wildcard(member->peer_address, ADDRESS_SIZE, "", error);
+        if (code == ERROR_NONE)
+            code = address_replace_wildcard(member->client_address, ADDRESS_SIZE,
+                                            member->peer_address, error);
     }
     return code;
 }

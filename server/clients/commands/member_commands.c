@@ -111,8 +111,13 @@ static void change_members(struct call *call, const struct member_word *word)
         reply_error(&call->reply, "ERR RAFT.MEMBER REPLACE: a server cannot replace itself");
         return;
     }
-    address_replace_wildcard(order.peer_address, ADDRESS_SIZE, "");
-    address_replace_wildcard(order.client_address, ADDRESS_SIZE, order.peer_address);
+    struct error error;
+    if (address_replace_wildcard(order.peer_address, ADDRESS_SIZE, "", &error) != ERROR_NONE ||
+        address_replace_wildcard(order.client_address, ADDRESS_SIZE, order.peer_address, &error) !=
+            ERROR_NONE) {
+        reply_error(&call->reply, "ERR %s", error.text);
+        return;
+    }
     call_submit(
         call, (struct submission){.class = COMMAND_TRANSFER, .body = command_member_body(&order)});
 }

@@ -1,0 +1,65 @@
+"""The unit and the package's postinst under a real systemd, with this build's programs. No package is built."""
+import json
+import os
+
+import pytest
+
+import machine
+from cluster import RAFTCTL, RAFTD, TOP, wait_until
+
+PACKAGE = os.path.join(TOP, "tools", "package")
+CONFIG = "/etc/mailraft/cluster.conf"
+DROP_IN = "/etc/systemd/system/mailraft@.service.d/test.conf"
+
+
+@pytest.mark.nightly
+class Unit(machine.Case):
+    def setUp(self) -> None:
+        super().setUp()
+        network = machine.Network()
+        self.addCleanup(network.close)
+        self.host = machine.Machine(self.directory, network=network)
+        self.addCleanup(self.host.close)
+        for program in (RAFTD, RAFTCTL):
+            self.host.copy(program, "/usr/bin/" + os.path.basename(program), "-m", "755")
+        self.host.copy(os.path.join(PACKAGE, "mailraft@.service"), "/lib/systemd/system/mailraft@.service")
+        self.host.copy(os.path.join(PACKAGE, "debian", "mailraft.postinst"), "/root/postinst")
+
+    def install(self, drop_in: str = "") -> None:
+        self.host.put(CONFIG, "cluster-id test\ninsecure yes\nserver 1 0.0.0.0:7001 client=0.0.0.0:6001\n")
+        self.host.put(DROP_IN, "[Service]\n" + drop_in)
+        self.host.must("sh", "/root/postinst", "configure")
+        self.host.must("runuser", "-u", "mailraft", "--", "raftd", "-c", CONFIG, "--id=1",
+                       "--data=/var/lib/mailraft/1", "--bootstrap")
+
+    def journal(self) -> str:
+        return str(self.host.must("journalctl", "--unit=mailraft@1", "--no-pager"))
+
+    def test_the_configuration_file_is_optional(self) -> None:
+        self.host.must("mkdir", "/etc/mailraft")
+        self.host.must("sh", "/root/postinst", "configure")
+        self.host.must("rmdir", "/etc/mailraft")
+        self.host.must("sh", "/root/postinst", "configure", "0.1.0")
+        self.assertEqual(self.host.must("stat", "-c", "%U", "/var/lib/mailraft"), "mailraft\n")
+
+    def test_a_wildcard_advertises_the_interface(self) -> None:
+        self.install()
+        self.host.must("systemctl", "start", "mailraft@1")
+        self.host.must("raftctl", "status", "-s", "127.0.0.1:6001", "--wait=60s")
+        members = json.loads(self.host.must("raftctl", "member", "list", "-s", "127.0.0.1:6001", "-w", "json"))
+        self.assertIn(self.host.address + ":6001", str(members))
+        wait_until("the start is logged", lambda: "event=started" in self.journal())
+        self.assertIn(f"peers at {self.host.address}:7001", self.journal())
+
+    def test_hidden_interfaces_are_an_error(self) -> None:
+        self.install("RestrictAddressFamilies=\nRestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX\nRestart=no\n")
+        self.assertNotEqual(self.host.run("systemctl", "start", "mailraft@1")[0], 0)
+        wait_until("the cause is logged", lambda: "cannot list the network interfaces" in self.journal())
+
+    def test_it_never_gives_up(self) -> None:
+        self.install("RestartSec=10ms\nExecStartPre=/usr/bin/test -e /run/mended\n")
+        self.host.run("systemctl", "start", "--no-block", "mailraft@1")
+        wait_until("ten restarts", lambda: int(self.host.must(
+            "systemctl", "show", "--value", "--property=NRestarts", "mailraft@1")) >= 10)
+        self.host.must("touch", "/run/mended")
+        self.host.must("raftctl", "status", "-s", "127.0.0.1:6001", "--wait=60s")
