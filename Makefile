@@ -18,7 +18,9 @@ WARNINGS := -Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wsign-conversion -Ws
 	-Wmissing-prototypes -Wformat=2 -Wundef -Wcast-qual -Wwrite-strings -Wvla -Wswitch-enum \
 	-Wnull-dereference -Wduplicated-cond -Wlogical-op
 WERROR   := -Werror
-INCLUDES := -I. -I$(B)/proto
+# From version 0.4.8, nanopb's headers are in a subdirectory, but still include each other without it.
+NANOPB   := $(filter %/nanopb/pb.h,$(shell $(CC) $(CPPFLAGS) -M -include nanopb/pb.h -xc /dev/null 2>/dev/null))
+INCLUDES := $(strip -I. -I$(B)/proto $(patsubst %/pb.h,-isystem %,$(firstword $(NANOPB))))
 DEBUG    := -g
 # The programs and the shared library are linked from the same objects.
 PIC      := -fPIC -fno-semantic-interposition
@@ -625,7 +627,8 @@ install-library: library
 		install -m 644 $(B)/lib$$library.a $(DESTDIR)$(LIBDIR) && \
 		install -m 755 $(B)/lib$$library.so.0 $(DESTDIR)$(LIBDIR) && \
 		ln -sf lib$$library.so.0 $(DESTDIR)$(LIBDIR)/lib$$library.so && \
-		sed 's|@PREFIX@|$(PREFIX)|; s|@LIBDIR@|$(LIBDIR)|; s|@VERSION@|$(VERSION)|' server/*/$$library.pc.in \
+		sed -e 's|@PREFIX@|$(PREFIX)|; s|@LIBDIR@|$(LIBDIR)|; s|@VERSION@|$(VERSION)|' \
+			-e "s|@OPENSSL@|$$(pkg-config --static --libs libssl libcrypto || echo -lssl -lcrypto)|" server/*/$$library.pc.in \
 			>$(DESTDIR)$(LIBDIR)/pkgconfig/$$library.pc || exit; \
 	done
 	install -d $(DESTDIR)$(PREFIX)/share/man/man3

@@ -1,8 +1,7 @@
 /* crc32c.c - CRC-32C, polynomial 0x1edc6f41, bits reflected, complemented before and after.
  *
- * Three roads to the same value: the crc32 instruction of x86-64 (chosen at run time, because the
- * program is built for any of them), the one of ARMv8 where the compiler may assume it, and tables
- * that take eight bytes a step.
+ * Three roads to the same value: the crc32 instructions of x86-64 and of ARMv8 (chosen at run time,
+ * because the program is built for any of them), and tables that take eight bytes a step.
  *
  * The tables are constants, not filled at the first call: rooms have no mutable globals. They need
  * not be listed either. The checksum is linear, so an entry is the exclusive or of the entries of
@@ -14,8 +13,9 @@
 #if defined(__x86_64__)
 #include <nmmintrin.h>
 #include <wmmintrin.h>
-#elif defined(__ARM_FEATURE_CRC32)
+#elif defined(__aarch64__)
 #include <arm_acle.h>
+#include <sys/auxv.h>
 #endif
 
 #include "common/bytes.h"
@@ -133,22 +133,33 @@ static bool instruction_exists(void)
     return __builtin_cpu_supports("sse4.2") && __builtin_cpu_supports("pclmul");
 }
 
-#elif defined(__ARM_FEATURE_CRC32)
+#elif defined(__aarch64__)
 
-static u32 by_instruction(u32 crc, const void *data, size_t size)
+/* Before version 16, clang declares the intrinsics only if the whole file may use them. */
+#if defined(__clang__)
+#define WITH_CRC __attribute__((target("crc")))
+#define CRC_OF_8 __builtin_arm_crc32cd
+#define CRC_OF_1 __builtin_arm_crc32cb
+#else
+#define WITH_CRC __attribute__((target("+crc")))
+#define CRC_OF_8 __crc32cd
+#define CRC_OF_1 __crc32cb
+#endif
+
+WITH_CRC static u32 by_instruction(u32 crc, const void *data, size_t size)
 {
     const u8 *at = data;
     crc = ~crc;
     for (; size >= 8; size -= 8, at += 8)
-        crc = __crc32cd(crc, load_u64(at));
+        crc = CRC_OF_8(crc, load_u64(at));
     for (; size > 0; size--, at++)
-        crc = __crc32cb(crc, *at);
+        crc = CRC_OF_1(crc, *at);
     return ~crc;
 }
 
 static bool instruction_exists(void)
 {
-    return true;
+    return (getauxval(AT_HWCAP) & HWCAP_CRC32) != 0;
 }
 
 #else

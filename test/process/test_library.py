@@ -187,6 +187,11 @@ class Library(Case):
             server.send_signal(signal.SIGTERM)
             self.assertEqual(server.wait(), 0)
 
+    def test_links_statically_with_the_flags_of_pkg_config(self):
+        flags = self.check("pkg-config", "--static", "--cflags", "--libs", "mailraft").split()
+        self.assertLessEqual(set(self.check("pkg-config", "--static", "--libs", "libssl").split()), set(flags))
+        self.check("gcc", "-static", os.path.join(EXAMPLES, "counter.c"), "-o", "static", *flags)
+
     def test_needs_no_lua(self):
         """A program builds and runs without Lua's headers and libraries."""
         self.assertNotIn("lua", self.check("pkg-config", "--static", "--libs", "mailraft").replace(self.prefix, ""))

@@ -6,7 +6,8 @@ RUN apt-get update && apt-get install -y --no-install-recommends \
     libjansson-dev libssl-dev libmicrohttpd-dev
 WORKDIR /src
 COPY . .
-RUN make -j"$(nproc)" build/release/raftd build/release/raftctl build/release/raftdump check-lua
+RUN make -j"$(nproc)" build/release/raftd build/release/raftctl build/release/raftdump check-lua && \
+    tools/package/notices >build/third-party-notices
 
 FROM debian:bookworm-slim
 RUN apt-get update && apt-get install -y --no-install-recommends \
@@ -14,6 +15,7 @@ RUN apt-get update && apt-get install -y --no-install-recommends \
     rm -rf /var/lib/apt/lists/* && \
     install -d -m 700 -o 10001 -g 10001 /var/lib/mailraft
 COPY --from=build /src/build/release/raftd /src/build/release/raftctl /src/build/release/raftdump /usr/local/bin/
+COPY --from=build /src/LICENSE /src/build/third-party-notices /usr/local/share/doc/mailraft/
 ENV MAILRAFT_DATA=/var/lib/mailraft MAILRAFT_CLIENT_BIND=0.0.0.0 MAILRAFT_HTTP_BIND=0.0.0.0:8001
 USER 10001:10001
 VOLUME /var/lib/mailraft
