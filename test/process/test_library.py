@@ -6,6 +6,8 @@ import signal
 import socket
 import subprocess
 import unittest
+
+import pytest
 import urllib.request
 
 from cluster import BUILD, SLOW, TOP, Case, die_with_parent, free_ports, run, wait_until
@@ -187,6 +189,7 @@ class Library(Case):
             server.send_signal(signal.SIGTERM)
             self.assertEqual(server.wait(), 0)
 
+    @pytest.mark.nightly
     def test_links_statically_with_the_flags_of_pkg_config(self):
         flags = self.check("pkg-config", "--static", "--cflags", "--libs", "mailraft").split()
         self.assertLessEqual(set(self.check("pkg-config", "--static", "--libs", "libssl").split()), set(flags))
