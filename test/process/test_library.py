@@ -6,9 +6,9 @@ import signal
 import socket
 import subprocess
 import unittest
+import urllib.request
 
 import pytest
-import urllib.request
 
 from cluster import BUILD, SLOW, TOP, Case, die_with_parent, free_ports, run, wait_until
 
