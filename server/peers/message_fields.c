@@ -31,11 +31,23 @@
 #define FOR_FIELD_TYPE(function, owner, member) \
     PASTE(function, PASTE(owner##_, PASTE(member, _MSGTYPE)))
 
+enum { VARINT_BITS = 7, VARINT_MORE = 1 << VARINT_BITS, VARINT_SIZE_MAX = 10, WIRE_BITS = 3 };
+
 /* ---- encoding ---- */
+
+static u8 *store_varint(u8 *to, u64 value)
+{
+    for (; value >= VARINT_MORE; value >>= VARINT_BITS)
+        *to++ = (u8)(value | VARINT_MORE);
+    *to = (u8)value;
+    return to + 1;
+}
 
 static bool put_varint(pb_ostream_t *stream, u32 tag, u64 value)
 {
-    return pb_encode_tag(stream, PB_WT_VARINT, tag) && pb_encode_varint(stream, value);
+    u8 bytes[2 * VARINT_SIZE_MAX];
+    const u8 *end = store_varint(store_varint(bytes, tag << WIRE_BITS | PB_WT_VARINT), value);
+    return pb_write(stream, bytes, (size_t)(end - bytes));
 }
 
 static bool put_fixed32(pb_ostream_t *stream, u32 tag, u32 value)
@@ -92,6 +104,35 @@ bool message_fields_encode(pb_ostream_t *stream, const mailraft_Message *message
 
 /* ---- decoding ---- */
 
+/* Reads a varint of at most `size_max` bytes from the stream's buffer; nanopb would make an
+ * indirect call for each byte. On false nothing is read, and nanopb decides whether it is valid. */
+static bool take_varint(pb_istream_t *stream, size_t size_max, u64 *to)
+{
+    u8 *bytes = stream->state;
+    u64 value = 0;
+    for (size_t at = 0; at < size_max && at < stream->bytes_left; at++) {
+        value |= (u64)(bytes[at] % VARINT_MORE) << (at * VARINT_BITS);
+        if (bytes[at] < VARINT_MORE) {
+            stream->state = bytes + at + 1;
+            stream->bytes_left -= at + 1;
+            *to = value;
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool get_tag(pb_istream_t *stream, pb_wire_type_t *wire, u32 *tag)
+{
+    u64 value = 0;
+    bool end = false;
+    if (!take_varint(stream, 2, &value))
+        return pb_decode_tag(stream, wire, tag, &end);
+    *wire = (pb_wire_type_t)(value % (1 << WIRE_BITS));
+    *tag = (u32)(value >> WIRE_BITS);
+    return true;
+}
+
 static bool expect(pb_istream_t *stream, pb_wire_type_t wire, pb_wire_type_t expected)
 {
     if (wire != expected)
@@ -106,7 +147,8 @@ static bool get_bool(pb_istream_t *stream, pb_wire_type_t wire, bool *to)
 
 static bool get_u64(pb_istream_t *stream, pb_wire_type_t wire, u64 *to)
 {
-    return expect(stream, wire, PB_WT_VARINT) && pb_decode_varint(stream, to);
+    return expect(stream, wire, PB_WT_VARINT) &&
+           (take_varint(stream, VARINT_SIZE_MAX - 1, to) || pb_decode_varint(stream, to));
 }
 
 static bool get_u32(pb_istream_t *stream, pb_wire_type_t wire, u32 *to)
@@ -180,9 +222,7 @@ static void select_member(pb_size_t *which, pb_size_t tag, void *member, size_t 
         while (stream->bytes_left > 0) {                                                       \
             pb_wire_type_t wire;                                                               \
             u32 tag;                                                                           \
-            bool end;                                                                          \
-            if (!pb_decode_tag(stream, &wire, &tag, &end) ||                                   \
-                !get_field_##type(stream, tag, wire, to))                                      \
+            if (!get_tag(stream, &wire, &tag) || !get_field_##type(stream, tag, wire, to))     \
                 return false;                                                                  \
         }                                                                                      \
         return true;                                                                           \

@@ -16,7 +16,8 @@
 /* Returns false if the stream is too small. */
 WARN_UNUSED bool message_fields_encode(pb_ostream_t *stream, const mailraft_Message *message);
 
-/* Reads the whole stream and skips unknown fields. On false, PB_GET_ERROR says why. */
+/* Reads the whole stream, which must be from pb_istream_from_buffer, and skips unknown fields. On
+ * false, PB_GET_ERROR says why. */
 WARN_UNUSED bool message_fields_decode(pb_istream_t *stream, mailraft_Message *message);
 
 #endif
