@@ -285,6 +285,16 @@ static bool logs_read(const struct sim_server *server, const struct client_conne
            logged_reads_are_allowed(server->server);
 }
 
+/* A follower may forward its reads in any round, but seldom has to. With mixed paths, it appears to
+ * lag for every third read in half of the runs, so that paths change with reads in flight. */
+static void feign_lag(struct sim_server *server, const struct client_call *call)
+{
+    const struct cluster_config *config = &server->cluster->config;
+    if (config->mixes_read_paths && config->seed % 2 == 0 && call->request->class == COMMAND_READ &&
+        world_stream(&server->cluster->world, "lag", call->operation) % 3 == 0)
+        server->server->apply_lags = true;
+}
+
 static struct command *command_of(struct sim_server *server, struct client_call *call)
 {
     struct cluster *cluster = server->cluster;
@@ -299,6 +309,7 @@ static struct command *command_of(struct sim_server *server, struct client_call 
         healthy_disturb(cluster);
     else if (cluster->config.guest == NULL)
         call->operation = oracle_invoke(cluster, &operation);
+    feign_lag(server, call);
     call->logged_read = logs_read(server, connection, call);
     if (call->logged_read)
         class = COMMAND_WRITE;

@@ -65,8 +65,8 @@ static const char *const collection_scripts[] = {
      "xreadgroup group g M count 9 streams stream >;xclaim stream g M 0 I justid;xack stream g I"),
     ("xadd stream maxlen 20 * f V;raft.do S N xreadgroup group g M count 2 streams stream >;"
      "xclaim stream g M T I;xautoclaim stream g M T 0 count 1;exec xpending stream g - + 5"),
-    "xadd stream maxlen 20 * f V;exec xreadgroup group g M count 9 streams stream >,xack stream g "
-    "I",
+    ("xadd stream maxlen 20 * f V;"
+     "exec xreadgroup group g M count 9 streams stream >,xack stream g I"),
 };
 
 /* Bitmaps, which become paged; a sparse and a dense HyperLogLog; and conditional locks. */
@@ -112,6 +112,9 @@ static const char *const refused_scripts[] = {
 static const char open_script[] = "raft.session open ttl T";
 static const char *const users[CLIENTS] = {"", "ada", "bob"};
 
+/* A pipeline without writes, whose reads a follower may execute or forward. */
+static const char reads_script[] = "get K;get K;get K;get K;get K;get K;get K;get K";
+
 struct actor {
     struct actor *neighbour;
     struct client *client;
@@ -121,6 +124,7 @@ struct actor {
     u64 interval_ns; /* mean time per command */
     u64 due_ns;      /* earliest start of the next script */
     u64 padding_max; /* bytes added to values */
+    bool mostly_reads;
     bool uses_libraries;
 
     const char *script; /* what remains of it */
@@ -206,6 +210,8 @@ static void begin_script(struct actor *actor, struct cluster *cluster)
     struct rng *rng = &actor->rng;
     if (actor->reopen && rng_chance(rng, 1, 2))
         actor->script = open_script;
+    else if (actor->mostly_reads && rng_chance(rng, 7, 8))
+        actor->script = reads_script;
     else if (actor->uses_libraries && rng_chance(rng, 1, 6))
         actor->script = library_scripts[rng_range(rng, 0, ARRAY_LENGTH(library_scripts) - 1)];
     else if (rng_chance(rng, 1, 16))
@@ -286,6 +292,8 @@ void workload_start(struct cluster *cluster, u64 per_second, u64 duration_ns)
                                 .interval_ns = 1 + CLIENTS * NS_PER_S / u64_max(1, per_second),
                                 .padding_max = padding_max,
                                 .uses_libraries = uses_libraries,
+                                .mostly_reads =
+                                    i == 0 && world_stream(&cluster->world, "reader", 0) % 2 == 0,
                                 .script = "",
                                 .session = 1,
                                 .reopen = true,
