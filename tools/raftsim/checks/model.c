@@ -1,4 +1,4 @@
-/* model.c - the model's entry points, with sessions, users and transactions. See model.h. */
+/* model.c - the model's entry points, with sessions and transactions. See model.h. */
 #include "tools/raftsim/checks/model.h"
 
 #define XXH_INLINE_ALL
@@ -56,7 +56,7 @@ static struct model_answer raft_maxmemory(struct model *model, const struct mode
     return model_number(MODEL_OK);
 }
 
-/* ---- sessions and users ---- */
+/* ---- sessions ---- */
 
 static struct model_answer open_session(struct model *model, const struct model_call *call)
 {
@@ -118,28 +118,6 @@ static struct model_answer raft_do(struct model *model, const struct model_call 
                                             answer.number == model_error("NOSPACE").number);
     *reply = (struct model_reply){!is_over_quota, answer};
     return answer;
-}
-
-static struct model_answer raft_user(struct model *model, const struct model_call *call)
-{
-    if (model->now.level < FEATURE_USERS)
-        return model_error("ERR");
-    u32 user = crc32c(0, call->arguments[1].data, call->arguments[1].size);
-    u32 *slot = model_user(model, user);
-    if (kv_word_is(&call->arguments[0], "set")) {
-        slot = slot != NULL ? slot : model_user(model, 0);
-        ASSERT(slot != NULL);
-        *slot = user;
-        model->has_users = true;
-        return model_number(MODEL_OK);
-    }
-    if (slot == NULL)
-        return model_number(0);
-    *slot = 0;
-    for (u32 i = 0; i < model->session_count; i++)
-        if (model->sessions[i].owner == user)
-            model->sessions[i].end_ns = 0;
-    return model_number(1);
 }
 
 /* ---- commands and transactions ---- */
@@ -242,6 +220,8 @@ static struct model_answer eval(struct model *model, const struct model_call *ca
         return eval_scan(model);
     if (is_script(call, MODEL_SCRIPT_OVERSIZED_KEY))
         return eval_oversized_key(model, call);
+    if (is_script(call, MODEL_SCRIPT_PERMISSIONS))
+        return model_try_permissions(model, call);
     if (is_script(call, MODEL_SCRIPT_RUNAWAY) || is_script(call, MODEL_SCRIPT_RUNAWAY_LISTS))
         return model_error("ERR"); /* and its writes are undone */
     struct model_call inner = *call;
@@ -283,7 +263,7 @@ static struct model_answer execute(struct model *model, const u8 *command, size_
     if (call.code == KV_RAFT_DO)
         return raft_do(model, &call);
     if (call.code == KV_RAFT_USER)
-        return raft_user(model, &call);
+        return model_user_command(model, &call);
     if (call.code == KV_RAFT_MAXMEMORY)
         return raft_maxmemory(model, &call);
     return model_key_command(model, &call);

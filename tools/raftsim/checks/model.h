@@ -51,6 +51,12 @@ struct model_session {
     u64 reply_capacity;
 };
 
+struct model_user {
+    u32 name;   /* its checksum; 0: a free slot */
+    u8 allowed; /* calls that its rules allow; see model_users.c */
+    bool has_redis_categories;
+};
+
 /* All zeros is the empty store. */
 struct model {
     struct model_item *items; /* hash table, a power of two; removed keys keep their slots */
@@ -74,8 +80,8 @@ struct model {
     struct model_session *sessions; /* by rising ID */
     u32 session_count;
     u64 session_capacity;
-    u32 users[MODEL_USERS_MAX]; /* checksums of names; 0: a free slot */
-    bool has_users;             /* a user was created at some time */
+    struct model_user users[MODEL_USERS_MAX];
+    bool has_users; /* a user was created at some time */
 
     struct machine_context now; /* of the current entry or read */
 };

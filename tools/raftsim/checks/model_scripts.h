@@ -12,7 +12,8 @@ enum model_script {
     MODEL_SCRIPT_PACK,
     MODEL_SCRIPT_USAGE,
     MODEL_SCRIPT_SCAN,
-    MODEL_SCRIPT_OVERSIZED_KEY
+    MODEL_SCRIPT_OVERSIZED_KEY,
+    MODEL_SCRIPT_PERMISSIONS /* the only one that runs as the client's user */
 };
 
 enum { MODEL_SCRIPT_STEPS = 10000 };
@@ -36,7 +37,12 @@ static inline struct kv_argument model_script_source(enum model_script script)
         /* The cursor is 2^45, the middle of its range. */
         [MODEL_SCRIPT_SCAN] = "return redis.call('scan', '35184372088832', 'match', 'api[1-9]')",
         [MODEL_SCRIPT_OVERSIZED_KEY] = "local deleted = redis.call('del', KEYS[1]) "
-                                       "redis.pcall('get', ('k'):rep(2000)) return deleted"};
+                                       "redis.pcall('get', ('k'):rep(2000)) return deleted",
+        [MODEL_SCRIPT_PERMISSIONS] =
+            "local function may(...) local reply = redis.pcall(...) "
+            "return type(reply) == 'table' and reply.err and 0 or 1 end "
+            "return 8 * may('get', KEYS[1]) + 4 * may('llen', 'api0') + 2 * may('ping') + "
+            "may('del', KEYS[1])"};
     return (struct kv_argument){(const u8 *)sources[script], (u32)strlen(sources[script])};
 }
 

@@ -192,10 +192,10 @@ void model_clear(struct model *model)
 
 /* ---- users and sessions ---- */
 
-u32 *model_user(struct model *model, u32 user)
+struct model_user *model_user(struct model *model, u32 user)
 {
     for (u32 i = 0; i < MODEL_USERS_MAX; i++)
-        if (model->users[i] == user)
+        if (model->users[i].name == user)
             return &model->users[i];
     return NULL;
 }

@@ -56,7 +56,7 @@ void model_clear(struct model *model);
 
 struct model_session *model_session(struct model *model, u64 id);
 /* The slot with this user, or NULL. */
-u32 *model_user(struct model *model, u32 user);
+struct model_user *model_user(struct model *model, u32 user);
 /* Whether the caller still exists; sets `*error` if not. */
 bool model_knows_user(struct model *model, u32 user, struct model_answer *error);
 /* Renews and returns the session if the caller may use it; else sets `*error` and returns NULL. */
@@ -65,6 +65,9 @@ struct model_session *model_use_session(struct model *model, u32 user, u64 id,
 /* Also removes the keys bound to the session. */
 void model_end_session(struct model *model, struct model_session *session);
 
+/* Execute RAFT.USER and MODEL_SCRIPT_PERMISSIONS: model_users.c. */
+struct model_answer model_user_command(struct model *model, const struct model_call *call);
+struct model_answer model_try_permissions(struct model *model, const struct model_call *call);
 /* Executes a command on keys: model_commands.c. */
 struct model_answer model_key_command(struct model *model, const struct model_call *call);
 /* Executes a command on a collection: model_collections.c. */

@@ -61,6 +61,7 @@ static const char *parse_line(const char *at, const char *user, u64 wall_ns,
     ASSERT(info != NULL);
     *line = (struct command_line){.code = info->command};
     line->origin.script = (struct kv_script_limits){KIB, MIB, MODEL_SCRIPT_STEPS, MIB};
+    bool names_user = false;
     for (at += size; *at == ' '; at += size) {
         size = strcspn(++at, " ,");
         ASSERT(line->count < WORDS_MAX);
@@ -68,10 +69,11 @@ static const char *parse_line(const char *at, const char *user, u64 wall_ns,
         if (*at == '*' || kv_word_is(&word, "pxat")) /* '*' is of XADD */
             line->origin.wall_us = wall_ns / NS_PER_US;
         line->origin.extended |= *at == '@' || *at == '*' || kv_word_is(&word, "pxat");
+        names_user |= *at == '@' && at[1] - '0' == MODEL_SCRIPT_PERMISSIONS;
         line->arguments[line->count++] =
             *at == '@' ? model_script_source((enum model_script)(at[1] - '0')) : word;
     }
-    if (kv_command_uses_session(info, line->arguments, line->count))
+    if (names_user || kv_command_uses_session(info, line->arguments, line->count))
         line->origin.user = (struct kv_argument){(const u8 *)user, (u32)strlen(user)};
     return at;
 }

@@ -20,7 +20,7 @@ enum { BITMAP_BYTES_MAX = 6000 };
  *   M     a field, member or consumer         I  the ID that an XADD last returned
  *   D     a date in the near future           @n  the Lua script n of model_scripts.h
  *   B     the offset of a bit                 Y  the same at the start of a byte
- *   H     the bytes that start a HyperLogLog */
+ *   H     the bytes that start a HyperLogLog   A  an ACL rule of model_users.c */
 static const char *const scripts[] = {
     "set K V;get K",
     "set K V;get K;get L;mget K L;exists K L",
@@ -100,6 +100,21 @@ static const char *const library_scripts[] = {
     "set K V px T;eval @6 0;del L;eval @5 1 L;eval @6 0",
 };
 
+/* ACL rules change, and a Lua script reports which calls they allow. */
+static const char *const acl_scripts[] = {
+    "raft.user set U on resetkeys ~api* A A A;eval @8 1 K",
+    "eval @8 1 K;raft.user set U on resetkeys ~api* A;eval @8 1 L;mget K L",
+    "raft.user set U on resetkeys ~api* -@all redis-categories A A;eval @8 1 K",
+    "raft.user set U on resetkeys ~api* -@all classic-categories A A;eval @8 1 K",
+    "raft.user load U on ~api* A A A;eval @8 1 K",
+    "set K V;exec eval @8 1 K,get K",
+    "eval @8 1 K;get K",
+};
+
+static const char *const acl_names[] = {"@all",    "@read",     "@write",      "@fast",
+                                        "@string", "@keyspace", "@connection", "get",
+                                        "llen",    "del",       "ping"};
+
 /* Each exceeds a limit. From FEATURE_REFUSALS on, that undoes the commands around it. */
 static const char *const refused_scripts[] = {
     "exec set K V,del L,setrange huge 99999999 x,incr counter;mget K L;get counter",
@@ -126,6 +141,7 @@ struct actor {
     u64 padding_max; /* bytes added to values */
     bool mostly_reads;
     bool uses_libraries;
+    bool uses_acl;
 
     const char *script; /* what remains of it */
     server_id via;
@@ -183,6 +199,9 @@ static char *expand(struct actor *actor, char letter, char *to)
         return put_number(to, actor->sequence);
     case 'P':
         return put_number(to, actor->sequence - rng_range(rng, 0, u64_min(2, actor->sequence - 1)));
+    case 'A':
+        *to = rng_chance(rng, 3, 5) ? '+' : '-';
+        return stpcpy(to + 1, acl_names[rng_range(rng, 0, ARRAY_LENGTH(acl_names) - 1)]);
     case 'U':
         return stpcpy(to, actor->user[0] != '\0' ? actor->user : actor->neighbour->user);
     default:
@@ -214,6 +233,8 @@ static void begin_script(struct actor *actor, struct cluster *cluster)
         actor->script = reads_script;
     else if (actor->uses_libraries && rng_chance(rng, 1, 6))
         actor->script = library_scripts[rng_range(rng, 0, ARRAY_LENGTH(library_scripts) - 1)];
+    else if (actor->uses_acl && rng_chance(rng, 1, 6))
+        actor->script = acl_scripts[rng_range(rng, 0, ARRAY_LENGTH(acl_scripts) - 1)];
     else if (rng_chance(rng, 1, 16))
         actor->script = refused_scripts[rng_range(rng, 0, ARRAY_LENGTH(refused_scripts) - 1)];
     else if (rng_chance(rng, 1, 12))
@@ -282,6 +303,7 @@ void workload_start(struct cluster *cluster, u64 per_second, u64 duration_ns)
                           world_stream(&cluster->world, "libraries", 0) % 4 == 0;
     bool draws_budgets =
         cluster->config.feature == 0 && world_stream(&cluster->world, "budgets", 0) % 2 == 0;
+    bool uses_acl = world_stream(&cluster->world, "acl", 0) % 3 == 0;
     cluster_keep(cluster, actors);
     for (u32 i = 0; i < CLIENTS; i++) {
         struct actor *actor = &actors[i];
@@ -294,6 +316,7 @@ void workload_start(struct cluster *cluster, u64 per_second, u64 duration_ns)
                                 .uses_libraries = uses_libraries,
                                 .mostly_reads =
                                     i == 0 && world_stream(&cluster->world, "reader", 0) % 2 == 0,
+                                .uses_acl = uses_acl,
                                 .script = "",
                                 .session = 1,
                                 .reopen = true,
