@@ -84,8 +84,9 @@ class AgainstRedis(BesideRedis):
         self.assertEqual(*(commands_of(wire, "plain") for wire in (self.ours, self.theirs)))
         self.assertEqual(*([line for line in wire("ACL LIST") if line.split()[1] in ("plain", "default")]
                            for wire in (self.ours, self.theirs)))
-        self.same(["ACL DRYRUN b " + call for call in """get a;get b;mget a c;set a 1;client kill x;client id;client id x;
-            nosuch;get;client;client nosuch;ping;auth x;publish c m;publish x1 m;subscribe x y;flushall""".split(";")])
+        self.same(["ACL DRYRUN b " + call for call in """get a;get b;mget a c;set a 1;client kill x;client id;
+            client id x;nosuch;get;client;client nosuch;ping;auth x;publish c m;publish x1 m;subscribe x y;
+            flushall""".split(";")])
         shared = table(self.ours).keys() & table(self.theirs).keys()
         for category in self.theirs("ACL CAT"):
             self.assertEqual(*(set(wire("ACL", "CAT", category)) & shared for wire in (self.ours, self.theirs)))
@@ -114,7 +115,8 @@ class OneServer(Case):
         return Wire(self, self.server, "u", "pw")
 
     def test_classic_categories_keep_their_meaning(self):
-        calls = ["PING", ["EVAL", "return redis.call('ping')", 0], "PUBLISH c m", "MULTI", "DISCARD", "CLIENT SETNAME a"]
+        calls = ["PING", ["EVAL", "return redis.call('ping')", 0], "PUBLISH c m", "MULTI", "DISCARD",
+                 "CLIENT SETNAME a"]
         for rules in "+@read +@write", "+@read +@write -flushall", "-flushall +@read +@write -@dangerous":
             user = self.user(rules)
             self.assertEqual(user.pipeline(*calls), ["+PONG", "+PONG", 0, "+OK", "+OK", "+OK"])
