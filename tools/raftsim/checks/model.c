@@ -269,12 +269,16 @@ static struct model_answer execute(struct model *model, const u8 *command, size_
     return model_key_command(model, &call);
 }
 
+static bool is_too_new(const struct model *model, const u8 *command)
+{
+    return (command[0] == KV_EXTENDED && model->now.level < FEATURE_QUOTAS) ||
+           model_is_too_new(model, kv_opcode_of(command));
+}
+
 struct model_answer model_apply(struct model *model, const u8 *command, size_t size)
 {
-    if (command[0] == KV_EXTENDED && model->now.level < FEATURE_QUOTAS)
-        return model_error("ERR");
     if (!kv_transaction_is(command, size)) {
-        if (model_is_too_new(model, kv_opcode_of(command)))
+        if (is_too_new(model, command))
             return model_error("ERR");
         struct model_answer admitted = admit(model, kv_opcode_of(command));
         return admitted.refused ? admitted : execute(model, command, size);
@@ -284,7 +288,7 @@ struct model_answer model_apply(struct model *model, const u8 *command, size_t s
     size_t at = kv_transaction_first(command, size);
     struct kv_argument part;
     for (size_t next = at; kv_transaction_next(command, size, &next, &part);)
-        if (model_is_too_new(model, kv_opcode_of(part.data)))
+        if (is_too_new(model, part.data))
             return model_error("ERR");
     for (size_t next = at; kv_transaction_next(command, size, &next, &part);) {
         struct model_answer admitted = admit(model, kv_opcode_of(part.data));
