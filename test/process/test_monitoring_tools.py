@@ -51,6 +51,12 @@ class LikeRedis(BesideRedis):
         ours, theirs = map(play, self.servers())
         self.assertEqual(ours, theirs)
 
+    def test_fields_that_are_not_measured_are_absent(self):
+        names = {"used_memory_lua", "used_memory_overhead", "used_memory_startup", "lazyfree_pending_objects",
+                 "clients_in_timeout_table", "total_reads_processed", "total_writes_processed",
+                 "rdb_current_bgsave_time_sec"}
+        self.assertEqual([names & info(Wire(self, server)).keys() for server in self.servers()], [set(), names])
+
     def test_hits_misses_expiry_and_errors(self):
         reads = ("GET s; MGET s none s; EXISTS s none; STRLEN s; GETRANGE s 0 1; TYPE h; TTL s; HGET h f; HGETALL h; "
                  "HMGET h f g; LRANGE l 0 -1; LLEN l; SMEMBERS t; SINTER t t; SUNION t none; SDIFF t none; ZSCORE z m; "
