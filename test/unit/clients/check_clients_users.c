@@ -130,7 +130,7 @@ START_TEST(users__rights_and_keys)
         {"GET b1", NO_KEY},
         {"MGET a1 b1", NO_KEY},
         {"SET a1 x", NO_COMMAND("set")},
-        {"RAFT.DO 1 1 SET a1 x", NO_COMMAND("set")},
+        {"RAFT.DO 1 1 SET a1 x", NO_COMMAND("raft.do")},
         {"FLUSHALL", NO_COMMAND("flushall")},
         {"RAFT.USER SET bob +@all", NO_COMMAND("raft.user")},
         {"KEYS *", NO_KEY},
