@@ -350,9 +350,20 @@ static u32 key_in(const u8 *data, size_t size)
     return 0;
 }
 
+/* Only the first command has a hint: a later one may follow a flush, which can change the seed. */
+static u32 key_in_transaction(const u8 *data, size_t size)
+{
+    struct kv_argument first;
+    size_t at = kv_transaction_first(data, size);
+    u32 key = kv_transaction_next(data, size, &at, &first) ? key_in(first.data, first.size) : 0;
+    return key != 0 ? (u32)(first.data - data) + key : 0;
+}
+
 static void kv_hint(u64 seed, const u8 *data, size_t size, struct machine_hint *hint)
 {
-    *hint = (struct machine_hint){.seed = seed, .key = key_in(data, size)};
+    u32 key_at =
+        kv_transaction_is(data, size) ? key_in_transaction(data, size) : key_in(data, size);
+    *hint = (struct machine_hint){.seed = seed, .key = key_at};
     if (hint->key == 0)
         return;
     hint->key_size = load_u32(data + hint->key - 4);

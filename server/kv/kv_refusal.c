@@ -66,6 +66,8 @@ bool kv_can_be_refused(const struct kv_argument *encoded)
     enum kv_command command = kv_opcode_of(encoded->data);
     if (command != KV_SET && command != KV_ZADD)
         return !unlimited[command];
+    if (command == KV_SET && kv_command_count(encoded->data) == 2)
+        return false;
     struct kv_argument arguments[EXAMINED_MAX];
     int count = kv_command_decode(encoded->data, encoded->size, &command, arguments, EXAMINED_MAX);
     return count == EXAMINED_MAX || (command == KV_SET ? set_can_be_refused(arguments, count)

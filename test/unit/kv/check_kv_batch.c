@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "common/rng.h"
+#include "server/kv/kv_transaction.h"
 #include "test/unit/support/kv_snapshot_unit.h"
 
 enum { ROW = 40, COMMAND_MAX = 400, SEED = 12345 };
@@ -148,6 +149,28 @@ START_TEST(hint__is_made_of_any_bytes)
         ck_assert(hint.key == 0 || hint.key + (u64)hint.key_size <= size);
         memory_free(bytes);
     }
+    machine->ops->destroy(machine);
+}
+END_TEST
+
+START_TEST(hint__of_a_transaction_is_its_first_key)
+{
+    const struct kv_argument words[] = {{(const u8 *)"key", 3}, {(const u8 *)"value", 5}};
+    struct buffer commands = {0};
+    u8 bytes[COMMAND_MAX];
+    struct machine *machine = kv_create();
+    struct machine_hint hint;
+    kv_transaction_add_of(&commands, &limits, &(struct kv_argument){0}, KV_SET, words, 2);
+    size_t size = kv_transaction_size(&(struct buffer){0}, &commands);
+    kv_transaction_encode(&limits, &(struct buffer){0}, &commands, bytes);
+    machine->ops->hint(SEED, bytes, size, &hint);
+    ck_assert(
+        kv_argument_equals(&words[0], &(struct kv_argument){bytes + hint.key, hint.key_size}));
+    while (size-- > 0) {
+        machine->ops->hint(SEED, bytes, size, &hint);
+        ck_assert_uint_eq(hint.key, 0);
+    }
+    buffer_deinit(&commands);
     machine->ops->destroy(machine);
 }
 END_TEST
