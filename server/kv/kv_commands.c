@@ -61,12 +61,6 @@ const struct kv_command_info *kv_command_find_nested(const struct kv_argument *n
     return kv_command_find(name->data, name->size);
 }
 
-const char *kv_type_name(enum kv_type type)
-{
-    static const char *const names[KV_TYPES] = {"string", "list", "hash", "set", "zset", "stream"};
-    return names[type];
-}
-
 bool kv_command_takes(const struct kv_command_info *info, u32 count)
 {
     return count >= (u32)info->arguments_min &&
