@@ -5,8 +5,8 @@
  * own reply. These shares of the spare memory add up to eight ninths of it. */
 enum { SCRIPT_MEMORY_SHARE = 5, COMMAND_MEMORY_SHARE = 3, REPLY_SHARE = 7 };
 
-/* Steps also bound the tree nodes that an entry copies for its undo journal. The most take about
- * three seconds. */
+/* Steps also bound the tree nodes that an entry copies for its undo journal. The most take three
+ * to five seconds. */
 enum { SPARE_BYTES_PER_STEP = 8, SCRIPT_STEPS_MOST = 100000000, COMMAND_STEPS_MOST = 120000000 };
 
 enum { SCRIPT_STEPS_BEFORE_REFUSALS = 5000000 };
