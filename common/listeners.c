@@ -64,9 +64,34 @@ static bool is_repeated(const struct addrinfo *found, const struct addrinfo *inf
     return false;
 }
 
+/* "[::]" alone means every address, so on a host without IPv6 it becomes 0.0.0.0. Returns `found`,
+ * or `info` filled in with that. */
+static const struct addrinfo *without_ipv6(const struct addrinfo *found, struct addrinfo *info,
+                                           struct sockaddr_in *any)
+{
+    if (found == NULL || found->ai_next != NULL || found->ai_family != AF_INET6)
+        return found;
+    const struct sockaddr_in6 *v6 = (const void *)found->ai_addr;
+    if (!IN6_IS_ADDR_UNSPECIFIED(&v6->sin6_addr))
+        return found;
+    int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    bool is_supported = fd >= 0 || errno != EAFNOSUPPORT;
+    if (fd >= 0)
+        (void)close(fd);
+    if (is_supported)
+        return found;
+    *any = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = v6->sin6_port};
+    *info =
+        (struct addrinfo){.ai_family = AF_INET, .ai_addr = (void *)any, .ai_addrlen = sizeof(*any)};
+    return info;
+}
+
 enum error_code listeners_open(struct listeners *listeners, const struct addrinfo *found,
                                const char *address, int backlog, struct error *error)
 {
+    struct addrinfo fallback;
+    struct sockaddr_in any;
+    found = without_ipv6(found, &fallback, &any);
     *listeners = (struct listeners){.set = epoll_create1(EPOLL_CLOEXEC)};
     int failure = listeners->set < 0 ? errno : 0;
     int not_ours = EADDRNOTAVAIL;

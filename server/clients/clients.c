@@ -25,9 +25,15 @@ enum { BACKLOG = 1024 };
 /* ---- settings ---- */
 
 /* The port only displays addresses, and an old log may hold control characters in them. */
-static void copy_members(struct configuration *to, const struct configuration *from)
+static void copy_members(struct configuration *to, const struct configuration *from,
+                         const struct announced_addresses *announced)
 {
     *to = *from;
+    for (u32 i = 0; i < announced->count; i++) {
+        int position = configuration_position(to, announced->id[i]);
+        if (position >= 0)
+            memcpy(to->members[position].client_address, announced->address[i], ADDRESS_SIZE);
+    }
     for (u32 i = 0; i < to->count; i++) {
         text_mask_controls(to->members[i].peer_address);
         text_mask_controls(to->members[i].client_address);
@@ -37,7 +43,7 @@ static void copy_members(struct configuration *to, const struct configuration *f
 void clients_follow_members(struct clients *clients, const struct configuration *configuration)
 {
     mutex_lock(&clients->shared.lock);
-    copy_members(&clients->shared.newest, configuration);
+    copy_members(&clients->shared.newest, configuration, &clients->options.announced);
     clients->shared.members_changed = true;
     mutex_unlock(&clients->shared.lock);
 }
@@ -73,6 +79,11 @@ void clients_count(const struct clients *clients, u32 *connections, u32 *connect
 {
     *connections = clients->bounds.connections;
     *connections_max = clients->admission.limit;
+}
+
+bool clients_password_differs(const struct clients *clients)
+{
+    return clients->users.password_differs;
 }
 
 void clients_bound_slow_log(struct clients *clients, const struct slow_log_bounds *bounds)
@@ -173,7 +184,7 @@ static struct clients *make_clients(const struct clients_options *options, struc
     struct clients *clients = memory_alloc_zero(1, sizeof(*clients));
     clients->sink.ops = &clients_sink_ops;
     clients->options = *options;
-    copy_members(&clients->configuration, options->configuration);
+    copy_members(&clients->configuration, options->configuration, &options->announced);
     clients->shared.newest = clients->configuration;
     clients->options.configuration = &clients->configuration;
     clients->bounds.output_max = options->output_bytes_max;

@@ -47,6 +47,8 @@ void clients_set_budgets(struct clients *clients, const struct budget_settings *
 void clients_tune(struct clients *clients, const struct clients_options *options);
 /* The number of connections, and the limit in effect. Thread: any. */
 void clients_count(const struct clients *clients, u32 *connections, u32 *connections_max);
+/* Whether the replicated ACL rejects requirepass. Thread: any. */
+bool clients_password_differs(const struct clients *clients);
 
 /* From now on SLOWLOG has these bounds. Thread: any. */
 void clients_bound_slow_log(struct clients *clients, const struct slow_log_bounds *bounds);

@@ -30,10 +30,18 @@ enum redis_mode { REDIS_MODE_ALL, REDIS_MODE_STANDALONE, REDIS_MODE_CLUSTER };
 /* The version of Redis that INFO and HELLO report. */
 enum redis_version { REDIS_VERSION_7_0, REDIS_VERSION_7_4 };
 
+/* Client addresses that are reported in place of the members' own, such as ports behind NAT. */
+struct announced_addresses {
+    u32 count;
+    server_id id[SERVERS_MAX];
+    char address[SERVERS_MAX][ADDRESS_SIZE];
+};
+
 struct clients_options {
     server_id self;
     const struct configuration *configuration; /* client addresses, for redirects; copied */
     const char *listen_address;                /* "host:port" */
+    struct announced_addresses announced;
     char sentinel_name[CLUSTER_ID_SIZE];
     enum redis_mode mode;
     enum redis_version version;

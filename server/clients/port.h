@@ -127,11 +127,11 @@ struct eviction {
 
 /* login.c and user_commands.c */
 struct users_state {
-    _Atomic bool is_protected; /* clients_protect */
-    bool were_current;         /* at some time since the start (login.h) */
-    bool password_differs;     /* requirepass is not the password in the log */
-    u32 differing;             /* `user` lines that the log contradicts */
-    u64 seed_ns;               /* when requirepass may next be submitted */
+    _Atomic bool is_protected;     /* clients_protect */
+    bool were_current;             /* at some time since the start (login.h) */
+    _Atomic bool password_differs; /* requirepass is not the password in the log */
+    u32 differing;                 /* `user` lines that the log contradicts */
+    u64 seed_ns;                   /* when requirepass may next be submitted */
 };
 
 /* Rate limits for log lines. */

@@ -102,6 +102,22 @@ static const char *about_others(const struct configuration *configuration)
     return configuration->count == 1 ? "" : "; initialise the other servers with --init";
 }
 
+/* The entry of the data directory that is or contains the source; NULL if that is elsewhere. A
+ * container has one volume, so it has no other place for a backup or the old files. */
+static const char *source_entry(const struct making *making, char source[PATH_MAX])
+{
+    char data[PATH_MAX];
+    if (making->from == NULL || realpath(making->data, data) == NULL ||
+        realpath(making->from, source) == NULL)
+        return NULL;
+    size_t size = strlen(data);
+    if (strncmp(source, data, size) != 0 || source[size] != '/')
+        return NULL;
+    char *name = source + size + 1;
+    name[strcspn(name, "/")] = '\0';
+    return name;
+}
+
 static bool give_state(void *context, u64 bytes_max, struct buffer *to)
 {
     struct machine *machine = context;
@@ -113,8 +129,10 @@ static enum error_code found_with_state(struct making *making, const struct meta
                                         struct snapshot_head *head, struct machine *machine,
                                         struct error *error)
 {
+    char source[PATH_MAX];
     struct storage_options options = {.segment_bytes =
-                                          making->settings->values.server.segment_bytes};
+                                          making->settings->values.server.segment_bytes,
+                                      .source_name = source_entry(making, source)};
     const struct snapshot_giver giver = {give_state, machine};
     memcpy(head->cluster_id, identity->cluster_id, CLUSTER_ID_SIZE);
     enum error_code code = open_new_directory(making, error);
@@ -261,8 +279,10 @@ static enum error_code restore_from(struct making *making, struct vfs *from, con
     const struct settings_values *values = &making->settings->values;
     struct metadata identity = new_identity(making);
     struct configuration configuration = new_configuration(&values->configuration, &identity);
+    char source[PATH_MAX];
     struct storage_options options = {.segment_bytes = values->server.segment_bytes,
-                                      .restore_age_ns = making->age_ms * NS_PER_MS};
+                                      .restore_age_ns = making->age_ms * NS_PER_MS,
+                                      .source_name = source_entry(making, source)};
     struct snapshot_info info;
     enum error_code code = try_snapshot(making->empty, from, name, &info, error);
     if (code != ERROR_NONE)

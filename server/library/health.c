@@ -59,8 +59,10 @@ void server_judge(void *context, const struct server_status *status, struct heal
     world.memory_bytes = settings->memory_bytes;
     world.written =
         settings->reread.count > 0 ? &settings->reread : &settings->values.configuration;
-    if (settings->clients != NULL)
+    if (settings->clients != NULL) {
         clients_count(settings->clients, &world.clients, &world.clients_max);
+        world.password_differs = clients_password_differs(settings->clients);
+    }
     health_judge(status, &world, health);
     mutex_unlock(&settings->lock);
 }

@@ -26,7 +26,8 @@
     X(MEMORY, "memory", false)           \
     X(DIGEST, "digest", true)            \
     X(HISTORY, "history", true)          \
-    X(CLIENTS, "clients", false)
+    X(CLIENTS, "clients", false)         \
+    X(PASSWORD, "password", false)
 
 enum health_kind {
 #define X(name, word, serves) HEALTH_##name,
@@ -95,6 +96,7 @@ struct health_world {
     char certificate[HEALTH_WHY_SIZE];   /* what is wrong with it; "": nothing, or there is none */
     u32 clients;                         /* connections */
     u32 clients_max;                     /* 0: there is no client port */
+    bool password_differs;               /* the replicated ACL rejects requirepass */
     u64 free_bytes;                      /* where the data directory is; */
     u64 log_file_bytes;                  /* the log's next file takes so much; 0: not known */
     u64 resident_bytes;                  /* of this process */

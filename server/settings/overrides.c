@@ -22,7 +22,8 @@ const char *overrides_text(struct buffer *lines)
 
 static void format_lines(const struct config_key *key, const char *value, struct buffer *to)
 {
-    bool is_list = strcmp(key->name, "server") == 0 || strcmp(key->name, "dial") == 0;
+    bool is_list = strcmp(key->name, "server") == 0 || strcmp(key->name, "dial") == 0 ||
+                   strcmp(key->name, "announce") == 0;
     const char *separators = is_list ? ",\n" : "\n";
     if (key->type == CONFIG_LINE && (key->flags & CONFIG_REPEATED) == 0)
         value += strspn(value, " \t\r\n"); /* a blank value is empty, not absent */
@@ -73,6 +74,24 @@ static void variable_of(const struct config_key *key, char name[VARIABLE_SIZE])
         *at = (char)(*at == '-' ? '_' : toupper((u8)*at));
 }
 
+/* For a Service named mailraft-admin, Kubernetes sets MAILRAFT_ADMIN_PORT=tcp://HOST:PORT,
+ * MAILRAFT_ADMIN_PORT_80_TCP and others like it, and MAILRAFT_ADMIN_SERVICE_HOST and _PORT. */
+static bool describes_service(const char *name)
+{
+    static const char *const schemes[] = {"tcp://", "udp://", "sctp://"};
+    const char *value = getenv(name);
+    for (const char *at = name; value != NULL && (at = strstr(at, "_PORT")) != NULL; at++) {
+        const char *rest = at + strlen("_PORT");
+        if (rest[0] == '_' && isdigit((u8)rest[1]))
+            return true;
+        for (size_t i = 0; rest[0] == '\0' && i < ARRAY_LENGTH(schemes); i++) {
+            if (strncmp(value, schemes[i], strlen(schemes[i])) == 0)
+                return true;
+        }
+    }
+    return strstr(name, "_SERVICE_HOST") != NULL || strstr(name, "_SERVICE_PORT") != NULL;
+}
+
 enum error_code overrides_add_environment(struct buffer *lines, struct error *error)
 {
     const struct config_table *table = settings_table();
@@ -82,7 +101,8 @@ enum error_code overrides_add_environment(struct buffer *lines, struct error *er
         char name[VARIABLE_SIZE];
         variable_of(key, name);
         const char *value = getenv(name);
-        if (value != NULL && value[0] != '\0' && !config_has_key(overrides_text(lines), key->name))
+        if (value != NULL && value[0] != '\0' && !describes_service(name) &&
+            !config_has_key(overrides_text(lines), key->name))
             code = overrides_add(lines, key, value, name, error);
     }
     return code;
@@ -94,7 +114,8 @@ void overrides_warn_of_typos(const char *program)
         char name[VARIABLE_SIZE];
         char meant[VARIABLE_SIZE];
         (void)snprintf(name, sizeof(name), "%.*s", (int)strcspn(*entry, "="), *entry);
-        if (strncmp(name, PREFIX, strlen(PREFIX)) != 0 || strcmp(name, PREFIX "USER") == 0)
+        if (strncmp(name, PREFIX, strlen(PREFIX)) != 0 || strcmp(name, PREFIX "USER") == 0 ||
+            describes_service(name))
             continue;
         (void)snprintf(meant, sizeof(meant), "%s", name + strlen(PREFIX));
         for (char *at = meant; (at = strchr(at, '_')) != NULL; at++)

@@ -15,7 +15,7 @@
 const char *overrides_text(struct buffer *lines);
 
 /* Checks one value and appends it; `source` names it in errors. The values of a repeatable setting
- * are separated by newlines, and those of `server` and `dial` also by commas. Any other setting
+ * are separated by newlines, and those of addresses also by commas. Any other setting
  * replaces its earlier line. Errors: ERROR_CONFIG. */
 WARN_UNUSED enum error_code overrides_add(struct buffer *lines, const struct config_key *key,
                                           const char *value, const char *source,
@@ -23,7 +23,8 @@ WARN_UNUSED enum error_code overrides_add(struct buffer *lines, const struct con
 
 /* Adds each setting that `lines` lacks from its variable, unless that is empty: MAILRAFT_HEARTBEAT
  * for `heartbeat`. A repeatable setting takes the plural (MAILRAFT_SERVERS), because MAILRAFT_USER
- * is the tools' login name. Errors: ERROR_CONFIG. */
+ * is the tools' login name. The variables that Kubernetes sets for Services are ignored. Errors:
+ * ERROR_CONFIG. */
 WARN_UNUSED enum error_code overrides_add_environment(struct buffer *lines, struct error *error);
 
 /* Prints a warning for each variable that looks like a misspelt setting. Other unknown ones are

@@ -130,6 +130,46 @@ static void format_dials(const void *field, struct buffer *text)
 
 const struct config_syntax settings_dial_syntax = {take_dials, format_dials};
 
+/* `announce 1 203.0.113.7:6001`; `announce ""` adds nothing. */
+static enum error_code take_announced(void *field, const struct config_line *line,
+                                      struct error *error)
+{
+    struct announced_addresses *announced = field;
+    u64 id;
+    if (line->count == 1 ? line->number == 0 : line->count == 2 && line->words[1][0] == '\0')
+        return ERROR_NONE;
+    if (line->count != 3 || !quantity_parse_u64(line->words[1], &id) || id == 0 || id > UINT32_MAX)
+        return error_set(error, ERROR_CONFIG, "expected: announce ID HOST:PORT");
+    const char *address = line->words[2];
+    if (check_form(address, error) != ERROR_NONE)
+        return error->code;
+    if (strlen(address) >= ADDRESS_SIZE || !text_is_plain_word(address) ||
+        address_is_wildcard(address))
+        return error_set(error, ERROR_CONFIG,
+                         "server %u: expected an address that clients can connect to, of at most "
+                         "%d bytes",
+                         (server_id)id, ADDRESS_SIZE - 1);
+    for (u32 i = 0; i < announced->count; i++) {
+        if (announced->id[i] == id)
+            return error_set(error, ERROR_CONFIG, "server %u is listed twice", (server_id)id);
+    }
+    if (announced->count == SERVERS_MAX)
+        return error_set(error, ERROR_CONFIG, "at most %d servers can be listed", SERVERS_MAX);
+    announced->id[announced->count] = (server_id)id;
+    (void)snprintf(announced->address[announced->count++], ADDRESS_SIZE, "%s", address);
+    return ERROR_NONE;
+}
+
+static void format_announced(const void *field, struct buffer *text)
+{
+    const struct announced_addresses *announced = field;
+    for (u32 i = 0; i < announced->count; i++)
+        buffer_append_format(text, "%s%u %s", i == 0 ? "" : " ", announced->id[i],
+                             announced->address[i]);
+}
+
+const struct config_syntax settings_announce_syntax = {take_announced, format_announced};
+
 /* `3 cut 2 delay=5ms..20ms`: all there are; "" heals. */
 static enum error_code take_faults(void *field, const struct config_line *line, struct error *error)
 {

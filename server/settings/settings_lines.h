@@ -5,6 +5,7 @@
 #include "common/config.h"
 
 extern const struct config_syntax settings_server_syntax;
+extern const struct config_syntax settings_announce_syntax;
 extern const struct config_syntax settings_dial_syntax;
 extern const struct config_syntax settings_fault_syntax;
 extern const struct config_syntax settings_maxmemory_syntax;

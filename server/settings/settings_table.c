@@ -49,6 +49,7 @@ static const struct config_key keys[] = {
     LINE("server", CONFIG_REPEATED | CONFIG_REQUIRED, settings_server_syntax),
     STRING("peer-bind", 0, peer_bind, "", 0, ADDRESS_SIZE - 9),
     STRING("client-bind", 0, client_bind, "", 0, ADDRESS_SIZE - 9),
+    CUSTOM("announce", CONFIG_REPEATED, clients.announced, NULL, settings_announce_syntax),
     CUSTOM("dial", CONFIG_REPEATED | RUNTIME, dials, NULL, settings_dial_syntax),
     LINE("fault", CONFIG_REPEATED | RUNTIME, settings_fault_syntax),
     RANGE("election-timeout", RUNTIME, server.election_timeout_ns, "150ms..300ms", 10 * NS_PER_MS,
@@ -138,6 +139,8 @@ static const struct config_key keys[] = {
 static const struct config_hint hints[] = {
     {"bind", "write client-bind, and peer-bind for the peer port"},
     {"port", "ports are part of the server line: server 1 HOST:7001 client=HOST:6379"},
+    {"replica-announce-ip", "write announce ID HOST:PORT for each server"},
+    {"cluster-announce-ip", "write announce ID HOST:PORT for each server"},
     {"tls-port", "TLS shares the client port: use client-tls offer or client-tls require"},
     {"tls-replication", "use peer-tls require"},
     {"tls-cluster", "use peer-tls require"},

@@ -42,6 +42,7 @@
 
 /* What is found in the directory. */
 struct census {
+    const char *source_name; /* as in struct storage_options */
     bool metadata_new;
     bool metadata;
     bool snapshots;
@@ -61,7 +62,8 @@ static void count_name(void *context, const char *name)
                strcmp(name, "log") == 0 || strcmp(name, "snapshots") == 0) {
         census->ours++;
         census->snapshots = census->snapshots || strcmp(name, "snapshots") == 0;
-    } else {
+    } else if (census->source_name == NULL || strcmp(name, census->source_name) != 0 ||
+               strcmp(name, "metadata") == 0) {
         census->metadata = census->metadata || strcmp(name, "metadata") == 0;
         census->other++;
         snprintf(census->name, sizeof(census->name), "%s", name);
@@ -71,7 +73,6 @@ static void count_name(void *context, const char *name)
 static enum error_code refuse_unless_free(struct vfs *vfs, struct census *census,
                                           struct error *error)
 {
-    *census = (struct census){0};
     enum error_code code = vfs_list(vfs, ".", count_name, census, error);
     if (code != ERROR_NONE)
         return code;
@@ -347,7 +348,7 @@ static enum error_code make_all(struct vfs *vfs, const struct storage_options *o
                                 const struct beginning *beginning, struct error *error)
 {
     ASSERT(metadata_cluster_id_valid(metadata->cluster_id) && metadata->self != SERVER_NONE);
-    struct census census;
+    struct census census = {.source_name = options->source_name};
     struct segment_info info = {.id = 1,
                                 .size = segment_size_for(options->segment_bytes),
                                 .directory_id = metadata->directory_id};

@@ -72,6 +72,8 @@ struct storage_options {
     bool budgeted; /* limit the log from the start; the caller keeps the limit current (budget.h) */
     u64 founded_ns;     /* time of entry 1, which storage_init writes; all others go on from it */
     u64 restore_age_ns; /* storage_restore advances the log's time by this much */
+    /* The entry of a new directory that holds the source of its state, and may stay; NULL: none. */
+    const char *source_name;
 };
 
 /* What a snapshot's file is known by. */

@@ -2,6 +2,7 @@
 and a new cluster made of it is a cluster of its own."""
 import glob
 import os
+import shutil
 import signal
 import subprocess
 import threading
@@ -198,6 +199,62 @@ class Backup(Case):
 
     def names(self, directory):
         return sorted(os.path.basename(path) for path in glob.glob(os.path.join(directory, "*.snap")))
+
+    def stream(self, cluster, path, code=0):
+        with open(path, "wb") as output:
+            done = subprocess.run([RAFTCTL, "backup", "-c", cluster.config, "-"], stdout=output, stderr=subprocess.PIPE,
+                                  text=True, cwd=self.directory, timeout=PATIENCE)
+        self.assertEqual(done.returncode, code, done.stderr)
+        return done.stderr
+
+    def test_backup_to_standard_output(self):
+        cluster = self.cluster(count=1).start()
+        self.write(cluster[1], 20, "x" * 60000 + "%d")  # several chunks
+        self.assertIn("standard output: the state of cluster test", self.stream(cluster, self.path()))
+        self.assertFalse(os.path.exists(self.path("-")))
+        self.assertIn("20 keys", run(RAFTCTL, "backup", "--verify", self.path())[1])
+        self.assertIn("write to standard output", self.stream(cluster, "/dev/full", code=74))
+        _, terminal = os.openpty()
+        self.assertIn("is a terminal", self.stream(cluster, os.ttyname(terminal), code=64))
+        with open(max(glob.glob(os.path.join(cluster[1].data, "snapshots", "*.snap"))), "r+b") as file:
+            file.seek(file.read().index(b"xxx"))
+            file.write(b"y")
+        self.assertIn("corrupt, possibly on its disk", self.stream(cluster, self.path(), code=65))
+        self.assertEqual(run(RAFTCTL, "backup", "--verify", self.path())[0], 65)
+
+    def test_a_job_removes_the_leftover_of_one_with_the_same_process_id(self):
+        cluster = self.cluster(count=1).start()
+        code, text = run("sh", "-c", 'touch "mailraft.new.$$.part"; exec "$@"', "sh", RAFTCTL, "backup", "-c",
+                         cluster.config, "--keep", "1", ".", cwd=self.directory)
+        self.assertEqual((code, glob.glob(self.path("*.part"))), (0, []), text)
+
+    def test_the_source_of_a_recovery_may_lie_in_the_data_directory(self):
+        cluster = self.cluster(count=1).start()
+        server = cluster[1]
+        self.write(server, 3)
+        self.backup(cluster)
+        old = os.path.join(server.data, "old")
+        for words in (("--force-new-cluster", old, "--yes"), ("--restore", os.path.join(old, "backup.snap"))):
+            server.kill()
+            shutil.copy(self.path(), server.data)
+            os.rename(server.data, self.path("old"))
+            os.mkdir(server.data)
+            os.rename(self.path("old"), old)
+            self.assertEqual(run(*server.words("--auto-init"))[0], 73)
+            os.mkdir(os.path.join(server.data, "foreign"))
+            self.assertIn('it contains "foreign"', run(*server.words(*words))[1])
+            os.rmdir(os.path.join(server.data, "foreign"))
+            code, text = run(*server.words(*words))
+            self.assertEqual(code, 0, text)
+            self.assertEqual(run(*server.words(*words))[0], 73)
+            server.start()
+            self.assertEqual(cluster.wait_for_leader().client().get("key-2"), "value-2")
+        # A directory that has lost its metadata is not overwritten from its own snapshot.
+        server.kill()
+        os.remove(os.path.join(server.data, "metadata"))
+        shutil.rmtree(old)
+        code, text = run(*server.words("--restore", max(glob.glob(os.path.join(server.data, "snapshots", "*.snap")))))
+        self.assertEqual(code, 73, text)
 
     def test_backups_in_a_directory(self):
         """The newest stay; nothing new, nothing fetched; and each can be restored."""

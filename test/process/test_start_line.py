@@ -7,7 +7,7 @@ import unittest
 
 import redis
 
-from cluster import RAFTCTL, RAFTD, Case, die_with_parent, free_ports, run, wait_until
+from cluster import CALM, RAFTCTL, RAFTD, Case, die_with_parent, free_ports, run, wait_until
 from conftest import can_unshare
 from test_web import get
 
@@ -87,6 +87,45 @@ class StartLine(Case):
                          ["raftd: ignoring MAILRAFT_HEARTBAET; did you mean MAILRAFT_HEARTBEAT?"])
         self.assertEqual(get(http, "/leader"), (200, "ok\n"))
         self.assertEqual([get(http, path)[0] for path in ("/metrics", "/readyz?verbose")], [401, 401])
+
+    def test_variables_of_kubernetes_services_are_ignored(self):
+        server = self.cluster(1)[1]
+        variables = {}
+        for service in ("", "_ADMIN", "_SENTINEL", "_CLIENT", "_HTTP", "_PEERS"):
+            for suffix, value in (("PORT", "tcp://192.0.2.9:80"), ("PORT_80_TCP", "tcp://192.0.2.9:80"),
+                                  ("PORT_80_TCP_PORT", "80"), ("SERVICE_HOST", "192.0.2.9"), ("SERVICE_PORT", "80")):
+                variables[f"MAILRAFT{service}_{suffix}"] = value
+        for words in (server.words("--init"), (RAFTCTL, "-c", server.cluster.config, "servers")):
+            code, text = run(*words, env={**os.environ, **variables})
+            self.assertEqual((code, "ignoring" in text), (0, False), text)
+        self.assertEqual(run(*server.words(), env=dict(os.environ, MAILRAFT_SENTINEL_PORT="tcp"))[0], 78)
+
+    def test_clients_get_announced_addresses_and_tools_the_real_ones(self):
+        cluster = self.cluster(2, CALM + "redirect yes\nannounce 1 a.invalid:16001\nannounce 2 a.invalid:16002\n")
+        port = 16000 + cluster.start().wait_for_leader().number
+        client = cluster.followers()[0].client()
+        self.assertEqual(client.sentinel_get_master_addr_by_name("test"), ("a.invalid", port))
+        self.assertEqual(client.role()[1:3], ["a.invalid", port])
+        self.assertEqual(client.info("replication")["master_port"], port)
+        self.assertEqual(set(client.execute_command("CLUSTER NODES")), {"a.invalid:16001", "a.invalid:16002"})
+        self.assertRaisesRegex(redis.RedisError, f" a.invalid:{port}$", client.set, "key", 1)
+        self.assertEqual(client.config_get("announce"), {"announce": "1 a.invalid:16001 2 a.invalid:16002"})
+        for words in (("status", "--wait=60s", "--with=1", "--with=2"), ("backup", self.directory + "/backup.snap")):
+            code, text = run(RAFTCTL, "-s", cluster.followers()[0].address, *words)
+            self.assertEqual((code, "invalid" in text), (0, False), text)
+        for value, message in (("1", "expected: announce ID"), ("0 a:1", "expected: announce ID"), ("1 a", "HOST:PORT"),
+                               ("1 0.0.0.0:1", "can connect to"), ("1 a:1,1 b:1", "listed twice")):
+            code, text = run(RAFTD, "--announce", value)
+            self.assertEqual((code, message in text), (64, True), text)
+
+    def test_health_warns_of_a_password_that_the_cluster_rejects(self):
+        cluster = self.cluster(1, "requirepass first\n")
+        cluster.password = "first"
+        server = cluster.start()[1]
+        for rules, verdict in ((("resetpass", ">second"), "password:warn requirepass"), ((">first",), "password:ok")):
+            server.client().execute_command("ACL", "SETUSER", "default", *rules)
+            cluster.password = "second"
+            wait_until(verdict, lambda: verdict in server.client().execute_command("RAFT.HEALTH"))
 
     def test_refusals(self):
         server = self.cluster()[1]

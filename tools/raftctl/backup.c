@@ -15,6 +15,7 @@
 #include "common/progress_bar.h"
 #include "server/storage/snapshot.h"
 #include "tools/lib/explain/judge.h"
+#include "tools/raftctl/backup_stream.h"
 #include "tools/raftctl/permanent.h"
 
 enum {
@@ -164,6 +165,7 @@ struct backup {
     char part[PATH_SIZE];  /* its path until it is complete */
     const char *part_name; /* the end of it: the name in the directory */
     char cluster_id[CLUSTER_ID_SIZE];
+    struct backup_stream stream; /* used if there is no `file` */
 };
 
 static u64 text_number(const char *text, const char *key)
@@ -216,6 +218,8 @@ static enum error_code fetch_piece(struct backup *backup, u64 offset, u64 *got, 
         code = error_set(error, ERROR_UNAVAILABLE,
                          "%s: the snapshot's file ends at %" PRIu64 " and not at %" PRIu64,
                          backup->server->address, offset + *got, info->size);
+    } else if (backup->file == NULL) {
+        code = backup_stream_put(&backup->stream, info, (const u8 *)reply->text, *got, error);
     } else {
         struct iovec piece = {.iov_base = (void *)(uintptr_t)reply->text, .iov_len = reply->size};
         code = vfs_write_at(backup->file, &piece, 1, offset, error);
@@ -239,7 +243,7 @@ static enum error_code fetch_once(struct backup *backup, struct error *error)
     if (backup->is_there)
         return code;
     progress_bar_begin(&backup->progress, "backup", 0, backup->info.size);
-    if (code == ERROR_NONE)
+    if (code == ERROR_NONE && backup->file != NULL)
         code = vfs_truncate(backup->file, 0, error);
     for (u64 offset = 0; offset < backup->info.size && code == ERROR_NONE;) {
         u64 got = 0;
@@ -264,6 +268,11 @@ static enum error_code fetch(struct backup *backup, struct error *error)
         bool replaced = code == ERROR_UNAVAILABLE && strncmp(error->text, "NOSNAPSHOT", 10) == 0;
         if (!replaced)
             break;
+        if (backup->stream.offset > 0)
+            return error_set(error, ERROR_UNAVAILABLE,
+                             "%s replaced its snapshot during the transfer: discard the output "
+                             "and repeat the command",
+                             backup->server->address);
         if (i == RESTARTS_MAX)
             return error_set(error, ERROR_UNAVAILABLE,
                              "%s takes snapshots faster than one can be fetched",
@@ -368,7 +377,8 @@ static enum error_code make_backup(struct backup *backup, struct raftctl *raftct
                                    struct error *error)
 {
     u64 acknowledged = 0;
-    enum error_code code = open_part(backup, error);
+    enum error_code code =
+        backup_is_streamed(raftctl->file) ? backup_stream_check(error) : open_part(backup, error);
     if (code == ERROR_NONE)
         code = find_acknowledged(raftctl, &acknowledged, error);
     if (code == ERROR_NONE)
@@ -380,6 +390,12 @@ static enum error_code make_backup(struct backup *backup, struct raftctl *raftct
         code = fetch(backup, error);
     if (code != ERROR_NONE || backup->is_there)
         return code;
+    if (backup->file == NULL) {
+        char name[WORD_SIZE];
+        (void)snprintf(backup->cluster_id, CLUSTER_ID_SIZE, "%.*s", CLUSTER_ID_SIZE - 1,
+                       info_value(backup->server, "raft_cluster_id", name));
+        return ERROR_NONE;
+    }
     code = vfs_sync(backup->file, error);
     if (code == ERROR_NONE)
         code = verify(backup, error);
@@ -398,10 +414,11 @@ enum error_code backup_make(struct raftctl *raftctl, const struct backup_series 
         printf("nothing was written since entry %" PRIu64 ", which the newest backup has\n",
                backup.info.last.index);
     else if (code == ERROR_NONE)
-        printf("%s: the state of cluster %s through entry %" PRIu64 ", %" PRIu64
-               " bytes, from server %u\n",
-               raftctl->file, backup.cluster_id, backup.info.last.index, backup.info.size,
-               backup.server->answered_id);
+        (void)fprintf(backup.file != NULL ? stdout : stderr,
+                      "%s: the state of cluster %s through entry %" PRIu64 ", %" PRIu64
+                      " bytes, from server %u\n",
+                      backup.file != NULL ? raftctl->file : "standard output", backup.cluster_id,
+                      backup.info.last.index, backup.info.size, backup.server->answered_id);
     if (code == ERROR_NONE) {
         char name[WORD_SIZE];
         (void)snprintf(metrics->cluster_id, CLUSTER_ID_SIZE, "%.*s", CLUSTER_ID_SIZE - 1,

@@ -571,6 +571,7 @@ static const struct command_row commands[] = {
      {backup_options, parse_backup,
       "FILE [SERVER]\n--every TIME [--keep N] DIR [SERVER]\n--verify FILE",
       "Back up a running cluster, including every write acknowledged so far.\v"
+      "FILE - is standard output. "
       "SERVER is an ID or HOST:PORT (default: the leader). Backups in DIR are named by time, index "
       "and checksum, and are skipped while nothing changes. Restore with \"raftd --restore "
       "FILE\". After its first backup, --every retries while the cluster is unavailable or the "

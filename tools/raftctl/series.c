@@ -269,7 +269,7 @@ static enum error_code remove_old(const char *directory, const char *made, u64 k
     return code;
 }
 
-/* Files of a raftctl that was killed. */
+/* Files of a raftctl that was killed. In a container, that had the process ID of this one. */
 static void remove_parts(const char *directory)
 {
     DIR *opened = opendir(directory);
@@ -281,7 +281,9 @@ static void remove_parts(const char *directory)
         if (strncmp(entry->d_name, part_prefix, size) != 0)
             continue;
         long pid = strtol(entry->d_name + size, &end, 10);
-        if (pid <= 0 || strcmp(end, ".part") != 0 || kill((pid_t)pid, 0) == 0 || errno != ESRCH)
+        if (pid <= 0 || strcmp(end, ".part") != 0)
+            continue;
+        if (pid != getpid() && (kill((pid_t)pid, 0) == 0 || errno != ESRCH))
             continue;
         (void)snprintf(path, sizeof(path), "%s/%s", directory, entry->d_name);
         (void)unlink(path);
