@@ -291,6 +291,7 @@ $(B)/test/unit/check_transport_http: $(call object,$(HTTP_SOURCES))
 LIBS_check_transport_http = $(HTTP_LIBS)
 # Their names are resolved by the suites themselves.
 LIBS_check_resolver := -Wl,--wrap=getaddrinfo
+LIBS_check_listen_wildcard := -Wl,--wrap=socket
 LIBS_check_socket := -Wl,--wrap=getaddrinfo
 
 # The fuzzers have a memory of their own, which counts.
@@ -663,6 +664,14 @@ reproducible: deb ## build the packages again elsewhere, and compare every byte
 	@for file in build/package/*.deb build/package/*.tar.gz; do \
 	    cmp "$$file" "build/package/again/$${file##*/}" || exit; done
 	@echo "the packages and the tarball are the same, byte for byte"
+
+.PHONY: kubernetes-test platform-test
+kubernetes-test: all previous-79b07cd ## test the manifests against Kubernetes' controllers (root; tools/setup kubernetes)
+	@MAKEFLAGS= make -s -C build/previous/79b07cd -j$(JOBS) WARNINGS= CFLAGS=-O0 build/release/raftctl >/dev/null
+	@PREVIOUS_RAFTD=$(CURDIR)/build/previous/79b07cd/build/release/raftd test/run-process -j 1 $(B) test_kubernetes.
+PLATFORM ?= image debian-13 arm64
+platform-test: ## build and run elsewhere: PLATFORM=image|debian-13|arm64 (root; tools/setup platforms)
+	@for platform in $(PLATFORM); do MAKEFLAGS= test/platforms/$$platform || exit; done
 
 .PHONY: clean
 clean: ## remove everything built

@@ -39,6 +39,8 @@ spec:
   replicas: 3
   # The first start needs all servers, and every later one a majority.
   podManagementPolicy: Parallel
+  # A rolling update would stop healthy pods while another has no vote. Run kubernetes-roll after a change.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
   selector:
     matchLabels: {app: mailraft}
   template:
@@ -78,7 +80,15 @@ spec:
                 1 mailraft-0.$(DOMAIN):7001 client=mailraft-0.$(DOMAIN):6001
                 2 mailraft-1.$(DOMAIN):7001 client=mailraft-1.$(DOMAIN):6001
                 3 mailraft-2.$(DOMAIN):7001 client=mailraft-2.$(DOMAIN):6001
-            - {name: MAILRAFT_PEER_BIND, value: 0.0.0.0}
+            # Older Secrets have no such key: their cluster keeps the default name.
+            - name: MAILRAFT_CLUSTER_ID
+              valueFrom:
+                secretKeyRef: {name: mailraft, key: cluster-id, optional: true}
+            - {name: MAILRAFT_SENTINEL_NAME, value: mailraft}
+            # Both IPv6 and IPv4.
+            - {name: MAILRAFT_PEER_BIND, value: "::"}
+            - {name: MAILRAFT_CLIENT_BIND, value: "::"}
+            - {name: MAILRAFT_HTTP_BIND, value: "[::]:8001"}
             - {name: MAILRAFT_CLUSTER_SECRET_FILE, value: /run/mailraft/cluster-secret}
             - {name: MAILRAFT_REQUIREPASS_FILE, value: /run/mailraft/password}
           ports:
@@ -88,7 +98,7 @@ spec:
           livenessProbe:
             httpGet: {path: /livez, port: http}
             timeoutSeconds: 5
-          # A server without a vote is not ready, so a rollout or drain cannot take the quorum.
+          # A server without a vote is not ready, so the disruption budget keeps the others running.
           readinessProbe:
             httpGet: {path: "/readyz?voter", port: http}
             periodSeconds: 2

@@ -1,0 +1,178 @@
+"""Runs the commands of docs/containers.md against Kubernetes' controllers: make kubernetes-test."""
+import os
+import re
+import shutil
+import signal
+from pathlib import Path
+
+import pytest
+
+from cluster import PATIENCE, RAFTCTL, TOP, run, wait_until
+from kubelet import CORE, NAMESPACE, Kubernetes
+from sandbox import PACKAGE
+
+pytestmark = pytest.mark.separate
+PAGE = Path(TOP, "docs", "containers.md").read_text()
+ROLL = "tools/package/kubernetes-roll"
+SERVER_LINE = "                {0} mailraft-{1}.$(DOMAIN):7001 client=mailraft-{1}.$(DOMAIN):6001\n"
+
+
+def documented(heading, number=0):
+    section = PAGE.partition(f"# {heading}\n")[2].partition("\n##")[0]
+    return re.findall(r"^```bash\n(.*?)^```$", section, re.M | re.S)[number]
+
+
+class Manual(Kubernetes):
+    def setUp(self):
+        super().setUp()
+        shutil.copytree(PACKAGE, self.root / "tools/package")
+        self.manifest = self.root / "tools/package/kubernetes.yaml"
+
+    def shell(self, script, code=0):
+        got, text = run("bash", "-ec", script, cwd=self.root, timeout=10 * PATIENCE)
+        print(script, text)
+        self.assertEqual(got, code, text)
+        return text
+
+    def wait_for_pods(self, *ready):
+        def states():
+            return {pod["metadata"]["name"]: [row["status"] for row in pod["status"].get("conditions", ())
+                                              if row["type"] == "Ready"]
+                    for pod in self.api(CORE + "/pods?labelSelector=app%3Dmailraft")["items"]}
+        wanted = {f"mailraft-{ordinal}": [str(state)] for ordinal, state in enumerate(ready)}
+        wait_until(f"the pods are {wanted}", lambda: states() == wanted, 2 * PATIENCE)
+
+    def answers(self, pod, reply, *command, **login):
+        wait_until(f"{pod} answers {command}", lambda: self.ask(pod, *command, **login) == reply)
+
+    def install(self):
+        self.shell(documented("Install"))
+        self.wait_for_pods(True, True, True)
+        self.answers("mailraft-0", True, "SET", "key", "first")
+
+    def cluster_name(self, pod):
+        return self.ask(pod, "CONFIG GET", "cluster-id")["cluster-id"]
+
+    def edit_members(self, *ids):
+        lines = "".join(SERVER_LINE.format(server_id, ordinal) for ordinal, server_id in enumerate(ids))
+        text = re.sub(r"(?m)(^ +\d+ mailraft-.*\n)+", lambda _: lines, self.manifest.read_text())
+        self.manifest.write_text(re.sub(r"replicas: \d+", f"replicas: {len(ids)}", text))
+
+    def expect_voters(self, *ids):
+        self.wait_for_pods(*[True] * len(ids))
+        members = self.shell("kubectl exec mailraft-0 -- raftctl member list")
+        self.assertEqual(re.findall(r"(?m)^ *(\d+) +voter", members), list(map(str, ids)))
+
+    def lose_volume(self, pod):
+        self.shell(f"kubectl delete pvc data-{pod} --wait=false; kubectl delete pod {pod}")
+
+    def expect_roll_to_stop(self, reason):
+        self.stopped.clear()
+        self.assertIn(reason, self.shell(ROLL + " -t 15", code=69))
+
+
+class Rollouts(Manual):
+    def test_an_old_installation_upgrades_and_no_rollout_takes_the_quorum(self):
+        previous = Path(os.environ["PREVIOUS_RAFTD"]).parent
+        (self.root / "previous").mkdir()
+        for program in ("raftd", "raftctl"):
+            shutil.copy(previous / program, self.root / "previous")
+        manifest = (previous.parent.parent / "tools/package/kubernetes.yaml").read_text()
+        (self.root / "old.yaml").write_text(manifest.replace("image: mailraft", "image: mailraft:previous"))
+        self.shell("kubectl create secret generic mailraft --from-literal=cluster-secret=$(openssl rand -hex 32) "
+                   "--from-literal=password=$(openssl rand -hex 24); kubectl apply -f old.yaml")
+        self.wait_for_pods(True, True, True)
+        self.answers("mailraft-0", True, "SET", "key", "first")
+        self.shell(documented("Roll out a change"))
+        self.assertEqual(self.stopped, ["mailraft-2", "mailraft-1", "mailraft-0"])
+        self.assertEqual({container.programs for container in self.pods.values()}, {"bin"})
+
+        self.lose_volume("mailraft-0")
+        self.wait_for_pods(False, True, True)
+        self.answers("mailraft-0", "first", "GET", "key")
+        self.assertEqual(self.cluster_name("mailraft-0"), "mailraft")
+        self.shell("kubectl rollout restart statefulset/mailraft")
+        self.expect_roll_to_stop("mailraft-0 is not ready")
+        self.assertEqual(self.stopped, ["mailraft-0"])
+        self.assertIsNone(self.api(CORE + "/pods/mailraft-2/eviction", "POST", {
+            "apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "mailraft-2"}}))
+        self.answers("mailraft-0", True, "SET", "key", "second")
+        self.shell(documented("A lost volume"))
+        self.wait_for_pods(True, True, True)
+
+        # Kubernetes has not yet noticed that a node is down.
+        self.paused.add("mailraft-0")
+        self.pod("mailraft-0").process.send_signal(signal.SIGSTOP)
+        self.expect_roll_to_stop("raftctl health --voter fails")
+        self.assertEqual(self.stopped, [])
+        self.pod("mailraft-0").process.send_signal(signal.SIGCONT)
+        self.paused.clear()
+        self.shell(ROLL)
+        self.assertEqual(self.stopped, ["mailraft-2", "mailraft-1"])
+        self.answers("mailraft-2", "second", "GET", "key")
+
+    def test_scaling_and_a_changed_password(self):
+        self.install()
+        self.assertEqual(self.cluster_name("mailraft-0"), "mailraft." + NAMESPACE)
+        self.assertTrue(self.ask("mailraft-0", "SENTINEL", "get-master-addr-by-name", "mailraft"))
+        self.shell("kubectl scale statefulset mailraft --replicas=1")
+        self.wait_for_pods(False)
+        self.shell("kubectl scale statefulset mailraft --replicas=3")
+        self.expect_voters(1, 2, 3)
+        self.edit_members(1, 2, 3, 4)
+        self.shell(documented("Scale", 0))
+        self.expect_voters(1, 2, 3, 4)
+        self.edit_members(1, 2, 3)
+        self.shell(documented("Scale", 1).replace(ROLL, ""))
+        self.expect_voters(1, 2, 3)
+        self.edit_members(1, 2, 3, 5)
+        self.shell(documented("Scale", 0).replace("add 4", "add 5").replace(ROLL, ""))
+        self.expect_voters(1, 2, 3, 5)
+        self.answers("mailraft-3", "first", "GET", "key")
+
+        old, new = self.secret["password"], "a-new-password"
+        self.shell(f"new={new}\n" + documented("Change the password", 1).replace(ROLL, ""))
+        wait_until("the pods see the new Secret", lambda: self.secret["password"] == new)
+        self.expect_roll_to_stop("password")
+        self.assertEqual(self.stopped, [])
+        self.shell("kubectl delete pod mailraft-3")
+        wait_until("the server warns",
+                   lambda: "password:warn" in str(self.ask("mailraft-3", "RAFT.HEALTH", password=old)))
+        self.answers("mailraft-0", "OK", "ACL", "SETUSER", "default", ">" + new, password=old)
+        self.shell(ROLL)
+        self.answers("mailraft-0", "OK", "ACL", "SETUSER", "default", "resetpass", ">" + new)
+        self.assertIn("password:ok", self.ask("mailraft-3", "RAFT.HEALTH"))
+        self.answers("mailraft-3", "first", "GET", "key")
+        self.assertIsInstance(self.ask("mailraft-3", "GET", "key", password=old), Exception)
+
+
+class Recovery(Manual):
+    ipv6_only = True
+
+    def test_backup_restore_and_a_lost_majority_on_ipv6(self):
+        self.install()
+        self.shell(documented("Back up", 0))
+        self.shell(documented("Back up", 1))
+        self.shell("""kubectl patch cronjob mailraft-backup -p '{"spec": {"schedule": "* * * * *"}}'""")
+        wait_until("a job succeeds", lambda: "lastSuccessfulTime" in self.api(
+            f"/apis/batch/v1/namespaces/{NAMESPACE}/cronjobs/mailraft-backup")["status"], 3 * PATIENCE)
+        self.shell("""kubectl patch cronjob mailraft-backup -p '{"spec": {"suspend": true}}'""")
+        volume = self.root / self.api(CORE + "/persistentvolumeclaims/mailraft-backups")["metadata"]["uid"]
+        self.assertIn("1 keys", run(RAFTCTL, "backup", "--verify", max(volume.glob(f"mailraft.{NAMESPACE}-*.snap")))[1])
+
+        self.answers("mailraft-1", True, "SET", "key", "after the backup")
+        self.shell(documented("Stop the cluster for a recovery"))
+        self.assertEqual(self.pod("recovery").probes, {})
+        self.shell(documented("Restore a backup"))
+        self.expect_voters(1, 2, 3)
+        self.answers("mailraft-2", "first", "GET", "key")
+        self.answers("mailraft-0", True, "SET", "key", "before the loss")
+
+        for pod in ("mailraft-1", "mailraft-2"):
+            self.lose_volume(pod)
+        self.wait_for_pods(False, False, False)
+        self.shell(documented("Stop the cluster for a recovery") + documented("A lost majority", 0))
+        self.edit_members(1, 4, 5)
+        self.shell(documented("A lost majority", 1))
+        self.expect_voters(1, 4, 5)
+        self.answers("mailraft-2", "before the loss", "GET", "key")
