@@ -127,8 +127,10 @@ u8 *buffer_reserve(struct buffer *buffer, size_t more)
     ASSERT(more <= SIZE_MAX / 4 && buffer->size <= SIZE_MAX / 4);
     size_t needed = buffer->size + more;
     if (buffer->data == NULL || needed > buffer->capacity) {
-        /* Doubling keeps a long row of small appends linear. */
-        size_t capacity = buffer->capacity * 2;
+        /* Doubling keeps a long row of small appends linear. A large buffer grows by less, because
+         * an rlimit counts its unused part. */
+        size_t capacity =
+            buffer->capacity + buffer->capacity / (buffer->capacity < 32 * MIB ? 1 : 8);
         if (capacity < BUFFER_CAPACITY_MIN)
             capacity = BUFFER_CAPACITY_MIN;
         if (capacity < needed)

@@ -155,7 +155,9 @@ struct quota_usage kv_quota_usage(const struct kv_quota *quota)
 static u64 spare_bytes(const struct kv_quota *quota)
 {
     u64 half = quota->logged.derived_bytes;
-    u64 data = u64_max(enforced_limit(quota), quota->used_bytes) + quota->structure_bytes;
+    /* The smallest keys take up to three quarters more than the quota deducts for them. */
+    u64 data = u64_max(enforced_limit(quota), quota->used_bytes + quota->structure_bytes / 4 * 3) +
+               quota->structure_bytes;
     return 2 * half - u64_min(2 * half, u64_max(half, data));
 }
 

@@ -215,6 +215,8 @@ const struct buffer *kv_script_execute(void *context, const struct kv_argument *
     struct kv *kv = caller->kv;
     struct kv_scripting *scripting = &kv->scripting;
     u64 bytes = 0;
+    if (caller->reply.capacity > MIB)
+        buffer_deinit(&caller->reply);
     buffer_clear(&caller->reply);
     for (u32 i = 0; i < count; i++)
         bytes += words[i].size;

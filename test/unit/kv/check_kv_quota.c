@@ -199,7 +199,7 @@ START_TEST(spare_memory__allows_for_the_data_without_a_quota)
     ck_assert_uint_eq(view.spare_bytes, 200);
     expect("set a 1; set b 1", "*2");
     store->ops->applied(store, context.id.index);
-    ck_assert_uint_eq(view.spare_bytes, 400 - 2 * (82 + 32));
+    ck_assert_uint_eq(view.spare_bytes, 400 - 2 * (82 + 32 + 24));
     close_store();
 }
 END_TEST
