@@ -10,7 +10,7 @@
  *       16    8  term, 1 and up
  *       24    8  time of the log (ticks.h) in ns, never less than the entry before
  *       32    8  session that the command belongs to (sessions.h), 0: none
- *       40    8  serial of the command within its session, 0: none
+ *       40    8  serial of the command within its session, 0: none; a no-op's date (date_marks.h)
  *       48    1  type (enum entry_type)
  *       49    1  version of the payload's format, 1
  *       50    6  zero

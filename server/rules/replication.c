@@ -43,6 +43,11 @@ u64 leadership_append_own(struct raft *raft, struct leadership *leadership, enum
                           const u8 *payload, u32 size)
 {
     struct entry entry = begin_entry(raft, leadership, type, size);
+    if (type == ENTRY_NOOP && raft->configuration.feature >= FEATURE_REFUSALS) {
+        entry.serial = leadership->next_mark_ms;
+        leadership->date_mark =
+            (struct date_mark){.time_ns = entry.time_ns, .date_ms = entry.serial};
+    }
     return log_append(&raft->log, &entry, payload, size);
 }
 
@@ -57,6 +62,8 @@ void leadership_begin(struct raft *raft, struct leadership *leadership, u64 now_
     leadership->tick_index = 0;
     leadership->lacks_space = false;
     leadership->tick_date_ms = 0;
+    leadership->date_mark = (struct date_mark){0};
+    leadership->next_mark_ms = raft->date_ms; /* no peer has reported its clock yet */
     leadership->quota_index = 0;
     leadership->round = 0;
     leadership->round_due = false;
@@ -88,6 +95,8 @@ static struct entry begin_command(const struct raft *raft, struct leadership *le
     struct entry entry = begin_entry(raft, leadership, ENTRY_COMMAND, size);
     entry.session = id.session;
     entry.serial = id.serial;
+    leadership->date_mark.entries_since++;
+    leadership->date_mark.bytes_since += size;
     return entry;
 }
 

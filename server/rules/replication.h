@@ -133,11 +133,21 @@ struct progress {
     u64 flight_bytes;
 };
 
+/* The newest no-op of a leadership (date_marks.h). */
+struct date_mark {
+    u64 time_ns;
+    u64 date_ms;       /* 0: it has none */
+    u64 entries_since; /* commands appended after it, */
+    u64 bytes_since;   /* and their size */
+};
+
 struct leadership {
     u64 began_ns;
-    u64 base_time_ns;      /* of the last entry that the log held then */
-    u64 tick_index;        /* of the newest tick (ticks.h); 0: there was none */
-    u64 tick_date_ms;      /* the date in that tick; 0: none */
+    u64 base_time_ns; /* of the last entry that the log held then */
+    u64 tick_index;   /* of the newest tick (ticks.h); 0: there was none */
+    u64 tick_date_ms; /* the date in that tick; 0: none */
+    struct date_mark date_mark;
+    u64 next_mark_ms;      /* the date for the no-op that is about to be appended */
     u64 quota_index;       /* of the newest quota entry (quota.h); 0: none */
     u64 uncommitted_bytes; /* of the records behind commit_index */
     u64 first_index;       /* of this term's first entry; reads wait until it is committed */

@@ -1,6 +1,7 @@
 /* ticks.c - see ticks.h. */
 #include "server/rules/ticks.h"
 
+#include "server/rules/date_marks.h"
 #include "server/rules/dates.h"
 #include "server/rules/reserve.h"
 
@@ -46,14 +47,18 @@ static u32 payload_size(const struct raft *raft)
     return raft->due_date_ms != 0 ? sizeof(u64) : 0;
 }
 
+static bool may_tick(const struct raft *raft, const struct leadership *leadership)
+{
+    if (leadership->tick_index > raft->last_applied || raft->room_bytes < ROOM_TO_LEAD)
+        return false;
+    return reserve_check(raft, leadership, RECORD_HEADER_SIZE + payload_size(raft), false) ==
+           SHORTAGE_NONE;
+}
+
 /* The log's time at which a tick is due; UINT64_MAX: none is. */
 static u64 tick_due_ns(const struct raft *raft, const struct leadership *leadership)
 {
-    if ((raft->due_ns == 0 && raft->due_date_ms == 0) ||
-        leadership->tick_index > raft->last_applied || raft->room_bytes < ROOM_TO_LEAD)
-        return UINT64_MAX;
-    if (reserve_check(raft, leadership, RECORD_HEADER_SIZE + payload_size(raft), false) !=
-        SHORTAGE_NONE)
+    if ((raft->due_ns == 0 && raft->due_date_ms == 0) || !may_tick(raft, leadership))
         return UINT64_MAX;
     return u64_min(ttl_tick_due_ns(raft, leadership), date_tick_due_ns(raft, leadership));
 }
@@ -63,13 +68,15 @@ static void append_tick(struct raft *raft, struct leadership *leadership)
     u8 payload[sizeof(u64)];
     leadership->tick_date_ms = payload_size(raft) > 0 ? dates_majority_ms(raft, leadership) : 0;
     store_u64(payload, leadership->tick_date_ms);
+    leadership->next_mark_ms = date_marks_now_ms(raft, leadership);
     leadership->tick_index =
         leadership_append_own(raft, leadership, ENTRY_NOOP, payload, payload_size(raft));
 }
 
 u64 ticks_settle(struct raft *raft, struct leadership *leadership)
 {
-    if (leadership_time_ns(leadership) < tick_due_ns(raft, leadership))
+    bool marks_date = date_marks_due(raft, leadership) && may_tick(raft, leadership);
+    if (!marks_date && leadership_time_ns(leadership) < tick_due_ns(raft, leadership))
         return 0;
     append_tick(raft, leadership);
     return leadership->tick_index;

@@ -38,7 +38,7 @@
  *
  * **Dates.** Log time stands still during an outage, so absolute expiry times cannot use it. While
  * any exist, a tick has a payload: a u64 date, in milliseconds since 1970, that a majority's clocks
- * have reached (dates.h).
+ * have reached (dates.h). Ticks also serve as date marks (date_marks.h).
  *
  * Thread: as raft.h. Never blocks. */
 #ifndef MAILRAFT_RULES_TICKS_H

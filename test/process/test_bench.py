@@ -13,6 +13,7 @@ from test_tls import Tls
 
 from bench import clusters, reference, targets, turns
 
+DATE_MARK_ENTRIES = 4096  # the leader adds a no-op after so many writes
 LOAD = os.path.join(BUILD, "load")
 
 
@@ -50,7 +51,8 @@ class Load(Case):
         self.assertEqual(code, 0, text)
         said = json.loads(text)
         self.assertEqual((said["errors"], said["sent"] % 16), (0, 0), text)
-        self.assertLessEqual(leader.info()["raft_last_applied"] - before - said["sent"], 5, text)
+        self.assertLessEqual(leader.info()["raft_last_applied"] - before - said["sent"],
+                             5 + said["sent"] // DATE_MARK_ENTRIES, text)
         self.assertGreaterEqual(leader.info()["raft_last_applied"] - before, said["sent"], text)
         self.assertTrue(0 < said["p50"] <= said["p99"] <= said["p999"] <= said["longest"], text)
         self.assertTrue(0 < said["rate"] * 0.5 <= said["sent"], text)
@@ -64,7 +66,8 @@ class Load(Case):
         before = leader.info()["raft_last_applied"]
         code, text = run(LOAD, "--multi", "--keys", "1", str(leader.port), "2", "2", "0.1")
         self.assertEqual((code, json.loads(text)["errors"]), (0, 0), text)
-        self.assertIn(leader.info()["raft_last_applied"] - before - json.loads(text)["sent"], range(6), text)
+        sent = json.loads(text)["sent"]
+        self.assertIn(leader.info()["raft_last_applied"] - before - sent, range(6 + sent // DATE_MARK_ENTRIES), text)
         self.assertEqual(leader.client().dbsize(), 2)
 
     def test_errors_are_counted_and_the_first_is_shown(self):

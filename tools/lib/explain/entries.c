@@ -230,8 +230,9 @@ void show_entry(const struct entry *entry, struct takers *takers, bool json)
             {"kind", json_text("entry")}, {"index", json_u64(entry->id.index)},
             {"term", json_u64(entry->id.term)}, {"type", json_text(type)},
             {"time_ns", json_u64(entry->time_ns)}, {"session", json_u64(entry->session)},
-            {"serial", json_u64(entry->serial)}, {"server", json_u64(server)},
-            {"payload_bytes", json_u64(entry->payload_size)}, {"what", json_text(what)}));
+            {"serial", json_u64(entry->type == ENTRY_NOOP ? 0 : entry->serial)},
+            {"server", json_u64(server)}, {"payload_bytes", json_u64(entry->payload_size)},
+            {"what", json_text(what)}));
         return;
     }
     if (server != SERVER_NONE)
