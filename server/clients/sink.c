@@ -51,7 +51,8 @@ static void sink_answer(struct command_sink *sink, struct command *command, cons
     struct connection *connection = command->owner;
     clients_note_answer(clients, command, size > 0 && answer[0] == '-');
     u8 *redacted = NULL;
-    if (command->class == COMMAND_BACKUP && command_backup_order(command).last.index == 0) {
+    if (command->class == COMMAND_BACKUP && command_backup_order(command).last.index == 0 &&
+        !command_backup_order(command).archives) {
         redacted = memcpy(memory_alloc(size), answer, size);
         redact_log_reply(redacted, size);
         answer = redacted;

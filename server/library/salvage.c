@@ -75,16 +75,34 @@ static enum error_code apply(struct salvage *salvage, const struct entry *entry)
                      (int)entry->type);
 }
 
-static void take_entry(void *context, const struct entry *entry, const u8 *record, u32 size)
+void salvage_apply(struct salvage *salvage, const struct entry *entry)
 {
-    struct salvage *salvage = context;
-    (void)record, (void)size;
     if (salvage->error.code != ERROR_NONE || entry->id.index <= salvage->in_snapshot)
         return;
     if (apply(salvage, entry) != ERROR_NONE)
         (void)error_add(&salvage->error, "entry %" PRIu64, entry->id.index);
     salvage->head.last = entry->id;
     salvage->head.time_ns = entry->time_ns;
+}
+
+static void take_entry(void *context, const struct entry *entry, const u8 *record, u32 size)
+{
+    (void)record, (void)size;
+    salvage_apply(context, entry);
+}
+
+enum error_code salvage_load_file(struct salvage *salvage, const struct machine *empty,
+                                  struct vfs *vfs, const char *path, struct snapshot_info *info,
+                                  struct error *error)
+{
+    *salvage = (struct salvage){.machine = empty->ops->create_empty(empty)};
+    const struct snapshot_taker taker = {take_snapshot, take_piece, salvage};
+    if (path == NULL)
+        return ERROR_NONE;
+    enum error_code code = snapshot_load_file(vfs, path, &taker, info, error);
+    if (code == ERROR_NONE && !take_snapshot_end(salvage))
+        return error_set(error, ERROR_CORRUPT, "%s: its state is incomplete", path);
+    return code;
 }
 
 /* ---- what it is worth ---- */

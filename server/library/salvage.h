@@ -32,6 +32,16 @@ struct salvage {
 WARN_UNUSED enum error_code salvage_read(struct salvage *salvage, const struct machine *empty,
                                          struct vfs *vfs, struct report *report,
                                          struct error *error);
+
+/* Begins with the snapshot file `path` instead, or with an empty state if that is NULL. Sets only
+ * `machine`, `head` and `in_snapshot`. The caller calls salvage_deinit, also after an error.
+ * Errors: as snapshot_load_file. */
+WARN_UNUSED enum error_code salvage_load_file(struct salvage *salvage, const struct machine *empty,
+                                              struct vfs *vfs, const char *path,
+                                              struct snapshot_info *info, struct error *error);
+/* Applies the next entry, or skips one that the snapshot includes. May set salvage->error. */
+void salvage_apply(struct salvage *salvage, const struct entry *entry);
+
 void salvage_deinit(struct salvage *salvage);
 
 #endif

@@ -155,6 +155,7 @@ struct backup_order {
     u32 checksum;
     u64 offset; /* in the file, or index of the first entry */
     u64 bytes_max;
+    bool archives; /* entries for an archiver: not redacted, and kept from `offset` on */
 };
 struct span command_backup_body(const struct backup_order *order);
 struct backup_order command_backup_order(const struct command *command);

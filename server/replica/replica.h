@@ -155,6 +155,8 @@ struct server_snapshot {
     u64 failed_ns;               /* when one last failed; 0: none did */
     struct entry_id pinned;      /* the snapshot that a client fetches for a backup, */
     u64 pinned_until_ns;         /* and so keeps; a little longer with each piece */
+    u64 archive_index;           /* the entry that an archiver last asked for, */
+    u64 archive_until_ns;        /* and until when the log is kept for it; 0: never asked */
     u64 taken;                   /* since the start: how many were taken, */
     u64 failed;                  /* or could not be, */
     u64 received;                /* or came from a leader whole, */

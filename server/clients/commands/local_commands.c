@@ -301,10 +301,34 @@ void command_run_repair(struct call *call)
                                                             : (struct span){0}});
 }
 
+/* RAFT.BACKUP LOG index bytes. The records contain password hashes, as a snapshot does, so they
+ * come from this command and not from RAFT.LOG: no ACL rule can grant one without the other. */
+static void run_backup_log(struct call *call)
+{
+    struct backup_order order = {.archives = true};
+    if (!argument_number(&call->arguments[2], &order.offset) ||
+        !argument_number(&call->arguments[3], &order.bytes_max) || order.offset == 0) {
+        reply_error(&call->reply,
+                    "ERR RAFT.BACKUP LOG takes a positive log index and a byte count");
+        return;
+    }
+    order.bytes_max = u64_min(order.bytes_max, LOG_BYTES_MAX);
+    call_submit(call,
+                (struct submission){.class = COMMAND_BACKUP, .body = command_backup_body(&order)});
+}
+
 /* RAFT.BACKUP index term size checksum offset count. */
 void command_run_backup(struct call *call)
 {
     u64 numbers[6];
+    if (call->count == 4 && kv_word_is(&call->arguments[1], "log")) {
+        run_backup_log(call);
+        return;
+    }
+    if (call->count != 1 + ARRAY_LENGTH(numbers)) {
+        call_wrong_arity(call, "raft.backup");
+        return;
+    }
     for (u32 i = 0; i < ARRAY_LENGTH(numbers); i++) {
         if (!argument_number(&call->arguments[1 + i], &numbers[i])) {
             reply_error(&call->reply, "ERR value is not an integer or out of range");

@@ -21,13 +21,28 @@ static u64 trailing_entries(const struct server *server)
         storage_entries_within(server->storage, server->raft.snapshot.last.index, bytes));
 }
 
+/* The entries through the snapshot's last that an archiver needs: those that it lacks, and the one
+ * before, which it compares. 0 if they are gone, exceed `bytes`, or disk space is short. */
+static u64 archiver_entries(const struct server *server, u64 bytes)
+{
+    const struct server_snapshot *self = &server->snapshot;
+    u64 last = server->raft.snapshot.last.index;
+    if (self->archive_index <= server->raft.log.base.index || self->archive_index > last + 1 ||
+        server->disk_space.tight || clock_monotonic_ns() >= self->archive_until_ns)
+        return 0;
+    u64 lacking = last + 1 - self->archive_index;
+    return lacking <= storage_entries_within(server->storage, last, bytes) ? lacking + 1 : 0;
+}
+
 struct compaction_limits server_snapshot_limits(const struct server *server)
 {
     const struct server_options *options = &server->options;
     u64 enough = u64_max(options->snapshot_log_bytes,
                          server->raft.snapshot.size / 100 * options->snapshot_ratio_percent);
     u64 forced = server->disk_space.blocked ? storage_oldest_segment_end(server->storage) : 0;
-    return (struct compaction_limits){trailing_entries(server), enough * LAGGING_FACTOR, forced};
+    u64 lagging_bytes = enough * LAGGING_FACTOR;
+    u64 kept = u64_max(trailing_entries(server), archiver_entries(server, lagging_bytes));
+    return (struct compaction_limits){kept, lagging_bytes, forced};
 }
 
 u64 server_snapshot_log_bytes(struct server *server)

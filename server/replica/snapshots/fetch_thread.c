@@ -177,8 +177,10 @@ static void read_log(struct fetcher *fetcher, struct command *command)
     struct span records = {0};
     struct error error = {0};
     u32 count;
-    enum error_code code =
-        storage_read(fetcher->storage, order.offset, order.bytes_max, &count, &records, &error);
+    enum error_code code = ERROR_NONE;
+    if (order.bytes_max != 0) /* otherwise an archiver only keeps the log */
+        code =
+            storage_read(fetcher->storage, order.offset, order.bytes_max, &count, &records, &error);
     if (code == ERROR_NONE || code == ERROR_MISSING) {
         answer_piece(command, &records);
         span_release(&records);

@@ -14,6 +14,8 @@ enum {
 
 /* Whoever makes a backup is expected to ask for the next piece within this time. */
 #define PINNED_NS (30 * NS_PER_S)
+/* Long enough to restart an archiver or its host. */
+#define ARCHIVE_HOLD_NS (600 * NS_PER_S)
 /* Covers the removal of old files, which other threads do after a snapshot. */
 #define DISK_BUSY_NS (2 * NS_PER_S)
 /* A batch that takes this long contains a long entry. */
@@ -315,6 +317,10 @@ void server_snapshot_pin(struct server *server, struct command *command)
     if (last.index != 0) {
         self->pinned = last;
         self->pinned_until_ns = clock_monotonic_ns() + (is_complete ? NS_PER_S : PINNED_NS);
+    }
+    if (order.archives) {
+        self->archive_index = order.offset;
+        self->archive_until_ns = clock_monotonic_ns() + ARCHIVE_HOLD_NS;
     }
     fetcher_order_backup(&server->fetcher, command);
 }

@@ -104,6 +104,30 @@ START_TEST(server_compact__a_log_that_is_too_large_waits_for_nobody)
 }
 END_TEST
 
+/* Returns the log's base after a compaction, while an archiver lacks the entries from 4 on. */
+static u64 base_with_archiver(u64 until_ns, u64 snapshot_log_bytes, bool tight)
+{
+    begin_large();
+    have_snapshot(7, 100);
+    server->snapshot.archive_index = 4;
+    server->snapshot.archive_until_ns = until_ns;
+    server->options.snapshot_log_bytes = snapshot_log_bytes;
+    server->disk_space.tight = tight;
+    server_compact(server, NULL);
+    u64 base = server->raft.log.base.index;
+    end();
+    return base;
+}
+
+START_TEST(server_compact__an_archiver_is_waited_for_within_time_size_and_disk_space)
+{
+    ck_assert_uint_eq(base_with_archiver(UINT64_MAX, MIB, false), 2);
+    ck_assert_uint_eq(base_with_archiver(1, MIB, false), 7);
+    ck_assert_uint_eq(base_with_archiver(UINT64_MAX, LARGE / 4, false), 7);
+    ck_assert_uint_eq(base_with_archiver(UINT64_MAX, MIB, true), 7);
+}
+END_TEST
+
 /* ---- server_snapshot_limits ---- */
 
 START_TEST(server_snapshot_limits__go_by_the_snapshots_size_when_that_is_large)
