@@ -166,6 +166,7 @@ struct backup {
     const char *part_name; /* the end of it: the name in the directory */
     char cluster_id[CLUSTER_ID_SIZE];
     struct backup_stream stream; /* used if there is no `file` */
+    u64 incarnation;
 };
 
 static u64 text_number(const char *text, const char *key)
@@ -288,6 +289,7 @@ static bool note_head(void *context, const struct snapshot_head *head)
 {
     struct backup *backup = context;
     memcpy(backup->cluster_id, head->cluster_id, sizeof(backup->cluster_id));
+    backup->incarnation = head->configuration.incarnation;
     return true;
 }
 
@@ -315,6 +317,10 @@ static enum error_code verify(struct backup *backup, struct error *error)
             error,
             "the snapshot from %s is corrupt, possibly on its disk: back up from another server",
             backup->server->address);
+    u64 required = backup->series != NULL ? backup->series->incarnation : 0;
+    if (code == ERROR_NONE && required != 0 && backup->incarnation != required)
+        return error_set(error, ERROR_UNAVAILABLE, "%s belongs to a restored or different cluster",
+                         backup->server->address);
     return code;
 }
 
@@ -332,20 +338,31 @@ static enum error_code refuse_existing(const struct raftctl *raftctl, struct err
     return error_set(error, ERROR_EXISTS, "%s already exists; --force replaces it", raftctl->file);
 }
 
-/* Gives the file its name, and never another's without being told to. */
-static enum error_code publish(struct backup *backup, struct error *error)
+enum error_code backup_check_free(const struct raftctl *raftctl, struct error *error)
 {
-    const struct raftctl *raftctl = backup->raftctl;
+    struct stat there;
+    return lstat(raftctl->file, &there) == 0 ? refuse_existing(raftctl, error) : ERROR_NONE;
+}
+
+enum error_code backup_rename(const struct raftctl *raftctl, const char *part, struct error *error)
+{
     unsigned flags = raftctl->force ? 0 : RENAME_NOREPLACE;
-    int failed = renameat2(AT_FDCWD, backup->part, AT_FDCWD, raftctl->file, flags);
+    int failed = renameat2(AT_FDCWD, part, AT_FDCWD, raftctl->file, flags);
     /* There are file systems that cannot do that; that nothing is there was found out before. */
     if (failed != 0 && errno == EINVAL && flags != 0)
-        failed = renameat2(AT_FDCWD, backup->part, AT_FDCWD, raftctl->file, 0);
+        failed = renameat2(AT_FDCWD, part, AT_FDCWD, raftctl->file, 0);
     if (failed != 0 && errno == EEXIST)
         return refuse_existing(raftctl, error);
     if (failed != 0)
         return error_set_errno(error, ERROR_IO, errno, "%s", raftctl->file);
-    return vfs_sync_directory(backup->vfs, ".", error);
+    return ERROR_NONE;
+}
+
+/* Gives the file its name, and never another's without being told to. */
+static enum error_code publish(struct backup *backup, struct error *error)
+{
+    enum error_code code = backup_rename(backup->raftctl, backup->part, error);
+    return code == ERROR_NONE ? vfs_sync_directory(backup->vfs, ".", error) : code;
 }
 
 /* The directory that the file goes to, and a new file in it beside the name. */
@@ -363,11 +380,8 @@ static enum error_code open_part(struct backup *backup, struct error *error)
                    (long)getpid());
     backup->part_name = backup->part + before;
     enum error_code code = vfs_posix_create(before == 0 ? "." : directory, &backup->vfs, error);
-    if (code != ERROR_NONE)
-        return code;
-    struct stat there;
-    if (lstat(raftctl->file, &there) == 0)
-        code = refuse_existing(raftctl, error);
+    if (code == ERROR_NONE)
+        code = backup_check_free(raftctl, error);
     if (code != ERROR_NONE)
         return code;
     return vfs_open(backup->vfs, backup->part_name, VFS_CREATE, &backup->file, error);

@@ -14,7 +14,8 @@
 /* Backups in one directory, each under a name that says what it is (series.c). */
 struct backup_series {
     struct snapshot_info
-        newest; /* that is there, and whole; all 0: none. It is not fetched again */
+        newest;      /* that is there, and whole; all 0: none. It is not fetched again */
+    u64 incarnation; /* a backup of any other cluster is rejected; 0: none is */
     /* Puts the name of the next one into raftctl->file. */
     void (*name)(struct raftctl *raftctl, const char *cluster_id, const struct snapshot_info *info);
 };
@@ -28,6 +29,22 @@ enum error_code snapshot_run(struct raftctl *raftctl, struct error *error);
  * ERROR_NO_SPACE. Blocks. */
 enum error_code backup_make(struct raftctl *raftctl, const struct backup_series *series,
                             struct backup_metrics *metrics, struct error *error);
+
+/* Errors: ERROR_EXISTS if raftctl->file exists and must not be replaced. Blocks. */
+WARN_UNUSED enum error_code backup_check_free(const struct raftctl *raftctl, struct error *error);
+/* Renames the file `part` to raftctl->file, without a sync. Errors: as above, ERROR_IO. Blocks. */
+WARN_UNUSED enum error_code backup_rename(const struct raftctl *raftctl, const char *part,
+                                          struct error *error);
+
+/* series.c: whether a backup in a directory of backups could have this name. */
+bool series_is_name(const char *name);
+/* series.c: checks the directory raftctl->file, and removes incomplete backups. Blocks. */
+WARN_UNUSED enum error_code series_prepare(const struct raftctl *raftctl, struct error *error);
+/* series.c: adds a backup to the directory, and rotates. `incarnation`: as in backup_series.
+ * Errors: as backup_make. Blocks. Thread: one at a time. */
+WARN_UNUSED enum error_code series_make_next(struct raftctl *raftctl, const char *directory,
+                                             u64 incarnation, struct backup_metrics *metrics,
+                                             struct error *error);
 
 struct loaded_backup {
     struct machine *machine;

@@ -9,7 +9,8 @@
 
 struct backup_metrics {
     char cluster_id[CLUSTER_ID_SIZE];
-    u64 backup_wall_ns; /* a backup has every write that was acknowledged before this time */
+    u64 backup_wall_ns;  /* a backup has every write that was acknowledged before this time */
+    u64 archive_wall_ns; /* the same of an archive; 0: there is none */
 };
 
 /* Replaces raftctl->metrics_file atomically, if there is one. Errors: as vfs_error_code. Blocks. */

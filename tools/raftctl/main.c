@@ -13,6 +13,7 @@
  *     raftctl log          entries of a running server's log
  *     raftctl snapshot     makes a server write its state to a file, and forget the log before it
  *     raftctl backup       fetches such a file from the running cluster
+ *     raftctl writes       lists the writes in an archive or a data directory
  *     raftctl import       copies the data of a Redis server into the cluster
  *     raftctl export       writes a backup as Redis commands
  *     raftctl repair       replaces the state of a diverged server
@@ -27,19 +28,24 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "common/process.h"
 #include "server/include/mailraft.h"
 #include "server/settings/overrides.h"
+#include "tools/raftctl/archiver.h"
 #include "tools/raftctl/backup.h"
 #include "tools/raftctl/conf.h"
+#include "tools/raftctl/coverage.h"
 #include "tools/raftctl/export.h"
 #include "tools/raftctl/fault.h"
 #include "tools/raftctl/health.h"
 #include "tools/raftctl/import.h"
 #include "tools/raftctl/log.h"
+#include "tools/raftctl/log_dates.h"
 #include "tools/raftctl/member.h"
 #include "tools/raftctl/ok_to_stop.h"
+#include "tools/raftctl/recover.h"
 #include "tools/raftctl/repair.h"
 #include "tools/raftctl/secure.h"
 #include "tools/raftctl/slow.h"
@@ -51,6 +57,7 @@
 #include "tools/raftctl/watch.h"
 #include "tools/raftctl/web/web.h"
 #include "tools/raftctl/why.h"
+#include "tools/raftctl/writes.h"
 
 const char *argp_program_version = "mailraft " MAILRAFT_VERSION;
 
@@ -70,6 +77,18 @@ static enum error_code run_servers(struct raftctl *raftctl, struct error *error)
     return ERROR_NONE;
 }
 
+static enum error_code run_backup(struct raftctl *raftctl, struct error *error)
+{
+    struct stat file;
+    if (raftctl->follows_log)
+        return archiver_run(raftctl, error);
+    if (raftctl->from != NULL)
+        return recover_run(raftctl, error);
+    if (raftctl->verify && stat(raftctl->file, &file) == 0 && S_ISDIR(file.st_mode))
+        return coverage_run(raftctl, error);
+    return backup_run(raftctl, error);
+}
+
 /* ---- options ---- */
 
 enum {
@@ -81,7 +100,11 @@ enum {
     OPTION_EVERY,
     OPTION_KEEP,
     OPTION_METRICS,
-    OPTION_VERIFY
+    OPTION_VERIFY,
+    OPTION_FOLLOW,
+    OPTION_FROM,
+    OPTION_BEFORE,
+    OPTION_THROUGH
 };
 
 static const struct argp_option common_options[] = {
@@ -124,7 +147,14 @@ static const struct argp_option backup_options[] = {
     {"keep", OPTION_KEEP, "N", 0, "keep only the newest N backups in DIR", 0},
     {"metrics", OPTION_METRICS, "PATH", 0,
      "write the time of the last backup to PATH, for node_exporter's textfile collector", 0},
-    {"verify", OPTION_VERIFY, NULL, 0, "verify FILE offline by restoring it in memory", 0},
+    {"verify", OPTION_VERIFY, NULL, 0,
+     "verify FILE offline by restoring it in memory, or list what DIR can recover", 0},
+    {"follow", OPTION_FOLLOW, NULL, 0, "also archive every committed write in DIR, until stopped",
+     0},
+    {"from", OPTION_FROM, "DIR", 0,
+     "make FILE offline, from an archive or a stopped server's data directory", 0},
+    {"before", OPTION_BEFORE, "POINT", 0, "with --from: stop before this log index or time", 0},
+    {"through", OPTION_THROUGH, "POINT", 0, "with --from: stop after this log index or time", 0},
     {0}};
 
 static const struct argp_option line_options[] = {
@@ -330,9 +360,49 @@ static error_t parse_ok_to_stop(int key, char *value, struct argp_state *state)
     return 0;
 }
 
+static void set_point(struct raftctl *raftctl, bool before, const char *text,
+                      struct argp_state *state)
+{
+    struct log_point *point = &raftctl->point;
+    if (point->text != NULL)
+        argp_error(state, "expected only one of --before and --through");
+    point->text = text;
+    raftctl->excludes_point = before;
+    if (quantity_parse_u64(text, &point->index) ? point->index == 0
+                                                : !date_parse(text, &point->date_ms))
+        argp_error(state, "%s %s: expected a log index, or a time with a zone such as %s",
+                   before ? "--before" : "--through", text, DATE_EXAMPLE);
+}
+
+static void check_backup_options(const struct raftctl *raftctl, struct argp_state *state)
+{
+    if (raftctl->point.text != NULL && raftctl->from == NULL)
+        argp_error(state, "--before and --through need --from DIR");
+    if (raftctl->follows_log && (raftctl->verify || raftctl->force))
+        argp_error(state, "--follow cannot be combined with --verify or --force");
+    if (raftctl->from != NULL &&
+        (raftctl->follows_log || raftctl->verify || raftctl->every_ns != 0 || raftctl->keep != 0 ||
+         raftctl->metrics_file != NULL || raftctl->where != NULL))
+        argp_error(state, "--from takes one FILE, and only --before, --through and --force");
+}
+
 static error_t parse_backup(int key, char *value, struct argp_state *state)
 {
     struct raftctl *raftctl = state->input;
+    if (key == OPTION_FOLLOW) {
+        raftctl->follows_log = true;
+        return 0;
+    }
+    if (key == OPTION_FROM) {
+        raftctl->from = value;
+        return 0;
+    }
+    if (key == OPTION_BEFORE || key == OPTION_THROUGH) {
+        set_point(raftctl, key == OPTION_BEFORE, value, state);
+        return 0;
+    }
+    if (key == ARGP_KEY_END)
+        check_backup_options(raftctl, state);
     if (key == 'f') {
         raftctl->force = true;
         return 0;
@@ -567,22 +637,42 @@ static const struct command_row commands[] = {
       "there is no leader; 64 usage error; 78 invalid configuration.",
       children, NULL, NULL}},
     {"backup",
-     backup_run,
+     run_backup,
      {backup_options, parse_backup,
-      "FILE [SERVER]\n--every TIME [--keep N] DIR [SERVER]\n--verify FILE",
+      "FILE [SERVER]\n--every TIME [--keep N] DIR [SERVER]\n"
+      "--follow [--every TIME] [--keep N] DIR [SERVER]\n"
+      "--from DIR [--before POINT | --through POINT] FILE\n--verify FILE\n--verify DIR",
       "Back up a running cluster, including every write acknowledged so far.\v"
       "FILE - is standard output. "
       "SERVER is an ID or HOST:PORT (default: the leader). Backups in DIR are named by time, index "
       "and checksum, and are skipped while nothing changes. Restore with \"raftd --restore "
       "FILE\". After its first backup, --every retries while the cluster is unavailable or the "
       "disk is full, and exits on other errors.\n\n"
+      "--follow allows point-in-time recovery with --from. POINT is a log index from \"raftctl "
+      "writes\", or a time such as " DATE_EXAMPLE ". The default is the last entry.\n\n"
       "Examples:\n"
       "  $ raftctl backup backup.snap\n"
-      "  $ raftctl backup --every 1h --keep 24 backups\n\n"
+      "  $ raftctl backup --every 1h --keep 24 backups\n"
+      "  $ raftctl backup --follow --every 1h --keep 24 archive\n"
+      "  $ raftctl backup --from archive --before 48211 undo.snap\n\n"
       "Exit status: 0 the backup is complete and synced; 65 corrupt data; 66 no such file or "
-      "directory; 69 no leader, or server unreachable; 73 FILE exists; 74 disk failed or full; 64 "
-      "usage error; 78 invalid configuration.",
+      "directory, or DIR does not cover POINT; 69 no leader, or server unreachable; 73 FILE "
+      "exists; "
+      "74 disk failed or full; 75 DIR is in use; 64 usage error; 78 invalid configuration, or DIR "
+      "belongs to another cluster.",
       children, NULL, NULL}},
+    {"writes",
+     writes_run,
+     {writes_options, writes_parse, "DIR [FROM..TO]",
+      "List logged writes with their index, time, database, command and keys.\v"
+      "DIR is an archive from \"raftctl backup --follow\", or a stopped server's data directory. "
+      "It is only read, and no server is contacted. Commands that failed are listed too. A script "
+      "is listed with its declared keys.\n\n"
+      "Example:\n"
+      "  $ raftctl writes archive --around " DATE_EXAMPLE "\n\n"
+      "Exit status: 0 success; 65 corrupt data; 66 no such directory; 75 a server is running on "
+      "DIR; 64 usage error; 78 DIR mixes clusters, or has a custom state machine.",
+      NULL, NULL, NULL}},
     {"import",
      import_run,
      {import_options, import_parse, "URL",
@@ -675,7 +765,7 @@ static error_t parse_main(int key, char *value, struct argp_state *state)
         argp_error(state, "a command is missing: status, health, ok-to-stop, why, transfer, "
                           "member, top, web, slowlog, "
                           "watch, log, snapshot, repair, upgrade, "
-                          "backup, import, export, fault, trace, conf or servers");
+                          "backup, writes, import, export, fault, trace, conf or servers");
         return 0;
     default:
         return ARGP_ERR_UNKNOWN;
@@ -720,7 +810,8 @@ static void parse_arguments(int argc, char **argv, struct choice *choice)
         "  snapshot   take a snapshot on one server\n"
         "  repair     replace a diverged server's state\n"
         "  upgrade    raise a feature level that is held\n"
-        "  backup     create or verify a backup\n"
+        "  backup     create or verify a backup, archive the log, or recover\n"
+        "  writes     list the writes in an archive or a data directory\n"
         "  import     copy the data of a Redis server into the cluster\n"
         "  export     write a backup as commands for redis-cli --pipe\n"
         "  fault      inject network and clock faults\n"
@@ -759,7 +850,8 @@ int main(int argc, char **argv)
     enum error_code code = ERROR_NONE;
     /* These read files, and ask nobody. */
     if (choice.command->run != trace_run && choice.command->run != conf_run &&
-        choice.command->run != export_run && !raftctl.verify && raftctl.question.term == 0)
+        choice.command->run != export_run && !raftctl.verify && raftctl.from == NULL &&
+        raftctl.question.term == 0)
         code = ask_prepare(&raftctl, &error);
     if (code == ERROR_NONE)
         code = choice.command->run(&raftctl, &error);

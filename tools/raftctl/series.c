@@ -155,10 +155,15 @@ static enum error_code verify_file(const struct raftctl *raftctl, struct error *
 
 /* ---- a directory of them ---- */
 
-static int filter(const struct dirent *entry)
+bool series_is_name(const char *name)
 {
     struct named named;
-    return read_name(entry->d_name, &named);
+    return read_name(name, &named);
+}
+
+static int filter(const struct dirent *entry)
+{
+    return series_is_name(entry->d_name);
 }
 
 /* The newest first. Times are as long as each other, so their order is that of the letters. */
@@ -322,18 +327,17 @@ static enum error_code follow_up(const struct raftctl *raftctl, const char *dire
     return ERROR_NONE;
 }
 
-static enum error_code make_next(struct raftctl *raftctl, const char *directory,
-                                 struct error *error)
+enum error_code series_make_next(struct raftctl *raftctl, const char *directory, u64 incarnation,
+                                 struct backup_metrics *metrics, struct error *error)
 {
     char path[PATH_SIZE];
-    struct backup_series series = {.name = name_next};
-    struct backup_metrics metrics = {0};
+    struct backup_series series = {.incarnation = incarnation, .name = name_next};
     (void)snprintf(path, sizeof(path), "%s/mailraft.new", directory);
     find_newest(directory, &series.newest);
     raftctl->file = path;
-    enum error_code code = backup_make(raftctl, &series, &metrics, error);
+    enum error_code code = backup_make(raftctl, &series, metrics, error);
     if (code == ERROR_NONE)
-        code = follow_up(raftctl, directory, &metrics, error);
+        code = follow_up(raftctl, directory, metrics, error);
     raftctl->file = directory;
     (void)fflush(stdout);
     return code;
@@ -353,20 +357,29 @@ static void rest_until(struct raftctl *raftctl, u32 named, u64 until_ns)
     }
 }
 
-/* What is wrong at first is the command's fault, or yours to mend; later it may pass. */
-static enum error_code make_row(struct raftctl *raftctl, struct error *error)
+enum error_code series_prepare(const struct raftctl *raftctl, struct error *error)
 {
     const char *directory = raftctl->file;
     if (strlen(directory) > PATH_SIZE / 2)
         return error_set(error, ERROR_USAGE, "the directory's name is too long");
     remove_parts(directory);
+    return ERROR_NONE;
+}
+
+/* What is wrong at first is the command's fault, or yours to mend; later it may pass. */
+static enum error_code make_row(struct raftctl *raftctl, struct error *error)
+{
+    const char *directory = raftctl->file;
+    struct backup_metrics metrics = {0};
+    if (series_prepare(raftctl, error) != ERROR_NONE)
+        return error->code;
     u32 named = raftctl->target_count;
     u64 due_ns = clock_monotonic_ns();
-    enum error_code code = make_next(raftctl, directory, error);
+    enum error_code code = series_make_next(raftctl, directory, 0, &metrics, error);
     while (code == ERROR_NONE && raftctl->every_ns != 0) {
         due_ns = u64_max(due_ns + raftctl->every_ns, clock_monotonic_ns());
         rest_until(raftctl, named, due_ns);
-        while (make_next(raftctl, directory, error) != ERROR_NONE) {
+        while (series_make_next(raftctl, directory, 0, &metrics, error) != ERROR_NONE) {
             if (tolerate_if_transient(raftctl, error) != ERROR_NONE)
                 return error->code;
             rest_until(raftctl, named, clock_monotonic_ns() + u64_min(AGAIN_NS, raftctl->every_ns));

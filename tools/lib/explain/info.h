@@ -33,6 +33,13 @@ struct log_range {
     u64 last;
 };
 
+/* A position in the log, by index or by date. */
+struct log_point {
+    const char *text; /* as given; NULL: none was */
+    u64 index;        /* 0: it is a date */
+    u64 date_ms;
+};
+
 /* What the command line said, and the servers that it means. */
 struct raftctl {
     const char *config; /* NULL: cluster.conf, if -s names no server */
@@ -49,6 +56,11 @@ struct raftctl {
     u64 every_ns;             /* the same: one after the other, so often, in a directory; 0: one */
     u64 keep;                 /* the same: so many of them stay; 0: all */
     const char *metrics_file; /* backup: for Prometheus; NULL: none */
+    bool follows_log;         /* backup: archive the log beside the backups */
+    const char *from;         /* backup, writes: an archive or a data directory */
+    struct log_point point;   /* backup: where recovery ends; writes: the centre of the listing */
+    bool excludes_point;      /* backup: --before, not --through */
+    u64 window_ns;            /* writes: on each side of a date */
     bool voter;               /* health: the server must also be a caught-up voter */
     bool learner;             /* member, as all below */
     bool no_wait;

@@ -1,0 +1,12 @@
+/* coverage.h - raftctl backup --verify DIR: checks every file of a log source, and prints the
+ * ranges of entries that can be recovered. */
+#ifndef MAILRAFT_TOOLS_RAFTCTL_COVERAGE_H
+#define MAILRAFT_TOOLS_RAFTCTL_COVERAGE_H
+
+#include "tools/raftctl/ask.h"
+
+/* Checks the directory raftctl->file. A gap is printed, and is no error. Errors: ERROR_CORRUPT,
+ * ERROR_MISSING (nothing can be recovered), and those of log_source.h. Blocks. */
+enum error_code coverage_run(struct raftctl *raftctl, struct error *error);
+
+#endif
