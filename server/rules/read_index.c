@@ -6,7 +6,7 @@
 
 bool read_index_is_known(const struct raft *raft)
 {
-    return lineage_at(raft, raft->last_applied)->feature >= FEATURE_REFUSALS;
+    return lineage_at(raft, u64_max(raft->last_applied, 1))->feature >= FEATURE_REFUSALS;
 }
 
 /* Equal index and term imply equal logs up to there (Log Matching, §5.3). */
