@@ -212,6 +212,7 @@ class Undo(Archives):
         self.assertEqual(list(self.top.glob("recovered*")), [])
         self.assert_fails(self.recover("--through", "2999-01-01T00:00:00Z"), 0, "before the requested time")
         self.assert_fails(run(RAFTCTL, "backup", "--from", self.archive, self.output), 73, "--force replaces it")
+        self.assert_fails(run(RAFTCTL, "backup", "--from", self.archive, "-"), 64, "name a file")
         self.assert_fails(run(RAFTCTL, "backup", "--before", "5", self.output), 64, "need --from")
         self.assert_fails(run(RAFTCTL, "backup", "-c", cluster.config, "--follow", self.archive), 75,
                           "another raftctl")

@@ -12,6 +12,7 @@
 #include "server/library/salvage.h"
 #include "server/replica/lua_build.h"
 #include "tools/raftctl/backup.h"
+#include "tools/raftctl/backup_stream.h"
 #include "tools/raftctl/log_source.h"
 
 #define SEE_VERIFY "\"raftctl backup --verify %s\" lists what can be recovered"
@@ -263,6 +264,8 @@ static enum error_code recover(const struct raftctl *raftctl, const char *scratc
 enum error_code recover_run(struct raftctl *raftctl, struct error *error)
 {
     char scratch[PATH_MAX];
+    if (backup_is_streamed(raftctl->file))
+        return error_set(error, ERROR_USAGE, "--from cannot write to standard output: name a file");
     if (backup_check_free(raftctl, error) != ERROR_NONE)
         return error->code;
     if (snprintf(scratch, sizeof(scratch), "%s.part.XXXXXX", raftctl->file) >= (int)sizeof(scratch))
