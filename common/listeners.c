@@ -31,8 +31,9 @@ static int listen_at(int set, const struct addrinfo *info, bool one_of_many, int
     int on = 1;
     (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
     /* "[::]" alone takes IPv4 as well; beside other addresses it must not take theirs. */
-    if (info->ai_family == AF_INET6 && one_of_many)
-        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on));
+    int only_ipv6 = one_of_many;
+    if (info->ai_family == AF_INET6)
+        (void)setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &only_ipv6, sizeof(only_ipv6));
     struct epoll_event event = {.events = EPOLLIN, .data.fd = fd};
     if (bind(fd, info->ai_addr, info->ai_addrlen) == 0 && listen(fd, backlog) == 0 &&
         epoll_ctl(set, EPOLL_CTL_ADD, fd, &event) == 0)

@@ -164,6 +164,7 @@ class Recovery(Manual):
         self.shell(documented("Stop the cluster for a recovery"))
         self.assertEqual(self.pod("recovery").probes, {})
         self.shell(documented("Restore a backup"))
+        self.shell(documented("Restore a backup", 1))
         self.expect_voters(1, 2, 3)
         self.answers("mailraft-2", "first", "GET", "key")
         self.answers("mailraft-0", True, "SET", "key", "before the loss")
