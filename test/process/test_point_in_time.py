@@ -1,4 +1,5 @@
 """Point-in-time recovery: raftctl backup --follow, --from and --verify DIR, and raftctl writes."""
+import contextlib
 import datetime
 import json
 import os
@@ -55,9 +56,9 @@ def fill(server, kib):
             client.set("filler", "%d" % number + "x" * 32 * 1024)
 
 
-def flip(path, offset):
+def flip(path, offset, bits=0xff):
     data = bytearray(path.read_bytes())
-    data[offset] ^= 0xff
+    data[offset] ^= bits
     path.write_bytes(data)
 
 
@@ -214,8 +215,23 @@ class Undo(Archives):
         self.assert_fails(run(RAFTCTL, "backup", "--from", self.archive, self.output), 73, "--force replaces it")
         self.assert_fails(run(RAFTCTL, "backup", "--from", self.archive, "-"), 64, "name a file")
         self.assert_fails(run(RAFTCTL, "backup", "--before", "5", self.output), 64, "need --from")
+        part = self.archive / "mailraft.new.99999999.part"  # as of an archiver in another PID namespace
+        part.touch()
         self.assert_fails(run(RAFTCTL, "backup", "-c", cluster.config, "--follow", self.archive), 75,
                           "another raftctl")
+        self.assertTrue(part.exists())
+
+    def test_the_runbook_finds_the_first_flushall(self):
+        cluster = self.cluster(1).start()
+        self.follow(cluster)
+        cluster[1].client().pipeline().flushall().execute()
+        cluster[1].client().flushall()
+        self.archived(cluster[1])
+        runbook = (pathlib.Path(__file__).parents[2] / "docs/backup-recovery.md").read_text()
+        script = "\n".join(re.findall(r"^(?:when=|index=.*flushall).*", runbook, re.M)) + "\necho $index"
+        path = os.path.dirname(os.path.abspath(RAFTCTL)) + ":" + os.environ["PATH"]
+        found = subprocess.check_output(["bash", "-ec", script], cwd=self.top, env={"PATH": path})
+        self.assertEqual(int(found), self.writes()[0]["index"])
 
     def test_password_hashes_need_the_right_to_take_a_backup(self):
         server = self.cluster(1).start()[1]
@@ -266,6 +282,52 @@ class Damage(Archives):
         path.unlink()
         self.assertEqual(len(self.ranges()), 2)
         self.assertNotEqual(self.recover("--through", second[0])[0], 0)
+
+    def test_a_corrupt_size_in_the_open_file_is_not_taken_for_its_end(self):
+        cluster = self.cluster(1).start()
+        archiver = self.follow(cluster)
+        for _ in range(3):
+            self.archived(cluster[1])
+        archiver.kill()
+        archiver.wait()
+        path = self.logs()[-1]
+        intact = path.read_bytes()
+        self.assertEqual(intact[24:32], bytes(8), "the file is open")
+        last = 64
+        while (end := last + int.from_bytes(intact[last + 4:last + 8], "little")) < len(intact):
+            last = end
+        path.write_bytes(intact[:-5])
+        self.assert_fails(self.recover(), 0, path.name + " ends with an incomplete entry")
+        for record in last, 64:
+            path.write_bytes(intact)
+            flip(path, record + 7, 2)
+            for result in (self.recover(), run(RAFTCTL, "writes", self.archive),
+                           run(RAFTCTL, "backup", "--verify", self.archive)):
+                self.assert_fails(result, 65, path.name + " is corrupt at entry")
+        self.follow(cluster)
+        wait_until("the report", lambda: "is corrupt at entry" in self.printed())
+
+    def test_empty_files_are_reported(self):
+        self.three_files()
+        oldest, newest = self.logs()[0], self.logs()[-1]
+        newest.write_bytes(b"")
+        self.assert_fails(self.recover(), 0, newest.name + " is empty")
+        oldest.write_bytes(b"")
+        self.assert_fails(run(RAFTCTL, "backup", "--verify", self.archive), 65, oldest.name + " is corrupt")
+
+    def test_restarts_do_not_rotate_the_recovery_window_away(self):
+        cluster = self.cluster(1).start()
+        samples = []
+        for _ in range(6):
+            cluster[1].client().incr("n")
+            written = sample(cluster[1])[0]
+            archiver = self.follow(cluster, "--every", "1h", "--keep", "2")
+            wait_until("the base", lambda index=written: int(self.bases()[-1].name.split("-")[-2]) >= index)
+            wait_until("rotation", lambda: len(self.bases()) <= 4)
+            samples.append(self.archived(cluster[1]))
+            archiver.kill()
+            archiver.wait()
+        self.assert_recovers(*samples)
 
     def test_a_restart_fetches_again_what_the_newest_file_has_lost(self):
         samples = self.three_files()
@@ -335,6 +397,48 @@ class OtherClusters(Archives):
         self.assertEqual(self.printed().count("was rolled back"), 2)
         self.assert_stops_at(last)
 
+    def restart(self, cluster, times):
+        for _ in range(times):
+            cluster[1].kill()
+            cluster[1].start()
+            cluster.wait_until_joined()
+            cluster[1].client().incr("restarts")
+
+    def roll_back_to_an_earlier_term(self):
+        cluster = self.cluster(1, SMALL_LOG).start()
+        server = cluster[1]
+        server.kill()
+        shutil.copytree(server.data, self.top / "copy")
+        self.restart(cluster, 3)
+        archiver = self.follow(cluster)
+        last = self.archived(server)
+        archiver.kill()
+        archiver.wait()
+        server.kill()
+        shutil.rmtree(server.data)
+        shutil.copytree(self.top / "copy", server.data)
+        self.restart(cluster, 1)
+        return cluster, last
+
+    def assert_refused(self, cluster, last):
+        self.assertEqual(self.follow(cluster).wait(PATIENCE), 78)
+        self.assertIn("was rolled back", self.printed())
+        self.assert_stops_at(last)
+
+    def test_a_rollback_to_an_earlier_term_is_refused(self):
+        self.assert_refused(*self.roll_back_to_an_earlier_term())
+
+    def test_a_rollback_is_refused_after_the_archived_entry_was_compacted(self):
+        cluster, last = self.roll_back_to_an_earlier_term()
+        fill(cluster[1], 3 * 1024)
+        cluster[1].client().execute_command("RAFT.SNAPSHOT")
+        segments = pathlib.Path(cluster[1].data, "log")
+        wait_until("compaction", lambda: len(list(segments.glob("*.seg"))) < 6)
+        fill(cluster[1], 64)
+        self.restart(cluster, 3)  # the leader's term passes the archive's, but not that of its first entry
+        self.assertGreater(cluster[1].info()["raft_log_first_index"], last[0] + 1)
+        self.assert_refused(cluster, last)
+
 
 class Gaps(Archives):
     def test_a_gap_is_reported_and_followed_by_a_base(self):
@@ -354,6 +458,38 @@ class Gaps(Archives):
         self.assertEqual(len(self.ranges()), 2)
         self.assert_fails(self.recover("--through", lost[0]), 66, "lacks entry")
         self.assert_fails(self.recover("--through", moment.isoformat()), 66, "are missing")
+
+    @pytest.mark.nightly
+    def test_a_base_is_taken_if_the_log_starts_right_after_the_archive(self):
+        cluster = self.cluster(1, SMALL_LOG).start()
+        server = cluster[1]
+        archiver = self.follow(cluster)
+
+        def segment_starts():
+            """The index in each segment's first record, which follows the segment's and the batch's headers."""
+            starts = set()
+            for path in pathlib.Path(server.data, "log").glob("*.seg"):
+                with contextlib.suppress(FileNotFoundError):
+                    starts.add(int.from_bytes(path.read_bytes()[4096 + 64 + 8:][:8], "little"))
+            return starts - {0}
+
+        def stop_before_a_new_segment():
+            archiver.send_signal(signal.SIGCONT)
+            index, _ = self.archived(server)
+            archiver.send_signal(signal.SIGSTOP)
+            fill(server, 32)
+            return not self.has_entry(index + 1) and index + 1 in segment_starts() and index + 1
+        first = wait_until("a new segment", stop_before_a_new_segment)
+        server.kill()  # drops the connection and the hold
+        server.start()
+        cluster.wait_until_joined()
+        for _ in range(5):
+            server.client().incr("n")
+        server.client().execute_command("RAFT.SNAPSHOT")
+        wait_until("compaction", lambda: min(segment_starts()) == first)
+        archiver.send_signal(signal.SIGCONT)
+        wait_until("a new base", lambda: len(self.bases()) == 2)
+        self.assertNotIn("gap in", self.printed())
 
     def test_the_log_is_kept_for_a_stopped_archiver(self):
         cluster = self.cluster(1, SMALL_LOG).start()
@@ -393,7 +529,8 @@ class Failovers(Archives):
             load.stop()
             self.check_copy([self.archived(cluster.wait_for_leader())])
             self.assertGreater(cluster.wait_for_leader().info()["raft_log_first_index"], 100)
-            wait_until("three bases", lambda: len(self.bases()) == 3)
+            client = cluster.wait_for_leader().client()  # only a new base rotates, and it needs a write
+            wait_until("three bases", lambda: client.incr("rotate") and len(self.bases()) == 3)
             self.assertNotIn("gap in", self.printed())
 
     def check_copy(self, samples):

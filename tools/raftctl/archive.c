@@ -110,6 +110,28 @@ static int compare_files(const void *one, const void *other)
     return (a > b) - (a < b);
 }
 
+/* A crash can leave only the newest file empty. */
+static void omit_empty_files(const struct vfs *vfs, struct archive *archive)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < archive->file_count; i++) {
+        const struct archive_file *file = &archive->files[i];
+        if (file->incarnation != 0) {
+            archive->files[kept++] = *file;
+        } else if (i + 1 < archive->file_count) {
+            (void)fprintf(stderr, "raftctl: %s/%s is corrupt: it is empty\n", vfs->root,
+                          file->name);
+            archive->corrupt = true;
+        } else {
+            (void)fprintf(stderr,
+                          "raftctl: warning: %s/%s is empty: it is being created, or a write or "
+                          "copy was interrupted\n",
+                          vfs->root, file->name);
+        }
+    }
+    archive->file_count = kept;
+}
+
 static enum error_code keep_one_cluster(const struct vfs *vfs, struct archive *archive,
                                         struct error *error)
 {
@@ -147,6 +169,7 @@ enum error_code archive_list(struct vfs *vfs, struct archive *archive, struct er
         qsort(archive->bases, archive->base_count, sizeof(archive->bases[0]), compare_bases);
     if (archive->file_count > 0)
         qsort(archive->files, archive->file_count, sizeof(archive->files[0]), compare_files);
+    omit_empty_files(vfs, archive);
     return keep_one_cluster(vfs, archive, error);
 }
 
@@ -216,6 +239,7 @@ enum error_code archive_resume(struct vfs *vfs, const struct archive *archive,
             error_print("raftctl", error);
         if (error_forgive(error, code, ERROR_CORRUPT) != ERROR_NONE)
             return code;
+        archive_file_warn_incomplete(vfs, file, &writer->end);
         u64 last = writer->end.last.index;
         if (last == 0)
             continue;

@@ -81,12 +81,6 @@ static enum error_code fetch(struct archive_feed *feed, u64 first, u64 bytes,
     return ERROR_NONE;
 }
 
-enum error_code archive_feed_read(struct archive_feed *feed, u64 first, struct buffer *records,
-                                  struct error *error)
-{
-    return fetch(feed, first, READ_BYTES, records, error);
-}
-
 static enum error_code rolled_back(const struct target *server, u64 index, struct error *error)
 {
     return error_set(error, ERROR_MISMATCH,
@@ -95,14 +89,66 @@ static enum error_code rolled_back(const struct target *server, u64 index, struc
                      server->address, index);
 }
 
+enum error_code archive_feed_read(struct archive_feed *feed, u64 first,
+                                  const struct archive_end *end, struct buffer *records,
+                                  struct error *error)
+{
+    struct entry entry;
+    enum error_code code = fetch(feed, first, READ_BYTES, records, error);
+    if (code != ERROR_NONE || records->size == 0)
+        return code;
+    /* Within one history neither falls, even across a gap. */
+    (void)record_peek(records->data, &entry);
+    if (entry.id.term < end->last.term || entry.time_ns < end->time_ns)
+        return rolled_back(&feed->server, end->last.index, error);
+    return ERROR_NONE;
+}
+
+static enum error_code read_status(struct archive_feed *feed, struct error *error)
+{
+    static const char *const words[] = {"RAFT.STATUS"};
+    struct answer *reply;
+    if (ask_on(feed->connection, &feed->server, 1, words, &reply, error) != ERROR_NONE)
+        return error->code;
+    memory_free(feed->server.info);
+    target_take_info(&feed->server, reply->text);
+    answer_free(reply);
+    return ERROR_NONE;
+}
+
+/* A leader whose term is below the archive's is either deposed or rolled back. A deposed one cannot
+ * complete a barrier in that term. Always returns an error, so the redirection ends with the feed.
+ */
+static enum error_code reject_earlier_leader(struct archive_feed *feed,
+                                             const struct archive_end *end, struct error *error)
+{
+    static const char *const redirect[] = {"RAFT.REDIRECT", "on"};
+    static const char *const barrier[] = {"RAFT.BARRIER"};
+    const struct target *server = &feed->server;
+    struct answer *reply;
+    if (ask_on(feed->connection, server, 2, redirect, &reply, error) != ERROR_NONE)
+        return error->code;
+    answer_free(reply);
+    if (ask_on(feed->connection, server, 1, barrier, &reply, error) != ERROR_NONE)
+        return error->code;
+    answer_free(reply);
+    if (read_status(feed, error) != ERROR_NONE)
+        return error->code;
+    if (server->term < end->last.term)
+        return rolled_back(server, end->last.index, error);
+    return error_set(error, ERROR_UNAVAILABLE, "%s has entered a new term", server->address);
+}
+
 /* Copies of the servers' volumes have the cluster's UUID, but may continue its log differently. */
 static enum error_code compare_history(struct archive_feed *feed, const struct archive_end *end,
                                        struct error *error)
 {
     const struct target *server = &feed->server;
     u64 index = end->last.index;
-    if (strcmp(server->state, "leader") == 0 && server->term >= end->last.term &&
-        info_number(server, "raft_last_index") < index)
+    bool leads = strcmp(server->state, "leader") == 0;
+    if (leads && server->term < end->last.term)
+        return reject_earlier_leader(feed, end, error);
+    if (leads && info_number(server, "raft_last_index") < index)
         return rolled_back(server, index, error);
     if (server_final_entries(server).last < index)
         return error_set(error, ERROR_UNAVAILABLE,
@@ -113,6 +159,7 @@ static enum error_code compare_history(struct archive_feed *feed, const struct a
     enum error_code code = index != 0 ? fetch(feed, index, 1, &record, error) : ERROR_NONE;
     if (code == ERROR_NONE && record.size > 0 && load_u32(record.data) != end->checksum)
         code = rolled_back(server, index, error);
+    feed->unverified = index != 0 && record.size == 0;
     buffer_deinit(&record);
     feed->continues = code == ERROR_NONE;
     return code;
@@ -121,14 +168,9 @@ static enum error_code compare_history(struct archive_feed *feed, const struct a
 enum error_code archive_feed_refresh(struct archive_feed *feed, u64 incarnation,
                                      const struct archive_end *end, struct error *error)
 {
-    static const char *const words[] = {"RAFT.STATUS"};
-    struct target *server = &feed->server;
-    struct answer *reply;
-    if (ask_on(feed->connection, server, 1, words, &reply, error) != ERROR_NONE)
+    const struct target *server = &feed->server;
+    if (read_status(feed, error) != ERROR_NONE)
         return error->code;
-    memory_free(server->info);
-    target_take_info(server, reply->text);
-    answer_free(reply);
     u64 found = server_incarnation(server);
     if (found == 0)
         return error_set(error, ERROR_UNAVAILABLE, "%s has not joined a cluster", server->address);

@@ -14,7 +14,8 @@
 struct archive_feed {
     struct caller *connection; /* NULL: closed */
     struct target server;      /* with the reply to the last archive_feed_refresh */
-    bool continues;            /* its log was compared with the archive's last entry */
+    bool continues;            /* its log does not contradict the archive's last entry */
+    bool unverified;           /* it had compacted that entry, so they were not compared */
 };
 
 /* What a server's status says. The range is inclusive, and empty if `last` is below `first`. */
@@ -33,8 +34,9 @@ WARN_UNUSED enum error_code archive_feed_refresh(struct archive_feed *feed, u64 
                                                  struct error *error);
 
 /* Replaces `records` with verified, final entries from `first` on; with none if the server has
- * compacted that one. Errors: ERROR_UNAVAILABLE. */
+ * compacted that one. Errors: ERROR_UNAVAILABLE, and ERROR_MISMATCH if they cannot follow `end`. */
 WARN_UNUSED enum error_code archive_feed_read(struct archive_feed *feed, u64 first,
-                                              struct buffer *records, struct error *error);
+                                              const struct archive_end *end, struct buffer *records,
+                                              struct error *error);
 
 #endif

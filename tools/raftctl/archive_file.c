@@ -61,8 +61,11 @@ enum error_code archive_file_read_header(struct vfs *vfs, const char *name,
     vfs_close(handle);
     if (code != ERROR_NONE)
         return code;
-    if (got == 0)
-        return error_set(error, ERROR_MISSING, "%s/%s is empty", vfs->root, name);
+    if (got == 0) {
+        *file = (struct archive_file){.first = strtoull(name, NULL, 10)};
+        (void)snprintf(file->name, sizeof(file->name), "%s", name);
+        return ERROR_NONE;
+    }
     if (memcmp(header, magic, sizeof(magic)) != 0 ||
         load_u32(header + AT_CHECKSUM) != crc32c(0, header, AT_CHECKSUM))
         return error_set(error, ERROR_CORRUPT, "%s/%s: its header is corrupt", vfs->root, name);
@@ -101,6 +104,7 @@ static void advance(struct archive_end *end, const struct entry *entry, const u8
 {
     struct log_mark mark = log_mark_of(entry);
     end->last = entry->id;
+    end->time_ns = entry->time_ns;
     end->checksum = load_u32(record);
     if (mark.date_ms != 0)
         end->mark = mark;
@@ -110,6 +114,26 @@ static bool is_incomplete(const u8 *record, size_t size)
 {
     return size < RECORD_HEADER_SIZE ||
            (load_u32(record + 4) > size && load_u32(record + 4) <= RECORD_SIZE_MAX);
+}
+
+/* Whether `tail`, which looks like the start of entry `index`, is in fact that whole record with a
+ * corrupt size field, or contains a later record. An interrupted append leaves neither. */
+static bool has_corrupt_size(const struct buffer *tail, u64 index)
+{
+    if (tail->size < RECORD_HEADER_SIZE)
+        return false;
+    u8 size[4];
+    store_u32(size, (u32)tail->size);
+    if (load_u32(tail->data) == crc32c(crc32c(0, size, 4), tail->data + 8, tail->size - 8))
+        return true;
+    for (size_t at = RECORD_HEADER_SIZE; at + RECORD_HEADER_SIZE <= tail->size; at++) {
+        struct entry entry;
+        u64 found = load_u64(tail->data + at + 8);
+        if (found > index && found - index <= at / RECORD_HEADER_SIZE &&
+            record_decode(tail->data + at, tail->size - at, &entry) != 0)
+            return true;
+    }
+    return false;
 }
 
 /* Visits and removes the complete records of `bytes`. Returns false at an invalid one. */
@@ -152,12 +176,26 @@ enum error_code archive_file_scan(struct vfs *vfs, const struct archive_file *fi
         valid = take_records(file, &bytes, visitor, end);
     }
     vfs_close(handle);
+    if (code == ERROR_NONE && valid && file->last == 0 && bytes.size > 0) {
+        valid = !has_corrupt_size(&bytes, u64_max(end->last.index + 1, file->first));
+        end->incomplete = valid;
+    }
     buffer_deinit(&bytes);
     if (code == ERROR_NONE && (!valid || end->last.index < file->last))
         return error_set(error, ERROR_CORRUPT, "%s/%s is %s at entry %" PRIu64, vfs->root,
                          file->name, valid ? "truncated or corrupt" : "corrupt",
                          u64_max(end->last.index + 1, file->first));
     return code;
+}
+
+void archive_file_warn_incomplete(const struct vfs *vfs, const struct archive_file *file,
+                                  const struct archive_end *end)
+{
+    if (end->incomplete)
+        (void)fprintf(stderr,
+                      "raftctl: warning: %s/%s ends with an incomplete entry %" PRIu64
+                      ": it is being written, or a write or copy was interrupted\n",
+                      vfs->root, file->name, u64_max(end->last.index + 1, file->first));
 }
 
 /* ---- writing ---- */

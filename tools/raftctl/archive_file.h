@@ -14,7 +14,7 @@
  *
  * Each append is synced. Closing rewrites the header, which reveals a later truncation even at a
  * record boundary. Bytes after the last entry of a closed file are ignored. An open file may end
- * with an incomplete record.
+ * with an incomplete record, unless intact records show that only its size field is corrupt.
  *
  * Every function that takes a file system or a writer blocks. */
 #ifndef MAILRAFT_TOOLS_RAFTCTL_ARCHIVE_FILE_H
@@ -27,7 +27,7 @@ enum { ARCHIVE_NAME_SIZE = 32, ARCHIVE_HEADER_SIZE = 64 };
 
 struct archive_file {
     char name[ARCHIVE_NAME_SIZE];
-    u64 incarnation;
+    u64 incarnation; /* 0: the file is empty */
     u64 first;
     u64 last; /* inclusive; 0: the file is open */
     struct log_mark mark;
@@ -36,8 +36,10 @@ struct archive_file {
 /* Where a sequence of entries ends. */
 struct archive_end {
     struct entry_id last; /* index 0: there is no entry */
+    u64 time_ns;          /* that entry's log time */
     u32 checksum;         /* of that entry's record */
     struct log_mark mark; /* the newest so far */
+    bool incomplete;      /* the scanned file is open, and ends with part of a record */
 };
 
 struct entry_visitor {
@@ -47,8 +49,7 @@ struct entry_visitor {
 
 bool archive_file_is_name(const char *name);
 
-/* Errors: ERROR_MISSING (also: a crash left the file empty), ERROR_CORRUPT, ERROR_MISMATCH (a newer
- * version), ERROR_IO. */
+/* Errors: ERROR_MISSING, ERROR_CORRUPT, ERROR_MISMATCH (a newer version), ERROR_IO. */
 WARN_UNUSED enum error_code archive_file_read_header(struct vfs *vfs, const char *name,
                                                      struct archive_file *file,
                                                      struct error *error);
@@ -58,6 +59,10 @@ WARN_UNUSED enum error_code archive_file_read_header(struct vfs *vfs, const char
 WARN_UNUSED enum error_code archive_file_scan(struct vfs *vfs, const struct archive_file *file,
                                               const struct entry_visitor *visitor,
                                               struct archive_end *end, struct error *error);
+
+/* Prints a warning if the scan that set `end` found an incomplete record. */
+void archive_file_warn_incomplete(const struct vfs *vfs, const struct archive_file *file,
+                                  const struct archive_end *end);
 
 /* Closes a file that an earlier process left open, with `last` as its last entry. */
 WARN_UNUSED enum error_code archive_file_close(struct vfs *vfs, const struct archive_file *file,

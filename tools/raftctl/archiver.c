@@ -32,7 +32,7 @@ struct archiver {
     struct archive_bases bases;
     struct buffer records;
     u64 next;            /* the first entry that is not archived; 0: not chosen yet */
-    u64 base_needed;     /* after a gap, a base must reach this entry; 0: one does */
+    u64 base_needed;     /* a new base must reach this entry, as after a gap; 0: one does */
     u64 current_wall_ns; /* writes acknowledged before this time are archived */
     bool started;        /* a server has accepted the archiver */
     server_id failed;    /* whose feed failed last */
@@ -61,11 +61,12 @@ static enum error_code open_directory(struct archiver *archiver, struct error *e
 {
     const char *directory = archiver->raftctl->file;
     struct archive archive = {0};
-    enum error_code code = series_prepare(archiver->raftctl, error);
-    if (code == ERROR_NONE)
-        code = vfs_posix_create(directory, &archiver->vfs, error);
+    enum error_code code = vfs_posix_create(directory, &archiver->vfs, error);
     if (code == ERROR_NONE)
         code = lock_directory(archiver->vfs, error);
+    /* Only under the lock: in another container, a running archiver's process ID looks unused. */
+    if (code == ERROR_NONE)
+        code = series_prepare(archiver->raftctl, error);
     if (code == ERROR_NONE)
         code = archive_list(archiver->vfs, &archive, error);
     if (code == ERROR_NONE)
@@ -165,10 +166,14 @@ static enum error_code copy_entries(struct archiver *archiver, bool *idle, struc
     if (archiver->next == 0)
         archiver->next = entries.first;
     if (archiver->next <= entries.last) {
-        if (archive_feed_read(feed, archiver->next, records, error) != ERROR_NONE)
+        if (archive_feed_read(feed, archiver->next, &writer->end, records, error) != ERROR_NONE)
             return error->code;
         if (records->size == 0)
             return bridge_or_skip(archiver, error);
+        /* If these entries continue another history, replay must not start before them. */
+        if (feed->unverified && archiver->next == writer->end.last.index + 1)
+            archiver->base_needed = archiver->next;
+        feed->unverified = false;
         if (archive_writer_append(writer, records->data, records->size, error) != ERROR_NONE)
             return error->code;
         archiver->next = writer->end.last.index + 1;

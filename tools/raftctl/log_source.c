@@ -138,6 +138,8 @@ static enum error_code scan_archive(struct log_source *source, struct log_range 
             continue;
         log_dates_add(&source->dates, file->mark);
         enum error_code code = archive_file_scan(source->vfs, file, visitor, &end, error);
+        if (!source->scanned)
+            archive_file_warn_incomplete(source->vfs, file, &end);
         if (code == ERROR_CORRUPT || code == ERROR_IO) {
             if (!source->reported[i])
                 error_print("raftctl", error);

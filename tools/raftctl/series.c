@@ -247,27 +247,51 @@ static bool same_origin(struct backup_origin a, struct backup_origin b)
            strcmp(a.cluster_id, b.cluster_id) == 0;
 }
 
-/* Keeps `made` and the newest `keep` - 1 other backups of its incarnation. */
-static enum error_code remove_old(const char *directory, const char *made, u64 keep,
+/* An archive also takes bases at each start and gap, which must not shorten its recovery window.
+ * Returns which of the last `keep` periods of --every the backup is from; 0: none of them. */
+static u64 recent_period(const struct raftctl *raftctl, const char *name)
+{
+    struct named named;
+    struct tm utc = {0};
+    if (!raftctl->follows_log || raftctl->every_ns == 0 || !read_name(name, &named) ||
+        strptime(named.stamp, "%Y%m%dT%H%M%SZ", &utc) == NULL)
+        return 0;
+    u64 period = (u64)timegm(&utc) * NS_PER_S / raftctl->every_ns;
+    u64 current = clock_wall_ns() / raftctl->every_ns;
+    return period <= current && current - period < raftctl->keep ? period : 0;
+}
+
+/* Keeps raftctl->file, the newest `keep` - 1 other backups of its incarnation, and the first of
+ * each recent_period. */
+static enum error_code remove_old(const struct raftctl *raftctl, const char *directory,
                                   struct error *error)
 {
-    const char *made_name = strrchr(made, '/') + 1;
+    const char *made_name = strrchr(raftctl->file, '/') + 1;
     struct dirent **entries = NULL;
     struct vfs *vfs;
-    u64 seen = 1;
-    if (keep == 0)
+    if (raftctl->keep == 0)
         return ERROR_NONE;
     enum error_code code = vfs_posix_create(directory, &vfs, error);
     if (code != ERROR_NONE)
         return code;
     struct backup_origin origin = origin_of(vfs, made_name);
     int count = scandir(directory, &entries, filter, compare_indexes);
-    for (int i = 0; i < count && code == ERROR_NONE; i++) {
+    int newest = 0; /* so many entries contain those that are kept by their number */
+    for (u64 kept = 1; newest < count && kept < raftctl->keep; newest++) {
+        const char *name = entries[newest]->d_name;
+        if (strcmp(name, made_name) != 0 && same_origin(origin, origin_of(vfs, name)))
+            kept++;
+    }
+    u64 kept_period = 0;
+    for (int i = count - 1; i >= newest && code == ERROR_NONE; i--) {
         const char *name = entries[i]->d_name;
-        if (strcmp(name, made_name) == 0 || !same_origin(origin, origin_of(vfs, name)) ||
-            ++seen <= keep)
+        if (strcmp(name, made_name) == 0 || !same_origin(origin, origin_of(vfs, name)))
             continue;
-        code = error_forgive(error, vfs_remove(vfs, name, error), ERROR_MISSING);
+        u64 period = recent_period(raftctl, name);
+        if (period != 0 && period != kept_period)
+            kept_period = period;
+        else
+            code = error_forgive(error, vfs_remove(vfs, name, error), ERROR_MISSING);
     }
     free_entries(entries, count);
     vfs_posix_destroy(vfs);
@@ -317,7 +341,7 @@ static void name_next(struct raftctl *raftctl, const char *cluster_id,
 static enum error_code follow_up(const struct raftctl *raftctl, const char *directory,
                                  const struct backup_metrics *metrics, struct error *error)
 {
-    enum error_code code = remove_old(directory, raftctl->file, raftctl->keep, error);
+    enum error_code code = remove_old(raftctl, directory, error);
     if (code == ERROR_NONE)
         code = backup_metrics_write(raftctl, metrics, error);
     if (code == ERROR_NONE || raftctl->every_ns == 0)
