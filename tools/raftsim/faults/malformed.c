@@ -146,12 +146,15 @@ static void draw_forward(struct copy *copy)
 
 static void draw_forward_reply(struct copy *copy)
 {
-    /* The payload that is drawn is whole, even if the original was a chunk. */
-    copy->message.as.forward_reply.chunked_size = copy->message.as.forward_reply.chunk_offset = 0;
-    if (rng_chance(copy->rng, 1, 4))
-        copy->message.as.forward_reply.first += UINT16_MAX;
-    else
-        truncate_payload(copy, copy->message.as.forward_reply.count);
+    struct forward_reply *reply = &copy->message.as.forward_reply;
+    /* The payload that is drawn is whole, even if the original was a chunk. A later chunk is user
+     * data, such as a bitmap's zeros, and can look like a valid reply: no receiver could tell. */
+    bool is_misplaced = rng_chance(copy->rng, 1, 4);
+    if (!is_misplaced)
+        truncate_payload(copy, reply->count);
+    if (is_misplaced || reply->chunk_offset != 0)
+        reply->first += UINT16_MAX;
+    reply->chunked_size = reply->chunk_offset = 0;
 }
 
 static bool draw(struct copy *copy, const struct message *message)
