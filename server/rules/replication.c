@@ -484,6 +484,11 @@ void replicate_reply(struct raft *raft, struct progress *progress, const struct 
     }
     switch (answer->result) {
     case APPEND_ACCEPTED:
+        /* The probe has already waited a heartbeat, so a peer with room again need not wait
+         * another. */
+        if (progress->mode == PROGRESS_PROBE && reply->call >= progress->first_call &&
+            !answer->full)
+            progress->no_space = false;
         /* Never more than we sent: whatever the peer says, it can hold no entry we do not. */
         if (answer->match_index <= raft->log.last_index)
             accepted(progress, answer->match_index, reply->call);
