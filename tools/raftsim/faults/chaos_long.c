@@ -14,7 +14,8 @@ static void strike_leader(void *context)
 static void long_begin(struct chaos_fault *fault)
 {
     struct cluster *cluster = fault->cluster;
-    u64 duration_ns = fault->for_ns / 3 * 2;
+    /* A slow server takes half as long again, and timeouts pause for at most a minute. */
+    u64 duration_ns = u64_min(fault->for_ns / 3 * 2, 30 * NS_PER_S);
     fault->struck = cluster_members_now(cluster);
     chaos_constrain(fault);
     long_command_plan(cluster, rng_chance(&fault->rng, 1, 4), duration_ns, fault->ends_ns);

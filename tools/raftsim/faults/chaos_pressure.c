@@ -9,7 +9,8 @@ enum { BULK_VALUE_BYTES = 3500, BULK_PIPELINE = 16 };
 
 void chaos_size_disks(struct cluster *cluster, const struct chaos_plan *plan)
 {
-    static const u64 shares[] = {32 * KIB, 48 * KIB, 96 * KIB, 256 * KIB};
+    /* The manual asks for four times the largest write, which is a dense HyperLogLog of 12 KiB. */
+    static const u64 shares[] = {52 * KIB, 64 * KIB, 96 * KIB, 256 * KIB};
     struct rng rng;
     rng_init(&rng, world_stream(&cluster->world, "disk sizes", 0));
     u32 level = cluster->config.feature;
