@@ -158,6 +158,8 @@ static u64 spare_bytes(const struct kv_quota *quota)
     /* The smallest keys take up to three quarters more than the quota deducts for them. */
     u64 data = u64_max(enforced_limit(quota), quota->used_bytes + quota->structure_bytes / 4 * 3) +
                quota->structure_bytes;
+    /* Half-empty tree nodes let a large collection take 1.4 times what it counts. */
+    data = u64_max(data, quota->used_bytes / 5 * 7);
     return 2 * half - u64_min(2 * half, u64_max(half, data));
 }
 

@@ -1,4 +1,5 @@
 """With default settings and 2 GiB of memory, ordinary work on a large backlog is not refused, and costly work fits."""
+import ctypes
 import datetime
 import json
 import os
@@ -11,7 +12,7 @@ import celery
 import redis
 import rq
 
-from cluster import PATIENCE, SLOW, TOP, Case, limited, run, wait_until
+from cluster import PATIENCE, SLOW, TOP, Case, die_with_parent, limited, run, wait_until
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 BACKLOG = 100_000
@@ -24,14 +25,29 @@ def order(number):
     return json.dumps({"id": number, "to": f"customer{number}@example.com", "text": "lorem ipsum " * 77})
 
 
+def show_a_cgroup_limit():
+    """The process reads a limit of MEMORY from files in a mount namespace of its own. Nothing enforces that limit."""
+    new_mount_namespace, recursive_private = 0x20000, 0x44000
+    libc = ctypes.CDLL(None)
+    assert libc.unshare(new_mount_namespace) == 0 and libc.mount(None, b"/", None, recursive_private, None) == 0
+    assert libc.mount(b"none", b"/sys/fs/cgroup", b"tmpfs", 0, None) == 0
+    os.mkdir("/sys/fs/cgroup/memory")
+    for name in ("memory.max", "memory/memory.limit_in_bytes"):
+        with open("/sys/fs/cgroup/" + name, "w") as file:
+            print(MEMORY, file=file)
+    die_with_parent()
+
+
 @unittest.skipIf(SLOW > 1, "a sanitizer needs more memory than the limit allows")
 class SmallServer(Case):
+    prepare = staticmethod(limited({resource.RLIMIT_DATA: MEMORY}))
+
     def setUp(self):
         super().setUp()
         cluster = self.cluster(1, "segment-bytes 64MiB\n")  # the default, which the harness lowers
         cluster.init()
         self.server = cluster[1]
-        self.server.start(prepare=limited({resource.RLIMIT_DATA: MEMORY}))
+        self.server.start(prepare=self.prepare)
         wait_until("it has a quota", lambda: self.server.info().get("raft_memory_quota_bytes"))
         self.client = self.server.client(patient=False, decode_responses=False)
 
@@ -165,7 +181,14 @@ class FullServer(SmallServer):
         self.make_room("redis.call('del', i)")
         self.exhaust_memory()
 
+
+@unittest.skipUnless(os.geteuid() == 0, "a mount namespace needs root")
+class FullContainer(FullServer):
+    """A cgroup counts resident memory, whose peak is checked. An rlimit also counts the gaps of a fragmented heap."""
+    prepare = staticmethod(show_a_cgroup_limit)
+
     def test_with_large_collections(self):
+        self.assertEqual(self.server.info()["raft_memory_quota_bytes"], (MEMORY - (256 << 20)) // 2)
         self.add_large_list()
         self.seed(2 * MILLION, "redis.call('zadd', 'z', i * 7919 % 2000003, 'user:' .. i)")
         self.fill("redis.call('hset', 'h', i, ARGV[1])", "v" * 480)
