@@ -55,6 +55,7 @@ struct clients_options {
     u32 connections_max;
     u32 tracked_keys_max;     /* 0: no limit */
     u32 host_connections_max; /* of one address; 0: no bound but that */
+    u32 arguments_max;        /* of one command, with its name */
     u64 input_bytes_max;      /* a connection: unparsed input; above the largest command */
     u64 output_bytes_max;     /* a connection: unsent answers before it is not read any more */
     u64 memory_bytes_max;     /* all connections: input, commands under way and answers */
@@ -67,7 +68,6 @@ struct clients_options {
     struct password password;
     struct password rescue; /* of user "rescue", who may do all; of this start (credentials.h) */
     struct kv_users_board *users; /* who may do what; borrowed; NULL: `password` alone says that */
-    u32 arguments_max;            /* of one command, with its name */
     /* CONFIG GET: appends name and value of each key that matches the glob pattern to `to` as RESP
      * bulk strings and returns the number of pairs. CONFIG SET goes to the server thread. */
     u32 (*config_get)(void *context, const char *pattern, struct buffer *to);

@@ -188,7 +188,8 @@ def conditional_set(draw, names):
 ALL_CONDITIONS = b"IFEQ", b"IFNE", b"IFDEQ", b"IFDNE"
 NEWER_COMMANDS = [
     lambda d: d.choice([[b"SETBIT", d.key(), b"39999", d.word(b"0", b"1")], [b"PERSIST", d.key()]]),
-    lambda d: d.choice([[b"ZADD", b"zset0", b"%g" % (d.randint(1, 9) / 2), value(d)], [b"HSET", b"hash0", value(d), b"1"]]),
+    lambda d: d.choice([[b"ZADD", b"zset0", b"%g" % (d.randint(1, 9) / 2), value(d)],
+                        [b"HSET", b"hash0", value(d), b"1"]]),
     lambda d: [d.choice([b"ZRANK", b"ZREVRANK"]), d.key("zset"), value(d), *d.some([b"WITHSCORE"])],
     lambda d: [b"HSCAN", d.key("hash"), b"0", *d.some([b"NOVALUES"], [b"MATCH", d.choice([b"*b*", b"novalues"])]),
                b"COUNT", b"100"],
