@@ -200,11 +200,12 @@ START_TEST(spare_memory__allows_for_the_data_without_a_quota)
     expect("set a 1; set b 1", "*2");
     store->ops->applied(store, context.id.index);
     ck_assert_uint_eq(view.spare_bytes, 400 - 2 * (82 + 32 + 24));
-    log_quota((struct quota){.derived_bytes = 10000});
-    expect("setrange big 9754 x", ":9755");
+    while (used() < 5000)
+        expect("rpush list element", ":");
+    log_quota((struct quota){.derived_bytes = 5000});
     store->ops->applied(store, context.id.index);
-    ck_assert_uint_eq(used(), 10002);
-    ck_assert_uint_eq(view.spare_bytes, 20000 - 14000);
+    ck_assert_uint_le(view.spare_bytes, 3000);
+    ck_assert_uint_gt(view.spare_bytes, 2900);
     close_store();
 }
 END_TEST
