@@ -38,7 +38,8 @@ static bool awaits_retry(const struct sim_server *host)
         return budget->log_bytes != 0;
     /* A smaller result means that the disk was full when it was measured. */
     u64 measured = 2 * server->options.segment_bytes + 3 * budget->share_bytes;
-    return server->snapshot.retry_ns != 0 || measured + DISK_METADATA_BYTES < host->disk.size;
+    return server->snapshot.retry_ns != 0 ||
+           (budget->free_bytes == 0 && measured + DISK_METADATA_BYTES < host->disk.size);
 }
 
 /* Returns whether any member may lack disk space. */
