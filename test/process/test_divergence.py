@@ -79,11 +79,12 @@ class Divergence(Case):
     def test_a_dispute_outlasts_a_copy_and_ends_by_a_forced_repair(self):
         cluster = self.cluster(settings=CALM + NO_TRAIL).start()
         leader, wrong, away = begin_dispute(cluster)
+        # The copy must be one of the state that wins.
+        wait_until("it leads", lambda: run(RAFTCTL, "transfer", str(leader.number), "-c", cluster.config)[0] == 0)
         away.start()
         wait_until("it is a copy", lambda: away.info().get("raft_state_copied") == 1)
         cluster.wait_until_equal()
         self.assertTrue(all(map(is_disputed, cluster.servers)))
-        wait_until("it leads", lambda: run(RAFTCTL, "transfer", str(leader.number), "-c", cluster.config)[0] == 0)
         repair = (RAFTCTL, "repair", str(wrong.number), "-c", cluster.config)
         code, text = run(*repair)
         self.assertEqual((code, "no majority agrees" in text), (69, True), text)

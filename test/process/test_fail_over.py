@@ -7,7 +7,8 @@ from cluster import CALM, Case, wait_until
 
 # KILLS=50 measures: with the usual timers, on a machine that does nothing else.
 KILLS = int(os.environ.get("KILLS", 8))
-SETTINGS = "" if "KILLS" in os.environ else CALM
+# A first campaign can fail, and with CALM the next one comes later than the default timeouts allow.
+SETTINGS = "" if "KILLS" in os.environ else CALM + "forward-timeout 20s\nleader-wait 20s\n"
 
 
 class Increments(threading.Thread):
