@@ -164,7 +164,7 @@ static void coalesce(struct kv_hll *hll, u32 offset)
     for (u32 step = 0; step < COALESCE_STEPS && offset + 1 < hll->size; step++) {
         const struct run run = run_at(hll, offset);
         const struct run next = run_at(hll, offset + 1);
-        u8 joined[2];
+        u8 joined[2] = {0};
         if (run.rank != 0 && next.rank == run.rank && run.length + next.length <= RANKED_RUN_MAX)
             splice(hll, offset, 2, joined, write_run(joined, run.rank, run.length + next.length));
         else
