@@ -325,7 +325,8 @@ def draw_command(draw):
 def with_wrong_arity(draw, words):
     if draw.chance(0.02) and len(words) > 1:
         return words[:-1]
-    return words + [draw.word(b"1", b"x")] if draw.chance(0.02) else words
+    extra = 2 if words[0] in (b"ZRANK", b"ZREVRANK") else 1  # they have one option that Redis 7.0 lacks
+    return words + [draw.word(b"1", b"x")] * extra if draw.chance(0.02) else words
 
 
 def draw_step(draw):
