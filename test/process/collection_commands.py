@@ -325,8 +325,9 @@ def draw_command(draw):
 def with_wrong_arity(draw, words):
     if draw.chance(0.02) and len(words) > 1:
         return words[:-1]
-    extra = 2 if words[0] in (b"ZRANK", b"ZREVRANK") else 1  # they have one option that Redis 7.0 lacks
-    return words + [draw.word(b"1", b"x")] * extra if draw.chance(0.02) else words
+    if words[0] in (b"ZRANK", b"ZREVRANK"):  # they have an option that Redis 7.0 lacks
+        return words
+    return words + [draw.word(b"1", b"x")] if draw.chance(0.02) else words
 
 
 def draw_step(draw):
