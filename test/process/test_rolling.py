@@ -44,6 +44,7 @@ class Rolling(SmallDisks):
             self.assertEqual(code, 0, text)
             server.start(binary=PREVIOUS)
         self.old_level = cluster.wait_for_leader().info()["raft_feature_level"]
+        wait_until("all report that level", lambda: self.levels(cluster) == {self.old_level})
         return cluster
 
     def wait_for_newest_level(self, cluster):
@@ -200,7 +201,6 @@ class Rolling(SmallDisks):
         cluster.wait_until_equal()
         self.assertNotIn("has lost entries", cluster[2].log())
 
-    @unittest.skipIf(FROM_0_1, "0.1.0 has no streams")
     def test_an_old_stream_gets_groups_once_all_are_upgraded(self):
         cluster = self.old_cluster()
         Wire(self, cluster[1]).pipeline("XADD s 1-1 f v", "XADD s 2-1 f v", "XADD s 3-1 f v", "XDEL s 2-1")
@@ -224,6 +224,8 @@ class Rolling(SmallDisks):
             self.change(server)
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
         self.assertEqual(Wire(self, cluster[3])("XPENDING s g"), [1, "3-1", "3-1", [["c", "1"]]])
+
+    test_an_old_stream_gets_groups_once_all_are_upgraded.__test__ = not FROM_0_1  # it has no streams
 
     def test_command_rules_wait_for_the_last_server(self):
         cluster = self.old_cluster()
