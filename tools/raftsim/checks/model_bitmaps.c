@@ -10,7 +10,7 @@ enum { PAGED_SIZE_MIN = 4096 };
 
 static u8 bit_at(const struct model_item *item, u64 offset)
 {
-    return offset / 8 < item->value_size ? (item->value[offset / 8] >> (7 - (offset % 8))) & 1 : 0;
+    return offset / 8 < item->value_size && (item->value[offset / 8] & 0x80U >> offset % 8) != 0;
 }
 
 /* Returns the old byte. Changes nothing if the byte exists and has this value. */
