@@ -156,10 +156,8 @@ bool server_disk_spares_copy(const struct server *server)
 {
     const struct disk_budget *budget = &server->disk_space.budget;
     const struct raft *raft = &server->raft;
-    /* The quota counts more than a snapshot holds. Assume the same ratio for the leader's state. */
-    u64 own_bytes = next_snapshot_bytes(raft);
-    double growth = (double)raft->incoming.name.size / (double)u64_max(raft->snapshot.size, 1);
-    double data_bytes = (double)u64_max(own_bytes, raft->snapshot.size) * (growth > 1 ? growth : 1);
-    return budget->log_bytes == 0 ||
-           data_bytes + (double)raft->snapshot.size / 3 <= (double)budget->share_bytes;
+    /* The quota counts more than a snapshot holds. Assume the same excess for the leader's. */
+    u64 own_bytes = u64_max(next_snapshot_bytes(raft), raft->snapshot.size);
+    u64 data_bytes = u64_max(own_bytes, raft->incoming.name.size + own_bytes - raft->snapshot.size);
+    return budget->log_bytes == 0 || data_bytes + raft->snapshot.size / 3 <= budget->share_bytes;
 }
