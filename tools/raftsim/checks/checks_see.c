@@ -239,7 +239,9 @@ void checks_readmission(struct cluster *cluster, const struct sim_server *server
 {
     const struct raft *raft = &server->server->raft;
     note_voter_id(cluster, server, judged);
-    if (!judged->lost || !judged->renamed)
+    /* A spare that lost its disk before it stored an entry joins without a readmission. */
+    bool was_blank = judged->kept_index == 0 && !judged->told;
+    if (!judged->lost || !(judged->renamed || was_blank))
         return;
     const struct member *member =
         configuration_member(lineage_at(raft, u64_max(raft->commit_index, 1)), server->id);

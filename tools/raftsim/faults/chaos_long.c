@@ -16,7 +16,7 @@ static void long_begin(struct chaos_fault *fault)
     struct cluster *cluster = fault->cluster;
     /* A slow server takes half as long again, and timeouts pause for at most a minute. */
     u64 duration_ns = u64_min(fault->for_ns / 3 * 2, 30 * NS_PER_S);
-    fault->struck = cluster_members_now(cluster);
+    fault->struck = cluster_all(cluster); /* one that joins meanwhile executes it too */
     chaos_constrain(fault);
     long_command_plan(cluster, rng_chance(&fault->rng, 1, 4), duration_ns, fault->ends_ns);
     if (rng_chance(&fault->rng, 1, 2))
