@@ -54,11 +54,11 @@ class Backup(Case):
             return client.execute_command("RAFT.SNAPSHOT")
 
     def assert_snapshots_at_once(self, cluster):
-        for server in cluster.servers:
-            index = self.snapshot(server)
-            self.assertEqual(self.snapshot(server), index)
-            self.assertEqual(server.info()["raft_snapshot_index"], index)
-            self.assertEqual(server.info()["raft_last_applied"], index)
+        def indexes(server):
+            return {self.snapshot(server), self.snapshot(server), server.info()["raft_snapshot_index"],
+                    server.info()["raft_last_applied"]}
+        for server in cluster.servers:  # a leader may append a quota entry at any time
+            wait_until("a snapshot covers all entries", lambda server=server: len(indexes(server)) == 1)
 
     def test_snapshot_of_an_idle_cluster(self):
         cluster = self.cluster(settings=CALM).start()
