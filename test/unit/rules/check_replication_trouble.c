@@ -27,8 +27,11 @@ START_TEST(no_space__one_message_with_entries_until_it_accepts)
         if (message.as.append_request.count > 0) {
             with_entries++;
             has_no_space(&message, now_ns);
-        } else {
-            accepts(&message, now_ns);
+        } else { /* a follower reports that it is full until it has room for what it refused */
+            struct message reply = reply_to(&message, APPEND_ACCEPTED);
+            reply.as.append_reply.match_index = 2;
+            reply.as.append_reply.full = true;
+            replicate_reply(&raft, peer(2), &reply, now_ns);
         }
         nothing_to(2, now_ns); /* never more than one a heartbeat */
     }
