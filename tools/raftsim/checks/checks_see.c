@@ -222,6 +222,8 @@ static void note_voter_id(struct cluster *cluster, const struct sim_server *serv
     const struct raft *raft = &server->server->raft;
     u64 index = raft->trust.own.readmitted;
     bool unsaved = server->server->identity_changed && !judged->recovering; /* a crash undoes it */
+    if (judged->lost && index < judged->readmitted) /* it may draw again for the same entry */
+        judged->readmitted = index;
     if (index <= judged->readmitted || unsaved)
         return;
     judged->readmitted = index;
