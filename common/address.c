@@ -110,8 +110,8 @@ static int interface_address(int family, char host[HOST_SIZE])
     return 0;
 }
 
-enum error_code address_replace_wildcard(char *address, size_t size, const char *other,
-                                         struct error *error)
+static enum error_code replace_wildcard(char *address, size_t size, const char *other,
+                                        struct error *error)
 {
     char host[HOST_SIZE];
     char port[HOST_SIZE];
@@ -131,4 +131,11 @@ enum error_code address_replace_wildcard(char *address, size_t size, const char 
     (void)snprintf(port, sizeof(port), "%s", port_of(address));
     address_complete(host, port, address, size);
     return ERROR_NONE;
+}
+
+enum error_code address_replace_wildcards(char *peer, char *client, size_t size,
+                                          struct error *error)
+{
+    enum error_code code = replace_wildcard(peer, size, "", error);
+    return code == ERROR_NONE ? replace_wildcard(client, size, peer, error) : code;
 }

@@ -26,10 +26,11 @@ bool address_has_name(const char *address, const char *name);
  * empty `host` gives `fallback`. */
 void address_complete(const char *host, const char *fallback, char *to, size_t to_size);
 
-/* If the host is a wildcard, replaces it by the host of `other`. If that is empty or a wildcard
- * too, uses the first network interface that is up, and failing that, loopback.
+/* Replaces a wildcard host in a server's two addresses, each of `size` bytes. The peer address gets
+ * the first network interface that is up, and failing that, loopback. The client address gets the
+ * peer address's host, or the same choice if that is empty.
  * Errors: ERROR_SYSTEM, the interfaces cannot be listed. */
-WARN_UNUSED enum error_code address_replace_wildcard(char *address, size_t size, const char *other,
-                                                     struct error *error);
+WARN_UNUSED enum error_code address_replace_wildcards(char *peer, char *client, size_t size,
+                                                      struct error *error);
 
 #endif

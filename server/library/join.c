@@ -182,8 +182,7 @@ static enum error_code split_listen(const char *listen, char peer[], char client
                          listen);
     (void)snprintf(peer, ADDRESS_SIZE, "%.*s", (int)first, listen);
     (void)snprintf(client, ADDRESS_SIZE, "%s", comma + 1);
-    enum error_code code = address_replace_wildcard(peer, ADDRESS_SIZE, "", error);
-    return code == ERROR_NONE ? address_replace_wildcard(client, ADDRESS_SIZE, peer, error) : code;
+    return address_replace_wildcards(peer, client, ADDRESS_SIZE, error);
 }
 
 /* Whether a member is at this address; ERROR_EXISTS: another one than this server. */

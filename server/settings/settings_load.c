@@ -89,10 +89,8 @@ static enum error_code complete(struct settings *settings, struct error *error)
     settings->written = values->configuration;
     for (u32 p = 0; code == ERROR_NONE && p < values->configuration.count; p++) {
         struct member *member = &values->configuration.members[p];
-        code = address_replace_wildcard(member->peer_address, ADDRESS_SIZE, "", error);
-        if (code == ERROR_NONE)
-            code = address_replace_wildcard(member->client_address, ADDRESS_SIZE,
-                                            member->peer_address, error);
+        code = address_replace_wildcards(member->peer_address, member->client_address, ADDRESS_SIZE,
+                                         error);
     }
     return code;
 }

@@ -112,9 +112,8 @@ static void change_members(struct call *call, const struct member_word *word)
         return;
     }
     struct error error;
-    if (address_replace_wildcard(order.peer_address, ADDRESS_SIZE, "", &error) != ERROR_NONE ||
-        address_replace_wildcard(order.client_address, ADDRESS_SIZE, order.peer_address, &error) !=
-            ERROR_NONE) {
+    if (address_replace_wildcards(order.peer_address, order.client_address, ADDRESS_SIZE, &error) !=
+        ERROR_NONE) {
         reply_error(&call->reply, "ERR %s", error.text);
         return;
     }
