@@ -191,6 +191,8 @@ const char *kv_timeout_parse(const struct kv_argument *argument, u64 *ms);
 u32 kv_streams_position(const struct kv_argument *arguments, u32 count);
 /* Whether the argument is this lower-case word, in any case. */
 bool kv_word_is(const struct kv_argument *argument, const char *word);
+/* The position of the argument among such words; `count` if it is none of them. */
+u32 kv_word_index(const struct kv_argument *argument, const char *const *words, u32 count);
 /* Whether the whole of `text` matches Redis' glob pattern. That may take as many steps as both
  * sizes' product: each is taken from `*steps_left`; at 0 it ends, and the answer means nothing. */
 bool kv_glob_match(const struct kv_argument *pattern, const struct kv_argument *text,

@@ -19,6 +19,14 @@ bool kv_word_is(const struct kv_argument *argument, const char *word)
     return i == argument->size && word[i] == '\0';
 }
 
+u32 kv_word_index(const struct kv_argument *argument, const char *const *words, u32 count)
+{
+    u32 i = 0;
+    while (i < count && !kv_word_is(argument, words[i]))
+        i++;
+    return i;
+}
+
 /* ---- numbers and options ---- */
 
 bool kv_number_parse(const u8 *data, size_t size, i64 *number)

@@ -84,13 +84,11 @@ const char *kv_due_option_error(enum kv_command command, const struct kv_due_opt
 bool kv_condition_parse(const struct kv_argument words[2], struct kv_condition *condition)
 {
     static const char *const names[] = {"ifeq", "ifne", "ifdeq", "ifdne"};
-    for (u32 i = 0; i < ARRAY_LENGTH(names); i++) {
-        if (kv_word_is(&words[0], names[i])) {
-            *condition = (struct kv_condition){&words[1], i % 2 == 1, i >= 2};
-            return true;
-        }
-    }
-    return false;
+    u32 i = kv_word_index(&words[0], names, ARRAY_LENGTH(names));
+    if (i == ARRAY_LENGTH(names))
+        return false;
+    *condition = (struct kv_condition){&words[1], i % 2 == 1, i >= 2};
+    return true;
 }
 
 bool kv_set_has_condition(const struct kv_argument *arguments, u32 count)

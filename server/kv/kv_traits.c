@@ -472,8 +472,5 @@ enum kv_category kv_category_find(const struct kv_argument *name)
 #define X(NAME, text) text,
     static const char *const names[] = {KV_CATEGORIES(X)};
 #undef X
-    u32 category = 0;
-    while (category < KV_CATEGORY_COUNT && !kv_word_is(name, names[category]))
-        category++;
-    return (enum kv_category)category;
+    return (enum kv_category)kv_word_index(name, names, KV_CATEGORY_COUNT);
 }

@@ -116,13 +116,11 @@ struct subcommand {
 static const char *parse_overflow(const struct kv_argument *text, enum overflow *overflow)
 {
     static const char *const names[] = {"wrap", "sat", "fail"};
-    for (u32 i = 0; i < ARRAY_LENGTH(names); i++) {
-        if (kv_word_is(text, names[i])) {
-            *overflow = (enum overflow)i;
-            return NULL;
-        }
-    }
-    return "ERR Invalid OVERFLOW type specified";
+    u32 i = kv_word_index(text, names, ARRAY_LENGTH(names));
+    if (i == ARRAY_LENGTH(names))
+        return "ERR Invalid OVERFLOW type specified";
+    *overflow = (enum overflow)i;
+    return NULL;
 }
 
 static const char *parse_field(const struct kv_argument words[2], struct field *field)

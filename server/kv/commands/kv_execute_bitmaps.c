@@ -154,10 +154,7 @@ enum { FIRST_SOURCE = 2 };
 static const char *parse_operation(const struct execution *execution, enum operation *operation)
 {
     static const char *const names[] = {"and", "or", "xor", "not"};
-    u32 found = 0;
-    while (found < OPERATION_UNKNOWN && !kv_word_is(&execution->arguments[0], names[found]))
-        found++;
-    *operation = (enum operation)found;
+    *operation = (enum operation)kv_word_index(&execution->arguments[0], names, OPERATION_UNKNOWN);
     if (*operation == OPERATION_NOT && execution->count != FIRST_SOURCE + 1)
         return "ERR BITOP NOT must be called with a single source key.";
     return *operation == OPERATION_UNKNOWN ? KV_SYNTAX_ERROR : NULL;
