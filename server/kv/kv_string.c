@@ -93,6 +93,8 @@ bool kv_string_equals(const struct kv_item *item, const struct kv_argument *valu
 {
     if (kv_string_size(item) != value->size)
         return false;
+    if (value->size > 0 && !item->paged)
+        return memcmp(kv_value_data(item), value->data, value->size) == 0;
     for (u64 offset = 0; offset < value->size; offset += KV_STRING_CHUNK_SIZE) {
         u8 chunk[KV_STRING_CHUNK_SIZE];
         u64 size = u64_min(value->size - offset, sizeof(chunk));
