@@ -7,29 +7,28 @@
 
 #define UNKNOWN "Unknown command or category name in ACL"
 
-/* Names of Redis 7.0 and 8.8 that kv_traits.c may lack, each followed by a space. */
+/* Names of Redis 7.0 and 8.8 that kv_traits.c lacks, each followed by a space. */
 static const char redis_names[] =
     "@array acl|log arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems "
-    "arlen armget armset arnext arop arring arscan arseek arset bgrewriteaof bgsave "
-    "client|caching client|pause client|trackinginfo client|unpause cluster|addslots "
-    "cluster|addslotsrange cluster|bumpepoch cluster|count-failure-reports "
-    "cluster|countkeysinslot cluster|delslots cluster|delslotsrange cluster|failover "
-    "cluster|flushslots cluster|forget cluster|getkeysinslot cluster|links cluster|meet "
-    "cluster|migration cluster|myshardid cluster|replicas cluster|replicate cluster|reset "
-    "cluster|saveconfig cluster|set-config-epoch cluster|setslot cluster|slaves "
-    "cluster|slot-stats cluster|syncslots command|getkeysandflags debug digest dump failover "
-    "fcall fcall_ro function function|delete function|dump function|flush function|help "
-    "function|kill function|list function|load function|restore function|stats geoadd geodist "
-    "geohash geopos georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch "
-    "geosearchstore hexpire hexpireat hexpiretime hgetdel hgetex host: hotkeys hotkeys|get "
-    "hotkeys|help hotkeys|reset hotkeys|start hotkeys|stop hpersist hpexpire hpexpireat "
-    "hpexpiretime hpttl hsetex httl increx lastsave latency|doctor latency|graph latency|history "
-    "latency|latest latency|reset lcs lolwut memory|doctor memory|malloc-stats memory|purge "
-    "memory|stats migrate module module|help module|list module|load module|loadex module|unload "
-    "monitor msetex object|freq object|idletime object|refcount pfdebug pfselftest post psync "
-    "replconf replicaof restore restore-asking save script|debug shutdown slaveof sort sort_ro "
-    "stralgo swapdb sync trimslots vadd vcard vdim vemb vgetattr vinfo vismember vlinks "
-    "vrandmember vrange vrem vsetattr vsim xackdel xcfgset xdelex xidmprecord xnack ";
+    "arlen armget armset arnext arop arring arscan arseek arset bgrewriteaof bgsave client|pause "
+    "client|unpause cluster|addslots cluster|addslotsrange cluster|bumpepoch "
+    "cluster|count-failure-reports cluster|countkeysinslot cluster|delslots cluster|delslotsrange "
+    "cluster|failover cluster|flushslots cluster|forget cluster|getkeysinslot cluster|links "
+    "cluster|meet cluster|migration cluster|myshardid cluster|replicas cluster|replicate "
+    "cluster|reset cluster|saveconfig cluster|set-config-epoch cluster|setslot cluster|slaves "
+    "cluster|slot-stats cluster|syncslots command|getkeysandflags debug dump failover fcall "
+    "fcall_ro function function|delete function|dump function|flush function|help function|kill "
+    "function|list function|load function|restore function|stats geoadd geodist geohash geopos "
+    "georadius georadius_ro georadiusbymember georadiusbymember_ro geosearch geosearchstore "
+    "hexpire hexpireat hexpiretime hgetdel hgetex host: hotkeys hotkeys|get hotkeys|help "
+    "hotkeys|reset hotkeys|start hotkeys|stop hpersist hpexpire hpexpireat hpexpiretime hpttl "
+    "hsetex httl increx lastsave latency|doctor latency|graph latency|history lcs lolwut "
+    "memory|doctor memory|malloc-stats memory|purge memory|stats migrate module module|help "
+    "module|list module|load module|loadex module|unload msetex object|freq object|idletime "
+    "object|refcount pfdebug pfselftest post psync replconf replicaof restore restore-asking save "
+    "script|debug shutdown slaveof sort sort_ro stralgo swapdb sync trimslots vadd vcard vdim "
+    "vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim xackdel xcfgset "
+    "xdelex xidmprecord xnack ";
 
 static bool is_redis_name(const struct kv_argument *name)
 {

@@ -317,7 +317,7 @@ static void write_stats(struct clients *clients, const struct server_status *sta
         put_number(to, "expired_keys", store->expired - counters->expired_before);
         put_number(to, "evicted_keys", 0); /* the only policy is noeviction */
     }
-    buffer_append_format(to, "logged_reads:%llu\r\n", (unsigned long long)counters->logged_reads);
+    put_number(to, "logged_reads", counters->logged_reads);
 }
 
 /* Connected followers. As in ROLE, one without a client address is not listed. */

@@ -86,8 +86,7 @@ struct forwarding {
     u64 session_until_ns; /* until then nothing is sent, since this start is about to get its
                              session; 0: no leader was known yet; UINT64_MAX: that is over */
     bool earlier_term;    /* closed, and what is under way went to the leader of an earlier term */
-    bool
-        reads_locally; /* new batches of unmarked reads are local; if not, there is no such batch */
+    bool reads_locally;   /* new batches of unmarked reads are local; otherwise none is */
     struct read_index read_index; /* the newest from this leader; all zeros: none */
     u64 read_index_call;          /* it covers the local batches through this call */
 };
