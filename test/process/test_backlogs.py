@@ -152,8 +152,7 @@ class FullServer(SmallServer):
         self.client.set("admitted", 1)
 
     def report_peak(self):
-        with open(f"/proc/{self.server.process.pid}/status") as status:
-            peak = next(int(line.split()[1]) << 10 for line in status if line.startswith("VmHWM"))
+        peak = self.server.memory_kib("VmHWM") << 10
         print(f"peak resident memory: {peak >> 20} MiB")
         self.assertLess(peak, MEMORY)
 

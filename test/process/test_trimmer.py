@@ -31,5 +31,4 @@ class Trimmer(Case):
         wait_until("half of the memory is returned", lambda: server.memory_kib() < full / 2)
         for key in range(0, 12000, 10):
             self.assertEqual(client.get(key), "\0" * 20000 + str(key))
-        with open(f"/proc/{server.process.pid}/status") as status:
-            self.assertLess(next(int(line.split()[1]) << 10 for line in status if line.startswith("VmPeak")), 8 << 30)
+        self.assertLess(server.memory_kib("VmPeak") << 10, 8 << 30)
