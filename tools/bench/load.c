@@ -284,7 +284,7 @@ static void usage(void)
 {
     fprintf(stderr,
             "usage: load [--keys N] [--first N] [--value N] [--gets N] [--rate N] [--fill] [--etcd]"
-            " [--pairs] [--lock SHA] [--group] [--setbit] [--pfadd]"
+            " [--pairs] [--multi] [--lock SHA] [--group] [--setbit] [--pfadd]"
             " [--tls FILE] [--user NAME] PORT CLIENTS PIPELINE SECONDS\n");
     exit(EX_USAGE);
 }

@@ -657,9 +657,8 @@ static const struct command_row commands[] = {
       "  $ raftctl backup --from archive --before 48211 undo.snap\n\n"
       "Exit status: 0 the backup is complete and synced; 65 corrupt data; 66 no such file or "
       "directory, or DIR does not cover POINT; 69 no leader, or server unreachable; 73 FILE "
-      "exists; "
-      "74 disk failed or full; 75 DIR is in use; 64 usage error; 78 invalid configuration, or DIR "
-      "belongs to another cluster.",
+      "exists; 74 disk failed or full; 75 DIR is in use; 64 usage error; 78 invalid configuration, "
+      "or DIR belongs to another cluster.",
       children, NULL, NULL}},
     {"writes",
      writes_run,
