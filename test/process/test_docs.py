@@ -60,6 +60,8 @@ class Examples(Case):
         # Long timeouts keep the leader stable on a busy machine.
         (top / "cluster.conf").write_text(self.localise(Path(TOP, "cluster.conf").read_text())
                                           + f"election-timeout {1000 * SLOW:.0f}ms..{2000 * SLOW:.0f}ms\n")
+        self.environment = dict(os.environ, TMPDIR=self.directory,
+                                PATH=f"{top}/build/release:{top}/tools:{os.environ['PATH']}")
         self.addCleanup(self.stop_servers)
 
     def stop_servers(self):
@@ -78,7 +80,7 @@ class Examples(Case):
         with log.open("w") as output:
             process = subprocess.Popen(["bash", "-c", PRELUDE + script], cwd=self.directory, stdout=output,
                                        stderr=output, stdin=subprocess.DEVNULL, start_new_session=True,
-                                       env=dict(os.environ, TMPDIR=self.directory), preexec_fn=die_with_parent)
+                                       env=self.environment, preexec_fn=die_with_parent)
         with contextlib.suppress(subprocess.TimeoutExpired):
             process.wait(6 * PATIENCE)
         with contextlib.suppress(ProcessLookupError):
