@@ -8,7 +8,8 @@
 
 enum {
     /* A probe may be refused, and then its entries were sent for nothing: keep them few. */
-    PROBE_BYTES_MAX = 64 * 1024
+    PROBE_BYTES_MAX = 64 * 1024,
+    FIRST_RETRY_DIVISOR = 16
 };
 
 static void enter_probe(struct raft *raft, struct progress *progress, u64 next_index)
@@ -286,12 +287,24 @@ static bool is_replay_slow(const struct raft *raft, const struct progress *progr
            !divergence_is_suspect(&raft->divergence);
 }
 
+/* When the peer is sent a message even without news. One that has no space may only be creating its
+ * next segment, so it is asked again early, at intervals that double up to a heartbeat. */
+static u64 next_message_ns(const struct raft *raft, const struct progress *progress)
+{
+    u64 interval_ns = raft->heartbeat_ns;
+    if (progress->refused_ns != 0 && progress->mode != PROGRESS_SNAPSHOT) {
+        u64 waited_ns = progress->sent_ns - u64_min(progress->sent_ns, progress->refused_ns);
+        interval_ns = u64_min(interval_ns, waited_ns + interval_ns / FIRST_RETRY_DIVISOR);
+    }
+    return progress->sent_ns + interval_ns;
+}
+
 /* [Leaders 1, §5.2] "Repeat during idle periods to prevent election timeouts": `due` is that
  * repetition, and the very first message. */
 enum replicate_verdict replicate(struct raft *raft, struct leadership *leadership,
                                  struct progress *progress, u64 now_ns, struct message *message)
 {
-    bool due = progress->sent_ns == 0 || now_ns >= progress->sent_ns + raft->heartbeat_ns ||
+    bool due = progress->sent_ns == 0 || now_ns >= next_message_ns(raft, progress) ||
                progress->round_sent < leadership->round;
     if (progress->repair_index != 0)
         install_continue_repair(raft, progress);
@@ -405,8 +418,10 @@ void replicate_read_put_off(struct raft *raft, struct progress *progress, u64 or
 static void accepted(struct progress *progress, u64 match_index, u64 call)
 {
     /* A heartbeat needs no room: only entries that found a place show that there is some again. */
-    if (match_index > progress->match_index)
+    if (match_index > progress->match_index) {
         progress->no_space = false;
+        progress->refused_ns = 0;
+    }
     progress->match_index = u64_max(progress->match_index, match_index);
     if (progress->mode == PROGRESS_SNAPSHOT)
         return;
@@ -484,11 +499,6 @@ void replicate_reply(struct raft *raft, struct progress *progress, const struct 
     }
     switch (answer->result) {
     case APPEND_ACCEPTED:
-        /* The probe has already waited a heartbeat, so a peer with room again need not wait
-         * another. */
-        if (progress->mode == PROGRESS_PROBE && reply->call >= progress->first_call &&
-            !answer->full)
-            progress->no_space = false;
         /* Never more than we sent: whatever the peer says, it can hold no entry we do not. */
         if (answer->match_index <= raft->log.last_index)
             accepted(progress, answer->match_index, reply->call);
@@ -504,6 +514,8 @@ void replicate_reply(struct raft *raft, struct progress *progress, const struct 
             enter_probe(raft, progress, progress->match_index + 1);
             progress->probe_sent = true;
             progress->no_space = true;
+            if (progress->refused_ns == 0)
+                progress->refused_ns = now_ns;
         }
         return;
     case APPEND_REFUSED_TERM:
@@ -558,7 +570,7 @@ u64 leadership_next_heartbeat_ns(const struct raft *raft, const struct leadershi
     for (u32 position = 0; position < leadership->count; position++) {
         const struct progress *progress = &leadership->peers[position];
         if (progress->id != raft->self)
-            next_ns = u64_min(next_ns, progress->sent_ns + raft->heartbeat_ns);
+            next_ns = u64_min(next_ns, next_message_ns(raft, progress));
     }
     return next_ns;
 }

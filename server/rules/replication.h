@@ -92,7 +92,8 @@ struct progress {
                             its result comes only heartbeats are sent; 0: there is none */
     bool gone;           /* its connection to this server has ended, and nothing was heard since */
     bool full;           /* it says that it should not be made the leader, for want of room */
-    bool no_space; /* it said its disk is full: one message a heartbeat until it accepts again */
+    bool no_space;       /* it refused entries for lack of space: one message at a time */
+    u64 refused_ns;      /* when it first did so since match_index last rose; 0: it has not */
     enum log_shortage shortage; /* as it last reported, */
     u64 room_bytes;             /* with the space left in its log */
     bool lost_acked;            /* it lacks entries that it had acknowledged: only heartbeats until

@@ -40,6 +40,25 @@ START_TEST(no_space__one_message_with_entries_until_it_accepts)
 }
 END_TEST
 
+START_TEST(no_space__retries_early_then_once_a_heartbeat)
+{
+    lead(2, "1", 2);
+    catch_up(2);
+    append_commands(1);
+    struct message message = sent_to(2, T_BEGIN);
+    has_no_space(&message, T_BEGIN);
+    static const u64 sixteenths[] = {1, 2, 4, 8, 16, 16};
+    u64 now_ns = T_BEGIN;
+    for (size_t i = 0; i < sizeof(sixteenths) / sizeof(sixteenths[0]); i++) {
+        now_ns += raft.heartbeat_ns / 16 * sixteenths[i];
+        ck_assert_uint_eq(leadership_next_heartbeat_ns(&raft, &leadership), now_ns);
+        nothing_to(2, now_ns - 1);
+        message = sent_to(2, now_ns); /* lost, so the intervals do not depend on replies */
+    }
+    release();
+}
+END_TEST
+
 START_TEST(no_space__ends_when_new_entries_are_accepted)
 {
     lead(3, "1", 2);
