@@ -4,8 +4,10 @@
 
 creates test/compat/level-N.tar.xz: three data directories, a backup, and the contents that the earlier build
 reported for each. Every write command of that build appears both in a snapshot and in the log after it.
+From level 9 there is also an archive of the log, and a second fixture without scripts, for other builds of Lua.
 test_compat.py opens the fixtures with the current build."""
 import contextlib
+import datetime
 import json
 import os
 import re
@@ -13,11 +15,13 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
 from pathlib import Path
 
 import redis
 
-from cluster import RAFTCTL, TOP, Cluster, run, wait_until
+import fixture_level_9
+from cluster import RAFTCTL, RAFTD, TOP, Cluster, die_with_parent, run, wait_until
 
 FIXTURES = os.path.join(TOP, "test", "compat")
 SETTINGS = ("election-timeout 1s..2s\nsegment-bytes 256KiB\nclient-input-bytes 128KiB\nmessage-bytes 64KiB\n"
@@ -25,7 +29,8 @@ SETTINGS = ("election-timeout 1s..2s\nsegment-bytes 256KiB\nclient-input-bytes 1
 LEVELS = {name: int(number) for name, number in
           re.findall(r"FEATURE_(\w+) = (\d+)", Path(TOP, "common", "feature.h").read_text())}
 LEVEL_EXPIRY, LEVEL_USERS, LEVEL_COLLECTIONS = LEVELS["LIVES"], LEVELS["USERS"], LEVELS["QUOTAS"]
-LEVEL_RELEASED = LEVELS["LIBRARIES"]  # of the last release
+LEVEL_GROUPS = LEVELS["REFUSALS"]
+LEVEL_RELEASED = LEVELS["REFUSALS"]  # of the last release
 # "@" stands for the key prefix.
 WRITES = """MSET @a 1 @b 2 @c 3 @d 4 @e 5 @f 6 @g 7 @h 8 @i 9 @watched 1; INCR @a; INCRBY @a 41; DECR @b; DECRBY @b 7;
     APPEND @c tail; CAS @d 4 10; CAS @d 4 11; DEL @1; GETDEL @2; SET @a 0 NX; SET @absent 0 XX; GETSET @e 9;
@@ -62,12 +67,21 @@ def newest_level():
     return max(LEVELS.values())
 
 
-def fixture_cluster(cluster, level):
+def fixture_file(level, scripts=True):
+    return os.path.join(FIXTURES, f"level-{level}{'' if scripts else '-no-scripts'}.tar.xz")
+
+
+def lua_fingerprint():
+    """The one that a cluster records."""
+    return re.search(r"level 9: (\w+)", run(RAFTD, "--lua-fingerprint")[1])[1]
+
+
+def fixture_cluster(cluster, level, scripts=True):
     """Gives the cluster the addresses that the fixture's log names. They are outside the range of free_ports."""
     with open(cluster.config, "w") as config:
         config.write("cluster-id test\n" + SETTINGS)
         for server in cluster.servers:
-            server.port = 31100 + 10 * level + server.number
+            server.port = (31100 if scripts else 31600) + 10 * level + server.number
             server.peer_port = server.port + 5
             config.write(f"server {server.number} 127.0.0.1:{server.peer_port} client=127.0.0.1:{server.port}\n")
     return cluster
@@ -86,27 +100,31 @@ def value_of(client, key, level):
 
 
 def contents(server, level):
-    """{key: [value, revision, TTL]}; keys outside database 0 begin with their database."""
+    """{key: [value, revision, TTL, details]}; keys outside database 0 begin with their database."""
     found = {}
     for database in range(4 if level >= LEVEL_COLLECTIONS else 1):
         with server.client(decode_responses=False, db=database) as client:
             client.response_callbacks = {"SCAN": client.response_callbacks["SCAN"]}  # keep the servers' order
             for key in client.scan_iter(count=1000):
-                found[(f"{database}:" if database else "") + key.hex()] = value_of(client, key, level)
+                value = value_of(client, key, level)
+                if level >= LEVEL_GROUPS:
+                    value.append(repr(fixture_level_9.details(client, key, client.execute_command("TYPE", key))))
+                found[(f"{database}:" if database else "") + key.hex()] = value
     return found
 
 
-def write_collections_and_scripts(server, prefix):
+def write_collections_and_scripts(server, prefix, scripts):
     with server.client() as client, server.client(db=3) as other:
         client.response_callbacks = {}
         for line in COLLECTION_WRITES.split(";"):
             client.execute_command(*line.replace("@", prefix + ":").split())
         other.flushdb()
         client.config_set("maxmemory", "1gb")
-        for number, script in enumerate(SCRIPTS):
+        for number, script in enumerate(SCRIPTS if scripts else ()):
             source = f"redis.call('SET', KEYS[1] .. ':script{number}', select(2, pcall(function() {script} end)))"
             client.eval(source, 1, prefix)
-        client.evalsha(client.script_load("return redis.call('INCR', KEYS[1])"), 1, prefix + ":loaded")
+        if scripts:
+            client.evalsha(client.script_load("return redis.call('INCR', KEYS[1])"), 1, prefix + ":loaded")
         # Whether removals of other keys abort this transaction depends on the level.
         with client.pipeline() as transaction:
             transaction.watch(*(f"{prefix}:missing{number}" for number in range(200)))
@@ -118,9 +136,11 @@ def write_collections_and_scripts(server, prefix):
                 transaction.set(prefix + ":unwatched", 1).execute()
 
 
-def write(server, prefix, level):
+def write(server, prefix, level, scripts):
     """Returns the session that it opened, if the level has sessions."""
     client = server.client()
+    if level >= LEVEL_GROUPS:
+        client.config_set("maxmemory", "auto")
     for number in range(40):
         client.set(f"{prefix}:{number}", f"value {number} " * number * 40)
     client.set(prefix.encode() + b":\0\xff\r\n", bytes(range(256)))
@@ -147,18 +167,59 @@ def write(server, prefix, level):
         client.execute_command("acl", "deluser", "deleted")
     session = client.execute_command("RAFT.SESSION", "OPEN", "TTL", 86400000)
     if level >= LEVEL_COLLECTIONS:
-        write_collections_and_scripts(server, prefix)
+        write_collections_and_scripts(server, prefix, scripts)
         client.execute_command("SET", prefix + ":lock", 1, "NX", "SESSION", session)
     client.execute_command("RAFT.DO", session, 1, "INCRBY", prefix + ":once", 7)
     client.execute_command("RAFT.BIND", prefix + ":6", session)
     client.execute_command("RAFT.SESSION", "CLOSE", client.execute_command("RAFT.SESSION", "OPEN"))
     wait_until("the short TTL has expired", lambda: not client.exists(prefix + ":short"))
+    if level >= LEVEL_GROUPS:
+        fixture_level_9.write(server, prefix, scripts)
     return session
 
 
-def create(directory, level):
-    cluster = fixture_cluster(Cluster(directory), level)
-    try:
+def describe(server, level, sessions):
+    found = {"keys": contents(server, level), "sessions": dict(sessions)}
+    if level >= LEVEL_GROUPS:
+        found["state"] = fixture_level_9.state(server)
+    return found
+
+
+@contextlib.contextmanager
+def archiving(cluster):
+    """Archives the log until the block ends."""
+    archive = Path(cluster.directory, "archive")
+    archive.mkdir()
+    with subprocess.Popen([RAFTCTL, "backup", "-c", cluster.config, "--follow", archive],
+                          preexec_fn=die_with_parent) as archiver:
+        try:
+            wait_until("a base backup", lambda: list(archive.glob("*.snap")))
+            yield
+            last = cluster.wait_for_leader().info()["raft_last_applied"]
+            wait_until("the archive is complete", lambda: any(int(index) >= last for index in re.findall(
+                r"recoverable: entries \d+\.\.(\d+)", run(RAFTCTL, "backup", "--verify", archive)[1])))
+        finally:
+            archiver.terminate()
+
+
+def quiet_moment():
+    """A date that is clearly after all earlier writes, and before all later ones."""
+    time.sleep(1)
+    moment = datetime.datetime.now(datetime.timezone.utc)
+    time.sleep(1)
+    return moment.isoformat()
+
+
+def create(directory, level, scripts):
+    cluster = fixture_cluster(Cluster(directory), level, scripts)
+    files = ["1", "2", "3", "backup.snap", "expected.json"]
+    expected = {}
+    with contextlib.ExitStack() as stack:
+        stack.callback(cluster.end_all)
+        if level >= LEVEL_GROUPS:
+            Path(directory, "users.acl").touch()
+            with open(cluster.config, "a") as config:
+                config.write(f"aclfile {directory}/users.acl\n")
         for server in cluster.servers:
             server.bootstrap() if server.number == 1 and level > 0 else server.init()
             server.start()
@@ -167,23 +228,29 @@ def create(directory, level):
         wait_until("level %d is active" % level, lambda: leader.info().get("raft_feature_level", 0) == level)
         leader.client().set("flushed", 1)
         leader.client().flushall()
-        sessions = {"snap": write(leader, "snap", level)}
-        # Only the leader takes a snapshot for this, so the others replay their whole log.
-        code, text = run(RAFTCTL, "backup", "-c", cluster.config, os.path.join(directory, "backup.snap"))
-        assert code == 0, text
-        expected = {"backup": {"keys": contents(leader, level), "sessions": dict(sessions)}}
-        sessions["tail"] = write(leader, "tail", level)
-        expected["data"] = {"keys": contents(leader, level), "sessions": sessions}
+        with archiving(cluster) if level >= LEVEL_GROUPS else contextlib.nullcontext():
+            if level >= LEVEL_GROUPS:
+                fixture_level_9.readmit(cluster.others(leader)[-1])
+            sessions = {"snap": write(leader, "snap", level, scripts)}
+            # Only the leader takes a snapshot for this, so the others replay their whole log.
+            code, text = run(RAFTCTL, "backup", "-c", cluster.config, os.path.join(directory, "backup.snap"))
+            assert code == 0, text
+            expected["backup"] = describe(leader, level, sessions)
+            if level >= LEVEL_GROUPS:
+                files.append("archive")
+                expected.update(backup_date=quiet_moment(), lua=lua_fingerprint() if scripts else None)
+                fixture_level_9.readmit(cluster.others(leader)[-1])
+            sessions["tail"] = write(leader, "tail", level, scripts)
+            expected["data"] = describe(leader, level, sessions)
         cluster.wait_until_equal()
         next(server for server in cluster.servers if server is not leader).end(signal.SIGTERM)
-    finally:
-        cluster.end_all()
     with open(os.path.join(directory, "expected.json"), "w") as file:
         json.dump(expected, file)
-    subprocess.run(["tar", "--owner=0", "--group=0", "-cJf", os.path.join(FIXTURES, f"level-{level}.tar.xz"),
-                    "1", "2", "3", "backup.snap", "expected.json"], cwd=directory, check=True)
+    subprocess.run(["tar", "--owner=0", "--group=0", "-cJf", fixture_file(level, scripts), *files],
+                   cwd=directory, check=True)
 
 
 if __name__ == "__main__":
-    with tempfile.TemporaryDirectory() as scratch:
-        create(scratch, int(sys.argv[1]))
+    for with_scripts in (True, False) if int(sys.argv[1]) >= LEVEL_GROUPS else (True,):
+        with tempfile.TemporaryDirectory() as scratch:
+            create(scratch, int(sys.argv[1]), with_scripts)

@@ -7,9 +7,11 @@ from pathlib import Path
 
 import redis
 
+import fixture_level_9
 import interface
 from cluster import RAFTCTL, RAFTDUMP, Case, run, wait_until
-from fixtures import FIXTURES, LEVEL_EXPIRY, LEVEL_RELEASED, LEVEL_USERS, contents, fixture_cluster, newest_level
+from fixtures import (FIXTURES, LEVEL_EXPIRY, LEVEL_GROUPS, LEVEL_RELEASED, LEVEL_USERS, contents, fixture_cluster,
+                      fixture_file, lua_fingerprint, newest_level)
 
 
 class StoredData(Case):
@@ -17,10 +19,13 @@ class StoredData(Case):
         found = contents(server, level)
         self.assertGreater(len(found), 40)
         self.assertEqual(set(found), set(expected["keys"]))
-        for key, (value, revision, ttl) in expected["keys"].items():
+        for key, (value, revision, ttl, *details) in expected["keys"].items():
             name = bytes.fromhex(key.rpartition(":")[2])
             self.assertEqual(found[key][:2], [value, revision], name)
             self.assertAlmostEqual(found[key][2], ttl, delta=0 if ttl == -1 else 600, msg=name)
+            self.assertEqual(found[key][3:], details, name)
+        if level >= LEVEL_GROUPS:
+            self.assertEqual(fixture_level_9.state(server), expected["state"])
         for prefix, session in expected["sessions"].items():
             if level >= LEVEL_EXPIRY:
                 retry = ("RAFT.DO", session, 1, "INCRBY", prefix + ":once", 7)
@@ -35,13 +40,34 @@ class StoredData(Case):
         code, text = run(*words)
         self.assertEqual(code, 0, text)
 
-    def check_level(self, level):
-        cluster = fixture_cluster(self.cluster(), level)
-        subprocess.run(["tar", "--no-same-owner", "-xf", os.path.join(FIXTURES, f"level-{level}.tar.xz")],
+    def check_level(self, level, scripts=True):
+        cluster = fixture_cluster(self.cluster(), level, scripts)
+        subprocess.run(["tar", "--no-same-owner", "-xf", fixture_file(level, scripts)],
                        cwd=cluster.directory, check=True)
         expected = json.loads(Path(cluster.directory, "expected.json").read_text())
         for server in cluster.servers:
             self.succeeds(RAFTDUMP, server.data)
+        # A cluster that has run scripts refuses another build of Lua, such as that of arm64. Its backup still opens.
+        replays = expected.get("lua") in (None, lua_fingerprint())
+        if replays:
+            self.check_directories(cluster, level, expected)
+        else:
+            self.check_refusal(cluster, expected["lua"])
+        self.check_backup(os.path.join(cluster.directory, "backup.snap"), level, expected["backup"])
+        if replays and level >= LEVEL_GROUPS:
+            recovered = os.path.join(cluster.directory, "recovered.snap")
+            self.succeeds(RAFTCTL, "backup", "--from", os.path.join(cluster.directory, "archive"),
+                          "--through", expected["backup_date"], recovered)
+            self.check_backup(recovered, level, expected["backup"])
+
+    def check_refusal(self, cluster, fingerprint):
+        for server in cluster.servers:
+            code, text = run(*server.words())
+            self.assertEqual(code, 78, text)
+            self.assertIn(fingerprint, text)
+
+    def check_directories(self, cluster, level, expected):
+        for server in cluster.servers:
             server.start()
         wait_until("the newest level is active",
                    lambda: all(server.info().get("raft_feature_level") == newest_level() for server in cluster.servers))
@@ -56,17 +82,20 @@ class StoredData(Case):
             wait_until("the bound key is deleted", lambda: not cluster[3].client().exists(prefix + ":6"))
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
 
-        backup = os.path.join(cluster.directory, "backup.snap")
+    def check_backup(self, backup, level, expected):
         self.succeeds(RAFTCTL, "backup", "--verify", backup)
-        restored = self.cluster(count=1, name="restored")
+        restored = self.cluster(count=1, name="restored-" + Path(backup).stem)
         self.succeeds(*restored[1].words("--restore", backup))
         restored[1].start()
-        self.compare(restored.wait_for_leader(), level, expected["backup"])
+        self.compare(restored.wait_for_leader(), level, expected)
 
 
 # Raising the feature level without adding the previous level's fixture fails here.
 for number in range(max(newest_level(), LEVEL_RELEASED + 1)):
     setattr(StoredData, f"test_level_{number}", lambda self, level=number: self.check_level(level))
+    if number >= LEVEL_GROUPS:
+        setattr(StoredData, f"test_level_{number}_without_scripts",
+                lambda self, level=number: self.check_level(level, scripts=False))
 
 
 class Interface(Case):

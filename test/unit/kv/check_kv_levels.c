@@ -1,6 +1,6 @@
 /* check_kv_levels.c - pins the opcodes and commands of each feature level.
  *
- * A released level is frozen. Older servers would not execute a command added to it, so a rolling
+ * Levels 0 to 9 are frozen. Older servers would not execute a command added to one, so a rolling
  * upgrade would lose acknowledged writes. Never edit a released level's list: add a level. */
 #include <stdio.h>
 
