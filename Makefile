@@ -541,11 +541,12 @@ pages: all ## generate slides and HTML timelines: build/pages/index.html
 
 .PHONY: book
 .PHONY: docs check-docs
-docs: $(B)/raftd ## regenerate the command, setting, metric and scenario references in docs/
+docs: $(B)/raftd $(B)/raftctl ## regenerate the command, setting, metric, scenario and raftctl references in docs/
 	@tools/docs/generate.py $(B)
-check-docs: $(B)/raftd ## fail if a generated reference is stale or a link is broken
+check-docs: $(B)/raftd $(B)/raftctl ## fail if a reference or quoted message is stale, or a link is broken
 	@tools/docs/generate.py --check $(B)
 	@tools/docs/check_links.py
+	@tools/docs/check_messages.py docs/log-messages.md
 
 book: $(B)/raftsim ## "Raft in three control flows": build/book/index.html (tools/setup book)
 	@tools/book/build.py --build $(B) --out build/book

@@ -11,7 +11,7 @@ import signal
 import subprocess
 from pathlib import Path
 
-from cluster import BUILD, PATIENCE, SLOW, TOP, Case, die_with_parent, free_ports, run
+from cluster import BUILD, PATIENCE, SLOW, TOP, Case, die_with_parent, free_ports, run, wait_until
 
 README = Path(TOP, "README.md")
 PORTS = "7777 8080 6001 6002 6003 6004 7001 7002 7003 7004".split()
@@ -42,6 +42,12 @@ def blocks(page, language):
 def output_check(match):
     timeout, command, text = match.groups()
     return shlex.join(["prints_while_running" if timeout else "prints", text, command])
+
+
+def shape(output):
+    """Returns the lines of raftctl's output without their numbers, units and alignment."""
+    output = re.sub(r"(?<![§\d.])\d[\d.:]*(us|ms|s|[KMG]?i?B)?|(?<= )-(?=\s)", "N", output)
+    return {" ".join(line.split()) for line in output.splitlines()}
 
 
 class Examples(Case):
@@ -98,6 +104,15 @@ class Examples(Case):
     def test_fault_testing(self):
         self.check_page(Path(TOP, "docs/fault-testing.md"))
 
+    def test_sample_output_matches_raftctl(self):
+        samples = re.findall(r"^\$ (raftctl \w+)\n([^$]*)", blocks(Path(TOP, "docs/monitoring.md"), "console"), re.M)
+        self.assertEqual([command for command, _ in samples], ["raftctl status", "raftctl why"])
+        self.assertEqual(self.shell("raftcluster start; raftcluster kill 3\n")[0], 0)
+        for command, sample in samples:
+            # A busy machine adds remarks, so further lines are allowed.
+            wait_until(f"{command} prints the lines shown in docs/monitoring.md",
+                       lambda: shape(sample) <= shape(self.shell(command + " || true\n")[1]))
+
     def test_wrong_examples_fail(self):
         for line in ("false", "echo red  # prints green", "timeout 2 echo red  # prints green"):
             self.assertEqual(self.shell(line + "\ntrue\n")[0], 1, line)
@@ -144,6 +159,16 @@ class Contents(Case):
         status, output = run(os.path.join(TOP, "tools/docs/generate.py"), "--check", "--docs", str(docs), BUILD)
         self.assertEqual(status, 1, output)
         self.assertIn("metrics.md is stale", output)
+
+    def test_stale_log_messages_are_detected(self):
+        page = Path(self.directory, "page.md")
+        page.write_text(Path(TOP, "docs/log-messages.md").read_text().replace("`slow_disk`", "`lazy_disk`")
+                        + "| `the disk is ... purple` | | |\n")
+        status, output = run(os.path.join(TOP, "tools/docs/check_messages.py"), str(page))
+        self.assertEqual(status, 1)
+        self.assertEqual([line.partition(": ")[2] for line in output.splitlines()[:-1]],
+                         ["the source has no message `the disk is ... purple`", "the source has no event lazy_disk",
+                          "the event slow_disk is not listed"])
 
     def test_broken_links_are_detected(self):
         Path(self.directory, "README.md").write_text("# A title\n[ok](#a-title) [bad](#other) [bad](gone.md)\n")

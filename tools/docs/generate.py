@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Regenerates the reference pages in docs/ from cluster.conf, the source and a running raftd."""
+"""Regenerates the reference pages in docs/ from cluster.conf, the source, raftctl's help and a running raftd."""
 import argparse
 import contextlib
 import difflib
@@ -122,6 +122,37 @@ def grammar() -> str:
     return f"```ebnf\n{textwrap.dedent(rules).strip()}\n```\n"
 
 
+def help_text(*command: str) -> str:
+    """Returns the --help of a command, with each option and paragraph on one line."""
+    return subprocess.check_output([*command, "--help"], text=True,
+                                   env=dict(ENVIRONMENT, ARGP_HELP_FMT="rmargin=10000", LC_ALL="C"))
+
+
+def options_of(text: str) -> list[tuple[str, str]]:
+    return [(name, meaning) for name, meaning in re.findall(r"^ +((?:-\w, )?--\S+) +(.*)", text, re.M)
+            if not name.endswith(("--usage", "--version"))]
+
+
+def synopsis(usages: Sequence[str], options: Sequence[tuple[str, str]]) -> str:
+    width = max((len(name) for name, _ in options), default=0) + 4
+    lines = [textwrap.fill(meaning, 100, initial_indent=f"  {name}".ljust(width), subsequent_indent=" " * width,
+                           break_on_hyphens=False) for name, meaning in options]
+    return "```text\n" + "\n".join([*usages, *lines]) + "\n```\n"
+
+
+def raftctl(program: str) -> str:
+    overview = help_text(program)
+    common = options_of(overview)
+    parts = [synopsis(["raftctl [OPTION...] COMMAND [OPTION...]"], common)]
+    for name in re.findall(r"^  (\S+)", overview.partition("Commands:\n")[2].partition("\n\n")[0], re.M):
+        text = help_text(program, name)
+        usages = [usage.replace(" [OPTION...]", "") for usage in re.findall(r"^(?:Usage|  or): +(.*)", text, re.M)]
+        summary = [text.splitlines()[len(usages)], *re.findall(r"^.*?WARNING: .*?\.(?= |$)", text, re.M)]
+        own = [option for option in options_of(text) if option not in common]
+        parts.append(f"## {name}\n\n{escape(' '.join(summary))}\n\n{synopsis(usages, own)}")
+    return "\n".join(parts)
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--check", action="store_true", help="write nothing, and fail if a page is stale")
@@ -130,7 +161,7 @@ def main() -> int:
     options = parser.parse_args()
     with running_server(options.build.resolve() / "raftd") as (client, web):
         pages = {"commands.md": commands(client), "metrics.md": metrics(web), "configuration.md": settings(),
-                 "scenarios.md": grammar()}
+                 "scenarios.md": grammar(), "raftctl.md": raftctl(str(options.build / "raftctl"))}
     status = 0
     for name, generated in pages.items():
         path = options.docs / name
