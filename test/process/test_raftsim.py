@@ -172,6 +172,11 @@ class Raftsim(unittest.TestCase):
         self.assertEqual(code, 0, text)
         self.assertRegex(text, r"(?m)^3 +\d+ +\d+ +[1-9]")
 
+    def test_explore_can_count_cpu_time(self):
+        code, text, _ = raftsim("explore", "--start", "3", "--cpu", "--time", "500ms")
+        self.assertEqual(code, 0, text)
+        self.assertGreaterEqual(float(text.rpartition("(")[2].split()[0]), 0.5)
+
     def test_explore_refuses_bad_options(self):
         for wrong in (("--start", "3,4"), ("--start", ""), ("--time", "5"), ("--depth", "33"), ("--jobs", "0"),
                       ("--design", "all"), ("--seed", "1..2"), ("--output", "/nowhere/failure.scn")):

@@ -12,11 +12,12 @@
 #include "common/quantity.h"
 #include "tools/raftsim/explore/summary.h"
 
-enum { OPTION_DEPTH = 256, OPTION_START };
+enum { OPTION_DEPTH = 256, OPTION_START, OPTION_CPU };
 enum { JOBS_MAX = 256, EXIT_INTERRUPTED = 130 };
 
 static const struct argp_option option_list[] = {
     {"time", 'T', "TIME", 0, "stop after this much real time, such as 90s or 1h (default: 60s)", 0},
+    {"cpu", OPTION_CPU, NULL, 0, "count --time as the CPU time of all processes together", 0},
     {"depth", OPTION_DEPTH, "N", 0, "at most this many moves in a sequence (default: 16)", 0},
     {"start", OPTION_START, "LIST", 0, "search only from these starts, such as 3,grown", 0},
     {"jobs", 'j', "N", 0, "parallel processes (default: 1)", 0},
@@ -83,6 +84,9 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
     case 'T':
         if (!quantity_parse_duration(value, &options->budget_ns) || options->budget_ns == 0)
             argp_error(state, "--time %s: expected a time above zero, such as 90s or 1h", value);
+        return 0;
+    case OPTION_CPU:
+        options->counts_cpu = true;
         return 0;
     case OPTION_DEPTH:
         options->depth_max = (u32)parse_number(state, "depth", value, 1, PATH_MOVES_MAX);

@@ -136,7 +136,9 @@ static void start_job(struct job *job)
 
 static bool goes_on(const struct search *search)
 {
-    return !interrupted && sweep_now_ns() - search->began_ns < search->options->budget_ns &&
+    u64 used_ns = search->options->counts_cpu ? cpu_ns() - search->began_cpu_ns
+                                              : sweep_now_ns() - search->began_ns;
+    return !interrupted && used_ns < search->options->budget_ns &&
            (search->result->failures == 0 || search->options->keep_going);
 }
 

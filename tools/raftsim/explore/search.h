@@ -10,7 +10,8 @@ struct search_options {
     u32 starts; /* bit for each of explore_starts */
     u32 depth_max;
     u32 jobs;
-    u64 budget_ns;      /* of real time */
+    u64 budget_ns;      /* of real time, unless `counts_cpu` */
+    bool counts_cpu;    /* the budget is the CPU time of all jobs together */
     bool keep_going;    /* after a failure; one scenario is printed for each property */
     const char *output; /* file for the first scenario; may be NULL */
     u64 progress_ns;    /* between reports on stderr; 0: none */

@@ -29,12 +29,13 @@ static double seconds(u64 ns)
 void summary_show_progress(const struct search_options *options, const struct search_result *result)
 {
     char bar[BAR_WIDTH + 1] = "";
+    u64 used_ns = options->counts_cpu ? result->cpu_ns : result->wall_ns;
     for (u64 i = 0; i < BAR_WIDTH; i++)
-        bar[i] = (i + 1) * (options->budget_ns / BAR_WIDTH) <= result->wall_ns ? '#' : '.';
+        bar[i] = (i + 1) * (options->budget_ns / BAR_WIDTH) <= used_ns ? '#' : '.';
     (void)fprintf(
         stderr,
         "%s[%s] %.0f of %.0f s, %" PRIu64 " states, %" PRIu64 " moves, %" PRIu64 " failed%s",
-        options->terminal ? "\r" : "", bar, seconds(result->wall_ns), seconds(options->budget_ns),
+        options->terminal ? "\r" : "", bar, seconds(used_ns), seconds(options->budget_ns),
         states_of(result), moves_of(result), result->failures, options->terminal ? "\033[K" : "\n");
 }
 
