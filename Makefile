@@ -405,8 +405,10 @@ bench-check: $(B)/raftcheck ## how long raftcheck takes for a million operations
 PROCESS_JOBS ?= $(shell echo $$((2 * $(JOBS))))
 PROCESS ?=
 TIER ?=
-process: all $(if $(filter release,$(VARIANT)),library) $(B)/load $(B)/count.so $(B)/test/unit/bench_kv ## process tests; one file: PROCESS=test_tls; one test: PROCESS=test_bash; TIER=extended|nightly
-	@test/run-process -j $(PROCESS_JOBS) $(TIER:%=--tier %) $(B) $(PROCESS)
+.PHONY: process-programs
+process-programs: all $(if $(filter release,$(VARIANT)),library) $(B)/load $(B)/count.so $(B)/test/unit/bench_kv
+process: process-programs ## process tests; one file: PROCESS=test_tls; one test: PROCESS=test_bash; TIER=extended|nightly
+	@test/run-process -j $(PROCESS_JOBS) $(TIER:%=--tier %) $(PROCESS_OPTIONS) $(B) $(PROCESS)
 
 .PHONY: labs
 labs: all ## test the course: solutions get full marks, and mutants lose points (tools/setup examples)
@@ -451,6 +453,9 @@ SEEDS ?= 1..2000
 DIFFER_SEEDS ?= 1..300
 sim: all ## all scenarios in all designs, the designs compared, and a sweep of seeds (SEEDS=1..2000)
 	@test/run-scenarios $(B) per-state dispatch dispatch-mailbox step mixed
+	@$(MAKE) --no-print-directory sim-sweeps
+.PHONY: sim-sweeps
+sim-sweeps: all
 	$(B)/raftsim differ --seeds $(DIFFER_SEEDS)
 	$(B)/raftsim differ --seeds $(DIFFER_SEEDS) --servers 5
 	$(B)/raftsim differ --seeds $(DIFFER_SEEDS) --pile 8
@@ -500,7 +505,7 @@ STRESS_PLANTED ?= 01-vote-twice 02-vote-without-comparing-logs 08-no-fdatasync 0
 # Mutants 08 and 09 are in the server thread's sync, which the log writer would replace on most disks.
 STRESS ?= --set background-sync=0ms
 stress-planted: all ## check that raftstress detects mutants (STRESS_PLANTED=names)
-	@STRESS="$(STRESS)" test/planted/run --judge stress $(B) $(STRESS_PLANTED)
+	@STRESS="$(STRESS)" test/planted/run $(PLANTED_OPTIONS) --judge stress $(B) $(STRESS_PLANTED)
 
 FUZZ_SECONDS ?= 60
 FUZZ ?= $(FUZZ_TARGETS)
@@ -524,7 +529,7 @@ test: ## unit, scenario and whole-process tests
 check: lint-quick ## before each commit: lint, unit tests, scenarios and a few process tests
 	@$(MAKE) --no-print-directory unit scenarios QUICK=yes DESIGNS=per-state
 	@$(MAKE) --no-print-directory process PROCESS="test_alike test_transactions test_fail_over"
-nightly: ## all that CI omits: every mutant, labs, examples, packages, long sweeps (hours, as root)
+nightly: ## all that CI omits: every mutant, labs, examples, packages, long sweeps (hours, as root; resumable)
 	@test/run-nightly
 
 .PHONY: compare

@@ -18,8 +18,9 @@ HOST_SKIPS = r"core files|no IPv6|no address but loopback"
 # Whole files outside the standard tier, by the time budgets of `tools/setup test` and `.ci/run`. A marker can move a
 # single test to a later tier.
 FILES = {
-    "extended": """adversaries compat costs day_two docs exhaustion import_follow lab_grades migration observers
-                   raftcheck raftsim recipes redis_collections resource_limits sim_live stress tools""".split(),
+    "extended": """adversaries compat costs day_two docs exhaustion import_follow lab_grades migration nightly
+                   observers raftcheck raftsim recipes redis_collections resource_limits sim_live stress
+                   tools""".split(),
     "nightly": "alerts attach backlogs bench book client_libraries compare cost lab page record".split(),
 }
 
@@ -28,6 +29,8 @@ def pytest_addoption(parser):
     parser.addoption("--select", action="append", default=[], metavar="NAME",
                      help="run the tests whose test_file.Class.test_case contains NAME")
     parser.addoption("--tier", action="append", default=[], help="standard, or a marker of pytest.ini")
+    parser.addoption("--omit", action="append", default=[], metavar="NAME", help="the opposite of --select")
+    parser.addoption("--part", default="1/1", metavar="I/N", help="run every Nth selected test, from the Ith")
 
 
 def full_name(item):
@@ -60,6 +63,9 @@ def pytest_collection_modifyitems(session, config, items):
                         or matches)
     if names:
         items[:] = [item for item in items if item in selected]
+    items[:] = [item for item in items if not any(name in full_name(item) for name in config.getoption("omit"))]
+    number, count = map(int, config.getoption("part").split("/"))
+    items[:] = items[number - 1::count]
 
 
 def pytest_runtest_setup():

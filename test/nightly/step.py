@@ -1,0 +1,39 @@
+"""What the nightly runner needs to know about a step."""
+from dataclasses import dataclass
+from enum import Enum, auto
+
+
+class Load(Enum):
+    """How a step shares the machine."""
+    BACKGROUND = auto()  # only computes and has no real-time limits, so it can run at the lowest priority
+    ONE_CORE = auto()
+    ALL_CORES = auto()  # only background steps run concurrently
+    ALONE = auto()
+
+
+@dataclass(frozen=True)
+class Preparation:
+    """An installation or build. Runs once per invocation before all steps, so it must be quick when repeated."""
+    name: str
+    command: str
+
+
+@dataclass(frozen=True)
+class Step:
+    """`command` is run by bash, with these variables:
+
+    OUT    a directory for this step and tree, which is kept when the step is interrupted or repeated
+    SEED   the first of 100,000 fresh seeds; fixed per tree, so that a failure repeats
+    CPU    the CPU seconds that are still missing from `cpu_seconds`
+    """
+    name: str  # GROUP or GROUP/PART
+    command: str
+    load: Load
+    needs: tuple[Preparation, ...] = ()
+    reads_docs: bool = True  # if false, the result outlasts commits that change only documentation
+    cpu_seconds: int = 0  # the command is repeated until it has used this much
+    lock: str = ""  # steps with the same lock never overlap
+
+    @property
+    def group(self) -> str:
+        return self.name.partition("/")[0]

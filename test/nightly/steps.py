@@ -1,0 +1,152 @@
+"""The steps of the nightly run, in the order in which they start. What .ci/run checks is not repeated."""
+import re
+from pathlib import Path
+from typing import Iterator
+
+from lib.harness import edits
+
+from .step import Load, Preparation, Step
+
+MAKE = 'make -s -j"$(nproc)"'
+RAFTSIM = "build/release/raftsim"
+ALL_DESIGNS = "per-state dispatch dispatch-mailbox step mixed"
+# These measure speed.
+TIMING_TESTS = ("test_bench.", "test_cost.")
+
+
+def setup(*targets: str) -> tuple[Preparation, ...]:
+    return tuple(Preparation(f"setup-{target}", f"tools/setup {target}") for target in targets)
+
+
+def build(variant: str, targets: str) -> Preparation:
+    return Preparation(f"build-{variant}", f"{MAKE} VARIANT={variant} {targets}")
+
+
+RELEASE = (*setup("extended"), build("release", "process-programs unit-programs manuals lab-kit"))
+SANITIZED = {"asan": (*RELEASE, build("asan", "process-programs unit-programs")),
+             "tsan": (*RELEASE, build("tsan", "process-programs"))}
+FUZZERS = (*RELEASE, *setup("fuzz"), build("fuzz", "fuzzers build/fuzz/test/unit/check_kv_scripts"))
+# A compiler cache would make the second build of `make reproducible` a copy of the first.
+PACKAGES = (*RELEASE, *setup("package"), Preparation("deb", """
+    built=$(git rev-parse HEAD; git diff HEAD | sha256sum)
+    [ "$built" != "$(cat build/package/built-from 2>/dev/null)" ] || exit 0
+    rm -rf build/package; CCACHE_DISABLE=1 make -s deb; echo "$built" >build/package/built-from"""))
+
+
+def process_tests(name: str, count: int, variables: str, needs: tuple[Preparation, ...],
+                  options: str = "") -> Iterator[Step]:
+    for number in range(1, count + 1):
+        yield Step(f"{name}-{number}",
+                   f'make -s process {variables} PROCESS_OPTIONS="--part {number}/{count}{options}"',
+                   Load.ALL_CORES, needs)
+
+
+def process() -> Iterator[Step]:
+    needs = (*RELEASE, *setup("nightly", "bench", "libraries", "huey", "newer"))
+    yield Step("process/timing", f'make -s process TIER=nightly PROCESS="{" ".join(TIMING_TESTS)}"', Load.ALONE, needs)
+    yield from process_tests("process/nightly", 4, "TIER=nightly", needs,
+                             "".join(f" --omit {name}" for name in TIMING_TESTS))
+    yield from process_tests("process/mixed", 2, 'DESIGN=mixed TIER="standard extended"', RELEASE)
+
+
+def sanitizers() -> Iterator[Step]:
+    for variant, needs in SANITIZED.items():
+        yield Step(f"{variant}/unit", f"{MAKE} VARIANT={variant} unit", Load.ALL_CORES, needs)
+        yield from process_tests(f"{variant}/process", 3, f'VARIANT={variant} TIER="standard extended"', needs)
+
+
+def search(name: str, command: str, needs: tuple[Preparation, ...] = RELEASE, lock: str = "") -> Step:
+    return Step(name, command, Load.BACKGROUND, needs, reads_docs=False, lock=lock)
+
+
+def fresh_seeds(name: str, count: int, per_step: int, options: str) -> Iterator[Step]:
+    for first in range(0, count, per_step):
+        yield search(f"{name}{first // per_step + 1}",
+                     f"{RAFTSIM} chaos {options} --seeds $((SEED + {first}))..$((SEED + {first + per_step - 1}))")
+
+
+def required_searches() -> Iterator[Step]:
+    # One search, because each shorter one would visit the same shallow states.
+    yield Step("explore", f'{RAFTSIM} explore --cpu --time "$CPU"s --seed "$SEED" -j "$(nproc)" -o "$OUT/failure.scn"',
+               Load.BACKGROUND, RELEASE, reads_docs=False, cpu_seconds=3600)
+    yield from fresh_seeds("seeds/", 20000, 4000, "--design mixed --servers 3 --seconds 10")
+
+
+def simulator() -> Iterator[Step]:
+    """The parts of `make sim`. CI plays the scenarios in the other three designs."""
+    yield search("sim/scenarios", "JOBS=1 test/run-scenarios build/release dispatch-mailbox mixed")
+    yield search("sim/differ", "; ".join(f"{RAFTSIM} differ --seeds 1..300 {options}"
+                                         for options in ("", "--servers 5", "--pile 8")))
+    yield search("sim/coverage", "make -s sim-coverage JOBS=1", (*RELEASE, build("simcov", "build/simcov/raftsim")))
+    yield search("sim/designs", "; ".join(
+        f"{RAFTSIM} chaos --design {design} --servers {servers} --seconds 20 --seeds $SEED..$((SEED + 399))"
+        for design in ("dispatch", "step") for servers in (3, 5)))
+    for design in ALL_DESIGNS.split():
+        yield search(f"asan/scenarios-{design}", f"JOBS=1 test/run-scenarios build/asan {design}", SANITIZED["asan"])
+    yield search("asan/sweeps", "make -s VARIANT=asan sim-sweeps SEEDS=1..100 DIFFER_SEEDS=1..100 JOBS=1",
+                 SANITIZED["asan"])
+
+
+def long_sweeps() -> Iterator[Step]:
+    for name, options in (("five", "--servers 5"), ("three", "--servers 3"), ("mixed", "--servers 5 --design mixed")):
+        yield from fresh_seeds(f"sim/{name}-", 7000, 1750, f"{options} --seconds 20")
+
+
+def analysis() -> Iterator[Step]:
+    yield search("analyze", "make -s analyze JOBS=1", (*RELEASE, *setup("lint")))
+    searches = Path("test/model/run").read_text().partition("\nNIGHTLY = {")[2].partition("\n}")[0]
+    for name in re.findall(r'"(.*)":', searches) or ["--nightly"]:
+        yield search(f"model/{name}", f"test/model/run {name}", setup("model"), lock="model")  # up to 4 GiB each
+
+
+def fuzz() -> Iterator[Step]:
+    # clang must compute the same digests as gcc.
+    yield Step("fuzz/digests", "test/run-unit build/fuzz check_kv_scripts", Load.ONE_CORE, FUZZERS, reads_docs=False)
+    for target in re.findall(r"^    X\((\w+)\)", Path("test/fuzz/fuzz.h").read_text(), re.MULTILINE):
+        # libFuzzer measures real time, and first replays the corpus.
+        yield Step(f"fuzz/{target}", f"test/run-fuzz build/fuzz $((CPU < 15 ? 15 : CPU + 3)) 1 fuzz_{target}",
+                   Load.ONE_CORE, FUZZERS, reads_docs=False, cpu_seconds=60)
+
+
+def mutants(kinds: tuple[str, ...], per_step: int, load: Load) -> Iterator[Step]:
+    every = [edits.Mistake(str(path)) for path in sorted(Path("test/planted").glob("*.edit"))]
+    # Sorted, so that few steps run the same checker on unmodified code.
+    names = [each.name for each in sorted(every, key=lambda each: each.judge) if each.judge[0] in kinds]
+    for first in range(0, len(names), per_step):
+        # Some unit and process tests read the manual.
+        yield Step(f"planted/{kinds[0]}-{first // per_step + 1}",
+                   f'test/planted/run --cpus 1 --journal "$OUT/caught.journal" build/release '
+                   f'{" ".join(names[first:first + per_step])}', load, RELEASE, reads_docs=load is not Load.BACKGROUND)
+
+
+def stress() -> Iterator[Step]:
+    for network in ("inside", "proxy", "netns"):
+        for design in ("mixed", "per-state", "dispatch", "step"):
+            yield Step(f"stress/{design}-{network}", f"make -s stress STRESS_DESIGNS={design} "
+                       f'STRESS_NETWORKS={network} STRESS_DIR="$(mktemp -d "$OUT/report-XXXX")"',
+                       Load.ONE_CORE, RELEASE, reads_docs=False)
+
+
+def installations() -> Iterator[Step]:
+    """The longest first, so that the others run concurrently with them."""
+    yield Step("planted/stress", 'make -s stress-planted PLANTED_OPTIONS="--cpus 1 --journal $OUT/caught.journal"',
+               Load.ONE_CORE, RELEASE, reads_docs=False)
+    yield Step("labs", "make -s labs", Load.ONE_CORE, (*RELEASE, *setup("examples")))
+    yield Step("package/trial", "make -s -o deb trial", Load.ONE_CORE, PACKAGES, lock="containers")
+    yield Step("package/test", "make -s -o deb package-test", Load.ONE_CORE, PACKAGES, lock="containers")
+    yield Step("kubernetes", "make -s kubernetes-test", Load.ONE_CORE, (*RELEASE, *setup("kubernetes")))
+    yield Step("examples", "make -s examples", Load.ONE_CORE, (*RELEASE, *setup("examples")))
+    yield Step("package/reproducible", "CCACHE_DISABLE=1 make -s -o deb reproducible", Load.BACKGROUND, PACKAGES)
+
+
+def platforms() -> Iterator[Step]:
+    for platform in ("image", "arm64", "debian-13"):
+        yield Step(f"platforms/{platform}", f"make -s platform-test PLATFORM={platform}", Load.ALL_CORES,
+                   (*RELEASE, *setup("platforms")))
+
+
+def all_steps() -> list[Step]:
+    return [*required_searches(), *mutants(("simulator",), 40, Load.BACKGROUND),
+            *mutants(("chaos", "explore"), 13, Load.BACKGROUND), *simulator(), *analysis(),
+            *process(), *installations(), *fuzz(), *mutants(("process",), 20, Load.ONE_CORE),
+            *mutants(("unit",), 60, Load.ONE_CORE), *stress(), *sanitizers(), *platforms(), *long_sweeps()]

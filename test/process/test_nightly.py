@@ -1,0 +1,124 @@
+"""test/run-nightly, with fake steps in a temporary repository."""
+import json
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from cluster import TOP, wait_until
+
+sys.path.append(str(Path(TOP, "test")))
+from nightly.scheduler import next_step  # noqa: E402
+from nightly.step import Load, Step  # noqa: E402
+
+
+class Repository:
+    def __init__(self, top: Path) -> None:
+        self.top = top
+        self.git("init", "-q")
+        (top / "build").mkdir()
+        self.commit(".gitignore", "/build/\n")
+
+    def git(self, *words: str) -> None:
+        subprocess.run(["git", "-c", "user.name=test", "-c", "user.email=test@example.org", *words], cwd=self.top,
+                       check=True)
+
+    def commit(self, name: str, text: str) -> None:
+        (self.top / name).write_text(text)
+        self.git("add", name)
+        self.git("commit", "-qm", name)
+
+    def start(self, steps: str, *words: str) -> subprocess.Popen[str]:
+        program = (f"import sys; sys.path.append({str(Path(TOP, 'test'))!r}); from nightly.step import *\n"
+                   f"from nightly.command import main; ONE = Load.ONE_CORE; sys.exit(main([{steps}]))")
+        return subprocess.Popen([sys.executable, "-Bc", program, "--results", "build/results", *words], cwd=self.top,
+                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+
+    def expect(self, status: int, ending: str, steps: str, *words: str) -> str:
+        process = self.start(steps, *words)
+        output = process.communicate()[0]
+        assert process.returncode == status and output.endswith(ending + "\n"), output
+        return output
+
+    def read(self, name: str) -> list[str]:
+        path = self.top / "build" / name
+        return path.read_text().split() if path.exists() else []
+
+
+@pytest.fixture
+def repository(tmp_path: Path) -> Repository:
+    return Repository(tmp_path)
+
+
+def test_only_unfinished_steps_run_again(repository: Repository) -> None:
+    steps = 'Step("a/1", "echo a >>build/ran", ONE), Step("a/2", "echo $SEED >>build/seeds; test -e build/fixed", ONE)'
+    assert "- missing: a\n" in repository.expect(1, ": 2 missing", steps, "--status")
+    assert "- failed: a/2 (build/results/" in repository.expect(1, ": 1 passed, 1 failed", steps)
+    repository.expect(0, ": 1 passed", steps, "a/1")
+    repository.expect(64, "groups: a", steps, "b")
+    (repository.top / "build/fixed").touch()
+    output = repository.expect(0, ": 2 passed", steps, "a")
+    seed, again = repository.read("seeds")
+    assert f"first seed {seed}; a/2 passed after failing 1x" in output and seed == again
+    assert repository.read("ran") == ["a"]
+
+
+def test_a_commit_invalidates_the_steps_that_can_depend_on_it(repository: Repository) -> None:
+    steps = 'Step("docs", "true", ONE), Step("code", "true", ONE, reads_docs=False)'
+    repository.expect(0, ": 2 passed", steps)
+    repository.commit("README.md", "text")
+    assert "- stale: docs\n" in repository.expect(1, ": 1 passed, 1 stale", steps, "--status")
+    repository.commit("main.c", "code")
+    repository.expect(1, ": 2 stale", steps, "--status")
+
+
+def test_a_dirty_tree_never_counts(repository: Repository) -> None:
+    (repository.top / "new.c").touch()
+    repository.expect(1, "no result counts: 1 stale", 'Step("a", "true", ONE)')
+    (repository.top / "new.c").unlink()
+    steps = 'Step("a", "touch new.c", ONE), Step("b", "true", ONE)'
+    assert "the tree has changed" in repository.expect(1, "1 stale, 1 missing", steps, "--serial")
+    (repository.top / "new.c").unlink()
+    repository.expect(1, ": 1 stale, 1 missing", steps, "--status")
+
+
+def test_a_killed_run_ends_its_steps_and_continues(repository: Repository) -> None:
+    steps = """Step("a", "echo a >>build/ran", Load.ALONE), Step("b", '''test ! -e build/began || exit 0
+        trap "echo b >build/ended" TERM; sleep 600 & echo b >build/began; wait''', ONE)"""
+    with repository.start(steps) as process:
+        wait_until("the second step runs", lambda: repository.read("began"))
+        repository.expect(75, "--status shows its progress", steps)
+        process.kill()
+    wait_until("the second step ends", lambda: repository.read("ended"))
+    with open(repository.top / "build/results/results.jsonl", "a") as file:
+        file.write('\n{"step": "b", "comm')
+    repository.expect(0, ": 2 passed", steps)
+    assert repository.read("ran") == ["a"]
+
+
+def test_a_failed_preparation_fails_only_its_steps(repository: Repository) -> None:
+    good, bad = 'Preparation("good", "echo good >>build/ran")', 'Preparation("bad", "false; true")'
+    steps = f'Step("a", "true", ONE, ({good},)), Step("b", "echo b >>build/ran", ONE, ({good}, {bad}))'
+    assert "- failed: b (build/results/preparations/bad.log)" in repository.expect(1, ": 1 passed, 1 failed", steps)
+    assert repository.read("ran") == ["good"]
+
+
+def test_a_search_gets_its_cpu_time_or_fails(repository: Repository) -> None:
+    spin = "import time\\nwhile time.process_time() < 0.1: pass"
+    steps = f"""Step("busy", "{sys.executable} -c '{spin}'", ONE, cpu_seconds=0.3),
+        Step("idle", "true", ONE, cpu_seconds=60)"""
+    assert "- failed: idle" in repository.expect(1, ": 1 passed, 1 failed", steps)
+    lines = (repository.top / "build/results/results.jsonl").read_text().strip().splitlines()
+    assert {result["step"]: result for result in map(json.loads, lines)}["busy"]["cpu_seconds"] >= 0.3
+
+
+def test_steps_share_the_machine_as_their_loads_allow() -> None:
+    background, one, wide, alone = (Step(load.name, "", load) for load in Load)
+    locked = Step("locked", "", Load.ONE_CORE, lock="x")
+    for waiting, running, expected in (
+            ([one], [one, background, background], one), ([one], [one, one], None), ([wide, one], [one], None),
+            ([wide], [background], wide), ([one, background], [wide], background),
+            ([background], [background] * 2, None), ([alone, background], [background], None),
+            ([background], [alone], None), ([alone], [], alone), ([locked, one], [locked], one)):
+        assert next_step(waiting, running, cores=2) == expected, (waiting, running)
