@@ -80,8 +80,7 @@ bool key_listing_advance(struct clients *clients, struct connection *connection,
     u32 bytes_max = clients->options.limits.answer_bytes_max;
     if (listing->reply.size > bytes_max) {
         value_error(&clients->reply,
-                    "ERR the answer would have more than %u bytes (max-answer-bytes): use SCAN",
-                    bytes_max);
+                    "ERR the reply would exceed %u bytes (max-answer-bytes): use SCAN", bytes_max);
         return true;
     }
     if (listing->stage == LISTING_NONE) {

@@ -392,7 +392,7 @@ const char *kv_session_parse(const struct kv_argument *arguments, u32 count,
     if (!parse_verb(arguments, count, call))
         return SESSION_SYNTAX;
     if (call->verb == KV_SESSION_OPEN && call->number > TTL_MS_MAX)
-        return "ERR a session's TTL is at most a day: 86400000 milliseconds";
+        return "ERR session TTL must be at most 86400000 milliseconds (one day)";
     return NULL;
 }
 
@@ -400,5 +400,5 @@ const char *kv_bind_parse(const struct kv_argument *arguments, u64 *session)
 {
     return kv_positive_parse(&arguments[1], session)
                ? NULL
-               : "ERR RAFT.BIND key session: the session is a number of 1 and up";
+               : "ERR RAFT.BIND needs a session ID, as returned by RAFT.SESSION OPEN";
 }

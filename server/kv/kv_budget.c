@@ -6,7 +6,9 @@
 #include "common/value.h"
 #include "server/kv/kv_refusal.h"
 
-#define SLOW_PATTERN                                                               \
+#define SLOW_PATTERN "ERR the pattern is too complex to match; shorten it, or use fewer '*'"
+/* Frozen, because scripts can store it: see kv_wording.h. */
+#define OLD_SLOW_PATTERN                                                           \
     "ERR this pattern takes too long to be compared with the keys that are here; " \
     "make it shorter, or give it fewer '*'"
 
@@ -178,7 +180,7 @@ void kv_refuse_pattern(const struct execution *execution)
     if (has_settings(kv))
         kv_refuse(kv, execution->answer, SLOW_PATTERN " (%s)", steps_setting(&kv->budget));
     else
-        kv_refuse(kv, execution->answer, SLOW_PATTERN);
+        kv_refuse(kv, execution->answer, OLD_SLOW_PATTERN);
 }
 
 bool kv_afford_float(const struct execution *execution)

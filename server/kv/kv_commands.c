@@ -86,11 +86,10 @@ const char *kv_do_parse(const struct kv_argument *arguments, u32 count, struct k
     *call = (struct kv_do){.arguments = arguments + 3, .count = count - 3};
     if (!kv_positive_parse(&arguments[0], &call->session) ||
         !kv_positive_parse(&arguments[1], &call->serial))
-        return "ERR RAFT.DO session serial command...: the first two are numbers of 1 and up";
+        return "ERR RAFT.DO needs a session ID and a sequence number, both positive integers";
     call->info = kv_command_find(arguments[2].data, arguments[2].size);
     if (call->info == NULL || !may_be_done(call->info))
-        return "ERR RAFT.DO takes a command that writes keys; one that only reads can be repeated "
-               "as it is";
+        return "ERR RAFT.DO needs a command that writes keys; a read is safe to retry without it";
     return NULL;
 }
 
@@ -302,7 +301,7 @@ const char *kv_user_call_check(const struct kv_argument *arguments, u32 count, u
         if (!is_name && !separates &&
             (kv_user_check(word) != NULL ||
              (level < FEATURE_REFUSALS && kv_rule_is_extended(word))))
-            return "ERR RAFT.USER takes words of the log alone: ACL SETUSER makes them";
+            return "ERR RAFT.USER is internal and accepts only encoded rules; use ACL SETUSER";
         is_name = deletes || separates;
     }
     return NULL;

@@ -273,7 +273,7 @@ static void execute_entry(struct kv *kv, const u8 *data, size_t size, struct buf
     u32 count;
     /* It is committed, so every server meets it: all of them must say the same and go on. */
     if (!kv_decode(kv, data, size, &command, &count)) {
-        value_error(answer, "ERR the committed bytes are no command");
+        value_error(answer, "ERR the committed entry is not a valid command");
         return;
     }
     if (kv->now.level >= FEATURE_REFUSALS &&
@@ -468,11 +468,11 @@ static void kv_read(struct machine *machine, const struct machine_context *conte
     enum kv_command command;
     u32 count;
     if (!kv_decode(kv, data, size, &command, &count)) {
-        value_error(answer, "ERR the bytes are no command");
+        value_error(answer, "ERR the request is not a valid command");
         return;
     }
     if (kv_command_info(command)->writes) {
-        value_error(answer, "ERR a command that writes came as a read");
+        value_error(answer, "ERR a write command was submitted as a read");
         return;
     }
     if (begin_budget(kv, command, count, answer))

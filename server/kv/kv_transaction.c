@@ -355,8 +355,8 @@ static u64 bytes_wanted(struct kv *kv, enum kv_command command, u32 limit,
 static void refuse(struct kv *kv, const struct transaction *transaction, struct buffer *answer)
 {
     kv_refuse(kv, answer,
-              "ERR not executed: what this transaction answers and copies would have more than "
-              "%u bytes (max-answer-bytes)",
+              "ERR not executed: this transaction's replies or copies would exceed %u bytes "
+              "(max-answer-bytes)",
               load_u32(transaction->data + 4));
 }
 
@@ -509,7 +509,7 @@ void kv_execute_transaction(struct kv *kv, const u8 *data, size_t size, struct b
     struct transaction transaction;
     if (!begin(&transaction, data, size) ||
         (transaction.count > KV_TRANSACTION_COMMANDS_MAX && kv->now.level < FEATURE_REFUSALS)) {
-        value_error(answer, "ERR the committed bytes are no transaction");
+        value_error(answer, "ERR the committed entry is not a valid transaction");
         return;
     }
     /* An older server rejects the whole transaction if it cannot decode one part. */

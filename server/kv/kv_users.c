@@ -213,10 +213,10 @@ const char *kv_user_change(struct kv_user *user, const struct kv_argument *word)
         return "selectors are not supported; create a user for each set of permissions";
     case '#':
         return parse_password(word, &password) ? add_password(user, &password)
-                                               : "this is no digest of a password";
+                                               : "invalid password hash";
     case '!':
         return parse_password(word, &password) ? forget_password(user, &password)
-                                               : "this is no digest of a password";
+                                               : "invalid password hash";
     default:
         return "Syntax error";
     }

@@ -136,7 +136,7 @@ class OneServer(Case):
                            ("RAFT.PUBLISH c m", "raft.publish"), (f"RAFT.DO {session} 1 SET a b", "set")):
             self.assertEqual(user(call), denial(name))
         self.assertIn(CANNOT, user("EVAL", CALL, 0, "raft.publish", "c", "m"))
-        self.assertIn("is not this user's", user("RAFT.SESSION", "CLOSE", self.root("RAFT.SESSION OPEN")))
+        self.assertIn("belongs to another user", user("RAFT.SESSION", "CLOSE", self.root("RAFT.SESSION OPEN")))
         user = self.user("+@all -@dangerous")
         for call in "RAFT.SNAPSHOT", "RAFT.LOG 1 1", "RAFT.TRANSFER", "RAFT.MEMBER x", "RAFT.REPAIR", "RAFT.STATUS":
             self.assertEqual(user(call), denial(call.split()[0].lower()))

@@ -173,7 +173,7 @@ class Cost(Case):
         for server in cluster.servers:
             first, last = self.pipeline(server, mget * 5, 5)
             for line in (first, last):
-                self.assertTrue(line.startswith(b"-ERR the answer would have 5872"), line)
+                self.assertTrue(line.startswith(b"-ERR the reply would have 5872"), line)
                 self.assertIn(b"(max-answer-bytes)", line)
         stop()
         self.assertEqual(offices(cluster), before)

@@ -65,9 +65,9 @@ class Recipes(Case):
         ann, bob = (server.client(username=name, password="secret") for name in ("ann", "bob"))
         session = ann.execute_command("RAFT.SESSION", "OPEN")
         take = ("SET", "lock", "mine", "NX", "SESSION", session)
-        with self.assertRaisesRegex(redis.ResponseError, "not this user's"):
+        with self.assertRaisesRegex(redis.ResponseError, "belongs to another user"):
             bob.execute_command(*take)
-        with self.assertRaisesRegex(redis.ResponseError, "not this user's"):
+        with self.assertRaisesRegex(redis.ResponseError, "belongs to another user"):
             bob.pipeline().execute_command(*take).execute()
         self.assertTrue(ann.execute_command(*take))
         ann.execute_command("RAFT.SESSION", "CLOSE", session)

@@ -93,6 +93,39 @@ class Rolling(SmallDisks):
         self.assertEqual(Wire(self, cluster[3]).pipeline(*newer), list(newer.values()))
         cluster.wait_until_equal()
 
+    def test_stored_errors_keep_their_text_while_mixed(self):
+        """A script stores each error in a key, and a session caches those of writes."""
+        cluster = self.old_cluster()
+        self.change(cluster[1])
+        self.lead(cluster, cluster[1])
+        for user in "app", "other":
+            self.assertEqual(Wire(self, cluster[1])("ACL SETUSER %s on >pw ~* +@read +@write" % user), "+OK")
+        app, other = Wire(self, cluster[1], "app", "pw"), Wire(self, cluster[1], "other", "pw")
+        own, full, foreign = app("RAFT.SESSION OPEN"), app("RAFT.SESSION OPEN"), other("RAFT.SESSION OPEN")
+        app.pipeline(*(["SET", "k%d" % number, "v"] for number in range(257)))
+        self.assertEqual(app.pipeline(*(["RAFT.BIND", "k%d" % number, full] for number in range(256))), [1] * 256)
+        self.assertEqual(app.pipeline(["SET", "large", "x" * 600000], ["HSET", "hash", "a" * 60000, 1]), ["+OK", 1])
+        failing = {"has ended, or never was": ["RAFT.BIND", "k256", 2 ** 40],
+                   "is not this user's": ["RAFT.BIND", "k256", foreign],
+                   "and may have no more": ["RAFT.BIND", "k256", full]}
+        for serial, (text, words) in enumerate(failing.items(), 1):
+            self.assertIn(text, app("RAFT.DO", own, serial, *words))
+        failing.update({"a number of 1 and up": ["RAFT.BIND", "k256", "x"],
+                        "the answer would have": ["MGET"] + ["large"] * 1000,
+                        "takes too long": ["HSCAN", "hash", 0, "MATCH", "*" + "a" * 30000 + "b"]})
+        store = "local text = redis.pcall(unpack(ARGV)).err redis.call('append', 'errors', text) return text"
+        for text, words in failing.items():
+            self.assertIn(text, app("EVAL", store, 0, *words))
+        self.assertEqual(len(set(cluster.wait_until_equal())), 1)
+        for server in cluster.servers[1:]:
+            self.change(server)
+        self.wait_for_newest_level(cluster)
+        self.assertIn("has ended, or never was", app("RAFT.DO", own, 1, "RAFT.BIND", "k256", 2 ** 40))
+        self.assertIn("has expired, was closed", app("RAFT.DO", own, 4, "RAFT.BIND", "k256", 2 ** 40))
+        self.assertEqual(len(set(cluster.wait_until_equal())), 1)
+
+    test_stored_errors_keep_their_text_while_mixed.__test__ = not FROM_0_1  # it has no scripts
+
     def check_collections_work(self, cluster):
         for server in cluster.running():
             with server.client(username="app", password="pw") as client:

@@ -195,7 +195,7 @@ class Passwords(Case):
                 self.assertEqual(app.execute_command("raft.do", session, 1, "set", "app:1", "x", "nx"), "OK")
                 for words in (("raft.do", session, 1, "incr", "other:1"), ("raft.session", "close", session),
                               ("raft.session", "keepalive", session, "acked", 9)):
-                    self.assertRaisesRegex(redis.ResponseError, "is not this user's",
+                    self.assertRaisesRegex(redis.ResponseError, "belongs to another user",
                                            other.execute_command, *words)
                 self.assertEqual(other.execute_command("raft.session", "list"), [])
                 listed = app.execute_command("raft.session", "list")

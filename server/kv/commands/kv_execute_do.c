@@ -11,8 +11,8 @@ static bool answer_again(const struct kv_session *session, u64 serial, struct bu
     struct kv_answer kept;
     if (serial <= session->floor) {
         value_error(answer,
-                    "FORGOTTEN session %llu has forgotten its serials up to %llu: whether %llu was "
-                    "executed is not known any more",
+                    "FORGOTTEN session %llu has discarded its replies up to sequence number %llu; "
+                    "the outcome of %llu is unknown",
                     (unsigned long long)session->number, (unsigned long long)session->floor,
                     (unsigned long long)serial);
         return true;
@@ -20,9 +20,10 @@ static bool answer_again(const struct kv_session *session, u64 serial, struct bu
     if (!kv_answers_find(&session->answers, serial, &kept))
         return false;
     if (kept.is_missing)
-        value_error(answer,
-                    "EXECUTED serial %llu was executed; its answer was too large to be kept",
-                    (unsigned long long)serial);
+        value_error(
+            answer,
+            "EXECUTED sequence number %llu was executed, but its reply was too large to cache",
+            (unsigned long long)serial);
     else if (answer != NULL)
         buffer_append(answer, kept.data, kept.size);
     return true;

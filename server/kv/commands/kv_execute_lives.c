@@ -5,6 +5,7 @@
  * one longer than it was given, and no less. */
 #include "server/kv/kv_execute.h"
 #include "server/kv/kv_lives.h"
+#include "server/kv/kv_wording.h"
 
 struct kv_item *kv_first_due(const struct kv *kv, bool dated)
 {
@@ -160,7 +161,10 @@ static void expire_at(struct execution *execution, enum kv_command command)
         expire(execution, command);
     else if (kv_expire_parse(command, execution->arguments, execution->count, &options,
                              execution->answer))
-        value_error(execution->answer, "ERR the log has another clock: see kv_command_time");
+        value_error(execution->answer,
+                    KV_WORDING(execution->kv,
+                               "ERR the command has an absolute expiry time, but no origin clock",
+                               "ERR the log has another clock: see kv_command_time"));
 }
 
 void kv_execute_expireat(struct execution *execution)

@@ -121,7 +121,7 @@ static void answer_keys(struct execution *execution, struct scan *scan)
     }
     if (scan->gathered->size > scan->bytes_max) {
         kv_refuse(execution->kv, execution->answer,
-                  "ERR the answer would have more than %llu bytes (max-answer-bytes): use SCAN",
+                  "ERR the reply would exceed %llu bytes (max-answer-bytes): use SCAN",
                   (unsigned long long)scan->bytes_max);
         return;
     }
@@ -140,7 +140,7 @@ void kv_execute_keys(struct execution *execution)
     if (kv_selected(execution->kv)->count > KV_KEYS_MAX &&
         !execution->kv->budget.charges_listings) {
         kv_refuse(execution->kv, execution->answer,
-                  "ERR there are %llu keys, and KEYS looks through no more than %d: use SCAN",
+                  "ERR there are %llu keys, and KEYS scans at most %d: use SCAN",
                   (unsigned long long)kv_selected(execution->kv)->count, KV_KEYS_MAX);
         return;
     }
@@ -235,7 +235,7 @@ void kv_execute_state(struct execution *execution)
     kv_note_work(kv, piece.seen * KV_KEY_WORK + gathered.size);
     if (gathered.size > bytes_max) {
         value_error(execution->answer,
-                    "ERR keys that stand together have more than %llu bytes (max-answer-bytes%s)",
+                    "ERR the keys at this cursor exceed %llu bytes (max-answer-bytes%s)",
                     (unsigned long long)bytes_max,
                     bytes_max < execution->limit ? ", an eighth of it in a transaction" : "");
     } else {

@@ -1,6 +1,7 @@
 /* kv_execute_sessions.c - RAFT.SESSION and RAFT.BIND, session ownership and expiry (kv_sessions.h).
  */
 #include "server/kv/kv_execute.h"
+#include "server/kv/kv_wording.h"
 
 enum {
     LIST_MAX = 100, /* sessions that one answer names */
@@ -75,14 +76,20 @@ static struct kv_session *find_session(const struct kv *kv, u64 number, u64 seri
     if (!is_over && may_use(kv, session))
         return session;
     if (!is_over)
-        value_error(answer, "NOPERM session %llu is not this user's", (unsigned long long)number);
+        value_error(answer,
+                    KV_WORDING(kv, "NOPERM session %llu belongs to another user",
+                               "NOPERM session %llu is not this user's"),
+                    (unsigned long long)number);
     else if (serial == 0)
-        value_error(answer, "NOSESSION session %llu has ended, or never was",
+        value_error(answer,
+                    KV_WORDING(kv,
+                               "NOSESSION session %llu has expired, was closed or never existed",
+                               "NOSESSION session %llu has ended, or never was"),
                     (unsigned long long)number);
     else
         value_error(answer,
-                    "NOSESSION session %llu has ended, or never was: whether serial %llu was "
-                    "executed is not known any more",
+                    "NOSESSION session %llu has expired, was closed or never existed; the outcome "
+                    "of sequence number %llu is unknown",
                     (unsigned long long)number, (unsigned long long)serial);
     return NULL;
 }
@@ -107,7 +114,8 @@ static void open_session(struct kv *kv, u64 ttl_ms, struct buffer *answer)
     const struct kv_session *session = kv_sessions_open(&kv->sessions, kv->now.id.index, &kv->user,
                                                         ttl_ms * NS_PER_MS, kv->now.time_ns);
     if (session == NULL)
-        value_error(answer, "ERR there are %d sessions: no other can be opened until one ends",
+        value_error(answer,
+                    "ERR max number of sessions reached (%d); close one, or wait until one expires",
                     KV_SESSIONS_MAX);
     else
         value_integer(answer, (i64)session->number);
@@ -187,7 +195,9 @@ bool kv_session_can_bind(struct kv *kv, const struct kv_session *session,
     if (session->bound.count < KV_BOUND_KEYS_MAX ||
         (item != NULL && kv_item_due(item) == KV_DUE_BOUND + session->number))
         return true;
-    kv_refuse(kv, answer, "ERR session %llu has %d keys, and may have no more",
+    kv_refuse(kv, answer,
+              KV_WORDING(kv, "ERR session %llu has reached the limit of %d keys",
+                         "ERR session %llu has %d keys, and may have no more"),
               (unsigned long long)session->number, KV_BOUND_KEYS_MAX);
     return false;
 }
@@ -199,7 +209,9 @@ void kv_execute_bind(struct execution *execution)
     u64 number;
     const char *error = kv_bind_parse(execution->arguments, &number);
     if (error != NULL) {
-        value_error(execution->answer, "%s", error);
+        value_error(execution->answer, "%s",
+                    KV_WORDING(kv, error,
+                               "ERR RAFT.BIND key session: the session is a number of 1 and up"));
         return;
     }
     struct kv_session *session = kv_session_use(kv, number, 0, execution->answer);

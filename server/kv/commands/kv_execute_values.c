@@ -2,6 +2,7 @@
 #include "server/kv/commands/kv_execute_conditions.h"
 #include "server/kv/kv_float.h"
 #include "server/kv/kv_string.h"
+#include "server/kv/kv_wording.h"
 
 static struct kv_item *find(struct kv *kv, const struct kv_argument *key)
 {
@@ -48,8 +49,11 @@ void kv_execute_mget(struct execution *execution)
     u64 size = look_up_all(execution);
     if (size > execution->limit && execution->count > 1) {
         kv_refuse(execution->kv, execution->answer,
-                  "ERR the answer would have %llu bytes, and may have %llu "
-                  "(max-answer-bytes): ask for fewer keys at a time",
+                  KV_WORDING(execution->kv,
+                             "ERR the reply would have %llu bytes, and the limit is %llu "
+                             "(max-answer-bytes); request fewer keys",
+                             "ERR the answer would have %llu bytes, and may have %llu "
+                             "(max-answer-bytes): ask for fewer keys at a time"),
                   (unsigned long long)size, (unsigned long long)execution->limit);
         return;
     }

@@ -173,7 +173,7 @@ START_TEST(users__rights_and_keys)
 }
 END_TEST
 
-#define FOREIGN "-NOPERM session 4 is not this user's\r\n"
+#define FOREIGN "-NOPERM session 4 belongs to another user\r\n"
 
 /* All servers know whose a session is. */
 static void rig_knows_owners(struct rig *rig)
@@ -341,7 +341,7 @@ START_TEST(users__passwords_are_not_shown)
     int fd = dial(rig);
     ask(fd, "AUTH bob pw\r\n", WRONGPASS);
     ask(root, "RAFT.USER SET bob >plain\r\n",
-        "-ERR RAFT.USER takes words of the log alone: ACL SETUSER makes them\r\n");
+        "-ERR RAFT.USER is internal and accepts only encoded rules; use ACL SETUSER\r\n");
     close(fd);
     close(root);
     rig_destroy(rig);

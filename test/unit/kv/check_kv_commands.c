@@ -176,8 +176,8 @@ END_TEST
 /* What would be refused alone is refused within RAFT.DO, before it costs an entry. */
 START_TEST(kv_command_check__what_is_to_be_done_in_a_session)
 {
-    static const char no_write[] = "-ERR RAFT.DO takes a command that writes keys; one that only "
-                                   "reads can be repeated as it is\r\n";
+    static const char no_write[] =
+        "-ERR RAFT.DO needs a command that writes keys; a read is safe to retry without it\r\n";
     const char *const cases[][2] = {
         {"raft.do 5 1 incr a", ""},
         {"raft.do 5 1 set a 1 nx get", ""},

@@ -159,8 +159,8 @@ START_TEST(mget__of_too_much_is_refused_and_not_built)
     u64 work = cost_of(machine, KV_MGET, keys, ARRAY_LENGTH(keys));
     ck_assert_uint_lt(work, MIB);
     ck_assert_uint_lt(answer.capacity, 1000);
-    check_answer("-ERR the answer would have 1468017616 bytes, and may have 1048576 "
-                 "(max-answer-bytes): ask for fewer keys at a time\r\n");
+    check_answer("-ERR the reply would have 1468017616 bytes, and the limit is 1048576 "
+                 "(max-answer-bytes); request fewer keys\r\n");
     /* What was set can be read, and what fits is answered. */
     (void)cost_of(machine, KV_MGET, keys, 1);
     ck_assert_uint_gt(answer.size, 2 * MIB);
@@ -214,7 +214,7 @@ START_TEST(scan__gives_up_a_pattern_that_takes_too_long)
     long_class[2] = (struct kv_argument){class, sizeof(class)};
     for (u32 i = 0; i < 2; i++) {
         u64 work = cost_of(machine, KV_SCAN, i == 0 ? long_pattern : long_class, 5);
-        ck_assert_mem_eq(answer.data, "-ERR this pattern takes too long", 32);
+        ck_assert_mem_eq(answer.data, "-ERR the pattern is too complex ", 32);
         ck_assert_uint_ge(work, (u64)KV_SCAN_STEPS_MAX * KV_GLOB_WORK);
     }
     long_class[2] = (struct kv_argument){(const u8 *)"a*a", 3};

@@ -2,15 +2,15 @@
  * after. */
 #include "test/unit/support/kv_snapshot_unit.h"
 
-#define FORGOTTEN(floor, serial)                                                      \
-    "-FORGOTTEN session 2 has forgotten its serials up to " floor ": whether " serial \
-    " was executed is not known any more"
+#define FORGOTTEN(floor, serial)                                                  \
+    "-FORGOTTEN session 2 has discarded its replies up to sequence number " floor \
+    "; the outcome of " serial " is unknown"
 #define GONE(session) "-NOSESSION session " session " has ended, or never was"
-#define GONE_SERIAL(session, serial) \
-    GONE(session) ": whether serial " serial " was executed is not known any more"
-#define NO_WRITE                                                                                \
-    "-ERR RAFT.DO takes a command that writes keys; one that only reads can be repeated as it " \
-    "is"
+#define GONE_SERIAL(session, serial)                                                    \
+    "-NOSESSION session " session                                                       \
+    " has expired, was closed or never existed; the outcome of sequence number " serial \
+    " is unknown"
+#define NO_WRITE "-ERR RAFT.DO needs a command that writes keys; a read is safe to retry without it"
 
 /* The next entry of the log, at this time in milliseconds. */
 static const char *tell(struct machine *machine, u64 time_ms, const char *text)
@@ -85,7 +85,7 @@ START_TEST(raft_do__refused_and_not_counted)
          {1, "raft.do 2 1 incr a b", "-ERR wrong number of arguments for 'incr' command"},
          {1, "raft.do 2 1 set a", "-ERR wrong number of arguments for 'set' command"},
          {1, "raft.do 2 0 incr a",
-          "-ERR RAFT.DO session serial command...: the first two are numbers of 1 and up"},
+          "-ERR RAFT.DO needs a session ID and a sequence number, both positive integers"},
          {1, "raft.do 2 1 incr a", ":1"}, {1, "raft.do 2 2 flushall", "+OK"}, {1, "get a", "_"});
 }
 END_TEST
@@ -126,7 +126,7 @@ START_TEST(raft_session__syntax)
                       wrong[i], answer);
     }
     ck_assert_str_eq(tell(machine, 1, "raft.session open ttl 86400001"),
-                     "-ERR a session's TTL is at most a day: 86400000 milliseconds");
+                     "-ERR session TTL must be at most 86400000 milliseconds (one day)");
     ck_assert_uint_eq(machine->ops->digest(machine), empty);
     machine->ops->destroy(machine);
 }
@@ -223,8 +223,9 @@ START_TEST(raft_do__answer_too_large_to_be_kept)
     run_arguments(machine, KV_RAFT_DO, get, 4, &answer);
     ck_assert_uint_gt(answer.size, SIZE);
     buffer_deinit(&answer);
-    ck_assert_str_eq(tell(machine, 1, "raft.do 2 1 getdel a"),
-                     "-EXECUTED serial 1 was executed; its answer was too large to be kept");
+    ck_assert_str_eq(
+        tell(machine, 1, "raft.do 2 1 getdel a"),
+        "-EXECUTED sequence number 1 was executed, but its reply was too large to cache");
     memory_free(value);
     machine->ops->destroy(machine);
 }

@@ -67,16 +67,14 @@ START_TEST(keys__refuses_what_would_take_long)
     ck_assert_str_eq(run(machine, "keys _"), "*0");
     ck_assert_uint_ge(machine->ops->work(machine), (u64)KV_KEYS_MAX * KV_KEY_WORK);
     (void)run(machine, "set more 1");
-    ck_assert_str_eq(
-        run(machine, "keys kkk*"),
-        "-ERR there are 65537 keys, and KEYS looks through no more than 65536: use SCAN");
+    ck_assert_str_eq(run(machine, "keys kkk*"),
+                     "-ERR there are 65537 keys, and KEYS scans at most 65536: use SCAN");
     machine->ops->destroy(machine);
 
     machine = kv_create();
     set_many(machine, 100, 60000);
-    ck_assert_str_eq(
-        run(machine, "keys *"),
-        "-ERR the answer would have more than 1048576 bytes (max-answer-bytes): use SCAN");
+    ck_assert_str_eq(run(machine, "keys *"),
+                     "-ERR the reply would exceed 1048576 bytes (max-answer-bytes): use SCAN");
     machine->ops->destroy(machine);
 }
 END_TEST

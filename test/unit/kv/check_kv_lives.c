@@ -156,7 +156,8 @@ START_TEST(kv_command_time__nothing_in_the_log_is_by_the_wall_clock)
         ck_assert_str_eq(logged(cases[i][0]), cases[i][1]);
     SCENES({1000, "set a 1 px 2500", "+OK"}, {2000, "pexpiretime a 1000000", ":1001500"},
            {2000, "expiretime a 1000000", ":1002"}, {2000, "expiretime b 1000000", ":-2"},
-           {2000, "expireat a 5", "-ERR the log has another clock: see kv_command_time"});
+           {2000, "expireat a 5",
+            "-ERR the command has an absolute expiry time, but no origin clock"});
 }
 END_TEST
 

@@ -118,8 +118,8 @@ START_TEST(delete__ends_the_users_sessions)
          {"ann", "raft.bind a1 5", ":1"}, {"ann", "raft.bind a2 44", ":1"},
          {"", "raft.user delete ann", ":1"}, {"", "raft.user set ann on ~a*", "+OK"},
          {"ann", "raft.do 44 1 incr a",
-          GONE("44") ": whether serial 1 was executed is not known "
-                     "any more"},
+          "-NOSESSION session 44 has expired, was closed or never existed; the outcome of sequence "
+          "number 1 is unknown"},
          {"ann", "raft.session keepalive 44", GONE("44")},
          {"", "raft.session close 44", GONE("44")}, {"bob", "raft.session keepalive 45", "+OK"},
          {"", "mget a1 a2", "*2 _ _"});

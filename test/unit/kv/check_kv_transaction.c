@@ -62,7 +62,7 @@ END_TEST
 /* Whatever is wrong, and however late in the bytes: nothing is executed. */
 START_TEST(transaction__bytes_that_are_none_change_nothing)
 {
-    static const char refused[] = "-ERR the committed bytes are no transaction";
+    static const char refused[] = "-ERR the committed entry is not a valid transaction";
     struct machine *machine = kv_create();
     struct buffer good = encode("set a 1; =PONG; set b 2");
     struct buffer bad;
@@ -161,9 +161,8 @@ START_TEST(transaction__at_level_8_only_the_command_beyond_the_limit_fails)
         buffer_init(&answer);
         waits->ops->apply(waits, &context, encoded.data, encoded.size, &answer);
         other->ops->apply(other, &context, encoded.data, encoded.size, NULL);
-        static const char end[] =
-            "-ERR not executed: what this transaction answers and copies "
-            "would have more than 1048576 bytes (max-answer-bytes)\r\n+OK\r\n:409600\r\n";
+        static const char end[] = "-ERR not executed: this transaction's replies or copies would "
+                                  "exceed 1048576 bytes (max-answer-bytes)\r\n+OK\r\n:409600\r\n";
         ck_assert_uint_gt(answer.size, 2 * LARGE);
         ck_assert_uint_lt(answer.size, MIB);
         ck_assert_mem_eq(answer.data + answer.size - strlen(end), end, strlen(end));
@@ -188,8 +187,8 @@ START_TEST(transaction__a_single_value_may_always_be_answered)
     encoded = encode("get a; get a");
     store_u32(encoded.data + 4, 4);
     ck_assert_str_eq(apply(machine, &context, &encoded),
-                     "-ERR not executed: what this transaction answers and copies would have more "
-                     "than 4 bytes (max-answer-bytes); nothing in this transaction was executed");
+                     "-ERR not executed: this transaction's replies or copies would exceed 4 bytes "
+                     "(max-answer-bytes); nothing in this transaction was executed");
     buffer_deinit(&encoded);
     machine->ops->destroy(machine);
 }
@@ -320,7 +319,7 @@ START_TEST(watch__bytes_about_it_that_are_wrong_change_nothing)
         struct buffer encoded = encode_watching(&part, "set a 1");
         bool whole = size == watched.size / 2;
         ck_assert_str_eq(apply(machine, &context, &encoded),
-                         whole ? "*1 +OK" : "-ERR the committed bytes are no transaction");
+                         whole ? "*1 +OK" : "-ERR the committed entry is not a valid transaction");
         if (whole)
             (void)run(machine, "flushall");
         ck_assert_uint_eq(kv_key_count(machine), 0);

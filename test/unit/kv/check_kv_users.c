@@ -189,7 +189,7 @@ START_TEST(command_rules__need_their_feature_level)
     struct machine *machine = create();
     context.level = FEATURE_LIBRARIES;
     static const char refusal[] =
-        "-ERR RAFT.USER takes words of the log alone: ACL SETUSER makes them";
+        "-ERR RAFT.USER is internal and accepts only encoded rules; use ACL SETUSER";
     ck_assert_str_eq(tell(machine, "raft.user set ann -flushall"), refusal);
     ck_assert_str_eq(tell(machine, "raft.user set ann redis-categories"), refusal);
     ck_assert_ptr_nonnull(strstr(tell(machine, "raft.user load ann on"), "syntax error"));
