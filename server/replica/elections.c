@@ -118,6 +118,7 @@ bool elections_time_is_up(struct server *server, bool may_campaign, u64 *deadlin
         return false;
     if (may_campaign && !server->timers_held)
         return true;
+    server->raft.timeouts_skipped += !server->timers_held;
     *deadline_ns = election_timeout_ns(&server->raft, &server->rng, now_ns);
     server->shown_deadline_ns = *deadline_ns;
     return false;

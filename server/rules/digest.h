@@ -39,10 +39,9 @@ struct divergence {
     u64 call;             /* and its call: a verdict that it overtook is ignored */
     bool keeps_serving;   /* when diverged */
     bool cannot_snapshot; /* its last attempt failed, so it can repair no follower */
-    bool forced;    /* the repair accepts a disputed snapshot, and makes this server a witness */
-    bool offered;   /* a disputed snapshot waits for `copied` to be stored (repair.h) */
-    bool must_lead; /* since it last heard a leader, it has refused a candidate's shorter log */
-    u64 leavers;    /* lineage.left_count when it became suspect */
+    bool forced;  /* the repair accepts a disputed snapshot, and makes this server a witness */
+    bool offered; /* a disputed snapshot waits for `copied` to be stored (repair.h) */
+    u64 leavers;  /* lineage.left_count when it became suspect */
 };
 
 /* What a leader knows of one server, itself included. */

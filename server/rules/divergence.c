@@ -26,7 +26,6 @@ void divergence_answer(struct raft *raft, const struct message *request,
 {
     struct divergence *self = &raft->divergence;
     const struct append_request *append = &request->as.append_request;
-    self->must_lead = false;
     bool new_term = request->term != self->term;
     if (new_term || request->call >= self->call) {
         self->term = request->term;

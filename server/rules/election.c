@@ -46,10 +46,9 @@ void election_answer_pre_vote(struct raft *raft, const struct message *request, 
         *why = vote_reasons[VOTE_OLD_TERM].words;
     else if (hears_leader)
         *why = vote_reasons[VOTE_HEARS_LEADER].words;
-    else if (!is_up_to_date(raft, request->as.vote_request.last)) {
+    else if (!is_up_to_date(raft, request->as.vote_request.last))
         *why = vote_reasons[VOTE_LOG_BEHIND].words;
-        raft->divergence.must_lead = true;
-    } else {
+    else {
         *why = vote_reasons[VOTE_WOULD_GET].words;
         reply->as.vote_reply.granted = true;
     }

@@ -201,6 +201,7 @@ void raft_hear_leader(struct raft *raft, server_id leader, u64 now_ns)
     raft->leader_heard_ns = now_ns;
     raft->leader_gone_ns = 0;
     raft->campaigns = 0;
+    raft->timeouts_skipped = 0;
 }
 
 struct entry_id raft_last_acked(const struct raft *raft)
@@ -228,7 +229,11 @@ static bool has_vote(const struct raft *raft)
 
 bool raft_may_campaign(const struct raft *raft)
 {
-    if (divergence_is_quarantined(&raft->divergence) && !raft->divergence.must_lead)
+    /* A quarantined server lets the others go first. If none wins, it may have the only log that
+     * can. */
+    enum { QUARANTINE_TIMEOUTS = 3 };
+    if (divergence_is_quarantined(&raft->divergence) &&
+        raft->timeouts_skipped < QUARANTINE_TIMEOUTS)
         return false;
     /* If the segment is still missing when it wins, it steps down (unless_log_is_full). */
     bool has_room = raft->room_bytes >= ROOM_TO_LEAD || raft->awaits_segment;

@@ -111,8 +111,9 @@ struct raft {
 
     struct divergence divergence;
 
-    u32 campaigns; /* terms that it has campaigned in since a leader was last heard */
-    u64 elections; /* the same since its start */
+    u32 campaigns;        /* terms that it has campaigned in since a leader was last heard */
+    u64 timeouts_skipped; /* election timeouts since then at which it could not campaign */
+    u64 elections;        /* the same since its start */
 
     struct trust trust; /* who of the others is recognised; persistent in part (trust.h) */
 

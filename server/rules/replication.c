@@ -57,7 +57,7 @@ void leadership_begin(struct raft *raft, struct leadership *leadership, u64 now_
     raft->leader = raft->self;
     raft->leader_heard_ns = now_ns;
     raft->campaigns = 0;
-    raft->divergence.must_lead = false;
+    raft->timeouts_skipped = 0;
     leadership->began_ns = now_ns;
     leadership->base_time_ns = log_time_at(&raft->log, raft->log.last_index);
     leadership->tick_index = 0;
@@ -322,16 +322,18 @@ enum replicate_verdict replicate(struct raft *raft, struct leadership *leadershi
         RULE("[Leaders 1, §5.2]");
         return send_probe(raft, leadership, progress, now_ns, message);
     }
+    bool wants_commit =
+        progress->commit_sent < u64_min(progress->commit_awaited, raft->commit_index);
+    /* A peer without space gets entries only in messages that are sent anyway. */
     bool wants_entries = progress->next_index <= last_index_for(raft, progress) &&
                          progress->reading == 0 && !progress->lost_acked &&
-                         (!progress->no_space || due) && window_is_open(raft, progress);
+                         (!progress->no_space || due || wants_commit) &&
+                         window_is_open(raft, progress);
     if (wants_entries && !log_in_memory(&raft->log, progress->next_index)) {
         progress->reading = raft_order(raft);
         progress_begin_wait(progress, now_ns);
         return REPLICATE_READ;
     }
-    bool wants_commit =
-        progress->commit_sent < u64_min(progress->commit_awaited, raft->commit_index);
     if (!wants_entries && !wants_commit && !due)
         return REPLICATE_NOTHING;
     begin_append(raft, leadership, progress, progress->next_index, now_ns, message);
@@ -492,11 +494,9 @@ void replicate_reply(struct raft *raft, struct progress *progress, const struct 
     progress->shortage = answer->shortage;
     progress->room_bytes = answer->room_bytes;
     progress->repairing = answer->repairing;
-    if (answer->result != APPEND_REFUSED_TERM) { /* that reply carries no report */
-        progress->capacity = answer->capacity;
-        progress->capacity_known = true;
-        progress->sync_ns = answer->sync_ns;
-    }
+    progress->capacity = answer->capacity;
+    progress->capacity_known = true;
+    progress->sync_ns = answer->sync_ns;
     switch (answer->result) {
     case APPEND_ACCEPTED:
         /* Never more than we sent: whatever the peer says, it can hold no entry we do not. */

@@ -55,10 +55,12 @@ void follower_step(struct step *step, const struct step_event *event)
     case ON_TIMEOUT: /* [Followers 2, §5.2] */
         if (step->now_ns < step->deadline_ns)
             return;
-        if (raft_may_campaign(step->raft))
+        if (raft_may_campaign(step->raft)) {
             step_become(step, to_candidate(CAMPAIGN_PRE_VOTE, timeout_reason(step->raft)));
-        else
-            reset_timer(step);
+            return;
+        }
+        step->raft->timeouts_skipped++;
+        reset_timer(step);
         return;
     case ON_APPEND: /* only a leader appends: the answer is index 0 */
         (void)step_do(step, DO_ANSWER);

@@ -59,6 +59,23 @@ START_TEST(no_space__retries_early_then_once_a_heartbeat)
 }
 END_TEST
 
+START_TEST(no_space__commit_notices_do_not_postpone_entries)
+{
+    lead(3, "1", 2);
+    catch_up(2);
+    append_commands(2);
+    struct message message = sent_to(2, T_BEGIN);
+    has_no_space(&message, T_BEGIN);
+    u64 now_ns = T_BEGIN + raft.heartbeat_ns;
+    message = sent_to(2, now_ns);
+    accepts(&message, now_ns);
+    nothing_to(2, now_ns);
+    raft.commit_index = peer(2)->commit_awaited = raft.log.last_index;
+    ck_assert_uint_eq(sent_to(2, now_ns + 1).as.append_request.count, 2);
+    release();
+}
+END_TEST
+
 START_TEST(no_space__ends_when_new_entries_are_accepted)
 {
     lead(3, "1", 2);
