@@ -1,4 +1,4 @@
-"""Which threads a write wakes: no more than pass it on. (Which those are: docs/internals.md.)"""
+"""Which threads a write wakes: no more than pass it on. (Which those are: server/clients/README.md.)"""
 import os
 import re
 import time

@@ -62,7 +62,7 @@ class Inserts:
             method = getattr(self, "insert_" + name)
             inspect.signature(method).bind(sheet, *arguments)
         except (AttributeError, TypeError, ValueError):
-            raise Mistake("cannot understand '%s': docs/book.md lists the inserts" % line) from None
+            raise Mistake("cannot understand '%s': tools/book/README.md lists the inserts" % line) from None
         try:
             return method(sheet, *arguments)
         except (flow.Missing, subprocess.TimeoutExpired) as error:

@@ -1,4 +1,4 @@
-/* live.c - the command line, and the page's requests, which docs/live-simulator.md lists. */
+/* live.c - the command line, and the page's requests, which README.md lists. */
 #include "tools/raftsim/live/live.h"
 
 #include <argp.h>
