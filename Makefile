@@ -548,10 +548,12 @@ pages: all ## generate slides and HTML timelines: build/pages/index.html
 .PHONY: docs check-docs
 docs: $(B)/raftd $(B)/raftctl ## regenerate the command, setting, metric, scenario and raftctl references in docs/
 	@tools/docs/generate.py $(B)
-check-docs: $(B)/raftd $(B)/raftctl ## fail if a reference or quoted message is stale, or a link is broken
+check-docs: $(B)/raftd $(B)/raftctl ## fail if a reference or quoted message is stale, or a link or installed example is broken
 	@tools/docs/generate.py --check $(B)
 	@tools/docs/check_links.py
 	@tools/docs/check_messages.py docs/log-messages.md
+	@scratch=$$(realpath "$$(mktemp -d)") && trap 'rm -rf "$$scratch"' EXIT && \
+	    $(MAKE) -s install-manual DESTDIR= PREFIX="$$scratch" && python3 -B tools/docs/check_installed.py "$$scratch"
 
 book: $(B)/raftsim ## "Raft in three control flows": build/book/index.html (tools/setup book)
 	@tools/book/build.py --build $(B) --out build/book
@@ -607,7 +609,7 @@ $(MANUALS)/man5/cluster.conf.5: $(BINARIES) $(addprefix tools/,$(INSTALLED_SCRIP
 	tools/package/manuals $(B) $(VERSION) $(BINARIES) $(addprefix tools/,$(INSTALLED_SCRIPTS))
 
 .PHONY: install
-install: all install-library manuals lab-kit ## install all programs, the library, the manual and examples (PREFIX, DESTDIR)
+install: all install-library install-manual manuals lab-kit ## install all programs, the library, the manual and examples (PREFIX, DESTDIR)
 	install -d $(DESTDIR)$(PREFIX)/bin $(DESTDIR)$(PREFIX)/share/mailraft
 	install -d $(addprefix $(DESTDIR)$(PREFIX)/share/,man/man1 man/man5 bash-completion/completions zsh/vendor-completions)
 	install -m 644 $(MANUALS)/man1/* $(DESTDIR)$(PREFIX)/share/man/man1
@@ -619,11 +621,12 @@ install: all install-library manuals lab-kit ## install all programs, the librar
 	install -D -m 644 -t $(DESTDIR)$(PREFIX)/lib/mailraft/lab $(LAB_KIT)
 	install -D -m 644 -t $(DESTDIR)$(PREFIX)/lib/mailraft/tools/page $(B)/tools/page/timeline.html
 	ln -sf $(addprefix ../../bin/,$(notdir $(BINARIES))) $(DESTDIR)$(PREFIX)/lib/mailraft
+
+.PHONY: install-manual
+install-manual:
 	tools/package/install-data $(DESTDIR)$(PREFIX) $(PYTHON_TOOLS)
 	install -m 644 cluster.conf $(DESTDIR)$(PREFIX)/share/mailraft/cluster.conf
-	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/doc/mailraft README.md
-	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/doc/mailraft/docs docs/*.md docs/*.png
-	install -D -m 644 -t $(DESTDIR)$(PREFIX)/share/doc/mailraft/docs/figures docs/figures/*.svg
+	python3 -B tools/docs/install_manual.py --destdir=$(DESTDIR) $(PREFIX)/
 
 # Where a program finds what it needs to have a server inside.
 .PHONY: install-library

@@ -50,30 +50,24 @@ def shape(output):
     return {" ".join(line.split()) for line in output.splitlines()}
 
 
-class Examples(Case):
+class Shell(Case):
+    """Runs examples in self.workplace, with self.environment."""
+
     def setUp(self):
         super().setUp()
         self.ports = dict(zip(PORTS, free_ports(len(PORTS))))
-        top = Path(self.directory)
-        (top / "build").mkdir()
-        (top / "build/release").symlink_to(BUILD)
-        for name in ("common", "server", "test"):
-            (top / name).symlink_to(Path(TOP, name))
-        # Scripts locate the build relative to their real path, so they must be copies.
-        (top / "tools").mkdir()
-        for path in Path(TOP, "tools").iterdir():
-            (os.symlink if path.is_dir() else shutil.copy)(path, top / "tools" / path.name)
-        # Long timeouts keep the leader stable on a busy machine.
-        (top / "cluster.conf").write_text(self.localise(Path(TOP, "cluster.conf").read_text())
-                                          + f"election-timeout {1000 * SLOW:.0f}ms..{2000 * SLOW:.0f}ms\n")
-        self.environment = dict(os.environ, TMPDIR=self.directory,
-                                PATH=f"{top}/build/release:{top}/tools:{os.environ['PATH']}")
+        self.workplace = Path(self.directory)
+        self.environment = dict(os.environ, TMPDIR=self.directory)
         self.addCleanup(self.stop_servers)
 
+    def write_config(self, text):
+        # Long timeouts keep the leader stable on a busy machine.
+        (self.workplace / "cluster.conf").write_text(
+            self.localise(text) + f"election-timeout {1000 * SLOW:.0f}ms..{2000 * SLOW:.0f}ms\n")
+
     def stop_servers(self):
-        top = Path(self.directory)
-        for config in [top / "cluster.conf", *top.glob("*/cluster.conf")]:
-            run(str(top / "tools/raftcluster"), "stop", cwd=config.parent)
+        for config in [*self.workplace.glob("cluster.conf"), *self.workplace.glob("*/cluster.conf")]:
+            run("raftcluster", "stop", cwd=config.parent, env=self.environment)
 
     def localise(self, text):
         for pattern, replacement in REWRITES:
@@ -82,9 +76,9 @@ class Examples(Case):
 
     def shell(self, script):
         script = re.sub(r"^(timeout 2 )?(.*?) +# prints (.*)$", output_check, self.localise(script), flags=re.M)
-        log = Path(self.directory, "output")
+        log = self.workplace / "output"
         with log.open("w") as output:
-            process = subprocess.Popen(["bash", "-c", PRELUDE + script], cwd=self.directory, stdout=output,
+            process = subprocess.Popen(["bash", "-c", PRELUDE + script], cwd=self.workplace, stdout=output,
                                        stderr=output, stdin=subprocess.DEVNULL, start_new_session=True,
                                        env=self.environment, preexec_fn=die_with_parent)
         with contextlib.suppress(subprocess.TimeoutExpired):
@@ -92,6 +86,22 @@ class Examples(Case):
         with contextlib.suppress(ProcessLookupError):
             os.killpg(process.pid, signal.SIGKILL)
         return process.wait(), log.read_text()
+
+
+class Examples(Shell):
+    def setUp(self):
+        super().setUp()
+        top = self.workplace
+        (top / "build").mkdir()
+        (top / "build/release").symlink_to(BUILD)
+        for name in ("common", "server", "test"):
+            (top / name).symlink_to(Path(TOP, name))
+        # Scripts locate the build relative to their real path, so they must be copies.
+        (top / "tools").mkdir()
+        for path in Path(TOP, "tools").iterdir():
+            (os.symlink if path.is_dir() else shutil.copy)(path, top / "tools" / path.name)
+        self.write_config(Path(TOP, "cluster.conf").read_text())
+        self.environment["PATH"] = f"{top}/build/release:{top}/tools:{os.environ['PATH']}"
 
     def check_page(self, page, setup=""):
         status, output = self.shell(setup + blocks(page, "sh"))
@@ -169,6 +179,21 @@ class Contents(Case):
         self.assertEqual([line.partition(": ")[2] for line in output.splitlines()[:-1]],
                          ["the source has no message `the disk is ... purple`", "the source has no event lazy_disk",
                           "the event slow_disk is not listed"])
+
+    def test_faults_of_the_installed_manual_are_detected(self):
+        prefix = Path(self.directory).resolve()
+        self.assertEqual(run("make", "-s", "install-manual", f"PREFIX={prefix}", cwd=TOP)[0], 0)
+        (prefix / "share/doc/mailraft/docs/bad.md").write_text(
+            "# Bad\n\n[source](../server/server.c) [labs](../../../mailraft/tools/lab/README.md)\n\n"
+            f"```sh\nbuild/release/raftd\nraftsim play {prefix}/share/mailraft/scenarios/gone.scn\n```\n\n"
+            "## Fine\n\nIn a checkout:\n\n```bash\nmake test\n```\n")
+        status, output = run("python3", "-B", os.path.join(TOP, "tools/docs/check_installed.py"), str(prefix))
+        self.assertEqual(status, 1)
+        self.assertEqual([line.partition("bad.md: ")[2] for line in output.splitlines()[:-1]],
+                         ["../server/server.c: no such file",
+                          "../../../mailraft/tools/lab/README.md: not in the Debian package of this page",
+                          "build/release/raftd: needs a checkout, but its section does not say so",
+                          "share/mailraft/scenarios/gone.scn: not installed"])
 
     def test_broken_links_are_detected(self):
         Path(self.directory, "README.md").write_text("# A title\n[ok](#a-title) [bad](#other) [bad](gone.md)\n")

@@ -5,6 +5,7 @@ import json
 import os
 import re
 import subprocess
+import tempfile
 import time
 import unittest
 
@@ -61,6 +62,17 @@ def later_package(directory):
     code, text = run("dpkg-deb", "--root-owner-group", "-Znone", "--build", tree, path)
     assert code == 0, text
     return path
+
+
+@unittest.skipUnless(PACKAGES, "PACKAGES names no folder with packages: make package-test does")
+@pytest.mark.separate
+class Manual(unittest.TestCase):
+    def test_no_link_is_dead(self):
+        with tempfile.TemporaryDirectory() as root:
+            for name in ("mailraft", "mailraft-tools"):
+                self.assertEqual(run("dpkg-deb", "--extract", package(name), root), (0, ""))
+                code, text = run("python3", "-B", os.path.join(TOP, "tools/docs/check_installed.py"), root + "/usr")
+                self.assertEqual(code, 0, text)
 
 
 @unittest.skipUnless(PACKAGES, "PACKAGES names no folder with packages: make package-test does")

@@ -19,15 +19,19 @@ def anchors(page: Path) -> set[str]:
             for heading in re.findall(r"^#+ (.*)", prose(page), re.M)}
 
 
-def broken_links(page: Path) -> Iterator[str]:
+def links(page: Path) -> Iterator[tuple[str, Path, str]]:
+    """Yields each relative link with its target and anchor."""
     for link in re.findall(r"\]\(([^)\s]+)\)", re.sub(r"`[^`\n]*`", "", prose(page))):
         url = urlsplit(unquote(link))
-        if url.scheme:
-            continue
-        target = page.parent / url.path if url.path else page
+        if not url.scheme:
+            yield link, page.parent / url.path if url.path else page, url.fragment
+
+
+def broken_links(page: Path) -> Iterator[str]:
+    for link, target, anchor in links(page):
         if not target.exists():
             yield f"{page}: {link}: no such file"
-        elif url.fragment and target.suffix == ".md" and url.fragment not in anchors(target):
+        elif anchor and target.suffix == ".md" and anchor not in anchors(target):
             yield f"{page}: {link}: no such heading"
 
 
