@@ -27,8 +27,13 @@ static u64 archiver_entries(const struct server *server, u64 bytes)
 {
     const struct server_snapshot *self = &server->snapshot;
     u64 last = server->raft.snapshot.last.index;
-    if (self->archive_index <= server->raft.log.base.index || self->archive_index > last + 1 ||
-        server->disk_space.tight || clock_monotonic_ns() >= self->archive_until_ns)
+    if (self->archive_index == 0 || self->archive_index > last + 1 || server->disk_space.tight ||
+        clock_monotonic_ns() >= self->archive_until_ns)
+        return 0;
+    /* Entries before the log's base can be read until their segment is removed. */
+    struct storage_status status;
+    storage_status(server->storage, &status);
+    if (self->archive_index < status.first_index)
         return 0;
     u64 lacking = last + 1 - self->archive_index;
     return lacking <= storage_entries_within(server->storage, last, bytes) ? lacking + 1 : 0;

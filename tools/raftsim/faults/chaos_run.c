@@ -1,6 +1,7 @@
 /* chaos_run.c - one seed: load and chaos, then healing, progress and judgement. */
 #include <inttypes.h>
 
+#include "tools/raftsim/clients/archiver.h"
 #include "tools/raftsim/faults/chaos_fault.h"
 
 enum { KEYS = 8, CLIENTS = 6, PIPING_CLIENTS = 3, PIPELINE = 8, SEARCHED_ONE_IN = 16 };
@@ -303,6 +304,7 @@ void chaos_run(const struct chaos_options *options, struct chaos_result *result)
         load_with_scripts(options, cluster);
         load_with_consumers(options, cluster);
     }
+    sim_archiver_start(cluster, options->duration_ns + 2 * NS_PER_S);
     cluster->checks.healthy.enabled = true;
     cluster->skips_search = options->seed % SEARCHED_ONE_IN != 0;
     if (chaos_plan_end_ns(&plan) > options->duration_ns) /* a trickle outlasts the long fault */

@@ -128,6 +128,23 @@ START_TEST(server_compact__an_archiver_is_waited_for_within_time_size_and_disk_s
 }
 END_TEST
 
+START_TEST(server_compact__an_archiver_keeps_compacted_entries_that_are_still_on_disk)
+{
+    begin_large();
+    have_snapshot(4, 100);
+    server_compact(server, NULL);
+    u64 first = first_on_disk();
+    ck_assert_uint_le(first, server->raft.log.base.index);
+    server->snapshot.archive_index = first;
+    server->snapshot.archive_until_ns = UINT64_MAX;
+    server->options.snapshot_log_bytes = MIB;
+    have_snapshot(7, 100);
+    server_compact(server, NULL);
+    ck_assert_uint_eq(first_on_disk(), first);
+    end();
+}
+END_TEST
+
 /* ---- server_snapshot_limits ---- */
 
 START_TEST(server_snapshot_limits__go_by_the_snapshots_size_when_that_is_large)
