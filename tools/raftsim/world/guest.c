@@ -217,6 +217,7 @@ u32 guest_witness(struct cluster *cluster, const struct machine_context *context
     buffer_init(&answer);
     judge->witness->ops->apply(judge->witness, context, command, size, &answer);
     judge->newest = *context;
+    judge->newest.progress = NULL; /* it ends with its process; a check is never a long command */
     const struct value value = value_of(&answer);
     judge->answers =
         sim_grow(judge->answers, &judge->capacity, context->id.index, sizeof(*judge->answers));
