@@ -28,6 +28,7 @@ STRING_WRITES = """SETBIT @bits 9 1; SETBIT @paged 200000 1; SETBIT @paged 77 1;
 SCRIPTS = ["local t, order = {}, '' for i = 1, 20 do t[string.rep('x', 40) .. i .. string.rep('y', 40)] = i end "
            "for _, i in pairs(t) do order = order .. ' ' .. i end return order",
            "local k = KEYS[1] return redis.call('PFCOUNT', k .. ':hlldense') .. redis.call('BITCOUNT', k .. ':paged')",
+           "return redis.pcall('SET', KEYS[1], 1, 'SESSION', 999999).err",
            "return redis.call('TIME')[1]"]
 
 
