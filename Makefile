@@ -410,10 +410,13 @@ process-programs: all $(if $(filter release,$(VARIANT)),library) $(B)/load $(B)/
 process: process-programs ## process tests; one file: PROCESS=test_tls; one test: PROCESS=test_bash; TIER=extended|nightly
 	@test/run-process -j $(PROCESS_JOBS) $(TIER:%=--tier %) $(PROCESS_OPTIONS) $(B) $(PROCESS)
 
-.PHONY: labs
+.PHONY: labs lab-tests
 labs: all ## test the course: solutions get full marks, and mutants lose points (tools/setup examples)
 	tools/raftlab check --grade 1 2 3 4
-	@ALL_LABS=yes test/run-process -j 1 --tier extended --tier nightly --tier separate $(B) test_lab test_lab_grades
+	@$(MAKE) --no-print-directory lab-tests
+lab-tests: all
+	@ALL_LABS=yes test/run-process -j 1 --tier extended --tier nightly --tier separate $(PROCESS_OPTIONS) $(B) \
+	    test_lab test_lab_grades
 
 .PHONY: examples
 examples: all ## the clients of tools/examples in all languages, while servers are killed (tools/setup examples)

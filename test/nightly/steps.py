@@ -3,15 +3,20 @@ import re
 from pathlib import Path
 from typing import Iterator
 
+from lab.course import LABS
 from lib.harness import edits
 
 from .step import Load, Preparation, Step
 
 MAKE = 'make -s -j"$(nproc)"'
 RAFTSIM = "build/release/raftsim"
-ALL_DESIGNS = "per-state dispatch dispatch-mailbox step mixed"
 # These measure speed.
 TIMING_TESTS = ("test_bench.", "test_cost.")
+# The group "labs" runs these.
+LAB_TESTS = ("test_lab.", "test_lab_grades.")
+# These ignore DESIGN, and CI has run them.
+TESTS_WITHOUT_DESIGN = ("test_lab_grades.", "test_nightly.", "test_planted.", "test_raftcheck.", "test_raftsim.",
+                        "test_raftsim_limits.", "test_switch.")
 
 
 def setup(*targets: str) -> tuple[Preparation, ...]:
@@ -26,15 +31,18 @@ RELEASE = (*setup("extended"), build("release", "process-programs unit-programs 
 SANITIZED = {"asan": (*RELEASE, build("asan", "process-programs unit-programs")),
              "tsan": (*RELEASE, build("tsan", "process-programs"))}
 FUZZERS = (*RELEASE, *setup("fuzz"), build("fuzz", "fuzzers build/fuzz/test/unit/check_kv_scripts"))
-# A compiler cache would make the second build of `make reproducible` a copy of the first.
-PACKAGES = (*RELEASE, *setup("package"), Preparation("deb", """
+# A compiler cache would make the second build of `make reproducible` a copy of the first, and the caller's flags would
+# replace Debian's.
+MAKE_PACKAGES = "env -u CFLAGS -u CPPFLAGS -u LDFLAGS CCACHE_DISABLE=1 make -s"
+PACKAGES = (*RELEASE, *setup("package"), Preparation("deb", f"""
     built=$(git rev-parse HEAD; git diff HEAD | sha256sum)
     [ "$built" != "$(cat build/package/built-from 2>/dev/null)" ] || exit 0
-    rm -rf build/package; CCACHE_DISABLE=1 make -s deb; echo "$built" >build/package/built-from"""))
+    rm -rf build/package; {MAKE_PACKAGES} deb; echo "$built" >build/package/built-from"""))
 
 
 def process_tests(name: str, count: int, variables: str, needs: tuple[Preparation, ...],
-                  options: str = "") -> Iterator[Step]:
+                  omitted: tuple[str, ...] = ()) -> Iterator[Step]:
+    options = "".join(f" --omit {test}" for test in omitted)
     for number in range(1, count + 1):
         yield Step(f"{name}-{number}",
                    f'make -s process {variables} PROCESS_OPTIONS="--part {number}/{count}{options}"',
@@ -44,9 +52,9 @@ def process_tests(name: str, count: int, variables: str, needs: tuple[Preparatio
 def process() -> Iterator[Step]:
     needs = (*RELEASE, *setup("nightly", "bench", "libraries", "huey", "newer"))
     yield Step("process/timing", f'make -s process TIER=nightly PROCESS="{" ".join(TIMING_TESTS)}"', Load.ALONE, needs)
-    yield from process_tests("process/nightly", 4, "TIER=nightly", needs,
-                             "".join(f" --omit {name}" for name in TIMING_TESTS))
-    yield from process_tests("process/mixed", 2, 'DESIGN=mixed TIER="standard extended"', RELEASE)
+    yield from process_tests("process/nightly", 4, "TIER=nightly", needs, TIMING_TESTS + LAB_TESTS)
+    yield from process_tests("process/mixed", 2, 'DESIGN=mixed TIER="standard extended"', RELEASE,
+                             TESTS_WITHOUT_DESIGN)
 
 
 def sanitizers() -> Iterator[Step]:
@@ -81,7 +89,7 @@ def simulator() -> Iterator[Step]:
     yield search("sim/designs", "; ".join(
         f"{RAFTSIM} chaos --design {design} --servers {servers} --seconds 20 --seeds $SEED..$((SEED + 399))"
         for design in ("dispatch", "step") for servers in (3, 5)))
-    for design in ALL_DESIGNS.split():
+    for design in edits.DESIGNS:
         yield search(f"asan/scenarios-{design}", f"JOBS=1 test/run-scenarios build/asan {design}", SANITIZED["asan"])
     yield search("asan/sweeps", "make -s VARIANT=asan sim-sweeps SEEDS=1..100 DIFFER_SEEDS=1..100 JOBS=1",
                  SANITIZED["asan"])
@@ -104,14 +112,15 @@ def fuzz() -> Iterator[Step]:
     yield Step("fuzz/digests", "test/run-unit build/fuzz check_kv_scripts", Load.ONE_CORE, FUZZERS, reads_docs=False)
     for target in re.findall(r"^    X\((\w+)\)", Path("test/fuzz/fuzz.h").read_text(), re.MULTILINE):
         # libFuzzer measures real time, and first replays the corpus.
-        yield Step(f"fuzz/{target}", f"test/run-fuzz build/fuzz $((CPU < 15 ? 15 : CPU + 3)) 1 fuzz_{target}",
+        yield Step(f"fuzz/{target}", f"test/run-fuzz build/fuzz $((CPU < 15 ? 20 : CPU + 6)) 1 fuzz_{target}",
                    Load.ONE_CORE, FUZZERS, reads_docs=False, cpu_seconds=60)
 
 
 def mutants(kinds: tuple[str, ...], per_step: int, load: Load) -> Iterator[Step]:
-    every = [edits.Mistake(str(path)) for path in sorted(Path("test/planted").glob("*.edit"))]
+    every = [edits.Mistake(str(path)) for path in Path("test/planted").glob("*.edit")]
     # Sorted, so that few steps run the same checker on unmodified code.
-    names = [each.name for each in sorted(every, key=lambda each: each.judge) if each.judge[0] in kinds]
+    chosen = sorted((each.judge, each.name) for each in every if each.judge and each.judge[0] in kinds)
+    names = [name for _, name in chosen]
     for first in range(0, len(names), per_step):
         # Some unit and process tests read the manual.
         yield Step(f"planted/{kinds[0]}-{first // per_step + 1}",
@@ -131,12 +140,20 @@ def installations() -> Iterator[Step]:
     """The longest first, so that the others run concurrently with them."""
     yield Step("planted/stress", 'make -s stress-planted PLANTED_OPTIONS="--cpus 1 --journal $OUT/caught.journal"',
                Load.ONE_CORE, RELEASE, reads_docs=False)
-    yield Step("labs", "make -s labs", Load.ONE_CORE, (*RELEASE, *setup("examples")))
     yield Step("package/trial", "make -s -o deb trial", Load.ONE_CORE, PACKAGES, lock="containers")
     yield Step("package/test", "make -s -o deb package-test", Load.ONE_CORE, PACKAGES, lock="containers")
     yield Step("kubernetes", "make -s kubernetes-test", Load.ONE_CORE, (*RELEASE, *setup("kubernetes")))
     yield Step("examples", "make -s examples", Load.ONE_CORE, (*RELEASE, *setup("examples")))
-    yield Step("package/reproducible", "CCACHE_DISABLE=1 make -s -o deb reproducible", Load.BACKGROUND, PACKAGES)
+    yield Step("package/reproducible", f"{MAKE_PACKAGES} -o deb reproducible", Load.BACKGROUND, PACKAGES)
+
+
+def labs() -> Iterator[Step]:
+    """The parts of `make labs`."""
+    for lab in LABS:
+        yield Step(f"labs/course-{lab}", f"tools/raftlab check --grade {lab}", Load.ONE_CORE, RELEASE)
+    for number in range(1, 7):
+        yield Step(f"labs/tests-{number}", f'make -s lab-tests PROCESS_OPTIONS="--part {number}/6"', Load.ONE_CORE,
+                   (*RELEASE, *setup("examples")))
 
 
 def platforms() -> Iterator[Step]:
@@ -146,7 +163,8 @@ def platforms() -> Iterator[Step]:
 
 
 def all_steps() -> list[Step]:
-    return [*required_searches(), *mutants(("simulator",), 40, Load.BACKGROUND),
-            *mutants(("chaos", "explore"), 13, Load.BACKGROUND), *simulator(), *analysis(),
-            *process(), *installations(), *fuzz(), *mutants(("process",), 20, Load.ONE_CORE),
-            *mutants(("unit",), 60, Load.ONE_CORE), *stress(), *sanitizers(), *platforms(), *long_sweeps()]
+    """A fix invalidates every result, so the steps that are most likely to fail come first."""
+    return [*analysis(), *mutants(("simulator",), 40, Load.BACKGROUND),
+            *mutants(("chaos", "explore"), 13, Load.BACKGROUND), *required_searches(), *simulator(),
+            *installations(), *process(), *fuzz(), *mutants(("unit",), 60, Load.ONE_CORE),
+            *mutants(("process",), 20, Load.ONE_CORE), *stress(), *sanitizers(), *platforms(), *labs(), *long_sweeps()]

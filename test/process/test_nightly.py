@@ -11,6 +11,7 @@ from cluster import TOP, wait_until
 sys.path.append(str(Path(TOP, "test")))
 from nightly.scheduler import next_step  # noqa: E402
 from nightly.step import Load, Step  # noqa: E402
+from nightly.steps import all_steps  # noqa: E402
 
 
 class Repository:
@@ -111,6 +112,17 @@ def test_a_search_gets_its_cpu_time_or_fails(repository: Repository) -> None:
     assert "- failed: idle" in repository.expect(1, ": 1 passed, 1 failed", steps)
     lines = (repository.top / "build/results/results.jsonl").read_text().strip().splitlines()
     assert {result["step"]: result for result in map(json.loads, lines)}["busy"]["cpu_seconds"] >= 0.3
+
+
+def test_the_real_steps_parse_and_name_every_mutant_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(TOP)
+    steps = all_steps()
+    assert len({step.name for step in steps}) == len(steps)
+    commands = [each.command for step in steps for each in (step, *step.needs)]
+    subprocess.run(["bash", "-n"], input="\n".join(commands), text=True, check=True)
+    named = [name for command in commands if command.startswith("test/planted/run")
+             for name in command.partition(" build/release ")[2].split()]
+    assert sorted(named) == sorted(path.stem for path in Path("test/planted").glob("*.edit"))
 
 
 def test_steps_share_the_machine_as_their_loads_allow() -> None:
