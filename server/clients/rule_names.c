@@ -51,7 +51,7 @@ static const char *check_row(const struct kv_traits *row)
 {
     return kv_rules_public_name(row->name) == NULL
                ? NULL
-               : "this internal command follows the rules of the command that it stands for";
+               : "this internal command uses the ACL rules of its public equivalent";
 }
 
 /* "+command|argument", where the command has no such subcommand. The errors are Redis'. */

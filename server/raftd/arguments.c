@@ -179,16 +179,17 @@ static void check_ways(const struct arguments *arguments, const struct argp_stat
                    "--bootstrap, --init, --restore and --force-new-cluster are mutually exclusive");
     if (arguments->auto_init && (arguments->init || arguments->restore != NULL || forced ||
                                  (arguments->bootstrap && arguments->join != NULL)))
-        argp_error(state,
-                   "--auto-init goes with either --join or --bootstrap; run --init, --restore "
-                   "and --force-new-cluster once, by themselves");
+        argp_error(
+            state,
+            "--auto-init can be combined with either --join or --bootstrap; run --init, --restore "
+            "and --force-new-cluster once, by themselves");
     if (arguments->consent != 0 && !forced)
         argp_error(state, "--yes and --incomplete require --force-new-cluster DIR");
     if (arguments->join != NULL
             ? !arguments->init && !arguments->auto_init
             : arguments->listen != NULL || arguments->learner || arguments->voter)
-        argp_error(state, "--join belongs to --init or --auto-init, and --listen, --learner and "
-                          "--voter to --join");
+        argp_error(state, "--join requires --init or --auto-init; --listen, --learner and --voter "
+                          "require --join");
     if (arguments->learner && arguments->voter)
         argp_error(state, "--learner and --voter are mutually exclusive");
 }

@@ -6,6 +6,7 @@
 #include "common/clock.h"
 #include "server/replica/identity.h"
 #include "server/rules/peer_identity.h"
+#include "server/rules/reason_text.h"
 #include "server/rules/votes.h"
 
 enum { ELECTION_NEWS_SIZE = 256 };
@@ -38,7 +39,10 @@ void elections_tell(struct server *server, const struct election_news *news)
         server->unlogged_timeout_ns = 0;
     if (atomic_load_explicit(&server->world.report->level, memory_order_relaxed) < REPORT_DEBUG)
         return;
-    election_tell(news, text, sizeof(text));
+    struct election_news shown = *news;
+    if (news->kind == NEWS_VOTE_GIVEN)
+        shown.why = reason_text(news->why);
+    election_tell(&shown, text, sizeof(text));
     REPORT(server->world.report, REPORT_DEBUG, "server", "%s", text);
 }
 

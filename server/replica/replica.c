@@ -7,6 +7,7 @@
 
 #include "common/clock.h"
 #include "server/replica/reporting/events.h"
+#include "server/rules/reason_text.h"
 
 static const char *const design_words[] = {
 #define X(name, word) [name] = (word),
@@ -107,7 +108,8 @@ void server_enter(struct server *server, enum raft_state state, const char *why)
     /* A server alone in its half of a partition campaigns again and again: one line is enough. */
     enum report_level level = from == state ? REPORT_DEBUG : REPORT_INFO;
     REPORT(server->world.report, level, "server", "term %" PRIu64 ": %s -> %s: %s",
-           server->raft.current_term, raft_state_word(from), raft_state_word(state), why);
+           server->raft.current_term, raft_state_word(from), raft_state_word(state),
+           reason_text(why));
     events_became(&server->events, why);
     news_look(server);
 }

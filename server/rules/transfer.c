@@ -22,7 +22,7 @@ const char transfer_words_slow_disk[] =
     "transferring leadership to it: the local disk is stalled, or much slower than a majority's";
 
 static const char words_no_supply[] =
-    "transferring leadership to it: the local disk does not deliver what a follower needs";
+    "transferring leadership to it: the local disk cannot read the data that a follower needs";
 
 const char *transfer_words_no_room(const struct raft *raft)
 {

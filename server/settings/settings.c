@@ -303,7 +303,7 @@ static void say_change(struct report *report, const char *change, size_t size,
         buffer_append_string(&text, "\" -> \"");
         config_format(key, now, &text);
         REPORT(report, REPORT_INFO, "raftd", "%s \"%.*s\", by %s", key->name, (int)text.size,
-               (const char *)text.data, who < change + size ? who : "somebody");
+               (const char *)text.data, who < change + size ? who : "an unknown client");
         buffer_deinit(&text);
     }
     atomic_store(&report->level, (int)now->log_level);

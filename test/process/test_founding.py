@@ -75,7 +75,7 @@ class Founding(Case):
             self.assertEqual((info["raft_blank"], info["raft_current_term"], info["raft_last_index"]),
                              (1, 0, 0))
         code, text = run(RAFTDUMP, cluster[2].data)
-        self.assertIn("blank", text)
+        self.assertIn("not yet joined", text)
         cluster[1].bootstrap()
         cluster[1].start()
         cluster.wait_for_leader()

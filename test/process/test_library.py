@@ -159,7 +159,7 @@ class Library(Case):
         flags = self.check("pkg-config", "--cflags", "mailraft").split()
         self.check("gcc", "-Wall", "-Wextra", "-Werror", "-shared", "-fPIC",
                    self.example("accounts.c"), "-o", "accounts.so", *flags)
-        self.assertIn("5 run twice, in two processes, with the same answers",
+        self.assertIn("5 run twice, in two processes, with the same replies",
                       self.check(os.path.join(BUILD, "raftsim"), "chaos", "--machine", "accounts.so",
                                  "--servers", "3", "--seconds", "5", "--seeds", "1..5"))
 

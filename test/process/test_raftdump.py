@@ -57,7 +57,7 @@ class Raftdump(Case):
         with self.server.client() as client:
             self.assertTrue(client.set("unharmed", "yes"))
         self.stop()
-        self.assertIn("verdict   whole", self.dump())
+        self.assertIn("verdict   intact", self.dump())
 
     def test_entries_stand_in_order(self):
         with self.server.client() as client:
@@ -76,7 +76,7 @@ class Raftdump(Case):
         commands = [entry["what"] for entry in entries if entry["type"] == "command"]
         self.assertEqual(len(commands), WRITES + 2)
         self.assertEqual(commands[5], 'set "key-5" "value-5"')
-        self.assertEqual(commands[-2], 'multi 3: set "a" "1"; incrby "a" "1"; (answered)')
+        self.assertEqual(commands[-2], 'multi 3: set "a" "1"; incrby "a" "1"; (precomputed reply)')
         self.assertTrue(commands[-1].startswith(r'set "a \"quoted\"\n\u0001 key" "longlong'))
         self.assertTrue(commands[-1].endswith('"...'))
         lines = [line for line in self.dump("-e").splitlines() if line.startswith("entry ")]
@@ -129,7 +129,7 @@ class Raftdump(Case):
         place = self.overwrite(path, b"value-50", b"V")
         text = self.dump(code=65)
         self.assertRegex(text, r"(?m)^DAMAGE .*" + os.path.basename(path) + r": offset \d+: ")
-        self.assertIn("verdict   damaged", text)
+        self.assertIn("verdict   corrupt", text)
         kinds = self.dump_json("--entries", "--batches", code=65)
         self.assertEqual(len(kinds["damage"]), kinds["summary"][0]["damages"])
         offset = kinds["damage"][0]["offset"]

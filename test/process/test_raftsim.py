@@ -62,7 +62,7 @@ class Raftsim(unittest.TestCase):
     def test_why_tells_from_the_trace_what_servers_have_forgotten(self):
         for scenario, question, says in (
                 ("17-figure-8", "why did server 2 not vote for server 5 in term 3?", "no: its log is behind .*§5.4.1"),
-                ("17-figure-8", "vote 3 5", "term 5, .* yes.*\n.*term 4, it replied no: .* given away, to server 1"),
+                ("17-figure-8", "vote 3 5", "term 5, .* yes.*\n.*term 4, it replied no: .* in this term, for server 1"),
                 ("17-figure-8", "vote 1 5 in term 3", "server 1: server 5 asked .* has not reached it"),
                 ("17-figure-8", "vote 1 2 in term 3", "server 2: it did not ask server 1"),
                 ("17-figure-8", "leader in term 3", "server 5: it won .*\n.*ended: it lost power"),
@@ -78,10 +78,23 @@ class Raftsim(unittest.TestCase):
                            "run 200ms\nelect 4\nrun 200ms\nheal\nrun 50ms\ntimeout 5\nrun 50ms\nrestart 2\nrun 50ms\n")
             scenario.flush()
             for question, says in (("vote 2 1 in term 2", "the vote of server 2 has not reached it"),
-                                   ("vote 3 1 in term 2", "no: its term would not be new"),
-                                   ("leader in term 4", "no candidate got past the pre-vote.*\n.*a leader is heard"),
-                                   ("vote 2 5", "pre-vote in term 4, it replied no: a leader is heard")):
+                                   ("vote 3 1 in term 2", "no: its term is not newer"),
+                                   ("leader in term 4", "no candidate got past the pre-vote.*\n.*leader is active"),
+                                   ("vote 2 5", "pre-vote in term 4, it replied no: the current leader is active")):
                 self.assertRegex(raftsim("why", scenario.name, question)[1], says)
+
+    def test_traces_keep_the_released_reasons(self):
+        """Programs match `why`, and pages show `reason`."""
+        with tempfile.NamedTemporaryFile("w", suffix=".scn") as scenario, tempfile.NamedTemporaryFile("r") as trace:
+            scenario.write("until expect leader one within 5s\nrun 50ms\ntimeout followers\nrun 50ms\n")
+            scenario.flush()
+            code, text, told = raftsim("play", scenario.name, "--trace", trace.name)
+            self.assertEqual(code, 0, text + told)
+            with open(trace.name) as lines:
+                written = lines.read()
+        self.assertIn('"why":"no leader was heard","reason":"no heartbeat from a leader"', written)
+        self.assertIn('"why":"a leader is heard","reason":"the current leader is active"', written)
+        self.assertIn('"why":"a quorum voted for it"}', written)
 
     def test_why_is_never_without_an_answer(self):
         """A headline alone ("no leader") is none."""
@@ -249,18 +262,18 @@ class Machine(unittest.TestCase):
         code, text, told = raftsim(*self.CHAOS, "--design", "all", "--machine", machine)
         self.assertEqual(code, 0, text + told)
         self.assertEqual(text.count("3 seeds, 0 failed"), 3)
-        self.assertIn("9 run twice, in two processes, with the same answers", text)
+        self.assertIn("9 run twice, in two processes, with the same replies", text)
         self.assertNotIn("imports", told)
 
     def test_who_asks_the_clock_is_warned_and_found(self):
-        told = self.fails("the same answers everywhere",
+        told = self.fails("deterministic replies",
                           ("#include <stdlib.h>", "#include <stdlib.h>\n#include <time.h>"),
                           ("    say(answer, *from);", "    struct timespec now;\n"
                            "    clock_gettime(CLOCK_REALTIME, &now);\n    say(answer, now.tv_nsec);"))
         self.assertRegex(told, "accounts.so imports clock_gettime: ")
 
     def test_what_restore_forgets_is_found(self):
-        self.fails("what is restored is what was taken",
+        self.fails("snapshots restore the saved state",
                    ("sizeof(struct accounts)) == sizeof(struct accounts);",
                     "sizeof(struct accounts)) == sizeof(struct accounts) &&\n"
                     "           memset(state, 0, sizeof(struct accounts)) == state;"))

@@ -188,7 +188,7 @@ class Restore(Case):
 
     def test_raftdump_shows_snapshots(self):
         old, backup = self.old_cluster(count=1)
-        self.assertIn("verdict   whole", run(RAFTDUMP, old[1].data)[1])
+        self.assertIn("verdict   intact", run(RAFTDUMP, old[1].data)[1])
         old[1].end(signal.SIGTERM)
         kinds = self.dump(old[1].data)
         snapshot, summary = kinds["snapshot"][0], kinds["summary"][0]

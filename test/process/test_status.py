@@ -236,7 +236,7 @@ class Status(Case):
         code, text = run(RAFTDUMP, servers[1].data)
         self.assertEqual(code, 0, text)
         self.assertIn("DAMAGE", text)
-        self.assertIn("verdict   whole: the corrupt entries were superseded by later ones", text)
+        self.assertIn("verdict   intact: the corrupt entries were superseded by later ones", text)
         servers[1].start()
         wait_until("raftd finds it whole", lambda: "superseded by later ones: the log is intact"
                    in servers[1].log())

@@ -137,7 +137,7 @@ class ServerChecks(WithServers):
         self.assertEqual(checks.stop_all(cluster), [])
         with impatient("checks"):
             self.assert_verdict(checks.digests(cluster), "BROKEN", "did not converge")
-            with self.assertRaisesRegex(Stuck, "does not answer a read"):
+            with self.assertRaisesRegex(Stuck, "does not reply to a read"):
                 checks.read_all(cluster, {"key"}, os.path.join(self.directory, "history"))
         Path(cluster[1].data, "metadata").write_bytes(b"x" * 8192)
         self.assert_verdict(checks.logs_agree(cluster, BUILD), "BROKEN", "server 1")

@@ -82,7 +82,7 @@ class Why(Case):
         deaf, voter = cluster.followers()
         self.fault(cluster, "cut", str(leader.number), "to", str(deaf.number))
         self.ask_until(cluster, ("did server %d not vote for server %d" % (voter.number,
-                       deaf.number),), "refused-vote", voter.number, "a leader is heard", "§6")
+                       deaf.number),), "refused-vote", voter.number, "the current leader is active", "§6")
         self.fault(cluster, "heal")
 
     def test_traces_tell_of_a_vote_when_the_servers_are_gone(self):

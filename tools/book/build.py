@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Builds the book "Raft in three control flows" from its chapters, the rooms' READMEs and the sources.
+"""Builds the book "Raft in three control flows" from its chapters, the modules' READMEs and the sources.
 
 Exit status: 0 the book is complete; 1 something it refers to is missing, or a link is broken; 66 raftsim or a
 library is missing."""

@@ -277,7 +277,7 @@ def page(title, blocks, source):
     body = "\n".join(printer.block(block) for block in blocks)
     contents = "".join('<a href="#%s">%s</a>' % (slug(b.text), html.escape(b.text))
                        for b in blocks if b.kind == "heading" and b.level == 2)
-    contents += '<a href="#sources">The lines themselves</a>'
+    contents += '<a href="#sources">Source files</a>'
     files = "\n".join(printer.sources())
     return """<!DOCTYPE html>
 <html lang="en"><head><meta charset="utf-8">
@@ -285,7 +285,7 @@ def page(title, blocks, source):
 <title>%s</title><style>%s</style></head>
 <body><nav>%s</nav><main><h1>%s</h1>
 %s
-<h2 id="sources">The lines themselves</h2>
+<h2 id="sources">Source files</h2>
 <p>Every file that this page refers to, as it was when the page was made.</p>
 %s
 </main><script>%s</script></body></html>

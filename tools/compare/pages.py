@@ -14,7 +14,7 @@ FIGURES = ["test/scenarios/16-figure-7.scn", "test/scenarios/17-figure-8.scn"]
 
 INDEX = """<!doctype html>
 <html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width">
-<title>mailraft: pages to begin with</title>
+<title>mailraft: introductory pages</title>
 <style>
 :root { color-scheme: light dark }
 body { font: 16px/1.5 system-ui, sans-serif; max-width: 46em; margin: 2em auto; padding: 0 1em }

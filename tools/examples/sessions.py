@@ -1,10 +1,10 @@
 #!/usr/bin/python3
-"""Increments a key, each time exactly once, and prints the answers.
+"""Increments a key, each time exactly once, and prints the replies.
 
 usage: sessions.py COUNT KEY HOST:PORT...
 
-When a connection breaks, a client cannot know whether its write was executed. In a session it need
-not: each write has a serial, and whoever sends a serial again, to any server, gets the first answer."""
+When a connection breaks, a client cannot know whether its write was executed. In a session, each
+write has a sequence number, and a retry with that number on any server returns the original reply."""
 import sys
 import time
 

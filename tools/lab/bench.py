@@ -147,7 +147,7 @@ class Server:
             return
         self.polling = False
         if frame["term"] < self.term:
-            self.fail("terms never fall", "went from term %d to %d" % (self.term, frame["term"]))
+            self.fail("monotonic terms", "went from term %d to %d" % (self.term, frame["term"]))
         if (self.term, self.leads) != (frame["term"], frame["leader"]):
             self.term, self.leads = frame["term"], frame["leader"]
             role = "leader" if self.leads else "follower"
@@ -159,7 +159,7 @@ class Server:
     def apply(self, frame):
         bench, index, command = self.bench, frame["index"], self.bench.commands.get(frame["command"])
         if command is None:
-            self.fail("state machine safety", "applied a command at index %d that nobody proposed" % index)
+            self.fail("state machine safety", "applied a command at index %d that no client proposed" % index)
         said = " ".join(command.words)[:40]
         bench.note(self, "applies %d: %s" % (index, said), name="Apply", index=index)
         # Indexes may have gaps for no-ops, so the log is kept as a chain.

@@ -206,7 +206,7 @@ class Player:
     def expect_leader(self, who):
         leaders = ["server %d leads term %d" % (one.number, one.term) for one in self.bench.live() if one.leads]
         holds = len(leaders) == (who == "one") if who in ("one", "none") else self.leader() in self.who(who)
-        return holds, ", ".join(leaders) or "nobody leads"
+        return holds, ", ".join(leaders) or "no server leads"
 
     def expect_term(self, which):
         expected = self.term_before if which == "same" else int(which)

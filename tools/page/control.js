@@ -24,7 +24,7 @@ function step(by) {
   if (events[i]) { tell(run, events[i]); moveTo(events[i].x); }
 }
 
-const wordsOf = event => [event.name, titleOf(event), event.text, event.why, "server " + event.id, "term " + (event.state ? event.state.term : ""), event.msg ? answerOf(event.msg) : "", event.message ? event.message.fate : ""].join(" ").toLowerCase();
+const wordsOf = event => [event.name, titleOf(event), event.text, event.reason ?? event.why, "server " + event.id, "term " + (event.state ? event.state.term : ""), event.msg ? answerOf(event.msg) : "", event.message ? event.message.fate : ""].join(" ").toLowerCase();
 function find(text) {
   const words = text.toLowerCase().match(/(server|term) \d+|\S+/g) || [];
   if (!words.length) return;

@@ -145,7 +145,7 @@ const WALKS = {
     return reply.event.msg.type === "vote-reply" && [
       [request.event, "The candidate has saved its new term and asks for votes."],
       [request.heard, "The request reaches a voter."],
-      [syncAfter(run, request.heard), "The voter syncs its vote to disk before it answers."],
+      [syncAfter(run, request.heard), "The voter syncs its vote to disk before it replies."],
       [reply.event, "Only now does the vote leave."],
       [reply.heard, "The candidate counts the vote."],
       [eventsAfter(run, reply.heard).find(one => one.name === "BecomeLeader" && one.state.term === request.event.msg.term), "With a majority, it becomes leader."]];
@@ -159,11 +159,11 @@ const WALKS = {
       [request.event, "The leader sends the entry" + (request.begin === command.at ? " without waiting for its own disk." : ".")],
       [syncAfter(run, command), "The leader syncs the entry."],
       [request.heard, "The entry reaches a follower."],
-      [syncAfter(run, request.heard), "The follower syncs it before it answers."],
+      [syncAfter(run, request.heard), "The follower syncs it before it replies."],
       [reply.event, "The follower acknowledges the entry."],
       [reply.heard, "The leader counts the acknowledgement."],
       [eventsAfter(run, command).find(one => one.name === "Apply" && one.index >= command.index && one.state.term === command.state.term),
-        "A majority has the entry: the leader applies it and answers the client."]];
+        "A majority has the entry: the leader applies it and replies to the client."]];
   }};
 
 function stagesOf(run, name) {

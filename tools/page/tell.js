@@ -179,7 +179,7 @@ function tell(run, event) {
   if (run.differs && run.differs.has(event)) make("p", "Not the same in all designs. " + whyDiffers(run, event), about).className = "differs";
   const list = make("dl", "", about), row = (name, value) => { make("dt", name, list); make("dd", value, list); };
   if (event.msg) tellMessage(run, event, row);
-  if (event.why) row("reason", event.why);
+  if (event.why) row("reason", event.reason ?? event.why);
   if (event.index !== undefined) row("index", event.index);
   row("time", clock(event.at));
   if (event.state) row("server " + event.id, event.role + " in term " + event.state.term + (event.log === undefined ? "" : ", log through " + event.log + ", committed through " + event.state.commit));

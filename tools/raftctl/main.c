@@ -213,7 +213,7 @@ static void add_with(struct raftctl *raftctl, const char *what, const char *text
 {
     u64 id = 0;
     if (!quantity_parse_u64(text, &id) || id == 0 || id > UINT32_MAX)
-        argp_error(state, "%s %s: expected the number of a server", what, text);
+        argp_error(state, "%s %s: expected a server ID", what, text);
     for (u32 i = 0; i < raftctl->with_count; i++) {
         if (raftctl->with[i] == id)
             return;

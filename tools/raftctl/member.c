@@ -181,8 +181,7 @@ static bool has_ended(const struct target *leader, u64 change, struct error *err
                         who);
     else
         (void)error_set(error, ERROR_UNAVAILABLE,
-                        "server %" PRIu64
-                        " did not catch up%s: it held the log through entry %" PRIu64
+                        "server %" PRIu64 " did not catch up%s: its log reached entry %" PRIu64
                         ". It stays a learner, and the voters are unchanged",
                         who, strcmp(how, "late") == 0 ? " in time" : "; its lag is growing",
                         info_number(leader, "raft_change_end_reached"));

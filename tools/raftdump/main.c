@@ -342,7 +342,10 @@ static void show_summary(const struct dump *dump)
     printf("log       %zu segments, %" PRIu64 " bytes, %" PRIu64 " batches, ", dump->id_count,
            dump->disk_bytes, dump->batch_count);
     print_range(dump, first);
-    printf(", commit hint %" PRIu64 "\nverdict   %s%s\n", dump->commit_hint, verdict,
+    printf(", commit hint %" PRIu64 "\nverdict   %s%s\n", dump->commit_hint,
+           is_damaged(dump)       ? "corrupt"
+           : dump->torn_bytes > 0 ? "torn tail"
+                                  : "intact",
            is_damaged(dump)       ? ": see the lines that begin with DAMAGE"
            : dump->damages > 0    ? ": the corrupt entries were superseded by later ones"
            : dump->torn_bytes > 0 ? ", which is normal after a crash"

@@ -30,7 +30,7 @@ static void show_slot(const struct dump *dump, int slot, const struct metadata *
                'A' + slot, version, metadata->cluster_id, metadata->incarnation, metadata->self,
                metadata->directory_id, metadata->start_count, metadata->current_term,
                metadata->voted_for, metadata->non_voter ? ", may not vote" : "",
-               metadata->blank ? ", blank" : "");
+               metadata->blank ? ", not yet joined" : "");
 }
 
 enum error_code dump_metadata(struct dump *dump, struct error *error)

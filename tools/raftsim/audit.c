@@ -54,13 +54,15 @@ static void take_change(struct audited *server, struct line line)
     static const struct {
         const char *name, *role, *rule;
     } changes[] = {
-        {"BecomeFollower", "a follower", "§5.2: a server follows while it hears from a leader"},
-        {"BecomeCandidate", "a candidate", "§5.2: a server that hears no leader asks for votes"},
+        {"BecomeFollower", "a follower", "§5.2: a server follows while a leader is active"},
+        {"BecomeCandidate", "a candidate",
+         "§5.2: a server requests votes after an election timeout"},
         {"BecomeLeader", "the leader", A_MAJORITY}};
     for (size_t i = 0; i < ARRAY_LENGTH(changes); i++) {
         if (!is(line, changes[i].name))
             continue;
-        const char *why = after(line, "\"why\":\"").text;
+        struct line reworded = after(line, "\"reason\":\"");
+        const char *why = reworded.size > 0 ? reworded.text : after(line, "\"why\":\"").text;
         server->inherited_commit = NUMBER(line, "commit");
         note(&server->change, line, changes[i].rule, "it last became %s, in term %" PRIu64 ": %.*s",
              changes[i].role, NUMBER(line, "term"), (int)strcspn(why, "\""), why);

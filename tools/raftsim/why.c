@@ -31,40 +31,40 @@ static const char *rule_of(const char *property)
 {
     static const char *const rules[][2] = {
         {"election safety", "Figure 3, §5.2: at most one leader a term"},
-        {"one vote a term", "RequestVote 2, §5.2: one vote a term, first come, first served"},
+        {"one vote per term", "RequestVote 2, §5.2: one vote a term, first come, first served"},
         {"leader append-only", "Figure 3, §5.3: a leader only appends to its log"},
         {"log matching", "Figure 3, §5.3: same index and term, same log up to there"},
         {"leader completeness", "Figure 3, §5.4: a leader has every committed entry"},
         {"state machine safety", "Figure 3, §5.4.3: no two servers apply different entries"},
         {"commit needs a quorum", "Leaders 4, §5.3 and §5.4.2: a majority has it, of this term"},
-        {"terms never fall", "§5.1: the current term rises"},
-        {"commit never falls", "Figure 2: commitIndex increases monotonically"},
-        {"promises survive", "Figure 2: term, vote and log are kept on the disk"},
-        {"speak after saving", "Figure 2: persist before replying"},
-        {"linearizability", "§8: each command is executed once, between its call and its answer"},
+        {"monotonic terms", "§5.1: the current term rises"},
+        {"monotonic commit index", "Figure 2: commitIndex increases monotonically"},
+        {"durability", "Figure 2: term, vote and log are kept on the disk"},
+        {"persist before sending", "Figure 2: persist before replying"},
+        {"linearizability", "§8: each command is executed once, between its call and its reply"},
         {"connection order", "thesis §6.3: a client's pipelined commands take effect in order"},
         {"definite errors", "§8: a command that was rejected is never executed"},
         {"reads need a quorum", "§8: a leader confirms its leadership before it serves a read"},
-        {"reads see the time", "thesis §6.4: a read has the leader's current log time"},
-        {"registrations move forward", "thesis §6.3: an expired session is never reopened"},
+        {"reads use the current log time", "thesis §6.4: a read has the leader's current log time"},
+        {"monotonic session registrations", "thesis §6.3: an expired session is never reopened"},
         {"applied in order", "All Servers 1, §5.3: committed entries are applied in log order"},
         {"applied once", "§8: each command is executed once"},
         {"acknowledged after it is applied",
-         "Leaders 2, §5.3: the leader answers after applying the entry"},
+         "Leaders 2, §5.3: the leader replies after applying the entry"},
         {"no acknowledged write is lost", "§5.4: committed entries survive every change of leader"},
-        {"the unrecognised stand back",
+        {"no campaign after an identity mismatch",
          "Figure 2: a server that lost its persistent state must not vote"},
-        {"terms of entries", "§5.3: an entry has the term of the leader that created it"},
-        {"times of entries", "thesis §6.3: expiry goes by the time in the log, which must neither "
-                             "go back nor run ahead"},
-        {"reads see what was done", "§8: a read must not return stale data"},
-        {"what is restored is what was taken", "§7: a snapshot holds the whole state"},
+        {"valid entry terms", "§5.3: an entry has the term of the leader that created it"},
+        {"valid log time", "thesis §6.3: expiry goes by the time in the log, which must neither "
+                           "go back nor run ahead"},
+        {"no stale reads", "§8: a read must not return stale data"},
+        {"snapshots restore the saved state", "§7: a snapshot holds the whole state"},
         {"agreement", "§5.3: the leader retries until all followers have all entries"},
         {"progress", "§5.6: a connected majority elects a leader and makes progress"},
         {"cut-off leaders step down",
          "thesis §6.2: a leader steps down without replies from a majority"},
-        {"who hears a leader waits", "§6: no vote while the current leader is active"},
-        {"no lease ends early", "thesis §6.4.1: leases assume bounded clock drift"}};
+        {"no early election timeout", "§6: no vote while the current leader is active"},
+        {"no early expiry", "thesis §6.4.1: leases assume bounded clock drift"}};
     for (size_t i = 0; i < ARRAY_LENGTH(rules); i++) {
         if (strcmp(rules[i][0], property) == 0)
             return rules[i][1];
@@ -131,10 +131,11 @@ static bool explain_not_notified(const struct cluster *cluster, const struct aud
             cluster_distrusts(cluster, id, id))
             continue;
         reasons_add(reasons, REASON_OMITTED, by,
-                    "it refused server %u its vote %u times as unrecognised, but never told it so",
+                    "it refused server %u its vote %u times for an identity mismatch, but never "
+                    "notified it",
                     id, peer->refused[id])
-            ->rule = "server/rules/peer_identity.h: a server that has lost data is told that it "
-                     "may not vote";
+            ->rule = "server/rules/peer_identity.h: a server that has lost data is notified that "
+                     "it may not vote";
         return true;
     }
     return false;

@@ -64,7 +64,7 @@ def read_all(cluster, keys, path):
             except (OSError, resp.Refusal) as error:
                 connections[number] = None
                 if not patience.is_left():
-                    raise Stuck("server %d does not answer a read: %s" % (
+                    raise Stuck("server %d does not reply to a read: %s" % (
                         cluster.servers[number].number, error)) from None
 
     try:

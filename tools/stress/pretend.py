@@ -1,5 +1,5 @@
-"""Writes a history as long as one likes, as raftstress makes them, without a cluster: the clients of
-clients.py work on one store in this process, in a time that is made up. It is linearizable.
+"""Generates a linearizable history of any length in raftstress' format, without a cluster. The clients of
+clients.py run against one store in this process, in simulated time.
 
 PYTHONPATH=tools python3 -m stress.pretend [--operations N] [--clients N] [--keys N] [--seed N] FILE"""
 import argparse
@@ -54,7 +54,7 @@ class Store:
             self.late.append(operations)
         self.now = self.answered
         if lost:
-            raise OSError("the connection has ended")
+            raise OSError("the connection closed")
         return answers
 
     def ask(self, *words):

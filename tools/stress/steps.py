@@ -132,7 +132,7 @@ class Steps:
                 now += (at - now) // 10**6 * 10**6
             steps.append(line)
         return "\n".join([
-            "# What raftstress did to real servers, and when: to start from (raftsim play, raftstress play).",
-            "# The load is that of all its clients; leave out what is not needed.", *heads, "", *steps, "",
+            "# The faults that raftstress injected, as a starting point for raftsim play or raftstress play.",
+            "# The load is the total of all clients. Remove the lines that you do not need.", *heads, "", *steps, "",
             "run 2s", "until expect leader one within 10s", "until expect agree within 60s",
             "expect linearizable", ""])

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "common/clock.h"
+#include "server/rules/reason_text.h"
 
 enum { TERMS_MAX = 100 };
 
@@ -67,6 +68,14 @@ void events_started(struct events *events, const char *design)
     end(events);
 }
 
+static void append_reason(struct events *events, const char *key)
+{
+    const char *text = reason_text(key);
+    buffer_append_format(&events->line, ",\"why\":\"%s\"", key);
+    if (text != key)
+        buffer_append_format(&events->line, ",\"reason\":\"%s\"", text);
+}
+
 void events_became(struct events *events, const char *why)
 {
     if (events->trace == NULL)
@@ -86,7 +95,7 @@ void events_became(struct events *events, const char *why)
         break;
     }
     begin(events, name);
-    buffer_append_format(&events->line, ",\"why\":\"%s\"", why);
+    append_reason(events, why);
     end(events);
 }
 
@@ -95,11 +104,11 @@ void events_voted(struct events *events, const struct election_news *news)
     if (events->trace == NULL)
         return;
     begin(events, "Vote");
-    buffer_append_format(&events->line,
-                         ",\"candidate\":\"%" PRIu32 "\",\"term\":%" PRIu64
-                         ",\"pre\":%s,\"granted\":%s,\"why\":\"%s\"",
-                         news->peer, news->term, news->pre_vote ? "true" : "false",
-                         news->granted ? "true" : "false", news->why);
+    buffer_append_format(
+        &events->line,
+        ",\"candidate\":\"%" PRIu32 "\",\"term\":%" PRIu64 ",\"pre\":%s,\"granted\":%s", news->peer,
+        news->term, news->pre_vote ? "true" : "false", news->granted ? "true" : "false");
+    append_reason(events, news->why);
     end(events);
 }
 

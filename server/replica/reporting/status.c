@@ -8,6 +8,7 @@
 #include "server/replica/reporting/tolerance.h"
 #include "server/replica/snapshots/snapshot.h"
 #include "server/rules/dates.h"
+#include "server/rules/reason_text.h"
 #include "server/rules/trust.h"
 
 /* ---- the server itself ---- */
@@ -22,7 +23,8 @@ static void take_server(const struct server *server, struct server_status *statu
     status->raft_design = server_design_word(server->options.design);
     status->raft_state = raft_state_word(server->state);
     status->raft_state_seconds = (clock_monotonic_ns() - server->state_since_ns) / NS_PER_S;
-    status->raft_state_why = server->state_why != NULL ? server->state_why : "it has just started";
+    status->raft_state_why =
+        server->state_why != NULL ? reason_text(server->state_why) : "it has just started";
     status->raft_current_term = raft->current_term;
     status->raft_voted_for = raft->voted_for;
     status->raft_leader_id = raft->leader;

@@ -6,6 +6,7 @@
 #include "common/memory.h"
 #include "server/clients/commands/status_text.h"
 #include "server/rules/election.h"
+#include "server/rules/reason_text.h"
 #include "test/unit/support/unit.h"
 #include "tools/lib/explain/explain.h"
 #include "tools/raftsim/audit.h"
@@ -185,7 +186,7 @@ START_TEST(explain__every_reason_for_a_vote)
         status[2].votes[0] = (struct status_vote){
             .head = {3, 0}, .granted = i >= VOTE_WOULD_GET, .why = vote_reasons[i].words};
         ck_assert_int_eq(why("123", "vote 2 3"), i < VOTE_WOULD_GET);
-        CK_SAYS(vote_reasons[i].words);
+        CK_SAYS(reason_text(vote_reasons[i].words));
         CK_SAYS(vote_reasons[i].rule);
     }
     begin();

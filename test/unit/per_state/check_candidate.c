@@ -74,7 +74,7 @@ START_TEST(candidate_run__a_quorum_votes_for_it)
     hand_vote(3, 0, 1, true);
     hand_vote(2, 1, 2, true);
     ck_leaves(RAFT_LEADER, "candidate -> leader: a quorum voted for it");
-    CK_SAID("candidate -> candidate: a quorum would vote for it");
+    CK_SAID("candidate -> candidate: it won the pre-vote");
     CK_TAPE(ASKS ", " CAMPAIGN);
     ck_assert_uint_eq(server->raft.current_term, 2);
     ck_assert_uint_eq(server->raft.voted_for, 1);

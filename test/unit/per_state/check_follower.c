@@ -48,7 +48,7 @@ START_TEST(follower_run__a_candidate_when_no_leader_was_heard)
     begin_following();
     time_out_after(TIMEOUT);
     u64 begun_ns = clock_monotonic_ns();
-    ck_leaves(RAFT_CANDIDATE, "follower -> candidate: no leader was heard");
+    ck_leaves(RAFT_CANDIDATE, "follower -> candidate: no heartbeat from a leader");
     ck_assert_uint_ge(clock_monotonic_ns() - begun_ns, TIMEOUT);
     CK_TAPE(""); /* term and vote are those of before */
     end();
@@ -81,7 +81,7 @@ static void ck_waits_anew(struct message second)
     u64 begun_ns = clock_monotonic_ns();
     hand(append_of(2, 1, last, "1", 1));
     hand(second);
-    ck_leaves(RAFT_CANDIDATE, "no leader was heard");
+    ck_leaves(RAFT_CANDIDATE, "no heartbeat from a leader");
     ck_assert_uint_ge(clock_monotonic_ns() - begun_ns, disk_syncs_ns + TIMEOUT);
     end();
 }
@@ -105,7 +105,7 @@ START_TEST(follower_run__does_not_wait_for_a_leader_whose_connection_has_ended)
     hand(append_of(2, 1, last, "", 1));
     tell(MAIL_DISCONNECTED, 2);
     u64 begun_ns = clock_monotonic_ns();
-    ck_leaves(RAFT_CANDIDATE, "the leader's connection ended");
+    ck_leaves(RAFT_CANDIDATE, "the leader's connection closed");
     ck_assert_uint_lt(clock_monotonic_ns() - begun_ns, 20 * NS_PER_S); /* and not an hour */
     end();
 }
@@ -140,7 +140,7 @@ START_TEST(follower_run__a_shorter_timeout_counts_at_once)
     ask(command_create(COMMAND_SETTING, span_of(block, block->data, sizeof(body)),
                        &clients[0].sink));
     block_release(block);
-    ck_leaves(RAFT_CANDIDATE, "no leader was heard");
+    ck_leaves(RAFT_CANDIDATE, "no heartbeat from a leader");
     CK_TAPE("answer A0:+OK, flush A");
     end();
 }
@@ -195,7 +195,7 @@ START_TEST(follower_run__leadership_is_handed_over)
     hand((struct message){.kind = MESSAGE_TIMEOUT_NOW, .from = 3, .term = 1}); /* not the leader */
     tell(MAIL_CONNECTED, 3);
     hand((struct message){.kind = MESSAGE_TIMEOUT_NOW, .from = 2, .term = 1});
-    ck_leaves(RAFT_CANDIDATE, "follower -> candidate: leadership was handed over");
+    ck_leaves(RAFT_CANDIDATE, "follower -> candidate: leadership transfer");
     ck_assert_int_eq(left_as.campaign, CAMPAIGN_FORCED);
     end();
 }
@@ -216,7 +216,7 @@ START_TEST(follower_run__an_election_is_ordered)
     begin_following();
     tell(MAIL_CAMPAIGN, SERVER_NONE);
     tell(MAIL_CONNECTED, 2);
-    ck_leaves(RAFT_CANDIDATE, "follower -> candidate: an election was ordered");
+    ck_leaves(RAFT_CANDIDATE, "follower -> candidate: an election was requested");
     ck_assert_int_eq(left_as.campaign, CAMPAIGN_FORCED);
     ck_assert_int_eq(left_on_pile(), MAIL_CONNECTED);
     end();
@@ -356,7 +356,7 @@ START_TEST(follower_run__who_waits_for_a_leader_is_told_in_time)
     time_out_after(2 * TIMEOUT);
     server->options.leader_wait_ns = T_MS;
     ask(command_of('A', COMMAND_WRITE, 1, "w"));
-    ck_leaves(RAFT_CANDIDATE, "no leader was heard");
+    ck_leaves(RAFT_CANDIDATE, "no heartbeat from a leader");
     CK_TAPE("answer A1:-CLUSTERDOWN no leader is known, flush A");
     end();
 }
@@ -373,7 +373,7 @@ START_TEST(follower_run__who_waits_is_not_told_before_the_mail_is_read)
     mail->as.message = append_of(2, 1, last, "", 1);
     mail_pile_put(&server->pile, mail);
     time_out_after(TIMEOUT);
-    ck_leaves(RAFT_CANDIDATE, "no leader was heard");
+    ck_leaves(RAFT_CANDIDATE, "no heartbeat from a leader");
     CK_TAPE("send append-reply>2, send forward>2:w, "
             "answer A1:-TIMEOUT outcome unknown: the command ma");
     end();

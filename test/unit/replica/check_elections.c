@@ -59,6 +59,23 @@ START_TEST(elections_answer__says_who_got_a_vote_and_why)
 }
 END_TEST
 
+START_TEST(reasons__people_get_the_text_and_programs_the_key)
+{
+    begin("1");
+    say_debug();
+    server_enter(server, RAFT_CANDIDATE, "no leader was heard");
+    CK_SAID("-> candidate: no heartbeat from a leader");
+    const struct transitions *counted = &server->transitions;
+    ck_assert_str_eq(counted->kinds[counted->count - 1].why, "no leader was heard");
+
+    const struct message request = vote_of(2, 1, (struct entry_id){1, 1});
+    ck_assert(!elections_answer(server, &request, true));
+    CK_SAID("no, the current leader is active");
+    ck_assert_str_eq(server->votes_given.to[0].news.why, "a leader is heard");
+    end();
+}
+END_TEST
+
 /* Kept for who asks later, also where nobody follows the log: the last answer to each. */
 START_TEST(elections_answer__is_kept)
 {

@@ -122,7 +122,7 @@ START_TEST(judge__terms_never_fall)
     begin_well();
     raft_of(2)->current_term--;
     checks_ran(cluster, nth(2));
-    end_violating("terms never fall");
+    end_violating("monotonic terms");
 }
 END_TEST
 
@@ -132,7 +132,7 @@ START_TEST(judge__one_vote_a_term)
     ck_assert_uint_eq(raft_of(2)->voted_for, 1);
     raft_of(2)->voted_for = 3;
     checks_ran(cluster, nth(2));
-    end_violating("one vote a term");
+    end_violating("one vote per term");
 }
 END_TEST
 
@@ -141,7 +141,7 @@ START_TEST(judge__commit_never_falls)
     begin_well();
     raft_of(2)->commit_index--;
     checks_ran(cluster, nth(2));
-    end_violating("commit never falls");
+    end_violating("monotonic commit index");
 }
 END_TEST
 
@@ -168,7 +168,7 @@ START_TEST(judge__a_vote_is_spoken_after_it_is_saved)
     message.term = raft_of(2)->current_term;
     message.as.vote_reply.granted = true; /* but on the disk is one for 1 */
     checks_sent(cluster, nth(2), &message);
-    end_violating("speak after saving");
+    end_violating("persist before sending");
 }
 END_TEST
 
@@ -181,7 +181,7 @@ START_TEST(judge__a_term_is_spoken_after_it_is_saved)
     message.term = raft_of(2)->current_term;
     message.as.append_reply.result = APPEND_REFUSED_CONFLICT;
     checks_sent(cluster, nth(2), &message);
-    end_violating("speak after saving");
+    end_violating("persist before sending");
 }
 END_TEST
 
@@ -201,7 +201,7 @@ START_TEST(judge__a_server_that_forgets_to_mark_its_vote_is_caught_by_its_disk)
     struct message message = {.kind = MESSAGE_REQUEST_VOTE_REPLY, .from = 2, .to = 3};
     message.term = raft_of(2)->current_term;
     checks_sent(cluster, nth(2), &message);
-    end_violating("speak after saving");
+    end_violating("persist before sending");
 }
 END_TEST
 
@@ -213,7 +213,7 @@ START_TEST(judge__an_acknowledged_entry_is_on_disk)
     message.as.append_reply.result = APPEND_ACCEPTED;
     message.as.append_reply.match_index = raft_of(2)->log.durable_index + 1;
     checks_sent(cluster, nth(2), &message);
-    end_violating("speak after saving");
+    end_violating("persist before sending");
 }
 END_TEST
 
@@ -224,7 +224,7 @@ START_TEST(judge__a_log_survives_a_crash)
     disk_wipe(&nth(2)->disk); /* behind the judge's back */
     cluster_restart(cluster, 2);
     cluster_run(cluster, 100 * NS_PER_MS);
-    end_violating("promises survive");
+    end_violating("durability");
 }
 END_TEST
 
@@ -268,7 +268,7 @@ START_TEST(judge__who_knows_that_it_may_not_vote_stands_back)
     checks_ran(cluster, nth(2));
     nth(2)->server->state = RAFT_CANDIDATE;
     checks_ran(cluster, nth(2));
-    end_violating("the unrecognised stand back");
+    end_violating("no campaign after an identity mismatch");
 }
 END_TEST
 
@@ -279,7 +279,7 @@ START_TEST(judge__a_vote_survives_a_crash)
     cluster_crash(cluster, 2);
     cluster_restart(cluster, 2);
     cluster_run(cluster, 100 * NS_PER_MS);
-    end_violating("promises survive");
+    end_violating("durability");
 }
 END_TEST
 
@@ -406,7 +406,7 @@ START_TEST(judge__time_passes)
     begin_well();
     again(NULL, 0);
     cluster_run(cluster, NS_PER_S);
-    end_violating("progress of time");
+    end_violating("no livelock");
 }
 END_TEST
 
@@ -438,7 +438,7 @@ START_TEST(judge__who_hears_a_leader_does_not_campaign)
     ck_assert_uint_ne(cluster->checks.servers[2].heard_ns, 0);
     nth(2)->server->state = RAFT_CANDIDATE;
     checks_ran(cluster, nth(2));
-    end_violating("who hears a leader waits");
+    end_violating("no early election timeout");
 }
 END_TEST
 
@@ -468,7 +468,7 @@ START_TEST(judge__an_entry_of_a_later_term_than_its_server)
     cluster->checks.servers[2].recovering = true; /* as at a restart */
     cluster->checks.servers[2].forgiven = true;
     checks_ran(cluster, nth(2));
-    end_violating("terms of entries");
+    end_violating("valid entry terms");
 }
 END_TEST
 
@@ -479,7 +479,7 @@ START_TEST(judge__uncommitted_bytes_are_those_behind_the_commit_index)
     ck_assert_uint_eq(lead->leadership.uncommitted_bytes, 0);
     lead->leadership.uncommitted_bytes = 1;
     checks_ran(cluster, nth(1));
-    end_violating("counters of bytes");
+    end_violating("queue accounting");
 }
 END_TEST
 
@@ -498,7 +498,7 @@ START_TEST(judge__counters_are_what_they_count)
         ck_assert_uint_eq(*counters[which], 0);
         ++*counters[which];
         checks_ran(cluster, nth(1));
-        end_violating("counters of bytes");
+        end_violating("queue accounting");
     }
 }
 END_TEST
@@ -517,7 +517,7 @@ START_TEST(judge__reads_that_wait_for_room_are_counted)
             ways->ways[0].waiting.count++;
             checks_rest(cluster);
         }
-        end_violating("counters of bytes");
+        end_violating("queue accounting");
     }
 }
 END_TEST
@@ -530,7 +530,7 @@ START_TEST(judge__nothing_waits_at_rest)
     ck_assert_ptr_null(cluster_failure(cluster));
     nth(3)->server->snapshot.thread.receive_bytes = 1;
     checks_rest(cluster);
-    end_violating("counters of bytes");
+    end_violating("queue accounting");
 }
 END_TEST
 

@@ -272,7 +272,7 @@ START_TEST(differ_run__sees_what_differs)
         const char *said;
     } cases[] = {
         {spoil_term, "term"},   {spoil_vote, "vote"},          {spoil_commit, "commit index"},
-        {spoil_log, "entry 1"}, {spoil_messages, "step sent"}, {spoil_answers, "is answered"},
+        {spoil_log, "entry 1"}, {spoil_messages, "step sent"}, {spoil_answers, "has the reply"},
     };
     for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
         struct spoiling spoiling = {2, SPOILT_AT, cases[i].spoil};

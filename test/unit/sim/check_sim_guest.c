@@ -196,7 +196,7 @@ START_TEST(guest__what_is_static_is_found)
     mistake = COUNTS_FOR_ALL;
     begin(&guest);
     work(1);
-    check_found("the same answers everywhere", "'s state machine answers entry ");
+    check_found("deterministic replies", "'s state machine replies to entry ");
     end();
 }
 END_TEST
@@ -207,7 +207,7 @@ START_TEST(guest__addresses_are_found)
     mistake = LOOKS_AT_ADDRESSES;
     begin(&guest);
     work(1);
-    check_found("the same answers everywhere", "applied the same commands");
+    check_found("deterministic replies", "applied the same commands");
     end();
 }
 END_TEST
@@ -223,7 +223,7 @@ START_TEST(guest__what_restore_forgets_is_found)
     cluster_kill(cluster, 1);
     cluster_restart(cluster, 1);
     work(1);
-    check_found("what is restored is what was taken", "server 1 restored its state machine");
+    check_found("snapshots restore the saved state", "server 1 restored its state machine");
     end();
 }
 END_TEST

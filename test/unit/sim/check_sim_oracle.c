@@ -239,7 +239,7 @@ START_TEST(causes__earlier_or_repeated_registration)
         run_ms(500);
         assert_no_failure();
         forge_registration(incarnation);
-        end_violating("registrations move forward");
+        end_violating("monotonic session registrations");
     }
 }
 END_TEST

@@ -186,12 +186,12 @@ START_TEST(expectations__fail_with_what_is)
     fails("elect 1\nexpect leader not 1\n", "server 1 leads");
     fails("expect leader one\n", "there is no leader");
     fails("elect 1\nexpect state 1 follower\n", "server 1 is leader");
-    fails("elect 1\ncrash 1\nexpect state 1 leader\n", "server 1 is not alive");
+    fails("elect 1\ncrash 1\nexpect state 1 leader\n", "server 1 is not running");
     fails("elect 1\nexpect term 9\n", "the term is 2, and should be 9");
     fails("elect 1\nset k v\nexpect answer error\n", "the reply is OK \"OK\"");
     fails("elect 1\nget k\nexpect answer OK\n", "the reply is nil \"nil\"");
     fails("elect 1\nset k v\nexpect value k w\n", "the value of k is \"v\"");
-    fails("elect 1\nset k v\nrun 200ms\nexpect value k w on 2\n", "server 2 holds \"v\" under k");
+    fails("elect 1\nset k v\nrun 200ms\nexpect value k w on 2\n", "server 2 has \"v\" in key k");
     fails("feature 2\nelect 1\nrun 200ms\nexpect committed 3\n", "the highest commit index is 2");
     fails("feature 2\nelect 1\nrun 200ms\nexpect commit on all >= 3\n",
           "the commit index on server 1 is 2");
@@ -365,7 +365,7 @@ START_TEST(run__stops_at_a_state_change)
 {
     holds("elect 1\nrun 1s\nasync A set k v\nrun 1s changes 1\nnot expect answer A OK\n"
           "run 1s changes 99\nexpect answer A OK");
-    fails("elect 1\nrun 1s\nasync A set k v\nrun 1s changes 1\nexpect value k v on 1", "nothing");
+    fails("elect 1\nrun 1s\nasync A set k v\nrun 1s changes 1\nexpect value k v on 1", "no key k");
 }
 END_TEST
 

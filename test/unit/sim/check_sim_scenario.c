@@ -123,7 +123,7 @@ START_TEST(head__mistakes)
     refuses("log leader \"1\"",
             "t.scn:1: \"leader\" is undefined before the start, expected a server ID");
     refuses("log 1-2 \"1\"",
-            "t.scn:1: \"1-2\" is not a valid single server, expected a number, leader or random");
+            "t.scn:1: \"1-2\" is not a valid single server, expected an ID, leader or random");
     refuses("term 1 0", "t.scn:1: 0 is out of range, expected a term from 1 to 4294967295");
     refuses("term 1 4294967296",
             "t.scn:1: 4294967296 is out of range, expected a term from 1 to 4294967295");
@@ -179,17 +179,17 @@ START_TEST(words__mistakes_in_lists)
     refuses("crash 4", "t.scn:1: there is no server 4, expected 1 to 3");
     refuses("crash 0", "t.scn:1: there is no server 0, expected 1 to 3");
     refuses("crash 2-9", "t.scn:1: there is no server 9, expected 1 to 3");
-    refuses("crash 3-1", "t.scn:1: \"3-1\" is not a valid list of servers, expected numbers "
+    refuses("crash 3-1", "t.scn:1: \"3-1\" is not a valid list of servers, expected IDs "
                          "(1,2,5) or a range (1-3)");
     refuses("crash 1,,2",
-            "t.scn:1: \"1,,2\" is not a valid list of servers, expected numbers (1,2,5), a range "
+            "t.scn:1: \"1,,2\" is not a valid list of servers, expected IDs (1,2,5), a range "
             "(1-3), all, leader, followers, majority, minority or random");
     refuses("crash everyone",
-            "t.scn:1: \"everyone\" is not a valid list of servers, expected numbers (1,2,5), a "
+            "t.scn:1: \"everyone\" is not a valid list of servers, expected IDs (1,2,5), a "
             "range (1-3), all, leader, followers, majority, minority or random");
     refuses("crash", "t.scn:1: the line ends too early, expected servers");
     refuses("crash 99999999999999999999999",
-            "t.scn:1: \"99999999999999999999999\" is not a valid list of servers, expected numbers "
+            "t.scn:1: \"99999999999999999999999\" is not a valid list of servers, expected IDs "
             "(1,2,5), a range (1-3), all, leader, followers, majority, minority or random");
 }
 END_TEST

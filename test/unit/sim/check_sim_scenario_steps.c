@@ -190,7 +190,7 @@ START_TEST(faults__mistakes)
     refuses("partition 1 / ", "t.scn:1: the line ends too early, expected servers");
     refuses("cut 1 3", "t.scn:1: \"3\" is out of place, expected \"->\"");
     refuses("bridge 1,2",
-            "t.scn:1: \"1,2\" is not a valid single server, expected a number, leader or random");
+            "t.scn:1: \"1,2\" is not a valid single server, expected an ID, leader or random");
     refuses("delay all", "t.scn:1: the line ends too early, expected one like 5ms..20ms, or a "
                          "single time");
     refuses("loss all 101%", "t.scn:1: \"101%\" is not a valid percentage, expected one from 0% to "
@@ -204,14 +204,13 @@ START_TEST(faults__mistakes)
     refuses("reset 1-3", "t.scn:1: the line ends too early, expected \"-\"");
     refuses("timers maybe", "t.scn:1: timers are \"maybe\", expected on or off");
     refuses("disk 2 sync=EPERM",
-            "t.scn:1: a disk does not do \"sync=EPERM\", expected sync=EIO, "
+            "t.scn:1: unknown disk fault \"sync=EPERM\", expected sync=EIO, "
             "write=EIO, write=ENOSPC, slow=TIME, read=TIME, mib=TIME, size=BYTES, stall, "
             "heal, flip, unreadable, tear, "
             "remove, copy, set-back, stray, empty or own");
-    refuses(
-        "disk 2 flip lid",
-        "t.scn:1: \"lid\" cannot be damaged, expected log N, replaced N, spare, metadata, slot or "
-        "snapshot");
+    refuses("disk 2 flip lid", "t.scn:1: \"lid\" cannot be corrupted, expected log N, replaced N, "
+                               "spare, metadata, slot or "
+                               "snapshot");
     refuses("disk 2 tear log", "t.scn:1: \"log\" is out of place, expected \"snapshot\"");
     refuses("disk 2 flip log", "t.scn:1: the line ends too early, expected the index of an entry, "
                                "1 or more");
@@ -219,9 +218,8 @@ START_TEST(faults__mistakes)
             "t.scn:1: \"x\" is not a valid time, expected one like 250ms, 2s or 1.5s");
     refuses("crash-at-write 2 0",
             "t.scn:1: 0 is out of range, expected which write from now, 1 or more, or off");
-    refuses("exhaust 2 patience at 1",
-            "t.scn:1: a server does not run out of \"patience\", expected "
-            "memory, threads or descriptors");
+    refuses("exhaust 2 patience at 1", "t.scn:1: unknown resource \"patience\", expected "
+                                       "memory, threads or descriptors");
     refuses("exhaust 2 memory 1", "t.scn:1: \"1\" is out of place, expected \"at\"");
     refuses("exhaust 2 memory at 0",
             "t.scn:1: 0 is out of range, expected which use from now, 1 or more");
@@ -315,7 +313,7 @@ START_TEST(work__mistakes)
     refuses("set k v over 2",
             "t.scn:1: \"over\" is an extra argument, expected the end of the line");
     refuses("set k v via all",
-            "t.scn:1: \"all\" is not a valid single server, expected a number, leader or random");
+            "t.scn:1: \"all\" is not a valid single server, expected an ID, leader or random");
     refuses("async A crash 1",
             "t.scn:1: \"crash\" is not a client command, expected set, get, incr, cas, del or do");
     refuses("load 50 for 10s", "t.scn:1: \"50\" is not a rate, expected one like 50/s");
@@ -324,7 +322,7 @@ START_TEST(work__mistakes)
     refuses("member invite 3", "t.scn:1: \"invite\" is not a membership change, expected add, "
                                "remove, promote, demote, replace, set or move");
     refuses("elect 1-2",
-            "t.scn:1: \"1-2\" is not a valid single server, expected a number, leader or random");
+            "t.scn:1: \"1-2\" is not a valid single server, expected an ID, leader or random");
 }
 END_TEST
 

@@ -24,7 +24,7 @@ START_TEST(judge__times_of_entries_never_fall)
     begin_well();
     set_key("three");
     append_timed(-1);
-    end_violating("times of entries");
+    end_violating("valid log time");
 }
 END_TEST
 
@@ -33,7 +33,7 @@ START_TEST(judge__times_of_entries_do_not_outrun_the_clocks)
     begin_well();
     set_key("three");
     append_timed((i64)NS_PER_S);
-    end_violating("times of entries");
+    end_violating("valid log time");
 }
 END_TEST
 
@@ -54,7 +54,7 @@ START_TEST(judge__a_lease_that_ends_early)
     model_pass_time(&cluster->checks.acknowledged.model, &later); /* or the oracle fails first */
     (void)process_enter(&cluster->world, before);
     cluster_run(cluster, 400 * NS_PER_MS);
-    end_violating("no lease ends early");
+    end_violating("no early expiry");
 }
 END_TEST
 

@@ -48,9 +48,9 @@ class Checks:
         view = history.promised = history.view
         first = history.votes[view.term] = history.votes.get(view.term) or view.vote
         if view.vote is None and first is not None:
-            fail(number, "one vote a term", f"cleared its vote for server {first} within term {view.term}")
+            fail(number, "one vote per term", f"cleared its vote for server {first} within term {view.term}")
         if view.vote not in (first, self.leaders.get(view.term)):  # recording the winner is harmless
-            fail(number, "one vote a term", f"voted for server {view.vote} in term {view.term}, after voting for "
+            fail(number, "one vote per term", f"voted for server {view.vote} in term {view.term}, after voting for "
                  f"server {first}")
 
     def applied(self, number: int, index: int, proposed: int) -> None:
@@ -73,12 +73,12 @@ class Checks:
         else:
             self.changed(number, view)
             return
-        fail(number, "promises survive", f"restarted without {lost}, which it had when it last sent a message")
+        fail(number, "durability", f"restarted without {lost}, which it had when it last sent a message")
 
     def changed(self, number: int, view: View) -> None:
         before, self.servers[number].view = self.servers[number].view, view
         if view.term < before.term:
-            fail(number, "terms never fall", f"went from term {before.term} to {view.term}")
+            fail(number, "monotonic terms", f"went from term {before.term} to {view.term}")
         if view.leads:
             self.check_election(number, view.term)
         if view.log is not None:

@@ -60,7 +60,7 @@ def view_of(frame: dict[str, Any]) -> View:
     if role is not None and (role not in ROLES or (role == "leader") != frame["leader"]):
         raise ValueError('"role" must be "follower", "candidate" or "leader", and agree with "leader"')
     if vote is not None and type(vote) is not int:
-        raise ValueError('"vote" must be a server\'s number or null')
+        raise ValueError('"vote" must be a server ID or null')
     for name, index in (("commit", commit), ("base", base)):
         if type(index) is not int or index < 0:
             raise ValueError(f'"{name}" must be a log index, or 0')

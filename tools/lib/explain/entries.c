@@ -135,8 +135,9 @@ static void describe_command(const u8 *data, size_t size, char *to)
     for (u32 i = 0; i < SHOWN_COMMANDS && kv_transaction_next(data, size, &at, &part); i++) {
         describe_one(part.data, part.size, one, sizeof(one));
         if (used < COMMAND_TEXT_SIZE)
-            used += (size_t)snprintf(to + used, COMMAND_TEXT_SIZE - used, "%s %s",
-                                     i == 0 ? ":" : ";", one[0] != '\0' ? one : "(answered)");
+            used +=
+                (size_t)snprintf(to + used, COMMAND_TEXT_SIZE - used, "%s %s", i == 0 ? ":" : ";",
+                                 one[0] != '\0' ? one : "(precomputed reply)");
     }
     if (count > SHOWN_COMMANDS && used < COMMAND_TEXT_SIZE)
         snprintf(to + used, COMMAND_TEXT_SIZE - used, "; ...");

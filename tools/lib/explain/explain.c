@@ -8,6 +8,7 @@
 
 #include "common/quantity.h"
 #include "server/mail/health.h"
+#include "server/rules/reason_text.h"
 #include "tools/lib/explain/refusals.h"
 #include "tools/lib/explain/slowness.h"
 
@@ -221,7 +222,7 @@ static bool explain_answer(const struct target *voter, server_id candidate, stru
         reasons, granted ? REASON_VOTED : REASON_REFUSED_VOTE, target_known_id(voter),
         "asked by server %" PRIu32 " for its %s in term %" PRIu64 ", %s ago, it replied %s: %s",
         candidate, row_number(row, "pre_vote") != 0 ? "pre-vote" : "vote", row_number(row, "term"),
-        reason_ms(row_number(row, "ago_ms"), ago), granted ? "yes" : "no", why)
+        reason_ms(row_number(row, "ago_ms"), ago), granted ? "yes" : "no", reason_text(why))
         ->rule = reason_rule_of_vote(why);
     return true;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "server/rules/election.h"
+#include "server/rules/reason_text.h"
 #include "tools/lib/explain/past.h"
 
 enum { ANY = 0 }; /* server or term */
@@ -60,11 +61,11 @@ static void tell_answer(const struct fact *answer, enum reason_kind kind, struct
 {
     char to[32] = "";
     if (strcmp(answer->why, vote_reasons[VOTE_GIVEN_AWAY].words) == 0)
-        (void)snprintf(to, sizeof(to), ", to server %" PRIu32, answer->voted_for);
+        (void)snprintf(to, sizeof(to), ", for server %" PRIu32, answer->voted_for);
     reasons_add(reasons, kind, answer->server,
                 "asked by server %" PRIu32 " for its %s in term %" PRIu64 ", it replied %s: %s%s",
                 answer->peer, vote_word(answer), answer->term, answer->granted ? "yes" : "no",
-                answer->why, to)
+                reason_text(answer->why), to)
         ->rule = reason_rule_of_vote(answer->why);
 }
 
@@ -170,7 +171,7 @@ static void explain_term(const struct past *past, u64 term, struct reasons *reas
                           "it won the election of term %" PRIu64, term);
         if (led->why[0] != '\0')
             (void)reasons_add(reasons, REASON_EARLIER, led->server, "its leadership ended: %s",
-                              led->why);
+                              reason_text(led->why));
         return;
     }
     if (furthest == NULL) {

@@ -272,7 +272,8 @@ static bool head_founded(struct parser *parser)
     if (line_accept(reader, "standalone")) {
         reader->scenario->founding = CLUSTER_FOUNDED_STANDALONE;
         return reader->scenario->servers == 1 ||
-               line_fail(reader, "a standalone server is alone, expected cluster 1 before this");
+               line_fail(reader,
+                         "standalone needs a single server, expected cluster 1 before this");
     }
     if (line_accept(reader, "auto")) {
         reader->scenario->founding = CLUSTER_FOUNDED_AUTO;

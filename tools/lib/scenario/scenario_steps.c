@@ -106,7 +106,7 @@ static bool parse_place(struct line_reader *reader, struct statement *statement)
     }
     return line_fail(
         reader,
-        "\"%s\" cannot be damaged, expected log N, replaced N, spare, metadata, slot or snapshot",
+        "\"%s\" cannot be corrupted, expected log N, replaced N, spare, metadata, slot or snapshot",
         line_peek(reader));
 }
 
@@ -176,7 +176,7 @@ static bool parse_disk(struct line_reader *reader, struct statement *statement)
         return true;
     }
     return line_fail(reader,
-                     "a disk does not do \"%s\", expected sync=EIO, write=EIO, "
+                     "unknown disk fault \"%s\", expected sync=EIO, write=EIO, "
                      "write=ENOSPC, slow=TIME, read=TIME, mib=TIME, size=BYTES, stall, heal, flip, "
                      "unreadable, tear, "
                      "remove, copy, set-back, stray, empty or own",
@@ -204,7 +204,7 @@ static bool parse_exhaust(struct line_reader *reader, struct statement *statemen
         resource++;
     if (resource == ARRAY_LENGTH(words))
         return line_fail(reader,
-                         "a server does not run out of \"%s\", expected memory, threads or "
+                         "unknown resource \"%s\", expected memory, threads or "
                          "descriptors",
                          line_peek(reader));
     statement->resource = (enum scenario_resource)resource;

@@ -400,7 +400,7 @@ static bool read_servers(struct line_reader *reader, const char *text, size_t si
     u64 first;
     if (!read_digits(&text, &first))
         return fail_word(reader, "list of servers",
-                         "numbers (1,2,5), a range (1-3), all, leader, followers, majority, "
+                         "IDs (1,2,5), a range (1-3), all, leader, followers, majority, "
                          "minority or random");
     u64 last = first;
     if (text != end && *text == '-') {
@@ -409,7 +409,7 @@ static bool read_servers(struct line_reader *reader, const char *text, size_t si
             last = 0;
     }
     if (text != end || last < first)
-        return fail_word(reader, "list of servers", "numbers (1,2,5) or a range (1-3)");
+        return fail_word(reader, "list of servers", "IDs (1,2,5) or a range (1-3)");
     if (first == 0 || last > reader->servers_max)
         return line_fail(reader, "there is no server %llu, expected 1 to %u",
                          (unsigned long long)(first == 0 ? 0 : last), reader->servers_max);
@@ -448,7 +448,7 @@ bool take_server(struct line_reader *reader, struct server_list *list)
     if (number || leader || random)
         return true;
     reader->at = at;
-    return fail_word(reader, "single server", "a number, leader or random");
+    return fail_word(reader, "single server", "an ID, leader or random");
 }
 
 bool take_directed_links(struct line_reader *reader, struct link_list *links)

@@ -60,7 +60,7 @@ static void check_server(struct cluster *cluster, const struct sim_server *serve
     u64 since_ns = u64_max(call->submitted_ns, self->excused_ns);
     u64 paused_ns = pauses_since(&server->server->pauses, call->submitted_ns);
     if (now_ns > since_ns + self->limit_ns + u64_min(paused_ns, PAUSE_NS_MAX))
-        cluster_fail(cluster, "commands end in bounded time", cluster_set_of(server->id),
+        cluster_fail(cluster, "bounded reply time", cluster_set_of(server->id),
                      "server %u has not replied to %s of client %s for " U64 " ms", server->id,
                      class_text(call->request->class), call->client->name,
                      (now_ns - call->submitted_ns) / NS_PER_MS);

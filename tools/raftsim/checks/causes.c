@@ -143,7 +143,7 @@ static void check_registration(struct cluster *cluster, const struct session *se
         if (causes->starts[i] == session->start_id)
             incarnation = i;
     if (incarnation <= causes->registered)
-        cluster_fail(cluster, "registrations move forward", 0,
+        cluster_fail(cluster, "monotonic session registrations", 0,
                      "entry " U64 " registers start " U64 " of server %u, but entry " U64
                      " had registered start " U64,
                      session->number, incarnation, session->taker, causes->session,

@@ -153,11 +153,11 @@ static void term_and_vote(struct cluster *cluster, const struct sim_server *serv
     const struct raft *raft = &server->server->raft;
     cluster_set self = cluster_set_of(server->id);
     if (raft->current_term < judged->current_term)
-        cluster_fail(cluster, "terms never fall", self, "server %u went from term " U64 " to " U64,
+        cluster_fail(cluster, "monotonic terms", self, "server %u went from term " U64 " to " U64,
                      server->id, judged->current_term, raft->current_term);
     if (raft->current_term == judged->current_term && judged->voted_for != SERVER_NONE &&
         raft->voted_for != judged->voted_for)
-        cluster_fail(cluster, "one vote a term", self,
+        cluster_fail(cluster, "one vote per term", self,
                      "server %u voted for %u in term " U64 ", and now for %u", server->id,
                      judged->voted_for, raft->current_term, raft->voted_for);
 }
@@ -169,12 +169,12 @@ static void commit_never_falls(struct cluster *cluster, const struct sim_server 
     const struct raft *raft = &server->server->raft;
     cluster_set self = cluster_set_of(server->id);
     if (raft->commit_index < judged->commit_index)
-        cluster_fail(cluster, "commit never falls", self,
+        cluster_fail(cluster, "monotonic commit index", self,
                      "server %u went from commit index " U64 " to " U64, server->id,
                      judged->commit_index, raft->commit_index);
     if (raft->commit_index > raft->log.last_index || raft->last_applied > raft->commit_index ||
         raft->last_applied < judged->applied_index)
-        cluster_fail(cluster, "commit never falls", self,
+        cluster_fail(cluster, "monotonic commit index", self,
                      "server %u: last entry " U64 ", commit " U64 ", applied " U64 " (was " U64 ")",
                      server->id, raft->log.last_index, raft->commit_index, raft->last_applied,
                      judged->applied_index);
@@ -189,12 +189,12 @@ static void remembers_its_promises(struct cluster *cluster, const struct sim_ser
     const struct raft *raft = &server->server->raft;
     cluster_set self = cluster_set_of(server->id);
     if (raft->current_term < judged->promised_term)
-        cluster_fail(cluster, "promises survive", self,
+        cluster_fail(cluster, "durability", self,
                      "server %u sent a message in term " U64 " and has restarted in term " U64,
                      server->id, judged->promised_term, raft->current_term);
     if (raft->current_term == judged->promised_term && judged->promised_vote != SERVER_NONE &&
         raft->voted_for != judged->promised_vote)
-        cluster_fail(cluster, "promises survive", self,
+        cluster_fail(cluster, "durability", self,
                      "server %u voted for %u in term " U64 ", and after a restart it has not "
                      "(its vote: %u)",
                      server->id, judged->promised_vote, judged->promised_term, raft->voted_for);
@@ -215,7 +215,7 @@ static void remembers_its_promises(struct cluster *cluster, const struct sim_ser
         if (judged->damaged && raft->acked_through.index != 0 &&
             entry_id_is_up_to_date(raft->acked_through, held))
             return; /* it lacks some of it, and knows how far it reached */
-        cluster_fail(cluster, "promises survive", self,
+        cluster_fail(cluster, "durability", self,
                      "server %u had synced all through entry " U64
                      ", and after a restart entry " U64 " of term " U64 " is gone",
                      server->id, durable, index, seen_term(cluster, judged, index));
@@ -259,7 +259,7 @@ static void durable_was_written(struct cluster *cluster, const struct sim_server
 {
     const struct log *log = &server->server->raft.log;
     if (log->durable_index > u64_max(judged->written_index, log->base.index))
-        cluster_fail(cluster, "speak after saving", cluster_set_of(server->id),
+        cluster_fail(cluster, "persist before sending", cluster_set_of(server->id),
                      "server %u counts entry " U64 " as durable, but has written only through " U64,
                      server->id, log->durable_index, judged->written_index);
 }
@@ -275,12 +275,12 @@ static void speaks_only_what_is_saved(struct cluster *cluster, const struct sim_
         message->kind == MESSAGE_REQUEST_VOTE;
     server_id vote = message->kind == MESSAGE_REQUEST_VOTE ? server->id : message->to;
     if (message->term > judged->saved_term)
-        cluster_fail(cluster, "speak after saving", self,
+        cluster_fail(cluster, "persist before sending", self,
                      "server %u sends a %s of term " U64 ", and on its disk is term " U64,
                      server->id, word, message->term, judged->saved_term);
     /* A vote in a term that is over by now needs no memory: it cannot be given again. */
     if (promises_vote && judged->saved_term == message->term && judged->saved_vote != vote)
-        cluster_fail(cluster, "speak after saving", self,
+        cluster_fail(cluster, "persist before sending", self,
                      "server %u sends a %s, and on its disk is a vote for %u in term " U64,
                      server->id, word, judged->saved_vote, judged->saved_term);
     /* Nor does an acknowledgement to the leader of such a term: if its entries are gone by now, the
@@ -288,7 +288,7 @@ static void speaks_only_what_is_saved(struct cluster *cluster, const struct sim_
     if (message->kind == MESSAGE_APPEND_ENTRIES_REPLY && message->term == judged->saved_term &&
         message->as.append_reply.result == APPEND_ACCEPTED &&
         message->as.append_reply.match_index > server->server->raft.log.durable_index)
-        cluster_fail(cluster, "speak after saving", self,
+        cluster_fail(cluster, "persist before sending", self,
                      "server %u acknowledges entry " U64 ", and on its disk they end at " U64,
                      server->id, message->as.append_reply.match_index,
                      server->server->raft.log.durable_index);
@@ -353,7 +353,7 @@ static void stands_back_when_told(struct cluster *cluster, const struct sim_serv
     bool told = judged->told;
     judged->told = server->server->raft.trust.own.non_voter;
     if (told && state != server->last_state && (state == RAFT_CANDIDATE || state == RAFT_LEADER))
-        cluster_fail(cluster, "the unrecognised stand back", cluster_set_of(server->id),
+        cluster_fail(cluster, "no campaign after an identity mismatch", cluster_set_of(server->id),
                      "server %u knows that it may not vote, and has become a %s", server->id,
                      raft_state_word(state));
 }

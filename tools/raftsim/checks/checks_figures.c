@@ -62,8 +62,8 @@ void checks_campaign(struct cluster *cluster, const struct sim_server *server,
         may_campaign || judged->heard_ns == 0 || raft->current_term != judged->heard_term ||
         now_ns >= judged->heard_ns + shortest_ns)
         return;
-    cluster_fail(cluster, "who hears a leader waits", cluster_set_of(server->id),
-                 "server %u campaigns, and heard its leader of term " U64 " " U64
+    cluster_fail(cluster, "no early election timeout", cluster_set_of(server->id),
+                 "server %u campaigns, but had contact with its leader of term " U64 " " U64
                  " us ago; the shortest election timeout is " U64 " us",
                  server->id, judged->heard_term, (now_ns - judged->heard_ns) / 1000,
                  shortest_ns / 1000);
@@ -81,7 +81,7 @@ void checks_entries(struct cluster *cluster, const struct sim_server *server, u6
         u64 before_ns = log_entry(log, index - 1).time_ns;
         u64 time_ns = log_entry(log, index).time_ns;
         if (time_ns < before_ns)
-            cluster_fail(cluster, "times of entries", cluster_set_of(server->id),
+            cluster_fail(cluster, "valid log time", cluster_set_of(server->id),
                          "entry " U64 " of server %u is " U64 " us older than the one before it",
                          index, server->id, (before_ns - time_ns) / 1000);
     }
@@ -103,9 +103,9 @@ i64 checks_entry_time(struct cluster *cluster, const struct sim_server *server, 
     i64 time_ns = (i64)log_entry(&raft->log, index).time_ns;
     i64 ahead_ns = time_ns - (i64)skewed_clock_local_ns(&checks->fastest, cluster->world.now_ns);
     if (least_ns != INT64_MAX && ahead_ns > least_ns + ROUNDING_NS)
-        cluster_fail(cluster, "times of entries", cluster_set_of(server->id),
+        cluster_fail(cluster, "valid log time", cluster_set_of(server->id),
                      "the time of entry " U64 " of server %u is " U64
-                     " us later than what has passed since those before it",
+                     " us ahead of the time elapsed since earlier entries",
                      index, server->id, (u64)(ahead_ns - least_ns) / 1000);
     if (server->server->state != RAFT_LEADER || raft->current_term != term)
         return least_ns; /* who knows when it was appended */
@@ -123,7 +123,7 @@ static const struct leader_pending *lead_of(const struct server *server)
 static void wrong_count(struct cluster *cluster, const struct sim_server *server, const char *what,
                         u64 count, u64 wanted)
 {
-    cluster_fail(cluster, "counters of bytes", cluster_set_of(server->id),
+    cluster_fail(cluster, "queue accounting", cluster_set_of(server->id),
                  "server %u counts " U64 " bytes %s, and there are " U64, server->id, count, what,
                  wanted);
 }
@@ -189,7 +189,7 @@ void checks_counters(struct cluster *cluster, const struct sim_server *server)
     const struct raft *raft = &live->raft;
     /* The term of an entry was saved before it came; so also at a restart. */
     if (log_last(&raft->log).term > raft->current_term)
-        cluster_fail(cluster, "terms of entries", cluster_set_of(server->id),
+        cluster_fail(cluster, "valid entry terms", cluster_set_of(server->id),
                      "the last entry of server %u is of term " U64 ", and its own term is " U64,
                      server->id, log_last(&raft->log).term, raft->current_term);
     if (lead != NULL)
@@ -230,7 +230,7 @@ static void look_at_rest(struct cluster *cluster, const struct sim_server *serve
     }
     for (size_t i = 0; i < ARRAY_LENGTH(waits); i++) {
         if (waits[i].count != 0)
-            cluster_fail(cluster, "counters of bytes", cluster_set_of(server->id),
+            cluster_fail(cluster, "queue accounting", cluster_set_of(server->id),
                          "the cluster is idle, but on server %u " U64 " %s", server->id,
                          waits[i].count, waits[i].what);
     }

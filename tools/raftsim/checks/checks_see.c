@@ -230,8 +230,8 @@ static void note_voter_id(struct cluster *cluster, const struct sim_server *serv
     judged->told = false;
     judged->renamed = true;
     if (index > u64_max(cluster->checks.committed_count, raft->commit_index))
-        cluster_fail(cluster, "readmission is earned", cluster_set_of(server->id),
-                     "server %u has drawn a voter ID for entry " U64 ", which is not committed",
+        cluster_fail(cluster, "no voter ID before commit", cluster_set_of(server->id),
+                     "server %u has generated a voter ID for entry " U64 ", which is not committed",
                      server->id, index);
 }
 

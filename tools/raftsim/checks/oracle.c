@@ -135,7 +135,7 @@ static void check_read_time(struct sim_server *server, const struct machine_cont
         log_term_at(&raft->log, context->id.index) == read->term)
         earliest_ns = u64_max(earliest_ns, read->log_time_ns);
     if (context->time_ns < earliest_ns)
-        cluster_fail(server->cluster, "reads see the time", cluster_set_of(server->id),
+        cluster_fail(server->cluster, "reads use the current log time", cluster_set_of(server->id),
                      "server %u executes a read of client %s with a log time that is " U64
                      " ns too early",
                      server->id, read->client, earliest_ns - context->time_ns);

@@ -77,7 +77,7 @@ bool again_run(char *const *arguments, int count, FILE *to)
         }
         differ = true;
         (void)fprintf(to,
-                      "FAILED  the same run, the same answers: the state machine replied "
+                      "FAILED  deterministic reruns: the state machine replied "
                       "differently when rerun in another process\nreplay: %s",
                       strchr(line, ':') + 2);
         break;
@@ -87,10 +87,10 @@ bool again_run(char *const *arguments, int count, FILE *to)
         continue;
     if (!differ && same < lines_of(&noted)) {
         differ = true;
-        (void)fprintf(to, "FAILED  the same run, the same answers: a passing run failed when rerun "
+        (void)fprintf(to, "FAILED  deterministic reruns: a passing run failed when rerun "
                           "in another process\n");
     }
     if (!differ)
-        (void)fprintf(to, "%u run twice, in two processes, with the same answers\n", same);
+        (void)fprintf(to, "%u run twice, in two processes, with the same replies\n", same);
     return !differ;
 }

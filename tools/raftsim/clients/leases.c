@@ -61,7 +61,7 @@ static void lease_answered(void *observer, const struct flight *flight)
     holder->over = true;
     if (passed_ns < holder->life_ms * NS_PER_MS &&
         holder->flushes == checks->acknowledged.model.flushes)
-        cluster_fail(cluster, "no lease ends early", 0,
+        cluster_fail(cluster, "no early expiry", 0,
                      "\"%s\" had a TTL of " U64 " ms, but expired after " U64, holder->key,
                      holder->life_ms, passed_ns / NS_PER_MS);
 }

@@ -43,7 +43,7 @@ struct differ_world;
  * position among the messages on their way from a to b, 0 the oldest, counted around; k: a key;
  * v: names a value. */
 #define DIFFER_EVENTS(X)                                                                     \
-    X(TIMEOUT, "timeout", 1, "s: its election timer goes off")                               \
+    X(TIMEOUT, "timeout", 1, "s: its election timer expires")                                \
     X(CAMPAIGN, "campaign", 1, "s: an election is requested")                                \
     X(HANDOVER, "handover", 2, "a b: a, if it leads, tells b to campaign")                   \
     X(DELIVER, "deliver", 3, "a b n: the message arrives")                                   \
@@ -63,8 +63,8 @@ struct differ_world;
     X(MEMBER, "member", 3,                                                                   \
       "s t n: a client of s requests a membership change for t: DIFFER_CHANGES")             \
     X(SNAPSHOT, "snapshot", 1, "s: a client asks it to take a snapshot")                     \
-    X(DISCONNECT, "disconnect", 2, "a b: the connection that a has opened to b ends")        \
-    X(CONNECT, "connect", 2, "a b: it is made again")                                        \
+    X(DISCONNECT, "disconnect", 2, "a b: the connection that a has opened to b closes")      \
+    X(CONNECT, "connect", 2, "a b: it is reopened")                                          \
     X(CRASH, "crash", 1, "s: power loss")                                                    \
     X(KILL, "kill", 1, "s: its process dies, the kernel closes its connections")             \
     X(CRASH_AT, "crash-at", 2, "s n: power loss at its nth write or sync from now")          \
@@ -73,7 +73,7 @@ struct differ_world;
     X(START, "start", 1, "s: it is started again")                                           \
     X(FULL, "full", 1, "s: its disk has no more space")                                      \
     X(FAIL, "fail", 1, "s: syncs of its disk fail")                                          \
-    X(ROOM, "room", 1, "s: its disk has space again, and fails no more")                     \
+    X(ROOM, "room", 1, "s: its disk has space and works again")                              \
     X(WAIT, "wait", 1, "n: n milliseconds pass, on all servers")                             \
     X(SETTLE, "settle", 0, "all messages arrive, until the leader is idle")
 

@@ -58,7 +58,7 @@ static const struct sim_server *server_in(const struct differ *differ, u32 world
     X("snapshot's checksum", r->snapshot.checksum, false)     \
     X("incoming bytes", r->incoming.received, false)          \
     X("log's base", r->log.base.index, false)                 \
-    X("promised index", r->acked_through.index, true)         \
+    X("acknowledged index", r->acked_through.index, true)     \
     X("machine's digest", s->server->machine->ops->digest(s->server->machine), false)
 
 enum { FIELDS_MAX = 24 };
@@ -311,7 +311,7 @@ static void complain_answers(struct differ *differ, u32 world, const struct diff
                              const struct differ_answer *other)
 {
     u64 command = u64_min(first->command, other->command);
-    differ_complain(differ, "command " U64 " is answered by per-state: %s, by %s: %s\n", command,
+    differ_complain(differ, "command " U64 " has the reply in per-state: %s, in %s: %s\n", command,
                     first->command == command ? first->text : "(not)", world_words[world],
                     other->command == command ? other->text : "(not)");
 }

@@ -227,7 +227,7 @@ int differ_sweep(const struct differ_sweep *sweep)
     }
     (void)fprintf(sweep->to,
                   "differ: %" PRIu64 " schedules, %" PRIu64 " events, %" PRIu64
-                  " messages, %" PRIu64 " answers, %" PRIu64 " elections won, %" PRIu64
+                  " messages, %" PRIu64 " replies, %" PRIu64 " elections won, %" PRIu64
                   " entries committed; %s\n",
                   schedules, (u64)total.events, total.messages, total.answers, total.elections,
                   total.committed, agreed ? "all designs agree" : "the designs DIFFER");

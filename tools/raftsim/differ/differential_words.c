@@ -140,7 +140,7 @@ static void put_body(struct words *words, const struct message *message)
     enum message_kind kind = message->kind;
     if (kind == MESSAGE_PRE_VOTE || kind == MESSAGE_REQUEST_VOTE)
         put(words, " last " U64 ".t" U64 "%s", vote->last.index, vote->last.term,
-            vote->transfer ? " handed over" : "");
+            vote->transfer ? " transfer" : "");
     else if (kind == MESSAGE_PRE_VOTE_REPLY || kind == MESSAGE_REQUEST_VOTE_REPLY)
         put(words, message->as.vote_reply.granted ? " yes" : " no");
     else if (kind == MESSAGE_APPEND_ENTRIES)
@@ -151,7 +151,7 @@ static void put_body(struct words *words, const struct message *message)
             result_word(reply->result), reply->match_index, reply->conflict.index,
             reply->conflict.term, reply->round);
     else if (kind == MESSAGE_FORWARD)
-        put(words, " start " U64 " serial " U64 " +%u write " U64 " after " U64, forward->start,
+        put(words, " start " U64 " sequence " U64 " +%u write " U64 " after " U64, forward->start,
             forward->serial, forward->count, forward->first_write, forward->previous_write);
     else if (kind == MESSAGE_FORWARD_REPLY)
         put(words, " %s %u+%u from " U64 "%s", answers->result == FORWARD_DONE ? "done" : "refused",

@@ -16,7 +16,7 @@
       "A voter has been down or cut off since before the log recorded")                          \
     X(SAME_RUN, "a rollback within one run",                                                     \
       "A directory is copied and put back within one run of the server")                         \
-    X(NO_WITNESS, "a stale copy beside a member that has not met its later run",                 \
+    X(NO_WITNESS, "a stale copy with a member that never saw its later run",                     \
       "A stale copy reaches only servers that never connected to its later run")                 \
     X(FORGOTTEN_START, "failed starts of a stale copy by an older release",                      \
       "A stale copy is started eight times or more beyond the start")                            \
@@ -26,7 +26,7 @@
       "peers that accepted the copy refuse the original")                                        \
     X(SUBSTITUTE_RECORDED, "readmitting a temporary empty directory",                            \
       "neither recorded in the log nor readmitted")                                              \
-    X(JOINS_ANY, "an uninitialised directory beside a second cluster of the same name",          \
+    X(JOINS_ANY, "an uninitialised directory while two clusters share its name",                 \
       "An uninitialised directory joins, once, the first cluster of its name")                   \
     X(INCOMPLETE_SOURCE, "a restore from a server that lacks committed entries",                 \
       "keeps only the writes that its source contains")                                          \

@@ -53,12 +53,12 @@
     X(DISK_WRITE_EIO, "write=EIO", 2, disk)                 \
     X(DISK_FULL, "full disk", 6, disk)                      \
     X(EXHAUST, "exhausted", 4, shortage)                    \
-    X(DAMAGE_LOG, "damaged log", 3, damage)                 \
-    X(DAMAGE_SNAPSHOT, "damaged snapshot", 2, damage)       \
-    X(DAMAGE_SLOT, "damaged slot", 1, damage)               \
-    X(DAMAGE_SPARE, "damaged spare", 2, damage)             \
-    X(DAMAGE_CUT_OFF, "cut off, damaged", 3, damage)        \
-    X(DAMAGE_NEEDED, "damaged snapshot, needed", 2, damage) \
+    X(DAMAGE_LOG, "corrupt log", 3, damage)                 \
+    X(DAMAGE_SNAPSHOT, "corrupt snapshot", 2, damage)       \
+    X(DAMAGE_SLOT, "corrupt slot", 1, damage)               \
+    X(DAMAGE_SPARE, "corrupt spare", 2, damage)             \
+    X(DAMAGE_CUT_OFF, "cut off, corrupt", 3, damage)        \
+    X(DAMAGE_NEEDED, "corrupt snapshot, needed", 2, damage) \
     X(CLOCK_RATE, "clock rate", 3, clock)                   \
     X(CLOCK_JUMP, "clock jump", 2, clock)                   \
     X(TIMEOUT, "election timeout", 3, leadership)           \
@@ -80,7 +80,7 @@
     X(BULK, "bulk load", 2, pressure)                       \
     X(OPERATOR, "admin commands", 5, operator)              \
     X(UPGRADE, "rolling upgrade", 0, upgrade)               \
-    X(MEMBERS, "change of members", 0, members)
+    X(MEMBERS, "membership change", 0, members)
 
 enum chaos_kind {
 #define X(name, word, weight, family) CHAOS_##name,

@@ -81,7 +81,8 @@ static void check_alarm_lasts(struct cluster *cluster, struct sim_server *server
     if (server->corruption_reported && verdict == DIGEST_AGREES && !removed &&
         !cluster->checks.trusts_wrong_state && is_known_wrong(cluster, server))
         cluster_fail(cluster, "state machine safety", cluster_set_of(server->id),
-                     "server %u has ended its alarm, but its state is still wrong", server->id);
+                     "server %u has cleared its divergence alarm, but its state is still wrong",
+                     server->id);
 }
 
 void diverge_check(struct cluster *cluster, server_id id)

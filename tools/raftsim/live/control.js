@@ -7,7 +7,7 @@ let queue = Promise.resolve(), waiting = 0;
 
 async function post(path, body = "") {
   const answer = await fetch(path, {method: "POST", body, headers: {"X-Token": location.hash.slice(1)}})
-    .catch(() => { throw "raftsim live does not answer. Start it again, and open the address that it prints."; });
+    .catch(() => { throw "raftsim live does not respond. Start it again, and open the address that it prints."; });
   if (!answer.ok) throw await answer.text();
   return path === "save" ? answer.text() : answer.json();
 }

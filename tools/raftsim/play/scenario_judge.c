@@ -93,7 +93,7 @@ static bool judge_state(struct player *player, const struct expectation *expecta
     enum raft_state state = cluster_state(player->cluster, id);
     bool live = cluster_is_live(player->cluster, id);
     buffer_clear(why);
-    buffer_append_format(why, "server %u is %s%s", id, live ? "" : "not alive; it last was ",
+    buffer_append_format(why, "server %u is %s%s", id, live ? "" : "not running; it last was ",
                          raft_state_word(state));
     return live && state == expectation->state;
 }
@@ -117,7 +117,7 @@ static bool judge_stopped(struct player *player, const struct expectation *expec
     }
     const struct error *reason = cluster_stop_reason(player->cluster, id);
     buffer_append_format(why, "server %u stopped: %s", id,
-                         reason->code == ERROR_NONE ? "it was told to" : reason->text);
+                         reason->code == ERROR_NONE ? "shutdown was requested" : reason->text);
     if (expectation->code != NULL) {
         buffer_append_format(why, " (code %s)", error_word(reason->code));
         return strcmp(error_word(reason->code), expectation->code) == 0;
@@ -146,8 +146,9 @@ static bool judge_unrecognised(struct player *player, const struct expectation *
             buffer_append_format(why, "server %u %s that it may not vote", id,
                                  distrusts ? "knows" : "does not know");
         else
-            buffer_append_format(why, "%sserver %u %s server %u", why->size == 0 ? "" : ", ", by,
-                                 distrusts ? "does not recognise" : "recognises, or is down,", id);
+            buffer_append_format(
+                why, "%sserver %u %s server %u", why->size == 0 ? "" : ", ", by,
+                distrusts ? "reports an identity mismatch for" : "is down, or has verified", id);
         if (!distrusts)
             return false;
     }
@@ -226,9 +227,9 @@ static bool judge_value_on(struct player *player, const struct expectation *expe
     bool found = cluster_machine_value(player->cluster, id, expectation->key, &value);
     buffer_clear(why);
     if (!found)
-        buffer_append_format(why, "server %u holds nothing under %s", id, expectation->key);
+        buffer_append_format(why, "server %u has no key %s", id, expectation->key);
     else
-        buffer_append_format(why, "server %u holds \"%.*s\" under %s", id,
+        buffer_append_format(why, "server %u has \"%.*s\" in key %s", id,
                              (int)u64_min(value.size, 64), (const char *)value.data,
                              expectation->key);
     bool held = expectation->text == NULL
@@ -260,7 +261,7 @@ bool player_reads(struct player *player, const struct expectation *expectation, 
     client_send(player->reader, &request);
     if (!cluster_run_until(player->cluster, reader_is_idle, player->reader,
                            u64_min(deadline_ns, patience_ns))) {
-        buffer_append_format(why, "reading %s was not answered", expectation->key);
+        buffer_append_format(why, "reading %s got no reply", expectation->key);
         return false;
     }
     const struct client_answer *answer = client_answer(player->reader);

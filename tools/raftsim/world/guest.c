@@ -7,7 +7,7 @@
 #include "server/machine/adapter.h"
 #include "tools/raftsim/checks/checks_see.h"
 
-static const char same_answers[] = "the same answers everywhere";
+static const char same_answers[] = "deterministic replies";
 
 /* ---- states, and whose they are ---- */
 
@@ -245,7 +245,7 @@ void guest_answered(const struct sim_server *server, const struct machine_contex
     show(command, size, asked, sizeof(asked));
     show(value.data, value.size, text, sizeof(text));
     cluster_fail(cluster, same_answers, cluster_set_of(server->id),
-                 "server %u's state machine answers entry " U64
+                 "server %u's state machine replies to entry " U64
                  ", \"%s\", with \"%s\" (%zu bytes); a reference that applied the same commands "
                  "without restarts, with \"%s\" (%u bytes)%s",
                  server->id, context->id.index, asked, text, value.size, known->text, known->size,
@@ -328,7 +328,7 @@ void guest_state_restored(const struct sim_server *server, struct machine *machi
             taken->answers[i])
             continue;
         show_question(cluster, question_number(taken->digest, i), question, sizeof(question));
-        cluster_fail(cluster, "what is restored is what was taken", cluster_set_of(server->id),
+        cluster_fail(cluster, "snapshots restore the saved state", cluster_set_of(server->id),
                      "server %u restored its state machine from a snapshot, and it answers the "
                      "query \"%s\" differently from the one that was saved",
                      server->id, question);
@@ -387,7 +387,7 @@ void guest_read_told(const struct sim_server *server, const struct flight *fligh
             newest = u64_max(newest, read->index);
     }
     if (newest < flight->claimed_before)
-        cluster_fail(cluster, "reads see what was done", cluster_set_of(server->id),
+        cluster_fail(cluster, "no stale reads", cluster_set_of(server->id),
                      "server %u answers client %s's query \"%s\" from the state at entry " U64
                      ", and entry " U64 " was acknowledged before it was asked",
                      server->id, flight->client->name, flight->request->key, newest,

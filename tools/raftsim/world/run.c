@@ -27,7 +27,7 @@ bool cluster_run_until(struct cluster *cluster, bool (*holds)(void *context), vo
         steps = world->now_ns / NS_PER_MS == instant / NS_PER_MS ? steps + 1 : 0;
         instant = world->now_ns;
         if (steps > STEPS_AT_ONCE_MAX)
-            cluster_fail(cluster, "progress of time", ran != NULL ? cluster_set_of(ran->server) : 0,
+            cluster_fail(cluster, "no livelock", ran != NULL ? cluster_set_of(ran->server) : 0,
                          "a million steps in one millisecond: a thread is spinning");
     }
 }
