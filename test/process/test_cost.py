@@ -163,7 +163,7 @@ class Cost(Case):
             self.assertEqual(client.get("b")[-3001:], b"x" + b"y" * 3000)
 
     def test_an_answer_that_would_be_too_large_is_not_built(self):
-        cluster = self.cluster(settings=CALM).start()
+        cluster = self.cluster(settings=CALM + "max-answer-bytes 16MiB\n").start()
         before = offices(cluster)
         with cluster[1].client() as client:
             client.set("b", b"x" * (8 * MIB))
