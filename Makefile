@@ -374,10 +374,9 @@ bench-disks: all bound ## check the targets for slow and stopped disks, against 
 	@test/build-release --optimised $(firstword $(RELEASE)) build/previous/$(firstword $(RELEASE))-optimised
 	tools/raftbench --build $(B) --only disk-targets --rounds 10 \
 	    --versus build/previous/$(firstword $(RELEASE))-optimised/build/release
-figures: all bound ## regenerate the results in docs/performance.md and README.md (ten minutes on an idle machine)
-	rm -f $(B)/figures.json
-	tools/raftbench --build $(B) --seconds 0.5 --data 512 --json $(B)/figures.json
-	tools/bench/publish.py $(B)/figures.json
+FIGURES ?=
+figures: all bound ## measure the results in docs/performance.md and README.md (16 minutes; root; FIGURES=--resume|--smoke)
+	tools/bench/figures.py --build $(B) $(FIGURES)
 BENCH ?= 4000000 256
 bench-kv: $(B)/test/unit/bench_kv ## measure pauses and speed of a large store (BENCH="4000000 256" needs 5 GB)
 	@$< $(BENCH)
@@ -551,8 +550,12 @@ pages: all ## generate slides and HTML timelines: build/pages/index.html
 .PHONY: docs check-docs
 docs: $(B)/raftd $(B)/raftctl ## regenerate the command, setting, metric, scenario and raftctl references in docs/
 	@tools/docs/generate.py $(B)
+	@tools/docs/readme_excerpt.py
+	@tools/bench/publish.py
 check-docs: $(B)/raftd $(B)/raftctl ## fail if a reference or quoted message is stale, or a link or installed example is broken
 	@tools/docs/generate.py --check $(B)
+	@tools/docs/readme_excerpt.py --check
+	@tools/bench/publish.py --check
 	@tools/docs/check_links.py
 	@tools/docs/check_messages.py docs/log-messages.md
 	@scratch=$$(realpath "$$(mktemp -d)") && trap 'rm -rf "$$scratch"' EXIT && \

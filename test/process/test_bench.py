@@ -1,4 +1,5 @@
 """What raftbench measures with: the load, the counts, the costs; and that none of them hides a failure."""
+import itertools
 import json
 import os
 import shutil
@@ -7,6 +8,7 @@ import socket
 import threading
 import time
 import unittest
+from collections import Counter
 
 from cluster import BUILD, CALM, RAFTD, SLOW, TOP, Case, run
 from test_tls import Tls
@@ -235,8 +237,26 @@ class Turns(Case):
         order, timer = [], turns.Turns(BUILD, self.directory, 0)
         timer.time = lambda contender, load: order.append(contender.name) or {"errors": 0, "moved": False}
         rows = timer.time_all([clusters.Contender(name) for name in "abc"], [turns.Load("1", 1)], 4, lambda _: None)
-        self.assertEqual("".join(order), "abc" "bca" "cab" "abc")
+        self.assertEqual("".join(order), "abc" "bca" "cab" "cba")
         self.assertEqual([name for _, name in rows], list("abc"))
+
+    def test_each_contender_takes_each_position_and_follows_each_other_equally_often(self):
+        for count in range(1, 8):
+            repeats = 1 + count % 2
+            orders = [turns.rotated(range(count), done) for done in range(repeats * count)]
+            self.assertEqual(orders[0], list(range(count)))
+            self.assertEqual(Counter(pair for order in orders for pair in enumerate(order)),
+                             dict.fromkeys(itertools.product(range(count), repeat=2), repeats))
+            self.assertEqual(Counter(pair for order in orders for pair in zip(order, order[1:])),
+                             dict.fromkeys(itertools.permutations(range(count), 2), repeats))
+
+    def test_a_contender_without_reads_does_not_unbalance_the_others(self):
+        order, timer = [], turns.Turns(BUILD, self.directory, 0)
+        timer.time = lambda contender, load: order.append(contender.name) or {"errors": 0, "moved": False}
+        contenders = [clusters.Contender(name) for name in "xab"]
+        contenders[0].reads = False
+        timer.time_all(contenders, [turns.Load("GET", 1, gets=100)], 4, lambda _: None)
+        self.assertEqual("".join(order), "ab" "ba" "ab" "ba")
 
     def test_pairs_at_a_follower_and_the_cpu_of_the_leader(self):
         cluster = clusters.Mailraft(self.directory, BUILD, settings=CALM.splitlines())

@@ -9,6 +9,7 @@ import shlex
 import shutil
 import signal
 import subprocess
+import textwrap
 from pathlib import Path
 
 from cluster import BUILD, PATIENCE, SLOW, TOP, Case, die_with_parent, free_ports, run, wait_until
@@ -141,13 +142,20 @@ class Contents(Case):
         for command in ("    tools/setup run", "    tools/setup test"):
             self.assertEqual(lines.count(command), 1)
 
-    def test_readme_excerpt_matches_the_source(self):
-        source = Path(TOP, "server/per_state/follower.c").read_text()
-        fragments = re.split(r"\n|\.\.\.", blocks(README, "c"))
-        self.assertGreater(len(fragments), 10)
-        for fragment in filter(None, map(str.strip, fragments)):
-            _, found, source = source.partition(fragment)
-            self.assertTrue(found, fragment)
+    def test_readme_excerpt_is_a_whole_loop_of_the_source(self):
+        excerpt = blocks(README, "c")
+        self.assertRegex(excerpt, r"(?s)\Afor \(;;\) \{\n.*\n\}\n\Z")
+        self.assertIn(textwrap.indent(excerpt, "    "), Path(TOP, "server/per_state/leader.c").read_text())
+
+    def test_a_stale_readme_excerpt_is_reported_and_rewritten(self):
+        tool, source = Path(TOP, "tools/docs/readme_excerpt.py"), Path(self.directory, "server/per_state/leader.c")
+        source.parent.mkdir(parents=True)
+        source.write_text("{\n    for (;;) {\n        new();\n    }\n}\n")
+        readme = Path(self.directory, "README.md")
+        readme.write_text("before\n```c\nold();\n```\nafter\n")
+        self.assertEqual([run(tool, *words, cwd=self.directory)[0] for words in (["--check"], [], ["--check"])],
+                         [1, 0, 0])
+        self.assertEqual(readme.read_text(), "before\n```c\nfor (;;) {\n    new();\n}\n```\nafter\n")
 
     def test_limits_name_existing_settings(self):
         settings = set(re.findall(r"^#?([a-z][a-z-]+) ", Path(TOP, "cluster.conf").read_text(), re.M))

@@ -181,20 +181,24 @@ class Etcd(Contender):
 def missing(build, parts):
     """What these parts of raftbench need, and is not there."""
     needs, own = [], ["raftd", "raftctl"]
-    if set(parts) - {"idle", "kills", "snapshots", "adversaries", "sentinel", "large-values"}:
+    if set(parts) - {"idle", "kills", "snapshots", "adversaries", "sentinel", "large-values", "recovery"}:
         needs.append("redis-server")
         own += ["bound", "load", "count.so"]
-    elif "snapshots" in parts:
+    elif set(parts) & {"snapshots", "recovery"}:
         own.append("load")
     if "sentinel" in parts and not needs:
         needs.append("redis-server")
+    if "collections" in parts:
+        needs.append("redis-benchmark")
     if "secure" in parts:
         needs.append("openssl")
-    if "loads" in parts or "disks" in parts:
+    if set(parts) & {"loads", "headline", "disks", "faults"}:
         needs.append("etcd")
     if "disks" in parts:
         needs.append("strace")
     if set(parts) & {"disks", "disk-targets", "multiplexed"}:
         own.append("slow.so")
+    if "faults" in parts:
+        own += ["raftcheck", "raftdump", "proxy", "switch"]
     return [name for name in needs if shutil.which(name) is None] + [
         path for path in (os.path.join(build, name) for name in own) if not os.path.exists(path)]

@@ -1,6 +1,5 @@
 """Throughput of writes to collections, relative to SET on the same cluster, measured with redis-benchmark."""
 import csv
-import shutil
 import statistics
 import subprocess
 from typing import Any
@@ -8,7 +7,7 @@ from typing import Any
 from bench import clusters, turns
 from lib.harness.patience import Stuck
 
-COMMANDS = ["SET", "LPUSH", "LPOP", "HSET", "SADD", "ZADD"]  # LPOP takes what LPUSH left
+COMMANDS = ["SET", "LPUSH", "LPOP", "HSET", "SADD", "ZADD"]  # one extra LPUSH run keeps LPOP's list from emptying
 CLIENTS = 64
 PIPELINES = [1, 16]
 KEYS = 100000  # also the number of distinct fields and members
@@ -25,8 +24,6 @@ def rate(port: int, command: str, pipeline: int, requests: int) -> float:
 
 
 def measure(bench: Any) -> list[dict[str, Any]]:
-    if shutil.which("redis-benchmark") is None:
-        raise Stuck("redis-benchmark is not installed; run tools/setup bench")
     options, rows = bench.options, []
     with bench.started(clusters.Mailraft(bench.new_directory(), options.build, raftd=options.raftd)) as (cluster,):
         port = cluster.find()[0]
@@ -34,11 +31,13 @@ def measure(bench: Any) -> list[dict[str, Any]]:
             bench.note("collections: %d x %d" % (CLIENTS, pipeline))
             batch = CLIENTS * pipeline
             requests = batch * max(1, round(rate(port, "SET", pipeline, 50 * batch) * options.seconds / batch))
+            rate(port, "LPUSH", pipeline, requests)
             rounds = [{command: rate(port, command, pipeline, requests) for command in turns.rotated(COMMANDS, done)}
                       for done in range(options.rounds)]
             rows += [{"command": command, "pipeline": pipeline,
                       "rate": statistics.median(rates[command] for rates in rounds),
-                      "of_set": statistics.median(rates[command] / rates["SET"] for rates in rounds)}
+                      "of_set": statistics.median(rates[command] / rates["SET"] for rates in rounds),
+                      "rounds": [rates[command] / rates["SET"] for rates in rounds]}
                      for command in COMMANDS]
     return rows
 

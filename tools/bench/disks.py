@@ -91,17 +91,22 @@ def timed(run: turns.Turns, contender: Any, load: Load, seconds: float = 0, port
     return row
 
 
-def on_cloud_disk(run: turns.Turns, ours: Any, rivals: list[Any]) -> Figures:
+def relative_rates(run: turns.Turns, contenders: list[Any], load: Load, done: int) -> Figures:
+    """The first contender's rate relative to each of the others'."""
+    rates = {contender.name: timed(run, contender, load)["rate"] for contender in turns.rotated(contenders, done)}
+    return {rival.name: rates[contenders[0].name] / rates[rival.name] for rival in contenders[1:]}
+
+
+def on_cloud_disk(run: turns.Turns, ours: Any, rivals: list[Any], done: int) -> Figures:
     port = ours.find()[0]
     with ThreadPoolExecutor(1) as pool:
         writers = pool.submit(timed, run, ours, WRITERS, run.seconds + 0.3, port)
         read = timed(run, ours, READER, port=port)
         writers.result()
     lone, fixed = timed(run, ours, LONE), timed(run, ours, FIXED_RATE)
-    rate = timed(run, ours, MOSTLY_READS)["rate"]
+    mixed = relative_rates(run, [ours, *rivals], MOSTLY_READS, done)
     return {"read_p50": read["p50"] / SYNC_MS, "read_p99": read["p99"] / SYNC_MS,
-            "fixed_rate": fixed["p50"] / lone["p50"],
-            **{"mixed, " + rival.name: rate / timed(run, rival, MOSTLY_READS)["rate"] for rival in rivals}}
+            "fixed_rate": fixed["p50"] / lone["p50"], **{"mixed, " + rival: ratio for rival, ratio in mixed.items()}}
 
 
 def with_one_slow_disk(run: turns.Turns, ours: Any) -> Figures:
@@ -138,15 +143,9 @@ def elections_with_large_values(run: turns.Turns, ours: Any) -> int:
     return int(ours.status(ours.leader(ours.servers))["raft_current_term"] - before)
 
 
-def on_this_disk(run: turns.Turns, ours: Any, order: list[Any]) -> Figures:
-    """Reverses `order` for the next round: the first to run inherits the snapshots and write-back of the last."""
-    found = {}
-    for load in turns.QUICK:
-        rates = {contender.name: timed(run, contender, load._replace(keys=KEYS))["rate"] for contender in order}
-        rate = rates.pop(ours.name)
-        found.update({f"{rival}: {load.name}": rate / theirs for rival, theirs in rates.items()})
-    order.reverse()
-    return found
+def on_this_disk(run: turns.Turns, ours: Any, other: Any, done: int) -> Figures:
+    return {f"{OTHER}: {load.name}": relative_rates(run, [ours, other], load._replace(keys=KEYS), done)[OTHER]
+            for load in turns.QUICK}
 
 
 def measure_targets(bench: Any) -> dict[str, list[float]]:
@@ -157,30 +156,30 @@ def measure_targets(bench: Any) -> dict[str, list[float]]:
         delay_syncs(contender, bench.options.build, 0)
     found: dict[str, list[float]] = {}
 
-    def repeat(what: str, ms: int, rounds: int, part: Callable[[], Figures]) -> None:
+    def repeat(what: str, ms: int, rounds: int, part: Callable[[int], Figures]) -> None:
         bench.note(what)
         set_sync([server for contender in contenders for server in processes(contender)], ms)
-        for _ in range(rounds):
-            for key, figure in part().items():
+        for done in range(rounds):
+            for key, figure in part(done).items():
                 found.setdefault(key, []).append(figure)
 
     rounds, few = bench.options.rounds, min(bench.options.rounds, 3)
-    order = [ours, redis, *versus]
     with bench.started(*contenders):
         fill(run, contenders)
-        repeat("this machine's disk", 0, rounds, lambda: on_this_disk(run, ours, order))
-        repeat("5 ms syncs", SYNC_MS, few, lambda: on_cloud_disk(run, ours, [redis, *versus]))
-        repeat("one slow disk", 0, few, lambda: with_one_slow_disk(run, ours))
-        repeat("a fast disk stops", 0, few, lambda: {"outage_fast": outage_ms(ours)})
-        repeat("a 5 ms disk stops", SYNC_MS, few, lambda: {"outage_cloud": outage_ms(ours)})
-        repeat("8 MB values", 0, 1, lambda: {"elections": elections_with_large_values(run, ours)})
+        if versus:
+            repeat("this machine's disk", 0, rounds, lambda done: on_this_disk(run, ours, versus[0], done))
+        repeat("5 ms syncs", SYNC_MS, few, lambda done: on_cloud_disk(run, ours, [redis, *versus], done))
+        repeat("one slow disk", 0, few, lambda _: with_one_slow_disk(run, ours))
+        repeat("a fast disk stops", 0, few, lambda _: {"outage_fast": outage_ms(ours)})
+        repeat("a 5 ms disk stops", SYNC_MS, few, lambda _: {"outage_cloud": outage_ms(ours)})
+        repeat("8 MB values", 0, 1, lambda _: {"elections": elections_with_large_values(run, ours)})
     return found
 
 
 AT_LEAST, AT_MOST = "at least", "at most"
 TARGETS = [
-    ("read_p50", "5 ms syncs: GET beside 64 writers, p50 in syncs", AT_MOST, 0.2),
-    ("read_p99", "5 ms syncs: GET beside 64 writers, p99 in syncs", AT_MOST, 1),
+    ("read_p50", "5 ms syncs: GET with 64 concurrent writers, p50 in syncs", AT_MOST, 0.2),
+    ("read_p99", "5 ms syncs: GET with 64 concurrent writers, p99 in syncs", AT_MOST, 1),
     ("fixed_rate", "5 ms syncs: 2,000 SET/s, p50 relative to a lone write", AT_MOST, 1.6),
     ("mixed, " + OTHER, "5 ms syncs: 90% GET, ops/s relative to the other build", AT_LEAST, 3),
     ("mixed, Redis", "5 ms syncs: 90% GET, ops/s relative to one Redis", AT_LEAST, 1),
@@ -191,8 +190,6 @@ TARGETS = [
     ("elections", "8 MB values: elections", AT_MOST, 0),
     *((f"{OTHER}: {load.name}", f"{load.name}: ops/s relative to the other build", AT_LEAST, 0.95)
       for load in turns.QUICK),
-    *((f"Redis: {name}", f"{name}: ops/s relative to one Redis", AT_LEAST, target)
-      for name, target in (("SET, 64", 0.9), ("SET, 256", 0.9), ("SET, 64 x 16", 1.15))),
 ]
 
 

@@ -4,6 +4,7 @@ from typing import Any
 from bench import clusters, turns
 from lib.harness import resp
 
+TARGET = 0.6  # of one Redis' rate
 COMMANDS_PER_ENTRY = 3
 
 

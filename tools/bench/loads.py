@@ -38,6 +38,14 @@ def measure(bench, wanted, loads, open_loops=()):
     return turns.summary(rows, counts)
 
 
+def time_only(bench, servers, loads):
+    """Like `measure`, without the counts."""
+    run = turns.Turns(bench.options.build, bench.directory, bench.options.seconds)
+    with bench.started(*servers):
+        run.fill(servers)
+        return turns.summary(run.time_all(servers, loads, bench.options.rounds, bench.note), {})
+
+
 def show(found):
     turns.show_ratios(found)
     turns.show_costs([row for row in found if not row["open"]])
@@ -49,6 +57,16 @@ def show(found):
 
 def small(bench):
     return measure(bench, ["sync", clusters.DESIGNS[0]], turns.SMALL)
+
+
+def headline(bench):
+    return time_only(bench, contenders(bench, ["sync", clusters.DESIGNS[0], "etcd"]), turns.HEADLINE)
+
+
+def designs(bench):
+    directory, options = bench.new_directory(), bench.options
+    return time_only(bench, [clusters.Mailraft(directory, options.build, design, design, raftd=options.raftd)
+                             for design in clusters.DESIGNS], turns.OF_DESIGNS)
 
 
 def bounds(bench):

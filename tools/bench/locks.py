@@ -4,6 +4,7 @@ from typing import Any
 from bench import clusters, turns
 from lib.harness import resp
 
+TARGET = 0.6  # of one Redis' rate
 RELEASE = "if redis.call('get', KEYS[1]) ~= ARGV[1] then return 0 end return redis.call('del', KEYS[1])"
 
 

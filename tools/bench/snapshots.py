@@ -145,13 +145,17 @@ def install(cluster, follower, leader):
          "%.0f MiB, %.0f, %.0f" % tuple(kib / 1024 for kib in memory)]], rate
 
 
+def settings(data_mib):
+    """No automatic snapshots. The log must have segments of its own for what a follower lacks, or it needs no
+    snapshot."""
+    return [*SMALL_FILES, "snapshot-log-bytes 1048576MiB", "snapshot-apply-time 0", "trailing-entries 0",
+            "segment-bytes %dMiB" % max(min(data_mib // 16, 64), 2)]
+
+
 def measure(bench):
     keys = bench.options.data * 4096
     bench.note("restart, catch-up, snapshots; the servers are filled with %d MiB" % bench.options.data)
-    # The log must have files of its own for what a follower lacks, or it needs no snapshot.
-    settings = [*SMALL_FILES, "snapshot-log-bytes 1048576MiB", "trailing-entries 0",
-                "segment-bytes %dMiB" % max(min(bench.options.data // 16, 64), 2)]
-    with bench.started(Mailraft(bench.new_directory(), bench.options.build, settings=settings,
+    with bench.started(Mailraft(bench.new_directory(), bench.options.build, settings=settings(bench.options.data),
                                 raftd=bench.options.raftd)) as (cluster,):
         return measure_cluster(bench, cluster, keys)
 

@@ -67,7 +67,7 @@ def time_one(run, contender, seconds):
 
 
 def measure(bench):
-    """Of each contender the run whose p99 is the median."""
+    """Of each contender the run whose p99 is the median, and all its runs."""
     run = turns.Turns(bench.options.build, bench.directory, 0)
     runs = {}
     with bench.started(*loads.contenders(bench, ["sync", *clusters.DESIGNS], settings=SETTINGS)) as servers:
@@ -76,7 +76,7 @@ def measure(bench):
             bench.note("tail latency, round %d of %d" % (done + 1, bench.options.rounds))
             for contender in turns.rotated(servers, done):
                 runs.setdefault(contender.name, []).append(time_one(run, contender, 5 * bench.options.seconds))
-    return [{"server": name, **sorted(rows, key=lambda row: row["p99"])[len(rows) // 2]}
+    return [{"server": name, **sorted(rows, key=lambda row: row["p99"])[len(rows) // 2], "runs": rows}
             for name, rows in runs.items()]
 
 

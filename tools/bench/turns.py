@@ -44,6 +44,8 @@ ALL = SMALL + [Load("SET, 64, 16 bytes", 64, value=16, first=OTHER_KEYS),
                Load("SET, 64, 1 KiB", 64, value=1024, first=OTHER_KEYS),
                Load("half GET, 64", 64, gets=50), Load("GET, 1 client", 1, gets=100),
                Load("GET, 64", 64, gets=100), Load("GET, 64 x 16", 64, 16, gets=100)]
+HEADLINE = SMALL + [load for load in ALL if load.gets == 100]
+OF_DESIGNS = [load for load in QUICK if load.clients in (1, 64)]
 OPEN = [Load("%s SET/s" % format(rate, ","), 64, rate=rate) for rate in (1000, 4000, 10000, 20000, 40000)]
 BUSY_AT_MOST = 0.8  # of what a contender reached in a closed loop: beyond it an open loop shows a queue
 
@@ -86,11 +88,15 @@ def cpu_us(pid):
 
 
 def rotated(contenders, done):
-    """The order of a round. Each contender takes each position in turn, because a run inherits the snapshots
-    and write-back of the one before it."""
+    """The order of the round after `done` others; the first round has the given order.
+
+    A run inherits the snapshots and write-back of the one before it. So the rounds form a balanced Latin square:
+    in n rounds (2n if n is odd) each of n contenders takes each position, and follows each other one, equally often."""
     contenders = list(contenders)
-    first = done % len(contenders)
-    return contenders[first:] + contenders[:first]
+    count = len(contenders)
+    zigzag = [(place + 1) // 2 if place % 2 else -(place // 2) % count for place in range(count)]
+    order = [contenders[zigzag.index((symbol + done) % count)] for symbol in zigzag]
+    return order[::-1] if count % 2 and done // count % 2 else order
 
 
 def used(pids, directory):
@@ -196,11 +202,13 @@ class Turns:
         for done in range(rounds):
             note("round %d of %d" % (done + 1, rounds))
             for load in loads:
-                for contender in rotated(contenders, done):
+                able = [contender for contender in contenders if contender.reads or not load.gets]
+                for _ in range(len(contenders) - len(able)):
+                    shown.next()
+                for contender in rotated(able, done):
                     shown.next()
                     reached = [run["rate"] for run in rows.get((SMALL[2], contender.name), [])]
-                    if (load.gets and not contender.reads) or (
-                            load.rate and reached and load.rate > BUSY_AT_MOST * min(reached)):
+                    if load.rate and reached and load.rate > BUSY_AT_MOST * min(reached):
                         continue
                     row = self.time(contender, load)
                     if row["errors"]:

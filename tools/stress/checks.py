@@ -15,6 +15,7 @@ KEPT, BROKEN, UNCLEAR = "kept", "BROKEN", "unclear"
 SKIPPED = "skipped"  # the check does not apply to this cluster; the report says why
 Verdict = collections.namedtuple("Verdict", "promise state words")
 LINEARIZABLE = "the history is linearizable"
+NONE_LOST, NONE_STALE = "no acknowledged write is lost", "no read is stale"
 
 PROGRESS_SECONDS = 3  # after healing, for a leader and a write
 # More than this is no fluctuation any more. A server's memory may grow by what its data needs, besides.

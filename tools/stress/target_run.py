@@ -218,9 +218,9 @@ class TargetRun(Run):
         self.measures = {"lost": len(lost), "partial": len(partial), "inserts": inserts, "stale": len(stale),
                          "reads": reads}
         return [checks.linearizable(self.options.build, self.history, self.began_ns),
-                checks.decided("no acknowledged write is lost", first_of(lost, f"{inserts} inserted keys, such as"),
+                checks.decided(checks.NONE_LOST, first_of(lost, f"{inserts} inserted keys, such as"),
                                inserts, f"{inserts} inserted keys"),
-                checks.decided("no read is stale",
+                checks.decided(checks.NONE_STALE,
                                first_of(stale, f"{reads} reads, such as one of")
                                + first_of(partial, f"{inserts} inserted keys are missing on some servers, such as"),
                                reads, f"{reads} reads")]

@@ -1,0 +1,211 @@
+"""`make figures`: the run that saves each part, and the pages that are generated from its results."""
+import contextlib
+import io
+import json
+import re
+import shutil
+import unittest
+from pathlib import Path
+from unittest import mock
+
+import pytest
+from cluster import BUILD, CALM, TOP, Case, run
+
+from bench import blocks, clusters, data_types, disks, faults, figures, host, publish, recovery, snapshots, spread
+from bench import turns
+from stress import checks
+
+PUBLISH = Path(TOP, "tools/bench/publish.py")
+RATES = {"bound": (400, 800, 4000), "Redis": (100, 200, 1000), "per-state": (80, 190, 500), "etcd": (10, 10, 10),
+         "dispatch": (40, 95, 250), "step": (80, 190, 500), "mailraft": (80, 190, 500)}
+
+
+def rows(loads, *servers):
+    return turns.summary({(load, server): [{**dict.fromkeys(turns.TIMED, 1), "rate": rate, "errors": 0, "moved": False,
+                                            "others": 0.1} for rate in RATES[server]]
+                          for load in loads for server in servers}, {})
+
+
+def stress_facts(title, lost=0):
+    """A run.json of raftstress."""
+    state = checks.BROKEN if lost else checks.KEPT
+    return {"state": state, "operations": {"ok": 9000, "unknown": 7},
+            "verdicts": [[checks.LINEARIZABLE, state, ""], [checks.NONE_LOST, state, ""]],
+            "faults": [{"schedule": "kill:leader", "silence_s": 0.25}],
+            "system": {"title": title, "version": "1.2.3", "settings": "a 1\n# comment\nb 2\n", "lost": lost,
+                       "partial": 0, "inserts": 2000, "stale": 0, "reads": 4000}}
+
+
+class Results(Case):
+    def compared(self, *facts):
+        for place, (name, one) in enumerate(zip(faults.SYSTEMS, facts), 1):
+            Path(self.directory, f"{place}-{name}").mkdir(exist_ok=True)
+            Path(self.directory, f"{place}-{name}", "run.json").write_text(json.dumps(one))
+        return {"fault_seconds": 10, "systems": faults.read_results(self.directory)}
+
+    def results(self):
+        everybody = "bound", "Redis", "per-state", "etcd"
+        return {
+            "run": {"machine": host.machine(self.directory), "versions": {"Redis": "7.8.9"}, "smoke": False,
+                    "date": "2001-02-03", "commit": "abcdef0", "seconds": {}, "failed": []},
+            "headline": rows(turns.HEADLINE, *everybody), "designs": rows(turns.OF_DESIGNS, *clusters.DESIGNS),
+            "multiplexed": {"ratios": [{"load": "pairs", "target": 0.4, "rounds": [0.3, 0.4, 0.5]}]},
+            "kills": {"per-state": [10, 12, 51]},
+            "disks": {"5 ms": rows([disks.MOSTLY_READS], *everybody)}, "disk-targets": {"elections": [0]},
+            "tails": rows([disks.WRITERS], "per-state"), "locks": rows([disks.WRITERS], "Redis", "mailraft"),
+            "groups": rows([disks.WRITERS], "Redis", "mailraft"), "bitmaps": [{"load": "SETBIT", "of_set": [1, 2]}],
+            "collections": [{"command": "HSET", "pipeline": pipeline, "rounds": [0.8]}
+                            for pipeline in data_types.PIPELINES],
+            "recovery": {"keys": 1000, **dict.fromkeys(recovery.MEASURES, [1, 2])},
+            "memory": {"keys": 1000, "rows": [{"value_size": 16, "mailraft": [90], "Redis": [100]}]},
+            "faults": self.compared(stress_facts("mailraft"), stress_facts("etcd"), stress_facts("Sentinel", 500))}
+
+
+class Blocks(Results):
+    def test_figures_have_three_digits(self):
+        self.assertEqual([spread.figure(value) for value in (0, 0.004, 0.746, 9.996, 12.34, 99.96, 51236)],
+                         ["0", "0.00", "0.75", "10.0", "12.3", "100", "51,200"])
+
+    def test_ratios_are_of_one_round_and_judged_by_their_median(self):
+        texts = blocks.render(self.results())
+        self.assertIn("| SET, 64 | 190 (80.0–500) | 200 (100–1,000) | 10.0 (10.0–10.0) | "
+                      "0.80 (0.50–0.95); target ≥ 0.9, **missed** | 19.0 (8.00–50.0) |", texts["loads"])
+        self.assertRegex(texts["loads"], r"\| GET, 64 \|.* 0.80 \(0.50–0.95\); target ≥ 0.8, met \|")
+        self.assertRegex(texts["readme-speed"], r"\| SET, 64 \| 190 \(80.0–500\) \|.*\| 0.80 \(0.50–0.95\) \|")
+        self.assertIn("| dispatch | 0.50 (0.50–0.50) |", texts["designs"])
+        self.assertIn("12.0 (10.0–51.0) ms. Target for the median: ≤ 15, met; for the worst: ≤ 50, **missed**",
+                      texts["failover"])
+
+    def test_a_round_without_replies_gives_no_finite_ratio(self):
+        found = rows([disks.WRITERS], "per-state", "etcd")
+        found[1]["runs"][0]["rate"] = 0
+        self.assertEqual(spread.spread(blocks.ratios(found, "SET, 64", "etcd")), "50.0 (19.0–∞)")
+
+    def test_the_run_is_described_with_its_missed_targets_and_disturbances(self):
+        results = self.results()
+        results = {part: results[part] for part in ("run", "kills", "locks")}
+        results["locks"][0]["runs"][0].update(errors=5, moved=True)
+        results["run"]["failed"] = ["locks"]
+        text = blocks.render(results)["run"]
+        for words in (f"share these {results['run']['machine']['cores']} cores", "Redis 7.8.9", "2 met, 1 missed",
+                      "6 timed loads: 5 error replies and 1 leader changes", "failed at least once: locks"):
+            self.assertIn(words, text)
+
+    def test_lost_writes_are_shown_with_unknown_outcomes_and_settings(self):
+        results = self.results()
+        text = blocks.faults(results)
+        self.assertIn("| mailraft 1.2.3 | 0 of 2,000 | 0 of 4,000 | 7 | Yes | 0.25 |", text)
+        self.assertIn("| Sentinel 1.2.3 | 500 of 2,000 | 0 of 4,000 | 7 | No |", text)
+        self.assertTrue(text.endswith("- Sentinel: `a 1`, `b 2`"), text)
+        self.assertEqual(blocks.violations(results), [])
+
+    def test_a_violation_and_an_undecided_check_are_not_hidden(self):
+        undecided = {**stress_facts("etcd"), "verdicts": [[checks.LINEARIZABLE, checks.UNCLEAR, ""],
+                                                          ["every fault had an effect", checks.UNCLEAR, ""]]}
+        results = {"faults": self.compared(stress_facts("mailraft", 1), undecided, stress_facts("Sentinel"))}
+        for words in ("| mailraft 1.2.3 | 1 of 2,000 |", "| Undecided |", "every fault had an effect (unclear)"):
+            self.assertIn(words, blocks.faults(results))
+        self.assertRegex(*blocks.violations(results), "^mailraft broke a guarantee")
+
+    def test_an_incomplete_comparison_is_no_result(self):
+        good = stress_facts("etcd")
+        for bad, message in (({**good, "faults": []}, "not every system completed"),
+                             ({**good, "system": {"title": "etcd"}}, "lost writes of etcd were not counted")):
+            with self.assertRaisesRegex(clusters.Failed, message):
+                self.compared(good, bad, good)
+
+    def test_a_missing_part_leaves_the_other_blocks(self):
+        results = self.results()
+        self.assertEqual(set(results) - {"run"}, set(figures.PLAN))
+        whole = blocks.render(results)
+        self.assertNotIn(blocks.NOT_MEASURED, whole.values())
+        for part in figures.PLAN:
+            texts = blocks.render({name: found for name, found in results.items() if name != part})
+            changed = {name for name in whole if texts[name] != whole[name]} - {"run"}
+            self.assertTrue(changed, f"{part} is measured, but not shown")
+            self.assertLessEqual({texts[name] for name in changed - {"targets"}}, {blocks.NOT_MEASURED})
+
+
+class Publishing(Results):
+    def assert_result(self, result, code, message):
+        self.assertIn(message, result[1])
+        self.assertEqual(result[0], code)
+
+    def saved(self, results):
+        path = Path(self.directory, "figures.json")
+        figures.save(results, path)
+        return path
+
+    def test_the_pages_match_the_committed_results(self):
+        self.assertEqual(run(PUBLISH, "--check"), (0, ""))
+
+    def test_pages_are_written_from_a_file_and_an_edited_figure_is_found(self):
+        out = Path(self.directory, "out")
+        self.assertEqual(run(PUBLISH, self.saved(self.results()), "--out", out), (0, ""))
+        self.assertEqual(run(PUBLISH, "--check", "--out", out), (0, ""))
+        readme = (out / "README.md").read_text()
+        self.assertLessEqual(len(readme.splitlines()), 130)
+        self.assertLess(readme.index("500 of 2,000"), readme.index("ops/s"))
+        (out / "README.md").write_text(readme.replace("500 of", "501 of"))
+        self.assert_result(run(PUBLISH, "--check", "--out", out), 1, "README.md differs")
+        (out / "README.md").write_text(readme.replace("<!-- end -->", "", 1))
+        self.assert_result(run(PUBLISH, "--check", "--out", out), 1, "must mark each of these blocks once")
+
+    def test_smoke_results_and_other_files_do_not_reach_the_checkout(self):
+        smoke = self.results()
+        smoke["run"]["smoke"] = True
+        with mock.patch.object(publish, "TOP", self.directory), self.assertRaisesRegex(ValueError, "smoke test"):
+            publish.publish(smoke, Path(self.directory))
+        self.assert_result(run(PUBLISH, self.saved({"loads": []}), "--out", self.directory), 1,
+                           "was not written by make figures")
+
+
+class Measuring(Results):
+    def measure(self, results, run_part):
+        with mock.patch.object(figures, "run_part", run_part), mock.patch("os.sync"), \
+                contextlib.redirect_stderr(io.StringIO()):
+            figures.measure(results, Path(self.directory, "figures.json"), [])
+
+    def test_the_plan_has_nine_headline_rounds_and_fits_18_minutes(self):
+        self.assertGreaterEqual(int(re.search(r"--rounds (\d+)", figures.PLAN["headline"].options)[1]), 9)
+        self.assertLess(sum(part.seconds for part in figures.PLAN.values()), 18 * 60)
+
+    def test_a_failed_part_is_repeated_once_after_the_others(self):
+        calls, results = [], figures.begin(Path(self.directory, "figures.json"), {"smoke": False}, False)
+
+        def run_part(name, _):
+            calls.append(name)
+            return None if name == "kills" or calls == ["faults"] else [name]
+        self.measure(results, run_part)
+        self.assertEqual(calls, [*figures.PLAN, "faults", "kills"])
+        self.assertEqual(set(figures.PLAN) - set(results), {"kills"})
+        self.assertEqual(results["run"]["failed"], ["faults", "kills", "kills"])
+
+    def test_an_interrupted_run_is_resumed_only_with_the_same_programs(self):
+        path, description = Path(self.directory, "figures.json"), {"smoke": False, "raftd_sha256": "a"}
+        with self.assertRaises(KeyboardInterrupt):
+            self.measure(figures.begin(path, description, False), mock.Mock(side_effect=[[1], [2], KeyboardInterrupt]))
+        with self.assertRaisesRegex(ValueError, "cannot resume, because this has changed: raftd_sha256"):
+            figures.begin(path, {**description, "raftd_sha256": "b"}, True)
+        self.measure(figures.begin(path, description, True), lambda *_: [3])
+        saved = json.loads(path.read_text())
+        self.assertEqual([saved[name] for name in figures.PLAN], [[1], [2]] + [[3]] * (len(figures.PLAN) - 2))
+        self.assertEqual(list(figures.begin(path, description, False)), ["run"])
+        self.assertEqual(json.loads(path.with_suffix(".previous.json").read_text()), saved)
+
+    @pytest.mark.nightly
+    def test_recovery_of_real_servers(self):
+        cluster = clusters.Mailraft(self.directory, BUILD, settings=[*snapshots.settings(8), *CALM.splitlines()])
+        self.addCleanup(cluster.end)
+        found = recovery.one_round(cluster.start(), 32768)
+        self.assertEqual(set(found), set(recovery.MEASURES))
+        self.assertGreater(min(found.values()), 0)
+
+    @pytest.mark.nightly
+    @unittest.skipIf(shutil.which("redis-server") is None, "redis-server is not installed")
+    def test_memory_of_real_servers(self):
+        found = figures.run_part("memory", ["--build", BUILD, "--directory", self.directory, "--rounds", "1",
+                                            "--keys", "200000"])
+        for system in ("mailraft", "Redis"):
+            self.assertGreater(found["rows"][-1][system][0], 256 + 16)  # the value and the name
+        self.assertIn("(20,000 keys, 1 rounds)", blocks.memory_per_key({"memory": found}))
