@@ -122,8 +122,7 @@ static enum presence presence_of(const struct raft *raft, struct leadership *lea
     if (id == raft->self)
         return raft->room_bytes < ROOM_TO_LEAD ? DISK_FULL : PRESENT;
     const struct progress *progress = leadership_peer(leadership, id);
-    if (progress == NULL || progress->gone || !trust_counts(raft, id) ||
-        progress_is_silent(raft, progress, now_ns))
+    if (progress == NULL || !trust_counts(raft, id) || progress_is_absent(raft, progress, now_ns))
         return ABSENT;
     if (cannot_store(leadership, progress))
         return DISK_FULL;

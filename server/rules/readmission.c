@@ -12,8 +12,8 @@ static bool awaits_voter_id(const struct member *member, const struct identity *
 static bool is_in_contact(const struct raft *raft, struct leadership *leadership, server_id id)
 {
     const struct progress *progress = leadership_peer(leadership, id);
-    return id == raft->self || (progress != NULL && !progress->gone &&
-                                !progress_is_silent(raft, progress, leadership->awake_ns));
+    return id == raft->self ||
+           (progress != NULL && !progress_is_absent(raft, progress, leadership->awake_ns));
 }
 
 /* A demotion that cannot commit would also keep its holders from being elected. */
@@ -122,8 +122,8 @@ bool readmission_is_quick(const struct raft *raft, struct leadership *leadership
                           u64 now_ns)
 {
     const struct progress *progress = leadership_peer(leadership, id);
-    return progress != NULL && progress->mode != PROGRESS_SNAPSHOT && !progress->gone &&
-           !progress_is_silent(raft, progress, now_ns) &&
+    return progress != NULL && progress->mode != PROGRESS_SNAPSHOT &&
+           !progress_is_absent(raft, progress, now_ns) &&
            log_in_memory(&raft->log, progress->match_index + 1);
 }
 

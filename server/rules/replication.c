@@ -140,29 +140,38 @@ bool progress_is_silent(const struct raft *raft, const struct progress *progress
     return now_ns >= progress->contact_ns + raft->election_timeout_ns_min;
 }
 
+bool progress_is_absent(const struct raft *raft, const struct progress *progress, u64 now_ns)
+{
+    return progress->gone || progress_is_silent(raft, progress, now_ns);
+}
+
 bool leadership_has_room(const struct raft *raft, const struct leadership *leadership, u64 bytes)
 {
     return leadership->uncommitted_bytes == 0 ||
            leadership->uncommitted_bytes + bytes <= raft->uncommitted_bytes_max;
 }
 
+bool leadership_depends_on(const struct raft *raft, const struct leadership *leadership,
+                           member_set set)
+{
+    member_set in_contact = 0;
+    for (u32 position = 0; position < raft->configuration.count; position++) {
+        const struct progress *progress = &leadership->peers[position];
+        if (progress->id == raft->self || !progress_is_absent(raft, progress, leadership->awake_ns))
+            in_contact |= (member_set)1 << position;
+    }
+    return trust_quorum(raft, in_contact) && !trust_quorum(raft, in_contact & ~set);
+}
+
 bool leadership_lacks_disks(const struct raft *raft, const struct leadership *leadership)
 {
-    u64 answers[SERVERS_MAX];
-    u64 saves[SERVERS_MAX];
-    bool full = false;
-    for (u32 position = 0; position < leadership->count; position++) {
+    member_set full = 0;
+    for (u32 position = 0; position < raft->configuration.count; position++) {
         const struct progress *progress = &leadership->peers[position];
-        bool answered =
-            progress->id == raft->self ||
-            (!progress->gone && !progress_is_silent(raft, progress, leadership->awake_ns));
-        /* Without room just now: its log's next file may be coming. */
-        bool is_full = progress->no_space && progress->full;
-        full |= is_full;
-        answers[position] = answered;
-        saves[position] = answered && !is_full;
+        if (progress->no_space && progress->full) /* otherwise its next segment may be coming */
+            full |= (member_set)1 << position;
     }
-    return full && trust_quorum_value(raft, saves) == 0 && trust_quorum_value(raft, answers) != 0;
+    return full != 0 && leadership_depends_on(raft, leadership, full);
 }
 
 /* ---- sending ---- */

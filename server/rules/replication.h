@@ -209,6 +209,9 @@ void progress_begin_wait(struct progress *progress, u64 now_ns);
 /* Whether the peer has not answered for an election timeout. */
 bool progress_is_silent(const struct raft *raft, const struct progress *progress, u64 now_ns);
 
+/* Whether the peer is silent or disconnected. */
+bool progress_is_absent(const struct raft *raft, const struct progress *progress, u64 now_ns);
+
 /* Appends a client's command in the current term; returns its index. [Leaders 2, §5.3] */
 u64 leadership_append(struct raft *raft, struct leadership *leadership, struct command_id id,
                       const u8 *command, u32 size);
@@ -314,6 +317,10 @@ u64 leadership_quorum_until_ns(const struct raft *raft, const struct leadership 
 
 /* Whether the leader may take `bytes` more of uncommitted commands; an empty tail takes any one. */
 bool leadership_has_room(const struct raft *raft, const struct leadership *leadership, u64 bytes);
+
+/* Whether the members in contact are a quorum, but not without those in `set`. */
+bool leadership_depends_on(const struct raft *raft, const struct leadership *leadership,
+                           member_set set);
 
 /* Whether a quorum would save another entry, if only its disks had room: then writes are to be
  * refused, since none can be committed. Without contact to a quorum it is not the disks' fault. */

@@ -1,8 +1,6 @@
 /* reserve.c - see reserve.h. */
 #include "server/rules/reserve.h"
 
-#include "server/rules/trust.h"
-
 #define ELECTION_BYTES_MAX (128 * KIB)
 
 bool reserve_is_in_use(const struct raft *raft, const struct leadership *leadership)
@@ -49,21 +47,15 @@ enum log_shortage reserve_check(const struct raft *raft, const struct leadership
     if (raft->shortage != SHORTAGE_NONE && reserve_room(raft, raft->room_bytes) < needed)
         return raft->shortage;
     enum log_shortage shortage = SHORTAGE_NONE;
-    u64 answers[SERVERS_MAX];
-    u64 stores[SERVERS_MAX];
-    for (u32 position = 0; position < leadership->count; position++) {
+    member_set lacking = 0;
+    for (u32 position = 0; position < raft->configuration.count; position++) {
         const struct progress *peer = &leadership->peers[position];
-        bool lacks =
-            peer->shortage != SHORTAGE_NONE && (peer->room_bytes < needed || peer->no_space);
-        answers[position] = peer->id == raft->self ||
-                            (!peer->gone && !progress_is_silent(raft, peer, leadership->awake_ns));
-        stores[position] = answers[position] != 0 && !lacks;
-        if (lacks)
+        if (peer->shortage != SHORTAGE_NONE && (peer->room_bytes < needed || peer->no_space)) {
+            lacking |= (member_set)1 << position;
             shortage = peer->shortage;
+        }
     }
-    bool blocks = shortage != SHORTAGE_NONE && trust_quorum_value(raft, stores) == 0 &&
-                  trust_quorum_value(raft, answers) != 0;
-    return blocks ? shortage : SHORTAGE_NONE;
+    return leadership_depends_on(raft, leadership, lacking) ? shortage : SHORTAGE_NONE;
 }
 
 bool reserve_stops_growth(const struct raft *raft, const struct leadership *leadership)

@@ -8,12 +8,6 @@ enum {
     REJECTIONS_MAX = 2 /* the first rejected snapshot may have been corrupt for a long time */
 };
 
-static bool is_absent(const struct raft *raft, const struct leadership *leadership,
-                      const struct progress *progress)
-{
-    return progress->gone || progress_is_silent(raft, progress, leadership->awake_ns);
-}
-
 void supply_settle(const struct raft *raft, struct leadership *leadership)
 {
     for (u32 position = 0; position < leadership->count; position++) {
@@ -27,7 +21,7 @@ void supply_settle(const struct raft *raft, struct leadership *leadership)
                        progress->snapshot_offset == progress->snapshot.size;
         /* A repair waits for a new snapshot under every leader. */
         if (!needs_disk || has_all || progress->no_space || progress->repair_index != 0 ||
-            is_absent(raft, leadership, progress))
+            progress_is_absent(raft, progress, leadership->awake_ns))
             progress->waits_ns = 0;
     }
 }
@@ -47,7 +41,7 @@ bool supply_blocks_commit(const struct raft *raft, const struct leadership *lead
     for (u32 position = 0; position < raft->configuration.count; position++) {
         const struct progress *progress = &leadership->peers[position];
         if (progress->id == raft->self ||
-            (!is_absent(raft, leadership, progress) && !progress->no_space))
+            (!progress_is_absent(raft, progress, leadership->awake_ns) && !progress->no_space))
             present |= (member_set)1 << position;
         if (is_starved(raft, leadership, progress))
             starved |= (member_set)1 << position;

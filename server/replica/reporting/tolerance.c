@@ -24,8 +24,8 @@ static bool acknowledges(const struct raft *raft, const struct progress *peer, u
 {
     if (peer->id == raft->self)
         return !raft_is_full(raft);
-    return peer->match_index != 0 && !needs_snapshot(raft, peer) && !peer->gone && !peer->full &&
-           !peer->repairing && !progress_is_silent(raft, peer, now_ns) &&
+    return peer->match_index != 0 && !needs_snapshot(raft, peer) && !peer->full &&
+           !peer->repairing && !progress_is_absent(raft, peer, now_ns) &&
            trust_counts(raft, peer->id);
 }
 
