@@ -75,19 +75,27 @@ static bool is_known_wrong(const struct cluster *cluster, const struct sim_serve
 static void check_alarm_lasts(struct cluster *cluster, struct sim_server *server)
 {
     enum digest_verdict verdict = cluster_verdict(cluster, server->id);
-    bool removed = server->server->raft.configuration.ended.change != 0 &&
-                   server->server->raft.configuration.count < cluster->count;
     server->corruption_reported |= verdict >= DIGEST_DISPUTED;
-    if (server->corruption_reported && verdict == DIGEST_AGREES && !removed &&
-        !cluster->checks.trusts_wrong_state && is_known_wrong(cluster, server))
+    if (server->corruption_reported && verdict == DIGEST_AGREES &&
+        !cluster->checks.removed_member && !cluster->checks.trusts_wrong_state &&
+        is_known_wrong(cluster, server))
         cluster_fail(cluster, "state machine safety", cluster_set_of(server->id),
                      "server %u has cleared its divergence alarm, but its state is still wrong",
                      server->id);
 }
 
+/* A verdict that follows from a removal can reach a server before the removal does. */
+static void note_removals(struct cluster *cluster, const struct server *server)
+{
+    for (server_id id = 1; server != NULL && id <= cluster->count; id++)
+        cluster->checks.removed_member |=
+            configuration_has_removed(&server->raft.configuration, id);
+}
+
 void diverge_check(struct cluster *cluster, server_id id)
 {
     struct sim_server *server = &cluster->servers[id];
+    note_removals(cluster, server->server);
     enum digest_verdict verdict = cluster_verdict(cluster, id);
     if (verdict == DIGEST_DIVERGED && cluster->checks.trusts_wrong_state)
         server->corrupted = true; /* outvoted, so it no longer counts as intact */
