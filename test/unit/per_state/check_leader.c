@@ -185,9 +185,9 @@ END_TEST
 START_TEST(leader_run__is_not_given_up_before_all_mail_is_read)
 {
     begin_leading_with("1"); /* one flush has time for both entries */
-    time_out_after(10 * T_MS);
-    server->raft.heartbeat_ns = 5 * T_MS;
-    disk_syncs_ns = 20 * T_MS; /* two of them: a round trip may take twice the timeout, no more */
+    time_out_after(100 * T_MS); /* a leader that always wakes later than this never steps down */
+    server->raft.heartbeat_ns = 25 * T_MS;
+    disk_syncs_ns = 200 * T_MS; /* two of them: a round trip may take twice the timeout, no more */
     ask(command_of('A', COMMAND_WRITE, 1, "w"));
     struct mail *mail = mail_create(MAIL_MET);
     mail->as.met = (struct met){3, {.directory_id = 33, .start_count = 1, .starts = {5}}};
