@@ -8,7 +8,7 @@ LOAD = turns.Load("SET, 64", 64)
 SETTINGS = [*clusters.SMALL_FILES, "segment-bytes 4MiB"]  # in seconds as much happens as else in minutes
 SNAPSHOTS = 5  # that each server is asked for in a run
 SNAPSHOTS_LEAST = 3  # of the leader's, else the run counts for nothing
-ATTEMPTS = 4  # each twice as long as the one before, until so many snapshots have been taken
+ATTEMPTS = 6  # each twice as long as the one before, until so many snapshots have been taken
 
 
 class Meanwhile:
