@@ -146,10 +146,11 @@ def raftctl(program: str) -> str:
     parts = [synopsis(["raftctl [OPTION...] COMMAND [OPTION...]"], common)]
     for name in re.findall(r"^  (\S+)", overview.partition("Commands:\n")[2].partition("\n\n")[0], re.M):
         text = help_text(program, name)
-        usages = [usage.replace(" [OPTION...]", "") for usage in re.findall(r"^(?:Usage|  or): +(.*)", text, re.M)]
+        usages = re.findall(r"^(?:Usage|  or): +raftctl (.*)", text.replace(" [OPTION...]", ""), re.M)
         summary = [text.splitlines()[len(usages)], *re.findall(r"^.*?WARNING: .*?\.(?= |$)", text, re.M)]
         own = [option for option in options_of(text) if option not in common]
-        parts.append(f"## {name}\n\n{escape(' '.join(summary))}\n\n{synopsis(usages, own)}")
+        syntax = "" if usages == [name] and not own else "\n" + synopsis(usages, own)
+        parts.append(f"## {name}\n\n{escape(' '.join(summary))}\n{syntax}")
     return "\n".join(parts)
 
 
