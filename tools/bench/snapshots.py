@@ -181,6 +181,7 @@ def measure_cluster(bench, cluster, keys):
                        lambda: cluster.ask(leader, "raft.snapshot"))[1])
     taken = syncs(cluster.status(leader), "snapshot")
     size, took = cluster.servers[leader].said(log_events.SNAPSHOT_TAKEN)
+    cluster.ask(follower % 3 + 1, "raft.snapshot")  # so that a snapshot is sent even if leadership has moved
     row, lines, installed = install(cluster, follower, leader)
     rows.append(row)
     received = syncs(cluster.status(follower), "snapshot_incoming")
