@@ -5,6 +5,15 @@
 
 #include "test/unit/support/peers_unit.h"
 
+/* Server 2 never starts in most of these tests. Another test's server on its port would be mail. */
+START_TEST(house__reserves_the_ports_of_stopped_servers)
+{
+    struct house *house = house_create(2);
+    ck_assert(!claim_port(house->port[1]));
+    house_destroy(house);
+}
+END_TEST
+
 START_TEST(handshake__every_refusal_says_why)
 {
     static const char *const whys[] = {

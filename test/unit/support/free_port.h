@@ -4,11 +4,31 @@
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
+#include <stddef.h>
+#include <stdio.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 #include "common/types.h"
 #include "test/unit/support/unit.h"
+
+/* Reserves the port until this process exits, by the abstract socket name that the process tests
+ * use too. A port stays unbound while its server is down, and another test's server could take it
+ * then, or dial this test's server as its own peer. */
+UNIT_HELPER bool claim_port(u16 port)
+{
+    struct sockaddr_un name = {.sun_family = AF_UNIX};
+    int size =
+        snprintf(name.sun_path + 1, sizeof(name.sun_path) - 1, "mailraft-test-port-%u", port);
+    size_t name_size = offsetof(struct sockaddr_un, sun_path) + 1 + (size_t)size;
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    ck_assert_int_ge(fd, 0);
+    if (bind(fd, (struct sockaddr *)&name, (socklen_t)name_size) == 0)
+        return true;
+    close(fd);
+    return false;
+}
 
 /* Nobody listens there. Below the ports that the system lends to connections that go out: a server
  * that tries to reach one not yet started would else be lent, now and then, that very port. */
@@ -24,7 +44,7 @@ UNIT_HELPER u16 free_port(void)
         ck_assert_int_ge(fd, 0);
         bool is_free = bind(fd, (struct sockaddr *)&address, sizeof(address)) == 0;
         close(fd);
-        if (is_free)
+        if (is_free && claim_port(port))
             return port;
     }
     ck_abort_msg("no port is free");
