@@ -1,6 +1,7 @@
 /* memory_limit.c - see memory_limit.h. */
 #include "common/memory_limit.h"
 
+#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,27 +19,38 @@ static bool read_line(FILE *file, char *line, int size)
     return true;
 }
 
-static u64 read_limit(const char *path)
+/* Returns NULL without an error if the file does not exist. */
+static FILE *open_if_present(const char *path, struct error *error)
+{
+    FILE *file = fopen(path, "re");
+    if (file == NULL && errno != ENOENT && errno != ENOTDIR)
+        (void)error_set_errno(error, ERROR_IO, errno, "open %s", path);
+    return file;
+}
+
+static u64 read_limit(const char *path, struct error *error)
 {
     char line[32];
     u64 bytes;
-    FILE *file = fopen(path, "re");
+    FILE *file = open_if_present(path, error);
     if (file == NULL)
         return UINT64_MAX;
     bool limited = read_line(file, line, sizeof(line)) && quantity_parse_u64(line, &bytes);
+    if (ferror(file))
+        (void)error_set_errno(error, ERROR_IO, errno, "read %s", path);
     (void)fclose(file);
     return limited ? bytes : UINT64_MAX;
 }
 
 /* Walks up to the root, which in a container is the container's own cgroup. Truncates `group`. */
 static u64 limit_of_hierarchy(const char *root, const char *controller, char *group,
-                              const char *name)
+                              const char *name, struct error *error)
 {
     u64 limit = UINT64_MAX;
     for (;;) {
         char path[PATH_MAX];
         if (snprintf(path, sizeof(path), "%s%s%s/%s", root, controller, group, name) < PATH_MAX)
-            limit = u64_min(limit, read_limit(path));
+            limit = u64_min(limit, read_limit(path, error));
         char *slash = strrchr(group, '/');
         if (slash == NULL)
             return limit;
@@ -46,11 +58,11 @@ static u64 limit_of_hierarchy(const char *root, const char *controller, char *gr
     }
 }
 
-u64 memory_limit_of_cgroups(const char *membership, const char *root)
+u64 memory_limit_of_cgroups(const char *membership, const char *root, struct error *error)
 {
     char line[PATH_MAX];
     u64 limit = UINT64_MAX;
-    FILE *file = fopen(membership, "re");
+    FILE *file = open_if_present(membership, error);
     if (file == NULL)
         return limit;
     while (read_line(file, line, sizeof(line))) {
@@ -58,18 +70,18 @@ u64 memory_limit_of_cgroups(const char *membership, const char *root)
         if (group == NULL)
             continue;
         if (strncmp(line, "0::", 3) == 0)
-            limit = u64_min(limit, limit_of_hierarchy(root, "", group, "memory.max"));
+            limit = u64_min(limit, limit_of_hierarchy(root, "", group, "memory.max", error));
         else if (strstr(line, ":memory:") != NULL)
-            limit =
-                u64_min(limit, limit_of_hierarchy(root, "/memory", group, "memory.limit_in_bytes"));
+            limit = u64_min(
+                limit, limit_of_hierarchy(root, "/memory", group, "memory.limit_in_bytes", error));
     }
     (void)fclose(file);
     return limit;
 }
 
-u64 memory_limit_bytes(void)
+u64 memory_limit_bytes(struct error *error)
 {
-    u64 limit = memory_limit_of_cgroups("/proc/self/cgroup", "/sys/fs/cgroup");
+    u64 limit = memory_limit_of_cgroups("/proc/self/cgroup", "/sys/fs/cgroup", error);
     long pages = sysconf(_SC_PHYS_PAGES);
     struct rlimit rlimit;
     if (pages > 0)

@@ -109,5 +109,5 @@ enum error_code vfs_error_code(int error_number)
 
 u64 vfs_free_bytes(struct vfs *vfs)
 {
-    return vfs->ops->free_bytes != NULL ? vfs->ops->free_bytes(vfs) : UINT64_MAX;
+    return vfs->ops->free_bytes != NULL ? vfs->ops->free_bytes(vfs) : VFS_NO_SIZE;
 }

@@ -73,7 +73,7 @@ struct vfs_ops {
     /* Takes an exclusive lock on the file, which must exist, and keeps it until the vfs is
      * destroyed or the process ends. Errors: ERROR_LOCKED. */
     enum error_code (*lock)(struct vfs *vfs, const char *path, struct error *error);
-    /* Bytes that new data can still take; UINT64_MAX: unknown. May be NULL. */
+    /* Bytes that new data can still take, VFS_NO_SIZE or VFS_FREE_FAILED. May be NULL. */
     u64 (*free_bytes)(struct vfs *vfs);
 };
 
@@ -135,5 +135,8 @@ WARN_UNUSED enum error_code vfs_list(struct vfs *vfs, const char *path,
                                      struct error *error);
 WARN_UNUSED enum error_code vfs_lock(struct vfs *vfs, const char *path, struct error *error);
 u64 vfs_free_bytes(struct vfs *vfs);
+
+#define VFS_NO_SIZE     UINT64_MAX       /* the file system has no size */
+#define VFS_FREE_FAILED (UINT64_MAX - 1) /* the measurement failed; errno says why */
 
 #endif

@@ -42,10 +42,14 @@ enum error_code making_check_empty(const char *data, struct error *error)
         return error_set_errno(error, ERROR_IO, errno, "read directory %s", data);
     const struct dirent *entry;
     bool empty = true;
+    errno = 0; /* only errno tells a failure from the end */
     while ((entry = readdir(directory)) != NULL)
         empty = empty && (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0 ||
                           strcmp(entry->d_name, "lost+found") == 0);
+    int failure = errno;
     (void)closedir(directory);
+    if (failure != 0)
+        return error_set_errno(error, ERROR_IO, failure, "read directory %s", data);
     return empty ? ERROR_NONE : error_set(error, ERROR_EXISTS, "%s is not empty", data);
 }
 

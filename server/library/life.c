@@ -169,6 +169,18 @@ static enum error_code create_server(void *context, struct error *error)
     return server_create(creation->options, creation->world, machine, creation->created, error);
 }
 
+/* Only warns: a sandbox may hide the cgroups, and the other limits still apply. */
+static u64 find_memory_limit(struct mailraft *server)
+{
+    struct error error = {0};
+    u64 bytes = memory_limit_bytes(&error);
+    if (error.code != ERROR_NONE)
+        REPORT(&server->report, REPORT_WARN, "raftd",
+               "cannot read the cgroup's memory limit, so set maxmemory if there is one: %s",
+               error.text);
+    return bytes;
+}
+
 static enum error_code open_server(struct mailraft *server, struct error *error)
 {
     const struct machine_owner owner = machine_owner_of(server->options.machine);
@@ -200,7 +212,7 @@ static enum error_code open_server(struct mailraft *server, struct error *error)
             return code;
         world.trace = &server->trace.trace;
     }
-    u64 memory_bytes = memory_limit_bytes();
+    u64 memory_bytes = find_memory_limit(server);
     struct server_options options;
     mutex_lock(&server->settings.lock);
     server->settings.memory_bytes = memory_bytes;

@@ -25,16 +25,18 @@ struct machine_owner machine_owner_of(const struct mailraft_machine *machine)
 
 /* ---- the record ---- */
 
-static struct machine_owner read_record(struct vfs *vfs)
+/* Sets `error` if the record exists but cannot be read. */
+static struct machine_owner read_record(struct vfs *vfs, struct error *error)
 {
     struct machine_owner owner = {.kind = MACHINE_UNKNOWN};
     struct vfs_file *file = NULL;
-    struct error ignored = {0};
     char line[LINE_SIZE] = "";
     size_t size = 0;
-    bool was_read = vfs_open(vfs, RECORD_PATH, VFS_READ, &file, &ignored) == ERROR_NONE &&
-                    vfs_read_at(file, line, sizeof(line) - 1, 0, &size, &ignored) == ERROR_NONE;
+    bool was_read = vfs_open(vfs, RECORD_PATH, VFS_READ, &file, error) == ERROR_NONE &&
+                    vfs_read_at(file, line, sizeof(line) - 1, 0, &size, error) == ERROR_NONE;
     vfs_close(file);
+    if (error->code == ERROR_MISSING)
+        error_clear(error);
     if (!was_read || size == 0 || line[size - 1] != '\n' || strlen(line) != size)
         return owner;
     line[size - 1] = '\0';
@@ -219,7 +221,13 @@ enum error_code machine_owner_check(const struct machine_owner *ours, const char
     struct error ignored = {0};
     if (vfs_posix_create_read_only(directory, &vfs, &ignored) != ERROR_NONE)
         return ERROR_NONE;
-    struct machine_owner found = read_record(vfs);
+    struct error failure = {0};
+    struct machine_owner found = read_record(vfs, &failure);
+    if (failure.code != ERROR_NONE) {
+        vfs_posix_destroy(vfs);
+        *error = failure;
+        return error_add(error, "cannot tell which state machine %s belongs to", directory);
+    }
     bool is_recorded =
         found.kind != MACHINE_UNKNOWN && (found.name[0] != '\0' || ours->name[0] == '\0');
     if (found.kind == MACHINE_UNKNOWN)

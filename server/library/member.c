@@ -1,5 +1,6 @@
 /* member.c - a new server becomes a member of a cluster that runs: mailraft_join. See mailraft.h.
  */
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -85,7 +86,8 @@ enum mailraft_result mailraft_join(const struct mailraft_options *options, const
     joining.may_be_member = options->founding == MAILRAFT_AUTO;
     if (options->config_file == NULL && !config_has_key(options->config, "server"))
         return error_say(error, MAILRAFT_MISUSE, "options.config_file is missing");
-    bool is_there = options->config_file == NULL || access(options->config_file, F_OK) == 0;
+    bool is_there =
+        options->config_file == NULL || access(options->config_file, F_OK) == 0 || errno != ENOENT;
     bool has_line = false;
     struct error failure = {0};
     enum error_code code = ERROR_NONE;

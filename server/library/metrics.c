@@ -342,6 +342,7 @@ static void write_clients(const struct clients_figures *clients, struct buffer *
     one(to, "watchers", gauge, "Clients with an active RAFT.WATCH.", clients->watchers);
 }
 
+/* 0: unknown. */
 static u64 count_descriptors(void)
 {
     u64 count = 0;
@@ -359,26 +360,28 @@ static u64 us_of(struct timeval time)
     return (u64)time.tv_sec * US + (u64)time.tv_usec;
 }
 
+/* Omits a value of 0, which means that it could not be measured. */
+static void write_process_gauge(struct buffer *to, const char *name, const char *help, u64 amount)
+{
+    if (amount != 0)
+        buffer_append_format(to, "# HELP %s %s\n# TYPE %s gauge\n%s %" PRIu64 "\n", name, help,
+                             name, name, amount);
+}
+
 /* By the names that Prometheus has for every process. */
 static void write_process(struct buffer *to)
 {
     struct rlimit descriptors = {0};
     struct rusage usage = {0};
     (void)getrlimit(RLIMIT_NOFILE, &descriptors);
-    (void)getrusage(RUSAGE_SELF, &usage);
-    buffer_append_format(to,
-                         "# HELP process_open_fds Open file descriptors.\n"
-                         "# TYPE process_open_fds gauge\nprocess_open_fds %" PRIu64 "\n"
-                         "# HELP process_max_fds File descriptor limit.\n"
-                         "# TYPE process_max_fds gauge\nprocess_max_fds %" PRIu64 "\n",
-                         count_descriptors(), (u64)descriptors.rlim_cur);
-    buffer_append_format(to,
-                         "# HELP process_resident_memory_bytes Resident memory.\n"
-                         "# TYPE process_resident_memory_bytes gauge\n"
-                         "process_resident_memory_bytes %" PRIu64 "\n"
-                         "# HELP process_cpu_seconds_total User and system CPU time.\n"
-                         "# TYPE process_cpu_seconds_total counter\nprocess_cpu_seconds_total",
-                         memory_resident_bytes());
+    write_process_gauge(to, "process_open_fds", "Open file descriptors.", count_descriptors());
+    write_process_gauge(to, "process_max_fds", "File descriptor limit.", descriptors.rlim_cur);
+    write_process_gauge(to, "process_resident_memory_bytes", "Resident memory.",
+                        memory_resident_bytes());
+    if (getrusage(RUSAGE_SELF, &usage) != 0)
+        return;
+    buffer_append_format(to, "# HELP process_cpu_seconds_total User and system CPU time.\n"
+                             "# TYPE process_cpu_seconds_total counter\nprocess_cpu_seconds_total");
     value(to, us_of(usage.ru_utime) + us_of(usage.ru_stime), US);
 }
 

@@ -7,26 +7,49 @@
 
 enum { SEGMENTS_MIN = 2, SHARES = 3 };
 
+/* After a failed measurement: assumes that only this server's files have changed since the last
+ * one. Returns false if there was none. */
+static bool estimate_free_bytes(struct storage *storage, const struct error *why, u64 own_bytes,
+                                u64 *free_bytes)
+{
+    if (!storage->space_is_estimated)
+        REPORT(storage->report, REPORT_WARN, "storage",
+               "free disk space is estimated from the last measurement: %s", why->text);
+    storage->space_is_estimated = true;
+    *free_bytes = storage->available_bytes - u64_min(storage->available_bytes, own_bytes);
+    return storage->available_bytes != 0;
+}
+
 bool storage_measure(struct storage *storage, bool snapshots_changed, struct disk_budget *budget)
 {
     u64 log_bytes = preparer_stable_bytes(&storage->preparer);
     if (log_bytes == 0)
         return false;
+    struct error failure = {0};
     struct error ignored;
     u64 snapshot_bytes = budget->snapshot_bytes;
+    u64 free_bytes;
     liveness_begin_wait(storage->liveness, clock_monotonic_ns());
-    u64 free_bytes = vfs_free_bytes(storage->vfs);
-    bool known = free_bytes < UINT64_MAX / 2;
-    if (known && (snapshots_changed || budget->log_bytes == 0) &&
-        snapshot_disk_bytes(storage->vfs, &snapshot_bytes, &ignored) != ERROR_NONE)
-        snapshot_bytes = budget->snapshot_bytes;
+    bool failed = storage_free_bytes(storage, &free_bytes, &failure) != ERROR_NONE;
+    bool known = (failed ? storage->available_bytes : free_bytes) < UINT64_MAX / 2;
+    if (known && (snapshots_changed || budget->log_bytes == 0 || storage->snapshots_unmeasured)) {
+        storage->snapshots_unmeasured =
+            snapshot_disk_bytes(storage->vfs, &snapshot_bytes, &ignored) != ERROR_NONE;
+        if (storage->snapshots_unmeasured)
+            snapshot_bytes = budget->snapshot_bytes;
+    }
     liveness_end_wait(storage->liveness);
-    if (preparer_stable_bytes(&storage->preparer) != log_bytes)
+    if (preparer_stable_bytes(&storage->preparer) != log_bytes ||
+        (failed &&
+         !estimate_free_bytes(storage, &failure, log_bytes + snapshot_bytes, &free_bytes)))
         return false;
+    storage->space_is_estimated = failed;
     *budget = (struct disk_budget){0};
+    if (!failed)
+        storage->available_bytes = known ? free_bytes + log_bytes + snapshot_bytes : UINT64_MAX;
     if (!known)
         return true;
-    u64 available = free_bytes + log_bytes + snapshot_bytes;
+    u64 available = storage->available_bytes;
     u64 segment_bytes = storage->preparer.segment_bytes;
     u64 fixed = SEGMENTS_MIN * segment_bytes;
     budget->share_bytes = (available - u64_min(available, fixed)) / SHARES;

@@ -25,6 +25,10 @@ struct batch_in_flight {
 struct storage {
     struct vfs *vfs;
     struct report *report;
+    u64 available_bytes; /* own files plus free space, as last measured; 0: not yet; UINT64_MAX: the
+                            disk has no size */
+    bool space_is_estimated;             /* the last measurement of the free space failed */
+    bool snapshots_unmeasured;           /* the same for the snapshot files */
     struct metadata_file metadata;       /* server thread only */
     struct known_peers_file known_peers; /* server thread only */
     struct starts starts;
@@ -69,5 +73,9 @@ WARN_UNUSED enum error_code storage_read_entries(struct storage *storage, u64 fi
  * need not be committed; `commit_hint` says how far that is known. Blocks. */
 WARN_UNUSED enum error_code storage_cut(struct storage *storage, struct entry_id last,
                                         u64 commit_hint, struct error *error);
+
+/* The free space of the disk, or VFS_NO_SIZE. Errors: ERROR_IO. */
+WARN_UNUSED enum error_code storage_free_bytes(struct storage *storage, u64 *bytes,
+                                               struct error *error);
 
 #endif

@@ -6,6 +6,7 @@
  * done now. If it begins later than the snapshot ends, a snapshot was lost to damage, since no
  * segment is removed before a snapshot that stands for it is on disk. Then nothing of the log is of
  * use; but somebody may count on what it held, so the promise is saved before it is dropped. */
+#include <errno.h>
 #include <inttypes.h>
 
 #include "common/clock.h"
@@ -130,6 +131,15 @@ static void leave_segments(struct storage *storage, const struct recovered *reco
         storage->sequence += UNKNOWN_BATCHES;
 }
 
+enum error_code storage_free_bytes(struct storage *storage, u64 *bytes, struct error *error)
+{
+    *bytes = vfs_free_bytes(storage->vfs);
+    if (*bytes == VFS_FREE_FAILED)
+        return error_set_errno(error, ERROR_IO, errno, "measure the free space of %s (fstatvfs)",
+                               storage->vfs->root);
+    return ERROR_NONE;
+}
+
 static enum error_code open_segments(struct storage *storage, const struct storage_options *options,
                                      const struct recovered *recovered, struct error *error)
 {
@@ -147,6 +157,9 @@ static enum error_code open_segments(struct storage *storage, const struct stora
     if (code == ERROR_NONE)
         code = open_spares(storage, recovered->last_segment, error);
     struct disk_budget budget = {0};
+    u64 free_bytes;
+    if (code == ERROR_NONE && options->budgeted) /* without it, the disk quota would be off */
+        code = storage_free_bytes(storage, &free_bytes, error);
     if (code == ERROR_NONE && options->budgeted && storage_measure(storage, true, &budget))
         storage_limit_log(storage, budget.log_bytes, false);
     if (code == ERROR_NONE)

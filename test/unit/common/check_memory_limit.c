@@ -19,11 +19,15 @@ static const char *const files[][2] = {
     {"memory/memory.limit_in_bytes", "2000\n"},
     {"v2", "0::/a/b\n"},
     {"v1", "5:cpu:/a\n4:memory:/docker/hidden\n"},
+    {"a/c", NULL},
+    {"a/c/memory.max", NULL},
+    {"unreadable", "0::/a/c\n"},
     {"unlimited", "0::/\n"},
 };
 
 START_TEST(cgroups__the_smallest_ancestor_counts)
 {
+    struct error error = {0};
     char root[] = "/tmp/mailraft-cgroup-XXXXXX";
     ck_assert(mkdtemp(root) != NULL && chdir(root) == 0);
     for (size_t i = 0; i < ARRAY_LENGTH(files); i++) {
@@ -34,10 +38,13 @@ START_TEST(cgroups__the_smallest_ancestor_counts)
         FILE *file = fopen(files[i][0], "we");
         ck_assert(file != NULL && fputs(files[i][1], file) >= 0 && fclose(file) == 0);
     }
-    ck_assert_uint_eq(memory_limit_of_cgroups("v2", root), 1000);
-    ck_assert_uint_eq(memory_limit_of_cgroups("v1", root), 2000);
-    ck_assert_uint_eq(memory_limit_of_cgroups("unlimited", root), UINT64_MAX);
-    ck_assert_uint_eq(memory_limit_of_cgroups("missing", root), UINT64_MAX);
+    ck_assert_uint_eq(memory_limit_of_cgroups("v2", root, &error), 1000);
+    ck_assert_uint_eq(memory_limit_of_cgroups("v1", root, &error), 2000);
+    ck_assert_uint_eq(memory_limit_of_cgroups("unlimited", root, &error), UINT64_MAX);
+    ck_assert_uint_eq(memory_limit_of_cgroups("missing", root, &error), UINT64_MAX);
+    ck_assert_int_eq(error.code, ERROR_NONE);
+    ck_assert_uint_eq(memory_limit_of_cgroups("unreadable", root, &error), 1000);
+    ck_assert_int_eq(error.code, ERROR_IO);
     for (size_t i = ARRAY_LENGTH(files); i > 0; i--)
         ck_assert_int_eq(remove(files[i - 1][0]), 0);
     ck_assert(chdir("/") == 0 && rmdir(root) == 0);

@@ -20,7 +20,7 @@ static _Noreturn void out_of_memory(void)
     (void)fprintf(stderr,
                   "raftsim: out of memory: the run does not fit this process's limit of %llu MiB; "
                   "use fewer servers, less data or a shorter run\n",
-                  (unsigned long long)(memory_limit_bytes() / MIB));
+                  (unsigned long long)(memory_limit_bytes(&(struct error){0}) / MIB));
     exit(71);
 }
 
@@ -43,7 +43,7 @@ static void check_limit(size_t size)
         return;
     unchecked_bytes = 0;
     if (limit_bytes == 0)
-        limit_bytes = memory_limit_bytes();
+        limit_bytes = memory_limit_bytes(&(struct error){0});
     if (limit_bytes != 0 && is_resident_over(limit_bytes / 4 * 3, size))
         out_of_memory();
 }
