@@ -94,12 +94,14 @@ static bool take_piece(void *context, const u8 *data, size_t size)
     if (!loaded->started)
         loaded->custom = adapter_owns_state(data, size);
     loaded->started = true;
-    return loaded->custom || loaded->machine->ops->restore(loaded->machine, data, size);
+    return loaded->custom || loaded->machine == NULL ||
+           loaded->machine->ops->restore(loaded->machine, data, size);
 }
 
-enum error_code backup_load(const char *path, struct loaded_backup *loaded, struct error *error)
+/* Without `loaded->machine`, verifies only the checksums, which needs no memory for the data. */
+static enum error_code read_backup(const char *path, struct loaded_backup *loaded,
+                                   struct error *error)
 {
-    *loaded = (struct loaded_backup){.machine = kv_create()};
     const struct snapshot_taker taker = {take_head, take_piece, loaded};
     const struct snapshot_info *info = &loaded->info;
     const char *slash = strrchr(path, '/');
@@ -113,7 +115,7 @@ enum error_code backup_load(const char *path, struct loaded_backup *loaded, stru
         code = snapshot_load_file(vfs, name, &taker, &loaded->info, error);
     if (code == ERROR_CORRUPT)
         code = snapshot_explain_foreign(vfs, name, error);
-    if (code == ERROR_NONE && !loaded->custom &&
+    if (code == ERROR_NONE && !loaded->custom && loaded->machine != NULL &&
         !loaded->machine->ops->restore_end(loaded->machine))
         code = error_set(error, ERROR_CORRUPT, "%s: its state is incomplete", path);
     if (code == ERROR_NONE && read_name(name, &named) &&
@@ -123,6 +125,12 @@ enum error_code backup_load(const char *path, struct loaded_backup *loaded, stru
     if (vfs != NULL)
         vfs_posix_destroy(vfs);
     return code;
+}
+
+enum error_code backup_load(const char *path, struct loaded_backup *loaded, struct error *error)
+{
+    *loaded = (struct loaded_backup){.machine = kv_create()};
+    return read_backup(path, loaded, error);
 }
 
 static enum error_code look_at(const char *path, struct snapshot_info *info, u64 *keys,
@@ -189,17 +197,17 @@ static void find_newest(const char *directory, struct snapshot_info *newest)
 {
     struct dirent **entries = NULL;
     char path[PATH_SIZE];
-    char cluster_id[CLUSTER_ID_SIZE];
+    struct loaded_backup loaded = {0};
     struct error error = {0};
-    u64 keys;
     int count = scandir(directory, &entries, filter, compare);
     *newest = (struct snapshot_info){0};
     if (count > 0) {
         (void)snprintf(path, sizeof(path), "%s/%s", directory, entries[0]->d_name);
-        if (look_at(path, newest, &keys, cluster_id, &error) != ERROR_NONE) {
+        if (read_backup(path, &loaded, &error) == ERROR_NONE) {
+            *newest = loaded.info;
+        } else {
             (void)error_add(&error, "the newest backup is unusable and is kept for inspection");
             error_print("raftctl", &error);
-            *newest = (struct snapshot_info){0};
         }
     }
     free_entries(entries, count);
@@ -276,6 +284,9 @@ static enum error_code remove_old(const struct raftctl *raftctl, const char *dir
         return code;
     struct backup_origin origin = origin_of(vfs, made_name);
     int count = scandir(directory, &entries, filter, compare_indexes);
+    if (count < 0)
+        code = error_set_errno(error, vfs_error_code(errno), errno,
+                               "cannot remove old backups: read directory %s", directory);
     int newest = 0; /* so many entries contain those that are kept by their number */
     for (u64 kept = 1; newest < count && kept < raftctl->keep; newest++) {
         const char *name = entries[newest]->d_name;
