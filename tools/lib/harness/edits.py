@@ -1,4 +1,4 @@
-"""Planted mistakes: reads NAME.edit (docs/testing.md says how they look) and carries one out in a tree.
+"""Planted mistakes: reads NAME.edit (test/planted/README.md has the format) and carries one out in a tree.
 
 An edit finds its place by the function and by the old lines, whatever stands around them, and however
 they are indented or broken; not finding them exactly once is an error."""
