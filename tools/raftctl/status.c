@@ -44,7 +44,7 @@ static void print_row(const struct raftctl *raftctl, const struct verdict *verdi
     char contact[24] = "-";
     const char *state = target->refuses        ? "refuses"
                         : target->info == NULL ? "unreachable"
-                                               : "foreign";
+                                               : "stranger";
     if (target_known_id(target) != 0)
         (void)snprintf(id, sizeof(id), "%u", target_known_id(target));
     if (target_is_valid(target)) {

@@ -184,7 +184,7 @@ END_TEST
 /* The disk is slow to take down whom it has met; the answer lies behind that, and it commits. */
 START_TEST(leader_run__is_not_given_up_before_all_mail_is_read)
 {
-    begin_leading_with("1"); /* one flush has time for both entries */
+    begin_leading_with("1");    /* one flush has time for both entries */
     time_out_after(100 * T_MS); /* a leader that always wakes later than this never steps down */
     server->raft.heartbeat_ns = 25 * T_MS;
     disk_syncs_ns = 200 * T_MS; /* two of them: a round trip may take twice the timeout, no more */
