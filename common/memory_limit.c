@@ -75,6 +75,8 @@ u64 memory_limit_of_cgroups(const char *membership, const char *root, struct err
             limit = u64_min(
                 limit, limit_of_hierarchy(root, "/memory", group, "memory.limit_in_bytes", error));
     }
+    if (ferror(file))
+        (void)error_set_errno(error, ERROR_IO, errno, "read %s", membership);
     (void)fclose(file);
     return limit;
 }

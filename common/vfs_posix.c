@@ -407,7 +407,7 @@ static u64 posix_free_bytes(struct vfs *vfs)
     struct statvfs space;
     /* ramfs and some FUSE file systems report no size, or do not implement the call. */
     if (fstatvfs(posix_vfs_of(vfs)->root_fd, &space) != 0)
-        return errno == ENOSYS ? VFS_NO_SIZE : VFS_FREE_FAILED;
+        return errno == ENOSYS || errno == EOPNOTSUPP ? VFS_NO_SIZE : VFS_FREE_FAILED;
     return space.f_blocks != 0 ? (u64)space.f_bavail * space.f_frsize : VFS_NO_SIZE;
 }
 

@@ -223,10 +223,13 @@ enum error_code machine_owner_check(const struct machine_owner *ours, const char
         return ERROR_NONE;
     struct error failure = {0};
     struct machine_owner found = read_record(vfs, &failure);
-    if (failure.code != ERROR_NONE) {
+    if (failure.code != ERROR_NONE && unrecorded != NULL) {
         vfs_posix_destroy(vfs);
         *error = failure;
-        return error_add(error, "cannot tell which state machine %s belongs to", directory);
+        return error_add(error,
+                         "cannot tell which state machine %s belongs to (make its file \"machine\" "
+                         "readable, or remove that file to let the data decide)",
+                         directory);
     }
     bool is_recorded =
         found.kind != MACHINE_UNKNOWN && (found.name[0] != '\0' || ours->name[0] == '\0');

@@ -33,7 +33,8 @@ struct machine_owner machine_owner_of(const struct mailraft_machine *machine);
 /* Refuses a directory that belongs to another state machine, and changes nothing. An unreadable
  * directory passes, so that opening it reports the cause. `*unrecorded`, unless NULL, is set if the
  * caller should call machine_owner_record once it has opened the directory.
- * Errors: ERROR_MISMATCH. */
+ * With NULL, as for recovery from a failing disk, the data also decides if the file is unreadable.
+ * Errors: ERROR_MISMATCH, and those of reading the file. */
 WARN_UNUSED enum error_code machine_owner_check(const struct machine_owner *ours,
                                                 const char *directory, bool *unrecorded,
                                                 struct error *error);

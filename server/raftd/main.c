@@ -2,6 +2,7 @@
  *
  * main waits for signals; the server has threads of its own, and is started by another one, so that
  * a signal can end it before it runs. That thread then runs the trimmer. */
+#include <errno.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -216,7 +217,7 @@ static bool create_if_empty(struct raftd *raftd)
     choose_data(raftd);
     struct mailraft_options options = raftd->options;
     (void)snprintf(metadata, sizeof(metadata), "%s/metadata", options.data);
-    if (access(metadata, F_OK) == 0)
+    if (access(metadata, F_OK) == 0 || errno != ENOENT) /* the start reports any other error */
         return true;
     if (arguments->join == NULL)
         return !arguments->bootstrap || mailraft_make(&options, NULL, &raftd->error) == MAILRAFT_OK;

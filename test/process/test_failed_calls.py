@@ -50,7 +50,18 @@ class FailedCalls(Case):
         record = pathlib.Path(server.data, "machine")
         record.unlink()
         record.mkdir()
-        self.assert_fails("none", "cannot tell which state machine", *server.words())
+        self.assert_fails("none", "remove that file", *server.words())
+
+    def test_an_unreadable_record_of_the_state_machine_does_not_prevent_a_recovery(self) -> None:
+        server = self.cluster(1).start()[1]
+        server.client().set("key", 1)
+        server.kill()
+        record = pathlib.Path(server.data, "machine")
+        record.unlink()
+        record.mkdir()
+        code, output = run(RAFTCTL, "writes", server.data)
+        self.assertEqual(code, 0, output)
+        self.assertIn("key", output)
 
     def test_a_rotation_that_cannot_list_the_backups_is_an_error(self) -> None:
         cluster = self.cluster(1).start()
