@@ -1,7 +1,8 @@
 """Kubernetes' real API server and controllers on a private loopback, and a stand-in for the kubelet.
 
 The stand-in runs each pod in a sandbox, probes it, and reports its status. It also provides volumes, DNS names, the
-Secret, and `kubectl exec`. There is no scheduler, no proxy for Services, and no resource limit."""
+Secret, and `kubectl exec`. An image's tag names a folder of programs. There is no scheduler, no proxy for Services,
+and no resource limit."""
 import base64
 import http.client
 import json
@@ -11,6 +12,7 @@ import shutil
 import ssl
 import subprocess
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -24,6 +26,7 @@ CLONE_NEWNET = 0x40000000
 PROGRAMS = Path(os.environ.get("KUBERNETES_BIN", Path(TOP, "build", "kubernetes", "bin")))
 NAMESPACE = "shop"
 CORE = f"/api/v1/namespaces/{NAMESPACE}"
+BACK_OFF_SECONDS = 10
 # For a busy machine.
 SETTINGS = {"MAILRAFT_ELECTION_TIMEOUT": "1s..2s", "MAILRAFT_SEGMENT_BYTES": "17MiB"}
 KUBECTL = """#!/bin/sh
@@ -50,6 +53,7 @@ class Kubernetes(Sandboxes):
         self.on_bridge = ThreadPoolExecutor(1, initializer=self.enter_bridge)
         self.pods, self.statuses, self.secret = {}, {}, {}  # the first two by UID
         self.stopped, self.paused = [], set()  # names: of pods that were deleted; whose status is not updated
+        self.restarts = {}  # the time of each, by the process that exited
         self.ending = threading.Event()
         self.kubelet = ThreadPoolExecutor(1)
         self.kubelet_result = self.kubelet.submit(self.run_kubelet)
@@ -149,6 +153,9 @@ class Kubernetes(Sandboxes):
         container.storage = volume["metadata"]["uid"]
         container.programs = spec["containers"][0]["image"].partition(":")[2] or "bin"
         container.name = name
+        if not (self.root / container.programs).exists():
+            self.set_status(pod, "Pending", False, {"waiting": {"reason": "ImagePullBackOff"}})
+            return
         self.start(container)
         (self.root / "exec" / name).write_text(f'exec {shlex.join(self.inside(container))} "$@"\n')
         self.pods[pod["metadata"]["uid"]] = container
@@ -156,13 +163,22 @@ class Kubernetes(Sandboxes):
     def report(self, pod, container):
         code = container.process.poll()
         phase, ready = "Running", code is None and self.on_bridge.submit(is_ready, container).result()
+        state = {"running": {}}
         if code is not None and pod["spec"]["restartPolicy"] == "Never":
-            phase = "Failed" if code else "Succeeded"
+            phase, state = "Failed" if code else "Succeeded", {"terminated": {"exitCode": code}}
+        elif code is not None and time.monotonic() < self.restarts.setdefault(
+                container.process, time.monotonic() + BACK_OFF_SECONDS):
+            state = {"waiting": {"reason": "CrashLoopBackOff", "message": "back-off, restarting failed container"}}
         elif code is not None:
             self.launch(container)
-        status = {"phase": phase, "conditions": [{"type": "Ready", "status": str(ready)}]}
+        self.set_status(pod, phase, ready, state)
+
+    def set_status(self, pod, phase, ready, state):
+        spec = pod["spec"]["containers"][0]
+        status = {"phase": phase, "conditions": [{"type": "Ready", "status": str(ready)}],
+                  "containerStatuses": [{"name": spec["name"], "image": spec["image"], "ready": ready, "state": state}]}
         if self.statuses.get(pod["metadata"]["uid"]) != status and self.api(
-                f"{CORE}/pods/{container.name}/status", "PATCH", {"status": status}):
+                f"{CORE}/pods/{pod['metadata']['name']}/status", "PATCH", {"status": status}):
             self.statuses[pod["metadata"]["uid"]] = status
 
     def pod(self, name):

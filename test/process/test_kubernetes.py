@@ -4,6 +4,7 @@ import re
 import shutil
 import signal
 from pathlib import Path
+from uuid import uuid4
 
 import pytest
 
@@ -67,8 +68,28 @@ class Manual(Kubernetes):
         self.shell(f"kubectl delete pvc data-{pod} --wait=false; kubectl delete pod {pod}")
 
     def expect_roll_to_stop(self, reason):
+        """Repeats the script until it gives up for that reason, however slowly the pods start."""
+        def gives_up():
+            return reason in self.shell(ROLL + " -t 5", code=69).partition("no progress")[2]
         self.stopped.clear()
-        self.assertIn(reason, self.shell(ROLL + " -t 15", code=69))
+        wait_until("the rollout stops: " + reason, gives_up, 3 * PATIENCE)
+
+    def change(self, old="", new=""):
+        """Applies the shipped manifest with one replacement, as a new revision."""
+        text = (PACKAGE / "kubernetes.yaml").read_text()
+        self.assertIn(old, text)
+        self.manifest.write_text(text.replace(old, new))
+        self.shell("kubectl apply -f tools/package/kubernetes.yaml; kubectl patch statefulset mailraft -p "
+                   f"""'{{"spec": {{"template": {{"metadata": {{"annotations": {{"change": "{uuid4()}"}}}}}}}}}}'""")
+
+    def freeze(self, pod):
+        """Like a failed node that Kubernetes has not noticed yet."""
+        self.paused.add(pod)
+        self.pod(pod).process.send_signal(signal.SIGSTOP)
+
+    def thaw(self, pod):
+        self.pod(pod).process.send_signal(signal.SIGCONT)
+        self.paused.remove(pod)
 
 
 class Rollouts(Manual):
@@ -100,13 +121,10 @@ class Rollouts(Manual):
         self.shell(documented("A lost volume"))
         self.wait_for_pods(True, True, True)
 
-        # Kubernetes has not yet noticed that a node is down.
-        self.paused.add("mailraft-0")
-        self.pod("mailraft-0").process.send_signal(signal.SIGSTOP)
-        self.expect_roll_to_stop("raftctl health --voter fails")
+        self.freeze("mailraft-0")
+        self.expect_roll_to_stop("not safe to stop mailraft-2")
         self.assertEqual(self.stopped, [])
-        self.pod("mailraft-0").process.send_signal(signal.SIGCONT)
-        self.paused.clear()
+        self.thaw("mailraft-0")
         self.shell(ROLL)
         self.assertEqual(self.stopped, ["mailraft-2", "mailraft-1"])
         self.answers("mailraft-2", "second", "GET", "key")
@@ -144,6 +162,63 @@ class Rollouts(Manual):
         self.assertIn("password:ok", self.ask("mailraft-3", "RAFT.HEALTH"))
         self.answers("mailraft-3", "first", "GET", "key")
         self.assertIsInstance(self.ask("mailraft-3", "GET", "key", password=old), Exception)
+
+
+class BadChanges(Manual):
+    def test_a_bad_image_or_setting_is_corrected(self):
+        self.manifest.write_text(self.manifest.read_text().replace("image: mailraft", "image: mailraft:missing"))
+        self.shell(documented("Install").partition("kubectl wait")[0])
+        self.wait_for_pods(False, False, False)
+        self.change()
+        self.shell(documented("Roll out a change"))
+        self.answers("mailraft-0", True, "SET", "key", "first")
+
+        self.change("args: [--auto-init]", "args: [--no-such-option]")
+        self.expect_roll_to_stop("mailraft-2 is not ready")
+        self.assertEqual(self.stopped, ["mailraft-2"])
+        self.answers("mailraft-0", True, "SET", "key", "second")
+        self.shell("kubectl delete pod mailraft-1")
+        self.wait_for_pods(False, False, False)
+        self.stopped.clear()
+        self.change()
+        self.shell(documented("Roll out a change"))
+        self.assertCountEqual(self.stopped[:2], ["mailraft-2", "mailraft-1"])
+        self.assertEqual(self.stopped[2:], ["mailraft-0"])
+        self.answers("mailraft-2", "second", "GET", "key")
+
+        # The servers run, but cannot reach each other.
+        self.change('PEER_BIND, value: "::"', 'PEER_BIND, value: "127.0.0.1"')
+        self.shell("kubectl delete pod -l app=mailraft")
+        self.wait_for_pods(False, False, False)
+        self.change()
+        self.expect_roll_to_stop("no leader")
+        self.assertEqual(self.stopped, [])
+        self.shell(documented("Correct a bad change"))
+        self.answers("mailraft-1", "second", "GET", "key")
+
+    def test_a_server_that_the_majority_needs_keeps_running(self):
+        self.install()
+        self.change("/readyz?voter", "/no-such-probe")
+        self.expect_roll_to_stop("mailraft-2 is not ready")
+        self.answers("mailraft-2", "first", "GET", "key")
+        # The disruption budget sees two ready pods, and would let the unready voter go.
+        self.freeze("mailraft-0")
+        self.change()
+        self.expect_roll_to_stop("1 of 3 voters would remain")
+        self.assertEqual(self.stopped, [])
+        self.answers("mailraft-1", True, "SET", "key", "second")
+        self.thaw("mailraft-0")
+        self.shell(ROLL)
+        self.assertEqual(self.stopped, ["mailraft-2", "mailraft-1", "mailraft-0"])
+
+        # Of two voters neither can be spared, although all are ready and healthy.
+        self.shell("kubectl exec mailraft-0 -- raftctl member remove 3")
+        self.edit_members(1, 2)
+        self.shell("kubectl apply -f tools/package/kubernetes.yaml")
+        self.expect_voters(1, 2)
+        self.expect_roll_to_stop("1 of 2 voters would remain")
+        self.assertEqual(self.stopped, [])
+        self.answers("mailraft-1", "second", "GET", "key")
 
 
 class Recovery(Manual):
