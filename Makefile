@@ -121,7 +121,8 @@ help: ## this list
 
 # ---- building ----
 # Rewritten only when the compiler, a flag or a library changes, which then rebuilds everything.
-FLAGS := $(strip $(CC) $(COMPILE) $(LINK) $(LIBS) $(WEB_LIBS) $(HTTP_LIBS))
+# Not HTTP_LIBS, which no program needs: `tools/setup test` installs libcurl after the first build.
+FLAGS := $(strip $(CC) $(COMPILE) $(LINK) $(LIBS) $(WEB_LIBS))
 ifneq ($(FLAGS),$(strip $(file <$(B)/flags)))
 .PHONY: $(B)/flags
 endif
