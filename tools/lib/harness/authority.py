@@ -12,7 +12,7 @@ class Authority:
         os.makedirs(directory, exist_ok=True)
         self.certificate = self.path(name + ".crt")
         self.openssl("req", "-x509", *self.new_key(name), "-days", "3650", "-subj", "/CN=" + name,
-                     "-out", self.certificate)
+                     "-addext", "keyUsage=critical,keyCertSign,cRLSign", "-out", self.certificate)
 
     def path(self, name):
         return os.path.join(self.directory, name)
