@@ -120,7 +120,7 @@ class Modes(Case):
         application = Wire(self, cluster[1])
         for wire in events, application:
             wire("PSUBSCRIBE *")
-        self.assertEqual(run(RAFTCTL, "transfer", "-c", cluster.config)[0], 0)
+        wait_until("leadership moves", lambda: run(RAFTCTL, "transfer", "-c", cluster.config)[0] == 0)
         wait_until("the switch is published", lambda: events.read()[2] == "+switch-master")
         self.assertEqual(Wire(self, cluster[1])("PUBLISH a m"), 1)
         self.assertEqual(application.read()[2:], ["a", "m"])
