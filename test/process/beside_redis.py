@@ -1,5 +1,6 @@
 """No test: a server of ours beside Debian's redis-server, and what both answer, byte by byte."""
 import os
+import re
 import shlex
 import shutil
 import socket
@@ -56,3 +57,10 @@ class BesideRedis(Case):
             except OSError:
                 return None
         wait_until("redis-server answers", answers)
+        (_, info), = talk(self.redis_port, b"INFO server\r\n")
+        self.redis_version = re.search(r"redis_version:(\d+\.\d+)", info.decode())[1]
+
+    def require_redis_7_0(self):
+        """For behaviour that Redis has changed since 7.0, which mailraft follows."""
+        if self.redis_version != "7.0":
+            self.skipTest(f"the reference is Redis 7.0, but redis-server is {self.redis_version}")

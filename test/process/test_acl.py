@@ -37,6 +37,7 @@ class AgainstRedis(BesideRedis):
         self.settings = f"aclfile {self.file}\n"
         self.redis_options = ("--aclfile", str(self.file))
         super().setUp()
+        self.require_redis_7_0()
         self.redis = SimpleNamespace(port=self.redis_port)
         self.ours, self.theirs = Wire(self, self.one), Wire(self, self.redis)
 

@@ -197,12 +197,13 @@ class Alike(BesideRedis):
                              without_hello(talk(self.redis_port, data)))
 
     def test_commands(self):
+        self.require_redis_7_0()
         for line in COMMANDS.strip().split("\n"):
             self.compare(b"".join(map(pack, ["FLUSHALL", *line.split(";")])), line)
 
     def test_bytes(self):
-        for data in BYTES:
-            self.compare(b"FLUSHALL\r\n" + data, data[:40])
+        for data in BYTES:  # Redis 8 sends no reply to a synchronous flush once the client has closed its side.
+            self.compare(b"FLUSHALL ASYNC\r\n" + data, data[:40])
 
 
 class Words(Case):

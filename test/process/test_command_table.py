@@ -56,6 +56,7 @@ class CommandTable(BesideRedis):
         self.table = table(self.ours)
 
     def test_it_equals_redis(self):
+        self.require_redis_7_0()
         reference = Wire(self, SimpleNamespace(port=self.redis_port))
         theirs = table(reference)
         shared = self.table.keys() & theirs.keys()

@@ -162,6 +162,8 @@ class Comparison(BesideRedis):
         return sum(map(len, steps[-count:]))
 
     def compare(self, kinds, commands, large_size):
+        if self.redis_program == BesideRedis.redis_program:
+            self.require_redis_7_0()
         self.subjects = [Subject(self, self.one.port), Subject(self, self.redis_port)]
         gc.disable()  # replies are millions of tuples without reference cycles
         self.addCleanup(gc.enable)

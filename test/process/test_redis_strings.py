@@ -103,6 +103,7 @@ class Encodings(BesideRedis):
     settings = CALM
 
     def test_object_encoding_equals_redis_at_each_threshold(self):
+        self.require_redis_7_0()
         writes = [["SET", "k", text] for text in ("", "12", "-0", 2 ** 63 - 1, 2 ** 63, "x" * 44, "x" * 45)]
         writes += ["SETBIT k 40000 1", "PFADD k " + " ".join(map(str, range(99))), "RPUSH k a", "XADD k * f v",
                    "SADD k 1 a", "DEL k"]
