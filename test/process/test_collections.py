@@ -182,4 +182,5 @@ class Features(Case):
     def test_redis_benchmark_runs_all_its_tests(self):
         code, text = run("redis-benchmark", "-p", str(self.server.port), "--csv", "-n", "200")
         self.assertEqual(code, 0, text)
-        self.assertEqual(len([row for row in csv.reader(text.splitlines()) if len(row) > 2]), 1 + 20, text)
+        tests = [row[0] for row in csv.reader(text.splitlines()) if len(row) > 2][1:]
+        self.assertEqual(len(set(tests) - {"XADD"}), 20, text)  # Only newer versions have XADD.
