@@ -16,6 +16,8 @@ import time
 import unittest
 
 import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 from lib.harness import TOP, disk, launcher
 from lib.harness.launcher import die_with_parent
@@ -164,6 +166,7 @@ class Server(launcher.Server):
         options.setdefault("decode_responses", True)
         options.setdefault("password", self.cluster.password)
         options.setdefault("socket_timeout", PATIENCE)
+        options.setdefault("retry", Retry(NoBackoff(), 0))  # redis-py 6 resends by default
         made = PatientClient if patient else redis.Redis
         return made("127.0.0.1", self.port, **options)
 

@@ -4,6 +4,8 @@ import sys
 import time
 
 import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 
 def connections(servers):
@@ -13,5 +15,7 @@ def connections(servers):
         sys.exit("usage: see the beginning of the file")
     for server in itertools.cycle(servers):
         host, port = server.rsplit(":", 1)
-        yield redis.Redis(host, int(port), decode_responses=True, socket_timeout=5, socket_connect_timeout=1)
+        # By default redis-py 6 resends a command that may have been executed.
+        yield redis.Redis(host, int(port), decode_responses=True, socket_timeout=5, socket_connect_timeout=1,
+                          retry=Retry(NoBackoff(), 0))
         time.sleep(0.05)
