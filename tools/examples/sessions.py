@@ -40,7 +40,9 @@ class Session:
             try:
                 return self.servers[0].execute_command(*words)
             except (redis.ConnectionError, redis.TimeoutError, redis.ResponseError) as error:
-                refused = isinstance(error, redis.ResponseError) and not str(error).startswith(AGAIN)
+                # redis-py 6 turns the code CLUSTERDOWN into a class, and removes it from the text.
+                again = isinstance(error, redis.exceptions.ClusterDownError) or str(error).startswith(AGAIN)
+                refused = isinstance(error, redis.ResponseError) and not again
                 if refused or time.monotonic() > deadline:
                     raise
             self.servers.append(self.servers.pop(0))
