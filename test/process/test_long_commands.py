@@ -116,7 +116,7 @@ class LongCommands(Case):
 
     @unittest.skipIf(SLOW > 1, "too slow under a sanitizer")
     def test_a_reply_of_100_mb_at_every_server(self):
-        cluster = self.cluster(settings=CALM + "max-answer-bytes 128MiB\n").start()
+        cluster = self.cluster(settings=CALM + "max-answer-bytes 128MiB\nleader-wait 60s\n").start()
         value = bytes(range(256)) * 4096
         cluster[1].client().set("value", value)
         script = "local v, r = redis.call('get', KEYS[1]), {} for i = 1, 100 do r[i] = v end return r"
