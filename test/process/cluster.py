@@ -89,6 +89,23 @@ def run(*words, timeout=None, prepare=die_with_parent, **options):
     return done.returncode, done.stdout
 
 
+def keep_error_codes():
+    """Newer versions of redis-py remove more codes from an error's text than version 4.3, which the tests follow."""
+    parser = next(base for base in redis.connection.DefaultParser.__mro__ if base.__name__ == "BaseParser")
+    parse = parser.parse_error
+
+    def parse_error(_, text):
+        error = parse(text)
+        if text.startswith(("OOM ", "CLUSTERDOWN ", "TRYAGAIN ", "CROSSSLOT ", "MASTERDOWN ", "MOVED ", "ASK ")):
+            error.args = (text,)
+        return error
+    if "OOM" in parser.EXCEPTION_CLASSES:
+        parser.parse_error = parse_error
+
+
+keep_error_codes()
+
+
 class PatientClient(redis.Redis):
     """Tries again what was surely not executed, and what may be executed twice, until the leadership
     of the cluster has settled: as any client must, whose machine is busy."""

@@ -42,8 +42,10 @@ class LikeRedis(BesideRedis):
         def play(server):
             watcher, client = monitor(self, server), Wire(self, server)
             client.pipeline(("SET", "k", "".join(map(chr, range(256)))), "GET k", "incr k", "PING", "GET", "NONSENSE a",
-                            "CONFIG GET save", "ACL SETUSER app on >secret", "AUTH app wrong", "CLIENT SETNAME x",
-                            "MULTI", ("SET", "", "a b"), "EXEC", "BLPOP l 0.01", "KEYS *", "PUBLISH c m")
+                            "CONFIG GET save", "ACL SETUSER app on >secret")
+            # Redis 8.0 does not reply to a failed AUTH while earlier replies are pending.
+            client.pipeline("AUTH app wrong", "CLIENT SETNAME x", "MULTI", ("SET", "", "a b"), "EXEC", "BLPOP l 0.01",
+                            "KEYS *", "PUBLISH c m")
             self.assertRegex(client("CLIENT LIST"), " flags=O ")
             lines = lines_until_end(watcher, client)
             self.assertEqual(watcher.pipeline("PING", "RESET", "GET none")[0], "+PONG")

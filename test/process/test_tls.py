@@ -95,8 +95,9 @@ class Clients(Tls):
             with self.client(server) as client:
                 client.config_set("client-tls", "require")
             self.assertEqual(before.get("k"), "v")  # it stands
-        with server.client(patient=False) as plain:
-            self.assertRaisesRegex(redis.RedisError, "TLS only", plain.get, "k")
+        with server.raw() as plain:  # redis-py 6 discards the error, as a reply to its CLIENT SETINFO
+            plain.sendall(b"*2\r\n$3\r\nGET\r\n$1\r\nk\r\n")
+            self.assertRegex(plain.recv(1000), b"^-.*TLS only")
         code, text = run(RAFTCTL, "status", "-s", "127.0.0.1:%d" % server.port)
         self.assertEqual(code, 69, text)
         self.assertIn("TLS only", text)
