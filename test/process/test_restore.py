@@ -20,6 +20,7 @@ class Restore(Case):
             for number in range(WRITES):
                 client.set("key-%d" % number, "value-%d" % number)
             client.incrby("counter", 41)
+        servers.wait_until_equal()  # it may have lost the leadership, and lag
         backup = os.path.join(self.directory, "backup.snap")
         shutil.copy(self.take_snapshot(leader), backup)
         return servers, backup
