@@ -8,9 +8,7 @@ import sys
 import unittest
 import uuid
 
-import celery
 import redis
-import rq
 
 from cluster import PATIENCE, SLOW, TOP, Case, die_with_parent, limited, run, wait_until
 
@@ -76,6 +74,7 @@ class SmallServer(Case):
 
 class Libraries(SmallServer):
     def test_rq_empties_a_queue(self):
+        import rq  # not at the top: every tier imports this file, and tools/setup test does not install it
         queue = rq.Queue(connection=self.client)
         template = queue.enqueue("json.loads", order(0))
         self.seed(BACKLOG, "local id = ARGV[2] .. i redis.call('copy', ARGV[1], 'rq:job:' .. id) "
@@ -84,6 +83,7 @@ class Libraries(SmallServer):
         self.assertLess(self.client.dbsize(), 10)
 
     def test_rq_cleans_a_registry(self):
+        import rq
         registry = rq.Queue(connection=self.client).finished_job_registry
         self.seed(3 * BACKLOG, "redis.call('zadd', ARGV[1], 1 + i % 2 * 2^40, ARGV[2] .. i)", registry.key,
                   str(uuid.uuid4())[:30])
@@ -91,6 +91,7 @@ class Libraries(SmallServer):
         self.assertEqual(self.client.zcard(registry.key), 3 * BACKLOG // 2)
 
     def test_celery_purges_a_queue(self):
+        import celery
         app = celery.Celery(broker=f"redis://127.0.0.1:{self.server.port}/0")
         self.addCleanup(app.close)
         app.send_task("mail", [order(0)[:300]])
