@@ -87,16 +87,23 @@ static enum exception of_empty_directory(const struct situation *situation, serv
     return of_newcomer(situation, id);
 }
 
-static bool knows_better(const struct directory_peer *peer, const struct directory *copy)
+/* Whether `other` can tell that the copy of server `id` is stale. */
+static bool knows_better(const struct situation *situation, server_id other, server_id id)
 {
-    if (peer->readmission > copy->readmitted || (peer->named != 0 && peer->named != copy->id))
+    const struct directory_peer *peer = &situation->hosts[other].directory.peers[id];
+    const struct directory *copy = &situation->hosts[id].copy;
+    /* An uncommitted readmission can still be truncated. */
+    if (peer->readmission <= situation->cluster->checks.committed_count &&
+        (peer->readmission > copy->readmitted || (peer->named != 0 && peer->named != copy->id)))
         return true;
     for (u32 i = 0; i < peer->record_count; i++) {
         const struct known_peer *met = &peer->records[i];
         if (met->voter_id == copy->voter_id && met->start_count > copy->starts)
             return true;
     }
-    return peer->named == 0 && peer->met != 0 && peer->met != copy->id;
+    /* The directory met first matters only against a candidate that its own log does not name. */
+    return peer->named == 0 && copy->peers[id].named == 0 && peer->met != 0 &&
+           peer->met != copy->id;
 }
 
 enum exception exception_of_rollback(const struct situation *situation, server_id id)
@@ -115,7 +122,7 @@ enum exception exception_of_rollback(const struct situation *situation, server_i
         return EXCEPTION_SAME_RUN;
     FOR_SERVERS(other, (peers_of(situation, id) | copy->members) & ~cluster_set_of(id))
     {
-        if (!knows_better(&situation->hosts[other].directory.peers[id], copy))
+        if (!knows_better(situation, other, id))
             return EXCEPTION_NO_WITNESS;
     }
     return EXCEPTION_NONE;
