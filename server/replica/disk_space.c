@@ -96,8 +96,9 @@ static void protect_reserve(struct server *server, u64 log_disk_bytes, u64 now_n
                   other_snapshot_bytes(server) == 0;
     if (!space->blocked || !waiting_is_futile(server, failed) || !cluster_needs_segment(server))
         space->borrow_ns = 0;
-    else if (space->borrow_ns == 0)
+    else if (space->borrow_ns == 0 || log_disk_bytes > space->log_disk_bytes) /* one per wait */
         space->borrow_ns = now_ns + BORROW_AFTER_NS;
+    space->log_disk_bytes = log_disk_bytes;
     bool borrows = limit != 0 && space->borrow_ns != 0 && now_ns >= space->borrow_ns;
     if (borrows)
         log_disk_bytes += server->options.segment_bytes;

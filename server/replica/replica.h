@@ -179,11 +179,12 @@ struct long_work {
 /* See disk_space.h. */
 struct server_disk_space {
     struct disk_budget budget;
-    u64 measure_ns;    /* when the next measurement is due */
-    u64 snapshot_jobs; /* of the snapshot thread, at the last one */
-    u64 borrow_ns;     /* when the log may take a segment from the reserve; 0: it needs none */
-    bool tight;        /* compact early and keep no trailing entries */
-    bool blocked;      /* the next segment must wait for compaction */
+    u64 measure_ns;     /* when the next measurement is due */
+    u64 snapshot_jobs;  /* of the snapshot thread, at the last one */
+    u64 borrow_ns;      /* when the log may take a segment from the reserve; 0: it needs none */
+    u64 log_disk_bytes; /* as last measured */
+    bool tight;         /* compact early and keep no trailing entries */
+    bool blocked;       /* the next segment must wait for compaction */
 };
 
 /* See repair.h. */
