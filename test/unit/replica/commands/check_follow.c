@@ -181,6 +181,25 @@ START_TEST(follow_forward__who_gets_no_answer_in_time_is_told_so)
 }
 END_TEST
 
+START_TEST(follow_forward__a_read_whose_replies_are_all_incomplete_ends)
+{
+    begin_following(2);
+    server->options.forward_timeout_ns = 100 * T_MS;
+    server->options.leader_wait_ns = 50 * T_MS;
+    struct command *read = numbered(command_of('B', COMMAND_READ, 1, "r1"));
+    read->arrived_ns = T_MS;
+    follow_take_command(server, read);
+    for (u64 now_ms = 1; now_ms < 151; now_ms += 50) {
+        forward(now_ms * T_MS);
+        CK_TAPE("send forward>2:r1");
+        replied(reply_of(2, FORWARD_DONE));
+    }
+    forward(151 * T_MS);
+    CK_TAPE("answer B1:-CLUSTERDOWN the leader could not be rea");
+    end_following();
+}
+END_TEST
+
 /* ---- follow_take_forward_reply ---- */
 
 START_TEST(follow_take_forward_reply__the_answer_goes_to_its_client)
