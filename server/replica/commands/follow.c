@@ -5,7 +5,6 @@
 #include "server/replica/commands/barrier.h"
 #include "server/replica/commands/hold.h"
 #include "server/replica/commands/own_writes.h"
-#include "server/replica/commands/parked.h"
 #include "server/replica/long_work.h"
 #include "server/rules/keep_alive.h"
 #include "server/rules/serve.h"
@@ -92,18 +91,6 @@ static void choose_read_path(struct server *server)
     forwarding_choose_path(forwarding, serves, &server->parked);
 }
 
-/* Each attempt has a deadline of its own, so a command whose attempts keep failing needs another.
- */
-static void expire_retries(struct server *server, u64 now_ns)
-{
-    struct command *command;
-    while ((command = parked_expired(
-                &server->parked, server_leader_wait_ns(server) + server->options.forward_timeout_ns,
-                now_ns)) != NULL)
-        server_fail(server, command,
-                    command_goes_once(command) ? COMMAND_UNKNOWN_OUTCOME : COMMAND_LEADER_LOST);
-}
-
 void follow_forward(struct server *server, u64 now_ns)
 {
     struct forwarding *forwarding = &server->forwarding;
@@ -115,7 +102,7 @@ void follow_forward(struct server *server, u64 now_ns)
     bool holds = forwarding_awaits_session(forwarding, &server->raft, now_ns) ||
                  server->raft.leader == SERVER_NONE || forwarding_is_closed(forwarding);
     if (!holds && server->parked.first != NULL) {
-        expire_retries(server, now_ns);
+        hold_expire_retries(server, now_ns);
         struct command_list waiting = server->parked;
         server->parked = (struct command_list){0};
         forwarding_take_back(forwarding, &waiting); /* they came later, and go later */

@@ -39,3 +39,17 @@ u64 hold_expire(struct server *server, u64 now_ns)
     }
     return parked_until_ns(&server->parked, server_leader_wait_ns(server));
 }
+
+void hold_expire_retries(struct server *server, u64 now_ns)
+{
+    u64 attempt_ns = server->options.forward_timeout_ns;
+    struct command *command;
+    while ((command = parked_expired(&server->parked, server_leader_wait_ns(server) + attempt_ns,
+                                     now_ns)) != NULL) {
+        if (command->class == COMMAND_TRANSFER && !hold_waits_for_leader(server, command))
+            server_conclude_order(server, command);
+        else
+            server_fail(server, command,
+                        command_goes_once(command) ? COMMAND_UNKNOWN_OUTCOME : COMMAND_LEADER_LOST);
+    }
+}

@@ -19,4 +19,8 @@ void hold_commands(struct server *server, struct command_list *commands);
 /* Fails the parked commands that have waited too long; returns when the next one will have. */
 u64 hold_expire(struct server *server, u64 now_ns);
 
+/* Before parked commands are forwarded again. Each attempt has a deadline of its own, so this ends
+ * those whose attempts keep failing. */
+void hold_expire_retries(struct server *server, u64 now_ns);
+
 #endif

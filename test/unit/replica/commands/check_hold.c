@@ -107,4 +107,17 @@ START_TEST(hold_expire__an_order_ends_with_what_became_of_it)
 }
 END_TEST
 
+START_TEST(hold_expire_retries__a_late_transfer_that_succeeded_is_no_failure)
+{
+    begin_waiting();
+    server->raft.leader = 2;
+    struct command *order = arrived(order_of('A', 1, 2), 0, 0);
+    order->wait_index = 2;
+    command_list_put(&server->parked, order);
+    hold_expire_retries(server, WAIT + server->options.forward_timeout_ns);
+    CK_TAPE("answer A1::2");
+    end();
+}
+END_TEST
+
 UNIT_MAIN("hold")
