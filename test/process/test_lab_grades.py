@@ -126,11 +126,12 @@ def test_a_fixed_timeout_is_named_in_any_test(tmp_path):
     ("while True: self.send(self.peers[0], 0)", "flood", "in one step"),
     ("self.log = [[0, None]]", "protocol", "placeholder"),
     ("self.vote = 'me'", "protocol", '"vote" must be'),
-    ("self._write('t', term=0, leader=False)", "protocol", "after the t frame")])
-def test_accidents_are_grades(tmp_path, code, rule, seen):
+    ("self._write('t', term=0, leader=False); time.sleep(0.2)", "protocol", "after the t frame")])
+def test_accidents_are_grades(tmp_path, monkeypatch, code, rule, seen):
+    monkeypatch.setenv("PYTHONUNBUFFERED", "1")  # common in containers; it must not change a grade
     edits = [("self.reset_election_timer()  # the leader is alive", code + "\n        return {}")]
     failure = failure_of(grade_python(tmp_path, edits, 1, "first-election", limit=2 if rule == "hang" else 60))
-    assert failure["rule"] == rule and seen in failure["seen"] and failure["files"]
+    assert failure["rule"] == rule and seen in failure["seen"] and failure["files"], failure
 
 
 @pytest.mark.nightly

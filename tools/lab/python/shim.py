@@ -55,7 +55,9 @@ class Server:
         return {}
 
     def run(self):
-        self._output, sys.stdout = sys.stdout.buffer, sys.stderr  # print() goes to the story
+        # Buffered even with PYTHONUNBUFFERED, so that the grader receives a step's frames together.
+        self._output = open(sys.stdout.fileno(), "wb", closefd=False)
+        sys.stdout = sys.stderr  # print() goes to the story
         self._now_ms = None  # stays None in real time
         started = False
         for frame in frames(sys.stdin, 0.01):
