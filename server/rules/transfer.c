@@ -201,6 +201,23 @@ static u64 allowance_ns(const struct raft *raft, const struct leadership *leader
            trips * u64_min(trip_ns + u64_min(sync_ns, limit_ns), limit_ns);
 }
 
+static bool trip_is_measured(const struct raft *raft, const struct leadership *leadership)
+{
+    return leadership_trip_ns(raft, leadership) < raft->election_timeout_ns_max;
+}
+
+/* A new leader assumes the longest round trip. Writes must not be held for that long once it has
+ * measured a shorter one. */
+static void correct_deadline(const struct raft *raft, const struct leadership *leadership,
+                             const struct progress *target, struct transfer *transfer)
+{
+    if (transfer->unmeasured_ns == 0 || target->trip_ns == 0 || !trip_is_measured(raft, leadership))
+        return;
+    transfer->deadline_ns =
+        transfer->unmeasured_ns + allowance_ns(raft, leadership, target, HAND_OVER_TRIPS);
+    transfer->unmeasured_ns = 0;
+}
+
 enum transfer_result transfer_begin(const struct raft *raft, const struct leadership *leadership,
                                     struct transfer *transfer, server_id target, u64 now_ns,
                                     server_id *who)
@@ -220,6 +237,7 @@ enum transfer_result transfer_begin(const struct raft *raft, const struct leader
     transfer->target = *who;
     transfer->deadline_ns =
         now_ns + allowance_ns(raft, leadership, find_peer(leadership, *who), HAND_OVER_TRIPS);
+    transfer->unmeasured_ns = trip_is_measured(raft, leadership) ? 0 : now_ns;
     transfer->told_ns = 0;
     return TRANSFER_BEGUN;
 }
@@ -327,6 +345,8 @@ enum transfer_verdict transfer_go_on(struct raft *raft, struct leadership *leade
     if (!transfer_goes_on(transfer))
         return TRANSFER_WAIT;
     const struct progress *progress = find_peer(leadership, transfer->target);
+    if (progress != NULL)
+        correct_deadline(raft, leadership, progress, transfer);
     /* Whose connection ends before it was told will not take over. Once it was told it campaigns,
      * and may have ended the connection for that. */
     bool lost = progress == NULL || (progress->gone && transfer->told_ns == 0);

@@ -80,6 +80,7 @@ bool transfer_may_succeed_later(enum transfer_result result);
 struct transfer {
     server_id target;      /* who is to lead; SERVER_NONE: nothing goes on */
     u64 deadline_ns;       /* it is given up then */
+    u64 unmeasured_ns;     /* its start, while the deadline assumes the longest round trip; or 0 */
     u64 told_ns;           /* when TIMEOUT_NOW last left; 0: the target lacks entries as yet */
     u64 rests_ns;          /* no attempt because of the disk is made before this time */
     u32 parting;           /* attempts of transfer_without_vote */
