@@ -47,6 +47,7 @@ static enum mailraft_result result_of_failure(enum command_failure why)
     case COMMAND_BEHIND:
         return MAILRAFT_BUSY;
     case COMMAND_NO_SPACE:
+    case COMMAND_OVER_QUOTA:
         return MAILRAFT_NO_SPACE;
     case COMMAND_TOO_LARGE:
         return MAILRAFT_TOO_LARGE;

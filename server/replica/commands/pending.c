@@ -129,7 +129,15 @@ static bool is_rationed(const struct raft *raft, const struct leader_pending *le
     if (!reserve_is_in_use(raft, &lead->leadership))
         return false;
     bool grows = lead->can_grow == NULL || lead->can_grow(body->data, body->size);
-    return pending_lacks_space(raft, lead, RECORD_HEADER_SIZE + (u64)body->size, grows, why);
+    u64 size = RECORD_HEADER_SIZE + (u64)body->size;
+    if (pending_lacks_space(raft, lead, size, false, why))
+        return true;
+    if (!grows || !pending_lacks_space(raft, lead, size, true, why))
+        return false;
+    /* Deletes still fit, and any other leader would refuse this write too. */
+    if (quota_lacks_disk(&raft->usage.quota, raft->usage.used_bytes))
+        *why = COMMAND_OVER_QUOTA;
+    return true;
 }
 
 /* [Leaders 2, §5.3] Appends the command. Its client is answered when the entry is applied. */
@@ -156,7 +164,7 @@ enum pending_verdict pending_take_write(struct raft *raft, struct leader_pending
         return hold(raft, lead, command, size, why);
     }
     if (is_rationed(raft, lead, &command->body, why)) {
-        lead->short_of_room = raft->shortage != SHORTAGE_NONE;
+        lead->short_of_room |= raft->shortage != SHORTAGE_NONE && *why != COMMAND_OVER_QUOTA;
         return PENDING_REFUSED;
     }
     /* No other leader could commit it, either, where it is the voters' disks that are full. */
