@@ -54,13 +54,45 @@ static bool is_intact(const struct cluster *cluster, server_id id)
            !availability_is_corrupt(cluster, id) && !is_excluded_by_log(cluster, server);
 }
 
+static const struct raft *raft_in(const struct cluster *cluster, cluster_set set, server_id id)
+{
+    const struct server *server = cluster->servers[id].server;
+    return cluster_set_has(set, id) && server != NULL ? &server->raft : NULL;
+}
+
+/* The learners of `set` whose last entry has a later term than that of each voter in it. */
+static cluster_set learners_ahead(const struct cluster *cluster, cluster_set set)
+{
+    u64 voters_term = 0;
+    cluster_set ahead = 0;
+    for (server_id id = 1; id <= cluster->count; id++) {
+        const struct raft *raft = raft_in(cluster, set, id);
+        if (raft != NULL && configuration_is_voter(&raft->configuration, id))
+            voters_term = u64_max(voters_term, log_last(&raft->log).term);
+    }
+    for (server_id id = 1; id <= cluster->count; id++) {
+        const struct raft *raft = raft_in(cluster, set & ~cluster_voters(cluster), id);
+        if (raft != NULL && log_last(&raft->log).term > voters_term)
+            ahead |= cluster_set_of(id);
+    }
+    return ahead;
+}
+
+bool availability_needs_learner_ahead(const struct cluster *cluster, cluster_set set)
+{
+    cluster_set ahead = learners_ahead(cluster, set);
+    return ahead != 0 && members_could_lead(cluster, set) &&
+           !members_could_lead(cluster, set & ~ahead);
+}
+
 /* Uninitialised servers wait for the one that bootstraps the cluster. */
 static bool could_serve(const struct cluster *cluster, cluster_set set)
 {
     bool has_log = false;
     for (cluster_set rest = set; rest != 0; rest &= rest - 1)
         has_log = has_log || cluster->checks.servers[cluster_set_first(rest)].last_index > 0;
-    return has_log && members_could_lead(cluster, set);
+    return has_log && members_could_lead(cluster, set) &&
+           !availability_needs_learner_ahead(cluster, set);
 }
 
 /* One end of each faulty link has to go. */
