@@ -22,7 +22,8 @@
     X(COMMAND_BUSY, true, "BUSY too many commands are waiting; nothing was executed, try again")  \
     X(COMMAND_NO_SPACE, true, "NOSPACE the disk is full; nothing was executed")                   \
     X(COMMAND_OVER_QUOTA, true,                                                                   \
-      "NOSPACE the data exceeds the cluster's disk quota; delete keys; nothing was executed")     \
+      "NOSPACE the data exceeds the cluster's disk quota; delete keys or add disk space; "        \
+      "nothing was executed")                                                                     \
     X(COMMAND_NO_DESCRIPTORS, true,                                                               \
       "BUSY out of file descriptors for the log; nothing was executed")                           \
     X(COMMAND_TOO_LARGE, true,                                                                    \

@@ -135,7 +135,8 @@ static bool is_rationed(const struct raft *raft, const struct leader_pending *le
     if (!grows || !pending_lacks_space(raft, lead, size, true, why))
         return false;
     /* Deletes still fit, and any other leader would refuse this write too. */
-    if (quota_lacks_disk(&raft->usage.quota, raft->usage.used_bytes))
+    if (quota_lacks_disk(&raft->usage.quota, raft->usage.used_bytes) &&
+        reserve_limits_every_quorum(raft, &lead->leadership))
         *why = COMMAND_OVER_QUOTA;
     return true;
 }
