@@ -78,11 +78,28 @@ static cluster_set learners_ahead(const struct cluster *cluster, cluster_set set
     return ahead;
 }
 
+static bool is_quorum(const struct configuration *configuration, cluster_set set)
+{
+    member_set positions = 0;
+    for (u32 position = 0; position < configuration->count; position++) {
+        if (cluster_set_has(set, configuration->members[position].id))
+            positions |= (member_set)1 << position;
+    }
+    return quorum(configuration, positions);
+}
+
 bool availability_needs_learner_ahead(const struct cluster *cluster, cluster_set set)
 {
     cluster_set ahead = learners_ahead(cluster, set);
-    return ahead != 0 && members_could_lead(cluster, set) &&
-           !members_could_lead(cluster, set & ~ahead);
+    const struct raft *best = NULL; /* of the others: all of them would vote for it */
+    for (server_id id = 1; ahead != 0 && id <= cluster->count; id++) {
+        const struct raft *raft = raft_in(cluster, set & ~ahead, id);
+        if (raft != NULL && configuration_is_voter(&raft->configuration, id) &&
+            (best == NULL || entry_id_is_up_to_date(log_last(&raft->log), log_last(&best->log))))
+            best = raft;
+    }
+    return best != NULL && is_quorum(&best->configuration, set) &&
+           !is_quorum(&best->configuration, set & ~ahead);
 }
 
 /* Uninitialised servers wait for the one that bootstraps the cluster. */
