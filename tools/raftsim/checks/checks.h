@@ -79,10 +79,12 @@ struct judged {
     u64 sequence;          /* of the storage's newest batch at the last look; */
     u64 written_index;     /* its entries after this one were replaced in memory since */
     struct entry_id
-        owed;        /* what it knows that it had promised to hold, and lacks; {0, 0}: nothing */
-    bool lost;       /* its disk was wiped or set back: nothing may count on it any more */
-    bool renamed;    /* lost: it has drawn a voter ID since, under which it can count */
-    u64 readmitted;  /* the last entry for which it has drawn one; 0: none */
+        owed;       /* what it knows that it had promised to hold, and lacks; {0, 0}: nothing */
+    bool lost;      /* its disk was wiped or set back: nothing may count on it any more */
+    bool renamed;   /* lost: it has drawn a voter ID since, under which it can count */
+    u64 readmitted; /* the last entry for which it has drawn one; 0: none */
+    u64 drawn[16];  /* its latest voter IDs, as a ring */
+    u32 drawn_count;
     bool told;       /* at the last look it knew that it may not vote */
     u64 *kept_terms; /* lost: what it had synced before: what was counted then, was so */
     u64 kept_index;

@@ -227,6 +227,12 @@ static void note_voter_id(struct cluster *cluster, const struct sim_server *serv
     if (index <= judged->readmitted || unsaved)
         return;
     judged->readmitted = index;
+    u64 voter_id = identity_voter_id(&raft->trust.own);
+    for (size_t i = 0; i < u64_min(judged->drawn_count, ARRAY_LENGTH(judged->drawn)); i++) {
+        if (judged->drawn[i] == voter_id) /* a stale copy has brought it back */
+            return;
+    }
+    judged->drawn[judged->drawn_count++ % ARRAY_LENGTH(judged->drawn)] = voter_id;
     judged->told = false;
     judged->renamed = true;
     if (index > u64_max(cluster->checks.committed_count, raft->commit_index))
