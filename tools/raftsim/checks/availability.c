@@ -60,46 +60,32 @@ static const struct raft *raft_in(const struct cluster *cluster, cluster_set set
     return cluster_set_has(set, id) && server != NULL ? &server->raft : NULL;
 }
 
-/* The learners of `set` whose last entry has a later term than that of each voter in it. */
-static cluster_set learners_ahead(const struct cluster *cluster, cluster_set set)
+/* The voter of `set` with the most up-to-date log, or NULL. */
+static const struct raft *best_candidate(const struct cluster *cluster, cluster_set set)
 {
-    u64 voters_term = 0;
-    cluster_set ahead = 0;
+    const struct raft *best = NULL;
     for (server_id id = 1; id <= cluster->count; id++) {
         const struct raft *raft = raft_in(cluster, set, id);
-        if (raft != NULL && configuration_is_voter(&raft->configuration, id))
-            voters_term = u64_max(voters_term, log_last(&raft->log).term);
-    }
-    for (server_id id = 1; id <= cluster->count; id++) {
-        const struct raft *raft = raft_in(cluster, set & ~cluster_voters(cluster), id);
-        if (raft != NULL && log_last(&raft->log).term > voters_term)
-            ahead |= cluster_set_of(id);
-    }
-    return ahead;
-}
-
-static bool is_quorum(const struct configuration *configuration, cluster_set set)
-{
-    member_set positions = 0;
-    for (u32 position = 0; position < configuration->count; position++) {
-        if (cluster_set_has(set, configuration->members[position].id))
-            positions |= (member_set)1 << position;
-    }
-    return quorum(configuration, positions);
-}
-
-bool availability_needs_learner_ahead(const struct cluster *cluster, cluster_set set)
-{
-    cluster_set ahead = learners_ahead(cluster, set);
-    const struct raft *best = NULL; /* of the others: all of them would vote for it */
-    for (server_id id = 1; ahead != 0 && id <= cluster->count; id++) {
-        const struct raft *raft = raft_in(cluster, set & ~ahead, id);
         if (raft != NULL && configuration_is_voter(&raft->configuration, id) &&
             (best == NULL || entry_id_is_up_to_date(log_last(&raft->log), log_last(&best->log))))
             best = raft;
     }
-    return best != NULL && is_quorum(&best->configuration, set) &&
-           !is_quorum(&best->configuration, set & ~ahead);
+    return best;
+}
+
+bool availability_needs_learner_ahead(const struct cluster *cluster, cluster_set set)
+{
+    const struct raft *best = best_candidate(cluster, set);
+    if (best == NULL)
+        return false;
+    cluster_set ahead = 0;
+    for (server_id id = 1; id <= cluster->count; id++) {
+        const struct raft *learner = raft_in(cluster, set & ~cluster_voters(cluster), id);
+        if (learner != NULL && log_last(&learner->log).term > log_last(&best->log).term)
+            ahead |= cluster_set_of(id);
+    }
+    return members_are_quorum(&best->configuration, set) &&
+           !members_are_quorum(&best->configuration, set & ~ahead);
 }
 
 /* Uninitialised servers wait for the one that bootstraps the cluster. */
