@@ -185,14 +185,21 @@ void leadership_begin_round(struct raft *raft, struct leadership *leadership)
     leadership->round_due = false;
 }
 
-/* The last entry that may be sent to the peer now. Who leaves does not get the configuration
- * without it before that is committed: with it in its log it could outvote those who stay. */
-static u64 last_index_for(const struct raft *raft, const struct progress *progress)
+/* The last entry that may be sent to the peer now. A server that cannot campaign must not get a
+ * log that is more up to date than every voter's, or it would refuse candidates that need its vote.
+ * So a removed server gets its removal only after the commit. And a learner, which a deposed
+ * leader's configuration may list as a voter, gets uncommitted entries only once a quorum has an
+ * entry of this term. */
+static u64 last_index_for(const struct raft *raft, const struct leadership *leadership,
+                          const struct progress *progress)
 {
-    if (progress->leaves_at == 0)
-        return raft->log.last_index;
-    return progress->leaves_at <= raft->commit_index ? progress->leaves_at
-                                                     : progress->leaves_at - 1;
+    if (progress->leaves_at != 0)
+        return progress->leaves_at <= raft->commit_index ? progress->leaves_at
+                                                         : progress->leaves_at - 1;
+    if (raft->commit_index < leadership->first_index &&
+        !configuration_is_voter(&raft->configuration, progress->id))
+        return raft->commit_index;
+    return raft->log.last_index;
 }
 
 /* An AppendEntries that stands on the entry before `first`, as yet without records. */
@@ -247,11 +254,11 @@ static bool window_is_open(const struct raft *raft, const struct progress *progr
 }
 
 /* Puts the records from next_index on into the message, as many as are in memory and wanted. */
-static void add_entries(struct raft *raft, struct progress *progress, u64 bytes_max,
-                        struct message *message)
+static void add_entries(struct raft *raft, const struct leadership *leadership,
+                        struct progress *progress, u64 bytes_max, struct message *message)
 {
     const struct log *log = &raft->log;
-    u64 last = last_index_for(raft, progress);
+    u64 last = last_index_for(raft, leadership, progress);
     if (progress->next_index > last)
         return;
     if (raft->message_entries_max != 0)
@@ -271,7 +278,7 @@ static enum replicate_verdict send_probe(struct raft *raft, struct leadership *l
     /* The first one brings entries along, so that a peer that agrees needs no second message; one
      * that goes out again only because time has passed does not. */
     if (!progress->probe_sent && !progress->no_space && !progress->lost_acked)
-        add_entries(raft, progress, PROBE_BYTES_MAX, message);
+        add_entries(raft, leadership, progress, PROBE_BYTES_MAX, message);
     progress->probe_sent = true;
     return REPLICATE_SEND;
 }
@@ -334,7 +341,7 @@ enum replicate_verdict replicate(struct raft *raft, struct leadership *leadershi
     bool wants_commit =
         progress->commit_sent < u64_min(progress->commit_awaited, raft->commit_index);
     /* A peer without space gets entries only in messages that are sent anyway. */
-    bool wants_entries = progress->next_index <= last_index_for(raft, progress) &&
+    bool wants_entries = progress->next_index <= last_index_for(raft, leadership, progress) &&
                          progress->reading == 0 && !progress->lost_acked &&
                          (!progress->no_space || due || wants_commit) &&
                          window_is_open(raft, progress);
@@ -350,7 +357,7 @@ enum replicate_verdict replicate(struct raft *raft, struct leadership *leadershi
         RULE("[Leaders 1, §5.2]");
     if (wants_entries) {
         RULE("[Leaders 3, §5.3]");
-        add_entries(raft, progress, raft->message_bytes_max, message);
+        add_entries(raft, leadership, progress, raft->message_bytes_max, message);
         note_flight(progress, progress->next_index + message->as.append_request.count - 1,
                     message_payload_size(message));
     }
@@ -368,12 +375,16 @@ bool replicate_awaits(const struct progress *progress, u64 order)
     return order != 0 && progress->reading == order;
 }
 
-/* Lowers `*count` to what one message may hold, and returns the size of that many records. */
-static u32 limit_records(const struct raft *raft, const struct span *records, u32 *count)
+/* Lowers `*count` to `count_max` and to what one message may hold, and returns the size of that
+ * many records. */
+static u32 limit_records(const struct raft *raft, const struct span *records, u64 count_max,
+                         u32 *count)
 {
-    if (raft->message_entries_max == 0 || *count <= raft->message_entries_max)
+    if (raft->message_entries_max != 0)
+        count_max = u64_min(count_max, raft->message_entries_max);
+    if (*count <= count_max)
         return records->size;
-    *count = (u32)raft->message_entries_max;
+    *count = (u32)count_max;
     struct entry entry;
     u32 size = 0;
     for (u32 i = 0; i < *count; i++)
@@ -399,11 +410,10 @@ bool replicate_read_done(struct raft *raft, struct leadership *leadership,
     if (count == 0 || progress->mode != PROGRESS_PIPELINE || progress->next_index != first ||
         first <= raft->log.base.index || !window_is_open(raft, progress))
         return false;
-    if (progress->leaves_at > raft->commit_index && first + count > progress->leaves_at) {
-        wait_for_heartbeat(raft, progress); /* that one is not for it yet */
+    u64 last = last_index_for(raft, leadership, progress);
+    if (first > last)
         return false;
-    }
-    u32 size = limit_records(raft, records, &count);
+    u32 size = limit_records(raft, records, last - first + 1, &count);
     begin_append(raft, leadership, progress, first, now_ns, message);
     message->as.append_request.count = count;
     message->spans[message->span_count++] = span_of(records->block, records->data, size);

@@ -62,16 +62,20 @@
 /* A server that is told voids its ID, and ends its campaign. */
 #define VOID_STEPS_DOWN 20
 
+/* A learner gets uncommitted entries only after the leader has committed one of its term. Otherwise the learner, which
+ * cannot campaign, may refuse the holder of a deposed leader's joint configuration, and no server can win. */
+#define LEARNER_WAITS_FOR_COMMIT 21
+
 /* ---- Assumptions: the faults that cannot be detected ---- */
 
 /* Until it has been told, a stale copy is not counted or elected by a peer that missed the later run. */
-#define COPY_MEETS_WITNESS 21
+#define COPY_MEETS_WITNESS 22
 /* A voter's directory is copied between two starts, not while the server runs. */
-#define COPY_IS_COLD 22
+#define COPY_IS_COLD 23
 /* A stale copy does not list its server as the only voter. */
-#define COPY_IS_NOT_ALONE 23
+#define COPY_IS_NOT_ALONE 24
 /* Every peer has met a member that entry 1 leaves unrecorded before that member loses its directory. */
-#define UNRECORDED_WAS_MET 24
+#define UNRECORDED_WAS_MET 25
 
 /* ---- Logs and configurations ----
  *
@@ -145,8 +149,9 @@ hidden byte one_leader_per_term, no_lost_commit, intact_majority_elects, goal_no
                         NAMED(LAST(s)) == NONE && ((s) == VICTIM || IS_FIRST_MET || !RULE(COUNT_FIRST_MET)))
 #define COUNTS(s, p) (ACCEPTS(s, p) && (IS_NAMED(s, p) || !RULE(COUNT_NAMED_ID)))
 
+#define IS_LEARNER(s, p) ((p) >= FOUNDERS && STAGE(LAST(s)) == FOUNDED)
 #define NAMES_VICTIM(e) (NAMED(e) == id || NAMED(e) == NONE && drawn_for == 0 && id != VOID)
-#define MAY_CAMPAIGN(s) (top[s] > 0 && ((s) != VICTIM -> (s) < FOUNDERS || STAGE(LAST(s)) != FOUNDED : \
+#define MAY_CAMPAIGN(s) (top[s] > 0 && ((s) != VICTIM -> !IS_LEARNER(s, s) : \
                          NAMES_VICTIM(LAST(s)) || !RULE(CAMPAIGN_IF_NAMED) || \
                          !RULE(REVOKED_NEVER_CAMPAIGNS) && NAMED(LAST(s)) == REVOKED && NAMES_VICTIM(LOG(s, top[s] - 1))))
 
@@ -159,6 +164,8 @@ hidden byte one_leader_per_term, no_lost_commit, intact_majority_elects, goal_no
  * shows when a quorum is counted decides. */
 #define KEEPS_REPLY(s, p) (COUNTS(s, p) || !RULE(REPLY_KEEPS_ID))
 #define COUNTED(s, set) (RULE(REPLY_KEEPS_ID) || COUNTS(s, VICTIM) -> (set) : (set) & ~BIT(VICTIM))
+
+#define MAY_SEND(s, p, index) (!IS_LEARNER(s, p) || commit[s] > 0 || (index) <= committed || !RULE(LEARNER_WAITS_FOR_COMMIT))
 
 #define HOLDS_COMMITTED(s) (LOG(s, committed) == history[committed])
 
@@ -199,8 +206,8 @@ end:
         meet(s, p); step_down(p); i = 0;
         do :: i < top[s] && LOG(p, i + 1) == LOG(s, i + 1) -> i++ :: else -> break od;
         if
-        :: i < top[s] && i < top[p] -> truncate(p, i)
-        :: i < top[s] && i == top[p] -> i++; top[p] = i; LAST(p) = LOG(s, i)
+        :: i < top[s] && MAY_SEND(s, p, i + 1) && i < top[p] -> truncate(p, i)
+        :: i < top[s] && MAY_SEND(s, p, i + 1) && i == top[p] -> i++; top[p] = i; LAST(p) = LOG(s, i)
         :: else
         fi;
         if :: KEEPS_REPLY(s, p) && i > commit[s] && TERM(LOG(s, i)) == term[s] -> MATCH(s, p) = i :: else fi }
@@ -334,9 +341,6 @@ end:
 
 #define IS_INTACT(e) (!stale && (NAMED(e) == NONE -> id == ORIGINAL : NAMED(e) == id || NAMED(e) == given_up))
 #define INTACT_QUORUM(e) QUORUM(e, (IS_INTACT(e) -> group : group & ~BIT(VICTIM)))
-/* Plain Raft can stall here: a learner with an uncommitted entry of a later term cannot campaign, and refuses the
- * holder of a deposed leader's joint configuration, which needs its vote if another voter is down or wiped. */
-#define LEARNER_IS_AHEAD(s) ((s) >= FOUNDERS && STAGE(LAST(s)) == FOUNDED && TERM(LAST(s)) > TERM(history[committed]))
 hidden byte supporters[SERVERS];
 
 proctype next_election() {
@@ -359,8 +363,7 @@ end:
             for (i : 0 .. SERVERS - 1) {
                 if
                 :: expected && HAS(group, i) ->
-                    expected = !HOLDS_COMMITTED(i) ||
-                               (group == FIRST(SERVERS) || INTACT_QUORUM(LAST(i))) && !LEARNER_IS_AHEAD(i);
+                    expected = !HOLDS_COMMITTED(i) || group == FIRST(SERVERS) || INTACT_QUORUM(LAST(i));
                     intact_majority_elects = intact_majority_elects || QUORUM(LAST(i), supporters[i] & group)
                 :: else
                 fi

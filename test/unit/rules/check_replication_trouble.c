@@ -238,6 +238,17 @@ static struct span some_records(u32 count)
     return span;
 }
 
+static struct span entries_2_to_4(void)
+{
+    struct span records = some_records(3);
+    for (u32 i = 0; i < 3; i++) {
+        struct entry entry = log_entry(&raft.log, 5);
+        entry.id.index = 2 + i;
+        record_encode(&entry, records.block->data + i * COMMAND_BYTES);
+    }
+    return records;
+}
+
 START_TEST(replicate__asks_the_disk_once_and_beats_on)
 {
     lead_with_old_entries(4);
@@ -281,12 +292,7 @@ START_TEST(replicate__limits_entries_from_disk_and_from_memory)
     lead_with_old_entries(3);
     raft.message_entries_max = 2;
     ck_assert_int_eq(verdict_for(2, T_BEGIN), REPLICATE_READ);
-    struct span records = some_records(3);
-    for (u32 i = 0; i < 3; i++) {
-        struct entry entry = log_entry(&raft.log, 5);
-        entry.id.index = 2 + i;
-        record_encode(&entry, records.block->data + i * COMMAND_BYTES);
-    }
+    struct span records = entries_2_to_4();
     struct message message;
     ck_assert(replicate_read_done(&raft, &leadership, peer(2), peer(2)->reading, 2, 3, &records,
                                   T_BEGIN, &message));
@@ -299,6 +305,34 @@ START_TEST(replicate__limits_entries_from_disk_and_from_memory)
         ck_assert_uint_eq(message.as.append_request.prev.index, previous);
         ck_assert_uint_eq(message.as.append_request.count, 2);
     }
+    release();
+}
+END_TEST
+
+START_TEST(replicate__sends_a_learner_only_committed_entries_until_the_term_has_one)
+{
+    lead_with_old_entries(4);
+    raft.configuration.voters &= ~((member_set)1 << configuration_position(&raft.configuration, 2));
+    raft.commit_index = 3;
+    ck_assert_int_eq(verdict_for(2, T_BEGIN), REPLICATE_READ);
+    struct span records = entries_2_to_4();
+    struct message message;
+    ck_assert(replicate_read_done(&raft, &leadership, peer(2), peer(2)->reading, 2, 3, &records,
+                                  T_BEGIN, &message));
+    ck_assert_uint_eq(message.as.append_request.count, 2);
+    ck_assert_uint_eq(message_payload_size(&message), 2 * COMMAND_BYTES);
+    message_release(&message);
+    span_release(&records);
+    nothing_to(2, T_BEGIN);
+
+    peer(2)->next_index = 5; /* from memory */
+    raft.commit_index = 5;
+    ck_assert_uint_eq(sent_to(2, T_BEGIN).as.append_request.count, 1);
+    nothing_to(2, T_BEGIN);
+
+    raft.commit_index = leadership.first_index;
+    append_commands(1);
+    ck_assert_uint_eq(sent_to(2, T_BEGIN).as.append_request.count, 3);
     release();
 }
 END_TEST

@@ -54,48 +54,13 @@ static bool is_intact(const struct cluster *cluster, server_id id)
            !availability_is_corrupt(cluster, id) && !is_excluded_by_log(cluster, server);
 }
 
-static const struct raft *raft_in(const struct cluster *cluster, cluster_set set, server_id id)
-{
-    const struct server *server = cluster->servers[id].server;
-    return cluster_set_has(set, id) && server != NULL ? &server->raft : NULL;
-}
-
-/* The voter of `set` with the most up-to-date log, or NULL. */
-static const struct raft *best_candidate(const struct cluster *cluster, cluster_set set)
-{
-    const struct raft *best = NULL;
-    for (server_id id = 1; id <= cluster->count; id++) {
-        const struct raft *raft = raft_in(cluster, set, id);
-        if (raft != NULL && configuration_is_voter(&raft->configuration, id) &&
-            (best == NULL || entry_id_is_up_to_date(log_last(&raft->log), log_last(&best->log))))
-            best = raft;
-    }
-    return best;
-}
-
-bool availability_needs_learner_ahead(const struct cluster *cluster, cluster_set set)
-{
-    const struct raft *best = best_candidate(cluster, set);
-    if (best == NULL)
-        return false;
-    cluster_set ahead = 0;
-    for (server_id id = 1; id <= cluster->count; id++) {
-        const struct raft *learner = raft_in(cluster, set & ~cluster_voters(cluster), id);
-        if (learner != NULL && log_last(&learner->log).term > log_last(&best->log).term)
-            ahead |= cluster_set_of(id);
-    }
-    return members_are_quorum(&best->configuration, set) &&
-           !members_are_quorum(&best->configuration, set & ~ahead);
-}
-
 /* Uninitialised servers wait for the one that bootstraps the cluster. */
 static bool could_serve(const struct cluster *cluster, cluster_set set)
 {
     bool has_log = false;
     for (cluster_set rest = set; rest != 0; rest &= rest - 1)
         has_log = has_log || cluster->checks.servers[cluster_set_first(rest)].last_index > 0;
-    return has_log && members_could_lead(cluster, set) &&
-           !availability_needs_learner_ahead(cluster, set);
+    return has_log && members_could_lead(cluster, set);
 }
 
 /* One end of each faulty link has to go. */

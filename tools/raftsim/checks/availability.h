@@ -24,11 +24,6 @@ bool availability_is_corrupt(const struct cluster *cluster, server_id id);
 
 cluster_set availability_intact(const struct cluster *cluster);
 
-/* The stall during an addition that docs/guarantees.md lists (LEARNER_IS_AHEAD in test/model):
- * `set` is a quorum of an uncommitted configuration only with a learner that refuses every
- * candidate. */
-bool availability_needs_learner_ahead(const struct cluster *cluster, cluster_set set);
-
 /* Intact servers without a faulty link between them that are a majority of every voter set that may
  * be in force; 0 if there are none. */
 cluster_set availability_majority(const struct cluster *cluster);

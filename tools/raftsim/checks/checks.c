@@ -574,8 +574,7 @@ static void progress(struct cluster *cluster)
     }
     u64 since = u64_max(checks->well_since_ns, checks->progress_ns);
     u64 bound = checks_progress_bound_ns(cluster);
-    if (now > since + bound && !diverge_blocks_progress(cluster) &&
-        !availability_needs_learner_ahead(cluster, checks->well)) {
+    if (now > since + bound && !diverge_blocks_progress(cluster)) {
         cluster_fail(cluster, "progress", 0,
                      "a quorum has been healthy and connected for " U64
                      " ms, and there is no leader with an entry of its term committed",

@@ -118,7 +118,6 @@ struct checks {
     bool trusts_wrong_state; /* see diverge_sent_snapshot */
     bool removed_member;     /* some server has logged a removal, which can end a dispute */
     u64 well_since_ns; /* nothing stands in the way of a leader since then; TIME_NEVER: it does */
-    cluster_set well;  /* the servers that `progress` counts on */
     u64 progress_ns;   /* when there last was a leader with an entry of its own committed */
     u64 snapshot_bytes_max; /* the furthest that snapshot transfers have come since well_since_ns */
     u64 entries_max;        /* the same of the followers' logs, summed */

@@ -375,7 +375,6 @@ void checks_faults_changed(struct cluster *cluster)
         well &= ~repairing;
     bool is_well = (well & with_log) != 0 && members_could_lead(cluster, well) &&
                    cluster->timers_on && !network_is_faulty(cluster);
-    checks->well = well;
     if (!is_well)
         checks->well_since_ns = TIME_NEVER;
     else /* whatever has changed, an election may be needed from now on */

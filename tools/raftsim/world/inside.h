@@ -673,8 +673,6 @@ cluster_set members_set(const struct configuration *configuration, member_set me
 u32 members_staying(const struct configuration *configuration);
 /* Whether these servers alone could elect a leader, whichever configuration counts. */
 bool members_could_lead(const struct cluster *cluster, cluster_set well);
-/* Whether `set` has a majority of each voter set of this configuration. */
-bool members_are_quorum(const struct configuration *configuration, cluster_set set);
 struct span members_order(struct cluster *cluster, const struct cluster_change *change);
 
 /* Of the directory that a server has at first, or of a later one. */

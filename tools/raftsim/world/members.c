@@ -87,12 +87,6 @@ static bool has_majority(cluster_set voters, cluster_set well)
     return voters == 0 || cluster_set_count(voters & well) * 2 > cluster_set_count(voters);
 }
 
-bool members_are_quorum(const struct configuration *configuration, cluster_set set)
-{
-    return has_majority(members_set(configuration, configuration->voters), set) &&
-           has_majority(members_set(configuration, configuration->voters_old), set);
-}
-
 bool members_could_lead(const struct cluster *cluster, cluster_set well)
 {
     const struct sim_members *members = &cluster->members;
@@ -103,7 +97,9 @@ bool members_could_lead(const struct cluster *cluster, cluster_set well)
         const struct server *live = cluster->servers[id].server;
         if (live == NULL || live->raft.configuration.index <= members->index)
             continue;
-        if (!members_are_quorum(&live->raft.configuration, well))
+        const struct configuration *newest = &live->raft.configuration;
+        if (!has_majority(members_set(newest, newest->voters), well) ||
+            !has_majority(members_set(newest, newest->voters_old), well))
             return false;
     }
     return true;
