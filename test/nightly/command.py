@@ -13,7 +13,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from . import report
-from .results import Results, Tree
+from .results import RELEASE, Results, Tree
 from .scheduler import Scheduler
 from .step import Load, Step
 
@@ -25,6 +25,8 @@ def parse(groups: str) -> argparse.Namespace:
     parser.add_argument("names", nargs="*", metavar="STEP", help="a group, or one step such as seeds/1 (default: all)")
     parser.add_argument("--results", type=Path, default=os.environ.get("NIGHTLY_RESULTS", "build/nightly"),
                         metavar="DIR", help="results and logs (default: $NIGHTLY_RESULTS or build/nightly)")
+    parser.add_argument("--release", action="store_true",
+                        help=f"also count the results in {RELEASE}, and update that file for you to commit")
     parser.add_argument("--status", action="store_true", help="only print the results, as Markdown")
     parser.add_argument("-v", "--verbose", action="store_true", help="print a row for each step instead of each group")
     parser.add_argument("--minutes", type=float, default=math.inf, metavar="N", help="start no step after N minutes")
@@ -40,7 +42,7 @@ def run(steps: list[Step], options: argparse.Namespace) -> None:
         except BlockingIOError:
             print(f"run-nightly: another run is using {options.results}; --status shows its progress", file=sys.stderr)
             sys.exit(EXIT_BUSY)
-        results, tree = Results(options.results), Tree.current()
+        results, tree = Results(options.results, options.release), Tree.current()
         if tree.changes:
             print(f"run-nightly: no result will count, because of these uncommitted changes:\n{tree.changes}")
         pending = [replace(step, load=Load.ALONE) if options.serial else step
@@ -58,10 +60,12 @@ def main(steps: list[Step]) -> int:
             print(f"run-nightly: no step '{name}'; --status -v lists the steps of these groups: {groups}",
                   file=sys.stderr)
             return EXIT_USAGE
-    steps = [step for step in steps if not options.names or {step.name, step.group} & set(options.names)]
+    selected = [step for step in steps if not options.names or {step.name, step.group} & set(options.names)]
     if not options.status:
-        run(steps, options)
+        run(selected, options)
         print()
-    results, tree = Results(options.results), Tree.current()
-    print(report.status(steps, results, tree, options.verbose))
-    return 0 if all(results.state(step, tree)[0] == "passed" for step in steps) else 1
+    results, tree = Results(options.results, options.release), Tree.current()
+    if options.release and not tree.changes:
+        results.save_release(steps, tree)
+    print(report.status(selected, results, tree, options.verbose))
+    return 0 if all(results.state(step, tree)[0] == "passed" for step in selected) else 1

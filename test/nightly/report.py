@@ -38,8 +38,8 @@ def status(steps: list[Step], results: Results, tree: Tree, each_step: bool) -> 
     lines = ["| Step | Result | Commit | Wall time | CPU time | Notes |", "|---|---|---|---|---|---|"]
     lines += [row(name, members, results, tree) for name, members in sorted(rows.items())] + [""]
     states = {step.name: results.state(step, tree) for step in steps}
-    details = [f"- failed: {name} ({result.log})" for name, (state, result) in states.items()
-               if result and state == "failed"]
+    details = [f"- failed: {name} ({result.log or 'on another machine'})"
+               for name, (state, result) in states.items() if result and state == "failed"]
     for wanted in ("stale", "missing"):
         names = []
         for name, members in sorted(rows.items()):

@@ -1,18 +1,21 @@
 """The results directory, and which of its results apply to the current tree.
 
 results.jsonl has a line for each finished step and is only appended to. KEY/ holds the first seed and each step's
-logs and files, where KEY is a digest of the tracked files that the step can depend on."""
+logs and files, where KEY is a digest of the tracked files that the step can depend on.
+
+RELEASE has the same format. It is tracked, so that a release's run can continue on another machine."""
 import hashlib
 import json
 import os
 import subprocess
 import time
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 
-from .step import Step
+from .step import Inputs, Step
 
 DIRTY = "dirty"
+RELEASE = "test/nightly/release.jsonl"
 
 
 def git(*words: str) -> str:
@@ -27,18 +30,18 @@ def digest(entries: list[str]) -> str:
 class Tree:
     commit: str
     changes: str  # uncommitted and untracked files
-    whole_key: str
-    code_key: str  # without the documentation
+    keys: dict[Inputs, str]
 
     @staticmethod
     def current() -> "Tree":
         commit = git("rev-parse", "--short=8", "HEAD").strip()
-        entries = git("ls-tree", "-rz", commit).split("\0")
-        code = [entry for entry in entries if not entry.endswith(".md") and "\tdocs/figures/" not in entry]
-        return Tree(commit, git("status", "--porcelain", "--untracked-files=normal"), digest(entries), digest(code))
+        entries = {entry.partition("\t")[2]: entry for entry in git("ls-tree", "-rz", commit).split("\0")}
+        entries.pop(RELEASE, None)
+        keys = {inputs: digest([entry for path, entry in entries.items() if inputs.include(path)]) for inputs in Inputs}
+        return Tree(commit, git("status", "--porcelain", "--untracked-files=all", f":!{RELEASE}"), keys)
 
     def key(self, step: Step) -> str:
-        return DIRTY if self.changes else self.whole_key if step.reads_docs else self.code_key
+        return DIRTY if self.changes else self.keys[step.inputs]
 
 
 @dataclass(frozen=True)
@@ -46,6 +49,7 @@ class Result:
     step: str
     commit: str
     key: str
+    command: str  # a digest, because the key need not cover the file that lists the steps
     passed: bool
     wall_seconds: float
     cpu_seconds: float  # of the processes that the step waited for
@@ -53,15 +57,26 @@ class Result:
     seed: int | None
 
 
+def read_results(path: Path) -> list[Result]:
+    results = []
+    for line in path.read_text().splitlines() if path.exists() else []:
+        try:
+            results.append(Result(**json.loads(line)))
+        except (ValueError, TypeError):
+            continue  # empty, or torn by a crash: that step runs again
+    return results
+
+
+def without_log(result: Result) -> Result:
+    return replace(result, log="")
+
+
 class Results:
-    def __init__(self, directory: Path) -> None:
+    def __init__(self, directory: Path, release: bool) -> None:
         self.directory, self.path = directory, directory / "results.jsonl"
-        self.all: list[Result] = []
-        for line in self.path.read_text().splitlines() if self.path.exists() else []:
-            try:
-                self.all.append(Result(**json.loads(line)))
-            except (ValueError, TypeError):
-                continue  # empty, or torn by a crash: that step runs again
+        own = read_results(self.path)
+        known = set(map(without_log, own))
+        self.all = [result for result in (read_results(Path(RELEASE)) if release else []) if result not in known] + own
 
     def add(self, result: Result) -> None:
         self.all.append(result)
@@ -70,8 +85,14 @@ class Results:
             file.flush()
             os.fsync(file.fileno())
 
+    def save_release(self, steps: list[Step], tree: Tree) -> None:
+        """Keeps the results that apply to this tree, failures included. The logs stay on this machine."""
+        kept = [without_log(result) for step in steps for result in self.on_tree(step, tree)]
+        Path(RELEASE).write_text("".join(json.dumps(asdict(result)) + "\n" for result in kept))
+
     def on_tree(self, step: Step, tree: Tree) -> list[Result]:
-        return [result for result in self.all if result.step == step.name and result.key == tree.key(step) != DIRTY]
+        return [result for result in self.all if result.step == step.name and result.key == tree.key(step) != DIRTY
+                and result.command == digest([step.command])]
 
     def state(self, step: Step, tree: Tree) -> tuple[str, Result | None]:
         """Returns passed, failed, stale or missing, and the result that decides it."""

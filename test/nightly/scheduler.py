@@ -10,7 +10,7 @@ from pathlib import Path
 
 from . import job
 from .report import duration
-from .results import DIRTY, Result, Results, Tree
+from .results import DIRTY, Result, Results, Tree, digest
 from .step import Load, Step
 
 ATTEMPTS_FOR_CPU_MAX = 20
@@ -83,7 +83,7 @@ class Scheduler:
             log.parent.mkdir(exist_ok=True)
             if not job.run(preparation.command, log, {}, background=False)[0]:
                 for step in dependents:
-                    self.record(Result(step.name, self.tree.commit, self.tree.key(step), False, 0, 0, str(log), None))
+                    self.record(self.result(step, False, 0, 0, log, None))
                 steps = [step for step in steps if step not in dependents]
         return steps
 
@@ -109,8 +109,12 @@ class Scheduler:
             passed = False
             with log.open("a") as file:
                 print(f"run-nightly: the step got {cpu_seconds:.0f} of {step.cpu_seconds} CPU seconds", file=file)
-        return Result(step.name, self.tree.commit, self.tree.key(step), passed, round(time.monotonic() - began, 1),
-                      round(cpu_seconds, 1), str(log), seed)
+        return self.result(step, passed, time.monotonic() - began, cpu_seconds, log, seed)
+
+    def result(self, step: Step, passed: bool, wall_seconds: float, cpu_seconds: float, log: Path,
+               seed: int | None) -> Result:
+        return Result(step.name, self.tree.commit, self.tree.key(step), digest([step.command]), passed,
+                      round(wall_seconds, 1), round(cpu_seconds, 1), str(log), seed)
 
     def record(self, result: Result) -> None:
         if not self.tree_changed and not self.tree.changes and (now := Tree.current()) != self.tree:

@@ -11,6 +11,18 @@ class Load(Enum):
     ALONE = auto()
 
 
+class Inputs(Enum):
+    """The tracked files that a step can depend on. Its result outlasts changes of the others."""
+    TREE = auto()
+    CODE = auto()  # without the documentation
+    PROGRAMS = auto()  # without test/ too
+
+    def include(self, path: str) -> bool:
+        if path.endswith(".md") or path.startswith("docs/figures/"):
+            return self is Inputs.TREE
+        return self is not Inputs.PROGRAMS or not path.startswith("test/")
+
+
 @dataclass(frozen=True)
 class Preparation:
     """An installation or build. Runs once per invocation before all steps, so it must be quick when repeated."""
@@ -30,7 +42,7 @@ class Step:
     command: str
     load: Load
     needs: tuple[Preparation, ...] = ()
-    reads_docs: bool = True  # if false, the result outlasts commits that change only documentation
+    inputs: Inputs = Inputs.TREE
     cpu_seconds: int = 0  # the command is repeated until it has used this much
     lock: str = ""  # steps with the same lock never overlap
 

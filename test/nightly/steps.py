@@ -6,7 +6,7 @@ from typing import Iterator
 from lab.course import LABS
 from lib.harness import edits
 
-from .step import Load, Preparation, Step
+from .step import Inputs, Load, Preparation, Step
 
 MAKE = 'make -s -j"$(nproc)"'
 RAFTSIM = "build/release/raftsim"
@@ -64,29 +64,34 @@ def sanitizers() -> Iterator[Step]:
 
 
 def search(name: str, command: str, needs: tuple[Preparation, ...] = RELEASE, lock: str = "") -> Step:
-    return Step(name, command, Load.BACKGROUND, needs, reads_docs=False, lock=lock)
+    return Step(name, command, Load.BACKGROUND, needs, Inputs.CODE, lock=lock)
+
+
+def sweep(name: str, command: str) -> Step:
+    """A search that runs nothing but raftsim."""
+    return Step(name, command, Load.BACKGROUND, RELEASE, Inputs.PROGRAMS)
 
 
 def fresh_seeds(name: str, count: int, per_step: int, options: str) -> Iterator[Step]:
     for first in range(0, count, per_step):
-        yield search(f"{name}{first // per_step + 1}",
-                     f"{RAFTSIM} chaos {options} --seeds $((SEED + {first}))..$((SEED + {first + per_step - 1}))")
+        yield sweep(f"{name}{first // per_step + 1}",
+                    f"{RAFTSIM} chaos {options} --seeds $((SEED + {first}))..$((SEED + {first + per_step - 1}))")
 
 
 def required_searches() -> Iterator[Step]:
     # One search, because each shorter one would visit the same shallow states.
     yield Step("explore", f'{RAFTSIM} explore --cpu --time "$CPU"s --seed "$SEED" -j "$(nproc)" -o "$OUT/failure.scn"',
-               Load.BACKGROUND, RELEASE, reads_docs=False, cpu_seconds=3600)
+               Load.BACKGROUND, RELEASE, Inputs.PROGRAMS, cpu_seconds=3600)
     yield from fresh_seeds("seeds/", 20000, 4000, "--design mixed --servers 3 --seconds 10")
 
 
 def simulator() -> Iterator[Step]:
     """The parts of `make sim`. CI plays the scenarios in the other three designs."""
     yield search("sim/scenarios", "JOBS=1 test/run-scenarios build/release dispatch-mailbox mixed")
-    yield search("sim/differ", "; ".join(f"{RAFTSIM} differ --seeds 1..300 {options}"
-                                         for options in ("", "--servers 5", "--pile 8")))
+    yield sweep("sim/differ", "; ".join(f"{RAFTSIM} differ --seeds 1..300 {options}"
+                                        for options in ("", "--servers 5", "--pile 8")))
     yield search("sim/coverage", "make -s sim-coverage JOBS=1", (*RELEASE, build("simcov", "build/simcov/raftsim")))
-    yield search("sim/designs", "; ".join(
+    yield sweep("sim/designs", "; ".join(
         f"{RAFTSIM} chaos --design {design} --servers {servers} --seconds 20 --seeds $SEED..$((SEED + 399))"
         for design in ("dispatch", "step") for servers in (3, 5)))
     for design in edits.DESIGNS:
@@ -109,11 +114,11 @@ def analysis() -> Iterator[Step]:
 
 def fuzz() -> Iterator[Step]:
     # clang must compute the same digests as gcc.
-    yield Step("fuzz/digests", "test/run-unit build/fuzz check_kv_scripts", Load.ONE_CORE, FUZZERS, reads_docs=False)
+    yield Step("fuzz/digests", "test/run-unit build/fuzz check_kv_scripts", Load.ONE_CORE, FUZZERS, Inputs.CODE)
     for target in re.findall(r"^    X\((\w+)\)", Path("test/fuzz/fuzz.h").read_text(), re.MULTILINE):
         # libFuzzer measures real time, and first replays the corpus.
         yield Step(f"fuzz/{target}", f"test/run-fuzz build/fuzz $((CPU < 15 ? 20 : CPU + 6)) 1 fuzz_{target}",
-                   Load.ONE_CORE, FUZZERS, reads_docs=False, cpu_seconds=60)
+                   Load.ONE_CORE, FUZZERS, Inputs.CODE, cpu_seconds=60)
 
 
 def mutants(kinds: tuple[str, ...], per_step: int, load: Load) -> Iterator[Step]:
@@ -125,7 +130,8 @@ def mutants(kinds: tuple[str, ...], per_step: int, load: Load) -> Iterator[Step]
         # Some unit and process tests read the manual.
         yield Step(f"planted/{kinds[0]}-{first // per_step + 1}",
                    f'test/planted/run --cpus 1 --journal "$OUT/caught.journal" build/release '
-                   f'{" ".join(names[first:first + per_step])}', load, RELEASE, reads_docs=load is not Load.BACKGROUND)
+                   f'{" ".join(names[first:first + per_step])}', load, RELEASE,
+                   Inputs.CODE if load is Load.BACKGROUND else Inputs.TREE)
 
 
 def stress() -> Iterator[Step]:
@@ -133,13 +139,13 @@ def stress() -> Iterator[Step]:
         for design in ("mixed", "per-state", "dispatch", "step"):
             yield Step(f"stress/{design}-{network}", f"make -s stress STRESS_DESIGNS={design} "
                        f'STRESS_NETWORKS={network} STRESS_DIR="$(mktemp -d "$OUT/report-XXXX")"',
-                       Load.ONE_CORE, RELEASE, reads_docs=False)
+                       Load.ONE_CORE, RELEASE, Inputs.PROGRAMS)
 
 
 def installations() -> Iterator[Step]:
     """The longest first, so that the others run concurrently with them."""
     yield Step("planted/stress", 'make -s stress-planted PLANTED_OPTIONS="--cpus 1 --journal $OUT/caught.journal"',
-               Load.ONE_CORE, RELEASE, reads_docs=False)
+               Load.ONE_CORE, RELEASE, Inputs.CODE)
     yield Step("package/trial", "make -s -o deb trial", Load.ONE_CORE, PACKAGES, lock="containers")
     yield Step("package/test", "make -s -o deb package-test", Load.ONE_CORE, PACKAGES, lock="containers")
     yield Step("kubernetes", "make -s kubernetes-test", Load.ONE_CORE, (*RELEASE, *setup("kubernetes")))

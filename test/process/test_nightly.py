@@ -1,5 +1,6 @@
 """test/run-nightly, with fake steps in a temporary repository."""
 import json
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -26,6 +27,7 @@ class Repository:
                        check=True)
 
     def commit(self, name: str, text: str) -> None:
+        (self.top / name).parent.mkdir(parents=True, exist_ok=True)
         (self.top / name).write_text(text)
         self.git("add", name)
         self.git("commit", "-qm", name)
@@ -66,12 +68,38 @@ def test_only_unfinished_steps_run_again(repository: Repository) -> None:
 
 
 def test_a_commit_invalidates_the_steps_that_can_depend_on_it(repository: Repository) -> None:
-    steps = 'Step("docs", "true", ONE), Step("code", "true", ONE, reads_docs=False)'
-    repository.expect(0, ": 2 passed", steps)
+    steps = '*(Step(inputs.name, "true", ONE, inputs=inputs) for inputs in Inputs)'
+    repository.expect(0, ": 3 passed", steps)
+    repository.expect(1, ": 3 stale", steps.replace("true", "true; true"), "--status")
     repository.commit("README.md", "text")
-    assert "- stale: docs\n" in repository.expect(1, ": 1 passed, 1 stale", steps, "--status")
+    assert "- stale: TREE\n" in repository.expect(1, ": 2 passed, 1 stale", steps, "--status")
+    repository.commit("test/check.c", "code")
+    assert "- stale: CODE TREE\n" in repository.expect(1, ": 1 passed, 2 stale", steps, "--status")
     repository.commit("main.c", "code")
-    repository.expect(1, ": 2 stale", steps, "--status")
+    repository.expect(1, ": 3 stale", steps, "--status")
+
+
+def test_a_release_continues_on_another_machine(repository: Repository) -> None:
+    steps = 'Step("a", "echo a >>build/ran", ONE), Step("b", "test -e build/fixed", ONE)'
+    record = repository.top / "test/nightly/release.jsonl"
+    repository.commit("test/nightly/steps.py", "")
+    repository.expect(1, ": 1 passed, 1 failed", steps, "--release")
+    (repository.top / "new.c").touch()
+    repository.expect(1, "no result counts: 2 stale", steps, "--release", "--status")
+    (repository.top / "new.c").unlink()
+    repository.commit("test/nightly/release.jsonl", record.read_text())
+    shutil.rmtree(repository.top / "build/results")
+
+    repository.expect(1, ": 2 missing", steps, "--status")
+    assert "- failed: b (on another machine)" in repository.expect(1, ": 1 failed", steps, "--release", "--status", "b")
+    (repository.top / "build/fixed").touch()
+    for _ in range(2):
+        assert "b passed after failing 1x" in repository.expect(0, ": 2 passed", steps, "--release")
+    assert repository.read("ran") == ["a"] and len(record.read_text().splitlines()) == 3
+
+    repository.commit("main.c", "code")
+    repository.expect(1, ": 2 stale", steps, "--release", "--status")
+    assert record.read_text() == ""
 
 
 def test_a_dirty_tree_never_counts(repository: Repository) -> None:
