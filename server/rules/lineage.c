@@ -169,6 +169,13 @@ const struct configuration *lineage_at(const struct raft *raft, u64 index)
     return &lineage->earlier[i - 1];
 }
 
+const struct configuration *lineage_before_uncommitted(const struct raft *raft)
+{
+    const struct lineage *lineage = &raft->lineage;
+    bool is_uncommitted = raft->configuration.index > raft->commit_index && lineage->count > 0;
+    return is_uncommitted ? &lineage->earlier[lineage->count - 1] : &raft->configuration;
+}
+
 void lineage_replace(struct raft *raft, const struct configuration *configuration, bool resets)
 {
     struct lineage *lineage = &raft->lineage;

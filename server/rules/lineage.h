@@ -40,6 +40,9 @@ WARN_UNUSED bool lineage_leaves(const struct raft *raft, u32 place, server_id *i
  */
 const struct configuration *lineage_at(const struct raft *raft, u64 index);
 
+/* The configuration before the newest while that is uncommitted, and otherwise the newest. */
+const struct configuration *lineage_before_uncommitted(const struct raft *raft);
+
 /* A snapshot that ends with `last` has taken the place of what lies before: with the whole log if
  * `resets`, and else a newer configuration behind it stays in force. */
 void lineage_replace(struct raft *raft, const struct configuration *configuration, bool resets);

@@ -2,6 +2,7 @@
 #include "server/rules/raft.h"
 
 #include "common/memory.h"
+#include "server/rules/lineage.h"
 #include "server/rules/trust.h"
 
 const char *raft_state_word(enum raft_state state)
@@ -219,12 +220,8 @@ bool raft_is_repaired(const struct raft *raft)
 
 static bool has_vote(const struct raft *raft)
 {
-    const struct lineage *lineage = &raft->lineage;
-    const struct configuration *newest = &raft->configuration;
-    if (configuration_is_voter(newest, raft->self))
-        return true;
-    return newest->index > raft->commit_index && lineage->count > 0 &&
-           configuration_is_voter(&lineage->earlier[lineage->count - 1], raft->self);
+    return configuration_is_voter(&raft->configuration, raft->self) ||
+           configuration_is_voter(lineage_before_uncommitted(raft), raft->self);
 }
 
 bool raft_may_campaign(const struct raft *raft)

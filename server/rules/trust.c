@@ -334,10 +334,13 @@ bool trust_answer(struct raft *raft, const struct message *question, struct mess
 
 /* ---- this server ---- */
 
-/* Its own entry, if that names a directory. */
+/* Its own entry, if that names a directory. Until its removal commits, the previous entry counts.
+ */
 static const struct member *own_record(const struct raft *raft)
 {
     const struct member *member = configuration_member(&raft->configuration, raft->self);
+    if (member == NULL)
+        member = configuration_member(lineage_before_uncommitted(raft), raft->self);
     return member != NULL && member->directory_id != 0 ? member : NULL;
 }
 

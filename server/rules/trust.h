@@ -7,7 +7,8 @@
  * 1. A candidate or leader counts a reply only from the directory that its own newest configuration
  *    names. If that names none yet, it counts the first one that it met. Any other directory is a
  *    member that never replies: the size of a quorum stays the same.
- * 2. A server campaigns only if its own newest configuration names its directory, or none.
+ * 2. A server campaigns only if its own newest configuration names its directory, or none. One
+ *    that has its own uncommitted removal goes by the configuration before.
  * 3. A voter applies Figure 2. It does not judge a candidate by its own log, which may be older. It
  *    applies rule 1 only to a candidate whose configuration names no directory for it.
  * 4. A start with evidence of a rollback against it (rollback.h) does not count and gets no vote.
@@ -77,7 +78,7 @@ void trust_tell_again(struct raft *raft, server_id id);
 
 /* Rules 2 and 5: whether it may campaign, and its own vote counts. */
 bool trust_may_vote(const struct raft *raft);
-/* Whether its newest configuration names a directory for it. */
+/* Whether the configuration of rule 2 names a directory for it. */
 bool trust_is_recorded(const struct raft *raft);
 
 enum own_standing {

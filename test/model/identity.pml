@@ -65,22 +65,25 @@
 /* A learner gets uncommitted entries only after the leader has committed one of its term. Otherwise the learner, which
  * cannot campaign, may refuse the holder of a deposed leader's joint configuration, and no server can win. */
 #define LEARNER_WAITS_FOR_COMMIT 21
+/* A server that has its own uncommitted removal campaigns under the ID that the joint configuration names. It may have
+ * the only copy of that entry, and would then refuse candidates that need its vote. */
+#define REMOVAL_KEEPS_NAME 22
 
 /* ---- Assumptions: the faults that cannot be detected ---- */
 
 /* Until it has been told, a stale copy is not counted or elected by a peer that missed the later run. */
-#define COPY_MEETS_WITNESS 22
+#define COPY_MEETS_WITNESS 23
 /* A voter's directory is copied between two starts, not while the server runs. */
-#define COPY_IS_COLD 23
+#define COPY_IS_COLD 24
 /* A stale copy does not list its server as the only voter. */
-#define COPY_IS_NOT_ALONE 24
+#define COPY_IS_NOT_ALONE 25
 /* Every peer has met a member that entry 1 leaves unrecorded before that member loses its directory. */
-#define UNRECORDED_WAS_MET 25
+#define UNRECORDED_WAS_MET 26
 
 /* ---- Logs and configurations ----
  *
- * The runner defines the bounds that README.md describes: SERVERS, FOUNDERS, LATE, TERMS, WRITES, WIPES, RETURNS, COPIES
- * and READMISSIONS. */
+ * The runner defines the bounds that README.md describes: SERVERS, FOUNDERS, LATE, TERMS, WRITES, WIPES, RETURNS, COPIES,
+ * READMISSIONS and REMOVES. */
 
 #define ENTRIES (3 + TERMS + WRITES + 2 * READMISSIONS)
 #define VICTIM 0      /* the server whose directory is wiped, copied and readmitted */
@@ -95,7 +98,7 @@
 /* Every entry carries the configuration in force: its voters, and the victim's ID. */
 #define FOUNDED 0 /* the first FOUNDERS servers vote */
 #define JOINT 1
-#define ALL 2
+#define ALL 2 /* all servers vote, except the victim if REMOVES */
 #define ENTRY(term, stage, id) ((term) + 4 * (stage) + 16 * (id))
 #define TERM(e) ((e) & 3)
 #define STAGE(e) ((e) >> 2 & 3)
@@ -107,8 +110,10 @@
 #define HAS(set, s) ((set) >> (s) & 1)
 #define FIRST(n) (BIT(n) - 1)
 #define SIZE(set) (HAS(set, 0) + HAS(set, 1) + HAS(set, 2) + HAS(set, 3) + HAS(set, 4))
-#define MAJORITY(set, n) (2 * SIZE((set) & FIRST(n)) > (n))
-#define QUORUM(e, set) ((STAGE(e) == ALL || MAJORITY(set, FOUNDERS)) && (STAGE(e) == FOUNDED || MAJORITY(set, SERVERS)))
+#define MAJORITY(set, voters) (2 * SIZE((set) & (voters)) > SIZE(voters))
+#define QUORUM(e, set) ((STAGE(e) == ALL || MAJORITY(set, FIRST(FOUNDERS))) && \
+                        (STAGE(e) == FOUNDED || MAJORITY(set, FIRST(SERVERS) - REMOVES * BIT(VICTIM))))
+#define IS_REMOVED(e) (REMOVES && STAGE(e) == ALL)
 
 /* ---- State ---- */
 
@@ -150,7 +155,8 @@ hidden byte one_leader_per_term, no_lost_commit, intact_majority_elects, goal_no
 #define COUNTS(s, p) (ACCEPTS(s, p) && (IS_NAMED(s, p) || !RULE(COUNT_NAMED_ID)))
 
 #define IS_LEARNER(s, p) ((p) >= FOUNDERS && STAGE(LAST(s)) == FOUNDED)
-#define NAMES_VICTIM(e) (NAMED(e) == id || NAMED(e) == NONE && drawn_for == 0 && id != VOID)
+#define NAMES_VICTIM(e) (NAMED(e) == NONE && drawn_for == 0 && id != VOID || \
+                         NAMED(e) == id && (RULE(REMOVAL_KEEPS_NAME) || !IS_REMOVED(e) || drawn_for == 0))
 #define MAY_CAMPAIGN(s) (top[s] > 0 && ((s) != VICTIM -> !IS_LEARNER(s, s) : \
                          NAMES_VICTIM(LAST(s)) || !RULE(CAMPAIGN_IF_NAMED) || \
                          !RULE(REVOKED_NEVER_CAMPAIGNS) && NAMED(LAST(s)) == REVOKED && NAMES_VICTIM(LOG(s, top[s] - 1))))
@@ -262,16 +268,17 @@ end:
     :: d_step { /* crash of a leader that has sent its last entry, but not synced it */
         role[s] == LEADER && commit[s] < top[s] -> LAST(s) = 0; top[s]--; step_down(s) }
 
-    :: d_step { /* add the other servers by joint consensus */
+    :: d_step { /* add the other servers, or remove the victim, by joint consensus */
         SETTLED(s) && STAGE(LAST(s)) != ALL -> append(s, STAGE(LAST(s)) + 1, NAMED(LAST(s))) }
     :: d_step { /* record a late member */
         SETTLED(s) && NAMED(LAST(s)) == NONE && (s != VICTIM || id == ORIGINAL) -> append(s, STAGE(LAST(s)), ORIGINAL) }
     :: d_step { /* revoke: at any time, also in a joint configuration */
-        SETTLED(s) && s != VICTIM && NAMED(LAST(s)) != REVOKED && readmissions < READMISSIONS &&
+        SETTLED(s) && s != VICTIM && NAMED(LAST(s)) != REVOKED && !IS_REMOVED(LAST(s)) && readmissions < READMISSIONS &&
         (QUORUM(LAST(s), FIRST(SERVERS) - BIT(VICTIM)) || !RULE(REVOKE_LEAVES_QUORUM)) ->
         readmissions++; append(s, STAGE(LAST(s)), (RULE(REVOKE_FIRST) -> REVOKED : id)) }
     :: d_step { /* record the fresh ID */
-        SETTLED(s) && NAMED(LAST(s)) == REVOKED && drawn_for >= revocation && id != VOID && ACCEPTS(s, VICTIM) ->
+        SETTLED(s) && NAMED(LAST(s)) == REVOKED && !IS_REMOVED(LAST(s)) && drawn_for >= revocation && id != VOID &&
+        ACCEPTS(s, VICTIM) ->
         append(s, STAGE(LAST(s)), id) }
     od
 }
@@ -384,14 +391,15 @@ init {
     byte leader, s, p;
     atomic {
         if :: leader = VICTIM :: FOUNDERS > 1 -> leader = 1 fi;
-        history[1] = ENTRY(1, (FOUNDERS < SERVERS -> FOUNDED : ALL), (LATE || !RULE(RECORD_SOLE_VOTER) -> NONE : ORIGINAL));
+        history[1] = ENTRY(1, (FOUNDERS < SERVERS || REMOVES -> FOUNDED : ALL),
+                           (LATE || !RULE(RECORD_SOLE_VOTER) -> NONE : ORIGINAL));
         committed = 1; terms_led = BIT(1); role[leader] = LEADER; commit[leader] = 1;
         for (s : 0 .. SERVERS - 1) {
             if :: s < FOUNDERS -> term[s] = 1; vote[s] = leader + 1; top[s] = 1; LAST(s) = history[1] :: else fi;
             run server(s);
             for (p : 0 .. SERVERS - 1) { if :: p != s -> run link(s, p) :: else fi }
         }
-        if :: FOUNDERS == SERVERS && !LATE -> append(leader, ALL, ORIGINAL) :: else fi;
+        if :: STAGE(history[1]) == ALL && !LATE -> append(leader, ALL, ORIGINAL) :: else fi;
         leader = 0; run disk(); run next_election()
     }
 }

@@ -32,4 +32,12 @@ const struct start explore_starts[STARTS] = {
      "set bulk0 \"x\"*3500\nset bulk1 \"x\"*3500\nset bulk2 \"x\"*3500\n"
      "set bulk3 \"x\"*3500\nset bulk4 \"x\"*3500\nrun 300ms\n",
      false},
+    {"shrunk", "two servers left of three; the leader was readmitted", "cluster 3\nspares 1\n",
+     ELECTED "wipe 2\nrestart 2\nrun 700ms\nreadmit 2\n"
+             "member remove 3\n"
+             "until expect members 1,2 within 3s\n"
+             "transfer 2\n"
+             "until expect leader 2 within 3s\n"
+             "run 700ms\n",
+     false},
 };

@@ -4,7 +4,7 @@
 
 #include "common/types.h"
 
-enum { STARTS = 8 };
+enum { STARTS = 9 };
 
 struct start {
     const char *name;
