@@ -13,13 +13,13 @@ bool reserve_is_in_use(const struct raft *raft, const struct leadership *leaders
 
 bool reserve_limits_every_quorum(const struct raft *raft, const struct leadership *leadership)
 {
-    member_set with_space = 0;
+    member_set short_of_space = 0;
     for (u32 position = 0; position < raft->configuration.count; position++) {
         const struct progress *peer = &leadership->peers[position];
-        if ((peer->id == raft->self ? raft->shortage : peer->shortage) == SHORTAGE_NONE)
-            with_space |= (member_set)1 << position;
+        if ((peer->id == raft->self ? raft->shortage : peer->shortage) != SHORTAGE_NONE)
+            short_of_space |= (member_set)1 << position;
     }
-    return !quorum(&raft->configuration, with_space);
+    return leadership_depends_on(raft, leadership, short_of_space);
 }
 
 u64 reserve_floor_bytes(const struct raft *raft)

@@ -14,7 +14,7 @@
 /* Whether this server or any peer reports a shortage. If not, every entry is admitted. */
 bool reserve_is_in_use(const struct raft *raft, const struct leadership *leadership);
 
-/* Whether every quorum includes a server with a shortage, so that any leader would ration. */
+/* Whether every quorum in contact has a server with a shortage, so that any leader would ration. */
 bool reserve_limits_every_quorum(const struct raft *raft, const struct leadership *leadership);
 
 /* The log space that growing writes leave for deletes and elections. */
