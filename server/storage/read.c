@@ -55,8 +55,7 @@ static enum error_code read_rows(struct storage *storage, struct log_reader *rea
         enum error_code code = log_read_row(reader, &found->rows[i], next, found->ends[i],
                                             bytes_max, to, count, error);
         if (code != ERROR_NONE && !is_where_it_was(storage, next, &found->rows[i]))
-            return error_set(error, ERROR_MISSING, "the log has no entry %" PRIu64 " any more",
-                             next);
+            return error_set(error, ERROR_MISSING, "the log no longer has entry %" PRIu64, next);
         if (code != ERROR_NONE)
             return code;
         *full = first + *count < found->ends[i] || to->size >= bytes_max;

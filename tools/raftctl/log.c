@@ -120,9 +120,9 @@ enum error_code log_run(struct raftctl *raftctl, struct error *error)
         code = print(raftctl, connection, server, records, last, &takers, &next, error);
         answer_free(records);
         if (code == ERROR_NONE && next == before)
-            code = error_set(error, ERROR_UNAVAILABLE,
-                             "%s: entry %" PRIu64 " is not in its log any more", server->address,
-                             next);
+            code =
+                error_set(error, ERROR_UNAVAILABLE, "%s: entry %" PRIu64 " is no longer in its log",
+                          server->address, next);
     }
     caller_end(connection);
     return code;

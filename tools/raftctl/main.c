@@ -143,14 +143,14 @@ static const struct argp_option repair_options[] = {
 
 static const struct argp_option backup_options[] = {
     {"force", 'f', NULL, 0, "overwrite FILE", 0},
-    {"every", OPTION_EVERY, "TIME", 0, "write a backup to DIR now and at this interval", 0},
+    {"every", OPTION_EVERY, "TIME", 0, "back up into the existing DIR now and at this interval", 0},
     {"keep", OPTION_KEEP, "N", 0, "keep only the newest N backups in DIR", 0},
     {"metrics", OPTION_METRICS, "PATH", 0,
      "write the time of the last backup to PATH, for node_exporter's textfile collector", 0},
     {"verify", OPTION_VERIFY, NULL, 0,
      "verify FILE offline by restoring it in memory, or list what DIR can recover", 0},
-    {"follow", OPTION_FOLLOW, NULL, 0, "also archive every committed write in DIR, until stopped",
-     0},
+    {"follow", OPTION_FOLLOW, NULL, 0,
+     "also archive every committed write in the existing DIR, until stopped", 0},
     {"from", OPTION_FROM, "DIR", 0,
      "make FILE offline, from an archive or a stopped server's data directory", 0},
     {"before", OPTION_BEFORE, "POINT", 0, "with --from: stop before this log index or time", 0},
