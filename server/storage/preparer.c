@@ -8,6 +8,8 @@
 #include "server/storage/remove_file.h"
 
 #define RETRY_NS (1 * NS_PER_S)
+/* Short, because a log at its size limit holds writes until the removal succeeds. */
+#define REMOVE_RETRY_NS (50 * NS_PER_MS)
 
 void preparer_init(struct preparer *preparer, struct vfs *vfs, struct report *report,
                    u64 directory_id, u64 segment_bytes, u64 oldest_id, u64 next_id, u64 disk_bytes)
@@ -174,7 +176,7 @@ static enum error_code remove_segment(struct preparer *preparer, u64 id, u64 *si
     return error_forgive(error, code, ERROR_MISSING);
 }
 
-/* Removes one segment. The lock is free meanwhile. What cannot be removed costs space, no more. */
+/* Removes one segment. The lock is free meanwhile. */
 static void remove_one_locked(struct preparer *preparer) REQUIRES(preparer->lock)
 {
     u64 id = preparer->oldest_id;
@@ -184,9 +186,10 @@ static void remove_one_locked(struct preparer *preparer) REQUIRES(preparer->lock
     enum error_code code = remove_segment(preparer, id, &size, &error);
     mutex_lock(&preparer->lock);
     if (code != ERROR_NONE) {
-        REPORT(preparer->report, REPORT_WARN, "storage",
-               "segment %" PRIu64 " cannot be removed now: %s", id, error.text);
-        preparer->remove_retry_ns = clock_monotonic_ns() + RETRY_NS;
+        if (preparer->remove_retry_ns == 0)
+            REPORT(preparer->report, REPORT_WARN, "storage",
+                   "segment %" PRIu64 " cannot be removed now: %s", id, error.text);
+        preparer->remove_retry_ns = clock_monotonic_ns() + REMOVE_RETRY_NS;
         return;
     }
     preparer->remove_retry_ns = 0;

@@ -1,7 +1,9 @@
 /* check_preparer.c - in which order segments are made and removed. What becomes of them:
  * check_storage.c and its neighbours. */
 #include <check.h>
+#include <unistd.h>
 
+#include "common/clock.h"
 #include "server/storage/preparer.h"
 #include "test/unit/support/storage_story.h"
 
@@ -75,6 +77,46 @@ END_TEST
 START_TEST(preparer_run__who_is_short_of_a_segment_waits_for_one_removal)
 {
     must_do(true, "RMRRR");
+}
+END_TEST
+
+enum { FAILED_REMOVALS = 5 };
+static u32 removals;
+
+static enum error_code remove_after_failures(struct vfs *vfs, const char *path, struct error *error)
+{
+    if (strcmp(path, "log/00000000000000000001.seg") == 0 && ++removals <= FAILED_REMOVALS)
+        return error_set(error, ERROR_SYSTEM, "too many open files");
+    return memory_remove(vfs, path, error);
+}
+
+/* At the log's size limit, the next segment and all writes wait for the removal. */
+START_TEST(preparer_run__retries_a_failed_removal_soon_and_warns_once)
+{
+    struct memory_vfs *memory = memory_create();
+    static struct report report;
+    static char lines[4 * KIB];
+    report = story_report(lines);
+    struct preparer preparer;
+    struct error error;
+    make_segments(memory, 2);
+    struct vfs_ops ops = memory_ops;
+    ops.remove = remove_after_failures;
+    memory->vfs.ops = &ops;
+    preparer_init(&preparer, &memory->vfs, &report, 7, SMALL_SEGMENT, 1, 3, 2 * SMALL_SEGMENT);
+    preparer_limit(&preparer, 2 * SMALL_SEGMENT, false);
+    preparer_remove_before(&preparer, 2);
+    preparer_hurry(&preparer);
+    u64 deadline_ns = clock_monotonic_ns() + FAILED_REMOVALS * NS_PER_S / 2;
+    ck_assert_int_eq(preparer_start(&preparer, &error), ERROR_NONE);
+    while (preparer_largest(&preparer) == 0 && clock_monotonic_ns() < deadline_ns)
+        (void)usleep(1000);
+    ck_assert_uint_eq(preparer_largest(&preparer), SMALL_SEGMENT);
+    preparer_deinit(&preparer);
+    const char *warning = strstr(lines, "cannot be removed now");
+    ck_assert_ptr_nonnull(warning);
+    ck_assert_ptr_null(strstr(warning + 1, "cannot be removed now"));
+    memory_destroy(memory);
 }
 END_TEST
 
