@@ -100,10 +100,14 @@ enum presence { ABSENT, DISK_FULL, NOT_KNOWN_YET, PRESENT };
 /* A disk that is only nearly full still commits, so that such servers can be replaced. */
 static bool cannot_store(const struct leadership *leadership, const struct progress *progress)
 {
-    if (progress->mode == PROGRESS_SNAPSHOT && progress->snapshot_no_space)
-        return true;
     return progress->full &&
            (progress->no_space || progress->match_index < leadership->first_index);
+}
+
+/* A full log without a shortage is only waiting for a compaction or for its next segment. */
+static enum presence presence_of_full_log(enum log_shortage shortage)
+{
+    return shortage != SHORTAGE_NONE ? DISK_FULL : NOT_KNOWN_YET;
 }
 
 /* Whether the peer replies but may be unable to acknowledge a new entry soon. A snapshot can take
@@ -120,12 +124,14 @@ static enum presence presence_of(const struct raft *raft, struct leadership *lea
                                  server_id id, u64 now_ns)
 {
     if (id == raft->self)
-        return raft->room_bytes < ROOM_TO_LEAD ? DISK_FULL : PRESENT;
+        return raft->room_bytes < ROOM_TO_LEAD ? presence_of_full_log(raft->shortage) : PRESENT;
     const struct progress *progress = leadership_peer(leadership, id);
     if (progress == NULL || !trust_counts(raft, id) || progress_is_absent(raft, progress, now_ns))
         return ABSENT;
-    if (cannot_store(leadership, progress))
+    if (progress->mode == PROGRESS_SNAPSHOT && progress->snapshot_no_space)
         return DISK_FULL;
+    if (cannot_store(leadership, progress))
+        return presence_of_full_log(progress->shortage);
     if (!progress_has_replied(leadership, progress) || is_catching_up(raft, progress))
         return NOT_KNOWN_YET;
     return PRESENT;

@@ -368,11 +368,55 @@ START_TEST(remove__refused_if_the_remaining_voters_lack_disk_space)
     struct membership_order wanted = {.kind = MEMBERSHIP_REMOVE, .server = 2};
     lead_changing(3);
     peer(3)->full = peer(3)->no_space = true;
+    peer(3)->shortage = SHORTAGE_SPACE;
     ck_assert_int_eq(order(wanted), MEMBER_NO_SPACE);
     wanted.kind = MEMBERSHIP_DEMOTE;
     ck_assert_int_eq(order(wanted), MEMBER_NO_SPACE);
     wanted.server = 3;
     ck_assert_int_eq(order(wanted), TRANSFER_BEGUN);
+    release();
+}
+END_TEST
+
+START_TEST(demote__retried_while_a_follower_waits_for_a_segment)
+{
+    const struct membership_order wanted = {.kind = MEMBERSHIP_DEMOTE, .server = 2};
+    lead_changing(3);
+    peer(3)->full = peer(3)->no_space = true;
+    ck_assert_int_eq(order(wanted), MEMBER_WAIT);
+
+    /* It accepts entries again, but has none of this term yet. */
+    peer(3)->no_space = false;
+    peer(3)->match_index = leadership.first_index - 1;
+    ck_assert_int_eq(order(wanted), MEMBER_WAIT);
+    peer(3)->shortage = SHORTAGE_SPACE;
+    ck_assert_int_eq(order(wanted), MEMBER_NO_SPACE);
+
+    peer(3)->match_index = raft.log.last_index;
+    ck_assert_int_eq(order(wanted), TRANSFER_BEGUN);
+    release();
+}
+END_TEST
+
+START_TEST(demote__retried_while_the_leader_waits_for_a_segment)
+{
+    const struct membership_order wanted = {.kind = MEMBERSHIP_DEMOTE, .server = 2};
+    lead_changing(3);
+    raft.room_bytes = 0;
+    ck_assert_int_eq(order(wanted), MEMBER_WAIT);
+    raft.shortage = SHORTAGE_SPACE;
+    ck_assert_int_eq(order(wanted), MEMBER_NO_SPACE);
+    release();
+}
+END_TEST
+
+START_TEST(demote__refused_if_a_remaining_voter_has_no_space_for_a_snapshot)
+{
+    lead_changing(3);
+    peer(3)->mode = PROGRESS_SNAPSHOT;
+    peer(3)->snapshot_no_space = true;
+    ck_assert_int_eq(order((struct membership_order){.kind = MEMBERSHIP_DEMOTE, .server = 2}),
+                     MEMBER_NO_SPACE);
     release();
 }
 END_TEST
