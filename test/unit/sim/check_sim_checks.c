@@ -261,6 +261,19 @@ START_TEST(judge__an_entry_on_a_lost_disk_is_on_none)
 }
 END_TEST
 
+START_TEST(judge__a_restart_does_not_end_the_loss_of_a_non_voter)
+{
+    begin_well();
+    /* As if it had been wiped with an empty log, and the log had recorded its new directory. */
+    cluster->checks.servers[2].lost = true;
+    raft_of(2)->trust.own.non_voter = true;
+    checks_started(cluster, nth(2));
+    checks_readmission(cluster, nth(2), &cluster->checks.servers[2]);
+    ck_assert_uint_eq(cluster_lost(cluster), cluster_set_of(2));
+    cluster_destroy(cluster);
+}
+END_TEST
+
 START_TEST(judge__who_knows_that_it_may_not_vote_stands_back)
 {
     begin_well();

@@ -88,6 +88,7 @@ struct judged {
     bool told;       /* at the last look it knew that it may not vote */
     u64 *kept_terms; /* lost: what it had synced before: what was counted then, was so */
     u64 kept_index;
+    bool rolled_back; /* lost: it runs on a stale copy, not on a new directory */
 };
 
 struct term_leader {
@@ -161,7 +162,7 @@ void checks_damaged(struct cluster *cluster, struct sim_server *server);
 u32 checks_damaged_count(const struct cluster *cluster, server_id but);
 /* Its disk is another, or an older one: the same, and what it says from now on must count nowhere,
  * for good. */
-void checks_lost(struct cluster *cluster, struct sim_server *server);
+void checks_lost(struct cluster *cluster, struct sim_server *server, bool rolled_back);
 /* Every now and then: what must happen in time. Called by a timer of its own. */
 void checks_time(struct cluster *cluster);
 /* Nothing is left to do: nothing may be counted as waiting. */

@@ -200,7 +200,7 @@ u32 checks_damaged_count(const struct cluster *cluster, server_id but)
     return count;
 }
 
-void checks_lost(struct cluster *cluster, struct sim_server *server)
+void checks_lost(struct cluster *cluster, struct sim_server *server, bool rolled_back)
 {
     struct judged *judged = &cluster->checks.servers[server->id];
     if ((!judged->lost || judged->renamed) && judged->durable_index > judged->kept_index) {
@@ -210,6 +210,7 @@ void checks_lost(struct cluster *cluster, struct sim_server *server)
         judged->kept_terms = memcpy(sim_alloc(size), judged->terms, size);
     }
     judged->lost = true;
+    judged->rolled_back = rolled_back;
     judged->renamed = false;
     checks_forgive(cluster, server);
     checks_faults_changed(cluster);
@@ -247,9 +248,10 @@ void checks_readmission(struct cluster *cluster, const struct sim_server *server
 {
     const struct raft *raft = &server->server->raft;
     note_voter_id(cluster, server, judged);
-    /* A spare that lost its disk before it stored an entry joins without a readmission. */
-    bool was_blank = judged->kept_index == 0 && !judged->told;
-    if (!judged->lost || !(judged->renamed || was_blank))
+    /* A server that was wiped before it stored an entry may join on its new directory. A stale copy
+     * always needs a readmission: it has the original's ID, so the log may name it already. */
+    bool may_join = !judged->rolled_back && judged->kept_index == 0 && !raft->trust.own.non_voter;
+    if (!judged->lost || !(judged->renamed || may_join))
         return;
     const struct member *member =
         configuration_member(lineage_at(raft, u64_max(raft->commit_index, 1)), server->id);

@@ -476,7 +476,7 @@ void cluster_wipe(struct cluster *cluster, server_id id)
     server->disks++;
     server->joined = false;
     story_note(cluster, id, "DiskWiped");
-    checks_lost(cluster, server);
+    checks_lost(cluster, server, false);
 }
 
 void cluster_disk_copy(struct cluster *cluster, server_id id)
@@ -497,7 +497,7 @@ bool cluster_set_back(struct cluster *cluster, server_id id)
     disk_copy_put_back(&server->disk, server->copy);
     server->joined = false; /* the copy may be blank */
     story_note(cluster, id, "DiskSetBack");
-    checks_lost(cluster, server);
+    checks_lost(cluster, server, true);
     return true;
 }
 
