@@ -94,7 +94,9 @@ static void write_commands(const struct command_list *commands, struct buffer *t
     for (const struct command *command = commands->first; command != NULL;
          command = command->next) {
         u8 class = command->class == COMMAND_WRITE ? 1 : command->class == COMMAND_READ ? 2 : 3;
-        u8 head[HEAD_SIZE] = {class, (u8)(command->after_write | command->again << 1), 0, 0};
+        u8 flags = (u8)(command->after_write | command->again << 1 | command->logged_read << 2 |
+                        command->by_own_log << 3);
+        u8 head[HEAD_SIZE] = {class, flags, 0, 0};
         store_u32(head + 4, command->body.size);
         buffer_append(to, head, sizeof(head));
         if (command->body.size > 0)
@@ -209,6 +211,8 @@ static void replace(struct command_list *commands, struct command_sink *sink,
             struct command *made = command_create(command->class, body, sink);
             made->after_write = command->after_write;
             made->again = command->again;
+            made->logged_read = command->logged_read;
+            made->by_own_log = command->by_own_log;
             command_list_put(i == 0 ? first : second, made);
         }
         command_fail(command, COMMAND_STOPPING);
