@@ -43,7 +43,7 @@ static void discard_pages(struct held *block, size_t size, size_t page)
 static bool is_gap(const struct held *block, size_t size, uintptr_t start, uintptr_t end)
 {
     uintptr_t block_end = (uintptr_t)block + size;
-    return block != NULL && block_end > start && block_end <= end;
+    return block_end > start && block_end <= end;
 }
 
 /* Other threads cannot use the gaps meanwhile, so the pass ends early if the heap grows much. */
@@ -55,7 +55,7 @@ static void release_gaps(uintptr_t start)
     size_t size = BLOCK_MAX;
     while (size >= page + page / 2 && (uintptr_t)sbrk(0) < end + MEMORY_TRIM_MIN) {
         struct held *block = malloc(size);
-        if (!is_gap(block, size, start, end)) {
+        if (block == NULL || !is_gap(block, size, start, end)) {
             free(block);
             size -= size / 8;
             continue;

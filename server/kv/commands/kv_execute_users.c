@@ -128,6 +128,7 @@ static const char *load(struct kv *kv, const struct kv_argument *arguments, u32 
         kv_note_work(kv, users->size);
         at = end + 1;
     }
+    ASSERT(users != NULL); /* LOAD names at least one user */
     (void)disown(kv, users);
     take_table(kv, users);
     return NULL;
