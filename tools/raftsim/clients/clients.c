@@ -604,6 +604,14 @@ bool client_is_idle(const struct client *client)
     return client->flights == NULL && client->first == NULL;
 }
 
+u32 client_queued_count(const struct client *client)
+{
+    u32 count = 0;
+    for (const struct asked *asked = client->first; asked != NULL; asked = asked->next)
+        count++;
+    return count;
+}
+
 bool clients_are_idle(const struct cluster *cluster)
 {
     for (const struct client *client = cluster->clients; client != NULL; client = client->next)

@@ -5,7 +5,7 @@
 #include "tools/raftsim/checks/availability.h"
 #include "tools/raftsim/faults/chaos_fault.h"
 
-enum { BULK_VALUE_BYTES = 3500, BULK_PIPELINE = 16 };
+enum { BULK_VALUE_BYTES = 3500, BULK_PIPELINE = 16, BULK_ROUNDS_MAX = 8 };
 
 void chaos_size_disks(struct cluster *cluster, const struct chaos_plan *plan)
 {
@@ -49,6 +49,10 @@ static void send_bulk(struct chaos_fault *fault, enum client_op op)
     const struct quota *quota = &fault->cluster->checks.acknowledged.model.quota;
     bool unguarded = chaos_has_sized_disks(fault->cluster) && !quota_lacks_disk(quota, UINT64_MAX);
     if ((!client_is_idle(client) || unguarded) && op == CLIENT_SET)
+        return;
+    /* Further rounds of deletes add nothing, and would outlast the time that a run has to settle.
+     */
+    if (client_queued_count(client) >= BULK_ROUNDS_MAX * BULK_KEYS)
         return;
     if (op == CLIENT_SET)
         memset(value, 'x', BULK_VALUE_BYTES);

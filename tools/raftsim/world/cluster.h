@@ -480,6 +480,8 @@ void client_watch(struct client *client, void (*told)(void *context, struct clie
                   void *context);
 /* Whether it has nothing in flight or queued. */
 bool client_is_idle(const struct client *client);
+/* Commands that it has not sent yet. */
+u32 client_queued_count(const struct client *client);
 /* The answer to its last answered command. */
 const struct client_answer *client_answer(const struct client *client);
 /* Lets time pass until the client is idle. */
