@@ -138,6 +138,9 @@ void server_manage_disk_space(struct server *server)
     bool measured = (now_ns >= space->measure_ns || space->blocked) && measure(server, now_ns);
     if (measured || space->tight || !storage_has_spare(server->storage))
         relieve(server, measured, now_ns);
+    if (measured && server->lead != NULL &&
+        leadership_wants_snapshot(raft, &server->lead->leadership, next_snapshot_bytes(raft)))
+        server->snapshot.wanted = true;
     raft->awaits_segment =
         !storage_has_spare(server->storage) && storage_room_soon(server->storage) >= ROOM_TO_LEAD;
     enum error_code code = raft->overdrawn ? ERROR_NO_SPACE : storage_shortage(server->storage);

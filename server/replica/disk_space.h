@@ -8,6 +8,9 @@
  * There is one exception: the log borrows a segment from the reserve if waiting is futile and the
  * cluster has needed that segment for two seconds.
  *
+ * A follower that a quorum has left behind does not borrow. The leader sends it a snapshot as soon
+ * as the state fits its disk.
+ *
  * Thread: the server's. */
 #ifndef MAILRAFT_REPLICA_DISK_SPACE_H
 #define MAILRAFT_REPLICA_DISK_SPACE_H

@@ -293,14 +293,45 @@ static void avoid_snapshot(struct raft *raft, struct progress *progress)
     progress->probe_sent = true;
 }
 
-/* Whether a returning peer should get a snapshot although the log has its entries. A peer that has
- * just installed one continues with the log, or it might never catch up. */
+/* Whether a snapshot may replace entries that the log still has. A peer that has just installed one
+ * continues with the log, or it might never catch up. */
+static bool may_skip_entries(const struct raft *raft, const struct progress *progress)
+{
+    return progress->mode == PROGRESS_PROBE &&
+           progress->next_index != progress->snapshot.last.index + 1 &&
+           progress->ahead.index == 0 && !raft->snapshot_unusable &&
+           !divergence_is_suspect(&raft->divergence);
+}
+
 static bool is_replay_slow(const struct raft *raft, const struct progress *progress)
 {
-    return progress->mode == PROGRESS_PROBE && progress->next_index <= raft->slow_replay_index &&
-           progress->next_index != progress->snapshot.last.index + 1 &&
-           !progress->snapshot_no_space && progress->ahead.index == 0 && !raft->snapshot_unusable &&
-           !divergence_is_suspect(&raft->divergence);
+    return progress->next_index <= raft->slow_replay_index && !progress->snapshot_no_space;
+}
+
+/* Whether the peer has no disk space for entries, but enough for a snapshot that covers them. It
+ * cannot free its log by itself if the deletes that shrink the state are among those entries. */
+static bool fits_only_snapshot(const struct progress *progress, u64 last_index, u64 size)
+{
+    return progress->no_space && progress->shortage == SHORTAGE_SPACE &&
+           progress->next_index <= last_index && size <= progress->capacity.disk_bytes;
+}
+
+static bool fits_only_newest_snapshot(const struct raft *raft, const struct progress *progress)
+{
+    return fits_only_snapshot(progress, raft->snapshot.last.index, raft->snapshot.size);
+}
+
+bool leadership_wants_snapshot(const struct raft *raft, const struct leadership *leadership,
+                               u64 size)
+{
+    for (u32 position = 0; position < leadership->count; position++) {
+        const struct progress *progress = &leadership->peers[position];
+        if (fits_only_snapshot(progress, raft->last_applied, size) &&
+            !fits_only_newest_snapshot(raft, progress) &&
+            !progress_is_absent(raft, progress, leadership->awake_ns))
+            return true;
+    }
+    return false;
 }
 
 /* When the peer is sent a message even without news. One that has no space may only be creating its
@@ -326,7 +357,8 @@ enum replicate_verdict replicate(struct raft *raft, struct leadership *leadershi
         install_continue_repair(raft, progress);
     if (progress->ahead.index != 0)
         avoid_snapshot(raft, progress);
-    if (is_replay_slow(raft, progress))
+    if (may_skip_entries(raft, progress) &&
+        (is_replay_slow(raft, progress) || fits_only_newest_snapshot(raft, progress)))
         install_begin(raft, progress);
     if (progress->mode != PROGRESS_SNAPSHOT && progress->next_index <= raft->log.base.index)
         install_begin(raft, progress);

@@ -326,6 +326,10 @@ bool leadership_depends_on(const struct raft *raft, const struct leadership *lea
  * refused, since none can be committed. Without contact to a quorum it is not the disks' fault. */
 bool leadership_lacks_disks(const struct raft *raft, const struct leadership *leadership);
 
+/* Whether a peer that cannot store entries needs a new snapshot, which would have `size` bytes. */
+bool leadership_wants_snapshot(const struct raft *raft, const struct leadership *leadership,
+                               u64 size);
+
 /* ---- commit ---- */
 
 /* [Leaders 4, §5.3, §5.4.2] Advances commit_index to the highest entry of the current term that a
