@@ -266,6 +266,19 @@ class DiskFull(SmallDisks):
                 self.assertEqual(client.get(key), value)
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
 
+    def test_a_follower_that_the_data_outgrew_catches_up_after_deletes(self):
+        cluster = self.cluster_on_small_disks(256 * MIB, settings=SETTINGS + CALM).start()
+        leader = cluster.wait_for_leader()
+        small = cluster.others(leader)[0]
+        resize([small], 12 * MIB)
+        with leader.client() as client:
+            for key in range(400):
+                client.set(key, "x" * 50000)
+            wait_until("its snapshot finds no space", lambda: "No space left on device" in small.log())
+            self.assertLess(small.info()["raft_last_index"], leader.info()["raft_last_index"])
+            client.flushall()
+        self.assertEqual(len(set(cluster.wait_until_equal())), 1)
+
     def test_a_snapshot_that_finds_no_room_where_it_is_sent(self):
         cluster = self.cluster_on_small_disks(64 * MIB, "2MiB").start()
         leader = cluster.wait_for_leader()
