@@ -39,6 +39,7 @@ bool install_receive_chunk(struct raft *raft, const struct message *request, u64
         return false;
     }
     raft_hear_leader(raft, request->from, now_ns);
+    raft->heard_commit_index = u64_max(raft->heard_commit_index, install->last.index);
     raft_message(raft, MESSAGE_INSTALL_SNAPSHOT_REPLY, request->from, request, reply);
     struct install_reply *answer = &reply->as.install_reply;
     answer->round = install->round;

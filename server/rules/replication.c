@@ -9,7 +9,8 @@
 enum {
     /* A probe may be refused, and then its entries were sent for nothing: keep them few. */
     PROBE_BYTES_MAX = 64 * 1024,
-    FIRST_RETRY_DIVISOR = 16
+    FIRST_RETRY_DIVISOR = 16,
+    SNAPSHOT_SAVING_MIN = 64 * 1024 /* covers the error in the estimate of a small snapshot */
 };
 
 static void enter_probe(struct raft *raft, struct progress *progress, u64 next_index)
@@ -326,9 +327,12 @@ bool leadership_wants_snapshot(const struct raft *raft, const struct leadership 
 {
     for (u32 position = 0; position < leadership->count; position++) {
         const struct progress *progress = &leadership->peers[position];
-        if (fits_only_snapshot(progress, raft->last_applied, size) &&
-            !fits_only_newest_snapshot(raft, progress) &&
-            !progress_is_absent(raft, progress, leadership->awake_ns))
+        /* A peer does not report its free space during a transfer. */
+        bool helps = progress->mode == PROGRESS_SNAPSHOT
+                         ? 2 * size + SNAPSHOT_SAVING_MIN < raft->snapshot.size
+                         : fits_only_snapshot(progress, raft->last_applied, size) &&
+                               !fits_only_newest_snapshot(raft, progress);
+        if (helps && !progress_is_absent(raft, progress, leadership->awake_ns))
             return true;
     }
     return false;

@@ -326,7 +326,7 @@ bool leadership_depends_on(const struct raft *raft, const struct leadership *lea
  * refused, since none can be committed. Without contact to a quorum it is not the disks' fault. */
 bool leadership_lacks_disks(const struct raft *raft, const struct leadership *leadership);
 
-/* Whether a peer that cannot store entries needs a new snapshot, which would have `size` bytes. */
+/* Whether a new snapshot of `size` bytes may fit a peer's disk where the newest does not. */
 bool leadership_wants_snapshot(const struct raft *raft, const struct leadership *leadership,
                                u64 size);
 
