@@ -17,8 +17,7 @@ struct disk_handle {
 struct disk_wait {
     struct disk_wait *next;
     struct coroutine *coroutine;
-    bool reads; /* it reads, and frees this itself unless its process ends */
-    bool over;  /* the disk was healed: this is in no list any more */
+    bool reads; /* a reader removes this itself, unless its process ends first */
 };
 
 struct inode *disk_find(const struct entry_name *names, const char *path);

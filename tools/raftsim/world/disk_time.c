@@ -62,10 +62,9 @@ void disk_pass_reading_time(struct disk *disk)
     u64 now_ns = skewed_clock_local_ns(world->running->process->clock, world->now_ns);
     (void)coroutine_wait(world, now_ns + duration);
     struct disk_wait **at = &disk->reading;
-    while (!wait->over && *at != wait)
+    while (*at != wait)
         at = &(*at)->next;
-    if (!wait->over)
-        *at = wait->next;
+    *at = wait->next;
     sim_free(wait);
 }
 
@@ -73,12 +72,14 @@ void disk_forget_waits(struct disk_wait **waiting, bool wake)
 {
     while (*waiting != NULL) {
         struct disk_wait *wait = *waiting;
-        *waiting = wait->next;
         if (wake)
             coroutine_wake(wait->coroutine);
-        wait->over = true;
-        if (!wake || !wait->reads)
-            sim_free(wait);
+        if (wake && wait->reads) {
+            waiting = &wait->next;
+            continue;
+        }
+        *waiting = wait->next;
+        sim_free(wait);
     }
 }
 
