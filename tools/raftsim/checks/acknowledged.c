@@ -215,6 +215,8 @@ static void see_applied(struct sim_server *server, struct machine *machine,
     server->witness.is_over_budget =
         has_tiny_budget(server, command, size) && tiny_budget_was_exceeded(machine);
     see(server, machine, context, command, size);
+    if (server->witness.is_over_budget)
+        oracle_over_budget(server, context, command, size);
     server->witness.is_over_budget = false;
 }
 

@@ -160,6 +160,15 @@ void oracle_read(struct sim_server *server, const struct machine_context *contex
     report(server, ledger_execute(ledger, id, context->id.index, expected), id, "");
 }
 
+void oracle_over_budget(struct sim_server *server, const struct machine_context *context,
+                        const u8 *command, size_t size)
+{
+    struct oracle *oracle = &server->cluster->checks.oracle;
+    u32 id = operation_of(oracle, command, size);
+    if (id != 0 && !oracle->ledger.operations[id].writes)
+        (void)ledger_execute(&oracle->ledger, id, context->id.index, model_error("ERR"));
+}
+
 void oracle_reply(struct sim_server *server, u32 id, const struct model_answer *reply,
                   const char *text)
 {

@@ -45,6 +45,10 @@ u32 oracle_invoke(struct cluster *cluster, struct ledger_operation *operation);
 /* A server has executed a read; `refused` if its state machine replied with an error. */
 void oracle_read(struct sim_server *server, const struct machine_context *context,
                  const u8 *command, size_t size, bool refused);
+/* A server has refused an entry for its tiny budget. If the entry is a logged read, the server that
+ * applied it first may have skipped it. */
+void oracle_over_budget(struct sim_server *server, const struct machine_context *context,
+                        const u8 *command, size_t size);
 /* A server replies to its client; `reply` as for ledger_reply, `text` for the failure message. */
 void oracle_reply(struct sim_server *server, u32 id, const struct model_answer *reply,
                   const char *text);
