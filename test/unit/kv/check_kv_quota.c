@@ -40,11 +40,12 @@ static void draw_command(struct rng *rng, struct buffer *entry)
                                         "9223372036854775807",
                                         "-9223372036854775808"};
     static const struct kv_limits wide = {KIB, 16 * KIB, MIB};
-    struct kv_argument arguments[8];
+    struct kv_argument arguments[16];
     const struct kv_command_info *info =
         kv_command_info((enum kv_command)rng_range(rng, 1, KV_COMMAND_END - 1));
     u32 count =
         (u32)info->arguments_min + (info->arguments_max < 0 ? (u32)rng_range(rng, 0, 3) : 0);
+    ck_assert_uint_le(count, ARRAY_LENGTH(arguments));
     for (u32 i = 0; i < count; i++) {
         const char *word =
             words[rng_range(rng, 0, rng_range(rng, 0, 1) ? 5 : ARRAY_LENGTH(words) - 1)];
