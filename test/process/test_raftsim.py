@@ -29,6 +29,13 @@ class Raftsim(unittest.TestCase):
         self.assertEqual(code, 0, text)
         self.assertEqual(text.count("held: "), 3)
 
+    def test_seeds_that_once_failed(self):
+        for seed, situation in ((179842150917341, "a follower skips a logged read that exceeds its budget"),
+                                (179842150900337, "a long command starts late on a lagging server")):
+            code, text, _ = raftsim("replay", "--design", "mixed", "--servers", "3", "--seconds", "10",
+                                    "--load", "100", "--seed", str(seed))
+            self.assertEqual(code, 0, situation + "\n" + text)
+
     def test_options_without_a_use_are_refused(self):
         path = os.path.join("/nowhere", "trace")
         for arguments, says in ((("chaos", "--trace", path), "raftsim replay --seed N"),
