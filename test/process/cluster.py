@@ -40,6 +40,10 @@ PATIENCE = 60 * SLOW  # seconds; what takes longer is broken
 # Timers for what is no matter of elections: on a busy machine a leader with the usual ones may be
 # silent for too long, and another take over.
 CALM = "election-timeout %dms..%dms\n" % (max(1500, 300 * SLOW), max(3000, 600 * SLOW))
+# For tests that write megabytes at once: under ThreadSanitizer, one such batch occupies a server for seconds.
+HEAVY = "election-timeout %dms..%dms\n" % (max(1500, 1000 * SLOW), max(3000, 2000 * SLOW))
+# The default waits for commands, scaled to the build.
+WAITS = "leader-wait %ds\nforward-timeout %ds\n" % (2 * SLOW, 5 * SLOW)
 # For tests of a server thread that syncs by itself: a busy host can make any disk look slow.
 INLINE = "background-sync 0ms\n"
 

@@ -1,7 +1,7 @@
 """Everything that costs more than it weighs, asked of all servers at once, beside honest clients: they
 are served, or refused with an error that says so, never left in doubt; leadership stays where it is,
 and memory within what cluster.conf promises."""
-from cluster import CALM, SLOW, Case
+from cluster import HEAVY, SLOW, Case
 from bench import adversary
 
 MIB = 1 << 20
@@ -19,7 +19,7 @@ def memory(server, what):
 
 class Adversaries(Case):
     def test_all_at_once_beside_honest_clients(self):
-        cluster = self.cluster(settings=CALM + PATIENT).start()
+        cluster = self.cluster(settings=HEAVY + PATIENT).start()
         before = {s.number: s.info()["raft_elections_begun"] for s in cluster.running()}
         leader = cluster.wait_for_leader()
         felt = adversary.attack([s.port for s in cluster.servers],

@@ -10,7 +10,7 @@ import unittest
 import pytest
 import redis
 
-from cluster import CALM, RAFTCTL, SLOW, Case, run, wait_until
+from cluster import CALM, HEAVY, RAFTCTL, SLOW, WAITS, Case, run, wait_until
 from wire import Wire, logged_reads
 
 MIB = 1024 * 1024
@@ -183,7 +183,7 @@ class DiskFull(SmallDisks):
         """Whatever is written: nobody could commit it."""
         for size in (60000, 4000000):
             with self.subTest(size=size):
-                cluster = self.cluster_on_small_disks(160 * MIB, settings=SETTINGS_LARGE + CALM).start()
+                cluster = self.cluster_on_small_disks(160 * MIB, settings=SETTINGS_LARGE + HEAVY + WAITS).start()
                 leader = cluster.wait_for_leader()
                 full, other = [server for server in cluster.servers if server is not leader]
                 filler = self.fill(full)  # with space for a snapshot it would compact and keep up

@@ -12,7 +12,7 @@ import subprocess
 import textwrap
 from pathlib import Path
 
-from cluster import BUILD, PATIENCE, SLOW, TOP, Case, die_with_parent, free_ports, run, wait_until
+from cluster import BUILD, PATIENCE, SLOW, TOP, WAITS, Case, die_with_parent, free_ports, run, wait_until
 
 README = Path(TOP, "README.md")
 PORTS = "7777 8080 6001 6002 6003 6004 7001 7002 7003 7004".split()
@@ -64,7 +64,7 @@ class Shell(Case):
     def write_config(self, text):
         # Long timeouts keep the leader stable on a busy machine.
         (self.workplace / "cluster.conf").write_text(
-            self.localise(text) + f"election-timeout {1000 * SLOW:.0f}ms..{2000 * SLOW:.0f}ms\n")
+            self.localise(text) + f"election-timeout {1000 * SLOW:.0f}ms..{2000 * SLOW:.0f}ms\n" + WAITS)
 
     def stop_servers(self):
         for config in [*self.workplace.glob("cluster.conf"), *self.workplace.glob("*/cluster.conf")]:

@@ -97,7 +97,7 @@ class LuaBuilds(Case):
         odd.start(binary=self.other)
         wait_until("the refusal", lambda: "server 3 has the Lua fingerprint" in odd.log())
         self.assertEqual(cluster[1].client().eval(SCRIPT, 0), 2)
-        self.assertEqual(odd.info()["raft_leader_id"], 0)
+        self.assertEqual(wait_until("the client port", odd.info)["raft_leader_id"], 0)
         odd.end(signal.SIGTERM)
         odd.start()
         cluster.wait_until_equal()

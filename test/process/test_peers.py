@@ -7,7 +7,7 @@ import threading
 
 import redis
 
-from cluster import CALM, Case, free_ports, wait_until
+from cluster import CALM, HEAVY, WAITS, Case, free_ports, wait_until
 
 MIB = 1024 * 1024
 
@@ -165,7 +165,7 @@ class Peers(Case):
             self.assertEqual(len(re.findall(r"server \d+ closed: ", server.log())), 0)
 
     def test_limits_change_at_run_time(self):
-        cluster = self.cluster(3, "election-timeout 1s..2s\nsegment-bytes 8MiB\nclient-input-bytes 1MiB\n"
+        cluster = self.cluster(3, HEAVY + WAITS + "segment-bytes 8MiB\nclient-input-bytes 1MiB\n"
                                   "max-value-bytes 1KiB\nmax-key-bytes 8\nmax-answer-bytes 1KiB\n").start()
         term = cluster.wait_for_leader().info()["raft_current_term"]
         clients = [server.client(patient=False) for server in cluster.servers]

@@ -8,7 +8,7 @@ import signal
 import pytest
 import redis
 
-from cluster import CALM, RAFTCTL, SLOW, limited, run, wait_until
+from cluster import CALM, RAFTCTL, SLOW, WAITS, limited, run, wait_until
 from lib.harness import resp
 from test_disk_full import MIB, SETTINGS, SmallDisks, resize
 
@@ -169,7 +169,7 @@ class ResourceLimits(SmallDisks):
         wait_until("one snapshot is left", lambda: len(os.listdir(os.path.join(leader.data, "snapshots"))) == 1)
 
     def test_pipelined_overwrites_wait_for_compaction(self):
-        cluster = self.start(12 * MIB, CALM)  # after an election, a resent write may time out
+        cluster = self.start(12 * MIB, CALM + WAITS)  # after an election, a resent write may time out
         pipeline = cluster.wait_for_leader().client().pipeline(transaction=False)
         for number in range(500):  # twice the size of the disk
             pipeline.set(number % 40, value_of(str(number)))
