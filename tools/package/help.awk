@@ -42,6 +42,7 @@ function option(line,    at) {
     summary = $0
     sub(/\. .*|\.$/, "", summary)
     printf ".TH %s 1 \"\" \"mailraft %s\" \"mailraft\"\n", toupper(name), version
+    print ".ad l" # troff cannot justify a long list of choices
     printf ".SH NAME\n%s \\- %s\n.SH SYNOPSIS\n.nf\n", name, escape(tolower(substr(summary, 1, 1)) substr(summary, 2))
     for (i = 1; i <= usages; i++)
         print escape(usage[i])
