@@ -15,12 +15,12 @@ class Inputs(Enum):
     """The tracked files that a step can depend on. Its result outlasts changes of the others."""
     TREE = auto()
     CODE = auto()  # without the documentation
-    PROGRAMS = auto()  # without test/ too
+    PROGRAMS = auto()  # without test/ and tools/package/ too
 
     def include(self, path: str) -> bool:
         if path.endswith(".md") or path.startswith("docs/figures/"):
             return self is Inputs.TREE
-        return self is not Inputs.PROGRAMS or not path.startswith("test/")
+        return self is not Inputs.PROGRAMS or not path.startswith(("test/", "tools/package/"))
 
 
 @dataclass(frozen=True)
