@@ -70,13 +70,6 @@ class InC(Lab):
         self.assertIn("leader of term 2", self.fails("one-server", "commit needs a quorum", "at ")["story"])
         self.assertIn("commit_advance", self.raftlab("hint", self.lab, 3)[1])
 
-    @pytest.mark.nightly
-    def test_json_keeps_the_released_name_of_a_rule(self):
-        self.paper_raft(1)
-        self.edit("raft.py", 'return self.term, self.role == "leader"', "return max(9 - self.term, 0), False")
-        self.assertIn("broken monotonic terms", self.raftlab("grade", self.lab, "first-election")[1])
-        self.fails("first-election", "terms never fall", "went from term")
-
     def test_accidents_are_grades(self):
         place, line = "    u32 span_count;\n", r"server/replica/persist.c:\d+"
         for code, rule, seen in (("oops", "compile error", line), ("*(int *)0 = 1;", "crash", line),
@@ -151,6 +144,13 @@ class ThroughAPipe(Lab):
         self.paper_raft(3)
         self.passes("only-witness")
         self.passes("only-witness", "--real-time")
+
+    @pytest.mark.nightly
+    def test_json_keeps_the_released_name_of_a_rule(self):
+        self.paper_raft(1)
+        self.edit("raft.py", 'return self.term, self.role == "leader"', "return max(9 - self.term, 0), False")
+        self.assertIn("broken monotonic terms", self.raftlab("grade", self.lab, "first-election")[1])
+        self.fails("first-election", "terms never fall", "went from term")
 
     def test_mistakes_break_their_rules(self):
         for lab, test, old, new, rule in (
