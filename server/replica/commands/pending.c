@@ -1,6 +1,7 @@
 /* pending.c - see pending.h. */
 #include "server/replica/commands/pending.h"
 
+#include "common/memory.h"
 #include "server/rules/dates.h"
 #include "server/rules/membership.h"
 #include "server/rules/readmission.h"
@@ -269,6 +270,28 @@ void pending_held_for_others(struct raft *raft, struct leader_pending *lead,
         command_list_put(command->forwarded ? others : &kept, command);
     }
     lead->held = kept;
+}
+
+void pending_take_out_copies(const struct leader_pending *lead, struct command_list *commands,
+                             struct command_list *copies)
+{
+    const struct command *first = commands->first;
+    if (lead->held.count == 0 || !first->again || first->session == 0)
+        return;
+    bool *is_held = memory_alloc_zero(commands->count, sizeof(*is_held));
+    for (const struct command *held = lead->held.first; held != NULL; held = held->next) {
+        u64 slot = held->serial - first->serial;
+        if (held->forwarded && held->class == COMMAND_WRITE && held->taker == first->taker &&
+            held->session == first->session && slot < commands->count)
+            is_held[slot] = true;
+    }
+    struct command_list all = *commands;
+    *commands = (struct command_list){0};
+    for (struct command *command; (command = command_list_take(&all)) != NULL;) {
+        bool is_copy = command->class == COMMAND_WRITE && is_held[command->slot];
+        command_list_put(is_copy ? copies : commands, command);
+    }
+    memory_free(is_held);
 }
 
 u64 pending_next_ns(const struct raft *raft, const struct leader_pending *lead)

@@ -105,6 +105,10 @@ struct command *pending_next_held(const struct raft *raft, struct leader_pending
 void pending_held_for_others(struct raft *raft, struct leader_pending *lead,
                              struct command_list *others);
 
+/* Moves those writes of one FORWARD to `copies` that are already held from an earlier attempt. */
+void pending_take_out_copies(const struct leader_pending *lead, struct command_list *commands,
+                             struct command_list *copies);
+
 /* When a leader has something to say or to give up even if nothing happens. */
 u64 pending_next_ns(const struct raft *raft, const struct leader_pending *lead);
 

@@ -2,6 +2,7 @@
  * out with outbox, sinks and disk. */
 #include "server/replica/commands/lead.h"
 
+#include "server/replica/commands/forward_format.h"
 #include "server/replica/commands/parked.h"
 #include "server/replica/round.h"
 #include "test/unit/support/server_unit.h"
@@ -254,6 +255,37 @@ START_TEST(lead_take_forward__is_appended_once_and_answered_in_one_message)
     ck_assert(server_flush(server, &lead));
     CK_TAPE("apply 2:x, apply 4:far, apply 5:far, send forward-reply>3");
     message_release(&forward);
+    end_leading();
+}
+END_TEST
+
+static void take_resent(u64 attempt, u64 first_write, u32 count)
+{
+    struct message forward = forward_of(first_write, 0, count);
+    forward.as.forward_request.session = 9;
+    forward.as.forward_request.attempt = attempt;
+    const struct span *commands = &forward.spans[0];
+    u8 *flags = commands->block->data + (commands->data - commands->block->data) + 1;
+    for (size_t i = 0; i < count; i++)
+        flags[i * (commands->size / count)] |= FLAG_AGAIN;
+    lead_take_forward(server, &lead, &forward, begun_ns);
+    message_release(&forward);
+}
+
+START_TEST(lead_take_forward__holds_a_resent_write_once)
+{
+    begin_leading("1 1");
+    lead.room_bytes = 0;
+    take_resent(1, 2, 2);
+    send_early();
+    CK_TAPE("");
+    take_resent(2, 2, 2);
+    ck_assert_uint_eq(lead.held.count, 2);
+    take_resent(3, 2, 3);
+    take_resent(4, 1, 4);
+    ck_assert_uint_eq(lead.held.count, 4);
+    lead_look_for_room(server, &lead, begun_ns);
+    ck_assert_str_eq(terms_of(&server->raft.log), "1 1 2 2 2 2 2");
     end_leading();
 }
 END_TEST
