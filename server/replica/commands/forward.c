@@ -176,7 +176,9 @@ bool forwarding_next(struct forwarding *forwarding, struct raft *raft, u64 bytes
                                  .session = batch->session};
     encode_commands(raft, sent, message);
     batch->call = message->call;
-    batch->deadline_ns = deadline_ns;
+    /* The timeout starts now, so earlier pauses must not extend it. */
+    batch->arrived_ns = batch->commands.first->arrived_ns;
+    batch->deadline_ns = deadline_ns - pauses_since(forwarding->pauses, batch->arrived_ns);
     keep_batch(forwarding, batch);
     return true;
 }
@@ -398,13 +400,18 @@ static struct command *next_answered(struct forward_batch *batch)
     return command_list_take(&batch->commands);
 }
 
+static u64 deadline_of(const struct forwarding *forwarding, const struct forward_batch *batch)
+{
+    return batch->deadline_ns + pauses_since(forwarding->pauses, batch->arrived_ns);
+}
+
 /* The leader does not know the write's answer. Replies to two messages may come in any order, and
  * what is open is in that of the serials: so it is sent again if it must. */
 static void leave_open(struct forwarding *forwarding, struct command *command, u64 deadline_ns)
 {
     struct command_list one = {0};
     command->again = true;
-    command->wait_round = deadline_ns;
+    command->wait_round = deadline_ns - pauses_since(forwarding->pauses, command->arrived_ns);
     command_list_put(&one, command);
     command_list_merge(&forwarding->open, &one);
 }
@@ -429,7 +436,7 @@ static bool answer_batch(struct forwarding *forwarding, struct forward_batch *ba
         bool waits = command != NULL && command->by_own_log && batch->session != 0 && size > 0 &&
                      at[ANSWER_HEADER_SIZE] != '-';
         if (command != NULL && (is_open || waits)) {
-            leave_open(forwarding, command, batch->deadline_ns);
+            leave_open(forwarding, command, deadline_of(forwarding, batch));
         } else if (command != NULL && !batch->writes && is_blocked(forwarding, batch, command)) {
             parked_put(&forwarding->deferred, command);
         } else if (command != NULL) {
@@ -572,11 +579,7 @@ static u64 open_deadline_ns(const struct forwarding *forwarding)
 /* The same of the oldest batch. */
 static u64 batch_deadline_ns(const struct forwarding *forwarding)
 {
-    const struct forward_batch *oldest = forwarding->first;
-    if (oldest == NULL)
-        return UINT64_MAX;
-    return oldest->deadline_ns +
-           pauses_since(forwarding->pauses, oldest->commands.first->arrived_ns);
+    return forwarding->first != NULL ? deadline_of(forwarding, forwarding->first) : UINT64_MAX;
 }
 
 void forwarding_expire(struct forwarding *forwarding, u64 now_ns,

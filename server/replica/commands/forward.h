@@ -57,7 +57,8 @@ struct taker {
 struct forward_batch {
     struct forward_batch *next;
     u64 call;
-    u64 deadline_ns;
+    u64 deadline_ns; /* to be extended by the pauses since `arrived_ns` */
+    u64 arrived_ns;  /* of its first command */
     u64 attempt;
     bool writes;
     bool local;      /* reads that this server executes itself */

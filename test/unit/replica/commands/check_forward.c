@@ -386,6 +386,24 @@ START_TEST(forwarding_expire__at_the_deadline_and_not_before)
 }
 END_TEST
 
+START_TEST(forwarding_expire__counts_only_pauses_after_sending)
+{
+    struct pauses pauses = {0};
+    begin();
+    forwarding.pauses = &pauses;
+    put(COMMAND_WRITE, 1, "a");
+    (void)pauses_add(&pauses, 900, 1000);
+    stage(BYTES_MAX, 1100);
+    ck_assert_uint_eq(forwarding_deadline_ns(&forwarding), 1100);
+    (void)pauses_add(&pauses, 30, 1050);
+    forwarding_expire(&forwarding, 1129, &outcome);
+    ck_assert_str_eq(story, "");
+    forwarding_expire(&forwarding, 1130, &outcome);
+    ck_assert_str_eq(story, "fail 1 unknown");
+    end();
+}
+END_TEST
+
 START_TEST(forwarding_lost__what_was_never_in_a_message_may_be_tried_again)
 {
     begin();
