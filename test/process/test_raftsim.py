@@ -31,7 +31,10 @@ class Raftsim(unittest.TestCase):
 
     def test_seeds_that_once_failed(self):
         for seed, situation in ((179842150917341, "a follower skips a logged read that exceeds its budget"),
-                                (179842150900337, "a long command starts late on a lagging server")):
+                                (179842150900337, "a long command starts late on a lagging server"),
+                                (179843188308292, "a write is forwarded after a long command, to a dead leader"),
+                                (179843188316493, "writes are resent often while the leader waits for log space"),
+                                (179843188315303, "a malformed copy is made of a short chunk")):
             code, text, _ = raftsim("replay", "--design", "mixed", "--servers", "3", "--seconds", "10",
                                     "--load", "100", "--seed", str(seed))
             self.assertEqual(code, 0, situation + "\n" + text)

@@ -150,7 +150,9 @@ static void draw_forward_reply(struct copy *copy)
     /* The payload that is drawn is whole, even if the original was a chunk. A later chunk is user
      * data, such as a bitmap's zeros, and can look like a valid reply: no receiver could tell. */
     bool is_misplaced = rng_chance(copy->rng, 1, 4);
-    if (!is_misplaced)
+    if (is_misplaced)
+        copy->undecodable = copy->payload.size < reply->count; /* a chunk can be that short */
+    else
         truncate_payload(copy, reply->count);
     if (is_misplaced || reply->chunk_offset != 0)
         reply->first += UINT16_MAX;
