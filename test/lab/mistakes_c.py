@@ -64,7 +64,8 @@ MISTAKES = {
     "vote-not-saved": Mistake(3, "power-cut", "promises survive", PERSIST,
                               "raft->current_term, raft->voted_for))", "raft->current_term, SERVER_NONE))"),
     "log-not-saved": Mistake(3, "power-cut", "speak after saving", PERSIST, STORE, "if (0"),
-    "ignores-a-failed-write": Mistake(3, "sync-fails", "speak after saving", PERSIST, STORE, STORE + " && 0"),
+    "ignores-a-failed-write": Mistake(3, "sync-fails", "speak after saving", PERSIST, STORE,
+                                      STORE + " && (error_clear(&server->failure), 0)"),
     "replies-before-sync": Mistake(3, "power-cut", "speak after saving", "step/speak.c",
                                    "held) != NULL && item->store <= step->stores.synced", "held) != NULL", "step"),
 
