@@ -183,8 +183,7 @@ void lead_take_forward(struct server *server, struct leader_pending *lead,
     if (request->as.forward_request.first_write == 0 &&
         server->raft.configuration.feature >= FEATURE_REFUSALS)
         forward_allow_chunks(&commands, chunk_bytes != 0 ? chunk_bytes : REPLY_CHUNK_BYTES);
-    /* Resent writes are exempt from the limit on held writes, so each is held only once. The sender
-     * learns the result from its own log. */
+    /* Resent writes are exempt from the limit on held writes, so each is held only once. */
     struct command_list copies = {0};
     struct command *command;
     pending_take_out_copies(lead, &commands, &copies);

@@ -272,26 +272,33 @@ void pending_held_for_others(struct raft *raft, struct leader_pending *lead,
     lead->held = kept;
 }
 
-void pending_take_out_copies(const struct leader_pending *lead, struct command_list *commands,
+void pending_take_out_copies(struct leader_pending *lead, struct command_list *commands,
                              struct command_list *copies)
 {
     const struct command *first = commands->first;
     if (lead->held.count == 0 || !first->again || first->session == 0)
         return;
-    bool *is_held = memory_alloc_zero(commands->count, sizeof(*is_held));
-    for (const struct command *held = lead->held.first; held != NULL; held = held->next) {
+    u32 count = commands->count;
+    struct command **resent = memory_alloc_zero(count, sizeof(struct command *));
+    for (u32 i = 0; i < count; i++)
+        resent[i] = command_list_take(commands);
+    struct command_list before = lead->held;
+    lead->held = (struct command_list){0};
+    for (struct command *held; (held = command_list_take(&before)) != NULL;) {
         u64 slot = held->serial - first->serial;
         if (held->forwarded && held->class == COMMAND_WRITE && held->taker == first->taker &&
-            held->session == first->session && slot < commands->count)
-            is_held[slot] = true;
+            held->session == first->session && slot < count && resent[slot] != NULL) {
+            command_list_put(copies, held);
+            held = resent[slot];
+            resent[slot] = NULL;
+        }
+        command_list_put(&lead->held, held);
     }
-    struct command_list all = *commands;
-    *commands = (struct command_list){0};
-    for (struct command *command; (command = command_list_take(&all)) != NULL;) {
-        bool is_copy = command->class == COMMAND_WRITE && is_held[command->slot];
-        command_list_put(is_copy ? copies : commands, command);
+    for (u32 i = 0; i < count; i++) {
+        if (resent[i] != NULL)
+            command_list_put(commands, resent[i]);
     }
-    memory_free(is_held);
+    memory_free(resent);
 }
 
 u64 pending_next_ns(const struct raft *raft, const struct leader_pending *lead)

@@ -105,8 +105,9 @@ struct command *pending_next_held(const struct raft *raft, struct leader_pending
 void pending_held_for_others(struct raft *raft, struct leader_pending *lead,
                              struct command_list *others);
 
-/* Moves those writes of one FORWARD to `copies` that are already held from an earlier attempt. */
-void pending_take_out_copies(const struct leader_pending *lead, struct command_list *commands,
+/* A write of this FORWARD that is already held leaves `commands` and takes the held one's place, so
+ * that its reply goes to the current call. The replaced writes move to `copies`. */
+void pending_take_out_copies(struct leader_pending *lead, struct command_list *commands,
                              struct command_list *copies);
 
 /* When a leader has something to say or to give up even if nothing happens. */

@@ -290,6 +290,28 @@ START_TEST(lead_take_forward__holds_a_resent_write_once)
 }
 END_TEST
 
+START_TEST(lead_take_forward__a_resent_write_waits_for_room)
+{
+    begin_leading("1 1");
+    take(numbered(command_of('A', COMMAND_WRITE, 1, "w1"), 1)); /* stays uncommitted */
+    take(order_of('D', 1, 2));
+    struct message first = forward_of(1, 0, 1);
+    first.as.forward_request.session = 9;
+    first.as.forward_request.attempt = 1;
+    lead_take_forward(server, &lead, &first, begun_ns);
+    message_release(&first);
+    ck_assert_uint_eq(lead.held.count, 1);
+    take_resent(2, 1, 1);
+    server->raft.uncommitted_bytes_max = lead.leadership.uncommitted_bytes;
+    transfer_init(&lead.transfer);
+    struct transfer_news news = {.verdict = TRANSFER_GIVEN_UP, .result = TRANSFER_LAGS, .who = 2};
+    lead_take_transfer_news(server, &lead, &news, begun_ns);
+    ck_assert(!transfer_goes_on(&lead.transfer));
+    ck_assert_uint_eq(lead.held.count, 1);
+    end_leading();
+}
+END_TEST
+
 /* What is behind a write that did not come would overtake it. */
 START_TEST(lead_take_forward__a_broken_stream_is_refused_before_any_sync)
 {
