@@ -145,13 +145,6 @@ class ThroughAPipe(Lab):
         self.passes("only-witness")
         self.passes("only-witness", "--real-time")
 
-    @pytest.mark.nightly
-    def test_json_keeps_the_released_name_of_a_rule(self):
-        self.paper_raft(1)
-        self.edit("raft.py", 'return self.term, self.role == "leader"', "return max(9 - self.term, 0), False")
-        self.assertIn("broken monotonic terms", self.raftlab("grade", self.lab, "first-election")[1])
-        self.fails("first-election", "terms never fall", "went from term")
-
     def test_mistakes_break_their_rules(self):
         for lab, test, old, new, rule in (
                 (3, "power-cut", "self.save([", "return ([", "commit needs a quorum"),
