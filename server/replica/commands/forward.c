@@ -177,7 +177,7 @@ bool forwarding_next(struct forwarding *forwarding, struct raft *raft, u64 bytes
     encode_commands(raft, sent, message);
     batch->call = message->call;
     /* The timeout starts now, so earlier pauses must not extend it. */
-    batch->arrived_ns = batch->commands.first->arrived_ns;
+    batch->arrived_ns = batch->commands.last->arrived_ns;
     batch->deadline_ns = deadline_ns - pauses_since(forwarding->pauses, batch->arrived_ns);
     keep_batch(forwarding, batch);
     return true;

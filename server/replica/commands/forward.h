@@ -58,7 +58,7 @@ struct forward_batch {
     struct forward_batch *next;
     u64 call;
     u64 deadline_ns; /* to be extended by the pauses since `arrived_ns` */
-    u64 arrived_ns;  /* of its first command */
+    u64 arrived_ns;  /* of its last command, which has the most pause allowance left */
     u64 attempt;
     bool writes;
     bool local;      /* reads that this server executes itself */

@@ -404,6 +404,25 @@ START_TEST(forwarding_expire__counts_only_pauses_after_sending)
 }
 END_TEST
 
+START_TEST(forwarding_expire__a_new_command_has_its_own_allowance)
+{
+    struct pauses pauses = {0};
+    begin();
+    forwarding.pauses = &pauses;
+    put(COMMAND_WRITE, 1, "a"); /* arrived at 0 */
+    struct command *late = command_of(COMMAND_WRITE, 2, "b");
+    late->arrived_ns = 58 * NS_PER_S;
+    forwarding_put(&forwarding, late);
+    (void)pauses_add(&pauses, 58 * NS_PER_S, 58 * NS_PER_S);
+    stage(BYTES_MAX, 63 * NS_PER_S);
+    (void)pauses_add(&pauses, 7 * NS_PER_S, 65 * NS_PER_S);
+    forwarding_expire(&forwarding, 65 * NS_PER_S, &outcome);
+    ck_assert_str_eq(story, "");
+    forwarding_expire(&forwarding, 500 * NS_PER_S, &outcome);
+    end();
+}
+END_TEST
+
 START_TEST(forwarding_lost__what_was_never_in_a_message_may_be_tried_again)
 {
     begin();
