@@ -98,6 +98,7 @@ static bool start_thread(struct snapshot_thread *snapshots)
 
 static void order(struct snapshot_thread *snapshots, struct snapshot_job *job)
 {
+    ASSERT(snapshots->thread.started); /* a job that never ends would stop all disk measurements */
     mutex_lock(&snapshots->lock);
     if (job->kind == JOB_PUT)
         snapshots->take_bytes += job_bytes(job);
@@ -233,7 +234,8 @@ bool snapshot_thread_receive(struct snapshot_thread *snapshots, u64 number,
 
 void snapshot_thread_drop_received(struct snapshot_thread *snapshots)
 {
-    order(snapshots, job_create(JOB_DROP, 0));
+    if (snapshots->thread.started) /* otherwise it has received nothing */
+        order(snapshots, job_create(JOB_DROP, 0));
 }
 
 void snapshot_thread_defer_loading(struct snapshot_thread *snapshots, bool defers)

@@ -222,4 +222,15 @@ START_TEST(snapshots_put__the_server_is_woken_when_the_rest_is_over)
 }
 END_TEST
 
+START_TEST(snapshot_thread_drop_received__stays_idle_before_the_first_job)
+{
+    struct rig rig;
+    u64 jobs;
+    rig_init(&rig);
+    snapshot_thread_drop_received(&rig.snapshots);
+    ck_assert(snapshot_thread_is_idle(&rig.snapshots, &jobs));
+    rig_deinit(&rig);
+}
+END_TEST
+
 UNIT_MAIN("snapshots")
