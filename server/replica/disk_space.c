@@ -149,6 +149,16 @@ void server_manage_disk_space(struct server *server)
                                             : SHORTAGE_SPACE;
 }
 
+void server_disk_outdate(struct server *server)
+{
+    server->disk_space.measure_ns = 0;
+}
+
+bool server_disk_is_outdated(const struct server *server)
+{
+    return server->disk_space.measure_ns == 0;
+}
+
 bool server_disk_fits_repair(const struct server *server)
 {
     const struct disk_budget *budget = &server->disk_space.budget;

@@ -20,6 +20,10 @@
 /* Called at the end of each pile, before snapshots are started or removed. */
 void server_manage_disk_space(struct server *server);
 
+/* Requests a measurement as soon as no file is being written or removed. */
+void server_disk_outdate(struct server *server);
+bool server_disk_is_outdated(const struct server *server);
+
 /* Whether a repair has space for a copy of the newest snapshot and for the leader's. */
 bool server_disk_fits_repair(const struct server *server);
 

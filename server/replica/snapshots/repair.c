@@ -69,6 +69,7 @@ const char *repair_begin(struct server *server, bool force)
     repair->term = server->raft.current_term;
     if (is_running(repair))
         return NULL;
+    server_disk_outdate(server); /* the operator may have just freed space */
     begin_saving(server);
     REPORT(server->world.report, REPORT_WARN, "server",
            "repair started: keeping the diverged state as snapshots/*.diverged");
@@ -161,8 +162,10 @@ static void advance(struct server *server)
         } else if (raft->snapshot.last.index < repair->index || raft->snapshot_unusable) {
             server->snapshot.wanted |= !is_busy;
         } else if (!is_busy && !server_disk_fits_repair(server)) {
-            fail(server,
-                 "no disk space for a copy of the diverged state and the leader's snapshot");
+            /* Commits may wait for an automatic save, so that does not wait for a measurement. */
+            if (repair->kind == REPAIR_ONLY_SAVES || !server_disk_is_outdated(server))
+                fail(server,
+                     "no disk space for a copy of the diverged state and the leader's snapshot");
         } else if (!is_busy && repair->kind == REPAIR_ONLY_SAVES &&
                    !server_disk_spares_copy(server)) {
             fail(server, "a copy of the disputed state would lower the disk quota below the data");
