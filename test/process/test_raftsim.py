@@ -34,10 +34,16 @@ class Raftsim(unittest.TestCase):
                                 (179842150900337, "a long command starts late on a lagging server"),
                                 (179843188308292, "a write is forwarded after a long command, to a dead leader"),
                                 (179843188316493, "writes are resent often while the leader waits for log space"),
-                                (179843188315303, "a malformed copy is made of a short chunk")):
-            code, text, _ = raftsim("replay", "--design", "mixed", "--servers", "3", "--seconds", "10",
-                                    "--load", "100", "--seed", str(seed))
-            self.assertEqual(code, 0, situation + "\n" + text)
+                                (179843188315303, "a malformed copy is made of a short chunk"),
+                                (179843999012941, "a peer's stalled disk delays the record of a restart")):
+            self.replay_holds("mixed", 3, 10, seed, situation)
+        self.replay_holds("per-state", 3, 20, 179843413005924, "a repair follows the enlargement of a disk")
+        self.replay_holds("mixed", 5, 20, 179843413000316, "a server starts on a full disk with a partial snapshot")
+
+    def replay_holds(self, design, servers, seconds, seed, situation):
+        code, text, _ = raftsim("replay", "--design", design, "--servers", str(servers), "--seconds", str(seconds),
+                                "--load", "100", "--seed", str(seed))
+        self.assertEqual(code, 0, situation + "\n" + text)
 
     def test_options_without_a_use_are_refused(self):
         path = os.path.join("/nowhere", "trace")

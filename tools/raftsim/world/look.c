@@ -2,6 +2,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "common/bytes.h"
 #include "common/crc32c.h"
 #include "common/value.h"
 #include "server/kv/kv.h"
@@ -181,6 +182,17 @@ bool cluster_distrusts(const struct cluster *cluster, server_id by, server_id se
            ((was_demoted || raft->trust.own.readmitted != 0) && !trust_may_vote(raft));
 }
 
+/* A server whose disk is stalled can have a start in memory that it has not yet written. Start IDs
+ * are random, so the search needs no knowledge of the format. */
+static bool has_saved_start(const struct disk *disk, u64 start_id)
+{
+    u8 file[2 * 4096];
+    u8 wanted[sizeof(start_id)];
+    store_u64(wanted, start_id);
+    size_t size = disk_peek(disk, "peers", 0, file, sizeof(file));
+    return !disk_is_unsynced(disk, "peers") && memmem(file, size, wanted, sizeof(wanted)) != NULL;
+}
+
 bool cluster_is_well_known(const struct cluster *cluster, server_id server)
 {
     const struct sim_server *known = &cluster->servers[server];
@@ -195,7 +207,7 @@ bool cluster_is_well_known(const struct cluster *cluster, server_id server)
             other == NULL ? NULL : rollback_find(&other->raft.trust, server, own);
         if (met == NULL || met->start_count != own->start_count ||
             met->start_id != own->starts[0] ||
-            disk_is_unsynced(&cluster->servers[id].disk, "peers"))
+            !has_saved_start(&cluster->servers[id].disk, met->start_id))
             return false;
     }
     return true;
