@@ -1,12 +1,16 @@
 /* chaos_diverge.c - corrupts one voter's state in whatever cluster the faults have left behind. */
-#include <string.h>
-
 #include "server/rules/membership.h"
 #include "tools/raftsim/checks/availability.h"
 #include "tools/raftsim/faults/chaos_fault.h"
 #include "tools/raftsim/faults/diverge.h"
 
 static const char property[] = "divergence is repaired";
+
+/* True in one of `n` seeds. It leaves the other draws unchanged. */
+static bool draws(struct cluster *cluster, const char *what, u64 n)
+{
+    return world_stream(&cluster->world, what, 0) % n == 0;
+}
 
 static bool is_disputed(struct cluster *cluster, server_id id)
 {
@@ -60,22 +64,6 @@ static bool is_repaired_on_request(struct cluster *cluster, server_id id)
 {
     admin_send_repair(&cluster->servers[id]);
     return is_repaired(cluster, id);
-}
-
-/* Kills so many voters that the rest is a bare majority, which `id` then splits. */
-static cluster_set kill_minority(struct cluster *cluster, server_id id)
-{
-    cluster_set voters = cluster_voters(cluster);
-    cluster_set spared = cluster_set_of(id) | cluster_leaders(cluster);
-    cluster_set killed = 0;
-    while ((cluster_set_count(killed) + 1) * 2 < cluster_set_count(voters))
-        killed |= cluster_set_of(cluster_pick(&cluster->fault_rng, voters & ~spared & ~killed));
-    chaos_each(cluster, killed, cluster_kill);
-    /* Their last digests count until the log moves on. */
-    client_send(cluster_client(cluster, "operator"),
-                &(struct client_request){.op = CLIENT_DEL, .key = "k1"});
-    cluster_run(cluster, 2 * NS_PER_S);
-    return killed;
 }
 
 static bool have_all_applied(void *context)
@@ -147,6 +135,19 @@ static void try_to_use(struct cluster *cluster, server_id id, u64 installs)
     }
 }
 
+/* Another program takes all free space until the repair has had time to fail. */
+static void repair_on_a_full_volume(struct cluster *cluster, server_id id)
+{
+    struct disk *disk = &cluster->servers[id].disk;
+    u64 size = disk->size;
+    cluster_take_snapshot(cluster, id); /* so that the copy is what does not fit */
+    cluster_run(cluster, NS_PER_S);
+    disk->size = 1;
+    admin_send_repair(&cluster->servers[id]);
+    cluster_run(cluster, 2 * NS_PER_S);
+    disk->size = size;
+}
+
 /* One of the repair's steps lacks disk space or file descriptors, or the server restarts. */
 static void disturb_repair(struct cluster *cluster, server_id id)
 {
@@ -170,24 +171,15 @@ static void disturb_repair(struct cluster *cluster, server_id id)
         cluster_restart(cluster, id);
 }
 
-/* Compacts the logs beyond what the killed voters have. A leader keeps entries for a silent
- * follower for ten election timeouts. */
-static void compact_past(struct cluster *cluster, cluster_set killed)
+/* An intact party to the dispute restarts, and must remember it. */
+static void restart_witness(struct cluster *cluster, server_id id, cluster_set killed)
 {
-    enum { VALUE_BYTES = 3500, WRITES = 48 }; /* more than the largest segment */
-    char value[VALUE_BYTES + 1] = "";
-    memset(value, 'x', VALUE_BYTES);
-    struct client *client = cluster_client(cluster, "filler");
-    client->unrecorded = true;
-    client_pipeline(client, 8);
-    for (u32 i = 0; i < WRITES; i++)
-        client_send(client,
-                    &(struct client_request){.op = CLIENT_SET, .key = "filler", .value = value});
-    client_send(client, &(struct client_request){.op = CLIENT_DEL, .key = "filler"});
-    cluster_client_wait(cluster, client);
-    cluster_run(cluster, 10 * cluster->config.election_timeout.max_ns);
-    chaos_each(cluster, cluster_voters(cluster) & ~killed, cluster_take_snapshot);
-    cluster_run(cluster, NS_PER_S);
+    cluster_set witnesses =
+        cluster_voters(cluster) & ~killed & ~cluster_leaders(cluster) & ~cluster_set_of(id);
+    if (witnesses == 0 || !cluster->timers_on) /* the leader may lose its quorum */
+        return;
+    cluster_run(cluster, NS_PER_S / 2);
+    cluster_restart(cluster, cluster_set_first(witnesses));
 }
 
 /* The faulty host fails permanently during the dispute. Once the killed voters are back, the others
@@ -197,6 +189,10 @@ static void lose_host(struct cluster *cluster, server_id id, cluster_set killed)
     cluster_kill(cluster, id);
     chaos_each(cluster, killed, cluster_restart);
     cluster_timers(cluster, true);
+    if (draws(cluster, "restart of a copy", 2)) { /* it may have installed a disputed snapshot */
+        cluster_run(cluster, 2 * NS_PER_S);
+        chaos_each(cluster, killed, cluster_restart);
+    }
     if (availability_check(cluster) != AVAILABILITY_FAILED)
         (void)bounded_commands_await(cluster);
 }
@@ -227,16 +223,16 @@ void chaos_diverge(struct cluster *cluster)
 {
     struct rng *rng = &cluster->fault_rng;
     if (cluster->failed || cluster_has_guest(cluster) || cluster_lost(cluster) != 0 ||
-        cluster_fewest_voters(cluster) < 3 || !rng_chance(rng, 1, 5))
+        cluster_fewest_voters(cluster) < 3 || !rng_chance(rng, 2, 5))
         return;
     server_id id = cluster_pick(rng, cluster_voters(cluster));
     if (cluster->config.feature != 0 && !cluster->servers[id].upgraded)
         return;
-    cluster_set killed = rng_chance(rng, 1, 3) ? kill_minority(cluster, id) : 0;
+    cluster_set killed = rng_chance(rng, 1, 3) ? chaos_kill_minority(cluster, id) : 0;
     if (killed == 0 && !write_everywhere(cluster))
         return;
     if (killed != 0 && rng_chance(rng, 1, 2))
-        compact_past(cluster, killed);
+        chaos_compact_past(cluster, killed);
     u64 digest = cluster_digest(cluster, id);
     u64 installs = installs_of(cluster, id);
     /* The checks of a new leader would report the extra key. */
@@ -244,9 +240,14 @@ void chaos_diverge(struct cluster *cluster)
     cluster_diverge(cluster, id);
     if (cluster_digest(cluster, id) == digest) /* a quota refused the write */
         return;
+    if (draws(cluster, "verdict cannot be stored", 4))
+        cluster_exhaust(cluster, id, CLUSTER_DESCRIPTORS, 1, true);
     if (killed != 0) {
         chaos_await(cluster, id, is_disputed, property, "in dispute without a majority");
+        shortages_end(&cluster->servers[id]);
         admin_send_repair(&cluster->servers[id]);
+        if (draws(cluster, "restart in a dispute", 3))
+            restart_witness(cluster, id, killed);
         if (rng_chance(rng, 1, 2)) {
             lose_host(cluster, id, killed);
             return;
@@ -254,6 +255,8 @@ void chaos_diverge(struct cluster *cluster)
         chaos_each(cluster, killed, cluster_restart);
     } else {
         demand_timely_report(cluster, id);
+        cluster_run(cluster, shortages_last(&cluster->servers[id]) ? 2 * NS_PER_S : 0);
+        shortages_end(&cluster->servers[id]);
     }
     chaos_await(cluster, id, is_decided, property, "quarantined after it diverged");
     if (!is_quarantined(cluster, id)) {
@@ -271,6 +274,9 @@ void chaos_diverge(struct cluster *cluster)
         chaos_await(cluster, id, is_repaired_on_request, property, "repaired");
         return;
     }
-    cluster_repair(cluster, id);
+    if (draws(cluster, "repair on a full volume", 3))
+        repair_on_a_full_volume(cluster, id);
+    if (cluster_verdict(cluster, id) == DIGEST_DIVERGED)
+        cluster_repair(cluster, id);
     chaos_await(cluster, id, is_repaired, property, "repaired");
 }

@@ -103,6 +103,18 @@ void chaos_diverge(struct cluster *cluster);
  * Call right after chaos_carry_out, before the servers have recovered. Lets time pass. */
 void chaos_majority_first(struct cluster *cluster);
 
+/* ---- chaos_supply.c ---- */
+
+/* Kills so many voters that the rest, with `id` and the leader, is a bare majority. Returns them.
+ * Lets time pass. */
+cluster_set chaos_kill_minority(struct cluster *cluster, server_id id);
+/* Compacts the logs beyond what the killed voters have. A leader keeps entries for a silent
+ * follower for ten election timeouts, so this lets time pass. */
+void chaos_compact_past(struct cluster *cluster, cluster_set killed);
+/* In some seeds, demands that a follower catches up although the leader's reads hang; returns
+ * whether in this one. Call like chaos_diverge. */
+bool chaos_supply(struct cluster *cluster);
+
 /* ---- chaos_rollback.c ---- */
 
 /* In some seeds, demands that a rolled-back voter is excluded and readmitted; returns whether

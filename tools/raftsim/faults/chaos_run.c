@@ -250,8 +250,8 @@ static void inject_last_fault(const struct chaos_options *options, struct cluste
         cluster_run(cluster, 2 * NS_PER_S);
         settle_and_check(options, cluster);
     }
-    cluster->checks.healthy.enabled = false; /* these two expect errors */
-    if (!restored && !chaos_rollback(cluster))
+    cluster->checks.healthy.enabled = false; /* these expect errors */
+    if (!restored && !chaos_rollback(cluster) && !chaos_supply(cluster))
         chaos_diverge(cluster);
 }
 
