@@ -87,7 +87,7 @@ enum distrust rollback_meet(struct trust *trust, const struct configuration *mem
     }
     if (met->start_id == 0 || shown->feature < FEATURE_VOTER_IDS) /* it cannot answer */
         return follow(met, shown, 0, remember);
-    return shown->non_voter ? DISTRUST_TOLD : DISTRUST_UNVERIFIED;
+    return DISTRUST_UNVERIFIED;
 }
 
 enum distrust rollback_verify(struct trust *trust, const struct configuration *members,

@@ -136,7 +136,7 @@ struct meeting trust_lost(struct raft *raft, server_id id, enum distrust evidenc
     struct meeting meeting = {.anew = lost && peer->evidence != DISTRUST_UNVERIFIED};
     if (lost && peer->evidence == DISTRUST_NONE)
         meeting.remember = rollback_note_loss(&raft->trust, &raft->configuration, id, &peer->shown);
-    if (peer->evidence == DISTRUST_NONE || (!lost && peer->evidence == DISTRUST_UNVERIFIED))
+    if (peer->evidence == DISTRUST_NONE)
         peer->evidence = evidence;
     peer->shown.non_voter |= !lost;
     return conclude(raft, peer, meeting);
@@ -254,7 +254,8 @@ static bool make_report(const struct raft *raft, const struct peer_trust *peer,
 bool trust_tell(struct raft *raft, server_id id, u64 now_ns, struct message *message)
 {
     struct peer_trust *peer = raft->trust.excluded != 0 ? find(raft, id) : NULL;
-    if (peer == NULL || peer->distrust == DISTRUST_NONE || peer->shown.non_voter ||
+    if (peer == NULL || peer->distrust == DISTRUST_NONE ||
+        (peer->shown.non_voter && peer->evidence != DISTRUST_UNVERIFIED) ||
         (peer->told_ns != 0 && now_ns < peer->told_ns + raft->heartbeat_ns))
         return false;
     struct unrecognised report = {.directory_id = peer->shown.directory_id,
