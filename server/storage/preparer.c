@@ -420,7 +420,9 @@ enum error_code preparer_shortage(struct preparer *preparer)
 u64 preparer_stable_bytes(struct preparer *preparer)
 {
     mutex_lock(&preparer->lock);
-    bool changes = preparer->busy || removing_due_locked(preparer) == 0;
+    /* A removal waits for a paused zero-fill, which can last as long as the log is idle. */
+    bool is_paused = preparer->partial_bytes != 0;
+    bool changes = preparer->busy || (removing_due_locked(preparer) == 0 && !is_paused);
     u64 bytes = changes ? 0 : preparer->disk_bytes + preparer->partial_bytes;
     mutex_unlock(&preparer->lock);
     return bytes;

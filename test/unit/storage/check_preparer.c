@@ -120,4 +120,27 @@ START_TEST(preparer_run__retries_a_failed_removal_soon_and_warns_once)
 }
 END_TEST
 
+START_TEST(preparer_stable_bytes__is_known_while_a_zero_fill_is_paused)
+{
+    const u64 segment_bytes = 4 * MIB;
+    struct memory_vfs *memory = memory_create();
+    static struct report report;
+    report = story_report(NULL);
+    struct preparer preparer;
+    struct error error;
+    make_segments(memory, 2);
+    memory->fills = true;
+    preparer_init(&preparer, &memory->vfs, &report, 7, segment_bytes, 1, 3, 2 * SMALL_SEGMENT);
+    ck_assert_int_eq(preparer_start(&preparer, &error), ERROR_NONE);
+    u64 paused_bytes;
+    while ((paused_bytes = preparer_stable_bytes(&preparer)) <= 2 * SMALL_SEGMENT)
+        (void)usleep(1000);
+    ck_assert_uint_lt(paused_bytes, segment_bytes);
+    preparer_remove_before(&preparer, 2);
+    ck_assert_uint_eq(preparer_stable_bytes(&preparer), paused_bytes);
+    preparer_deinit(&preparer);
+    memory_destroy(memory);
+}
+END_TEST
+
 UNIT_MAIN("preparer")
