@@ -135,7 +135,14 @@ static void try_to_use(struct cluster *cluster, server_id id, u64 installs)
     }
 }
 
-/* Another program takes all free space until the repair has had time to fail. */
+static bool has_no_running_repair(struct cluster *cluster, server_id id)
+{
+    const struct server *server = cluster->servers[id].server;
+    return server == NULL || server->repair.phase == REPAIR_FAILED ||
+           server->repair.phase == REPAIR_NONE;
+}
+
+/* Another program takes all free space until the repair has ended. */
 static void repair_on_a_full_volume(struct cluster *cluster, server_id id)
 {
     struct disk *disk = &cluster->servers[id].disk;
@@ -143,8 +150,11 @@ static void repair_on_a_full_volume(struct cluster *cluster, server_id id)
     cluster_take_snapshot(cluster, id); /* so that the copy is what does not fit */
     cluster_run(cluster, NS_PER_S);
     disk->size = 1;
-    admin_send_repair(&cluster->servers[id]);
     cluster_run(cluster, 2 * NS_PER_S);
+    if (cluster_verdict(cluster, id) == DIGEST_DIVERGED)
+        cluster_repair(cluster, id);
+    chaos_await(cluster, id, has_no_running_repair, property,
+                "done with a repair on a full volume");
     disk->size = size;
 }
 
