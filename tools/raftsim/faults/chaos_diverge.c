@@ -142,20 +142,25 @@ static bool has_no_running_repair(struct cluster *cluster, server_id id)
            server->repair.phase == REPAIR_NONE;
 }
 
-/* Another program takes all free space until the repair has ended. */
+static bool has_saved(void *context)
+{
+    const struct server *server = ((const struct sim_server *)context)->server;
+    return server == NULL || server->repair.phase != REPAIR_SAVING;
+}
+
+/* Another program takes all free space once the repair has its snapshot, and keeps it during the
+ * next attempt. */
 static void repair_on_a_full_volume(struct cluster *cluster, server_id id)
 {
-    struct disk *disk = &cluster->servers[id].disk;
-    u64 size = disk->size;
-    cluster_take_snapshot(cluster, id); /* so that the copy is what does not fit */
-    cluster_run(cluster, NS_PER_S);
-    disk->size = 1;
-    cluster_run(cluster, 2 * NS_PER_S);
-    if (cluster_verdict(cluster, id) == DIGEST_DIVERGED)
+    struct sim_server *server = &cluster->servers[id];
+    u64 size = server->disk.size;
+    for (u32 i = 0; i < 2 && cluster_verdict(cluster, id) == DIGEST_DIVERGED; i++) {
         cluster_repair(cluster, id);
-    chaos_await(cluster, id, has_no_running_repair, property,
-                "done with a repair on a full volume");
-    disk->size = size;
+        (void)cluster_run_until(cluster, has_saved, server, cluster_now_ns(cluster) + NS_PER_S);
+        server->disk.size = 1;
+        chaos_await(cluster, id, has_no_running_repair, property, "done with a failing repair");
+    }
+    server->disk.size = size;
 }
 
 /* One of the repair's steps lacks disk space or file descriptors, or the server restarts. */
