@@ -5,7 +5,6 @@
 #include "common/value.h"
 #include "server/replica/batch.h"
 #include "server/replica/commands/answers.h"
-#include "server/replica/disk_space.h"
 #include "server/rules/lineage.h"
 
 enum {
@@ -262,7 +261,7 @@ void server_snapshot_taken(struct server *server, u64 order, bool success)
         return;
     self->order = 0;
     self->ending = false;
-    server_disk_outdate(server);
+    server->disk_space.measure_ns = 0;
     if (success) {
         self->taken++;
         self->took_ns = clock_monotonic_ns() - self->begun_ns;
