@@ -148,16 +148,25 @@ static bool has_saved(void *context)
     return server == NULL || server->repair.phase != REPAIR_SAVING;
 }
 
-/* Another program takes all free space once the repair has its snapshot, and keeps it during the
- * next attempt. */
+static void leave_free(struct disk *disk, u64 bytes)
+{
+    disk->size = UINT32_MAX;
+    disk->size = disk->size - vfs_free_bytes(&disk->vfs) + bytes;
+}
+
+/* Another program takes all free space once the repair has its snapshot. The next attempt has space
+ * for a snapshot, but not for the copy. */
 static void repair_on_a_full_volume(struct cluster *cluster, server_id id)
 {
     struct sim_server *server = &cluster->servers[id];
     u64 size = server->disk.size;
-    for (u32 i = 0; i < 2 && cluster_verdict(cluster, id) == DIGEST_DIVERGED; i++) {
+    cluster_repair(cluster, id);
+    (void)cluster_run_until(cluster, has_saved, server, cluster_now_ns(cluster) + NS_PER_S);
+    leave_free(&server->disk, 0);
+    chaos_await(cluster, id, has_no_running_repair, property, "done with a failing repair");
+    if (cluster_verdict(cluster, id) == DIGEST_DIVERGED) {
+        leave_free(&server->disk, server->server->raft.snapshot.size * 3 / 2);
         cluster_repair(cluster, id);
-        (void)cluster_run_until(cluster, has_saved, server, cluster_now_ns(cluster) + NS_PER_S);
-        server->disk.size = 1;
         chaos_await(cluster, id, has_no_running_repair, property, "done with a failing repair");
     }
     server->disk.size = size;
