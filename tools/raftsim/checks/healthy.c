@@ -249,7 +249,8 @@ static bool is_left_open(const struct cluster *cluster, const struct client_call
         return false;
     for (const struct command *open = server->forwarding.open.first; open != NULL;
          open = open->next) {
-        if (open->owner == call->client->connections[call->to].owner && open->slot == call->serial)
+        struct client *const *owner = open->owner; /* of this connection or an earlier one */
+        if (owner != NULL && *owner == call->client && open->slot == call->serial)
             return true;
     }
     return false;
