@@ -102,6 +102,8 @@ struct append_reply {
     bool non_voter; /* it knows that it is unrecognised (trust.h): this is to count nowhere */
     u64 readmitted; /* as in struct identity */
 
+    struct entry_id last_acked; /* if repairing: raft_last_acked; {0, 0}: not reported */
+
     struct capacity capacity; /* the sender's (quota.h) */
     u64 date_ms;              /* the sender's raft->date_ms */
     u64 sync_ns;              /* the sender's slow_disk_report; 0: an older release */

@@ -500,6 +500,18 @@ static void accepted(struct progress *progress, u64 match_index, u64 call)
     }
 }
 
+/* Whether the peer knows that it has lost entries, and still votes as if it had all of them. A
+ * corrupt log that was also rolled back understates its loss. */
+static bool knows_its_loss(const struct log *log, const struct progress *progress,
+                           const struct append_reply *answer)
+{
+    u64 match = progress->match_index;
+    if (!answer->repairing || answer->last_acked.index == 0 || match < log->base.index)
+        return answer->repairing;
+    return entry_id_is_up_to_date(answer->last_acked,
+                                  (struct entry_id){log_term_at(log, match), match});
+}
+
 /* [Leaders 3, §5.3] "If AppendEntries fails because of log inconsistency: decrement nextIndex and
  * retry", a whole term at a time (§5.3, last paragraphs). What the peer holds in the conflicting
  * term can only match our entries of that term; if we have none, nothing from its first one on. */
@@ -518,7 +530,7 @@ static void conflicted(struct raft *raft, struct progress *progress,
      * refused, it means that the peer lost it. Other refusals may be older than the acknowledgement
      * that they seem to contradict, since messages may overtake one another. A peer that knows what
      * its disk has lost says so: it no longer counts as holding that, and gets it again. */
-    if (answer->repairing)
+    if (knows_its_loss(log, progress, answer))
         progress->match_index = u64_min(progress->match_index, conflict.index - 1);
     else if (progress->mode == PROGRESS_PROBE &&
              progress->next_index == progress->match_index + 1 &&

@@ -123,4 +123,26 @@ START_TEST(replicate_reply__a_peer_that_is_repairing_holds_less)
 }
 END_TEST
 
+START_TEST(replicate_reply__a_peer_that_understates_its_loss_was_rolled_back)
+{
+    static const struct {
+        struct entry_id last_acked;
+        bool is_rollback;
+    } cases[] = {{{3, 5}, false}, {{3, 4}, true}, {{2, 9}, true}, {{3, UINT64_MAX}, false}};
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
+        lead(3, "1 1 2 2", 3);
+        catch_up(2);
+        replicate_connected(&raft, peer(2));
+        struct message probe = sent_to(2, T_BEGIN);
+        struct message reply = reply_to(&probe, APPEND_REFUSED_CONFLICT);
+        reply.as.append_reply.conflict = (struct entry_id){0, 3};
+        reply.as.append_reply.repairing = true;
+        reply.as.append_reply.last_acked = cases[i].last_acked;
+        replicate_reply(&raft, peer(2), &reply, T_BEGIN);
+        ck_assert_int_eq(peer(2)->lost_acked, cases[i].is_rollback);
+        release();
+    }
+}
+END_TEST
+
 UNIT_MAIN("repair")

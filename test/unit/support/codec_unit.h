@@ -82,6 +82,7 @@ UNIT_HELPER struct message sample(enum message_kind kind)
                                                         .conflict = {.term = 3, .index = 12},
                                                         .round = 77,
                                                         .repairing = true,
+                                                        .last_acked = {.term = 3, .index = 40},
                                                         .full = true,
                                                         .non_voter = true};
         break;
@@ -180,6 +181,8 @@ UNIT_HELPER void check_same_body(const struct message *a, const struct message *
         ck_assert_uint_eq(a->as.append_reply.conflict.index, b->as.append_reply.conflict.index);
         ck_assert_uint_eq(a->as.append_reply.round, b->as.append_reply.round);
         ck_assert_int_eq(a->as.append_reply.repairing, b->as.append_reply.repairing);
+        ck_assert_uint_eq(a->as.append_reply.last_acked.term, b->as.append_reply.last_acked.term);
+        ck_assert_uint_eq(a->as.append_reply.last_acked.index, b->as.append_reply.last_acked.index);
         ck_assert_int_eq(a->as.append_reply.full, b->as.append_reply.full);
         ck_assert_int_eq(a->as.append_reply.non_voter, b->as.append_reply.non_voter);
         break;
