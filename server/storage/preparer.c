@@ -185,6 +185,8 @@ static void remove_one_locked(struct preparer *preparer) REQUIRES(preparer->lock
     u64 size = 0;
     enum error_code code = remove_segment(preparer, id, &size, &error);
     mutex_lock(&preparer->lock);
+    /* A failed attempt may have removed the file, so that the next one finds no size. */
+    preparer->removing_bytes = u64_max(preparer->removing_bytes, size);
     if (code != ERROR_NONE) {
         if (preparer->remove_retry_ns == 0)
             REPORT(preparer->report, REPORT_WARN, "storage",
@@ -194,7 +196,8 @@ static void remove_one_locked(struct preparer *preparer) REQUIRES(preparer->lock
     }
     preparer->remove_retry_ns = 0;
     preparer->oldest_id = id + 1;
-    preparer->disk_bytes -= size;
+    preparer->disk_bytes -= preparer->removing_bytes;
+    preparer->removing_bytes = 0;
     if (preparer->problem.code == ERROR_NO_SPACE)
         preparer->retry_ns = 0;
 }

@@ -51,6 +51,7 @@ struct preparer {
     u64 oldest_id;            /* of the segments that are there. Guarded by lock. */
     u64 remove_before;        /* segments below are to go. Guarded by lock. */
     u64 remove_retry_ns;      /* removing failed: not before. Guarded by lock. */
+    u64 removing_bytes;       /* of segment oldest_id, once tried. Guarded by lock. */
     u64 disk_bytes;           /* of all segments. Guarded by lock. */
     bool fills;               /* the newest segment was written with zeros. Guarded by lock. */
     struct error problem;     /* of the last attempt; ERROR_NONE: it went well. Guarded by lock. */

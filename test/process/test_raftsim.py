@@ -37,7 +37,8 @@ class Raftsim(unittest.TestCase):
                                 (179843188315303, "a malformed copy is made of a short chunk"),
                                 (179843999012941, "a peer's stalled disk delays the record of a restart"),
                                 (179844643515523, "a client reconnects while its write is left open"),
-                                (179844699301197, "a voter is rolled back to a copy with a corrupt log")):
+                                (179844699301197, "a voter is rolled back to a copy with a corrupt log"),
+                                (179844788510138, "the sync after the removal of a segment fails")):
             self.replay_holds("mixed", 3, 10, seed, situation)
         self.replay_holds("per-state", 3, 20, 179843413005924, "a repair follows the enlargement of a disk")
         self.replay_holds("mixed", 5, 20, 179843413000316, "a server starts on a full disk with a partial snapshot")

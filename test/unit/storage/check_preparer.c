@@ -120,6 +120,43 @@ START_TEST(preparer_run__retries_a_failed_removal_soon_and_warns_once)
 }
 END_TEST
 
+static u32 directory_syncs;
+
+static enum error_code sync_after_a_failure(struct vfs *vfs, const char *path, struct error *error)
+{
+    if (++directory_syncs == 1)
+        return error_set(error, ERROR_SYSTEM, "too many open files");
+    return memory_ops.sync_directory(vfs, path, error);
+}
+
+START_TEST(preparer_run__subtracts_a_segment_that_a_failed_attempt_removed)
+{
+    struct memory_vfs *memory = memory_create();
+    static struct report report;
+    report = story_report(NULL);
+    struct preparer preparer;
+    struct error error;
+    u64 segments, disk_bytes;
+    bool fills;
+    make_segments(memory, 2);
+    struct vfs_ops ops = memory_ops;
+    ops.sync_directory = sync_after_a_failure;
+    memory->vfs.ops = &ops;
+    preparer_init(&preparer, &memory->vfs, &report, 7, SMALL_SEGMENT, 1, 3, 2 * SMALL_SEGMENT);
+    preparer_limit(&preparer, SMALL_SEGMENT, false);
+    preparer_remove_before(&preparer, 2);
+    ck_assert_int_eq(preparer_start(&preparer, &error), ERROR_NONE);
+    do {
+        (void)usleep(1000);
+        preparer_figures(&preparer, &segments, &disk_bytes, &fills);
+    } while (segments != 1);
+    preparer_deinit(&preparer);
+    ck_assert_uint_eq(directory_syncs, 2);
+    ck_assert_uint_eq(disk_bytes, SMALL_SEGMENT);
+    memory_destroy(memory);
+}
+END_TEST
+
 START_TEST(preparer_stable_bytes__is_known_while_a_zero_fill_is_paused)
 {
     const u64 segment_bytes = 4 * MIB;
