@@ -41,6 +41,7 @@ class Raftsim(unittest.TestCase):
                                 (179844788510138, "the sync after the removal of a segment fails")):
             self.replay_holds("mixed", 3, 10, seed, situation)
         self.replay_holds("per-state", 3, 20, 179843413005924, "a repair follows the enlargement of a disk")
+        self.replay_holds("per-state", 5, 20, 179844835804195, "a resent write is refused for a follower's full log")
         self.replay_holds("mixed", 5, 20, 179843413000316, "a server starts on a full disk with a partial snapshot")
 
     def replay_holds(self, design, servers, seconds, seed, situation):

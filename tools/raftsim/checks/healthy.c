@@ -42,16 +42,28 @@ static bool awaits_retry(const struct sim_server *host)
            (budget->free_bytes == 0 && measured + DISK_METADATA_BYTES < host->disk.size);
 }
 
+/* A leader also refuses writes if its quorum depends on a follower that is out of log space. */
+static bool has_full_follower(const struct server *server)
+{
+    const struct leadership *leadership =
+        server != NULL && server->lead != NULL ? &server->lead->leadership : NULL;
+    for (u32 position = 0; leadership != NULL && position < leadership->count; position++) {
+        if (leadership->peers[position].no_space && leadership->peers[position].full)
+            return true;
+    }
+    return false;
+}
+
 /* Returns whether any member may lack disk space. */
 static bool note_shortages(struct cluster *cluster)
 {
     bool any = false;
     for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1) {
         server_id id = cluster_set_first(rest);
-        if (awaits_retry(&cluster->servers[id])) {
+        bool lacks_space = awaits_retry(&cluster->servers[id]);
+        if (lacks_space || has_full_follower(cluster->servers[id].server))
             cluster->checks.healthy.history[id].shortage_ns = cluster->world.now_ns;
-            any = true;
-        }
+        any |= lacks_space;
     }
     return any;
 }

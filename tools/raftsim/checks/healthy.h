@@ -25,7 +25,7 @@ struct healthy {
         u64 target_ns;    /* when that was chosen */
     } members[CLUSTER_SERVERS_MAX + 1];
     struct healthy_history { /* outlasts periods */
-        u64 shortage_ns;     /* when the server last may have lacked disk space */
+        u64 shortage_ns;     /* when it last may have refused writes for lack of space */
         u64 start;           /* in which it last forwarded writes */
         u64 next_write;      /* the first sequence number that it has not forwarded in that start */
         u64 resent_ns;       /* when it last forwarded a write again */
