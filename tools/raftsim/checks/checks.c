@@ -573,7 +573,8 @@ static void progress(struct cluster *cluster)
         checks->entries_max = u64_max(checks->entries_max, entries);
     }
     u64 since = u64_max(checks->well_since_ns, checks->progress_ns);
-    u64 bound = checks_progress_bound_ns(cluster);
+    /* Each of the fifteen failed elections also takes a round trip for pre-votes and for votes. */
+    u64 bound = checks_progress_bound_ns(cluster) + 15 * 4 * cluster->config.latency.max_ns;
     if (now > since + bound && !diverge_blocks_progress(cluster)) {
         cluster_fail(cluster, "progress", 0,
                      "a quorum has been healthy and connected for " U64
