@@ -42,13 +42,14 @@ static bool awaits_retry(const struct sim_server *host)
            (budget->free_bytes == 0 && measured + DISK_METADATA_BYTES < host->disk.size);
 }
 
-/* A leader also refuses writes if its quorum depends on a follower that is out of log space. */
+/* A leader also refuses writes if its quorum depends on a follower that is short of log space. */
 static bool has_full_follower(const struct server *server)
 {
     const struct leadership *leadership =
         server != NULL && server->lead != NULL ? &server->lead->leadership : NULL;
     for (u32 position = 0; leadership != NULL && position < leadership->count; position++) {
-        if (leadership->peers[position].no_space && leadership->peers[position].full)
+        const struct progress *peer = &leadership->peers[position];
+        if (peer->shortage != SHORTAGE_NONE || (peer->no_space && peer->full))
             return true;
     }
     return false;
