@@ -155,7 +155,7 @@ static void leave_free(struct disk *disk, u64 bytes)
 }
 
 /* Another program takes all free space once the repair has its snapshot. The next attempt has space
- * for a snapshot, but not for the copy. */
+ * for a snapshot, but not for the copy. The last one follows as soon as the space is back. */
 static void repair_on_a_full_volume(struct cluster *cluster, server_id id)
 {
     struct sim_server *server = &cluster->servers[id];
@@ -170,6 +170,8 @@ static void repair_on_a_full_volume(struct cluster *cluster, server_id id)
         chaos_await(cluster, id, has_no_running_repair, property, "done with a failing repair");
     }
     server->disk.size = size;
+    if (cluster_verdict(cluster, id) == DIGEST_DIVERGED)
+        cluster_repair(cluster, id);
 }
 
 /* One of the repair's steps lacks disk space or file descriptors, or the server restarts. */
@@ -300,7 +302,7 @@ void chaos_diverge(struct cluster *cluster)
     }
     if (draws(cluster, "repair on a full volume", 3))
         repair_on_a_full_volume(cluster, id);
-    if (cluster_verdict(cluster, id) == DIGEST_DIVERGED)
+    else
         cluster_repair(cluster, id);
     chaos_await(cluster, id, is_repaired, property, "repaired");
 }
