@@ -305,6 +305,7 @@ class Peers(Tls):
         load.wait_for_more()
         cluster[2].start()  # whose file says "off": nobody speaks with it
         wait_until("it is refused", lambda: "TLS is required" in cluster[2].log())
+        wait_until("it listens for clients", cluster[2].info)
         with cluster[2].client(patient=False) as client:
             client.config_set("peer-tls", "require")
         load.wait_for_more()
