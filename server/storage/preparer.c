@@ -107,13 +107,21 @@ static u64 allowed_locked(const struct preparer *preparer)
     return preparer->segment_bytes / 8 + preparer->filled * 2;
 }
 
+/* A pause can last as long as the log is idle, so it must not delay a removal or the end of a
+ * shortage. */
+static bool may_pause_locked(const struct preparer *preparer)
+{
+    return !preparer->stopping && preparer->oldest_id >= preparer->remove_before &&
+           preparer->problem.code == ERROR_NONE;
+}
+
 static bool keep_step(void *context, u64 written)
 {
     struct preparer *preparer = context;
     mutex_lock(&preparer->lock);
     preparer->busy = false;
     preparer->partial_bytes = written;
-    while (!preparer->stopping && written >= allowed_locked(preparer))
+    while (may_pause_locked(preparer) && written >= allowed_locked(preparer))
         condition_wait(&preparer->changed, &preparer->lock);
     preparer->partial_bytes = 0;
     preparer->busy = true;
@@ -131,6 +139,30 @@ static void note_filled_locked(struct preparer *preparer, bool filled) REQUIRES(
     preparer->fills = filled;
 }
 
+static enum error_code remove_segment(struct preparer *preparer, u64 id, u64 *size,
+                                      struct error *error)
+{
+    char path[SEGMENT_PATH_SIZE];
+    segment_path(id, path);
+    enum error_code code = remove_file(preparer->vfs, "log", path, size, error);
+    return error_forgive(error, code, ERROR_MISSING);
+}
+
+/* Closes the file on failure. A segment that is renamed but not synced is removed again, because
+ * disk_bytes does not count it and the next attempt needs its space. */
+static enum error_code publish(struct preparer *preparer, struct spare *made, struct error *error)
+{
+    enum error_code code = segment_publish(preparer->vfs, made->info.id, error);
+    if (code == ERROR_NONE)
+        return code;
+    vfs_close(made->file);
+    struct error ignored;
+    u64 size = 0;
+    if (may_pass(code) && remove_segment(preparer, made->info.id, &size, &ignored) != ERROR_NONE)
+        error_clear(&ignored);
+    return code;
+}
+
 /* Makes one segment. The lock is free meanwhile. */
 static void make_one_locked(struct preparer *preparer) REQUIRES(preparer->lock)
 {
@@ -142,11 +174,8 @@ static void make_one_locked(struct preparer *preparer) REQUIRES(preparer->lock)
     struct segment_pace pace = {keep_step, preparer};
     enum error_code code =
         segment_make(preparer->vfs, &made.info, &pace, &made.file, &made.reserved, &error);
-    if (code == ERROR_NONE) {
-        code = segment_publish(preparer->vfs, made.info.id, &error);
-        if (code != ERROR_NONE)
-            vfs_close(made.file);
-    }
+    if (code == ERROR_NONE)
+        code = publish(preparer, &made, &error);
     mutex_lock(&preparer->lock);
     if (preparer->stopping && code == ERROR_BUSY) {
         condition_broadcast(&preparer->changed);
@@ -165,15 +194,6 @@ static void make_one_locked(struct preparer *preparer) REQUIRES(preparer->lock)
         preparer->disk_bytes += made.info.size;
     }
     condition_broadcast(&preparer->changed);
-}
-
-static enum error_code remove_segment(struct preparer *preparer, u64 id, u64 *size,
-                                      struct error *error)
-{
-    char path[SEGMENT_PATH_SIZE];
-    segment_path(id, path);
-    enum error_code code = remove_file(preparer->vfs, "log", path, size, error);
-    return error_forgive(error, code, ERROR_MISSING);
 }
 
 /* Removes one segment. The lock is free meanwhile. */
@@ -423,9 +443,7 @@ enum error_code preparer_shortage(struct preparer *preparer)
 u64 preparer_stable_bytes(struct preparer *preparer)
 {
     mutex_lock(&preparer->lock);
-    /* A removal waits for a paused zero-fill, which can last as long as the log is idle. */
-    bool is_paused = preparer->partial_bytes != 0;
-    bool changes = preparer->busy || (removing_due_locked(preparer) == 0 && !is_paused);
+    bool changes = preparer->busy || removing_due_locked(preparer) == 0;
     u64 bytes = changes ? 0 : preparer->disk_bytes + preparer->partial_bytes;
     mutex_unlock(&preparer->lock);
     return bytes;

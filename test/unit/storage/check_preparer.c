@@ -157,7 +157,15 @@ START_TEST(preparer_run__subtracts_a_segment_that_a_failed_attempt_removed)
 }
 END_TEST
 
-START_TEST(preparer_stable_bytes__is_known_while_a_zero_fill_is_paused)
+static void wait_for_stable_bytes(struct preparer *preparer, u64 bytes)
+{
+    u64 deadline_ns = clock_monotonic_ns() + 20 * NS_PER_S;
+    while (preparer_stable_bytes(preparer) != bytes && clock_monotonic_ns() < deadline_ns)
+        (void)usleep(1000);
+    ck_assert_uint_eq(preparer_stable_bytes(preparer), bytes);
+}
+
+START_TEST(preparer_run__a_paused_zero_fill_is_measured_and_delays_no_removal)
 {
     const u64 segment_bytes = 4 * MIB;
     struct memory_vfs *memory = memory_create();
@@ -174,8 +182,37 @@ START_TEST(preparer_stable_bytes__is_known_while_a_zero_fill_is_paused)
         (void)usleep(1000);
     ck_assert_uint_lt(paused_bytes, segment_bytes);
     preparer_remove_before(&preparer, 2);
-    ck_assert_uint_eq(preparer_stable_bytes(&preparer), paused_bytes);
+    wait_for_stable_bytes(&preparer, SMALL_SEGMENT + segment_bytes);
     preparer_deinit(&preparer);
+    memory_destroy(memory);
+}
+END_TEST
+
+START_TEST(preparer_run__a_retry_leaves_no_segment_uncounted_and_does_not_pause)
+{
+    const u64 segment_bytes = 4 * MIB;
+    struct memory_vfs *memory = memory_create();
+    static struct report report;
+    report = story_report(NULL);
+    struct preparer preparer;
+    struct error error;
+    make_segments(memory, 1);
+    memory->fills = true;
+    struct vfs_ops ops = memory_ops;
+    ops.sync_directory = sync_after_a_failure;
+    ops.remove = remove_and_note;
+    ops.rename = rename_and_note;
+    memory->vfs.ops = &ops;
+    directory_syncs = 0;
+    done[0] = '\0';
+    preparer_init(&preparer, &memory->vfs, &report, 7, segment_bytes, 1, 2, SMALL_SEGMENT);
+    ck_assert_int_eq(preparer_start(&preparer, &error), ERROR_NONE);
+    bool waited;
+    ck_assert_int_eq(preparer_ensure(&preparer, 1, &waited, &error), ERROR_SYSTEM);
+    wait_for_stable_bytes(&preparer, SMALL_SEGMENT + segment_bytes);
+    ck_assert_int_eq(preparer_shortage(&preparer), ERROR_NONE);
+    preparer_deinit(&preparer);
+    ck_assert_str_eq(done, "MRM");
     memory_destroy(memory);
 }
 END_TEST
