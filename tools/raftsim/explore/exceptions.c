@@ -116,7 +116,7 @@ enum exception exception_of_rollback(const struct situation *situation, server_i
         return EXCEPTION_NO_WITNESS;
     if (copy->excluded)
         return EXCEPTION_NONE;
-    if (copy->voters == cluster_set_of(id))
+    if (copy->voters == cluster_set_of(id) || copy->durable_voters == cluster_set_of(id))
         return EXCEPTION_SOLE_VOTER;
     if (copy->id == host->directory.id && copy->starts == host->directory.starts)
         return EXCEPTION_SAME_RUN;

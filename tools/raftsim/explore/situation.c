@@ -1,6 +1,7 @@
 /* situation.c - see situation.h. */
 #include "tools/raftsim/explore/situation.h"
 
+#include "server/rules/lineage.h"
 #include "server/rules/rollback.h"
 #include "server/rules/trust.h"
 #include "tools/raftsim/checks/availability.h"
@@ -41,6 +42,9 @@ static void read_directory(struct directory *directory, const struct sim_server 
     directory->configuration_index = configuration->index;
     directory->members = members_set(configuration, ~(member_set)0);
     directory->voters = members_set(configuration, configuration->voters);
+    const struct configuration *durable =
+        lineage_at(raft, u64_max(raft->log.durable_index, raft->last_applied));
+    directory->durable_voters = members_set(durable, durable->voters);
     directory->readmitted = own->readmitted;
     directory->may_vote = trust_may_vote(raft);
     directory->excluded = own->non_voter && !disk_is_unsynced(&server->disk, "metadata");

@@ -21,6 +21,7 @@ struct directory {
     u64 configuration_index;
     cluster_set members; /* of that configuration */
     cluster_set voters;
+    cluster_set durable_voters; /* if a crash loses the entries that are not synced */
     u64 readmitted; /* index of the newest readmission for which it has drawn a voter ID */
     bool may_vote;
     bool excluded; /* it has saved that it may not vote */
