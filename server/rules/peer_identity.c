@@ -15,7 +15,7 @@ struct meeting identity_take_hello(struct raft *raft, struct leadership *leaders
 {
     struct meeting meeting = trust_meet(raft, met->peer, &met->identity);
     forget_its_log(raft, leadership, met->peer, &meeting);
-    if (meeting.anew)
+    if (meeting.new_streams)
         streams_forget(&raft->streams, met->peer);
     identity_notify(raft, met->peer, now_ns, outbox);
     return meeting;

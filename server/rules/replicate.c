@@ -7,6 +7,7 @@
 #include "server/rules/keep_alive.h"
 #include "server/rules/peer_identity.h"
 #include "server/rules/reserve.h"
+#include "server/rules/trust.h"
 
 /* What replicate() wants from the disk. */
 static struct fetch_order order_of(const struct raft *raft, const struct progress *progress,
@@ -91,7 +92,7 @@ struct meeting replicate_take_reply(struct raft *raft, struct leadership *leader
                                     const struct message *reply, u64 now_ns)
 {
     struct progress *progress = leadership_peer(leadership, reply->from);
-    if (progress == NULL)
+    if (progress == NULL || trust_is_unverified(raft, reply->from))
         return (struct meeting){0};
     if (reply->as.append_reply.busy_ns != 0) {
         keep_alive_take(progress, now_ns);
@@ -109,6 +110,6 @@ void replicate_take_install_reply(struct raft *raft, struct leadership *leadersh
                                   const struct message *reply, u64 now_ns)
 {
     struct progress *progress = progress_of(leadership, reply->from);
-    if (progress != NULL)
+    if (progress != NULL && !trust_is_unverified(raft, reply->from))
         install_reply(raft, progress, reply, leadership_heard_ns(leadership, reply, now_ns));
 }

@@ -271,19 +271,6 @@ static void add_entries(struct raft *raft, const struct leadership *leadership,
                   &message->span_count);
 }
 
-static enum replicate_verdict send_probe(struct raft *raft, struct leadership *leadership,
-                                         struct progress *progress, u64 now_ns,
-                                         struct message *message)
-{
-    begin_append(raft, leadership, progress, progress->next_index, now_ns, message);
-    /* The first one brings entries along, so that a peer that agrees needs no second message; one
-     * that goes out again only because time has passed does not. */
-    if (!progress->probe_sent && !progress->no_space && !progress->lost_acked)
-        add_entries(raft, leadership, progress, PROBE_BYTES_MAX, message);
-    progress->probe_sent = true;
-    return REPLICATE_SEND;
-}
-
 /* A snapshot would replace the committed entries that only this peer has (lost_commit.h). */
 static void avoid_snapshot(struct raft *raft, struct progress *progress)
 {
@@ -322,6 +309,12 @@ static bool fits_only_newest_snapshot(const struct raft *raft, const struct prog
     return fits_only_snapshot(progress, raft->snapshot.last.index, raft->snapshot.size);
 }
 
+static bool prefers_snapshot(const struct raft *raft, const struct progress *progress)
+{
+    return may_skip_entries(raft, progress) &&
+           (is_replay_slow(raft, progress) || fits_only_newest_snapshot(raft, progress));
+}
+
 bool leadership_wants_snapshot(const struct raft *raft, const struct leadership *leadership,
                                u64 size)
 {
@@ -336,6 +329,20 @@ bool leadership_wants_snapshot(const struct raft *raft, const struct leadership 
             return true;
     }
     return false;
+}
+
+static enum replicate_verdict send_probe(struct raft *raft, struct leadership *leadership,
+                                         struct progress *progress, u64 now_ns,
+                                         struct message *message)
+{
+    begin_append(raft, leadership, progress, progress->next_index, now_ns, message);
+    /* The first one brings entries along, so that a peer that agrees needs no second message; one
+     * that goes out again only because time has passed does not. */
+    if (!progress->probe_sent && !progress->no_space && !progress->lost_acked &&
+        !prefers_snapshot(raft, progress))
+        add_entries(raft, leadership, progress, PROBE_BYTES_MAX, message);
+    progress->probe_sent = true;
+    return REPLICATE_SEND;
 }
 
 /* When the peer is sent a message even without news. One that has no space may only be creating its
@@ -361,8 +368,7 @@ enum replicate_verdict replicate(struct raft *raft, struct leadership *leadershi
         install_continue_repair(raft, progress);
     if (progress->ahead.index != 0)
         avoid_snapshot(raft, progress);
-    if (may_skip_entries(raft, progress) &&
-        (is_replay_slow(raft, progress) || fits_only_newest_snapshot(raft, progress)))
+    if (prefers_snapshot(raft, progress) && !progress->unprobed)
         install_begin(raft, progress);
     if (progress->mode != PROGRESS_SNAPSHOT && progress->next_index <= raft->log.base.index)
         install_begin(raft, progress);
@@ -564,6 +570,11 @@ void replicate_reply(struct raft *raft, struct progress *progress, const struct 
     progress->capacity = answer->capacity;
     progress->capacity_known = true;
     progress->sync_ns = answer->sync_ns;
+    if (progress->unprobed && reply->call >= progress->first_call) {
+        progress->unprobed = false;
+        if (answer->result == APPEND_ACCEPTED && prefers_snapshot(raft, progress))
+            return;
+    }
     switch (answer->result) {
     case APPEND_ACCEPTED:
         /* Never more than we sent: whatever the peer says, it can hold no entry we do not. */
@@ -598,6 +609,7 @@ void replicate_restart(struct raft *raft, struct progress *progress)
 void replicate_disconnected(struct progress *progress)
 {
     progress->gone = true;
+    progress->unprobed = progress->match_index > 0;
 }
 
 void replicate_connected(struct raft *raft, struct progress *progress)
@@ -613,6 +625,7 @@ void replicate_connected(struct raft *raft, struct progress *progress)
     enter_probe(raft, progress, known ? progress->match_index + 1 : progress->next_index);
     progress->sent_ns = 0;
     progress->lost_acked = false;
+    progress->unprobed = known;
 }
 
 void replicate_anew(struct raft *raft, struct progress *progress)

@@ -98,6 +98,7 @@ struct progress {
     u64 room_bytes;             /* with the space left in its log */
     bool lost_acked;            /* it lacks entries that it had acknowledged: only heartbeats until
                                  replicate_anew */
+    bool unprobed;              /* it may have restarted, and a snapshot would hide lost entries */
     bool repairing;             /* it says that its disk has lost some, and gets them back */
     /* It leaves: the newest configuration, that of this entry, does not have it. Nothing from that
      * entry on is sent to it before that is committed. 0: it is a member. */

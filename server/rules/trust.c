@@ -44,7 +44,8 @@ static bool judge(struct raft *raft, struct peer_trust *peer)
     enum distrust before = peer->distrust;
     enum distrust name = judge_name(raft, &raft->configuration, peer);
     bool name_decides = mismatch_of(name) != DISTRUST_NONE || peer->evidence == DISTRUST_NONE;
-    peer->distrust = name_decides ? name : peer->evidence;
+    bool admits_it = peer->evidence == DISTRUST_UNVERIFIED && peer->shown.non_voter;
+    peer->distrust = name_decides ? name : admits_it ? DISTRUST_TOLD : peer->evidence;
     raft->trust.excluded += (u32)(peer->distrust != DISTRUST_NONE) - (u32)(before != DISTRUST_NONE);
     return mismatch_of(peer->distrust) != mismatch_of(before);
 }
@@ -106,7 +107,9 @@ struct meeting trust_meet(struct raft *raft, server_id id, const struct identity
     meeting.changed = mismatch_of(before.distrust) != DISTRUST_NONE;
     /* After an ordinary restart the leader keeps the match index, and so detects lost entries. */
     meeting.anew = !identity_has_name_of(&before.shown, shown) ||
-                   before.evidence != DISTRUST_NONE || mismatch_of(peer->evidence) != DISTRUST_NONE;
+                   mismatch_of(before.evidence) != DISTRUST_NONE ||
+                   mismatch_of(peer->evidence) != DISTRUST_NONE;
+    meeting.new_streams = meeting.anew || before.evidence == DISTRUST_UNVERIFIED;
     meeting = conclude(raft, peer, meeting);
     if (meeting.distrust == DISTRUST_READMITTED && peer->evidence == DISTRUST_SET_BACK)
         meeting.distrust = DISTRUST_SET_BACK; /* log a copy from before a readmission as such */
@@ -132,8 +135,7 @@ struct meeting trust_lost(struct raft *raft, server_id id, enum distrust evidenc
 {
     struct peer_trust *peer = find_or_add(raft, id);
     bool lost = evidence == DISTRUST_LOST_ENTRIES;
-    /* Until the start is verified, the loss may be a copy's: do not blame the original. */
-    struct meeting meeting = {.anew = lost && peer->evidence != DISTRUST_UNVERIFIED};
+    struct meeting meeting = {.anew = lost};
     if (lost && peer->evidence == DISTRUST_NONE)
         meeting.remember = rollback_note_loss(&raft->trust, &raft->configuration, id, &peer->shown);
     if (peer->evidence == DISTRUST_NONE)
@@ -177,6 +179,12 @@ bool trust_counts(const struct raft *raft, server_id id)
 {
     const struct peer_trust *peer = raft->trust.excluded != 0 ? trust_peer(raft, id) : NULL;
     return peer == NULL || peer->distrust == DISTRUST_NONE;
+}
+
+bool trust_is_unverified(const struct raft *raft, server_id id)
+{
+    const struct peer_trust *peer = raft->trust.excluded != 0 ? trust_peer(raft, id) : NULL;
+    return peer != NULL && peer->evidence == DISTRUST_UNVERIFIED;
 }
 
 bool trust_is_intact(const struct raft *raft, server_id id)

@@ -35,6 +35,7 @@ struct meeting {
     bool remember;          /* save trust.met before reading more from the peer */
     bool changed;           /* log `distrust` */
     bool anew;              /* its earlier replies are from another log: replicate_anew */
+    bool new_streams;       /* its earlier commands may be from another directory: streams_forget */
 };
 
 /* ---- peers ---- */
@@ -60,6 +61,9 @@ enum distrust trust_mismatch(const struct raft *raft, server_id id);
 
 /* Rules 1 and 4. True for a peer that has not connected. */
 bool trust_counts(const struct raft *raft, server_id id);
+/* Whether it has yet to answer for its earlier starts (rollback.h). The leader ignores its replies
+ * meanwhile: they may be a copy's, and must neither raise nor reset the original's match index. */
+bool trust_is_unverified(const struct raft *raft, server_id id);
 /* Whether it counts, or has a later readmission than this server's log. */
 bool trust_is_intact(const struct raft *raft, server_id id);
 /* Rules 3 and 4. */

@@ -482,6 +482,33 @@ START_TEST(replicate_connected__goes_back_to_what_is_known)
 }
 END_TEST
 
+START_TEST(replicate_connected__probes_before_a_snapshot_that_would_hide_a_loss)
+{
+    for (int lost = 0; lost <= 1; lost++) {
+        lead(3, "1 1", 2);
+        catch_up(2);
+        append_commands(3);
+        raft.snapshot.last = log_last(&raft.log);
+        raft.slow_replay_index = raft.log.last_index;
+        replicate_connected(&raft, peer(2));
+        struct message probe = sent_to(2, T_BEGIN);
+        ck_assert_uint_eq(probe.as.append_request.prev.index, 3);
+        ck_assert_uint_eq(probe.as.append_request.count, 0);
+        if (lost) {
+            refuses(&probe, (struct entry_id){0, 3}, T_BEGIN);
+            ck_assert(peer(2)->lost_acked);
+        } else {
+            accepts(&probe, T_BEGIN);
+            struct message message;
+            if (replicate(&raft, &leadership, peer(2), T_BEGIN, &message) == REPLICATE_SEND)
+                message_release(&message);
+            ck_assert_int_eq(peer(2)->mode, PROGRESS_SNAPSHOT);
+        }
+        release();
+    }
+}
+END_TEST
+
 START_TEST(replicate_connected__keeps_its_guess_when_nothing_is_known)
 {
     lead(3, "1 1 1 1", 2);

@@ -92,6 +92,20 @@ START_TEST(rollback__after_many_starts_the_server_is_asked)
 }
 END_TEST
 
+START_TEST(rollback__a_non_voter_shows_a_mismatch_before_it_has_answered)
+{
+    raft_of(&raft, 3, 1, "1");
+    (void)meet(2, start_of(7, 100, 5));
+    struct identity shown = copy_after(100);
+    shown.non_voter = true;
+    ck_assert_int_eq(meet(2, shown).distrust, DISTRUST_TOLD);
+    struct message question;
+    ck_assert(trust_tell(&raft, 2, T_BEGIN, &question));
+    ck_assert_int_eq(question.as.unrecognised.why, DISTRUST_UNVERIFIED);
+    release();
+}
+END_TEST
+
 START_TEST(rollback__an_older_release_is_compared_by_the_number_of_starts)
 {
     raft_of(&raft, 3, 1, "1");

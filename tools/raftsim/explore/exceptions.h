@@ -23,7 +23,7 @@
     X(SOLE_VOTER, "a stale or foreign directory in which its server is the only voter",          \
       "A stale or foreign directory lists its server as the only voter")                         \
     X(COPY_HAS_RUN, "the return of an original after its copy has run",                          \
-      "peers that accepted the copy refuse the original")                                        \
+      "peers that recorded a run of the copy")                                                   \
     X(SUBSTITUTE_RECORDED, "readmitting a temporary empty directory",                            \
       "neither recorded in the log nor readmitted")                                              \
     X(JOINS_ANY, "an uninitialised directory while two clusters share its name",                 \
