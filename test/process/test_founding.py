@@ -71,7 +71,7 @@ class Founding(Case):
         for server in cluster.servers[1:]:
             wait_until("it says what is missing",
                        lambda: "waiting until all servers run" in server.log())
-            info = server.info()
+            info = wait_until("it listens for clients", server.info)
             self.assertEqual((info["raft_blank"], info["raft_current_term"], info["raft_last_index"]),
                              (1, 0, 0))
         code, text = run(RAFTDUMP, cluster[2].data)
@@ -238,6 +238,7 @@ class Founding(Case):
         copy.start()
         wait_until("the copy is refused", lambda: all("start 2 of this data directory is "
                                                       "running" in s.log() for s in others))
+        wait_until("the original listens for clients", original.info)
         for server in cluster.servers:
             self.assertEqual(server.info()["raft_unrecognised_servers"], 0)
         self.assertEqual(original.info()["raft_may_vote"], 1)
