@@ -195,8 +195,7 @@ void install_begin(struct raft *raft, struct progress *progress)
     turn(raft, progress);
 }
 
-/* Whether the peer must not get this server's state. It then needs another leader (supply.h). */
-static bool withholds(const struct raft *raft, const struct progress *progress)
+bool install_withholds(const struct raft *raft, const struct progress *progress)
 {
     return raft->divergence.own.verdict == DIGEST_DIVERGED ||
            (divergence_is_suspect(&raft->divergence) && progress->ignores_marks);
@@ -204,7 +203,7 @@ static bool withholds(const struct raft *raft, const struct progress *progress)
 
 static bool can_repair(const struct raft *raft, const struct progress *progress)
 {
-    return !withholds(raft, progress) && !raft->divergence.cannot_snapshot;
+    return !install_withholds(raft, progress) && !raft->divergence.cannot_snapshot;
 }
 
 void install_begin_repair(struct raft *raft, struct progress *progress)
@@ -300,7 +299,7 @@ enum replicate_verdict install_replicate(struct raft *raft, struct leadership *l
     if (progress->snapshot_ready && progress->reading == 0 && !progress->probe_sent &&
         progress->snapshot_offset < progress->snapshot.size && window_is_open(raft, progress)) {
         progress_begin_wait(progress, now_ns);
-        if (!waits_for_another(raft, progress) && !withholds(raft, progress)) {
+        if (!waits_for_another(raft, progress) && !install_withholds(raft, progress)) {
             progress->reading = raft_order(raft);
             return REPLICATE_READ_SNAPSHOT;
         }
@@ -333,7 +332,7 @@ bool install_read_done(struct raft *raft, struct leadership *leadership, struct 
     }
     if (offset != progress->snapshot_offset || !progress->snapshot_ready || progress->probe_sent)
         return false;
-    if (withholds(raft, progress))
+    if (install_withholds(raft, progress))
         return false; /* since the read was ordered */
     begin_install(raft, leadership, progress, now_ns, message);
     note_piece(progress, message->call, piece->size);
@@ -365,6 +364,15 @@ static void go_on(struct raft *raft, struct progress *progress, u64 call, u64 of
     }
 }
 
+/* Whether the transfer cannot continue, although the log has the entries that the peer needs. */
+static bool can_return_to_log(const struct raft *raft, const struct progress *progress,
+                              const struct install_reply *answer)
+{
+    return answer->result != INSTALL_DONE && progress->repair_index == 0 &&
+           progress->next_index > raft->log.base.index &&
+           (progress->snapshot_no_space || install_withholds(raft, progress));
+}
+
 void install_reply(struct raft *raft, struct progress *progress, const struct message *reply,
                    u64 now_ns)
 {
@@ -382,6 +390,10 @@ void install_reply(struct raft *raft, struct progress *progress, const struct me
     if (progress->mode != PROGRESS_SNAPSHOT || reply->call < progress->snapshot_call)
         return;
     progress->no_space = progress->full = answer->result == INSTALL_NO_SPACE;
+    if (can_return_to_log(raft, progress, answer)) {
+        replicate_reconsider(raft, progress);
+        return;
+    }
     switch (answer->result) {
     case INSTALL_DONE:
         progress->match_index = u64_max(progress->match_index, progress->snapshot.last.index);

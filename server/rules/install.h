@@ -69,6 +69,10 @@ void snapshot_taken(struct raft *raft, const struct snapshot_point *point);
 
 /* ---- the leader ---- */
 
+/* Whether the peer must not get this server's state. If the log lacks its entries, it then needs
+ * another leader (supply.h). */
+bool install_withholds(const struct raft *raft, const struct progress *progress);
+
 /* Begins, or begins anew, to send the peer the newest snapshot. */
 void install_begin(struct raft *raft, struct progress *progress);
 

@@ -288,12 +288,14 @@ static bool may_skip_entries(const struct raft *raft, const struct progress *pro
     return progress->mode == PROGRESS_PROBE &&
            progress->next_index != progress->snapshot.last.index + 1 &&
            progress->ahead.index == 0 && !raft->snapshot_unusable &&
-           !divergence_is_suspect(&raft->divergence);
+           !install_withholds(raft, progress);
 }
 
+/* In a dispute, a peer that replays the entries remains a witness (divergence.h). */
 static bool is_replay_slow(const struct raft *raft, const struct progress *progress)
 {
-    return progress->next_index <= raft->slow_replay_index && !progress->snapshot_no_space;
+    return progress->next_index <= raft->slow_replay_index && !progress->snapshot_no_space &&
+           !divergence_is_suspect(&raft->divergence);
 }
 
 /* Whether the peer has no disk space for entries, but enough for a snapshot that covers them. It
@@ -570,7 +572,8 @@ void replicate_reply(struct raft *raft, struct progress *progress, const struct 
     progress->capacity = answer->capacity;
     progress->capacity_known = true;
     progress->sync_ns = answer->sync_ns;
-    if (progress->unprobed && reply->call >= progress->first_call) {
+    if (progress->unprobed && reply->call >= progress->first_call &&
+        answer->result != APPEND_REFUSED_CONFLICT) {
         progress->unprobed = false;
         if (answer->result == APPEND_ACCEPTED && prefers_snapshot(raft, progress))
             return;
@@ -604,6 +607,13 @@ void replicate_reply(struct raft *raft, struct progress *progress, const struct 
 void replicate_restart(struct raft *raft, struct progress *progress)
 {
     enter_probe(raft, progress, progress->match_index + 1);
+}
+
+void replicate_reconsider(struct raft *raft, struct progress *progress)
+{
+    progress->reading = 0;
+    progress->unprobed = true;
+    wait_for_heartbeat(raft, progress);
 }
 
 void replicate_disconnected(struct progress *progress)

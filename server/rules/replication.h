@@ -98,7 +98,8 @@ struct progress {
     u64 room_bytes;             /* with the space left in its log */
     bool lost_acked;            /* it lacks entries that it had acknowledged: only heartbeats until
                                  replicate_anew */
-    bool unprobed;              /* it may have restarted, and a snapshot would hide lost entries */
+    bool unprobed;              /* no snapshot replaces entries until it has accepted a probe: it
+                                 may have restarted and lost some, or gained log space */
     bool repairing;             /* it says that its disk has lost some, and gets them back */
     /* It leaves: the newest configuration, that of this entry, does not have it. Nothing from that
      * entry on is sent to it before that is committed. 0: it is a member. */
@@ -271,6 +272,10 @@ void replicate_reply(struct raft *raft, struct progress *progress, const struct 
 
 /* Looks again where the peer's log leaves ours, from its match_index on. */
 void replicate_restart(struct raft *raft, struct progress *progress);
+
+/* Ends a snapshot transfer that the log can replace. The reply to the next heartbeat decides
+ * whether the peer gets entries or the snapshot again. */
+void replicate_reconsider(struct raft *raft, struct progress *progress);
 
 /* The connection from the peer has ended. Heartbeats go on and tell whether it lives; but until it
  * is heard again it is not chosen to lead. */

@@ -401,6 +401,24 @@ START_TEST(replicate__a_busy_peer_is_left_alone_until_the_next_heartbeat)
 }
 END_TEST
 
+START_TEST(install_reply__a_peer_without_space_for_an_optional_snapshot_gets_the_log)
+{
+    lead(3, "1 1", 2);
+    catch_up(2);
+    append_commands(3);
+    raft.snapshot = (struct snapshot_name){log_last(&raft.log), FILE_SIZE, 77};
+    raft.slow_replay_index = raft.log.last_index;
+    replicate_restart(&raft, peer(2));
+    struct message message = install_to(2, T_BEGIN);
+    answers(&message, INSTALL_NO_SPACE, 0, T_BEGIN);
+    nothing_to(2, T_BEGIN + 49 * T_MS);
+    message = sent_to(2, T_BEGIN + 50 * T_MS);
+    accepts(&message, T_BEGIN + 50 * T_MS);
+    ck_assert_uint_eq(sent_to(2, T_BEGIN + 100 * T_MS).as.append_request.count, 3);
+    release();
+}
+END_TEST
+
 START_TEST(install_read_done__sends_no_disputed_state_to_a_release_without_marks)
 {
     begin_to_send();
