@@ -364,13 +364,10 @@ static void go_on(struct raft *raft, struct progress *progress, u64 call, u64 of
     }
 }
 
-/* Whether the transfer cannot continue, although the log has the entries that the peer needs. */
-static bool can_return_to_log(const struct raft *raft, const struct progress *progress,
-                              const struct install_reply *answer)
+/* Whether the log has the entries that the transfer replaces, and they would do. */
+static bool is_optional(const struct raft *raft, const struct progress *progress)
 {
-    return answer->result != INSTALL_DONE && progress->repair_index == 0 &&
-           progress->next_index > raft->log.base.index &&
-           (progress->snapshot_no_space || install_withholds(raft, progress));
+    return progress->repair_index == 0 && progress->next_index > raft->log.base.index;
 }
 
 void install_reply(struct raft *raft, struct progress *progress, const struct message *reply,
@@ -390,8 +387,9 @@ void install_reply(struct raft *raft, struct progress *progress, const struct me
     if (progress->mode != PROGRESS_SNAPSHOT || reply->call < progress->snapshot_call)
         return;
     progress->no_space = progress->full = answer->result == INSTALL_NO_SPACE;
-    if (can_return_to_log(raft, progress, answer)) {
-        replicate_reconsider(raft, progress);
+    bool is_blocked = progress->snapshot_no_space || install_withholds(raft, progress);
+    if (is_blocked && answer->result != INSTALL_DONE && is_optional(raft, progress)) {
+        replicate_return_to_log(raft, progress);
         return;
     }
     switch (answer->result) {
@@ -437,8 +435,10 @@ static u64 needed_by_peers(const struct raft *raft, const struct leadership *lea
         const struct progress *progress = &leadership->peers[position];
         if (progress->id == raft->self || is_given_up(raft, progress, now_ns))
             continue;
-        u64 held = progress->mode == PROGRESS_SNAPSHOT ? progress->snapshot.last.index
-                                                       : progress->match_index;
+        u64 held = progress->match_index;
+        if (progress->mode == PROGRESS_SNAPSHOT)
+            held = is_optional(raft, progress) ? progress->next_index - 1
+                                               : progress->snapshot.last.index;
         index = u64_min(index, held);
     }
     return index;

@@ -7,6 +7,10 @@
  * is answered, something was lost, and all goes again from there. A message without a piece asks
  * where to go on. These messages stand for heartbeats meanwhile.
  *
+ * A transfer is *optional* if the log still has the entries: they are slow to replay, or the
+ * follower has no space for them. The leader keeps them, and returns to them if the transfer is
+ * blocked. A follower that has space for neither is offered both in turn.
+ *
  * A follower of an older build, which never saw two pieces at once, does the same with them.
  *
  * The follower's part of the file is named by the snapshot's last entry, size and checksum. Another

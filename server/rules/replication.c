@@ -281,20 +281,20 @@ static void avoid_snapshot(struct raft *raft, struct progress *progress)
     progress->probe_sent = true;
 }
 
-/* Whether a snapshot may replace entries that the log still has. A peer that has just installed one
- * continues with the log, or it might never catch up. */
+/* Whether a snapshot may replace entries that the log still has. */
 static bool may_skip_entries(const struct raft *raft, const struct progress *progress)
 {
-    return progress->mode == PROGRESS_PROBE &&
-           progress->next_index != progress->snapshot.last.index + 1 &&
-           progress->ahead.index == 0 && !raft->snapshot_unusable &&
+    return progress->mode == PROGRESS_PROBE && progress->ahead.index == 0 &&
+           !progress->snapshot_no_space && !raft->snapshot_unusable &&
            !install_withholds(raft, progress);
 }
 
-/* In a dispute, a peer that replays the entries remains a witness (divergence.h). */
+/* A peer that has just installed a snapshot continues with the log, or it might never catch up. In
+ * a dispute, one that replays the entries remains a witness (divergence.h). */
 static bool is_replay_slow(const struct raft *raft, const struct progress *progress)
 {
-    return progress->next_index <= raft->slow_replay_index && !progress->snapshot_no_space &&
+    return progress->next_index <= raft->slow_replay_index &&
+           progress->next_index != progress->snapshot.last.index + 1 &&
            !divergence_is_suspect(&raft->divergence);
 }
 
@@ -595,6 +595,7 @@ void replicate_reply(struct raft *raft, struct progress *progress, const struct 
             enter_probe(raft, progress, progress->match_index + 1);
             progress->probe_sent = true;
             progress->no_space = true;
+            progress->snapshot_no_space = false;
             if (progress->refused_ns == 0)
                 progress->refused_ns = now_ns;
         }
@@ -609,10 +610,9 @@ void replicate_restart(struct raft *raft, struct progress *progress)
     enter_probe(raft, progress, progress->match_index + 1);
 }
 
-void replicate_reconsider(struct raft *raft, struct progress *progress)
+void replicate_return_to_log(struct raft *raft, struct progress *progress)
 {
     progress->reading = 0;
-    progress->unprobed = true;
     wait_for_heartbeat(raft, progress);
 }
 

@@ -98,8 +98,7 @@ struct progress {
     u64 room_bytes;             /* with the space left in its log */
     bool lost_acked;            /* it lacks entries that it had acknowledged: only heartbeats until
                                  replicate_anew */
-    bool unprobed;              /* no snapshot replaces entries until it has accepted a probe: it
-                                 may have restarted and lost some, or gained log space */
+    bool unprobed;              /* it may have restarted, and a snapshot would hide lost entries */
     bool repairing;             /* it says that its disk has lost some, and gets them back */
     /* It leaves: the newest configuration, that of this entry, does not have it. Nothing from that
      * entry on is sent to it before that is committed. 0: it is a member. */
@@ -126,7 +125,7 @@ struct progress {
     u64 snapshot_call;             /* replies to calls before this one lead no further */
     bool snapshot_ready;           /* it has said where to go on */
     bool ignores_marks;            /* it runs a release that would count a copy as a witness */
-    bool snapshot_no_space;        /* its last reply reported a full disk */
+    bool snapshot_no_space;        /* it had no space for one, and has refused no entries since */
     struct piece_in_flight pieces[PIECES_IN_FLIGHT_MAX]; /* ring, oldest first */
     u32 piece_first;
     u32 piece_count;
@@ -273,9 +272,8 @@ void replicate_reply(struct raft *raft, struct progress *progress, const struct 
 /* Looks again where the peer's log leaves ours, from its match_index on. */
 void replicate_restart(struct raft *raft, struct progress *progress);
 
-/* Ends a snapshot transfer that the log can replace. The reply to the next heartbeat decides
- * whether the peer gets entries or the snapshot again. */
-void replicate_reconsider(struct raft *raft, struct progress *progress);
+/* Ends an optional snapshot transfer (install.h). Entries follow after the next heartbeat. */
+void replicate_return_to_log(struct raft *raft, struct progress *progress);
 
 /* The connection from the peer has ended. Heartbeats go on and tell whether it lives; but until it
  * is heard again it is not chosen to lead. */

@@ -10,7 +10,9 @@
  * messages, with the reasons DISTRUST_UNVERIFIED and DISTRUST_NONE.
  *
  * A copy from the very start that a peer saw last passes this test. Only a leader that still knows
- * what the server had acknowledged can detect it, and saves that as evidence too.
+ * what the server had acknowledged can detect it, and saves that as evidence too. It no longer
+ * knows once it has stepped down or met the server on another directory, and cannot check while the
+ * server needs a snapshot.
  *
  * Thread: as raft.h. */
 #ifndef MAILRAFT_RULES_ROLLBACK_H
