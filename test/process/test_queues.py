@@ -89,6 +89,7 @@ class Queues:
                         leader.kill()
                         cluster.wait_for_leader()
                         leader.start()
+                        wait_until("it listens for clients", leader.info)
                 stop.set()
                 for feeder in feeders:
                     feeder.result(2 * PATIENCE)
