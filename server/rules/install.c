@@ -201,6 +201,12 @@ bool install_withholds(const struct raft *raft, const struct progress *progress)
            (divergence_is_suspect(&raft->divergence) && progress->ignores_marks);
 }
 
+bool install_is_blocked(const struct raft *raft, const struct progress *progress)
+{
+    return progress->snapshot_no_space || raft->snapshot_unusable ||
+           install_withholds(raft, progress);
+}
+
 static bool can_repair(const struct raft *raft, const struct progress *progress)
 {
     return !install_withholds(raft, progress) && !raft->divergence.cannot_snapshot;
@@ -387,8 +393,8 @@ void install_reply(struct raft *raft, struct progress *progress, const struct me
     if (progress->mode != PROGRESS_SNAPSHOT || reply->call < progress->snapshot_call)
         return;
     progress->no_space = progress->full = answer->result == INSTALL_NO_SPACE;
-    bool is_blocked = progress->snapshot_no_space || install_withholds(raft, progress);
-    if (is_blocked && answer->result != INSTALL_DONE && is_optional(raft, progress)) {
+    if (answer->result != INSTALL_DONE && is_optional(raft, progress) &&
+        install_is_blocked(raft, progress)) {
         replicate_return_to_log(raft, progress);
         return;
     }

@@ -77,6 +77,9 @@ void snapshot_taken(struct raft *raft, const struct snapshot_point *point);
  * another leader (supply.h). */
 bool install_withholds(const struct raft *raft, const struct progress *progress);
 
+/* Whether the peer cannot get the newest snapshot now. No optional transfer begins or continues. */
+bool install_is_blocked(const struct raft *raft, const struct progress *progress);
+
 /* Begins, or begins anew, to send the peer the newest snapshot. */
 void install_begin(struct raft *raft, struct progress *progress);
 

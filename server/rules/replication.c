@@ -285,8 +285,7 @@ static void avoid_snapshot(struct raft *raft, struct progress *progress)
 static bool may_skip_entries(const struct raft *raft, const struct progress *progress)
 {
     return progress->mode == PROGRESS_PROBE && progress->ahead.index == 0 &&
-           !progress->snapshot_no_space && !raft->snapshot_unusable &&
-           !install_withholds(raft, progress);
+           !install_is_blocked(raft, progress);
 }
 
 /* A peer that has just installed a snapshot continues with the log, or it might never catch up. In
@@ -592,7 +591,7 @@ void replicate_reply(struct raft *raft, struct progress *progress, const struct 
         return;
     case APPEND_REFUSED_SPACE:
         if (progress->mode != PROGRESS_SNAPSHOT && reply->call >= progress->first_call) {
-            enter_probe(raft, progress, progress->match_index + 1);
+            replicate_restart(raft, progress);
             progress->probe_sent = true;
             progress->no_space = true;
             progress->snapshot_no_space = false;
@@ -607,7 +606,8 @@ void replicate_reply(struct raft *raft, struct progress *progress, const struct 
 
 void replicate_restart(struct raft *raft, struct progress *progress)
 {
-    enter_probe(raft, progress, progress->match_index + 1);
+    bool is_known = progress->match_index > 0 || progress->mode == PROGRESS_PIPELINE;
+    enter_probe(raft, progress, is_known ? progress->match_index + 1 : progress->next_index);
 }
 
 void replicate_return_to_log(struct raft *raft, struct progress *progress)

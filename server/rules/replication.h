@@ -269,7 +269,7 @@ void replicate_read_put_off(struct raft *raft, struct progress *progress, u64 or
 void replicate_reply(struct raft *raft, struct progress *progress, const struct message *reply,
                      u64 now_ns);
 
-/* Looks again where the peer's log leaves ours, from its match_index on. */
+/* Probes the peer again: after its match_index or, if that is unknown, at the same index. */
 void replicate_restart(struct raft *raft, struct progress *progress);
 
 /* Ends an optional snapshot transfer (install.h). Entries follow after the next heartbeat. */
