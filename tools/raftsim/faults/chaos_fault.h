@@ -114,6 +114,9 @@ void chaos_compact_past(struct cluster *cluster, cluster_set killed);
 /* In some seeds, demands that a follower catches up although the leader's reads hang; returns
  * whether in this one. Call like chaos_diverge. */
 bool chaos_supply(struct cluster *cluster);
+/* The same, for a follower that was full: the leader has its entries, but a corrupt snapshot and no
+ * space for another. */
+bool chaos_block_snapshot(struct cluster *cluster);
 
 /* ---- chaos_rollback.c ---- */
 

@@ -251,7 +251,8 @@ static void inject_last_fault(const struct chaos_options *options, struct cluste
         settle_and_check(options, cluster);
     }
     cluster->checks.healthy.enabled = false; /* these expect errors */
-    if (!restored && !chaos_rollback(cluster) && !chaos_supply(cluster))
+    if (!restored && !chaos_rollback(cluster) && !chaos_supply(cluster) &&
+        !chaos_block_snapshot(cluster))
         chaos_diverge(cluster);
 }
 
