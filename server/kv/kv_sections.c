@@ -275,8 +275,11 @@ void kv_sections_write(const struct kv *kv, struct buffer *to)
 
 u64 kv_sections_estimate(const struct kv *kv)
 {
+    u64 removal_bytes = (u64)kv->removals.count * RECENT_SIZE;
+    if (kv->removals.count == KV_RECENT_REMOVALS_MAX) /* older ones have moved to the groups */
+        removal_bytes += KV_REMOVED_GROUPS * REMOVAL_SIZE;
     return kv->scripts.bytes + (kv->users != NULL ? kv->users->size : 0) + kv->sessions.cost +
-           (u64)kv->sessions.count * FIXED_SIZE_MAX;
+           (u64)kv->sessions.count * FIXED_SIZE_MAX + removal_bytes;
 }
 
 /* Sections come in the order of their kinds, each once: what is read is written again the same. */

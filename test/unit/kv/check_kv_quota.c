@@ -332,4 +332,21 @@ START_TEST(usage__estimates_a_snapshot_of_sessions_or_users)
 }
 END_TEST
 
+START_TEST(usage__estimates_a_snapshot_of_removals)
+{
+    static const u32 counts[] = {KV_RECENT_REMOVALS_MAX / 2, 2 * KV_RECENT_REMOVALS_MAX};
+    for (u32 round = 0; round < ARRAY_LENGTH(counts); round++) {
+        open_store(FEATURE_REFUSALS);
+        for (u32 i = 0; i < counts[round]; i++) {
+            char text[32];
+            (void)snprintf(text, sizeof(text), "set k%u v", i);
+            expect(text, "+OK");
+            (void)snprintf(text, sizeof(text), "del k%u", i);
+            expect(text, ":1");
+        }
+        check_snapshot_estimate();
+    }
+}
+END_TEST
+
 UNIT_MAIN("kv_quota")

@@ -126,8 +126,9 @@ bool chaos_rollback(struct cluster *cluster);
 
 /* ---- chaos_pressure.c ---- */
 
-/* Gives a third of the runs equal disks of the documented size, for the whole run. */
-void chaos_size_disks(struct cluster *cluster, const struct chaos_plan *plan);
+/* Gives a third of the runs equal disks of the documented size, for the whole run, whose load has
+ * this many commands. */
+void chaos_size_disks(struct cluster *cluster, const struct chaos_plan *plan, u64 commands);
 bool chaos_has_sized_disks(const struct cluster *cluster);
 
 /* ---- chaos_settings.c ---- */

@@ -5,9 +5,9 @@
 #include "tools/raftsim/checks/availability.h"
 #include "tools/raftsim/faults/chaos_fault.h"
 
-enum { BULK_VALUE_BYTES = 3500, BULK_PIPELINE = 16, BULK_ROUNDS_MAX = 8 };
+enum { BULK_VALUE_BYTES = 3500, BULK_PIPELINE = 16, BULK_ROUNDS_MAX = 8, FEW_COMMANDS = 3000 };
 
-void chaos_size_disks(struct cluster *cluster, const struct chaos_plan *plan)
+void chaos_size_disks(struct cluster *cluster, const struct chaos_plan *plan, u64 commands)
 {
     /* The manual asks for four times the largest write, which is a dense HyperLogLog of 12 KiB. */
     static const u64 shares[] = {52 * KIB, 64 * KIB, 96 * KIB, 256 * KIB};
@@ -23,6 +23,8 @@ void chaos_size_disks(struct cluster *cluster, const struct chaos_plan *plan)
         if (plan->faults[i].kind >= CHAOS_DAMAGE_LOG && plan->faults[i].kind <= CHAOS_DAMAGE_NEEDED)
             share = u64_max(share, 2 * segment_bytes);
     }
+    if (commands > FEW_COMMANDS) /* snapshots also record deleted keys, in 16 bytes each */
+        share = u64_max(share, 4 * (13 * KIB + u64_min(commands / 8 * 16, 304 * KIB)));
     char text[24];
     (void)snprintf(text, sizeof(text), "%llu", (unsigned long long)segment_bytes);
     for (server_id id = 1; id <= cluster->count; id++) {

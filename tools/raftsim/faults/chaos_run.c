@@ -294,7 +294,7 @@ void chaos_run(const struct chaos_options *options, struct chaos_result *result)
     struct error error = {0};
     ASSERT(cluster_create(&config, &cluster, &error) == ERROR_NONE);
     chaos_settings_init(cluster);
-    chaos_size_disks(cluster, &plan);
+    chaos_size_disks(cluster, &plan, load_of(options) * options->duration_ns / NS_PER_S);
     struct looking looking = {&options->look, cluster};
     if (options->look.see != NULL && options->look.time_ns != 0)
         cluster_at(cluster, options->look.time_ns, see, &looking);
