@@ -24,6 +24,16 @@ u64 rollback_first_met(const struct trust *trust, server_id id)
     return 0;
 }
 
+bool rollback_is_superseded(const struct trust *trust, server_id id,
+                            const struct identity *identity)
+{
+    for (u32 i = 0; i < trust->count; i++) {
+        if (trust->met[i].id == id && trust->met[i].readmitted > identity->readmitted)
+            return true;
+    }
+    return false;
+}
+
 /* True for at most one record of each member, so that half of the table is always replaceable. */
 static bool is_needed(const struct trust *trust, const struct configuration *members,
                       const struct known_peer *met)

@@ -45,4 +45,8 @@ const struct known_peer *rollback_find(const struct trust *trust, server_id id,
 /* The first directory on which this server met the peer; 0: none. */
 u64 rollback_first_met(const struct trust *trust, server_id id);
 
+/* Whether this server has met the peer after a later readmission than the one in `identity`. */
+bool rollback_is_superseded(const struct trust *trust, server_id id,
+                            const struct identity *identity);
+
 #endif
