@@ -198,6 +198,7 @@ static void body_to_wire(const struct message *message, mailraft_Message *wire)
             .offset = message->as.install_request.offset,
             .round = message->as.install_request.round,
             .disputed = message->as.install_request.disputed,
+            .catches_up = message->as.install_request.catches_up,
         };
         break;
     case mailraft_Message_install_reply_tag:
@@ -450,6 +451,7 @@ static enum error_code install_from_wire(const mailraft_InstallRequest *wire,
         .checksum = wire->checksum,
         .offset = wire->offset,
         .disputed = wire->disputed,
+        .catches_up = wire->catches_up,
         .round = wire->round,
     };
     if (!id_is_sound(request->last) || request->last.index == 0 ||

@@ -49,9 +49,9 @@ bool install_receive_chunk(struct raft *raft, const struct message *request, u64
     if (install->disputed && install->last.index <= raft->log.durable_index &&
         log_holds(&raft->log, install->last))
         raft->commit_index = u64_max(raft->commit_index, install->last.index);
-    if (raft->divergence.own.wants_snapshot && install_is_outdated(raft, install->last))
-        return true; /* the leader is taking a newer one */
     if (install_is_outdated(raft, install->last)) {
+        if (raft->divergence.own.wants_snapshot && !install->catches_up)
+            return true; /* the leader is taking a newer one */
         answer->result = INSTALL_DONE;
         answer->next_offset = install->size;
         return true;
@@ -246,6 +246,7 @@ static void begin_install(struct raft *raft, struct leadership *leadership,
         .offset = progress->snapshot_offset,
         .round = leadership->round,
         .disputed = divergence_is_suspect(&raft->divergence),
+        .catches_up = progress->repair_index == 0,
     };
     if (message->as.install_request.disputed) /* an earlier agreement must not lift the mark */
         progress->digests = (struct digest_progress){.verdict = progress->digests.verdict};

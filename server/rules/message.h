@@ -122,6 +122,7 @@ struct install_request {
     u64 offset;           /* where in the file the piece lies */
     u64 round;            /* as in an AppendEntries */
     bool disputed;        /* the sender's state is (divergence.h) */
+    bool catches_up;      /* not a repair: the sender will not take a newer snapshot */
 };
 
 enum install_result {

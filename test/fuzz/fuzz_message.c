@@ -22,7 +22,8 @@ static bool append_replies_equal(const struct append_reply *a, const struct appe
 static bool installs_equal(const struct install_request *a, const struct install_request *b)
 {
     return ids_equal(a->last, b->last) && a->size == b->size && a->checksum == b->checksum &&
-           a->offset == b->offset && a->round == b->round;
+           a->offset == b->offset && a->round == b->round && a->disputed == b->disputed &&
+           a->catches_up == b->catches_up;
 }
 
 static bool bodies_equal(const struct message *a, const struct message *b)

@@ -111,7 +111,8 @@ UNIT_HELPER struct message sample(enum message_kind kind)
                                                               .size = 5000000000,
                                                               .checksum = 0xfedcba98,
                                                               .offset = 4999999990,
-                                                              .round = 77};
+                                                              .round = 77,
+                                                              .catches_up = true};
         message.spans[0] = span_of_bytes("a piece", 7);
         message.span_count = 1;
         break;

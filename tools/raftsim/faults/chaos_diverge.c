@@ -197,6 +197,29 @@ static void disturb_repair(struct cluster *cluster, server_id id)
         cluster_restart(cluster, id);
 }
 
+/* The leader misses the server's acknowledgements, so it offers a snapshot that is too old. */
+static void repair_after_lost_replies(struct cluster *cluster, server_id id)
+{
+    cluster_set self = cluster_set_of(id);
+    cluster_set others = cluster_members_now(cluster) & ~self;
+    struct client *client = cluster_client(cluster, "operator");
+    cluster_cut(cluster, self, others);
+    for (u32 i = 0; i < 3; i++) {
+        client_send(client, &(struct client_request){.op = CLIENT_DEL, .key = "k1"});
+        cluster_client_wait(cluster, client);
+        if (i == 1) {
+            cluster_run(cluster, 10 * cluster->config.election_timeout.max_ns);
+            chaos_each(cluster, cluster_leaders(cluster), cluster_take_snapshot);
+        }
+        cluster_run(cluster, NS_PER_S / 2);
+    }
+    if (cluster_verdict(cluster, id) == DIGEST_DIVERGED)
+        cluster_repair(cluster, id);
+    cluster_run(cluster, NS_PER_S / 2);
+    cluster_reset(cluster, others, self);
+    cluster_join(cluster, self, others);
+}
+
 /* An intact party to the dispute restarts, and must remember it. */
 static void restart_witness(struct cluster *cluster, server_id id, cluster_set killed)
 {
@@ -302,6 +325,8 @@ void chaos_diverge(struct cluster *cluster)
     }
     if (draws(cluster, "repair on a full volume", 3))
         repair_on_a_full_volume(cluster, id);
+    else if (draws(cluster, "repair after lost replies", 3))
+        repair_after_lost_replies(cluster, id);
     else
         cluster_repair(cluster, id);
     chaos_await(cluster, id, is_repaired, property, "repaired");
