@@ -24,16 +24,6 @@ u64 rollback_first_met(const struct trust *trust, server_id id)
     return 0;
 }
 
-bool rollback_is_superseded(const struct trust *trust, server_id id,
-                            const struct identity *identity)
-{
-    for (u32 i = 0; i < trust->count; i++) {
-        if (trust->met[i].id == id && trust->met[i].readmitted > identity->readmitted)
-            return true;
-    }
-    return false;
-}
-
 /* True for at most one record of each member, so that half of the table is always replaceable. */
 static bool is_needed(const struct trust *trust, const struct configuration *members,
                       const struct known_peer *met)
@@ -85,10 +75,21 @@ static enum distrust follow(struct known_peer *met, const struct identity *shown
     return shown->non_voter ? DISTRUST_TOLD : DISTRUST_NONE;
 }
 
+static bool is_superseded(const struct trust *trust, server_id id, const struct identity *shown)
+{
+    for (u32 i = 0; i < trust->count; i++) {
+        if (trust->met[i].id == id && trust->met[i].readmitted > shown->readmitted)
+            return true;
+    }
+    return false;
+}
+
 enum distrust rollback_meet(struct trust *trust, const struct configuration *members, server_id id,
                             const struct identity *shown, bool *remember)
 {
     struct known_peer *met = find_or_add(trust, members, id, shown);
+    if (is_superseded(trust, id, shown))
+        return DISTRUST_SET_BACK;
     u64 since = shown->start_count - u64_min(shown->start_count, met->start_count);
     if (since < IDENTITY_STARTS) {
         /* A start without an ID cannot be the recorded one. */

@@ -3,7 +3,8 @@
  * Every start of a server draws a random ID, and the directory keeps all of them. Each peer saves,
  * for every directory that it has met, the number and ID of the newest start. A copy that is put
  * back numbers its starts on from where it was made, with other IDs. So a directory descends from
- * what the peer saw exactly if it has that ID at that number.
+ * what the peer saw exactly if it has that ID at that number. A readmission begins a new record,
+ * which is evidence against every directory of that server from before it.
  *
  * A handshake shows the last IDENTITY_STARTS IDs. If the peer's record is older, the directory does
  * not count until it has answered a question about that start. Question and answer are UNRECOGNISED
@@ -44,9 +45,5 @@ const struct known_peer *rollback_find(const struct trust *trust, server_id id,
 
 /* The first directory on which this server met the peer; 0: none. */
 u64 rollback_first_met(const struct trust *trust, server_id id);
-
-/* Whether this server has met the peer after a later readmission than the one in `identity`. */
-bool rollback_is_superseded(const struct trust *trust, server_id id,
-                            const struct identity *identity);
 
 #endif

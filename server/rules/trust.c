@@ -43,8 +43,6 @@ static bool judge(struct raft *raft, struct peer_trust *peer)
 {
     enum distrust before = peer->distrust;
     enum distrust name = judge_name(raft, &raft->configuration, peer);
-    if (name == DISTRUST_NONE && rollback_is_superseded(&raft->trust, peer->id, &peer->shown))
-        name = DISTRUST_SET_BACK; /* this server's log lacks that readmission */
     bool name_decides = mismatch_of(name) != DISTRUST_NONE || peer->evidence == DISTRUST_NONE;
     bool admits_it = peer->evidence == DISTRUST_UNVERIFIED && peer->shown.non_voter;
     peer->distrust = name_decides ? name : admits_it ? DISTRUST_TOLD : peer->evidence;

@@ -40,6 +40,27 @@ static bool is_readmitted(struct cluster *cluster, server_id id)
     return cluster_lost(cluster) == 0;
 }
 
+static void set_links(struct cluster *cluster, server_id id, cluster_set others,
+                      void (*set)(struct cluster *cluster, cluster_set from, cluster_set to))
+{
+    set(cluster, cluster_set_of(id), others);
+    set(cluster, others, cluster_set_of(id));
+}
+
+/* The copy returns after the readmission. It reaches only `witness`, which has met no run in
+ * between. */
+static void roll_back_again(struct cluster *cluster, server_id id, cluster_set witness)
+{
+    set_links(cluster, id, witness, cluster_join);
+    cluster_restart(cluster, id);
+    cluster_run(cluster, 3 * NS_PER_S);
+    set_links(cluster, id, cluster_members_now(cluster) & ~witness, cluster_cut);
+    bool put_back = cluster_set_back(cluster, id);
+    ASSERT(put_back);
+    cluster_restart(cluster, id);
+    chaos_await(cluster, id, is_excluded, property, "excluded after a second rollback");
+}
+
 bool chaos_rollback(struct cluster *cluster)
 {
     struct rng *rng = &cluster->fault_rng;
@@ -50,6 +71,10 @@ bool chaos_rollback(struct cluster *cluster)
     server_id id = cluster_pick(rng, cluster_voters(cluster) & ~cluster_set_of(leader));
     struct client *client = cluster_client(cluster, "rollback");
     u64 last_index = cluster_last_index(cluster, leader);
+    cluster_set others = cluster_voters(cluster) & ~cluster_set_of(leader) & ~cluster_set_of(id);
+    cluster_set witness = world_stream(&cluster->world, "second rollback", 0) % 2 == 0
+                              ? cluster_set_of(cluster_set_first(others))
+                              : 0;
     cluster_disk_copy(cluster, id);
     client_send(client, &(struct client_request){.op = CLIENT_DEL, .key = "k1"});
     cluster_client_wait(cluster, client);
@@ -57,6 +82,7 @@ bool chaos_rollback(struct cluster *cluster)
     cluster_run(cluster, NS_PER_S); /* its acknowledgement arrives */
     if (cluster_leader(cluster) != leader || cluster_last_index(cluster, leader) == last_index)
         return true;
+    set_links(cluster, id, witness, cluster_cut);
     bool put_back = cluster_set_back(cluster, id);
     ASSERT(put_back);
     cluster_restart(cluster, id);
@@ -67,8 +93,11 @@ bool chaos_rollback(struct cluster *cluster)
     cluster_client_wait(cluster, client);
     cluster_restart(cluster, id);
     chaos_await(cluster, id, is_excluded, property, "still excluded after a restart");
-    if (cluster->servers[id].server != NULL &&
-        cluster->servers[id].server->raft.configuration.feature >= FEATURE_VOTER_IDS)
-        chaos_await(cluster, id, is_readmitted, property, "readmitted");
+    if (cluster->servers[id].server == NULL ||
+        cluster->servers[id].server->raft.configuration.feature < FEATURE_VOTER_IDS)
+        return true;
+    chaos_await(cluster, id, is_readmitted, property, "readmitted");
+    if (witness != 0 && !cluster->failed)
+        roll_back_again(cluster, id, witness);
     return true;
 }
