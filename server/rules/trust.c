@@ -251,6 +251,10 @@ static bool make_report(const struct raft *raft, const struct peer_trust *peer,
         report->earlier.count = met != NULL ? met->start_count : 0;
         return true;
     }
+    /* The directory had drawn the recorded voter ID, so this is a copy from before that. */
+    if (member != NULL && member->readmission.voter_id != 0 &&
+        compare(member, &peer->shown) == DISTRUST_READMITTED)
+        report->why = DISTRUST_SET_BACK;
     if (peer->distrust == DISTRUST_OTHER_DIRECTORY &&
         judge_name(raft, committed, peer) == DISTRUST_OTHER_DIRECTORY) {
         report->why = DISTRUST_OTHER_DIRECTORY;
