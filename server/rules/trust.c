@@ -237,6 +237,20 @@ static const struct configuration *committed_configuration(const struct raft *ra
     return lineage_at(raft, u64_max(raft->commit_index, 1));
 }
 
+/* Only a directory with a mismatch is readmitted, so a run that still votes under its old name is a
+ * copy. But an uncommitted demotion may have lost to another that this log lacks. */
+static bool precedes_readmission(const struct raft *raft, const struct peer_trust *peer)
+{
+    const struct member *member = configuration_member(&raft->configuration, peer->id);
+    const struct member *committed = configuration_member(committed_configuration(raft), peer->id);
+    u64 shown = peer->shown.readmitted;
+    if (peer->distrust != DISTRUST_READMITTED || member == NULL ||
+        shown >= member->readmission.entry.index)
+        return false;
+    return member->readmission.voter_id != 0 ||
+           shown <= (committed != NULL ? committed->readmission.entry.index : 0);
+}
+
 /* Sets the reason and its details. Returns false if there is nothing to report. */
 static bool make_report(const struct raft *raft, const struct peer_trust *peer,
                         struct unrecognised *report)
@@ -251,9 +265,7 @@ static bool make_report(const struct raft *raft, const struct peer_trust *peer,
         report->earlier.count = met != NULL ? met->start_count : 0;
         return true;
     }
-    /* The directory had drawn the recorded voter ID, so this is a copy from before that. */
-    if (member != NULL && member->readmission.voter_id != 0 &&
-        compare(member, &peer->shown) == DISTRUST_READMITTED)
+    if (precedes_readmission(raft, peer))
         report->why = DISTRUST_SET_BACK;
     if (peer->distrust == DISTRUST_OTHER_DIRECTORY &&
         judge_name(raft, committed, peer) == DISTRUST_OTHER_DIRECTORY) {
