@@ -470,7 +470,7 @@ coverage: ## report the simulator's coverage of the rules, designs and storage
 	@test/run-coverage
 
 .PHONY: sim-coverage
-COVERAGE_SEEDS ?= 1000
+COVERAGE_SEEDS ?= 1500
 $(foreach module,rules replica,build/simcov/server/$(module)/%.o): \
 	private COMPILE += -O0 --coverage -fprofile-update=single $(QUIET_coverage)
 build/simcov/raftsim: private LINK += --coverage
