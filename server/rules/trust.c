@@ -237,18 +237,16 @@ static const struct configuration *committed_configuration(const struct raft *ra
     return lineage_at(raft, u64_max(raft->commit_index, 1));
 }
 
-/* Only a directory with a mismatch is readmitted, so a run that still votes under its old name is a
- * copy. But an uncommitted demotion may have lost to another that this log lacks. */
+/* Whether a committed demotion has ended the name under which the peer runs. A promotion implies
+ * that commit. An uncommitted demotion is no evidence: the latest directory may return, and counts
+ * again if the entry is replaced. */
 static bool precedes_readmission(const struct raft *raft, const struct peer_trust *peer)
 {
     const struct member *member = configuration_member(&raft->configuration, peer->id);
-    const struct member *committed = configuration_member(committed_configuration(raft), peer->id);
-    u64 shown = peer->shown.readmitted;
-    if (peer->distrust != DISTRUST_READMITTED || member == NULL ||
-        shown >= member->readmission.entry.index)
-        return false;
-    return member->readmission.voter_id != 0 ||
-           shown <= (committed != NULL ? committed->readmission.entry.index : 0);
+    if (member != NULL && member->readmission.voter_id == 0)
+        member = configuration_member(committed_configuration(raft), peer->id);
+    return peer->distrust == DISTRUST_READMITTED && member != NULL &&
+           peer->shown.readmitted < member->readmission.entry.index;
 }
 
 /* Sets the reason and its details. Returns false if there is nothing to report. */
