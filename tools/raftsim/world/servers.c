@@ -497,7 +497,8 @@ bool cluster_set_back(struct cluster *cluster, server_id id)
     disk_copy_put_back(&server->disk, server->copy);
     server->joined = false; /* the copy may be blank */
     story_note(cluster, id, "DiskSetBack");
-    checks_lost(cluster, server, true);
+    if (!server->stray) /* otherwise its own disk is aside, and intact */
+        checks_lost(cluster, server, true);
     return true;
 }
 
