@@ -17,8 +17,9 @@
 #define TELL_BYTES (256 * KIB)
 #define TELL_PARTS 16
 
-/* What storage_room holds back: a new leader's no-op must find a place on a full disk too. */
-#define RESERVE_BYTES (64 * KIB)
+/* What storage_room holds back: a new leader's no-op must find a place on a full disk too. With
+ * the headers it stays below the 64 KiB by which a segment exceeds a command or a message. */
+#define RESERVE_BYTES (56 * KIB)
 
 /* ---- failing for good ---- */
 
