@@ -281,7 +281,7 @@ void network_take_in(struct frame *frame)
     const struct sim_server *to = &link->cluster->servers[link->to];
     bool lost = link->cut || to->server == NULL ||
                 (frame->epoch != 0 && frame->epoch != link->epoch) ||
-                link->backlog.bytes + frame->size > BACKLOG_BYTES_MAX;
+                (link->backlog.bytes != 0 && link->backlog.bytes + frame->size > BACKLOG_BYTES_MAX);
     if (lost) {
         drop(link, frame);
         return;
