@@ -24,6 +24,15 @@ void healthy_disturb(struct cluster *cluster)
     memset(healthy->members, 0, sizeof(healthy->members));
 }
 
+/* The next snapshot may then fail until the log is full. That is no fault: writes must not fail. */
+static bool keeps_snapshot_for_backup(const struct sim_server *host)
+{
+    const struct server *server = host->server;
+    return server->snapshot.pinned.index < server->raft.snapshot.last.index &&
+           skewed_clock_local_ns(&host->clock, host->cluster->world.now_ns) <
+               server->snapshot.pinned_until_ns;
+}
+
 /* Storage notices that a shortage is over only at its next attempt or measurement, up to a second
  * later. */
 static bool awaits_retry(const struct sim_server *host)
@@ -38,7 +47,7 @@ static bool awaits_retry(const struct sim_server *host)
         return budget->log_bytes != 0;
     /* A smaller result means that the disk was full when it was measured. */
     u64 measured = 2 * server->options.segment_bytes + 3 * budget->share_bytes;
-    return server->snapshot.retry_ns != 0 ||
+    return (server->snapshot.retry_ns != 0 && !keeps_snapshot_for_backup(host)) ||
            (budget->free_bytes == 0 && measured + DISK_METADATA_BYTES < host->disk.size);
 }
 
