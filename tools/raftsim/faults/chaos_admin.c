@@ -168,7 +168,12 @@ static enum cluster_naming draw_naming(struct cluster *cluster, const struct clu
 
 static void members_begin(struct chaos_fault *fault)
 {
+    /* An order sent through a server that has since been removed takes a timeout. Too many of those
+     * would outlast the time that a run has to settle. */
+    enum { QUEUED_MAX = 32 };
     struct cluster *cluster = fault->cluster;
+    if (client_queued_count(cluster_client(cluster, "members")) >= QUEUED_MAX)
+        return;
     struct client_request order = {.op = CLIENT_TRANSFER,
                                    .change = draw_change(cluster, &fault->rng)};
     order.change.naming = draw_naming(cluster, &order.change, &fault->rng);
