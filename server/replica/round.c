@@ -32,6 +32,7 @@ static void begin_round_at(struct server *server, u64 now_ns)
         tell_busy(server, true);
     loop_time_begin(&server->loop_time, &clocks);
     server->raft.date_ms = clock_wall_ns() / NS_PER_MS;
+    server->raft.date_ns = now_ns;
     liveness_begin_round(&server->liveness, server->loop_time.began_ns);
 }
 

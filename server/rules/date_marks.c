@@ -11,7 +11,7 @@ u64 date_marks_now_ms(const struct raft *raft, const struct leadership *leadersh
     if (raft->configuration.feature < FEATURE_REFUSALS || raft->date_ms == 0)
         return 0;
     struct clock_offset offset = dates_own_offset(raft, leadership);
-    return raft->date_ms + offset.behind_ms - offset.ahead_ms;
+    return raft_date_ms(raft, leadership->awake_ns) + offset.behind_ms - offset.ahead_ms;
 }
 
 bool date_marks_due(const struct raft *raft, const struct leadership *leadership)

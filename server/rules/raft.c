@@ -238,6 +238,13 @@ bool raft_may_campaign(const struct raft *raft)
            trust_may_vote(raft) && has_room && has_vote(raft);
 }
 
+u64 raft_date_ms(const struct raft *raft, u64 now_ns)
+{
+    if (raft->date_ms == 0 || raft->date_ns == 0 || now_ns < raft->date_ns)
+        return raft->date_ms;
+    return raft->date_ms + (now_ns - raft->date_ns) / NS_PER_MS;
+}
+
 bool raft_is_full(const struct raft *raft)
 {
     return raft->room_bytes < u64_max(raft->room_bytes_min, raft->refused_bytes);

@@ -133,6 +133,7 @@ struct raft {
     struct quota_usage usage;         /* the state machine's, as of last_applied */
     u64 due_date_ms;                  /* the state machine's next expiry date (ticks.h); 0: none */
     u64 date_ms;                      /* this server's wall clock at the start of the round */
+    u64 date_ns;                      /* the monotonic time of that reading; 0: unknown */
     struct clock_offset clock_offset; /* of that clock, as the leader last reported (dates.h) */
     u64 slow_replay_index; /* the entries after it take longer to apply than a snapshot; 0: none */
 
@@ -251,5 +252,8 @@ bool raft_may_campaign(const struct raft *raft);
 
 /* Whether the disk is so full that leadership is better given to somebody else. */
 bool raft_is_full(const struct raft *raft);
+
+/* This server's wall clock at `now_ns`. A slow sync may have passed since the round read it. */
+u64 raft_date_ms(const struct raft *raft, u64 now_ns);
 
 #endif

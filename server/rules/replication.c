@@ -65,7 +65,7 @@ void leadership_begin(struct raft *raft, struct leadership *leadership, u64 now_
     leadership->lacks_space = false;
     leadership->tick_date_ms = 0;
     leadership->date_mark = (struct date_mark){0};
-    leadership->next_mark_ms = raft->date_ms; /* no peer has reported its clock yet */
+    leadership->next_mark_ms = raft_date_ms(raft, now_ns); /* no peer has reported yet */
     leadership->quota_index = 0;
     leadership->round = 0;
     leadership->round_due = false;

@@ -50,6 +50,19 @@ START_TEST(date_marks__a_term_begins_with_one)
 }
 END_TEST
 
+START_TEST(date_marks__the_first_includes_a_slow_sync_of_the_vote)
+{
+    raft_of(&raft, 1, 1, "1");
+    raft.configuration.feature = FEATURE_REFUSALS;
+    raft.date_ms = DATE_MS;
+    raft.date_ns = T_BEGIN;
+    adopt_term(&raft, 2);
+    leadership_begin(&raft, &leadership, T_BEGIN + 400 * T_MS);
+    ck_assert_uint_eq(log_entry(&raft.log, 2).serial, DATE_MS + 400);
+    release();
+}
+END_TEST
+
 START_TEST(date_marks__none_until_the_level_has_risen)
 {
     lead_at_level(FEATURE_LIBRARIES);
