@@ -448,9 +448,15 @@ UNIT_HELPER void hear_bytes(int fd, void *to, size_t size)
 UNIT_HELPER void expect(int fd, const char *text)
 {
     size_t size = strlen(text);
-    char *got = malloc(size + 1);
-    hear_bytes(fd, got, size);
-    got[size] = '\0';
+    char *got = calloc(size + 1, 1);
+    /* Stop at the first difference: the rest of a wrong, shorter reply never arrives. */
+    for (size_t at = 0; at < size;) {
+        ssize_t part = recv(fd, got + at, size - at, 0);
+        ck_assert_msg(part > 0, "the connection ended %zu bytes too early", size - at);
+        if (memcmp(got + at, text + at, (size_t)part) != 0)
+            break;
+        at += (size_t)part;
+    }
     ck_assert_str_eq(got, text);
     free(got);
 }
