@@ -4,7 +4,7 @@ import unittest
 
 import redis
 
-from cluster import CALM, SLOW, Case, limited, wait_until
+from cluster import CALM, HEAVY, SLOW, WAITS, Case, limited, wait_until
 
 MIB = 1 << 20
 SETTINGS = ("command-max-steps", "command-max-memory", "script-max-steps", "script-max-memory", "max-answer-bytes")
@@ -27,7 +27,7 @@ class Budgets(Case):
             wait_until("the budgets have followed", lambda: budgets(other)[:len(expected)] == expected)
 
     def test_each_error_names_a_setting_that_lifts_it_at_once(self):
-        cluster = self.cluster(settings=CALM).start()
+        cluster = self.cluster(settings=HEAVY + WAITS).start()
         server = cluster.followers()[0]
         client = server.client()
         client.sadd("set", *(f"{number:01000}" for number in range(3000)))

@@ -105,7 +105,7 @@ class Costs(Case):
     def test_many_large_answers_through_a_follower_are_all_given(self):
         """Far more than the way from the leader to the follower holds: who asks for it waits, and
         is answered; so is who asks for little, by way of the same follower."""
-        cluster, _ = self.start("forward-timeout 30s\npeer-queue-bytes 8MiB\nwindow-bytes 4MiB\n"
+        cluster, _ = self.start(f"forward-timeout {30 * SLOW}s\npeer-queue-bytes 8MiB\nwindow-bytes 4MiB\n"
                                 "message-bytes 1MiB\n", count=3)
         follower = cluster.followers()[0]
         value = b"v" * MEBIBYTE

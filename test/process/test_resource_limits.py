@@ -113,7 +113,7 @@ class ResourceLimits(SmallDisks):
         wait_until("writes resume", lambda: client.pipeline(False).set("a", 1).execute(False) == [True])
 
     def test_followers_at_their_log_limit_store_the_entries_that_block_all_others(self):
-        settings = SETTINGS.replace("64KiB", "128KiB") + "election-timeout 4s..5s\n"
+        settings = SETTINGS.replace("64KiB", "128KiB") + f"election-timeout {4 * SLOW}s..{5 * SLOW}s\n" + WAITS
         # The leader's disk limits how much it leaves uncommitted.
         cluster = self.cluster_on_small_disks(256 * MIB, settings=settings).start()
         leader, followers = cluster.wait_for_leader(), cluster.followers()
