@@ -434,15 +434,18 @@ UNIT_HELPER void say(int fd, const char *text)
     say_bytes(fd, text, strlen(text));
 }
 
+/* Receives between 1 and `size` bytes, and returns their number. */
+UNIT_HELPER size_t hear_some(int fd, void *to, size_t size)
+{
+    ssize_t got = recv(fd, to, size, 0);
+    ck_assert_msg(got > 0, "the connection ended %zu bytes too early", size);
+    return (size_t)got;
+}
+
 UNIT_HELPER void hear_bytes(int fd, void *to, size_t size)
 {
-    char *at = to;
-    while (size > 0) {
-        ssize_t got = recv(fd, at, size, 0);
-        ck_assert_msg(got > 0, "the connection ended %zu bytes too early", size);
-        at += got;
-        size -= (size_t)got;
-    }
+    for (size_t at = 0; at < size;)
+        at += hear_some(fd, (char *)to + at, size - at);
 }
 
 UNIT_HELPER void expect(int fd, const char *text)
@@ -451,11 +454,10 @@ UNIT_HELPER void expect(int fd, const char *text)
     char *got = calloc(size + 1, 1);
     /* Stop at the first difference: the rest of a wrong, shorter reply never arrives. */
     for (size_t at = 0; at < size;) {
-        ssize_t part = recv(fd, got + at, size - at, 0);
-        ck_assert_msg(part > 0, "the connection ended %zu bytes too early", size - at);
-        if (memcmp(got + at, text + at, (size_t)part) != 0)
+        size_t part = hear_some(fd, got + at, size - at);
+        if (memcmp(got + at, text + at, part) != 0)
             break;
-        at += (size_t)part;
+        at += part;
     }
     ck_assert_str_eq(got, text);
     free(got);
