@@ -73,20 +73,52 @@ class Recipes(Case):
         ann.execute_command("RAFT.SESSION", "CLOSE", session)
         self.assertIsNone(bob.get("lock"))
 
-    def test_a_leader_election(self):
-        candidates = [self.start("elect", "boss", "c%d" % first, first=first) for first in range(3)]
+    def start_candidates(self):
+        self.candidates = {"c%d" % first: self.start("elect", "boss", "c%d" % first, first=first)
+                           for first in range(3)}
+        return self.elected()
 
-        def leading():
-            return [c for c in candidates if self.lines(c.path)[-1:] == ["leads"]]
-        first, = wait_until("one leads", leading)
+    def leading(self):
+        return [each for each in self.candidates.values() if self.lines(each.path)[-1:] == ["leads"]]
+
+    def elected(self):
+        """Waits until the candidate that holds the key is the only one that claims to lead."""
+        def sole_leader():
+            holder = self.candidates.get(client.get("boss"))
+            return self.leading() == [holder] and holder
+        with self.servers.running()[0].client() as client:
+            return wait_until("only the key's holder leads", sole_leader)
+
+    def test_a_leader_election(self):
+        first = self.start_candidates()
+        began = time.monotonic()
         self.kill_leader()
-        time.sleep(3)  # longer than a lease: it was renewed
-        self.assertEqual(leading(), [first])
+        # After split votes the failover takes an election timeout, and the lease may lapse.
+        lease_may_lapse = time.monotonic() - began > 1
+        time.sleep(3)  # longer than a lease
+        if lease_may_lapse:
+            first = self.elected()
+        else:
+            self.assertEqual((self.leading(), self.lines(first.path)), ([first], ["leads"]))
+        before = self.lines(first.path)
         first.send_signal(signal.SIGSTOP)  # it does not know that it leads no more
-        second, = wait_until("another one leads", lambda: [c for c in leading() if c is not first])
+        second, = wait_until("another one leads", lambda: [c for c in self.leading() if c is not first])
         first.send_signal(signal.SIGCONT)
-        wait_until("the first one knows", lambda: leading() == [second])
-        self.assertEqual(self.lines(first.path), ["leads", "leads no more"])
+        wait_until("the first one knows", lambda: self.leading() == [second])
+        self.assertEqual(self.lines(first.path), before + ["leads no more"])
+
+    def test_a_lease_is_renewed_until_the_quorum_is_lost(self):
+        first = self.start_candidates()
+        time.sleep(3)  # longer than a lease
+        self.assertEqual((self.leading(), self.lines(first.path)), ([first], ["leads"]))
+        leader = self.servers.wait_for_leader()
+        follower = self.servers.others(leader)[0]
+        follower.kill()
+        leader.kill()
+        wait_until("no candidate leads", lambda: not self.leading())
+        follower.start()
+        self.servers.wait_until_joined()
+        self.elected()
 
     def test_service_registration(self):
         def registered():
