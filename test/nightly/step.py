@@ -14,12 +14,15 @@ class Load(Enum):
 class Inputs(Enum):
     """The tracked files that a step can depend on. Its result outlasts changes of the others."""
     TREE = auto()
-    CODE = auto()  # without the documentation
+    CODE_AND_DOCS = auto()  # without the process tests
+    CODE = auto()  # without the documentation too
     PROGRAMS = auto()  # without test/ and tools/package/ too
 
     def include(self, path: str) -> bool:
-        if path.endswith(".md") or path.startswith("docs/figures/"):
+        if path.startswith("test/process/"):
             return self is Inputs.TREE
+        if path.endswith(".md") or path.startswith("docs/figures/"):
+            return self in (Inputs.TREE, Inputs.CODE_AND_DOCS)
         return self is not Inputs.PROGRAMS or not path.startswith(("test/", "tools/package/"))
 
 

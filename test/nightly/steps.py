@@ -59,7 +59,7 @@ def process() -> Iterator[Step]:
 
 def sanitizers() -> Iterator[Step]:
     for variant, needs in SANITIZED.items():
-        yield Step(f"{variant}/unit", f"{MAKE} VARIANT={variant} unit", Load.ALL_CORES, needs)
+        yield Step(f"{variant}/unit", f"{MAKE} VARIANT={variant} unit", Load.ALL_CORES, needs, Inputs.CODE_AND_DOCS)
         yield from process_tests(f"{variant}/process", 3, f'VARIANT={variant} TIER="standard extended"', needs)
 
 
@@ -106,7 +106,7 @@ def long_sweeps() -> Iterator[Step]:
 
 
 def analysis() -> Iterator[Step]:
-    yield search("analyze", "make -s analyze JOBS=1", (*RELEASE, *setup("lint")))
+    yield Step("analyze", "make -s analyze JOBS=1", Load.BACKGROUND, (*RELEASE, *setup("lint")))
     searches = Path("test/model/run").read_text().partition("\nNIGHTLY = {")[2].partition("\n}")[0]
     for name in re.findall(r'"(.*)":', searches) or ["--nightly"]:
         yield search(f"model/{name}", f"test/model/run {name}", setup("model"), lock="model")  # up to 4 GiB each
@@ -126,12 +126,12 @@ def mutants(kinds: tuple[str, ...], per_step: int, load: Load) -> Iterator[Step]
     # Sorted, so that few steps run the same checker on unmodified code.
     chosen = sorted((each.judge, each.name) for each in every if each.judge and each.judge[0] in kinds)
     names = [name for _, name in chosen]
+    # Some unit tests read the manual.
+    inputs = {"process": Inputs.TREE, "unit": Inputs.CODE_AND_DOCS}.get(kinds[0], Inputs.CODE)
     for first in range(0, len(names), per_step):
-        # Some unit and process tests read the manual.
         yield Step(f"planted/{kinds[0]}-{first // per_step + 1}",
                    f'test/planted/run --cpus 1 --journal "$OUT/caught.journal" build/release '
-                   f'{" ".join(names[first:first + per_step])}', load, RELEASE,
-                   Inputs.CODE if load is Load.BACKGROUND else Inputs.TREE)
+                   f'{" ".join(names[first:first + per_step])}', load, RELEASE, inputs)
 
 
 def stress() -> Iterator[Step]:
@@ -156,7 +156,8 @@ def installations() -> Iterator[Step]:
 def labs() -> Iterator[Step]:
     """The parts of `make labs`."""
     for lab in LABS:
-        yield Step(f"labs/course-{lab}", f"tools/raftlab check --grade {lab}", Load.ONE_CORE, RELEASE)
+        yield Step(f"labs/course-{lab}", f"tools/raftlab check --grade {lab}", Load.ONE_CORE, RELEASE,
+                   Inputs.CODE_AND_DOCS)
     for number in range(1, 7):
         yield Step(f"labs/tests-{number}", f'make -s lab-tests PROCESS_OPTIONS="--part {number}/6"', Load.ONE_CORE,
                    (*RELEASE, *setup("examples")))
@@ -172,5 +173,5 @@ def all_steps() -> list[Step]:
     """A fix invalidates every result, so the steps that are most likely to fail come first."""
     return [*analysis(), *mutants(("simulator",), 40, Load.BACKGROUND),
             *mutants(("chaos", "explore"), 13, Load.BACKGROUND), *required_searches(), *simulator(),
-            *installations(), *process(), *fuzz(), *mutants(("unit",), 60, Load.ONE_CORE),
-            *mutants(("process",), 20, Load.ONE_CORE), *stress(), *sanitizers(), *platforms(), *labs(), *long_sweeps()]
+            *installations(), *process(), *sanitizers(), *platforms(), *mutants(("process",), 20, Load.ONE_CORE),
+            *labs(), *mutants(("unit",), 60, Load.ONE_CORE), *fuzz(), *stress(), *long_sweeps()]

@@ -69,14 +69,16 @@ def test_only_unfinished_steps_run_again(repository: Repository) -> None:
 
 def test_a_commit_invalidates_the_steps_that_can_depend_on_it(repository: Repository) -> None:
     steps = '*(Step(inputs.name, "true", ONE, inputs=inputs) for inputs in Inputs)'
-    repository.expect(0, ": 3 passed", steps)
-    repository.expect(1, ": 3 stale", steps.replace("true", "true; true"), "--status")
+    repository.expect(0, ": 4 passed", steps)
+    repository.expect(1, ": 4 stale", steps.replace("true", "true; true"), "--status")
+    repository.commit("test/process/test_a.py", "code")
+    assert "- stale: TREE\n" in repository.expect(1, ": 3 passed, 1 stale", steps, "--status")
     repository.commit("README.md", "text")
-    assert "- stale: TREE\n" in repository.expect(1, ": 2 passed, 1 stale", steps, "--status")
+    assert "- stale: CODE_AND_DOCS TREE\n" in repository.expect(1, ": 2 passed, 2 stale", steps, "--status")
     repository.commit("test/check.c", "code")
-    assert "- stale: CODE TREE\n" in repository.expect(1, ": 1 passed, 2 stale", steps, "--status")
+    assert "- stale: CODE CODE_AND_DOCS TREE\n" in repository.expect(1, ": 1 passed, 3 stale", steps, "--status")
     repository.commit("main.c", "code")
-    repository.expect(1, ": 3 stale", steps, "--status")
+    repository.expect(1, ": 4 stale", steps, "--status")
 
 
 def test_a_release_continues_on_another_machine(repository: Repository) -> None:
