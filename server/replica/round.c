@@ -32,7 +32,8 @@ static void begin_round_at(struct server *server, u64 now_ns)
         tell_busy(server, true);
     loop_time_begin(&server->loop_time, &clocks);
     server->raft.date_ms = clock_wall_ns() / NS_PER_MS;
-    server->raft.date_ns = now_ns;
+    /* Read second, so that a preemption between the readings cannot make raft_date_ms run ahead. */
+    server->raft.date_ns = clock_monotonic_ns();
     liveness_begin_round(&server->liveness, server->loop_time.began_ns);
 }
 

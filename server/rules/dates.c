@@ -65,7 +65,7 @@ u64 dates_majority_ms(const struct raft *raft, const struct leadership *leadersh
     for (u32 p = 0; p < raft->configuration.count; p++) {
         const struct progress *peer = &leadership->peers[p];
         if (peer->id == raft->self)
-            dates[p] = raft->date_ms;
+            dates[p] = raft_date_ms(raft, leadership->awake_ns);
         else if (peer->clock.reported_ns + raft->election_timeout_ns_max + 2 * WINDOW_NS >
                  newest_ns)
             dates[p] = estimate_ms(&peer->clock, leadership->awake_ns);
@@ -88,5 +88,5 @@ struct clock_offset dates_own_offset(const struct raft *raft, const struct leade
 {
     if (leadership == NULL)
         return raft->clock_offset;
-    return offset_of(raft->date_ms, dates_majority_ms(raft, leadership));
+    return offset_of(raft_date_ms(raft, leadership->awake_ns), dates_majority_ms(raft, leadership));
 }

@@ -1,5 +1,6 @@
 /* check_date_marks.c - when the leader writes dates into the log. */
 #include "server/rules/date_marks.h"
+#include "server/rules/dates.h"
 #include "server/rules/ticks.h"
 
 #include "test/unit/support/leader_unit.h"
@@ -59,6 +60,20 @@ START_TEST(date_marks__the_first_includes_a_slow_sync_of_the_vote)
     adopt_term(&raft, 2);
     leadership_begin(&raft, &leadership, T_BEGIN + 400 * T_MS);
     ck_assert_uint_eq(log_entry(&raft.log, 2).serial, DATE_MS + 400);
+    ck_assert_uint_eq(dates_correct_us(&raft, &leadership, DATE_MS * 1000), (DATE_MS + 400) * 1000);
+    release();
+}
+END_TEST
+
+START_TEST(date_marks__a_slow_sync_is_no_clock_offset)
+{
+    lead_at_level(FEATURE_REFUSALS);
+    raft.date_ns = T_BEGIN;
+    for (u32 peer = 1; peer < 3; peer++)
+        dates_note_report(&raft, &leadership, &leadership.peers[peer], DATE_MS, T_BEGIN);
+    leadership_note_poll(&raft, &leadership, T_BEGIN + 400 * T_MS);
+    ck_assert_uint_eq(dates_own_offset(&raft, &leadership).behind_ms, 0);
+    ck_assert_uint_eq(date_marks_now_ms(&raft, &leadership), DATE_MS + 400);
     release();
 }
 END_TEST
