@@ -73,10 +73,14 @@ class Recipes(Case):
         ann.execute_command("RAFT.SESSION", "CLOSE", session)
         self.assertIsNone(bob.get("lock"))
 
-    def start_candidates(self):
-        self.candidates = {"c%d" % first: self.start("elect", "boss", "c%d" % first, first=first)
-                           for first in range(3)}
-        return self.elected()
+    def start_candidates(self, first_server):
+        """Starts one for each server. Returns the one at `first_server`, which leads."""
+        self.candidates = {}
+        for server in (first_server, *self.servers.others(first_server)):
+            name = "c%d" % server.number
+            self.candidates[name] = self.start("elect", "boss", name, first=server.number - 1)
+            self.elected()
+        return self.candidates["c%d" % first_server.number]
 
     def leading(self):
         return [each for each in self.candidates.values() if self.lines(each.path)[-1:] == ["leads"]]
@@ -89,36 +93,49 @@ class Recipes(Case):
         with self.servers.running()[0].client() as client:
             return wait_until("only the key's holder leads", sole_leader)
 
-    def test_a_leader_election(self):
-        first = self.start_candidates()
-        began = time.monotonic()
-        self.kill_leader()
-        # After split votes the failover takes an election timeout, and the lease may lapse.
-        lease_may_lapse = time.monotonic() - began > 1
-        time.sleep(3)  # longer than a lease
-        if lease_may_lapse:
-            first = self.elected()
-        else:
-            self.assertEqual((self.leading(), self.lines(first.path)), ([first], ["leads"]))
-        before = self.lines(first.path)
-        first.send_signal(signal.SIGSTOP)  # it does not know that it leads no more
-        second, = wait_until("another one leads", lambda: [c for c in self.leading() if c is not first])
-        first.send_signal(signal.SIGCONT)
-        wait_until("the first one knows", lambda: self.leading() == [second])
-        self.assertEqual(self.lines(first.path), before + ["leads no more"])
+    def longest_write_seconds(self, seconds):
+        """Writes through every running server for that long."""
+        times = [time.monotonic()]
+        while times[-1] < times[0] + seconds:
+            for server in self.servers.running():
+                with server.client() as client:
+                    client.set("probe", "")
+            time.sleep(0.02)
+            times.append(time.monotonic())
+        return max(later - earlier for earlier, later in zip(times, times[1:]))
 
-    def test_a_lease_is_renewed_until_the_quorum_is_lost(self):
-        first = self.start_candidates()
-        time.sleep(3)  # longer than a lease
-        self.assertEqual((self.leading(), self.lines(first.path)), ([first], ["leads"]))
+    def test_a_leader_election(self):
         leader = self.servers.wait_for_leader()
-        follower = self.servers.others(leader)[0]
-        follower.kill()
+        self.start_candidates(leader)
+        first = self.elected()
+        before = self.lines(first.path)
         leader.kill()
-        wait_until("no candidate leads", lambda: not self.leading())
-        follower.start()
-        self.servers.wait_until_joined()
-        self.elected()
+        # After split votes the failover takes an election timeout, and the lease may lapse.
+        if self.longest_write_seconds(3) < 0.3:
+            self.assertEqual((self.leading(), self.lines(first.path)), ([first], before))
+        first = self.elected()
+        first.send_signal(signal.SIGSTOP)  # it does not know that it leads no more
+        wait_until("another one leads", lambda: [c for c in self.leading() if c is not first])
+        first.send_signal(signal.SIGCONT)
+        self.assertIsNot(self.elected(), first)
+        self.assertEqual(self.lines(first.path)[-2:], ["leads", "leads no more"])
+
+    def test_a_lease_is_renewed_before_it_expires(self):
+        def is_renewed():
+            began, left_ms = time.monotonic(), client.pttl("boss")
+            time.sleep(0.1)
+            return client.pttl("boss") > left_ms > (time.monotonic() - began) * 1000 + 500
+        self.start("elect", "boss", "c")
+        with self.servers.wait_for_leader().client() as client:
+            wait_until("the TTL rises while the key cannot have expired", is_renewed)
+
+    def test_a_candidate_resigns_while_its_server_hangs(self):
+        follower = self.servers.followers()[0]
+        first = self.start_candidates(follower)
+        follower.signal(signal.SIGSTOP)
+        wait_until("another one leads", lambda: [c for c in self.leading() if c is not first])
+        # Its socket times out three seconds after the lease.
+        wait_until("the first one has resigned", lambda: first not in self.leading(), seconds=1.5)
 
     def test_service_registration(self):
         def registered():

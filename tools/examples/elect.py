@@ -3,6 +3,7 @@
 
 The leader has a key that ends by itself, and makes it last while it lives. It may act up to `until`, which is
 counted from before it asked, by a clock that nobody sets: so its time is over before another one takes over."""
+import signal
 import sys
 import time
 
@@ -21,20 +22,27 @@ def lead(client, name, me):
 
 
 def main(name, me, *servers):
-    until = 0
+    leading = False
+
+    def report(leads):
+        nonlocal leading
+        if leads != leading:
+            leading = leads
+            print("leads" if leads else "leads no more", flush=True)
+
+    # A timer ends the lease, because a request can block for longer than the lease lasts.
+    signal.signal(signal.SIGALRM, lambda *_: report(False))
     for client in connections(servers):
         try:
             while True:
-                asked = time.monotonic()
+                until = time.monotonic() + LEASE_MS / 1000 * 0.9
                 leads = lead(client, name, me)
-                if leads != (until > 0):
-                    print("leads" if leads else "leads no more", flush=True)
-                until = asked + LEASE_MS / 1000 * 0.9 if leads else 0
+                signal.setitimer(signal.ITIMER_REAL, 0)
+                report(leads and time.monotonic() < until)
+                signal.setitimer(signal.ITIMER_REAL, max(until - time.monotonic(), 0.001))
                 time.sleep(LEASE_MS / 8000)
         except redis.RedisError:
-            if 0 < until < time.monotonic():
-                print("leads no more", flush=True)
-                until = 0
+            pass
 
 
 main(*sys.argv[1:])
