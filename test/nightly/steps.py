@@ -27,7 +27,7 @@ def build(variant: str, targets: str) -> Preparation:
     return Preparation(f"build-{variant}", f"{MAKE} VARIANT={variant} {targets}")
 
 
-RELEASE = (*setup("extended"), build("release", "process-programs unit-programs manuals lab-kit"))
+RELEASE = (*setup("nightly", "extended"), build("release", "process-programs unit-programs manuals lab-kit"))
 SANITIZED = {"asan": (*RELEASE, build("asan", "process-programs unit-programs")),
              "tsan": (*RELEASE, build("tsan", "process-programs"))}
 FUZZERS = (*RELEASE, *setup("fuzz"), build("fuzz", "fuzzers build/fuzz/test/unit/check_kv_scripts"))
@@ -50,7 +50,7 @@ def process_tests(name: str, count: int, variables: str, needs: tuple[Preparatio
 
 
 def process() -> Iterator[Step]:
-    needs = (*RELEASE, *setup("nightly", "bench", "libraries", "huey", "newer"))
+    needs = (*RELEASE, *setup("bench", "libraries", "huey", "newer"))
     yield Step("process/timing", f'make -s process TIER=nightly PROCESS="{" ".join(TIMING_TESTS)}"', Load.ALONE, needs)
     yield from process_tests("process/nightly", 4, "TIER=nightly", needs, TIMING_TESTS + LAB_TESTS)
     yield from process_tests("process/mixed", 2, 'DESIGN=mixed TIER="standard extended"', RELEASE,
@@ -170,8 +170,8 @@ def platforms() -> Iterator[Step]:
 
 
 def all_steps() -> list[Step]:
-    """A fix invalidates every result, so the steps that are most likely to fail come first."""
-    return [*analysis(), *mutants(("simulator",), 40, Load.BACKGROUND),
-            *mutants(("chaos", "explore"), 13, Load.BACKGROUND), *required_searches(), *simulator(),
+    """A fix to the server invalidates every result, so the steps that are most likely to need one come first."""
+    return [*required_searches(), *long_sweeps(), *simulator(), *mutants(("chaos", "explore"), 13, Load.BACKGROUND),
+            *mutants(("simulator",), 40, Load.BACKGROUND), *analysis(),
             *installations(), *process(), *sanitizers(), *platforms(), *mutants(("process",), 20, Load.ONE_CORE),
-            *labs(), *mutants(("unit",), 60, Load.ONE_CORE), *fuzz(), *stress(), *long_sweeps()]
+            *labs(), *mutants(("unit",), 60, Load.ONE_CORE), *fuzz(), *stress()]
