@@ -9,6 +9,7 @@ import tempfile
 import threading
 import time
 import traceback
+from multiprocessing.pool import ThreadPool
 
 from lib.harness import history, inputs, resp, scenario, start_module
 from lib.harness.patience import NotSetUp, Patience, Stuck
@@ -326,7 +327,7 @@ class Run:
         all_report = self.clients.stop()
         if not all_report:
             self.verdicts.append(Verdict("all clients report", UNCLEAR, "one of them has failed"))
-        self.check([workload.finish for workload in self.workloads] + ([self.leases.judge] if self.leases else []))
+        self.finish_workloads()
         names = [os.path.join(self.clients.directory, name)
                  for name in sorted(os.listdir(self.clients.directory))]
         keys = {operation["k"] for name in names for operation in history.read(name)}
@@ -340,6 +341,13 @@ class Run:
                         shutil.copyfileobj(part, whole)
             self.operations = list(history.read(self.history))
             self.is_complete = all_report
+
+    def finish_workloads(self) -> None:
+        """Concurrently, because each can wait a minute for a cluster that has stopped serving."""
+        functions = [workload.finish for workload in self.workloads] + ([self.leases.judge] if self.leases else [])
+        # Unlike ThreadPoolExecutor, this pool does not wait for its threads after an interrupt.
+        with ThreadPool(max(len(functions), 1)) as pool:
+            self.check([pool.apply_async(function).get for function in functions])
 
     def read_all(self, keys, path):
         checks.read_all(self.cluster, keys, path)
