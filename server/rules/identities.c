@@ -3,6 +3,7 @@
 
 #include "server/rules/lineage.h"
 #include "server/rules/reconfigure.h"
+#include "server/rules/reserve.h"
 #include "server/rules/rollback.h"
 #include "server/rules/trust.h"
 
@@ -113,7 +114,10 @@ static server_id next_to_register(const struct raft *raft, const struct leadersh
             continue;
         const struct session *session = sessions_of(&raft->sessions, id);
         u64 start_id = start_of(raft, id);
-        if (start_id != 0 && (session == NULL || session->start_id != start_id))
+        if (start_id == 0 || (session != NULL && session->start_id == start_id))
+            continue;
+        /* The leader's own session belongs to its election: its clients' writes wait for it. */
+        if (id == raft->self || reserve_admits_routine(raft, leadership, SESSION_PAYLOAD_SIZE))
             return id;
     }
     return SERVER_NONE;

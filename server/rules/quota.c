@@ -87,11 +87,8 @@ bool quota_is_due(const struct raft *raft, const struct leadership *leadership)
     /* raft->usage is current only when every earlier quota entry has been applied. */
     if (!raft->usage.supported ||
         raft->last_applied < u64_max(leadership->first_index, leadership->quota_index) ||
-        raft->room_bytes < ROOM_TO_LEAD ||
-        lineage_at(raft, raft->last_applied)->feature < FEATURE_QUOTAS)
-        return false;
-    if (reserve_check(raft, leadership, RECORD_HEADER_SIZE + QUOTA_SIZE_MAX, false) !=
-        SHORTAGE_NONE)
+        lineage_at(raft, raft->last_applied)->feature < FEATURE_QUOTAS ||
+        !reserve_admits_routine(raft, leadership, QUOTA_SIZE_MAX))
         return false;
     const struct quota *logged = &raft->usage.quota;
     const struct quota wanted = wanted_quota(raft, leadership);

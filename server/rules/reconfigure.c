@@ -5,6 +5,8 @@
 
 bool reconfigure_may(const struct raft *raft, const struct leadership *leadership)
 {
+    if (raft->room_bytes == 0)
+        return false;
     return raft->configuration.index != 0 && raft->configuration.index <= raft->commit_index &&
            leadership->first_index <= raft->commit_index;
 }

@@ -12,7 +12,7 @@
 /* [Changes 1, §6] Whether a configuration may follow now: the newest one is committed, and so is an
  * entry of the leader's own term. Without the second, two leaders could each change one server
  * beside a configuration that the other does not know, and their quorums need not meet (the mistake
- * in single-server changes that was found in 2015). */
+ * in single-server changes that was found in 2015). The log must not be full. */
 bool reconfigure_may(const struct raft *raft, const struct leadership *leadership);
 
 /* Appends the configuration, or another feature level; returns the entry's index. */

@@ -69,6 +69,14 @@ enum log_shortage reserve_check(const struct raft *raft, const struct leadership
     return leadership_depends_on(raft, leadership, lacking) ? shortage : SHORTAGE_NONE;
 }
 
+bool reserve_admits_routine(const struct raft *raft, const struct leadership *leadership,
+                            u32 payload_size)
+{
+    u64 size = RECORD_HEADER_SIZE + payload_size;
+    return raft->room_bytes >= ROOM_TO_LEAD &&
+           reserve_check(raft, leadership, size, false) == SHORTAGE_NONE;
+}
+
 bool reserve_stops_growth(const struct raft *raft, const struct leadership *leadership)
 {
     return reserve_check(raft, leadership, 0, true) != SHORTAGE_NONE ||

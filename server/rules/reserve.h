@@ -2,8 +2,9 @@
  *
  * Normally the disk quota stops growth long before. If another program fills the disk, or file
  * descriptors run out, the last room_bytes_min of the log are rationed: growing writes stop first,
- * then deletes, keep-alives and ticks. The rest is for elections and membership changes. The leader
- * also rations the logs of a quorum, because an entry that cannot commit blocks all later ones.
+ * then deletes, keep-alives and the leader's routine entries. The rest is for elections and
+ * membership changes. The leader also rations the logs of a quorum, because an entry that cannot
+ * commit blocks all later ones.
  *
  * This decides what is appended, never the result of an entry. Thread: as raft.h. */
 #ifndef MAILRAFT_RULES_RESERVE_H
@@ -30,6 +31,11 @@ bool reserve_holds_back(const struct raft *raft, const struct leadership *leader
 /* Why a record of `size` bytes must not be appended; SHORTAGE_NONE if it may. */
 enum log_shortage reserve_check(const struct raft *raft, const struct leadership *leadership,
                                 u64 size, bool grows);
+
+/* Whether the leader may append a tick, a quota or a follower's session. These can recur without
+ * limit, and an append that finds no space stops the server. */
+bool reserve_admits_routine(const struct raft *raft, const struct leadership *leadership,
+                            u32 payload_size);
 
 /* Whether even the smallest growing write is refused, here or for lack of a quorum with space. */
 bool reserve_stops_growth(const struct raft *raft, const struct leadership *leadership);

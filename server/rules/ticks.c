@@ -49,10 +49,8 @@ static u32 payload_size(const struct raft *raft)
 
 static bool may_tick(const struct raft *raft, const struct leadership *leadership)
 {
-    if (leadership->tick_index > raft->last_applied || raft->room_bytes < ROOM_TO_LEAD)
-        return false;
-    return reserve_check(raft, leadership, RECORD_HEADER_SIZE + payload_size(raft), false) ==
-           SHORTAGE_NONE;
+    return leadership->tick_index <= raft->last_applied &&
+           reserve_admits_routine(raft, leadership, payload_size(raft));
 }
 
 /* The log's time at which a tick is due; UINT64_MAX: none is. */

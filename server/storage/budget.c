@@ -76,6 +76,13 @@ bool storage_has_spare(struct storage *storage)
     return preparer_largest(&storage->preparer) != 0;
 }
 
+bool storage_can_reset(struct storage *storage)
+{
+    /* Two marks, because an earlier snapshot may still be waiting to be installed. */
+    return storage->segment.size - storage->offset >= 2 * batch_total_size(0) ||
+           !preparer_is_failing(&storage->preparer);
+}
+
 /* The first row at or after a position in the log. */
 static size_t row_from(const struct storage *storage, u64 segment, u64 offset)
 {

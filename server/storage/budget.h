@@ -38,6 +38,9 @@ enum error_code storage_shortage(struct storage *storage);
 
 bool storage_has_spare(struct storage *storage);
 
+/* False if storage_reset would find no space, which stops the server. */
+bool storage_can_reset(struct storage *storage);
+
 /* The last index in the oldest segment; UINT64_MAX if that segment is still being written. */
 u64 storage_oldest_segment_end(struct storage *storage);
 

@@ -440,6 +440,14 @@ enum error_code preparer_shortage(struct preparer *preparer)
     return code;
 }
 
+bool preparer_is_failing(struct preparer *preparer)
+{
+    mutex_lock(&preparer->lock);
+    bool failing = !at_limit_locked(preparer) && shortage_locked(preparer) != ERROR_NONE;
+    mutex_unlock(&preparer->lock);
+    return failing;
+}
+
 u64 preparer_stable_bytes(struct preparer *preparer)
 {
     mutex_lock(&preparer->lock);

@@ -115,6 +115,8 @@ void preparer_figures(struct preparer *preparer, u64 *segments, u64 *disk_bytes,
 void preparer_limit(struct preparer *preparer, u64 bytes, bool is_final);
 /* Why there is no spare and none is coming: ERROR_NO_SPACE, ERROR_SYSTEM; otherwise ERROR_NONE. */
 enum error_code preparer_shortage(struct preparer *preparer);
+/* Whether there is no spare, and attempts to create one are failing. None is made at the limit. */
+bool preparer_is_failing(struct preparer *preparer);
 /* Disk space taken by segments; 0 while one is being created or removed. */
 u64 preparer_stable_bytes(struct preparer *preparer);
 

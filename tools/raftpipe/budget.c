@@ -17,6 +17,12 @@ void storage_limit_log(struct storage *storage, u64 bytes, bool is_final)
     (void)is_final;
 }
 
+bool storage_can_reset(struct storage *storage)
+{
+    (void)storage;
+    return true;
+}
+
 enum error_code storage_shortage(struct storage *storage)
 {
     (void)storage;

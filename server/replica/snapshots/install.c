@@ -8,6 +8,16 @@
 #include "server/replica/reporting/events.h"
 #include "server/replica/snapshots/reload.h"
 #include "server/replica/snapshots/snapshot.h"
+#include "server/storage/budget.h"
+
+struct receive_room server_receive_room(struct server *server)
+{
+    struct snapshot_thread *snapshots = &server->snapshot.thread;
+    if (!storage_can_reset(server->storage))
+        return (struct receive_room){.no_space = true};
+    return (struct receive_room){snapshot_thread_receive_room(snapshots),
+                                 snapshot_thread_no_space(snapshots)};
+}
 
 bool server_write_piece(struct server *server, const struct message *request)
 {
@@ -82,11 +92,11 @@ bool server_take_piece(struct server *server, const struct message *request, u64
                        const char **why)
 {
     struct raft *raft = &server->raft;
-    struct snapshot_thread *snapshots = &server->snapshot.thread;
+    struct receive_room room = server_receive_room(server);
     struct message reply;
     enum install_verdict verdict;
-    if (!install_receive_chunk(raft, request, snapshot_thread_receive_room(snapshots),
-                               snapshot_thread_no_space(snapshots), now_ns, &reply, &verdict, why))
+    if (!install_receive_chunk(raft, request, room.bytes, room.no_space, now_ns, &reply, &verdict,
+                               why))
         return false;
     if (verdict == INSTALL_TAKE && !server_write_piece(server, request))
         install_failed(raft, raft->incoming.order);

@@ -7,6 +7,14 @@
 
 #include "server/replica/replica.h"
 
+struct receive_room {
+    u64 bytes;
+    bool no_space; /* the disk is full, not merely busy */
+};
+
+/* How much of a leader's snapshot can be accepted now. */
+struct receive_room server_receive_room(struct server *server);
+
 /* Takes down the next piece of a snapshot that a leader sends; false when that is not possible
  * now. */
 WARN_UNUSED bool server_write_piece(struct server *server, const struct message *request);

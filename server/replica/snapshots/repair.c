@@ -5,6 +5,7 @@
 
 #include "common/clock.h"
 #include "server/replica/disk_space.h"
+#include "server/replica/snapshots/install.h"
 #include "server/replica/snapshots/snapshot.h"
 #include "server/storage/diverged.h"
 
@@ -140,7 +141,7 @@ static void receive(struct server *server)
         fail(server, "this server became the leader");
     } else if (divergence->offered && server->repair.kind != REPAIR_FORCED) {
         fail(server, "the leader's state is disputed; force the repair to adopt it");
-    } else if (snapshot_thread_no_space(&server->snapshot.thread)) {
+    } else if (server_receive_room(server).no_space) {
         fail(server, "no disk space for the leader's snapshot");
     } else if (waits_with_a_full_log(server)) {
         fail(server, "the leader sends no snapshot, and the log is full");

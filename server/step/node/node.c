@@ -284,12 +284,12 @@ static void tell_room(struct step_node *node)
 {
     struct step_event event = event_of(node, ON_ROOM);
     struct server *server = node->server;
-    struct snapshot_thread *snapshots = &server->snapshot.thread;
+    struct receive_room snapshot = server_receive_room(server);
     event.as.room = (struct step_room){
         .bytes = server_room(server),
         .soon_bytes = storage_room_to_lead(server->storage),
-        .piece_bytes = snapshot_thread_receive_room(snapshots),
-        .no_space = snapshot_thread_no_space(snapshots),
+        .piece_bytes = snapshot.bytes,
+        .no_space = snapshot.no_space,
         .log_bytes = server_snapshot_log_bytes(server),
         .compaction = server_snapshot_limits(server),
     };

@@ -149,7 +149,7 @@ void checks_received(struct cluster *cluster, struct sim_server *server,
 void checks_delivered(struct cluster *cluster, struct sim_server *server, const struct mail *mail);
 /* The server's process is about to end, perhaps in the middle of a step. */
 void checks_ends(struct cluster *cluster, struct sim_server *server);
-/* If it has begun or ended in good order, what it has put up with on its way is forgotten. */
+/* Requires that a clean start or exit leaves no error, and that no append overran a full log. */
 void checks_no_error(struct cluster *cluster, const struct sim_server *server,
                      enum error_code code);
 /* The server's process has begun; its first look will be a comparison with what it promised. */

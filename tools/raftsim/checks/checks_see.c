@@ -139,6 +139,11 @@ void checks_no_error(struct cluster *cluster, const struct sim_server *server, e
         cluster_fail(cluster, "errors", cluster_set_of(server->id),
                      "server %u is running or exited cleanly, but left an error: %s", server->id,
                      server->stop_reason.text);
+    /* A restart after healing would hide this. */
+    if (code == ERROR_NO_SPACE && strstr(server->stop_reason.text, "append entry") != NULL)
+        cluster_fail(cluster, "errors", cluster_set_of(server->id),
+                     "server %u accepted an entry for which its log has no space: %s", server->id,
+                     server->stop_reason.text);
 }
 
 void checks_ends(struct cluster *cluster, struct sim_server *server)
