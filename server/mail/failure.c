@@ -48,7 +48,7 @@
       "ERR the address of server %u is used by another member; nothing changed")                  \
     X(MEMBER_ADDRESS_BAD, "ERR server %u needs a peer address of at most 127 bytes")              \
     X(MEMBER_WAIT,                                                                                \
-      "BUSY a change or term has just begun, a voter is catching up, or the log is full: "        \
+      "BUSY a membership change or a new term has just begun, or a voter is still catching up: "  \
       "retry for server %u")                                                                      \
     X(MEMBER_TOO_OLD, "ERR server %u: membership changes require all servers to run this version")
 

@@ -414,6 +414,8 @@ enum transfer_result membership_begin(struct raft *raft, struct leadership *lead
     *who = order->server != SERVER_NONE ? order->server : order->replaced;
     if (raft->configuration.feature < FEATURE_MEMBERSHIP || raft->configuration.incarnation == 0)
         return MEMBER_TOO_OLD;
+    if (reconfigure_lacks_disk(raft))
+        return MEMBER_NO_SPACE;
     if (!reconfigure_may(raft, leadership) || raft->configuration.joint != 0)
         return MEMBER_WAIT;
     u64 patience_ns = order->patience_ns != 0 ? order->patience_ns : MEMBERSHIP_PATIENCE_NS;

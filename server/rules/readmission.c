@@ -66,7 +66,7 @@ static enum transfer_result judge(const struct raft *raft, struct leadership *le
     if (raft->configuration.feature < FEATURE_IDENTITY)
         return READMIT_TOO_OLD;
     if (!reconfigure_may(raft, leadership))
-        return READMIT_WAIT;
+        return reconfigure_lacks_disk(raft) ? MEMBER_NO_SPACE : READMIT_WAIT;
     if (peer == NULL || peer->shown.start_count == 0)
         return READMIT_NOT_MET;
     if (peer->distrust == DISTRUST_NONE)

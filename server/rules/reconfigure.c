@@ -11,6 +11,11 @@ bool reconfigure_may(const struct raft *raft, const struct leadership *leadershi
            leadership->first_index <= raft->commit_index;
 }
 
+bool reconfigure_lacks_disk(const struct raft *raft)
+{
+    return raft->room_bytes == 0 && raft->shortage != SHORTAGE_NONE;
+}
+
 static u64 append(struct raft *raft, struct leadership *leadership, enum entry_type type,
                   const struct buffer *payload)
 {

@@ -15,6 +15,9 @@
  * in single-server changes that was found in 2015). The log must not be full. */
 bool reconfigure_may(const struct raft *raft, const struct leadership *leadership);
 
+/* Whether the log is full and no further segment can be created. */
+bool reconfigure_lacks_disk(const struct raft *raft);
+
 /* Appends the configuration, or another feature level; returns the entry's index. */
 u64 reconfigure(struct raft *raft, struct leadership *leadership,
                 const struct configuration *configuration);
