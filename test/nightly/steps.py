@@ -135,6 +135,8 @@ def mutants(kinds: tuple[str, ...], per_step: int, load: Load) -> Iterator[Step]
 
 
 def stress() -> Iterator[Step]:
+    yield Step("planted/stress", 'make -s stress-planted PLANTED_OPTIONS="--cpus 1 --journal $OUT/caught.journal"',
+               Load.ONE_CORE, RELEASE, Inputs.CODE)
     for network in ("inside", "proxy", "netns"):
         for design in ("mixed", "per-state", "dispatch", "step"):
             yield Step(f"stress/{design}-{network}", f"make -s stress STRESS_DESIGNS={design} "
@@ -144,8 +146,6 @@ def stress() -> Iterator[Step]:
 
 def installations() -> Iterator[Step]:
     """The longest first, so that the others run concurrently with them."""
-    yield Step("planted/stress", 'make -s stress-planted PLANTED_OPTIONS="--cpus 1 --journal $OUT/caught.journal"',
-               Load.ONE_CORE, RELEASE, Inputs.CODE)
     yield Step("package/trial", "make -s -o deb trial", Load.ONE_CORE, PACKAGES, lock="containers")
     yield Step("package/test", "make -s -o deb package-test", Load.ONE_CORE, PACKAGES, lock="containers")
     yield Step("kubernetes", "make -s kubernetes-test", Load.ONE_CORE, (*RELEASE, *setup("kubernetes")))
