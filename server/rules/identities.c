@@ -117,7 +117,7 @@ static server_id next_to_register(const struct raft *raft, const struct leadersh
         if (start_id == 0 || (session != NULL && session->start_id == start_id))
             continue;
         /* The leader's own session belongs to its election: its clients' writes wait for it. */
-        if (id == raft->self || reserve_admits_routine(raft, leadership, SESSION_PAYLOAD_SIZE))
+        if (id == raft->self || reserve_admits_session(raft, leadership))
             return id;
     }
     return SERVER_NONE;

@@ -5,7 +5,8 @@
 
 bool reconfigure_may(const struct raft *raft, const struct leadership *leadership)
 {
-    if (raft->room_bytes == 0)
+    /* Storage holds back enough for the entry that ends joint consensus. */
+    if (raft->room_bytes == 0 && raft->configuration.joint == 0)
         return false;
     return raft->configuration.index != 0 && raft->configuration.index <= raft->commit_index &&
            leadership->first_index <= raft->commit_index;

@@ -39,22 +39,25 @@ bool reserve_holds_back(const struct raft *raft, const struct leadership *leader
            !reserve_is_in_use(raft, leadership);
 }
 
+static u64 election_bytes(const struct raft *raft)
+{
+    return u64_min(raft->room_bytes_min / 2, ELECTION_BYTES_MAX);
+}
+
 static u64 bytes_needed(const struct raft *raft, u64 size, bool grows)
 {
     u64 reserve = raft->room_bytes_min;
     if (grows && quota_lacks_disk(&raft->usage.quota, raft->usage.used_bytes))
         return UINT64_MAX / 2; /* it would use log space only to be refused at apply */
     /* The last growing write may cross the threshold, so that the disk is then reported as full. */
-    return grows ? u64_max(reserve, size + reserve_floor_bytes(raft))
-                 : size + u64_min(reserve / 2, ELECTION_BYTES_MAX);
+    return grows ? u64_max(reserve, size + reserve_floor_bytes(raft)) : size + election_bytes(raft);
 }
 
-enum log_shortage reserve_check(const struct raft *raft, const struct leadership *leadership,
-                                u64 size, bool grows)
+/* Why the leader or a quorum lacks `bytes` beyond the uncommitted entries. */
+static enum log_shortage shortage_of(const struct raft *raft, const struct leadership *leadership,
+                                     u64 bytes)
 {
-    if (!reserve_is_in_use(raft, leadership))
-        return SHORTAGE_NONE;
-    u64 needed = leadership->uncommitted_bytes + bytes_needed(raft, size, grows);
+    u64 needed = leadership->uncommitted_bytes + bytes;
     if (raft->shortage != SHORTAGE_NONE && reserve_room(raft, raft->room_bytes) < needed)
         return raft->shortage;
     enum log_shortage shortage = SHORTAGE_NONE;
@@ -67,6 +70,20 @@ enum log_shortage reserve_check(const struct raft *raft, const struct leadership
         }
     }
     return leadership_depends_on(raft, leadership, lacking) ? shortage : SHORTAGE_NONE;
+}
+
+enum log_shortage reserve_check(const struct raft *raft, const struct leadership *leadership,
+                                u64 size, bool grows)
+{
+    if (!reserve_is_in_use(raft, leadership))
+        return SHORTAGE_NONE;
+    return shortage_of(raft, leadership, bytes_needed(raft, size, grows));
+}
+
+bool reserve_admits_session(const struct raft *raft, const struct leadership *leadership)
+{
+    return raft->room_bytes != 0 &&
+           shortage_of(raft, leadership, election_bytes(raft) / 4 * 3) == SHORTAGE_NONE;
 }
 
 bool reserve_admits_routine(const struct raft *raft, const struct leadership *leadership,

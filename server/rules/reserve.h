@@ -2,7 +2,7 @@
  *
  * Normally the disk quota stops growth long before. If another program fills the disk, or file
  * descriptors run out, the last room_bytes_min of the log are rationed: growing writes stop first,
- * then deletes, keep-alives and the leader's routine entries. The rest is for elections and
+ * then deletes, keep-alives and ticks, then followers' sessions. The rest is for elections and
  * membership changes. The leader also rations the logs of a quorum, because an entry that cannot
  * commit blocks all later ones.
  *
@@ -32,8 +32,11 @@ bool reserve_holds_back(const struct raft *raft, const struct leadership *leader
 enum log_shortage reserve_check(const struct raft *raft, const struct leadership *leadership,
                                 u64 size, bool grows);
 
-/* Whether the leader may append a tick, a quota or a follower's session. These can recur without
- * limit, and an append that finds no space stops the server. */
+/* Whether the leader may register a follower's start. A rolling restart needs that even when
+ * deletes are refused, but a crash loop must not use up the space for elections. */
+bool reserve_admits_session(const struct raft *raft, const struct leadership *leadership);
+
+/* Whether the leader may append a tick or a quota. */
 bool reserve_admits_routine(const struct raft *raft, const struct leadership *leadership,
                             u32 payload_size);
 

@@ -248,6 +248,9 @@ bool transfer_without_room(const struct raft *raft, const struct leadership *lea
     server_id who;
     if (!refused && !raft_is_full(raft))
         return false;
+    /* In joint consensus, a successor may need this full log for its first commit. */
+    if (raft->configuration.joint != 0)
+        return false;
     u64 settled_ns = leadership->began_ns + YOUNG_TIMEOUTS * raft->election_timeout_ns_min;
     if (transfer_goes_on(transfer) || now_ns < u64_max(transfer->rests_ns, settled_ns) ||
         transfer_choose(raft, leadership, now_ns) == SERVER_NONE)

@@ -421,4 +421,23 @@ START_TEST(demote__refused_if_a_remaining_voter_has_no_space_for_a_snapshot)
 }
 END_TEST
 
+START_TEST(joint__a_full_leader_ends_it_before_it_transfers)
+{
+    struct transfer transfer = {0};
+    lead_changing(3);
+    ck_assert_int_eq(order((struct membership_order){.kind = MEMBERSHIP_DEMOTE, .server = 3}),
+                     TRANSFER_BEGUN);
+    ck_assert_str_eq(members(), "1 2 -3");
+    raft.room_bytes = 0;
+    now_ns += 60 * NS_PER_S; /* a new leader does not transfer */
+    catches_up(2);
+    ck_assert(!transfer_without_room(&raft, &leadership, &transfer, true, now_ns));
+    commit_all();
+    catches_up(2);
+    ck_assert_str_eq(members(), "1 2 ~3");
+    ck_assert(transfer_without_room(&raft, &leadership, &transfer, true, now_ns));
+    release();
+}
+END_TEST
+
 UNIT_MAIN("membership")
