@@ -38,7 +38,7 @@ enum error_code storage_shortage(struct storage *storage);
 
 bool storage_has_spare(struct storage *storage);
 
-/* False if storage_reset would find no space, which stops the server. */
+/* False if storage_reset would stop the server for lack of disk space. Ignores the log limit. */
 bool storage_can_reset(struct storage *storage);
 
 /* The last index in the oldest segment; UINT64_MAX if that segment is still being written. */
