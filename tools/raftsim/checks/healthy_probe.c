@@ -77,11 +77,22 @@ static bool keep_waiting(struct cluster *cluster, u64 deadline_ns)
 /* Broken connections make followers resend their writes, which can leave the leader with megabytes
  * of duplicates. A follower that has to wait for each tiny segment is retried at heartbeats. */
 struct backlog {
-    u64 allowance_ns; /* for replicating the largest backlog seen */
-    u64 last_index;   /* of that backlog */
-    u64 held;         /* entries up to there, summed over the members */
-    u64 advanced_ns;  /* when that last rose */
+    u64 allowance_ns;                  /* for replicating the largest backlog seen */
+    u64 last_index;                    /* of that backlog */
+    u64 held[CLUSTER_SERVERS_MAX + 1]; /* the most entries up to there that a member has had */
+    u64 advanced_ns;                   /* when one of those last rose */
 };
+
+/* One thread reads the log for all lagging members, and a tiny message holds few entries. */
+static u64 log_read_time_ns(const struct cluster *cluster, u64 last_index)
+{
+    u64 entries = 0;
+    for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1) {
+        u64 held = cluster_last_index(cluster, cluster_set_first(rest));
+        entries += last_index - u64_min(held, last_index);
+    }
+    return entries * cluster->config.disk_read_ns;
+}
 
 static void measure_backlog(const struct cluster *cluster, struct backlog *backlog)
 {
@@ -91,17 +102,19 @@ static void measure_backlog(const struct cluster *cluster, struct backlog *backl
     if (leader == NULL || leader->lead == NULL)
         return;
     u64 segments = leader->lead->leadership.uncommitted_bytes / leader->options.segment_bytes;
-    u64 allowance_ns = segments * HEARTBEATS_PER_SEGMENT * leader->options.heartbeat_ns;
+    u64 allowance_ns = segments * HEARTBEATS_PER_SEGMENT * leader->options.heartbeat_ns +
+                       log_read_time_ns(cluster, leader->raft.log.last_index);
     if (allowance_ns > backlog->allowance_ns) {
         backlog->allowance_ns = allowance_ns;
         backlog->last_index = leader->raft.log.last_index;
     }
-    u64 held = 0;
-    for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1)
-        held += u64_min(cluster_last_index(cluster, cluster_set_first(rest)), backlog->last_index);
-    if (held > backlog->held) {
-        backlog->held = held;
-        backlog->advanced_ns = cluster->world.now_ns;
+    for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1) {
+        server_id member = cluster_set_first(rest);
+        u64 held = u64_min(cluster_last_index(cluster, member), backlog->last_index);
+        if (held > backlog->held[member]) {
+            backlog->held[member] = held;
+            backlog->advanced_ns = cluster->world.now_ns;
+        }
     }
 }
 
