@@ -22,11 +22,12 @@ EXIT_USAGE, EXIT_BUSY = 64, 75
 
 def parse(groups: str) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, epilog=f"groups: {groups}")
-    parser.add_argument("names", nargs="*", metavar="STEP", help="a group, or one step such as seeds/1 (default: all)")
+    parser.add_argument("names", nargs="*", metavar="STEP", help="a group, or one step such as seeds/1")
     parser.add_argument("--results", type=Path, default=os.environ.get("NIGHTLY_RESULTS", "build/nightly"),
                         metavar="DIR", help="results and logs (default: $NIGHTLY_RESULTS or build/nightly)")
     parser.add_argument("--release", action="store_true",
-                        help=f"also count the results in {RELEASE}, and update that file for you to commit")
+                        help=f"also run the searches that only a release needs; count the results in {RELEASE}, "
+                             "and update that file for you to commit")
     parser.add_argument("--status", action="store_true", help="only print the results, as Markdown")
     parser.add_argument("-v", "--verbose", action="store_true", help="print a row for each step instead of each group")
     parser.add_argument("--minutes", type=float, default=math.inf, metavar="N", help="start no step after N minutes")
@@ -60,7 +61,10 @@ def main(steps: list[Step]) -> int:
             print(f"run-nightly: no step '{name}'; --status -v lists the steps of these groups: {groups}",
                   file=sys.stderr)
             return EXIT_USAGE
-    selected = [step for step in steps if not options.names or {step.name, step.group} & set(options.names)]
+    if options.names:
+        selected = [step for step in steps if {step.name, step.group} & set(options.names)]
+    else:
+        selected = [step for step in steps if options.release or not step.release_only]
     if not options.status:
         run(selected, options)
         print()

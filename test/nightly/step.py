@@ -48,6 +48,7 @@ class Step:
     inputs: Inputs = Inputs.TREE
     cpu_seconds: int = 0  # the command is repeated until it has used this much
     lock: str = ""  # steps with the same lock never overlap
+    release_only: bool = False  # runs with --release, or if it is named
 
     @property
     def group(self) -> str:

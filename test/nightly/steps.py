@@ -1,5 +1,6 @@
 """The steps of the nightly run, in the order in which they start. What .ci/run checks is not repeated."""
 import re
+from dataclasses import replace
 from pathlib import Path
 from typing import Iterator
 
@@ -17,6 +18,8 @@ LAB_TESTS = ("test_lab.", "test_lab_grades.")
 # These ignore DESIGN, and CI has run them.
 TESTS_WITHOUT_DESIGN = ("test_lab_grades.", "test_nightly.", "test_planted.", "test_raftcheck.", "test_raftsim.",
                         "test_raftsim_limits.", "test_switch.")
+# ThreadSanitizer cannot find a race in the simulator, which runs one fiber at a time.
+SIMULATOR_TESTS = ("test_raftsim.", "test_raftsim_limits.", "test_docs.Examples.test_simulator")
 
 
 def setup(*targets: str) -> tuple[Preparation, ...]:
@@ -60,7 +63,8 @@ def process() -> Iterator[Step]:
 def sanitizers() -> Iterator[Step]:
     for variant, needs in SANITIZED.items():
         yield Step(f"{variant}/unit", f"{MAKE} VARIANT={variant} unit", Load.ALL_CORES, needs, Inputs.CODE_AND_DOCS)
-        yield from process_tests(f"{variant}/process", 3, f'VARIANT={variant} TIER="standard extended"', needs)
+        yield from process_tests(f"{variant}/process", 3, f'VARIANT={variant} TIER="standard extended"', needs,
+                                 SIMULATOR_TESTS if variant == "tsan" else ())
 
 
 def search(name: str, command: str, needs: tuple[Preparation, ...] = RELEASE, lock: str = "") -> Step:
@@ -78,7 +82,7 @@ def fresh_seeds(name: str, count: int, per_step: int, options: str) -> Iterator[
                     f"{RAFTSIM} chaos {options} --seeds $((SEED + {first}))..$((SEED + {first + per_step - 1}))")
 
 
-def required_searches() -> Iterator[Step]:
+def release_searches() -> Iterator[Step]:
     # One search, because each shorter one would visit the same shallow states.
     yield Step("explore", f'{RAFTSIM} explore --cpu --time "$CPU"s --seed "$SEED" -j "$(nproc)" -o "$OUT/failure.scn"',
                Load.BACKGROUND, RELEASE, Inputs.PROGRAMS, cpu_seconds=3600)
@@ -171,7 +175,8 @@ def platforms() -> Iterator[Step]:
 
 def all_steps() -> list[Step]:
     """A fix to the server invalidates every result, so the steps that are most likely to need one come first."""
-    return [*required_searches(), *long_sweeps(), *simulator(), *mutants(("chaos", "explore"), 13, Load.BACKGROUND),
+    return [*(replace(step, release_only=True) for step in release_searches()),
+            *long_sweeps(), *simulator(), *mutants(("chaos", "explore"), 13, Load.BACKGROUND),
             *mutants(("simulator",), 40, Load.BACKGROUND), *analysis(),
             *installations(), *process(), *sanitizers(), *platforms(), *mutants(("process",), 20, Load.ONE_CORE),
             *labs(), *mutants(("unit",), 60, Load.ONE_CORE), *fuzz(), *stress()]

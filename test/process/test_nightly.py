@@ -104,6 +104,15 @@ def test_a_release_continues_on_another_machine(repository: Repository) -> None:
     assert record.read_text() == ""
 
 
+def test_a_release_needs_its_additional_steps(repository: Repository) -> None:
+    steps = 'Step("a", "true", ONE), Step("b", "true", ONE, release_only=True)'
+    repository.commit("test/nightly/steps.py", "")
+    repository.expect(0, ": 1 passed", steps)
+    assert "- missing: b\n" in repository.expect(1, ": 1 passed, 1 missing", steps, "--release", "--status")
+    repository.expect(0, ": 1 passed", steps, "b")
+    repository.expect(0, ": 2 passed", steps, "--release", "--status")
+
+
 def test_a_dirty_tree_never_counts(repository: Repository) -> None:
     (repository.top / "new.c").touch()
     repository.expect(1, "no result counts: 1 stale", 'Step("a", "true", ONE)')
