@@ -78,6 +78,7 @@ static bool keep_waiting(struct cluster *cluster, u64 deadline_ns)
  * of duplicates. A follower that has to wait for each tiny segment is retried at heartbeats. */
 struct backlog {
     u64 allowance_ns;                  /* for replicating the largest backlog seen */
+    u64 read_ns;                       /* for reading it from the disk */
     u64 last_index;                    /* of that backlog */
     u64 held[CLUSTER_SERVERS_MAX + 1]; /* the most entries up to there that a member has had */
     u64 advanced_ns;                   /* when one of those last rose */
@@ -94,7 +95,7 @@ static u64 log_read_time_ns(const struct cluster *cluster, u64 last_index)
     return entries * cluster->config.disk_read_ns;
 }
 
-static void measure_backlog(const struct cluster *cluster, struct backlog *backlog)
+static void measure_backlog(const struct cluster *cluster, struct backlog *backlog, u64 deadline_ns)
 {
     enum { HEARTBEATS_PER_SEGMENT = 4 };
     server_id id = cluster_leader(cluster);
@@ -102,10 +103,13 @@ static void measure_backlog(const struct cluster *cluster, struct backlog *backl
     if (leader == NULL || leader->lead == NULL)
         return;
     u64 segments = leader->lead->leadership.uncommitted_bytes / leader->options.segment_bytes;
-    u64 allowance_ns = segments * HEARTBEATS_PER_SEGMENT * leader->options.heartbeat_ns +
-                       log_read_time_ns(cluster, leader->raft.log.last_index);
-    if (allowance_ns > backlog->allowance_ns) {
-        backlog->allowance_ns = allowance_ns;
+    u64 allowance_ns = segments * HEARTBEATS_PER_SEGMENT * leader->options.heartbeat_ns;
+    /* A log that keeps growing must not excuse a stuck member forever. */
+    bool is_overdue = cluster->world.now_ns > deadline_ns;
+    u64 read_ns = is_overdue ? 0 : log_read_time_ns(cluster, leader->raft.log.last_index);
+    if (allowance_ns > backlog->allowance_ns || read_ns > backlog->read_ns) {
+        backlog->allowance_ns = u64_max(backlog->allowance_ns, allowance_ns);
+        backlog->read_ns = u64_max(backlog->read_ns, read_ns);
         backlog->last_index = leader->raft.log.last_index;
     }
     for (cluster_set rest = cluster->members.all; rest != 0; rest &= rest - 1) {
@@ -121,8 +125,8 @@ static void measure_backlog(const struct cluster *cluster, struct backlog *backl
 /* A backlog extends the deadline only while members keep receiving it. */
 static u64 extend_deadline(const struct cluster *cluster, struct backlog *backlog, u64 deadline_ns)
 {
-    measure_backlog(cluster, backlog);
-    return u64_max(deadline_ns, u64_min(deadline_ns + backlog->allowance_ns,
+    measure_backlog(cluster, backlog, deadline_ns);
+    return u64_max(deadline_ns, u64_min(deadline_ns + backlog->allowance_ns + backlog->read_ns,
                                         backlog->advanced_ns + checks_progress_bound_ns(cluster)));
 }
 
