@@ -532,7 +532,7 @@ test: ## unit, scenario and whole-process tests
 check: lint-quick ## before each commit: lint, unit tests, scenarios and a few process tests
 	@$(MAKE) --no-print-directory unit scenarios QUICK=yes DESIGNS=per-state
 	@$(MAKE) --no-print-directory process PROCESS="test_alike test_transactions test_fail_over"
-nightly: ## all that CI omits: every mutant, labs, examples, packages, long sweeps (hours, as root; resumable)
+nightly: ## what CI omits: every mutant, labs, examples, packages, long sweeps (hours, as root; resumable)
 	@test/run-nightly
 
 .PHONY: compare

@@ -22,7 +22,8 @@ EXIT_USAGE, EXIT_BUSY = 64, 75
 
 def parse(groups: str) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, epilog=f"groups: {groups}")
-    parser.add_argument("names", nargs="*", metavar="STEP", help="a group, or one step such as seeds/1")
+    parser.add_argument("names", nargs="*", metavar="STEP",
+                        help="a group, or one step such as seeds/1 (default: the nightly steps)")
     parser.add_argument("--results", type=Path, default=os.environ.get("NIGHTLY_RESULTS", "build/nightly"),
                         metavar="DIR", help="results and logs (default: $NIGHTLY_RESULTS or build/nightly)")
     parser.add_argument("--release", action="store_true",
@@ -58,7 +59,7 @@ def main(steps: list[Step]) -> int:
     options = parse(groups)
     for name in options.names:
         if not any(name in (step.name, step.group) for step in steps):
-            print(f"run-nightly: no step '{name}'; --status -v lists the steps of these groups: {groups}",
+            print(f"run-nightly: no step '{name}'; --release --status -v lists the steps of these groups: {groups}",
                   file=sys.stderr)
             return EXIT_USAGE
     if options.names:

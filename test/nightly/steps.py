@@ -19,7 +19,7 @@ LAB_TESTS = ("test_lab.", "test_lab_grades.")
 TESTS_WITHOUT_DESIGN = ("test_lab_grades.", "test_nightly.", "test_planted.", "test_raftcheck.", "test_raftsim.",
                         "test_raftsim_limits.", "test_switch.")
 # ThreadSanitizer cannot find a race in the simulator, which runs one fiber at a time.
-SIMULATOR_TESTS = ("test_raftsim.", "test_raftsim_limits.", "test_docs.Examples.test_simulator")
+SIMULATOR_TESTS = ("test_raftsim.", "test_docs.Examples.test_simulator")
 
 
 def setup(*targets: str) -> tuple[Preparation, ...]:
