@@ -21,7 +21,7 @@ def next_step(waiting: list[Step], running: list[Step], cores: int) -> Step | No
     if any(step.load is Load.ALONE for step in running):
         return None
     unlocked = [step for step in waiting if not step.lock or all(step.lock != other.lock for other in running)]
-    width = {Load.BACKGROUND: 0, Load.ONE_CORE: 1, Load.ALL_CORES: cores}
+    width = {Load.BACKGROUND: 0, Load.HALF_CORE: 0.5, Load.ONE_CORE: 1, Load.ALL_CORES: cores}
     if step := next((step for step in unlocked if step.load is not Load.BACKGROUND), None):
         if step.load is Load.ALONE:
             return None if running else step

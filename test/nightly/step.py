@@ -6,6 +6,7 @@ from enum import Enum, auto
 class Load(Enum):
     """How a step shares the machine."""
     BACKGROUND = auto()  # only computes and has no real-time limits, so it can run at the lowest priority
+    HALF_CORE = auto()  # mostly waits
     ONE_CORE = auto()
     ALL_CORES = auto()  # only background steps run concurrently
     ALONE = auto()

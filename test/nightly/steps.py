@@ -138,9 +138,12 @@ def mutants(kinds: tuple[str, ...], per_step: int, load: Load) -> Iterator[Step]
                    f'{" ".join(names[first:first + per_step])}', load, RELEASE, inputs)
 
 
-def stress() -> Iterator[Step]:
+def stress_mutants() -> Iterator[Step]:
     yield Step("planted/stress", 'make -s stress-planted PLANTED_OPTIONS="--cpus 1 --journal $OUT/caught.journal"',
-               Load.ONE_CORE, RELEASE, Inputs.CODE)
+               Load.HALF_CORE, RELEASE, Inputs.CODE)
+
+
+def stress() -> Iterator[Step]:
     for network in ("inside", "proxy", "netns"):
         for design in ("mixed", "per-state", "dispatch", "step"):
             yield Step(f"stress/{design}-{network}", f"make -s stress STRESS_DESIGNS={design} "
@@ -168,15 +171,15 @@ def labs() -> Iterator[Step]:
 
 
 def platforms() -> Iterator[Step]:
-    for platform in ("image", "arm64", "debian-13"):
-        yield Step(f"platforms/{platform}", f"make -s platform-test PLATFORM={platform}", Load.ALL_CORES,
+    for platform, load in (("debian-13", Load.ALL_CORES), ("arm64", Load.ALL_CORES), ("image", Load.ONE_CORE)):
+        yield Step(f"platforms/{platform}", f"make -s platform-test PLATFORM={platform}", load,
                    (*RELEASE, *setup("platforms")))
 
 
 def all_steps() -> list[Step]:
     """A fix to the server invalidates every result, so the steps that are most likely to need one come first."""
     return [*(replace(step, release_only=True) for step in release_searches()),
-            *long_sweeps(), *simulator(), *mutants(("chaos", "explore"), 13, Load.BACKGROUND),
-            *mutants(("simulator",), 40, Load.BACKGROUND), *analysis(),
-            *installations(), *process(), *sanitizers(), *platforms(), *mutants(("process",), 20, Load.ONE_CORE),
-            *labs(), *mutants(("unit",), 60, Load.ONE_CORE), *fuzz(), *stress()]
+            *analysis(), *mutants(("simulator",), 40, Load.BACKGROUND), *long_sweeps(), *simulator(),
+            *mutants(("chaos", "explore"), 13, Load.BACKGROUND),
+            *stress_mutants(), *mutants(("process",), 20, Load.HALF_CORE), *mutants(("unit",), 60, Load.HALF_CORE),
+            *installations(), *stress(), *process(), *sanitizers(), *platforms(), *labs(), *fuzz()]

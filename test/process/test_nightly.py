@@ -165,10 +165,11 @@ def test_the_real_steps_parse_and_name_every_mutant_once(monkeypatch: pytest.Mon
 
 
 def test_steps_share_the_machine_as_their_loads_allow() -> None:
-    background, one, wide, alone = (Step(load.name, "", load) for load in Load)
+    background, half, one, wide, alone = (Step(load.name, "", load) for load in Load)
     locked = Step("locked", "", Load.ONE_CORE, lock="x")
     for waiting, running, expected in (
             ([one], [one, background, background], one), ([one], [one, one], None), ([wide, one], [one], None),
+            ([half], [one, half], half), ([half], [half] * 4, None), ([one], [one, half], None),
             ([wide], [background], wide), ([one, background], [wide], background),
             ([background], [background] * 2, None), ([alone, background], [background], None),
             ([background], [alone], None), ([alone], [], alone), ([locked, one], [locked], one)):
