@@ -68,6 +68,8 @@ def begin_dispute(cluster, **binary):
     compact_past(leader, leader.info()["raft_last_index"])
     lose_a_write(cluster, wrong, **binary)
     wait_until("both are in dispute", lambda: all(map(is_disputed, (leader, wrong))))
+    # The leader has no majority during the restart, so the other server may have won an election.
+    wait_until("it leads", lambda: run(RAFTCTL, "transfer", str(leader.number), "-c", cluster.config)[0] == 0)
     return leader, wrong, away
 
 
@@ -79,8 +81,6 @@ class Divergence(Case):
     def test_a_dispute_outlasts_a_copy_and_ends_by_a_forced_repair(self):
         cluster = self.cluster(settings=CALM + NO_TRAIL).start()
         leader, wrong, away = begin_dispute(cluster)
-        # The copy must be one of the state that wins.
-        wait_until("it leads", lambda: run(RAFTCTL, "transfer", str(leader.number), "-c", cluster.config)[0] == 0)
         away.start()
         wait_until("it is a copy", lambda: away.info().get("raft_state_copied") == 1)
         cluster.wait_until_equal()
