@@ -27,7 +27,7 @@ def parse(groups: str) -> argparse.Namespace:
     parser.add_argument("--results", type=Path, default=os.environ.get("NIGHTLY_RESULTS", "build/nightly"),
                         metavar="DIR", help="results and logs (default: $NIGHTLY_RESULTS or build/nightly)")
     parser.add_argument("--release", action="store_true",
-                        help=f"also run the searches that only a release needs; count the results in {RELEASE}, "
+                        help=f"also run the steps that only a release needs; count the results in {RELEASE}, "
                              "and update that file for you to commit")
     parser.add_argument("--status", action="store_true", help="only print the results, as Markdown")
     parser.add_argument("-v", "--verbose", action="store_true", help="print a row for each step instead of each group")
@@ -59,7 +59,7 @@ def main(steps: list[Step]) -> int:
     options = parse(groups)
     for name in options.names:
         if not any(name in (step.name, step.group) for step in steps):
-            print(f"run-nightly: no step '{name}'; --release --status -v lists the steps of these groups: {groups}",
+            print(f"run-nightly: no step '{name}'; --status -v GROUP lists the steps in one of the groups: {groups}",
                   file=sys.stderr)
             return EXIT_USAGE
     if options.names:

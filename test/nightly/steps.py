@@ -2,7 +2,7 @@
 import re
 from dataclasses import replace
 from pathlib import Path
-from typing import Iterator
+from typing import Iterable, Iterator
 
 from lab.course import LABS
 from lib.harness import edits
@@ -41,6 +41,10 @@ PACKAGES = (*RELEASE, *setup("package"), Preparation("deb", f"""
     built=$(git rev-parse HEAD; git diff HEAD | sha256sum)
     [ "$built" != "$(cat build/package/built-from 2>/dev/null)" ] || exit 0
     rm -rf build/package; {MAKE_PACKAGES} deb; echo "$built" >build/package/built-from"""))
+
+
+def release_only(steps: Iterable[Step]) -> Iterator[Step]:
+    return (replace(step, release_only=True) for step in steps)
 
 
 def process_tests(name: str, count: int, variables: str, needs: tuple[Preparation, ...],
@@ -105,8 +109,10 @@ def simulator() -> Iterator[Step]:
 
 
 def long_sweeps() -> Iterator[Step]:
-    for name, options in (("five", "--servers 5"), ("three", "--servers 3"), ("mixed", "--servers 5 --design mixed")):
-        yield from fresh_seeds(f"sim/{name}-", 7000, 1750, f"{options} --seconds 20")
+    yield from fresh_seeds("sim/three-", 7000, 1750, "--servers 3 --seconds 20")
+    yield from fresh_seeds("sim/mixed-", 7000, 1750, "--servers 5 --design mixed --seconds 20")
+    # The seeds of sim/mixed again, in the per-state design alone.
+    yield from release_only(fresh_seeds("sim/five-", 7000, 1750, "--servers 5 --seconds 20"))
 
 
 def analysis() -> Iterator[Step]:
@@ -177,9 +183,9 @@ def platforms() -> Iterator[Step]:
 
 
 def all_steps() -> list[Step]:
-    """A fix to the server invalidates every result, so the steps that are most likely to need one come first."""
-    return [*(replace(step, release_only=True) for step in release_searches()),
+    """A fix invalidates earlier results, so the steps that are most likely to need one come first."""
+    return [*release_only(release_searches()),
             *analysis(), *mutants(("simulator",), 40, Load.BACKGROUND), *long_sweeps(), *simulator(),
             *mutants(("chaos", "explore"), 13, Load.BACKGROUND),
             *stress_mutants(), *mutants(("process",), 20, Load.HALF_CORE), *mutants(("unit",), 60, Load.HALF_CORE),
-            *installations(), *stress(), *process(), *sanitizers(), *platforms(), *labs(), *fuzz()]
+            *installations(), *sanitizers(), *process(), *platforms(), *labs(), *stress(), *fuzz()]

@@ -7,7 +7,7 @@ import sys
 import time
 
 from beside_redis import BesideRedis, pack, talk
-from cluster import CALM, PATIENCE, RAFTCTL, RAFTD, TOP, Case, run
+from cluster import BUILD, CALM, PATIENCE, RAFTCTL, RAFTD, TOP, Case, run
 
 
 def shape(value):
@@ -122,14 +122,15 @@ class Tools(Case):
         """A person sees it, and a script does not."""
         cluster = self.cluster(1).start()
         backup = os.path.join(self.directory, "backup.snap")
+        mebibytes = 40 if os.path.basename(BUILD) == "tsan" else 200  # only a slow restore shows its progress
         with cluster[1].client() as client:
-            for number in range(200):
+            for number in range(mebibytes):
                 client.set("key:%d" % number, "x" * 2**20)
         self.assertEqual(run(RAFTCTL, "backup", backup, "-c", cluster.config, timeout=2 * PATIENCE)[0], 0)
         words = [RAFTD, "--config", cluster.config, "--id", "1", "--restore", backup, "--data"]
         restore = Terminal(*words, os.path.join(self.directory, "seen"))
         self.assertEqual(restore.exit_code(), 0)
-        self.assertRegex(restore.seen, rb"restore +\d+%  \S+ of 40\d\.\dMiB  \S+/s  \S+ to go")
+        self.assertRegex(restore.seen, rb"restore +\d+%%  \S+ of %d\d\.\dMiB  \S+/s  \S+ to go" % (2 * mebibytes // 10))
         self.assertIn(b"is ready for server 1", restore.seen)
         code, text = run(*words, os.path.join(self.directory, "unseen"), timeout=2 * PATIENCE)
         self.assertEqual(code, 0, text)

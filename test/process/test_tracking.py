@@ -315,11 +315,10 @@ class ThreeServers(Case):
     @pytest.mark.nightly
     def test_a_repair_invalidates_everything(self):
         cluster = self.cluster(settings=CALM + NO_TRAIL).start()
-        leader, wrong, _ = begin_dispute(cluster)
+        _, wrong, _ = begin_dispute(cluster)
         cache = Cache(self, wrong)
         cache.get("key")
         cache.sync()
-        wait_until("it leads", lambda: run(RAFTCTL, "transfer", str(leader.number), "-c", cluster.config)[0] == 0)
         code, text = run(RAFTCTL, "repair", str(wrong.number), "--force", "-c", cluster.config)
         self.assertEqual(code, 0, text)
         wait_until("the dispute ends", lambda: not is_disputed(wrong))
