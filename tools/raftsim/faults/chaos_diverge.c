@@ -317,6 +317,10 @@ void chaos_diverge(struct cluster *cluster)
     try_to_use(cluster, id, installs);
     if (cluster->failed)
         return;
+    if (installs_of(cluster, id) > installs && cluster_verdict(cluster, id) < DIGEST_DISPUTED) {
+        chaos_await(cluster, id, is_repaired, property, "repaired by the leader's snapshot");
+        return;
+    }
     add_space_for_repair(cluster, id);
     if (rng_chance(rng, 1, 2)) {
         disturb_repair(cluster, id);
