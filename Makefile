@@ -26,7 +26,8 @@ DEBUG    := -g
 PIC      := -fPIC -fno-semantic-interposition
 OPTIMISE_release := -O2
 OPTIMISE_asan    := -O1 -fno-omit-frame-pointer
-OPTIMISE_tsan    := -O1
+# Merges the byte loads of load_u64, which halves the time of a checksum.
+OPTIMISE_tsan    := -O1 $(if $(CLANG),,-fexpensive-optimizations)
 OPTIMISE_coverage := -O0
 OPTIMISE_fuzz := -O1 -fno-omit-frame-pointer
 SANITIZE_release :=
