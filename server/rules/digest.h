@@ -32,6 +32,12 @@ struct digest_report {
 };
 
 /* A server's own part. */
+/* From the request that carried a snapshot's last chunk. All zero: unknown. */
+struct snapshot_source {
+    u64 term;
+    bool undisputed;
+};
+
 struct divergence {
     struct digest_report own;
     u64 checkpoint;       /* sample the digest when last_applied is here; 0: none */
@@ -42,6 +48,7 @@ struct divergence {
     bool forced;  /* the repair accepts a disputed snapshot, and makes this server a witness */
     bool offered; /* a disputed snapshot waits for `copied` to be stored (repair.h) */
     u64 leavers;  /* lineage.left_count when it became suspect */
+    struct snapshot_source source; /* of the snapshot that was installed last */
 };
 
 /* What a leader knows of one server, itself included. */

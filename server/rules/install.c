@@ -20,8 +20,8 @@ static void expect_file(struct raft *raft, const struct install_request *install
 static bool awaits_mark(struct raft *raft, const struct install_request *install, u64 size)
 {
     struct divergence *self = &raft->divergence;
-    bool waits = install->disputed && install->offset + size == install->size && !self->forced &&
-                 (!self->own.copied || self->own.wants_snapshot);
+    bool waits = install->disputed && install->offset + size == install->size &&
+                 (!self->own.copied || (self->own.wants_snapshot && !self->forced));
     self->offered |= waits;
     return waits;
 }
@@ -68,6 +68,7 @@ bool install_receive_chunk(struct raft *raft, const struct message *request, u64
     } else if (is_next) {
         RULE("[InstallSnapshot 3, §7]");
         incoming->received += size;
+        incoming->source = (struct snapshot_source){request->term, !install->disputed};
         *verdict = INSTALL_TAKE;
     }
     RULE("[InstallSnapshot 4, §7]");
@@ -97,10 +98,19 @@ bool install_is_outdated(const struct raft *raft, struct entry_id last)
     return last.index <= raft->commit_index;
 }
 
+/* The source is unknown if a leader has offered another snapshot while this one was loading. */
+static void note_source(struct raft *raft, const struct snapshot_name *name)
+{
+    bool is_known = snapshot_names_are_equal(&raft->incoming.name, name);
+    if (!install_is_outdated(raft, name->last))
+        raft->divergence.source = is_known ? raft->incoming.source : (struct snapshot_source){0};
+}
+
 enum installed install_swap_state(struct raft *raft, const struct snapshot_point *point)
 {
     struct entry_id last = point->name.last;
     note_snapshot(raft, &point->name);
+    note_source(raft, &point->name);
     if (raft->incoming.name.last.index <= last.index)
         raft->incoming = (struct incoming_snapshot){0};
     if (install_is_outdated(raft, last))

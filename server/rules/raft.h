@@ -46,6 +46,7 @@ struct incoming_snapshot {
     u64 order;                 /* of the job that writes it down (raft_order) */
     u64 received;              /* bytes of it, from the beginning, that were taken */
     bool superseded;           /* a leader has sent entries since the last chunk */
+    struct snapshot_source source;
 };
 
 enum {

@@ -131,12 +131,27 @@ static bool waits_with_a_full_log(const struct server *server)
            clock_monotonic_ns() > server->repair.asked_ns + 10 * raft->election_timeout_ns_max;
 }
 
+/* The installed snapshot may have arrived before the order, and from another leader. */
+static void finish(struct server *server)
+{
+    struct server_repair *repair = &server->repair;
+    struct divergence *divergence = &server->raft.divergence;
+    bool is_trusted = repair->kind == REPAIR_FORCED
+                          ? divergence->source.term == repair->term
+                          : divergence->source.undisputed || !divergence->own.copied;
+    if (!is_trusted) {
+        fail(server, "another snapshot was installed; check which server leads, and try again");
+        return;
+    }
+    repair->phase = REPAIR_NONE;
+    divergence->own.copied = false;
+}
+
 static void receive(struct server *server)
 {
     struct divergence *divergence = &server->raft.divergence;
     if (!divergence->own.wants_snapshot) { /* it is installed */
-        server->repair.phase = REPAIR_NONE;
-        divergence->own.copied = false;
+        finish(server);
     } else if (server->state == RAFT_LEADER) {
         fail(server, "this server became the leader");
     } else if (divergence->offered && server->repair.kind != REPAIR_FORCED) {
@@ -210,6 +225,10 @@ static void take_offer(struct server *server)
 {
     struct server_repair *repair = &server->repair;
     struct divergence *divergence = &server->raft.divergence;
+    if (divergence->forced && is_running(repair) && !divergence->own.copied) {
+        store_copied(server, true);
+        divergence->own.copied = repair->stored_copied;
+    }
     if (is_running(repair) || divergence->own.wants_snapshot || divergence->own.copied)
         return;
     if (divergence->own.verdict == DIGEST_DISPUTED &&

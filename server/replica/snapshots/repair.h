@@ -6,6 +6,8 @@
  *
  * Before a disputed snapshot replaces the state, the server stores that it is a copy. If it is in
  * dispute itself, its state may be the only correct one, so it first tries to keep that too.
+ * A forced repair stores the mark as well, and lifts it only after it has installed a snapshot from
+ * the term of the order. A repair that fails therefore creates no witness.
  *
  * Thread: the server's. */
 #ifndef MAILRAFT_REPLICA_REPAIR_H

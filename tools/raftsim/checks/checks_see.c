@@ -1,5 +1,6 @@
 /* checks_see.c - what the judge sees and remembers. */
 #include "tools/raftsim/checks/checks_see.h"
+#include "tools/raftsim/faults/diverge.h"
 
 #include "server/rules/lineage.h"
 
@@ -153,6 +154,7 @@ void checks_ends(struct cluster *cluster, struct sim_server *server)
      * not know of that. */
     if (server->server == NULL || judged->recovering || server->stray)
         return;
+    diverge_note_repair(cluster, server->id);
     const struct log *log = &server->server->raft.log;
     const struct checks *checks = &cluster->checks;
     checks_set_log(checks, judged, log, checks_common_index(checks, judged, log));

@@ -52,6 +52,11 @@ enum digest_verdict cluster_verdict(const struct cluster *cluster, server_id id)
     return server != NULL ? server->raft.divergence.own.verdict : DIGEST_UNVERIFIED;
 }
 
+static u64 term_bit(u64 term)
+{
+    return (u64)1 << term % 64;
+}
+
 void diverge_sent_snapshot(struct cluster *cluster, server_id from, const struct message *request)
 {
     if (request->to > cluster->count || !availability_is_corrupt(cluster, from))
@@ -59,8 +64,19 @@ void diverge_sent_snapshot(struct cluster *cluster, server_id from, const struct
     struct sim_server *receiver = &cluster->servers[request->to];
     receiver->corrupted = true;
     receiver->corruption_reported = false;
-    if (cluster_verdict(cluster, from) < DIGEST_DISPUTED ||
-        (receiver->server != NULL && receiver->server->raft.divergence.forced))
+    receiver->wrong_snapshot_terms |= term_bit(request->term);
+    if (cluster_verdict(cluster, from) < DIGEST_DISPUTED)
+        cluster->checks.trusts_wrong_state = true;
+}
+
+void diverge_note_repair(struct cluster *cluster, server_id id)
+{
+    const struct sim_server *server = &cluster->servers[id];
+    if (server->server == NULL)
+        return;
+    const struct server_repair *repair = &server->server->repair;
+    if (repair->kind == REPAIR_FORCED && repair->phase == REPAIR_NONE &&
+        (server->wrong_snapshot_terms & term_bit(repair->term)) != 0)
         cluster->checks.trusts_wrong_state = true;
 }
 

@@ -11,10 +11,11 @@ void cluster_diverge(struct cluster *cluster, server_id id);
 void cluster_repair(struct cluster *cluster, server_id id);
 enum digest_verdict cluster_verdict(const struct cluster *cluster, server_id id);
 
-/* A snapshot passes its sender's corruption on. If it is not marked as disputed, or the receiver's
- * repair is forced, the wrong state may gain a majority: docs/guarantees.md makes that exception.
- */
+/* A snapshot passes its sender's corruption on. If it is not marked as disputed, the wrong state
+ * may gain a majority: docs/guarantees.md makes that exception. */
 void diverge_sent_snapshot(struct cluster *cluster, server_id from, const struct message *request);
+/* The same exception applies once a repair that was forced under a corrupt leader has succeeded. */
+void diverge_note_repair(struct cluster *cluster, server_id id);
 
 /* Fails the run on a false alarm, and on an alarm that ends while the state is still wrong. */
 void diverge_check(struct cluster *cluster, server_id id);

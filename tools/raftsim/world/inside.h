@@ -209,6 +209,7 @@ struct sim_server {
     bool was_sent_malformed;  /* an entry, at any time in this run */
     bool corrupted;           /* by cluster_diverge or a wrong snapshot, at any time in this run */
     bool corruption_reported; /* it has been suspect since the last of those */
+    u64 wrong_snapshot_terms; /* a bit for each term, modulo 64, in which it was sent one */
     u64 last_configuration;   /* index of its newest configuration */
     u32 last_staying;         /* members_staying of that configuration */
 };
