@@ -31,13 +31,13 @@ struct digest_report {
     bool copied;         /* its state came from a server in dispute, so it is no witness */
 };
 
-/* A server's own part. */
 /* From the request that carried a snapshot's last chunk. All zero: unknown. */
 struct snapshot_source {
     u64 term;
     bool undisputed;
 };
 
+/* A server's own part. */
 struct divergence {
     struct digest_report own;
     u64 checkpoint;       /* sample the digest when last_applied is here; 0: none */

@@ -96,6 +96,18 @@ class Divergence(Case):
         wait_until("the mark is removed", lambda: not Path(away.data, "copied").exists())
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
 
+    def test_a_server_that_missed_an_election_gets_no_forced_repair(self):
+        cluster = self.cluster(settings=CALM).start("--allow-faults")
+        leader = cluster.wait_for_leader()
+        stale, successor = cluster.others(leader)
+        cluster.wait_until_equal()
+        self.assertEqual(run(RAFTCTL, "fault", "-c", cluster.config, "isolate", str(stale.number))[0], 0)
+        with leader.client() as client:
+            client.execute_command("RAFT.TRANSFER", successor.number)
+        wait_until("it leads", lambda: successor.info().get("raft_leader_id") == successor.number)
+        code, text = run(RAFTCTL, "repair", "--force", str(stale.number), "-c", cluster.config)
+        self.assertEqual((code, "not known to follow the current leader" in text), (69, True), text)
+
     def test_a_disputed_state_is_kept_before_a_snapshot_replaces_it(self):
         cluster = self.cluster(settings=CALM + NO_TRAIL).start()
         leader, wrong, away = begin_dispute(cluster)

@@ -53,6 +53,23 @@ static enum error_code await_repair(struct raftctl *raftctl, const struct target
                      "the repair of %s is making no progress; run raftctl why", server->address);
 }
 
+/* A forced repair adopts the state of the leader that the server follows, even a deposed one. */
+static enum error_code await_current_leader(struct raftctl *raftctl, const struct target *server,
+                                            struct error *error)
+{
+    u64 deadline_ns = clock_monotonic_ns() + raftctl->timeout_ns;
+    do {
+        const struct target *leader = ask_for_leader(raftctl);
+        if (leader != NULL && target_is_valid(server) && server->term == leader->term)
+            return ERROR_NONE;
+        (void)nanosleep(&(struct timespec){.tv_nsec = 100 * (long)NS_PER_MS}, NULL);
+    } while (clock_monotonic_ns() < deadline_ns);
+    return error_set(error, ERROR_UNAVAILABLE,
+                     "%s is not known to follow the current leader, so no repair was started; "
+                     "run raftctl status",
+                     server->address);
+}
+
 enum error_code repair_run(struct raftctl *raftctl, struct error *error)
 {
     static const char *const words[] = {"RAFT.REPAIR", "FORCE"};
@@ -61,6 +78,8 @@ enum error_code repair_run(struct raftctl *raftctl, struct error *error)
     if (raftctl->where == NULL)
         return error_set(error, ERROR_USAGE, "repair: name the server, by ID or HOST:PORT");
     enum error_code code = ask_for_server(raftctl, &server, error);
+    if (code == ERROR_NONE && raftctl->force)
+        code = await_current_leader(raftctl, server, error);
     if (code == ERROR_NONE)
         code = ask_one(server, raftctl->timeout_ns, raftctl->force ? 2 : 1, words, &reply, error);
     if (code != ERROR_NONE)

@@ -228,6 +228,8 @@ static void take_offer(struct server *server)
     if (divergence->forced && is_running(repair) && !divergence->own.copied) {
         store_copied(server, true);
         divergence->own.copied = repair->stored_copied;
+        if (!repair->stored_copied)
+            fail(server, "cannot store the origin of the state");
     }
     if (is_running(repair) || divergence->own.wants_snapshot || divergence->own.copied)
         return;

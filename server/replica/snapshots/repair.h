@@ -19,7 +19,7 @@
 WARN_UNUSED enum error_code repair_load(struct server *server, struct error *error);
 
 /* Begins a repair, unless one is running. With `force` it accepts a dispute, and decides it in
- * favour of the current leader. Returns NULL, or why that is not possible. */
+ * favour of this server's leader. Returns NULL, or why that is not possible. */
 const char *repair_begin(struct server *server, bool force);
 
 /* At the end of each pile. Blocks on the disk when the verdict has changed. */

@@ -75,7 +75,9 @@ void diverge_note_repair(struct cluster *cluster, server_id id)
     if (server->server == NULL)
         return;
     const struct server_repair *repair = &server->server->repair;
+    /* A lifted verdict also resets the phase, even that of a failed repair. */
     if (repair->kind == REPAIR_FORCED && repair->phase == REPAIR_NONE &&
+        cluster_verdict(cluster, id) >= DIGEST_DISPUTED &&
         (server->wrong_snapshot_terms & term_bit(repair->term)) != 0)
         cluster->checks.trusts_wrong_state = true;
 }
