@@ -223,14 +223,21 @@ class Trial(machine.Case):
         """Something else on that machine takes all there is. The log goes on where space is reserved; then the
         others go on alone, and what was missed comes by itself when there is room again."""
         full = self.servers[2]
-        full.run("dd", "if=/dev/zero", "of=%s/dump" % DATA, "bs=1M")
+        free_bytes = int(full.must("df", "--output=avail", "--block-size=1", DATA).split()[-1])
+        # Leave space for a snapshot, but not for a segment.
+        full.must("fallocate", "--length=%d" % (free_bytes - (32 << 20)), DATA + "/dump")
         self.assertIn("it will be full soon", full.ctl("health"))
-        with self.servers[1].client("default", PASSWORD, patient=False) as importer:
+        full.run("dd", "if=/dev/zero", "of=%s/dump" % DATA, "bs=1M", "oflag=append", "conv=notrunc")
+        wait_until("the health check fails",
+                   lambda: "the disk is full" in full.run("raftctl", "health", "--config=" + CONFIG)[1])
+        with (self.servers[1].client("default", PASSWORD, patient=False) as importer,
+              full.client("default", PASSWORD) as observer):
             def is_full():
                 with contextlib.suppress(redis.RedisError):
                     for _ in range(20):
                         importer.set("bulk", "x" * 1000000)
-                return "the disk is full" in full.run("raftctl", "health", "--config=" + CONFIG)[1]
+                info = observer.info("raft")
+                return info["raft_log_room_bytes"] < 2000000
             wait_until("no more fits into the log", is_full, 3 * PATIENCE)
         self.clients.wait_for_more()
         full.must("rm", DATA + "/dump")
