@@ -237,7 +237,8 @@ class Trial(machine.Case):
                     for _ in range(20):
                         importer.set("bulk", "x" * 1000000)
                 info = observer.info("raft")
-                return info["raft_log_room_bytes"] < 2000000
+                is_behind = info["raft_last_index"] < info["raft_known_commit_index"]
+                return is_behind and info["raft_log_room_bytes"] < 2000000
             wait_until("no more fits into the log", is_full, 3 * PATIENCE)
         self.clients.wait_for_more()
         full.must("rm", DATA + "/dump")
