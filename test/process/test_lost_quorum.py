@@ -168,7 +168,7 @@ class LostQuorum(Case):
         # What it appends now is on no other disk, and never committed.
         for client in clients:
             client.sendall(b"SET never committed\r\n")
-        wait_until("its log is longer", lambda: leader.info().get("raft_last_index", 0) > 30)
+        wait_until("its log is longer", lambda: leader.info().get("raft_durable_index", 0) > 30)
         leader.kill()
         for client in clients:
             client.close()
@@ -177,6 +177,7 @@ class LostQuorum(Case):
         with cluster.wait_for_leader(others).client() as client:
             client.set("indeed", "committed")
         cluster.wait_until_equal()
+        self.assertLess(others[0].info()["raft_last_index"], 30)
         for server in others:
             server.kill()
         paths = [leader.data, others[0].data]
