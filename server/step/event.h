@@ -44,7 +44,7 @@
     X(ON_SNAPSHOT_TAKEN, "SnapshotTaken", "a local snapshot is durable")                     \
     X(ON_SNAPSHOT_RECEIVED, "SnapshotReceived", "a leader's snapshot is durable and loaded") \
     X(ON_SNAPSHOT_LOST, "SnapshotLost", "a leader's snapshot was unwritable or corrupt")     \
-    X(ON_ROOM, "Room", "free disk space and the size of the log")                            \
+    X(ON_ROOM, "Room", "free disk space")                                                    \
     X(ON_SETTINGS, "Settings", "settings of struct raft have changed")                       \
     X(ON_BATCH_END, "BatchEnd", "the round's mail was delivered: send pending messages")     \
     X(ON_STOP, "Stop", "the server must stop")
@@ -67,7 +67,13 @@ struct step_room {
     u64 soon_bytes;  /* storage_room_to_lead */
     u64 piece_bytes; /* of a snapshot that is being received */
     bool no_space;   /* the disk was full when a snapshot was last written */
-    u64 log_bytes;   /* that the log takes on disk */
+};
+
+/* ON_BATCH_END. The limits count back from the newest snapshot, which any event may replace, so
+ * they are valid for this event only. */
+struct step_batch_end {
+    bool short_of_room; /* a leader's log had no room for a command */
+    u64 log_bytes;      /* the log's size on disk */
     struct compaction_limits compaction;
 };
 
@@ -86,8 +92,8 @@ struct step_event {
         const struct snapshot_point *point; /* ON_SNAPSHOT_TAKEN, ON_SNAPSHOT_RECEIVED */
         u64 order;                          /* ON_SNAPSHOT_LOST: of the file that failed */
         struct step_room room;
-        bool short_of_room; /* ON_BATCH_END: a leader's log had no room for a command */
-        const char *why;    /* ON_STOP */
+        struct step_batch_end batch_end;
+        const char *why; /* ON_STOP */
     } as;
 };
 

@@ -113,7 +113,8 @@ static bool take_local_event(struct step *step, const struct role *role,
         return true;
     case ON_BATCH_END:
         compaction_evict(raft, role->leadership);
-        return role->state == RAFT_LEADER && advance_transfer(step, event->as.short_of_room);
+        return role->state == RAFT_LEADER &&
+               advance_transfer(step, event->as.batch_end.short_of_room);
     case ON_STOP:
         step_become(step, to_stopped(event->as.why));
         return true;

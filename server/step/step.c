@@ -77,10 +77,10 @@ static void step_in_state(struct step *step, const struct step_event *event)
 }
 
 /* §7: the log forgets what a snapshot stands for, and nobody is about to be sent. */
-static void compact(struct step *step)
+static void compact(struct step *step, const struct step_batch_end *end)
 {
     u64 index = compaction_index(step->raft, step->state == RAFT_LEADER ? step->leadership : NULL,
-                                 &step->room.compaction, step->room.log_bytes, step->now_ns);
+                                 &end->compaction, end->log_bytes, step->now_ns);
     if (index == 0)
         return;
     log_compact(&step->raft->log, index);
@@ -119,7 +119,7 @@ void step(struct step *step, const struct step_event *event, struct step_actions
     if (step->state != RAFT_STOPPED) {
         step_commit(step);
         if (event->kind == ON_BATCH_END)
-            compact(step);
+            compact(step, &event->as.batch_end);
         step_settle_trust(step);
         step_store(step);
         step_speak(step);

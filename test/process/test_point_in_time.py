@@ -504,6 +504,29 @@ class Gaps(Archives):
         self.assertEqual((len(self.ranges()), len(self.bases())), (1, 1))
 
 
+class Holds(Case):
+    def check_hold(self, design):
+        with mock.patch("cluster.DESIGN", design):
+            leader = self.cluster(1, SMALL_LOG + CALM).start().wait_for_leader()
+        with leader.client() as client:
+            client.execute_command("RAFT.BACKUP", "LOG", 2, 0)
+            fill(leader, 2048)
+            client.execute_command("RAFT.SNAPSHOT")
+            client.set("after", "the snapshot")
+            self.assertLessEqual(leader.info()["raft_log_first_index"], 2)
+            client.execute_command("RAFT.BACKUP", "LOG", sample(leader)[0], 0)
+            wait_until("compaction", lambda: leader.info()["raft_log_first_index"] > 2)
+
+    def test_per_state(self):
+        self.check_hold("per-state")
+
+    def test_dispatch(self):
+        self.check_hold("dispatch")
+
+    def test_step(self):
+        self.check_hold("step")
+
+
 @pytest.mark.nightly
 class Failovers(Archives):
     def survive(self, design):

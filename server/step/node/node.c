@@ -290,8 +290,6 @@ static void tell_room(struct step_node *node)
         .soon_bytes = storage_room_to_lead(server->storage),
         .piece_bytes = snapshot.bytes,
         .no_space = snapshot.no_space,
-        .log_bytes = server_snapshot_log_bytes(server),
-        .compaction = server_snapshot_limits(server),
     };
     tell(node, &event);
 }
@@ -319,9 +317,11 @@ static void tell_batch_end(struct step_node *node)
         follow_forward(node->server, node->now_ns);
     if (node->step.state == RAFT_LEADER) {
         lead_look_for_room(node->server, &node->lead, node->now_ns);
-        event.as.short_of_room = node->lead.short_of_room;
+        event.as.batch_end.short_of_room = node->lead.short_of_room;
         node->lead.short_of_room = false;
     }
+    event.as.batch_end.log_bytes = server_snapshot_log_bytes(node->server);
+    event.as.batch_end.compaction = server_snapshot_limits(node->server);
     tell(node, &event);
 }
 
