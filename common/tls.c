@@ -4,6 +4,7 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
+#include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -54,6 +55,19 @@ struct tls {
     u32 checked_roles; /* in which the files in use were last checked */
     u64 said_day;      /* when the end was last said */
 };
+
+/* The thread that drops the last reference frees the certificates. This lock orders the release
+ * after their use by other threads: OpenSSL's reference counts are invisible to ThreadSanitizer.
+ * The lock is static because streams may outlive their struct tls. */
+static pthread_mutex_t release_lock = PTHREAD_MUTEX_INITIALIZER;
+
+static void release_certificates(SSL_CTX *context, X509_STORE *client_cas)
+{
+    pthread_mutex_lock(&release_lock);
+    SSL_CTX_free(context);
+    X509_STORE_free(client_cas);
+    pthread_mutex_unlock(&release_lock);
+}
 
 /* ---- reading the files ---- */
 
@@ -311,8 +325,7 @@ static void load_again(struct tls *tls, bool changed)
     if (code == ERROR_NONE)
         code = compare(tls, context, expires_s, &error);
     if (code != ERROR_NONE) {
-        SSL_CTX_free(context);
-        X509_STORE_free(client_cas);
+        release_certificates(context, client_cas);
         if (!changed && strcmp(error.text, tls->refused.text) == 0)
             return;
         mutex_lock(&tls->lock);
@@ -330,8 +343,7 @@ static void load_again(struct tls *tls, bool changed)
     tls->expires_s = expires_s;
     error_clear(&tls->refused);
     mutex_unlock(&tls->lock);
-    SSL_CTX_free(old);
-    X509_STORE_free(old_cas);
+    release_certificates(old, old_cas);
     tls->said_day = 0;
     REPORT(tls->report, REPORT_INFO, "tls", "certificates reloaded: new connections use them");
 }
@@ -477,13 +489,12 @@ void tls_destroy(struct tls *tls)
     condition_signal(&tls->wake);
     mutex_unlock(&tls->lock);
     thread_join(&tls->thread);
-    SSL_CTX_free(tls->context);
+    release_certificates(tls->context, tls->client_cas);
     for (u32 i = 0; i < FILES; i++)
         memory_free(tls->paths[i]);
     memory_free(tls->own_name);
     memory_free(tls->client_address);
     memory_free(tls->peer_address);
-    X509_STORE_free(tls->client_cas);
     condition_deinit(&tls->wake);
     mutex_deinit(&tls->lock);
     memory_free(tls);
@@ -498,4 +509,11 @@ SSL *tls_make_ssl(struct tls *tls, enum tls_side side)
         (void)SSL_set1_verify_cert_store(ssl, tls->client_cas);
     mutex_unlock(&tls->lock);
     return ssl;
+}
+
+void tls_free_ssl(SSL *ssl)
+{
+    pthread_mutex_lock(&release_lock);
+    SSL_free(ssl);
+    pthread_mutex_unlock(&release_lock);
 }

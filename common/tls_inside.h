@@ -8,6 +8,7 @@
 
 /* With the certificates as they are now; they live as long as it does. */
 SSL *tls_make_ssl(struct tls *tls, enum tls_side side);
+void tls_free_ssl(SSL *ssl);
 
 /* Connects the context to itself in memory; `mutual`: both sides show the certificate. Without
  * `has_ca` the issuer is not checked. Errors: ERROR_CONFIG. */

@@ -98,7 +98,7 @@ void tls_stream_destroy(struct tls_stream *stream)
 {
     if (stream == NULL)
         return;
-    SSL_free(stream->ssl);
+    tls_free_ssl(stream->ssl);
     BIO_meth_free(stream->method);
     buffer_deinit(&stream->in);
     buffer_deinit(&stream->out);

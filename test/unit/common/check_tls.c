@@ -1,4 +1,6 @@
 /* check_tls.c - two streams against each other (common/tls.h). */
+#include <sched.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -6,7 +8,9 @@
 #include <unistd.h>
 
 #include "common/clock.h"
+#include "common/sync.h"
 #include "common/tls.h"
+#include "common/tls_inside.h"
 #include "test/unit/support/directory.h"
 #include "test/unit/support/unit.h"
 
@@ -171,6 +175,38 @@ START_TEST(tls_shake_hands__only_with_whom_the_own_authority_has_signed)
     tls_destroy(right);
     tls_destroy(wrong);
     tls_destroy(silent);
+    directory_remove(directory);
+}
+END_TEST
+
+struct last_user {
+    struct tls_stream *stream;
+    atomic_bool is_last; /* relaxed, so that it does not order the threads */
+};
+
+static void destroy_when_last(void *argument)
+{
+    struct last_user *user = argument;
+    while (!atomic_load_explicit(&user->is_last, memory_order_relaxed))
+        sched_yield();
+    tls_stream_destroy(user->stream);
+}
+
+/* ThreadSanitizer checks that freeing the certificates is ordered after their use. */
+START_TEST(tls_stream_destroy__frees_certificates_that_another_thread_used)
+{
+    make_certificates();
+    struct tls *tls = open_tls(true, paths[2]);
+    struct last_user user = {.stream = tls_stream_create(tls, TLS_SERVER, NULL)};
+    struct thread thread = {0};
+    ck_assert_int_eq(thread_start(&thread, "last", destroy_when_last, &user, &error), ERROR_NONE);
+    SSL *ssl = tls_make_ssl(tls, TLS_SERVER);
+    X509 *certificate = SSL_get_certificate(ssl);
+    SSL_free(ssl);
+    ck_assert(tls_certificate_has_name(certificate, "server-1.test")); /* as a reload does */
+    tls_destroy(tls);
+    atomic_store_explicit(&user.is_last, true, memory_order_relaxed);
+    thread_join(&thread);
     directory_remove(directory);
 }
 END_TEST
