@@ -172,6 +172,14 @@ class OneServer(Blocking):
         self.assertRegex(waiters["narrowed"].read(), "^-NOPERM")
         self.assertEqual((waiters["deleted"].read(), waiters["stays"].read()), ("", ["k", "a"]))
 
+    def test_a_blocking_xread_reports_its_first_error(self):
+        ask = self.start()
+        ask("SET k string")
+        for arguments, error in [("STREAMS s k bad $", "ERR Invalid stream ID"), ("STREAMS s k > $", "ERR The > ID"),
+                                 ("COUNT bad STREAMS k $", "ERR value is not"), ("STREAMS k $ $", "ERR Unbalanced"),
+                                 ("STREAMS k s $ bad", "WRONGTYPE"), ("STREAMS s k $ $", "WRONGTYPE")]:
+            self.assertRegex(ask(f"XREAD BLOCK 0 {arguments}"), f"^-{error}")
+
     def test_a_malformed_xread_reveals_nothing_about_other_keys(self):
         self.start().pipeline("SET secret 1", "ACL SETUSER reader on >word ~BLOCK ~1 +@read")
         ask = Wire(self, self.server, "reader", "word")

@@ -115,6 +115,13 @@ static bool take_newest_id(struct blocking_steps *steps, const u8 *value, size_t
     return true;
 }
 
+static bool is_wrong_type(const struct value *reply)
+{
+    static const char code[] = "WRONGTYPE ";
+    return reply->kind == VALUE_ERROR && reply->size >= strlen(code) &&
+           memcmp(reply->data, code, strlen(code)) == 0;
+}
+
 enum result { RESULT_NOTHING, RESULT_NEXT_STEP, RESULT_FINAL };
 
 static enum result advance(struct blocking_steps *steps, const u8 *value, size_t size)
@@ -128,10 +135,15 @@ static enum result advance(struct blocking_steps *steps, const u8 *value, size_t
         return RESULT_NEXT_STEP;
     }
     bool resolves = steps->step == STEP_RESOLVE;
+    if (resolves && is_wrong_type(&head)) {
+        steps->step = STEP_EXECUTE; /* an error in an earlier argument takes precedence */
+        return RESULT_NEXT_STEP;
+    }
     if (resolves ? !take_newest_id(steps, value, size) : head.kind != VALUE_NULL)
         return RESULT_FINAL;
     steps->step = first_step(steps);
-    return resolves ? RESULT_NEXT_STEP : RESULT_NOTHING;
+    /* Waiting with an unresolved `$` would skip the entry that ends the wait. */
+    return resolves || steps->step == STEP_RESOLVE ? RESULT_NEXT_STEP : RESULT_NOTHING;
 }
 
 enum blocking_next blocking_steps_take_reply(struct blocking_steps *steps, struct waiters *waiters,
