@@ -312,7 +312,7 @@ class Case(unittest.TestCase):
                 bad = re.search(r".*(broken invariant|Sanitizer|runtime error:).*", log)
                 # pytest shows this only for a test that fails.
                 print("---- the end of server %d's log\n%s" % (server.number, log[-3000:]))
-                self.assertIsNone(bad, bad and bad.group(0))
+                self.assertIsNone(bad, bad and log[bad.start():][:20000])
 
     def cluster(self, count=3, settings="", name="cluster", cluster_id="test"):
         cluster = Cluster(os.path.join(self.directory, name), count, settings, cluster_id)
