@@ -62,12 +62,16 @@ static const char *find_excess(const struct server *server)
     return NULL;
 }
 
+static bool is_running(const struct sim_server *server)
+{
+    return sim_server_is_healthy(server) && !server->stray && !server->witness.is_executing;
+}
+
 static void check_server(const struct sim_server *server, struct excess *excess)
 {
     struct cluster *cluster = server->cluster;
     u64 now_ns = cluster->world.now_ns;
-    bool runs = sim_server_is_healthy(server) && !server->stray && !server->witness.is_executing;
-    const char *why = runs ? find_excess(server->server) : NULL;
+    const char *why = is_running(server) ? find_excess(server->server) : NULL;
     if (why == NULL) {
         excess->since_ns = 0;
         return;
@@ -84,7 +88,7 @@ static void check_server(const struct sim_server *server, struct excess *excess)
 /* A disk with a size may be short of space between two checks, which ends a hold. */
 static bool must_hold(const struct sim_server *server)
 {
-    if (!sim_server_is_healthy(server) || server->stray || server->witness.is_executing)
+    if (!is_running(server))
         return false;
     u64 now_ns = skewed_clock_local_ns(&server->clock, server->cluster->world.now_ns);
     return server->server->disk_space.budget.log_bytes == 0 &&
