@@ -22,6 +22,7 @@ struct start {
     u64 applied_digest; /* of the machine with the snapshot in it */
     struct storage_recovery recovery;
     struct storage *storage;
+    struct report report;   /* the storage's thread uses it until storage_close */
     struct entry_id before; /* the last one handed out */
     u32 log_crc;            /* over all records handed out */
     u32 count;
@@ -87,15 +88,14 @@ static enum error_code load(struct memory_vfs *memory, enum access access, struc
                                           .no_snapshot = no_snapshot,
                                           .each = take_entry,
                                           .context = start};
-    struct report report;
     struct error error;
-    fuzz_report_init(&report);
     memory->locked = false; /* the process before has ended */
     *start = (struct start){.machine = kv_create()};
+    fuzz_report_init(&start->report);
     enum error_code code =
         access == READ_ONLY
-            ? storage_inspect(&memory->vfs, &report, &loader, &start->recovery, &error)
-            : storage_open(&memory->vfs, &options, &report, &loader, &start->recovery,
+            ? storage_inspect(&memory->vfs, &start->report, &loader, &start->recovery, &error)
+            : storage_open(&memory->vfs, &options, &start->report, &loader, &start->recovery,
                            &start->storage, &error);
     start->applied_digest = start->machine->ops->digest(start->machine);
     start->machine->ops->destroy(start->machine);
