@@ -30,6 +30,7 @@ class Manual(Kubernetes):
         self.manifest = self.root / "tools/package/kubernetes.yaml"
 
     def shell(self, script, code=0):
+        self.assertNotRegex(script, r"kubectl delete pod (?!.*--wait=false)", "this can hang; see delete_pods")
         got, text = run("bash", "-ec", script, cwd=self.root, timeout=10 * PATIENCE)
         print(script, text)
         self.assertEqual(got, code, text)
@@ -64,8 +65,19 @@ class Manual(Kubernetes):
         members = self.shell("kubectl exec mailraft-0 -- raftctl member list")
         self.assertEqual(re.findall(r"(?m)^ *(\d+) +voter", members), list(map(str, ids)))
 
+    def delete_pods(self, *names):
+        """Waits by UID: kubectl 1.34 can mistake the replacement for the deleted pod, and then hangs."""
+        def uids():
+            return {pod["metadata"]["uid"] for pod in self.api(CORE + "/pods")["items"]
+                    if pod["metadata"]["name"] in names}
+        deleted = uids()
+        self.assertEqual(len(deleted), len(names))
+        self.shell("kubectl delete pod --wait=false " + " ".join(names))
+        wait_until(f"{names} are deleted", lambda: deleted.isdisjoint(uids()), 2 * PATIENCE)
+
     def lose_volume(self, pod):
-        self.shell(f"kubectl delete pvc data-{pod} --wait=false; kubectl delete pod {pod}")
+        self.shell(f"kubectl delete pvc data-{pod} --wait=false")
+        self.delete_pods(pod)
 
     def expect_roll_to_stop(self, reason):
         """Repeats the script until it gives up for that reason, however slowly the pods start."""
@@ -153,7 +165,7 @@ class Rollouts(Manual):
         wait_until("the pods see the new Secret", lambda: self.secret["password"] == new)
         self.expect_roll_to_stop("password")
         self.assertEqual(self.stopped, [])
-        self.shell("kubectl delete pod mailraft-3")
+        self.delete_pods("mailraft-3")
         wait_until("the server warns",
                    lambda: "password:warn" in str(self.ask("mailraft-3", "RAFT.HEALTH", password=old)))
         self.answers("mailraft-0", "OK", "ACL", "SETUSER", "default", ">" + new, password=old)
@@ -177,7 +189,7 @@ class BadChanges(Manual):
         self.expect_roll_to_stop("mailraft-2 is not ready")
         self.assertEqual(self.stopped, ["mailraft-2"])
         self.answers("mailraft-0", True, "SET", "key", "second")
-        self.shell("kubectl delete pod mailraft-1")
+        self.delete_pods("mailraft-1")
         self.wait_for_pods(False, False, False)
         self.stopped.clear()
         self.change()
@@ -188,7 +200,7 @@ class BadChanges(Manual):
 
         # The servers run, but cannot reach each other.
         self.change('PEER_BIND, value: "::"', 'PEER_BIND, value: "127.0.0.1"')
-        self.shell("kubectl delete pod -l app=mailraft")
+        self.delete_pods("mailraft-0", "mailraft-1", "mailraft-2")
         self.wait_for_pods(False, False, False)
         self.change()
         self.expect_roll_to_stop("no leader")
