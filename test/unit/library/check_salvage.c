@@ -9,11 +9,13 @@ enum { SELF = 2, HIGHEST = 5 };
 
 static const struct kv_limits limits = {1024, 4096, 4096};
 
+/* The storage keeps its address, so it cannot be in `struct old`, which is copied. */
+static struct report report;
+
 /* A directory of server 2 of 1, 2 and 3, and an empty machine. */
 struct old {
     struct memory_vfs *memory;
     struct storage *storage;
-    struct report report;
     struct metadata metadata;
     u64 last;
     u64 session; /* of the entries that are appended from now on; 0: none */
@@ -43,7 +45,7 @@ static void old_open(struct old *old)
     const struct storage_loader loader = {.each = nothing};
     struct storage_recovery recovery;
     old->memory->locked = false;
-    ck_assert_int_eq(storage_open(&old->memory->vfs, &options, &old->report, &loader, &recovery,
+    ck_assert_int_eq(storage_open(&old->memory->vfs, &options, &report, &loader, &recovery,
                                   &old->storage, &old->error),
                      ERROR_NONE);
 }
@@ -53,7 +55,7 @@ static struct old old_directory(void)
     struct old old = {.memory = memory_create(), .last = 1, .empty = kv_create()};
     struct storage_options options = {.segment_bytes = SMALL_SEGMENT};
     struct configuration members = members_of_three();
-    old.report = story_report(NULL);
+    report = story_report(NULL);
     old.metadata = (struct metadata){.cluster_id = "old", .self = SELF, .directory_id = 70};
     ck_assert_int_eq(storage_init(&old.memory->vfs, &options, &old.metadata, &members, &old.error),
                      ERROR_NONE);
@@ -114,7 +116,7 @@ static enum error_code read_all(struct old *old, struct salvage *salvage)
     old->memory->locked = false;
     u64 changes = old->memory->changes;
     enum error_code code =
-        salvage_read(salvage, old->empty, &old->memory->vfs, &old->report, &old->error);
+        salvage_read(salvage, old->empty, &old->memory->vfs, &report, &old->error);
     ck_assert_uint_eq(old->memory->changes, changes);
     return code;
 }
@@ -278,8 +280,6 @@ START_TEST(salvage_read__refuses_what_it_cannot_take)
     struct storage_options options = {.segment_bytes = SMALL_SEGMENT};
     struct memory_vfs *memory = memory_create();
     struct machine *empty = kv_create();
-    static struct report report; /* threads of the storage go on with it */
-    report = story_report(NULL);
     struct metadata metadata = {.cluster_id = "old", .self = SELF, .directory_id = 70};
     struct error error;
     ck_assert_int_eq(storage_init(&memory->vfs, &options, &metadata, NULL, &error), ERROR_NONE);
