@@ -30,7 +30,8 @@ class Manual(Kubernetes):
         self.manifest = self.root / "tools/package/kubernetes.yaml"
 
     def shell(self, script, code=0):
-        self.assertNotRegex(script, r"kubectl delete pod (?!.*--wait=false)", "this can hang; see delete_pods")
+        self.assertNotRegex(script, r"kubectl delete pod(?!/recovery|[^;&\n]*--wait=false)",
+                            "this can hang; see delete_pods")
         got, text = run("bash", "-ec", script, cwd=self.root, timeout=10 * PATIENCE)
         print(script, text)
         self.assertEqual(got, code, text)
