@@ -80,6 +80,10 @@ class Kubernetes(Sandboxes):
         finally:
             connection.close()
 
+    def get(self, path):
+        """Retries after errors."""
+        return wait_until(f"the API server returns {path}", lambda: self.api(path))
+
     def start_control_plane(self):
         def daemon(program, *words):
             with open(self.root / (Path(program).name + ".log"), "w") as log:

@@ -41,7 +41,7 @@ class Manual(Kubernetes):
         def states():
             return {pod["metadata"]["name"]: [row["status"] for row in pod["status"].get("conditions", ())
                                               if row["type"] == "Ready"]
-                    for pod in self.api(CORE + "/pods?labelSelector=app%3Dmailraft")["items"]}
+                    for pod in self.get(CORE + "/pods?labelSelector=app%3Dmailraft")["items"]}
         wanted = {f"mailraft-{ordinal}": [str(state)] for ordinal, state in enumerate(ready)}
         wait_until(f"the pods are {wanted}", lambda: states() == wanted, 2 * PATIENCE)
 
@@ -69,7 +69,7 @@ class Manual(Kubernetes):
     def delete_pods(self, *names):
         """Waits by UID: kubectl 1.34 can mistake the replacement for the deleted pod, and then hangs."""
         def uids():
-            return {pod["metadata"]["uid"] for pod in self.api(CORE + "/pods")["items"]
+            return {pod["metadata"]["uid"] for pod in self.get(CORE + "/pods")["items"]
                     if pod["metadata"]["name"] in names}
         deleted = uids()
         self.assertEqual(len(deleted), len(names))
@@ -242,10 +242,10 @@ class Recovery(Manual):
         self.shell(documented("Back up", 0))
         self.shell(documented("Back up", 1))
         self.shell("""kubectl patch cronjob mailraft-backup -p '{"spec": {"schedule": "* * * * *"}}'""")
-        wait_until("a job succeeds", lambda: "lastSuccessfulTime" in self.api(
+        wait_until("a job succeeds", lambda: "lastSuccessfulTime" in self.get(
             f"/apis/batch/v1/namespaces/{NAMESPACE}/cronjobs/mailraft-backup")["status"], 3 * PATIENCE)
         self.shell("""kubectl patch cronjob mailraft-backup -p '{"spec": {"suspend": true}}'""")
-        volume = self.root / self.api(CORE + "/persistentvolumeclaims/mailraft-backups")["metadata"]["uid"]
+        volume = self.root / self.get(CORE + "/persistentvolumeclaims/mailraft-backups")["metadata"]["uid"]
         self.assertIn("1 keys", run(RAFTCTL, "backup", "--verify", max(volume.glob(f"mailraft.{NAMESPACE}-*.snap")))[1])
 
         self.answers("mailraft-1", True, "SET", "key", "after the backup")
