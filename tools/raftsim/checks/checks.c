@@ -486,6 +486,8 @@ void checks_ran(struct cluster *cluster, struct sim_server *server)
     if (!cluster->failed)
         durable_was_written(cluster, server, judged);
     if (!cluster->failed)
+        holds_check(server, &judged->hold);
+    if (!cluster->failed)
         checks_counters(cluster, server);
 }
 

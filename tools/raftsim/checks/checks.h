@@ -14,6 +14,7 @@
 #include "tools/raftsim/checks/bounded_commands.h"
 #include "tools/raftsim/checks/causes.h"
 #include "tools/raftsim/checks/healthy.h"
+#include "tools/raftsim/checks/holds.h"
 #include "tools/raftsim/checks/oracle.h"
 #include "tools/raftsim/world/cluster.h"
 #include "tools/raftsim/world/world.h"
@@ -89,6 +90,7 @@ struct judged {
     u64 *kept_terms; /* lost: what it had synced before: what was counted then, was so */
     u64 kept_index;
     bool rolled_back; /* lost: it runs on a stale copy, not on a new directory */
+    struct hold hold;
 };
 
 struct term_leader {

@@ -2,8 +2,7 @@
  *
  * The log before the newest snapshot stays within four snapshot intervals, and a follower that is
  * short of disk space keeps none. Refused writes and stuck servers are left to healthy.h and to the
- * progress checks, which make no allowance for an archiver. Within those limits, a server compacts
- * no entry that the archiver holds. */
+ * progress checks, which make no allowance for an archiver. */
 #ifndef MAILRAFT_SIM_RETENTION_H
 #define MAILRAFT_SIM_RETENTION_H
 
