@@ -110,4 +110,56 @@ START_TEST(chaos_members__keeps_the_voters_while_one_is_corrupt_and_no_spare_is_
 }
 END_TEST
 
+static void run_full_of_corruption(u32 planned, bool recovers)
+{
+    enum { SEGMENT_BYTES = 16 * KIB };
+    struct cluster_config config;
+    struct cluster *cluster = NULL;
+    struct error error = {0};
+    cluster_config_init(&config);
+    config.servers = 3;
+    config.options[config.option_count++] = (struct cluster_option){"segment-bytes", "16KiB"};
+    ck_assert_int_eq(cluster_create(&config, &cluster, &error), ERROR_NONE);
+    for (server_id id = 1; id <= 3; id++)
+        cluster_disk(cluster, id, CLUSTER_DISK_SIZE, 8 * SEGMENT_BYTES);
+    cluster_load(cluster, 20, 2 * NS_PER_S, 1, 1);
+    cluster_run(cluster, 3 * NS_PER_S);
+
+    struct chaos_fault faults[8];
+    struct chaos_plan plan = {.faults = faults};
+    cluster_isolate(cluster, cluster_set_of(3));
+    while (cluster_is_live(cluster, 3)) {
+        ck_assert_uint_lt(plan.count, ARRAY_LENGTH(faults));
+        faults[plan.count++] =
+            (struct chaos_fault){.kind = CHAOS_DAMAGE_LOG, .struck = cluster_set_of(3)};
+        u64 last = cluster_last_index(cluster, 3);
+        cluster_crash(cluster, 3);
+        ck_assert(cluster_disk_damage(cluster, 3, CLUSTER_FLIP, CLUSTER_LOG, last - 1));
+        cluster_restart(cluster, 3);
+        cluster_run(cluster, 100 * NS_PER_MS);
+    }
+    ck_assert_uint_gt(plan.count, 1);
+
+    plan.count = (u32)u64_min(plan.count, planned);
+    chaos_heal(cluster);
+    chaos_add_recovery_space(cluster, &plan);
+    cluster_run(cluster, 2 * NS_PER_S);
+    ck_assert(cluster_is_live(cluster, 3) == recovers);
+    ck_assert(!recovers || cluster_last_index(cluster, 3) == cluster_last_index(cluster, 1));
+    ck_assert_ptr_null(cluster_failure(cluster));
+    cluster_destroy(cluster);
+}
+
+START_TEST(chaos_add_recovery_space__lets_a_repeatedly_corrupted_server_recover)
+{
+    run_full_of_corruption(UINT32_MAX, true);
+}
+END_TEST
+
+START_TEST(chaos_add_recovery_space__adds_nothing_for_a_single_corruption)
+{
+    run_full_of_corruption(1, false);
+}
+END_TEST
+
 UNIT_MAIN("sim_chaos")

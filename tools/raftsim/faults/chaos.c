@@ -81,8 +81,10 @@ void chaos_carry_out(struct cluster *cluster, struct chaos_plan *plan)
         cluster_at(cluster, fault->ends_ns, end, fault);
     }
     cluster_run(cluster, chaos_plan_end_ns(plan));
-    if (!cluster->failed)
-        chaos_heal(cluster);
+    if (cluster->failed)
+        return;
+    chaos_heal(cluster);
+    chaos_add_recovery_space(cluster, plan);
 }
 
 void cluster_chaos(struct cluster *cluster, u64 duration_ns)
