@@ -110,7 +110,7 @@ START_TEST(chaos_members__keeps_the_voters_while_one_is_corrupt_and_no_spare_is_
 }
 END_TEST
 
-static void run_full_of_corruption(u32 planned, bool recovers)
+static void fill_by_corruption(bool repeatedly)
 {
     enum { SEGMENT_BYTES = 16 * KIB };
     struct cluster_config config;
@@ -125,40 +125,38 @@ static void run_full_of_corruption(u32 planned, bool recovers)
     cluster_load(cluster, 20, 2 * NS_PER_S, 1, 1);
     cluster_run(cluster, 3 * NS_PER_S);
 
-    struct chaos_fault faults[8];
-    struct chaos_plan plan = {.faults = faults};
+    struct disk *disk = &cluster->servers[3].disk;
     cluster_isolate(cluster, cluster_set_of(3));
-    while (cluster_is_live(cluster, 3)) {
-        ck_assert_uint_lt(plan.count, ARRAY_LENGTH(faults));
-        faults[plan.count++] =
-            (struct chaos_fault){.kind = CHAOS_DAMAGE_LOG, .struck = cluster_set_of(3)};
+    for (u32 count = 0; cluster_is_live(cluster, 3); count++) {
+        ck_assert_uint_lt(count, 8);
         u64 last = cluster_last_index(cluster, 3);
         cluster_crash(cluster, 3);
         ck_assert(cluster_disk_damage(cluster, 3, CLUSTER_FLIP, CLUSTER_LOG, last - 1));
         cluster_restart(cluster, 3);
         cluster_run(cluster, 100 * NS_PER_MS);
     }
-    ck_assert_uint_gt(plan.count, 1);
+    ck_assert_uint_gt(disk->log_corruptions, 1);
 
-    plan.count = (u32)u64_min(plan.count, planned);
+    if (!repeatedly)
+        disk->log_corruptions = 1;
     chaos_heal(cluster);
-    chaos_add_recovery_space(cluster, &plan);
+    chaos_add_recovery_space(cluster);
     cluster_run(cluster, 2 * NS_PER_S);
-    ck_assert(cluster_is_live(cluster, 3) == recovers);
-    ck_assert(!recovers || cluster_last_index(cluster, 3) == cluster_last_index(cluster, 1));
+    ck_assert(cluster_is_live(cluster, 3) == repeatedly);
+    ck_assert(!repeatedly || cluster_last_index(cluster, 3) == cluster_last_index(cluster, 1));
     ck_assert_ptr_null(cluster_failure(cluster));
     cluster_destroy(cluster);
 }
 
 START_TEST(chaos_add_recovery_space__lets_a_repeatedly_corrupted_server_recover)
 {
-    run_full_of_corruption(UINT32_MAX, true);
+    fill_by_corruption(true);
 }
 END_TEST
 
 START_TEST(chaos_add_recovery_space__adds_nothing_for_a_single_corruption)
 {
-    run_full_of_corruption(1, false);
+    fill_by_corruption(false);
 }
 END_TEST
 

@@ -84,7 +84,7 @@ void chaos_carry_out(struct cluster *cluster, struct chaos_plan *plan)
     if (cluster->failed)
         return;
     chaos_heal(cluster);
-    chaos_add_recovery_space(cluster, plan);
+    chaos_add_recovery_space(cluster);
 }
 
 void cluster_chaos(struct cluster *cluster, u64 duration_ns)

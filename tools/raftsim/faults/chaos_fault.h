@@ -130,9 +130,9 @@ bool chaos_rollback(struct cluster *cluster);
  * this many commands. */
 void chaos_size_disks(struct cluster *cluster, const struct chaos_plan *plan, u64 commands);
 bool chaos_has_sized_disks(const struct cluster *cluster);
-/* Those disks allow for one corrupt segment. If one has no space for a segment after the plan has
- * corrupted it repeatedly, adds a segment for each further corruption, as docs/sizing.md asks. */
-void chaos_add_recovery_space(struct cluster *cluster, const struct chaos_plan *plan);
+/* Those disks allow for one corrupt segment. If a disk has no space for a segment and its log was
+ * corrupted repeatedly in this run, adds a segment for each further corruption. */
+void chaos_add_recovery_space(struct cluster *cluster);
 
 /* ---- chaos_settings.c ---- */
 

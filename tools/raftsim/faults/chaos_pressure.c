@@ -39,31 +39,23 @@ bool chaos_has_sized_disks(const struct cluster *cluster)
     return cluster->servers[1].disk.size != 0 && cluster->servers[1].disk.planned;
 }
 
-static u32 log_corruptions(const struct chaos_plan *plan, server_id id)
+void chaos_add_recovery_space(struct cluster *cluster)
 {
-    u32 count = 0;
-    for (u32 i = 0; i < plan->count; i++) {
-        enum chaos_kind kind = plan->faults[i].kind;
-        count += cluster_set_has(plan->faults[i].struck, id) &&
-                 (kind == CHAOS_DAMAGE_LOG || kind == CHAOS_DAMAGE_SPARE ||
-                  kind == CHAOS_DAMAGE_CUT_OFF);
-    }
-    return count;
-}
-
-void chaos_add_recovery_space(struct cluster *cluster, const struct chaos_plan *plan)
-{
-    if (!chaos_has_sized_disks(cluster))
-        return;
-    u64 segment_bytes = cluster->servers[1].options.segment_bytes;
-    u64 corruptions = 1;
+    u64 bytes = 0;
     for (server_id id = 1; id <= cluster->count; id++) {
-        if (vfs_free_bytes(&cluster->servers[id].disk.vfs) < segment_bytes)
-            corruptions = u64_max(corruptions, log_corruptions(plan, id));
+        struct disk *disk = &cluster->servers[id].disk;
+        u64 segment_bytes = cluster->servers[id].options.segment_bytes;
+        if (disk->log_corruptions > 1 && vfs_free_bytes(&disk->vfs) < segment_bytes)
+            bytes = u64_max(bytes, (disk->log_corruptions - 1) * segment_bytes);
     }
-    /* The health checks excuse a server whose disk is smaller than another. */
-    for (server_id id = 1; id <= cluster->count; id++)
-        cluster->servers[id].disk.size += (corruptions - 1) * segment_bytes;
+    /* All disks grow, because the health checks excuse a server with a smaller one. */
+    for (server_id id = 1; id <= cluster->count && bytes != 0; id++) {
+        struct disk *disk = &cluster->servers[id].disk;
+        if (disk->size == 0)
+            continue;
+        disk->size += bytes;
+        story_note(cluster, id, "disk enlarged");
+    }
 }
 
 static void send_bulk(struct chaos_fault *fault, enum client_op op)

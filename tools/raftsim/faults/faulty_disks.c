@@ -272,6 +272,8 @@ bool cluster_disk_damage(struct cluster *cluster, server_id id, enum cluster_dam
     if (!damaging.any)
         return false;
     story_note(cluster, id, "DiskDamaged");
+    if (place != CLUSTER_METADATA && place != CLUSTER_SLOT && place != CLUSTER_SNAPSHOT)
+        disk->log_corruptions++;
     if (place == CLUSTER_METADATA)
         checks_forgive(cluster, server);
     else if (place != CLUSTER_SLOT && place != CLUSTER_SPARE) /* with those nothing is lost */
