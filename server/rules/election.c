@@ -179,6 +179,10 @@ void election_count(struct raft *raft, struct election *election, const struct m
     bool pre_vote = reply->kind == MESSAGE_PRE_VOTE_REPLY;
     if (position < 0 || (!pre_vote && reply->kind != MESSAGE_REQUEST_VOTE_REPLY))
         return;
+    /* A stale copy can campaign in the same term as its later run, whose calls may be higher. A
+     * vote for that run was granted to another log. */
+    if (reply->call >= raft->next_call)
+        return;
     if (!reply->as.vote_reply.granted) {
         /* What was refused before may be granted now: an earlier try's refusal says nothing. */
         if (pre_vote == election->pre_vote && reply->call >= election->first_call)

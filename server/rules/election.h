@@ -103,7 +103,7 @@ void election_request(struct raft *raft, const struct election *election, server
 bool election_asks(const struct raft *raft, const struct election *election, server_id id);
 
 /* Counts an answer to a request of the current term; repeated ones count once. A vote counts when
- * it was granted by a voter; others change nothing. */
+ * it was granted by a voter, to a request of this run of the server; others change nothing. */
 void election_count(struct raft *raft, struct election *election, const struct message *reply);
 
 /* [Candidates 2, §5.2] Whether a quorum's votes make this server the leader of the current term, be

@@ -202,6 +202,32 @@ static void count_answer(struct election *election, server_id from, bool granted
     election_count(&raft, election, &reply);
 }
 
+START_TEST(election_count__ignores_replies_to_another_run)
+{
+    for (int pre_vote = 0; pre_vote < 2; pre_vote++) {
+        raft_of(&raft, 3, 2, "1 4");
+        raft.next_call = 100;
+        struct election election = {0};
+        if (pre_vote)
+            election_begin_pre_vote(&raft, &election, NOW);
+        else
+            election_begin(&raft, &election, false);
+        struct message request;
+        election_request(&raft, &election, 3, &request);
+        static const u64 calls[] = {99, 101, UINT64_MAX, 100};
+        for (size_t i = 0; i < ARRAY_LENGTH(calls); i++) {
+            struct message reply = answer_of(&request, 3, true);
+            reply.call = calls[i];
+            election_count(&raft, &election, &reply);
+            bool wins =
+                pre_vote ? election_would_win(&raft, &election) : election_is_won(&raft, &election);
+            ck_assert(wins == (calls[i] == request.call));
+        }
+        release();
+    }
+}
+END_TEST
+
 START_TEST(election_begin__next_term_and_own_vote_both_unsaved)
 {
     raft_of(&raft, 3, 2, "1 4");

@@ -271,9 +271,11 @@ START_TEST(election__no_vote_from_or_for_who_is_not_recognised)
     election_begin(&raft, &election, false);
     ck_assert(!election_asks(&raft, &election, 2));
     ck_assert(election_asks(&raft, &election, 3));
+    struct message asked;
+    election_request(&raft, &election, 2, &asked);
     struct message vote = {.kind = MESSAGE_REQUEST_VOTE_REPLY,
                            .from = 2,
-                           .call = election.first_call,
+                           .call = asked.call,
                            .as.vote_reply.granted = true};
     election_count(&raft, &election, &vote);
     ck_assert(!election_is_won(&raft, &election));
@@ -501,9 +503,11 @@ START_TEST(election_count__a_substitute_does_not_vote_for_the_original)
     (void)meet(2, start_of(7, 100, 1));
     election_begin(&raft, &election, false);
     ck_assert_int_eq(meet(2, start_of(8, 200, 1)).distrust, DISTRUST_OTHER_DIRECTORY);
+    struct message asked;
+    election_request(&raft, &election, 2, &asked);
     struct message vote = {.kind = MESSAGE_REQUEST_VOTE_REPLY,
                            .from = 2,
-                           .call = election.first_call,
+                           .call = asked.call,
                            .as.vote_reply.granted = true};
     election_count(&raft, &election, &vote);
     ck_assert_int_eq(meet(2, start_of(7, 100, 2)).distrust, DISTRUST_NONE);
