@@ -63,6 +63,17 @@ void server_snapshot_compact(struct server *server, u64 index)
     storage_compact(server->storage, index + 1);
 }
 
+/* Whether the log or the leader waits for a snapshot that could not be written. */
+static bool snapshot_awaits_space(struct server *server)
+{
+    const struct raft *raft = &server->raft;
+    struct server_snapshot *self = &server->snapshot;
+    bool receives =
+        server->state != RAFT_LEADER && raft->incoming.name.last.index > raft->snapshot.last.index;
+    return (server->disk_space.blocked && self->retry_ns != 0) ||
+           (receives && snapshot_thread_no_space(&self->thread));
+}
+
 void server_snapshot_remove_old(struct server *server, const struct leadership *leadership)
 {
     struct server_snapshot *self = &server->snapshot;
@@ -71,8 +82,8 @@ void server_snapshot_remove_old(struct server *server, const struct leadership *
     if (!self->remove_due || self->going_on)
         return;
     self->remove_due = false;
-    /* A slow reader must not keep the space that the next snapshot needs to free the log. */
-    bool serves_readers = !server->disk_space.blocked || self->retry_ns == 0;
+    /* A slow reader must not keep the space that the next snapshot needs. */
+    bool serves_readers = !snapshot_awaits_space(server);
     u32 peers = leadership != NULL && serves_readers ? leadership->count : 0;
     for (u32 position = 0; position < peers; position++) {
         const struct progress *progress = &leadership->peers[position];

@@ -281,6 +281,26 @@ START_TEST(server_snapshot_remove_old__what_is_pinned_stays)
 }
 END_TEST
 
+START_TEST(server_snapshot_remove_old__a_backup_yields_to_a_received_snapshot_without_space)
+{
+    for (int variant = 0; variant < 4; variant++) {
+        bool receives = (variant & 1) != 0;
+        bool no_space = (variant & 2) != 0;
+        begin_with_three();
+        struct server_snapshot *snapshot = &server->snapshot;
+        snapshot->pinned = (struct entry_id){1, 1};
+        snapshot->pinned_until_ns = clock_monotonic_ns() + 3600 * NS_PER_S;
+        mutex_lock(&snapshot->thread.lock);
+        snapshot->thread.no_space = no_space;
+        mutex_unlock(&snapshot->thread.lock);
+        server->raft.incoming.name.last = (struct entry_id){1, receives ? 9 : 3};
+        server_snapshot_remove_old(server, NULL);
+        server->raft.incoming = (struct incoming_snapshot){0};
+        ck_assert_str_eq(files_later(), receives && no_space ? "2 3 4" : "1 2 3 4");
+    }
+}
+END_TEST
+
 START_TEST(server_snapshot_remove_old__not_for_ever)
 {
     begin_with_three();
