@@ -63,17 +63,6 @@ void server_snapshot_compact(struct server *server, u64 index)
     storage_compact(server->storage, index + 1);
 }
 
-/* Whether the log or the leader waits for a snapshot that could not be written. */
-static bool snapshot_awaits_space(struct server *server)
-{
-    const struct raft *raft = &server->raft;
-    struct server_snapshot *self = &server->snapshot;
-    bool receives =
-        server->state != RAFT_LEADER && raft->incoming.name.last.index > raft->snapshot.last.index;
-    return (server->disk_space.blocked && self->retry_ns != 0) ||
-           (receives && snapshot_thread_no_space(&self->thread));
-}
-
 void server_snapshot_remove_old(struct server *server, const struct leadership *leadership)
 {
     struct server_snapshot *self = &server->snapshot;
@@ -82,15 +71,19 @@ void server_snapshot_remove_old(struct server *server, const struct leadership *
     if (!self->remove_due || self->going_on)
         return;
     self->remove_due = false;
-    /* A slow reader must not keep the space that the next snapshot needs. */
-    bool serves_readers = !snapshot_awaits_space(server);
+    /* A slow reader must not keep the space that the next snapshot needs to free the log. */
+    bool serves_readers = !server->disk_space.blocked || self->retry_ns == 0;
     u32 peers = leadership != NULL && serves_readers ? leadership->count : 0;
     for (u32 position = 0; position < peers; position++) {
         const struct progress *progress = &leadership->peers[position];
         if (install_uses(&server->raft, leadership, progress->snapshot.last))
             used[count++] = progress->snapshot.last;
     }
-    if (serves_readers && count < SERVERS_MAX && clock_monotonic_ns() < self->pinned_until_ns)
+    /* No commit depends on a backup, so it yields as soon as a snapshot or segment does not fit. */
+    bool lacks_space = snapshot_thread_no_space(&self->thread) ||
+                       storage_shortage(server->storage) == ERROR_NO_SPACE;
+    if (serves_readers && !lacks_space && count < SERVERS_MAX &&
+        clock_monotonic_ns() < self->pinned_until_ns)
         used[count++] = self->pinned;
     /* A fallback must fit into the current snapshot's share, or the next one may find no space. */
     const struct disk_budget *budget = &server->disk_space.budget;

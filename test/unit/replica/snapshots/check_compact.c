@@ -1,6 +1,7 @@
 /* check_compact.c - what log and snapshots may forget (§7). */
 #include "server/replica/snapshots/compact.h"
 
+#include "server/storage/inside.h"
 #include "test/unit/support/server_unit.h"
 
 enum { LARGE = 30000 }; /* two of them in a segment of 64 KiB */
@@ -281,23 +282,35 @@ START_TEST(server_snapshot_remove_old__what_is_pinned_stays)
 }
 END_TEST
 
-START_TEST(server_snapshot_remove_old__a_backup_yields_to_a_received_snapshot_without_space)
+START_TEST(server_snapshot_remove_old__a_backup_yields_to_a_snapshot_without_space)
 {
-    for (int variant = 0; variant < 4; variant++) {
-        bool receives = (variant & 1) != 0;
-        bool no_space = (variant & 2) != 0;
-        begin_with_three();
-        struct server_snapshot *snapshot = &server->snapshot;
-        snapshot->pinned = (struct entry_id){1, 1};
-        snapshot->pinned_until_ns = clock_monotonic_ns() + 3600 * NS_PER_S;
-        mutex_lock(&snapshot->thread.lock);
-        snapshot->thread.no_space = no_space;
-        mutex_unlock(&snapshot->thread.lock);
-        server->raft.incoming.name.last = (struct entry_id){1, receives ? 9 : 3};
-        server_snapshot_remove_old(server, NULL);
-        server->raft.incoming = (struct incoming_snapshot){0};
-        ck_assert_str_eq(files_later(), receives && no_space ? "2 3 4" : "1 2 3 4");
-    }
+    begin_with_three();
+    struct server_snapshot *snapshot = &server->snapshot;
+    snapshot->pinned = (struct entry_id){1, 1};
+    snapshot->pinned_until_ns = clock_monotonic_ns() + 3600 * NS_PER_S;
+    mutex_lock(&snapshot->thread.lock);
+    snapshot->thread.no_space = true;
+    mutex_unlock(&snapshot->thread.lock);
+    server_snapshot_remove_old(server, NULL);
+    ck_assert_str_eq(files_later(), "2 3 4");
+}
+END_TEST
+
+START_TEST(server_snapshot_remove_old__a_backup_yields_to_a_segment_without_space)
+{
+    begin_with_three();
+    server->snapshot.pinned = (struct entry_id){1, 1};
+    server->snapshot.pinned_until_ns = clock_monotonic_ns() + 3600 * NS_PER_S;
+    struct preparer *preparer = &server->storage->preparer;
+    bool waited;
+    struct error error = {0};
+    ck_assert_int_eq(preparer_ensure(preparer, 1, &waited, &error), ERROR_NONE);
+    storage_limit_log(server->storage, 1, true);
+    struct spare spare = preparer_take(preparer);
+    ck_assert_int_eq(storage_shortage(server->storage), ERROR_NO_SPACE);
+    server_snapshot_remove_old(server, NULL);
+    preparer_put(preparer, spare);
+    ck_assert_str_eq(files_later(), "2 3 4");
 }
 END_TEST
 
