@@ -35,6 +35,24 @@ START_TEST(judge__a_healthy_cluster_is_not_complained_of)
 }
 END_TEST
 
+START_TEST(checks_ends__notes_an_install_that_the_crash_interrupts)
+{
+    begin_well();
+    const struct judged *judged = &cluster->checks.servers[2];
+    struct log *log = &raft_of(2)->log;
+    u64 synced = log->durable_index;
+    checks_ends(cluster, nth(2));
+    ck_assert(!judged->resetting);
+    struct process *before = process_enter(&cluster->world, nth(2)->process);
+    log_reset(log, (struct entry_id){raft_of(2)->current_term, synced + 10}, 0);
+    (void)process_enter(&cluster->world, before);
+    checks_ends(cluster, nth(2));
+    ck_assert(judged->resetting);
+    ck_assert_uint_eq(judged->reset_from, synced);
+    cluster_destroy(cluster);
+}
+END_TEST
+
 START_TEST(judge__election_safety)
 {
     begin_well();

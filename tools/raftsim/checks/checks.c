@@ -7,11 +7,6 @@
 #include "tools/raftsim/checks/checks_see.h"
 #include "tools/raftsim/faults/diverge.h"
 
-static u64 seen_term(const struct cluster *cluster, const struct judged *judged, u64 index)
-{
-    return judged->terms[checks_slot(&cluster->checks, index)];
-}
-
 /* ---- Figure 3 ---- */
 
 /* Election Safety: at most one leader can be elected in a given term. §5.2 */
@@ -220,23 +215,6 @@ static void remembers_its_promises(struct cluster *cluster, const struct sim_ser
                      ", and after a restart entry " U64 " of term " U64 " is gone",
                      server->id, durable, index, seen_term(cluster, judged, index));
         return;
-    }
-}
-
-/* Until the mark that begins the log anew is synced, nobody is told of the snapshot. */
-static void note_reset(struct cluster *cluster, const struct sim_server *server,
-                       struct judged *judged)
-{
-    const struct log *log = &server->server->raft.log;
-    u64 sequence = server->server->storage->sequence;
-    if (log->base.index > judged->durable_index ||
-        (log->base.index > 0 && seen_term(cluster, judged, log->base.index) != log->base.term)) {
-        judged->resetting = true;
-        judged->reset_sequence = sequence;
-        judged->reset_from =
-            u64_min(judged->durable_index, checks_common_index(&cluster->checks, judged, log));
-    } else if (sequence != judged->reset_sequence) {
-        judged->resetting = false;
     }
 }
 
@@ -451,7 +429,9 @@ void checks_ran(struct cluster *cluster, struct sim_server *server)
     if (judged->round_began_ns == 0)
         judged->round_ns = round_ns;
     term_and_vote(cluster, server, judged);
-    note_reset(cluster, server, judged);
+    if (!checks_note_reset(cluster, server, judged) &&
+        server->server->storage->sequence != judged->reset_sequence)
+        judged->resetting = false;
     look_at_log(cluster, server, judged);
     if (judged->round_began_ns != server->server->loop_time.began_ns)
         judged->round_ns = round_ns;

@@ -3,6 +3,7 @@
 #include "tools/raftsim/faults/diverge.h"
 
 #include "server/rules/lineage.h"
+#include "server/storage/inside.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -147,6 +148,20 @@ void checks_no_error(struct cluster *cluster, const struct sim_server *server, e
                      server->stop_reason.text);
 }
 
+bool checks_note_reset(struct cluster *cluster, const struct sim_server *server,
+                       struct judged *judged)
+{
+    const struct log *log = &server->server->raft.log;
+    if (log->base.index <= judged->durable_index &&
+        (log->base.index == 0 || seen_term(cluster, judged, log->base.index) == log->base.term))
+        return false;
+    judged->resetting = true;
+    judged->reset_sequence = server->server->storage->sequence;
+    judged->reset_from =
+        u64_min(judged->durable_index, checks_common_index(&cluster->checks, judged, log));
+    return true;
+}
+
 void checks_ends(struct cluster *cluster, struct sim_server *server)
 {
     struct judged *judged = &cluster->checks.servers[server->id];
@@ -155,6 +170,7 @@ void checks_ends(struct cluster *cluster, struct sim_server *server)
     if (server->server == NULL || judged->recovering || server->stray)
         return;
     diverge_note_repair(cluster, server->id);
+    (void)checks_note_reset(cluster, server, judged);
     const struct log *log = &server->server->raft.log;
     const struct checks *checks = &cluster->checks;
     checks_set_log(checks, judged, log, checks_common_index(checks, judged, log));

@@ -17,10 +17,20 @@ struct known_entry *checks_known(struct checks *checks, u64 index, u64 term);
 /* The same, or NULL when nothing is known. */
 const struct known_entry *checks_find(const struct checks *checks, u64 index, u64 term);
 
+/* The term of this entry in the server's log at the last look. */
+static inline u64 seen_term(const struct cluster *cluster, const struct judged *judged, u64 index)
+{
+    return judged->terms[checks_slot(&cluster->checks, index)];
+}
+
 /* The last index where the log is as it was at the last look: by Log Matching within one server,
  * all before it is unchanged, too. */
 u64 checks_common_index(const struct checks *checks, const struct judged *judged,
                         const struct log *log);
+/* Notes and returns whether a snapshot has replaced the log since the last look. The server
+ * acknowledges that snapshot only after it has synced the mark that resets the log. */
+bool checks_note_reset(struct cluster *cluster, const struct sim_server *server,
+                       struct judged *judged);
 /* Takes over the terms of the log behind `common`. */
 void checks_set_log(const struct checks *checks, struct judged *judged, const struct log *log,
                     u64 common);
