@@ -32,6 +32,19 @@ BLOCKING = ("BLPOP app:a 0", "BRPOP app:a 0", "BLMOVE app:a app:b LEFT LEFT 0", 
             "XREAD BLOCK 0 STREAMS app:a 0", "XREAD BLOCK 0 STREAMS app:a $")
 
 
+def write_values(server, keys, tag="x"):
+    """Sets each key to 50,000 bytes. 0.1.0 lets its log take the space of its next snapshot, and then stays full after
+    an upgrade too. So the writes wait for the snapshots of its servers, and of no others."""
+    paced = [other for other in server.cluster.running() if FROM_0_1 and other.popen.args[0] == PREVIOUS]
+    with server.client() as client:
+        for key in keys:
+            client.set(key, tag * 50000)
+            if paced and key % 10 == 0:
+                least = client.info("raft")["raft_commit_index"] - 40  # snapshots are due every 21 values
+                wait_until("the servers of 0.1.0 have taken their snapshots",
+                           lambda: all(other.info().get("raft_snapshot_index", -1) >= least for other in paced))
+
+
 @unittest.skipUnless(PREVIOUS, "make rolling builds the version before, and runs this")
 @pytest.mark.separate
 class Rolling(SmallDisks):
@@ -411,9 +424,7 @@ class Rolling(SmallDisks):
         cluster = self.old_cluster(cluster=small)
 
         def write(server, count=165):
-            with server.client() as client:
-                for key in range(count):
-                    client.set(key, "x" * 50000)
+            write_values(server, range(count))
 
         def accepts_writes():
             try:
@@ -510,9 +521,7 @@ class Rolling(SmallDisks):
         cluster = self.old_cluster(cluster=self.cluster_on_small_disks(24 * MIB, log_bytes, SETTINGS + CALM + short))
 
         def write(tag):
-            for key in range(140):
-                with cluster[1].client() as client:
-                    client.set(key, tag * 50000)
+            write_values(cluster[1], range(140), tag)
         write("a")
         write("b")
         upgrade(cluster, write)
