@@ -33,16 +33,21 @@ BLOCKING = ("BLPOP app:a 0", "BRPOP app:a 0", "BLMOVE app:a app:b LEFT LEFT 0", 
 
 
 def write_values(server, keys, tag="x"):
-    """Sets each key to 50,000 bytes. 0.1.0 lets its log take the space of its next snapshot, and then stays full after
-    an upgrade too. So the writes wait for the snapshots of its servers, and of no others."""
-    paced = [other for other in server.cluster.running() if FROM_0_1 and other.popen.args[0] == PREVIOUS]
+    """Sets each key to 50,000 bytes. 0.1.0 lets its log, or a snapshot that it keeps for a lagging follower, take the
+    space of its next snapshot, and then stays full after an upgrade too. While it runs, the writes wait for both."""
+    running = server.cluster.running()
+    old = [other for other in running if FROM_0_1 and other.popen.args[0] == PREVIOUS]
+
+    def reached(servers, field, index):
+        return all(other.info().get(field, -1) >= index for other in servers)
     with server.client() as client:
         for key in keys:
             client.set(key, tag * 50000)
-            if paced and key % 10 == 0:
-                least = client.info("raft")["raft_commit_index"] - 40  # snapshots are due every 21 values
-                wait_until("the servers of 0.1.0 have taken their snapshots",
-                           lambda: all(other.info().get("raft_snapshot_index", -1) >= least for other in paced))
+            if old and key % 10 == 0:
+                commit = client.info("raft")["raft_commit_index"]
+                wait_until("no follower lags", lambda: reached(running, "raft_durable_index", commit))
+                # A snapshot is due every 21 values.
+                wait_until("0.1.0 has taken its snapshots", lambda: reached(old, "raft_snapshot_index", commit - 40))
 
 
 @unittest.skipUnless(PREVIOUS, "make rolling builds the version before, and runs this")
