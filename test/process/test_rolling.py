@@ -50,6 +50,20 @@ def write_values(server, keys, tag="x"):
                 wait_until("0.1.0 has taken its snapshots", lambda: reached(old, "raft_snapshot_index", commit - 40))
 
 
+def free_space(server, *delete):
+    """Runs the command `delete` and waits until writes resume. After 0.1.0 the quota only warns, so the logs can fill
+    to their end before a snapshot fails. They then refuse even deletes until they have borrowed a segment."""
+    def accepts(*words):
+        with contextlib.suppress(redis.ResponseError):
+            return client.execute_command(*words)
+    with server.client() as client:
+        if FROM_0_1:
+            wait_until("the delete is accepted", lambda: accepts(*delete))
+        else:
+            client.execute_command(*delete)
+        wait_until("writes resume", lambda: accepts("SET", "k", "x" * 50000))
+
+
 @unittest.skipUnless(PREVIOUS, "make rolling builds the version before, and runs this")
 @pytest.mark.separate
 class Rolling(SmallDisks):
@@ -430,12 +444,6 @@ class Rolling(SmallDisks):
 
         def write(server, count=165):
             write_values(server, range(count))
-
-        def accepts_writes():
-            try:
-                return cluster[1].client().set("k", "x" * 50000)
-            except redis.ResponseError:
-                return False
         write(cluster[1])
         for server in cluster.servers:
             code, text = run(RAFTCTL, "ok-to-stop", "-c", cluster.config, "--wait=30s", str(server.number))
@@ -448,8 +456,7 @@ class Rolling(SmallDisks):
         write(cluster[1])
         with self.assertRaisesRegex(redis.ResponseError, "NOSPACE"):
             write(cluster[1], 1000)
-        cluster[1].client().flushall()
-        wait_until("writes resume", accepts_writes)
+        free_space(cluster[1], "FLUSHALL")
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
 
     test_data_above_the_disk_quota_stays_writable.__test__ = FROM_0_1  # later releases enforce the quota
@@ -537,12 +544,7 @@ class Rolling(SmallDisks):
                 for key in range(140, 1000):
                     client.set(key, "f" * 50000)
             self.assertEqual(client.mget(0, 139), ["e" * 50000] * 2)
-            client.delete(*range(70, 1000))
-
-            def accepts_writes():
-                with contextlib.suppress(redis.ResponseError):
-                    return client.set("k", "x" * 50000)
-            wait_until("writes resume", accepts_writes)
+        free_space(cluster[1], "DEL", *range(70, 1000))
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
 
     def test_cold_upgrade_at_the_disk_quota(self):
