@@ -171,6 +171,7 @@ class Unrecognised(Case):
         lost.init()
         lost.start()
         self.await_unrecognised(cluster, lost, "data directory was replaced")
+        cluster.wait_until_equal()  # it forwards membership changes once its log shows the feature level
         for server in (cluster.wait_for_leader(), lost):
             with server.client() as client:
                 with self.assertRaisesRegex(redis.ResponseError, "server 9 is not a member"):
