@@ -441,21 +441,19 @@ class Rolling(SmallDisks):
     def test_data_above_the_disk_quota_stays_writable(self):
         small = self.cluster_on_small_disks(24 * MIB, "1MiB", SETTINGS + "trailing-entries 0\nsnapshot-ratio 0\n")
         cluster = self.old_cluster(cluster=small)
-
-        def write(server, count=165):
-            write_values(server, range(count))
-        write(cluster[1])
+        keys = range(165)
+        write_values(cluster[1], keys)
         for server in cluster.servers:
             code, text = run(RAFTCTL, "ok-to-stop", "-c", cluster.config, "--wait=30s", str(server.number))
             self.assertEqual(code, 0, text)
             self.change(server)
             self.lead(cluster, server)
-            write(server)
+            write_values(server, keys)
         quota = wait_until("the quota is logged", lambda: cluster[1].info().get("raft_disk_quota_bytes"))
         self.assertGreater(cluster[1].info()["raft_state_bytes"], quota)
-        write(cluster[1])
+        write_values(cluster[1], keys)
         with self.assertRaisesRegex(redis.ResponseError, "NOSPACE"):
-            write(cluster[1], 1000)
+            write_values(cluster[1], range(1000))
         free_space(cluster[1], "FLUSHALL")
         self.assertEqual(len(set(cluster.wait_until_equal())), 1)
 
