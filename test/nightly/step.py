@@ -14,12 +14,14 @@ class Load(Enum):
 
 class Inputs(Enum):
     """The tracked files that a step can depend on. Its result outlasts changes of the others."""
-    TREE = auto()
+    TREE = auto()  # without .ci/, which CI itself runs and lints
     CODE_AND_DOCS = auto()  # without the process tests
     CODE = auto()  # without the documentation too
     PROGRAMS = auto()  # without test/ and tools/package/ too
 
     def include(self, path: str) -> bool:
+        if path.startswith(".ci/"):
+            return False
         if path.startswith("test/process/"):
             return self is Inputs.TREE
         if path.endswith(".md") or path.startswith("docs/figures/"):
