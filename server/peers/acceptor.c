@@ -22,8 +22,8 @@ static void say_stranger(struct peers *peers, const char *name, const char *what
 {
     struct error line;
     (void)error_set(&line, ERROR_MISMATCH, "closed a connection from %s: %s", name, what);
-    if (said_anew(&peers->stranger, line.text))
-        REPORT_LIMITED(peers->report, &peers->strangers, REPORT_WARN, "peers", "%s", line.text);
+    REPORT_IF_NEW(&peers->stranger, line.text, peers->report, &peers->strangers, REPORT_WARN, "%s",
+                  line.text);
 }
 
 static void hang_up(struct pending *pending)
@@ -89,10 +89,10 @@ static void say_refused(struct peers *peers, const struct pending *pending,
     struct peer *claimed = peers_find(peers, hello->from);
     if (claimed == NULL)
         say_stranger(peers, pending->name, why);
-    else if (said_anew(&claimed->refused, why))
-        REPORT_LIMITED(peers->report, &claimed->refusals, level, "peers",
-                       "refused a connection from server %" PRIu32 " at %s: %s", hello->from,
-                       pending->name, why);
+    else
+        REPORT_IF_NEW(&claimed->refused, why, peers->report, &claimed->refusals, level,
+                      "refused a connection from server %" PRIu32 " at %s: %s", hello->from,
+                      pending->name, why);
 }
 
 /* Whether it has proved that it knows the cluster's secret, or need not; `*key` is the one. It is
@@ -235,8 +235,8 @@ static void take_connection(struct peers *peers)
     peers->accept_after_ns = clock_monotonic_ns() + ACCEPT_PAUSE_NS;
     struct error error;
     (void)error_set_errno(&error, ERROR_SYSTEM, failure, "accept a connection");
-    if (said_anew(&peers->stranger, error.text))
-        REPORT_LIMITED(peers->report, &peers->strangers, REPORT_ERROR, "peers", "%s", error.text);
+    REPORT_IF_NEW(&peers->stranger, error.text, peers->report, &peers->strangers, REPORT_ERROR,
+                  "%s", error.text);
 }
 
 /* Closes those whose time is up. Returns when the next one's will be. */

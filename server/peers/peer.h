@@ -42,6 +42,17 @@ struct said {
 /* Whether the text is new; remembers it. */
 bool said_anew(struct said *said, const char *text);
 
+/* REPORT_LIMITED, unless `reason` is the one last logged. A reason that the limit or the log level
+ * suppresses is not remembered, so a failure that persists is logged once they allow it. */
+#define REPORT_IF_NEW(last, reason, to, limit, rank, ...)                     \
+    do {                                                                      \
+        if (!said_anew((last), (reason)))                                     \
+            break;                                                            \
+        REPORT_LIMITED((to), (limit), (rank), "peers", __VA_ARGS__);          \
+        if ((limit)->left_out > 0 || (int)(rank) > atomic_load(&(to)->level)) \
+            (last)->text[0] = '\0';                                           \
+    } while (0)
+
 /* A frame that could not be sent at once. */
 struct frame_out {
     struct frame_out *next;

@@ -290,10 +290,9 @@ static void end_connection(struct reader *reader, const struct error *why)
     if (peers_stopping(peers))
         return;
     if (why->code == ERROR_FORMAT) {
-        if (said_anew(&reader->ended, why->text))
-            REPORT_LIMITED(peers->report, &reader->ends, REPORT_WARN, "peers",
-                           "closed the connection from server %" PRIu32 ": it sent a %s", peer->id,
-                           why->text);
+        REPORT_IF_NEW(&reader->ended, why->text, peers->report, &reader->ends, REPORT_WARN,
+                      "closed the connection from server %" PRIu32 ": it sent a %s", peer->id,
+                      why->text);
     } else {
         REPORT_LIMITED(peers->report, &reader->ends, REPORT_INFO, "peers",
                        "the connection from server %" PRIu32 " closed: %s", peer->id,

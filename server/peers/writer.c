@@ -237,11 +237,10 @@ static void retract(struct peer *peer, const char *fate, int *retired)
 /* Says why there is no connection, when that is news. */
 static void complain(struct peer *peer, struct said *said, const struct error *error)
 {
-    if (!said_anew(said, error->text))
-        return;
-    REPORT_LIMITED(peer->peers->report, &peer->calls, peer->joining ? REPORT_INFO : REPORT_WARN,
-                   "peers", "no connection to server %" PRIu32 " at %s, retrying: %s", peer->id,
-                   peer->called, error->text);
+    REPORT_IF_NEW(said, error->text, peer->peers->report, &peer->calls,
+                  peer->joining ? REPORT_INFO : REPORT_WARN,
+                  "no connection to server %" PRIu32 " at %s, retrying: %s", peer->id, peer->called,
+                  error->text);
 }
 
 /* Whether it is to be called at all. */

@@ -91,7 +91,12 @@ class Peers(Case):
         """Where the first server is, the second's own address leads nowhere; a proxy does."""
         cluster = self.cluster(3, CALM)
         _, port = self.dial_through_proxy(cluster)
-        cluster.start()
+        # Failures through a proxy without its server could use up the log's rate limit, and hide the next line.
+        cluster.init()
+        for server in reversed(cluster.servers):
+            server.start()
+            server.wait_for_port()
+        cluster.wait_until_joined()
         there = "connected to server 2 at 127.0.0.1:%d" % port
         wait_until("it is called there", lambda: there in cluster[1].log())
         cluster.wait_until_equal()
@@ -124,6 +129,19 @@ class Peers(Case):
         with contextlib.suppress(redis.RedisError), leader.client() as client:
             client.execute_command("RAFT.TRANSFER", number)
         return False
+
+    def test_a_failure_that_the_rate_limit_hid_is_logged_later(self):
+        cluster = self.cluster(3, CALM)
+        cluster.start()
+        cluster.wait_until_equal()
+        with cluster[1].client() as client:
+            for port in free_ports(30):
+                client.config_set("dial", "2 127.0.0.1:%d" % port)
+                reason = "no connection to server 2 at 127.0.0.1:%d, retrying: connect" % port
+                wait_until("the reason is logged", lambda: reason in cluster[1].log())
+                if re.search(reason + ".* left_out=", cluster[1].log()):
+                    return
+        self.fail("the rate limit suppressed no line")
 
     def dial_through_proxy(self, cluster):
         """The first server calls the second through a proxy; returns that, and its port."""
