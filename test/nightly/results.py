@@ -26,6 +26,10 @@ def digest(entries: list[str]) -> str:
     return hashlib.sha256("\0".join(entries).encode()).hexdigest()[:16]
 
 
+def command_digest(step: Step) -> str:
+    return digest([step.command, str(step.cpu_seconds), *(need.command for need in step.needs)])
+
+
 @dataclass(frozen=True)
 class Tree:
     commit: str
@@ -49,7 +53,7 @@ class Result:
     step: str
     commit: str
     key: str
-    command: str  # a digest, because the key need not cover the file that lists the steps
+    command: str  # a digest, because the key does not cover the file that lists the steps
     passed: bool
     wall_seconds: float
     cpu_seconds: float  # of the processes that the step waited for
@@ -92,7 +96,7 @@ class Results:
 
     def on_tree(self, step: Step, tree: Tree) -> list[Result]:
         return [result for result in self.all if result.step == step.name and result.key == tree.key(step) != DIRTY
-                and result.command == digest([step.command])]
+                and result.command == command_digest(step)]
 
     def state(self, step: Step, tree: Tree) -> tuple[str, Result | None]:
         """Returns passed, failed, stale or missing, and the result that decides it."""

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from . import job
 from .report import duration
-from .results import DIRTY, Result, Results, Tree, digest
+from .results import DIRTY, Result, Results, Tree, command_digest
 from .step import Load, Step
 
 ATTEMPTS_FOR_CPU_MAX = 20
@@ -113,7 +113,7 @@ class Scheduler:
 
     def result(self, step: Step, passed: bool, wall_seconds: float, cpu_seconds: float, log: Path,
                seed: int | None) -> Result:
-        return Result(step.name, self.tree.commit, self.tree.key(step), digest([step.command]), passed,
+        return Result(step.name, self.tree.commit, self.tree.key(step), command_digest(step), passed,
                       round(wall_seconds, 1), round(cpu_seconds, 1), str(log), seed)
 
     def record(self, result: Result) -> None:

@@ -2,6 +2,9 @@
 from dataclasses import dataclass
 from enum import Enum, auto
 
+# CI checks these files itself. The list of steps affects a step only through its commands, which each result records.
+NOT_INPUTS = (".ci/", "test/nightly/steps.py", "test/nightly/README.md")
+
 
 class Load(Enum):
     """How a step shares the machine."""
@@ -14,13 +17,13 @@ class Load(Enum):
 
 class Inputs(Enum):
     """The tracked files that a step can depend on. Its result outlasts changes of the others."""
-    TREE = auto()  # without .ci/, which CI itself runs and lints
+    TREE = auto()  # without NOT_INPUTS
     CODE_AND_DOCS = auto()  # without the process tests
     CODE = auto()  # without the documentation too
     PROGRAMS = auto()  # without test/ and tools/package/ too
 
     def include(self, path: str) -> bool:
-        if path.startswith(".ci/"):
+        if path.startswith(NOT_INPUTS):
             return False
         if path.startswith("test/process/"):
             return self is Inputs.TREE

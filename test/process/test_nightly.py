@@ -71,7 +71,10 @@ def test_a_commit_invalidates_the_steps_that_can_depend_on_it(repository: Reposi
     steps = '*(Step(inputs.name, "true", ONE, inputs=inputs) for inputs in Inputs)'
     repository.expect(0, ": 4 passed", steps)
     repository.expect(1, ": 4 stale", steps.replace("true", "true; true"), "--status")
+    for change in ("needs=(Preparation('build', 'true'),)", "cpu_seconds=1"):
+        repository.expect(1, ": 4 stale", steps.replace("ONE", f"ONE, {change}"), "--status")
     repository.commit(".ci/run", "code")
+    repository.commit("test/nightly/steps.py", "code")
     repository.expect(0, ": 4 passed", steps, "--status")
     repository.commit("test/process/test_a.py", "code")
     assert "- stale: TREE\n" in repository.expect(1, ": 3 passed, 1 stale", steps, "--status")
