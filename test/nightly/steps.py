@@ -18,6 +18,8 @@ LAB_TESTS = ("test_lab.", "test_lab_grades.")
 # These ignore DESIGN, and CI has run them.
 TESTS_WITHOUT_DESIGN = ("test_lab_grades.", "test_nightly.", "test_planted.", "test_raftcheck.", "test_raftsim.",
                         "test_raftsim_limits.", "test_switch.")
+# A mixed cluster contains each of these, so only a release repeats its runs with them alone.
+DESIGNS_IN_MIXED = ("per-state", "dispatch", "step")
 # ThreadSanitizer cannot find a race in the simulator, which runs one fiber at a time.
 SIMULATOR_TESTS = ("test_raftsim.", "test_docs.Examples.test_simulator")
 
@@ -103,7 +105,8 @@ def simulator() -> Iterator[Step]:
         f"{RAFTSIM} chaos --design {design} --servers {servers} --seconds 20 --seeds $SEED..$((SEED + 399))"
         for design in ("dispatch", "step") for servers in (3, 5)))
     for design in edits.DESIGNS:
-        yield search(f"asan/scenarios-{design}", f"JOBS=1 test/run-scenarios build/asan {design}", SANITIZED["asan"])
+        step = search(f"asan/scenarios-{design}", f"JOBS=1 test/run-scenarios build/asan {design}", SANITIZED["asan"])
+        yield replace(step, release_only=design in DESIGNS_IN_MIXED)
     yield search("asan/sweeps", "make -s VARIANT=asan sim-sweeps SEEDS=1..100 DIFFER_SEEDS=1..100 JOBS=1",
                  SANITIZED["asan"])
 
@@ -151,10 +154,10 @@ def stress_mutants() -> Iterator[Step]:
 
 def stress() -> Iterator[Step]:
     for network in ("inside", "proxy", "netns"):
-        for design in ("mixed", "per-state", "dispatch", "step"):
+        for design in ("mixed", *DESIGNS_IN_MIXED):
             yield Step(f"stress/{design}-{network}", f"make -s stress STRESS_DESIGNS={design} "
                        f'STRESS_NETWORKS={network} STRESS_DIR="$(mktemp -d "$OUT/report-XXXX")"',
-                       Load.ONE_CORE, RELEASE, Inputs.PROGRAMS)
+                       Load.ONE_CORE, RELEASE, Inputs.PROGRAMS, release_only=design in DESIGNS_IN_MIXED)
 
 
 def installations() -> Iterator[Step]:
