@@ -292,8 +292,9 @@ static bool may_skip_entries(const struct raft *raft, const struct progress *pro
  * a dispute, one that replays the entries remains a witness (divergence.h). */
 static bool is_replay_slow(const struct raft *raft, const struct progress *progress)
 {
+    u64 installed = progress->snapshot.last.index;
     return progress->next_index <= raft->slow_replay_index &&
-           progress->next_index != progress->snapshot.last.index + 1 &&
+           (installed == 0 || progress->next_index != installed + 1) &&
            !divergence_is_suspect(&raft->divergence);
 }
 
@@ -572,11 +573,12 @@ void replicate_reply(struct raft *raft, struct progress *progress, const struct 
     progress->capacity_known = true;
     progress->sync_ns = answer->sync_ns;
     if (progress->unprobed && reply->call >= progress->first_call &&
-        answer->result != APPEND_REFUSED_CONFLICT) {
+        answer->result != APPEND_REFUSED_CONFLICT)
         progress->unprobed = false;
-        if (answer->result == APPEND_ACCEPTED && prefers_snapshot(raft, progress))
-            return;
-    }
+    /* Several probes can be in flight, and none of their replies may start sending the entries. */
+    if (answer->result == APPEND_ACCEPTED && answer->match_index < progress->next_index &&
+        prefers_snapshot(raft, progress))
+        return;
     switch (answer->result) {
     case APPEND_ACCEPTED:
         /* Never more than we sent: whatever the peer says, it can hold no entry we do not. */

@@ -509,6 +509,45 @@ START_TEST(replicate_connected__probes_before_a_snapshot_that_would_hide_a_loss)
 }
 END_TEST
 
+START_TEST(replicate_reply__skips_slow_entries_however_many_probes_are_answered)
+{
+    for (int reconnects = 0; reconnects <= 1; reconnects++) {
+        lead(3, "1 1", 2);
+        catch_up(2);
+        append_commands(3);
+        raft.snapshot.last = log_last(&raft.log);
+        raft.slow_replay_index = raft.log.last_index;
+        replicate_connected(&raft, peer(2));
+        struct message first = sent_to(2, T_BEGIN);
+        if (reconnects)
+            replicate_connected(&raft, peer(2));
+        struct message second = sent_to(2, T_BEGIN + 50 * T_MS);
+        accepts(&first, T_BEGIN + 50 * T_MS);
+        accepts(&second, T_BEGIN + 50 * T_MS);
+        struct message message;
+        if (replicate(&raft, &leadership, peer(2), T_BEGIN + 50 * T_MS, &message) == REPLICATE_SEND)
+            message_release(&message);
+        ck_assert_int_eq(peer(2)->mode, PROGRESS_SNAPSHOT);
+        release();
+    }
+}
+END_TEST
+
+START_TEST(replicate__skips_slow_entries_for_an_empty_log)
+{
+    lead(3, "1 1", 2);
+    struct message message = sent_to(2, T_BEGIN);
+    refuses(&message, (struct entry_id){0, 1}, T_BEGIN);
+    ck_assert_uint_eq(peer(2)->next_index, 1);
+    raft.snapshot.last = log_last(&raft.log);
+    raft.slow_replay_index = raft.log.last_index;
+    if (replicate(&raft, &leadership, peer(2), T_BEGIN, &message) == REPLICATE_SEND)
+        message_release(&message);
+    ck_assert_int_eq(peer(2)->mode, PROGRESS_SNAPSHOT);
+    release();
+}
+END_TEST
+
 START_TEST(replicate_connected__keeps_its_guess_when_nothing_is_known)
 {
     lead(3, "1 1 1 1", 2);
