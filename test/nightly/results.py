@@ -1,7 +1,7 @@
 """The results directory, and which of its results apply to the current tree.
 
-results.jsonl has a line for each finished step and is only appended to. KEY/ holds the first seed and each step's
-logs and files, where KEY is a digest of the tracked files that the step can depend on.
+results.jsonl has a line for each finished step and is only appended to. KEY/ holds the first seed and the
+logs and files of each step and command, where KEY is a digest of the tracked files that the step can depend on.
 
 RELEASE has the same format. It is tracked, so that a release's run can continue on another machine."""
 import hashlib

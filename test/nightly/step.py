@@ -43,7 +43,7 @@ class Preparation:
 class Step:
     """`command` is run by bash, with these variables:
 
-    OUT    a directory for this step and tree, which is kept when the step is interrupted or repeated
+    OUT    a directory for this step, command and tree, which is kept when the step is interrupted or repeated
     SEED   the first of 100,000 fresh seeds; fixed per tree, so that a failure repeats
     CPU    the CPU seconds that are still missing from `cpu_seconds`
     """

@@ -1,4 +1,7 @@
-"""The steps of the nightly run, in the order in which they start. What .ci/run checks is not repeated."""
+"""The steps of the nightly run, in the order in which they start. What .ci/run checks is not repeated.
+
+Results outlast changes to this file, so it must affect a step only through its command, preparations and CPU time.
+In particular, it must not change the environment."""
 import re
 from dataclasses import replace
 from pathlib import Path

@@ -86,6 +86,11 @@ def test_a_commit_invalidates_the_steps_that_can_depend_on_it(repository: Reposi
     repository.expect(1, ": 4 stale", steps, "--status")
 
 
+def test_a_changed_command_does_not_resume_from_the_old_files(repository: Repository) -> None:
+    repository.expect(0, ": 1 passed", 'Step("a", "touch $OUT/a.journal", ONE)')
+    repository.expect(0, ": 1 passed", 'Step("a", "test ! -e $OUT/a.journal", ONE)')
+
+
 def test_a_release_continues_on_another_machine(repository: Repository) -> None:
     steps = 'Step("a", "echo a >>build/ran", ONE), Step("b", "test -e build/fixed", ONE)'
     record = repository.top / "test/nightly/release.jsonl"
