@@ -412,6 +412,7 @@ void install_reply(struct raft *raft, struct progress *progress, const struct me
     switch (answer->result) {
     case INSTALL_DONE:
         progress->match_index = u64_max(progress->match_index, progress->snapshot.last.index);
+        progress->after_install = progress->snapshot.last.index + 1;
         /* The snapshot's configuration, or a later one, tells it. */
         progress->parted = progress->leaves_at != 0 && progress->match_index >= progress->leaves_at;
         progress->reading = 0;

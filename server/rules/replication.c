@@ -292,9 +292,8 @@ static bool may_skip_entries(const struct raft *raft, const struct progress *pro
  * a dispute, one that replays the entries remains a witness (divergence.h). */
 static bool is_replay_slow(const struct raft *raft, const struct progress *progress)
 {
-    u64 installed = progress->snapshot.last.index;
     return progress->next_index <= raft->slow_replay_index &&
-           (installed == 0 || progress->next_index != installed + 1) &&
+           progress->next_index != progress->after_install &&
            !divergence_is_suspect(&raft->divergence);
 }
 
@@ -644,6 +643,7 @@ void replicate_anew(struct raft *raft, struct progress *progress)
 {
     progress->catch_up = (struct catch_up){0};
     progress->match_index = 0;
+    progress->after_install = 0;
     progress->ahead = (struct entry_id){0, 0};
     progress->round_acked = 0;
     progress->leased_until_ns = 0;

@@ -115,9 +115,10 @@ struct progress {
     struct entry_id ahead;
     struct catch_up catch_up;
     struct digest_progress digests;
-    u64 repair_index; /* a repair needs a snapshot through at least here; 0: no repair */
-    u64 waits_ns;     /* since when it has waited for this server's disk (supply.h); 0: no wait */
-    u32 rejections;   /* of complete snapshots, since it last followed the log */
+    u64 repair_index;  /* a repair needs a snapshot through at least here; 0: no repair */
+    u64 waits_ns;      /* since when it has waited for this server's disk (supply.h); 0: no wait */
+    u32 rejections;    /* of complete snapshots, since it last followed the log */
+    u64 after_install; /* the first index after the last snapshot that it installed; 0: none */
     /* SNAPSHOT: */
     struct snapshot_name snapshot; /* what it is being sent */
     u64 snapshot_offset;           /* of the next piece */

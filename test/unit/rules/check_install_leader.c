@@ -419,6 +419,27 @@ START_TEST(install_reply__a_peer_without_space_for_an_optional_snapshot_gets_the
 }
 END_TEST
 
+START_TEST(install_reply__after_an_install_the_peer_gets_even_slow_entries)
+{
+    lead(3, "1 1", 2);
+    catch_up(2);
+    append_commands(3);
+    raft.snapshot = (struct snapshot_name){log_last(&raft.log), FILE_SIZE, 77};
+    raft.slow_replay_index = raft.log.last_index;
+    replicate_restart(&raft, peer(2));
+    struct message message = install_to(2, T_BEGIN);
+    append_commands(2);
+    raft.snapshot.last = log_last(&raft.log);
+    raft.slow_replay_index = raft.log.last_index;
+    answers(&message, INSTALL_DONE, 0, T_BEGIN);
+    message = sent_to(2, T_BEGIN);
+    ck_assert_int_eq(message.kind, MESSAGE_APPEND_ENTRIES);
+    accepts(&message, T_BEGIN);
+    ck_assert_int_eq(peer(2)->mode, PROGRESS_PIPELINE);
+    release();
+}
+END_TEST
+
 START_TEST(install_read_done__sends_no_disputed_state_to_a_release_without_marks)
 {
     begin_to_send();
