@@ -291,13 +291,13 @@ bool report_allows(struct report_limit *limit, u64 *left_out)
     return true;
 }
 
-void report_say_limited(struct report *report, struct report_limit *limit, enum report_level level,
+bool report_say_limited(struct report *report, struct report_limit *limit, enum report_level level,
                         const char *room, const char *format, ...)
 {
     u64 left_out;
     if ((int)level > atomic_load_explicit(&report->level, memory_order_relaxed) ||
         !report_allows(limit, &left_out))
-        return;
+        return false;
     enum { COUNT_SIZE = 32 };
     char message[MESSAGE_SIZE + 4];
     va_list arguments;
@@ -312,6 +312,7 @@ void report_say_limited(struct report *report, struct report_limit *limit, enum 
                        (unsigned long long)left_out);
     }
     say_message(report, level, room, message);
+    return true;
 }
 
 /* ---- stderr ---- */

@@ -64,9 +64,9 @@ enum { REPORT_LIMIT_LINES = 10, REPORT_LIMIT_SECONDS = 10 };
 bool report_allows(struct report_limit *limit, u64 *left_out);
 
 /* As report_say, but no more than REPORT_LIMIT_LINES of this kind in REPORT_LIMIT_SECONDS: further
- * ones are counted, and the next that is said ends with the field left_out, their number. Thread:
- * one at a time for the same limit. */
-void report_say_limited(struct report *report, struct report_limit *limit, enum report_level level,
+ * ones are counted, and the next that is said ends with the field left_out, their number. Returns
+ * false if the level or the limit suppressed the line. Thread: one at a time for the same limit. */
+bool report_say_limited(struct report *report, struct report_limit *limit, enum report_level level,
                         const char *room, const char *format, ...) PRINTF_LIKE(5, 6);
 
 /* "error", "warn", "info", "debug". Returns false for any other word. */

@@ -46,10 +46,8 @@ bool said_anew(struct said *said, const char *text);
  * suppresses is not remembered, so a failure that persists is logged once they allow it. */
 #define REPORT_IF_NEW(last, reason, to, limit, rank, ...)                     \
     do {                                                                      \
-        if (!said_anew((last), (reason)))                                     \
-            break;                                                            \
-        REPORT_LIMITED((to), (limit), (rank), "peers", __VA_ARGS__);          \
-        if ((limit)->left_out > 0 || (int)(rank) > atomic_load(&(to)->level)) \
+        if (said_anew((last), (reason)) &&                                    \
+            !report_say_limited((to), (limit), (rank), "peers", __VA_ARGS__)) \
             (last)->text[0] = '\0';                                           \
     } while (0)
 
