@@ -40,7 +40,8 @@ class Raftsim(unittest.TestCase):
                                 (179844699301197, "a voter is rolled back to a copy with a corrupt log"),
                                 (179844788510138, "the sync after the removal of a segment fails"),
                                 (179850233300382, "an abandoned backup keeps an old snapshot at the quota"),
-                                (179858378919560, "a snapshot repairs a diverged server before the operator does")):
+                                (179858378919560, "a snapshot repairs a diverged server before the operator does"),
+                                (179871500000723, "a removed server meets a new member's substitute first")):
             self.replay_holds("mixed", 3, 10, seed, situation)
         self.replay_holds("per-state", 3, 20, 179843413005924, "a repair follows the enlargement of a disk")
         self.replay_holds("per-state", 5, 20, 179844835804195, "a resent write is refused for a follower's full log")

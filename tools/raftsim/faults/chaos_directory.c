@@ -89,6 +89,21 @@ static void start_outsider(struct cluster *cluster)
     }
 }
 
+/* A former member that meets the substitute first reports the original, which believes the report
+ * unless its committed log names it (docs/guarantees.md). */
+static bool may_be_disowned(const struct cluster *cluster, server_id id)
+{
+    if (cluster->config.founding == CLUSTER_FOUNDED && id <= cluster->config.servers)
+        return false; /* entry 1 names it */
+    for (server_id other = 1; other <= cluster->count; other++) {
+        bool is_former =
+            cluster->servers[other].joined && !cluster_set_has(cluster->members.all, other);
+        if (is_former && !cluster_has_met(cluster, other, id))
+            return true;
+    }
+    return false;
+}
+
 /* A majority of substitutes could elect each other, unless entry 1 already names the originals. */
 static void mount_empty(struct chaos_fault *fault)
 {
@@ -99,7 +114,8 @@ static void mount_empty(struct chaos_fault *fault)
         set = may_lose(cluster, id) ? cluster_set_of(id) : 0;
     }
     for (cluster_set rest = set; rest != 0; rest &= rest - 1) {
-        if (!cluster_is_well_known(cluster, cluster_set_first(rest)))
+        server_id id = cluster_set_first(rest);
+        if (!cluster_is_well_known(cluster, id) || may_be_disowned(cluster, id))
             return;
     }
     if (set == 0 || !chaos_is_answered(cluster, "readmit"))

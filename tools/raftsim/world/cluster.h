@@ -569,6 +569,8 @@ bool cluster_machine_value(struct cluster *cluster, server_id server, const char
 /* Whether `by`, a live server, knows that nothing of `server` counts; with the same one twice,
  * whether that knows that it may not vote. */
 bool cluster_distrusts(const struct cluster *cluster, server_id by, server_id server);
+/* Whether `by` runs and has saved the latest start of `server`, which must be running. */
+bool cluster_has_met(const struct cluster *cluster, server_id by, server_id server);
 /* Whether all others run and have saved the latest start of `server`: they would recognise a disk
  * that is not its own. */
 bool cluster_is_well_known(const struct cluster *cluster, server_id server);

@@ -193,21 +193,23 @@ static bool has_saved_start(const struct disk *disk, u64 start_id)
     return !disk_is_unsynced(disk, "peers") && memmem(file, size, wanted, sizeof(wanted)) != NULL;
 }
 
+bool cluster_has_met(const struct cluster *cluster, server_id by, server_id server)
+{
+    const struct identity *own = &cluster->servers[server].server->raft.trust.own;
+    const struct server *other = cluster->servers[by].server;
+    const struct known_peer *met =
+        other == NULL ? NULL : rollback_find(&other->raft.trust, server, own);
+    return met != NULL && met->start_count == own->start_count && met->start_id == own->starts[0] &&
+           has_saved_start(&cluster->servers[by].disk, met->start_id);
+}
+
 bool cluster_is_well_known(const struct cluster *cluster, server_id server)
 {
-    const struct sim_server *known = &cluster->servers[server];
-    if (known->server == NULL)
+    if (cluster->servers[server].server == NULL)
         return false;
-    const struct identity *own = &known->server->raft.trust.own;
     for (server_id id = 1; id <= cluster->count; id++) {
-        const struct server *other = cluster->servers[id].server;
-        if (id == server || !cluster_set_has(cluster->members.all, id))
-            continue;
-        const struct known_peer *met =
-            other == NULL ? NULL : rollback_find(&other->raft.trust, server, own);
-        if (met == NULL || met->start_count != own->start_count ||
-            met->start_id != own->starts[0] ||
-            !has_saved_start(&cluster->servers[id].disk, met->start_id))
+        if (id != server && cluster_set_has(cluster->members.all, id) &&
+            !cluster_has_met(cluster, id, server))
             return false;
     }
     return true;
