@@ -87,8 +87,11 @@ class Scheduler:
                 steps = [step for step in steps if step not in dependents]
         return steps
 
+    def path_of(self, key: str, step: str, command: str) -> Path:
+        return self.results.directory / key / step / command
+
     def directory_of(self, step: Step) -> Path:
-        out = self.results.directory / self.tree.key(step) / step.name / command_digest(step)
+        out = self.path_of(self.tree.key(step), step.name, command_digest(step))
         if self.tree.key(step) == DIRTY:
             shutil.rmtree(out, ignore_errors=True)
         out.mkdir(parents=True, exist_ok=True)
@@ -122,7 +125,7 @@ class Scheduler:
             self.report(f"the tree has changed: running steps do not count, and no more start\n{now.changes}")
         if self.tree_changed:
             # Whatever the step has saved for its next attempt is void too.
-            for path in (self.results.directory / result.key / result.step / result.command).glob("*.journal"):
+            for path in self.path_of(result.key, result.step, result.command).glob("*.journal"):
                 path.unlink()
             result = replace(result, key=DIRTY)
         self.results.add(result)

@@ -18,9 +18,12 @@ RAFTSIM = "build/release/raftsim"
 TIMING_TESTS = ("test_bench.", "test_cost.")
 # The group "labs" runs these.
 LAB_TESTS = ("test_lab.", "test_lab_grades.")
+# These run none of the variant's programs, and CI has run them.
+TESTS_WITHOUT_PROGRAMS = ("test_alert_rules.", "test_lint_cycles.", "test_nightly.", "test_planted.")
 # These ignore DESIGN, and CI has run them.
-TESTS_WITHOUT_DESIGN = ("test_lab_grades.", "test_nightly.", "test_planted.", "test_raftcheck.", "test_raftsim.",
-                        "test_raftsim_limits.", "test_switch.")
+TESTS_WITHOUT_DESIGN = (*TESTS_WITHOUT_PROGRAMS, "test_install.", "test_lab_grades.", "test_raftcheck.",
+                        "test_raftsim.", "test_raftsim_limits.", "test_sim_live.", "test_stress.",
+                        "test_stress_targets.", "test_switch.")
 # A mixed cluster contains each of these, so only a release repeats its runs with them alone.
 DESIGNS_IN_MIXED = ("per-state", "dispatch", "step")
 # ThreadSanitizer cannot find a race in the simulator, which runs one fiber at a time.
@@ -73,7 +76,7 @@ def sanitizers() -> Iterator[Step]:
     for variant, needs in SANITIZED.items():
         yield Step(f"{variant}/unit", f"{MAKE} VARIANT={variant} unit", Load.ALL_CORES, needs, Inputs.CODE_AND_DOCS)
         yield from process_tests(f"{variant}/process", 3, f'VARIANT={variant} TIER="standard extended"', needs,
-                                 SIMULATOR_TESTS if variant == "tsan" else ())
+                                 TESTS_WITHOUT_PROGRAMS + (SIMULATOR_TESTS if variant == "tsan" else ()))
 
 
 def search(name: str, command: str, needs: tuple[Preparation, ...] = RELEASE, lock: str = "") -> Step:
