@@ -12,7 +12,8 @@ from cluster import CALM, RAFTCTL, SLOW, WAITS, limited, run, wait_until
 from lib.harness import resp
 from test_disk_full import MIB, SETTINGS, SmallDisks, resize
 
-CAP = 160 * MIB
+STACKS = 128 * MIB  # docs/sizing.md states this size and the next
+CAP = STACKS + 72 * MIB
 VALUE_BYTES = 50000
 
 
@@ -23,6 +24,11 @@ def start_capped(server, cap=CAP):
 def memory(server, field):
     status = pathlib.Path("/proc/%d/status" % server.process.pid).read_text()
     return int(re.search(field + r":\s+(\d+)", status)[1]) * 1024
+
+
+def stack_bytes(server):
+    """Each thread but the first has a stack of 8 MiB, which an rlimit counts in full."""
+    return (len(os.listdir("/proc/%d/task" % server.process.pid)) - 1) * 8 * MIB
 
 
 def value_of(key):
@@ -69,6 +75,8 @@ class ResourceLimits(SmallDisks):
         wait_until("the key expires", lambda: client.dbsize() == len(keys))
         code, text = run(RAFTCTL, "backup", "-c", cluster.config, "--force", os.path.join(self.directory, "backup"))
         self.assertEqual(code, 0, text)
+        if SLOW == 1:
+            self.assertLessEqual(max(stack_bytes(server) for server in cluster.servers if server is not leader), STACKS)
         if number % 2:
             client.flushall()
         else:
@@ -86,7 +94,7 @@ class ResourceLimits(SmallDisks):
         self.run_cycles(2, 16 * MIB, "NOSPACE")
 
     def test_memory_fills_twice(self):
-        self.run_cycles(2, 80 * MIB, "maxmemory")
+        self.run_cycles(2, 100 * MIB, "maxmemory")
 
     @pytest.mark.nightly
     def test_disk_fills_ten_times(self):
@@ -94,7 +102,7 @@ class ResourceLimits(SmallDisks):
 
     @pytest.mark.nightly
     def test_memory_fills_ten_times(self):
-        self.run_cycles(10, 80 * MIB, "maxmemory")
+        self.run_cycles(10, 100 * MIB, "maxmemory")
 
     def test_scripts_need_only_the_memory_that_they_use(self):
         cluster = self.cluster(1, SETTINGS % "1GiB")
