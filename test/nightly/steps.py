@@ -1,4 +1,4 @@
-"""The steps of the nightly run, in the order in which they start. What .ci/run checks is not repeated.
+"""The steps of the nightly run, in the order in which they start. Little that .ci/run checks is repeated.
 
 Results outlast changes to this file, so it must affect a step only through its command, preparations and CPU time.
 In particular, it must not change the environment."""
@@ -23,7 +23,7 @@ TESTS_WITHOUT_PROGRAMS = ("test_alert_rules.", "test_lint_cycles.", "test_nightl
 # These ignore DESIGN, and CI has run them.
 TESTS_WITHOUT_DESIGN = (*TESTS_WITHOUT_PROGRAMS, "test_install.", "test_lab_grades.", "test_raftcheck.",
                         "test_raftsim.", "test_raftsim_limits.", "test_sim_live.", "test_stress.",
-                        "test_stress_targets.", "test_switch.")
+                        "test_stress_checks.", "test_stress_targets.", "test_switch.")
 # A mixed cluster contains each of these, so only a release repeats its runs with them alone.
 DESIGNS_IN_MIXED = ("per-state", "dispatch", "step")
 # ThreadSanitizer cannot find a race in the simulator, which runs one fiber at a time.
