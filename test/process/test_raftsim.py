@@ -44,6 +44,7 @@ class Raftsim(unittest.TestCase):
                                 (179871500000723, "a removed server meets a new member's substitute first")):
             self.replay_holds("mixed", 3, 10, seed, situation)
         self.replay_holds("per-state", 3, 20, 179843413005924, "a repair follows the enlargement of a disk")
+        self.replay_holds("per-state", 3, 20, 179875206600747, "a snapshot fails after a backup has lost its file")
         self.replay_holds("per-state", 5, 20, 179844835804195, "a resent write is refused for a follower's full log")
         self.replay_holds("per-state", 5, 20, 179850293902166, "many orders are queued for a removed server")
         self.replay_holds("mixed", 5, 20, 179844835805863, "a resent write is refused for a follower's full disk")

@@ -24,11 +24,13 @@ void healthy_disturb(struct cluster *cluster)
     memset(healthy->members, 0, sizeof(healthy->members));
 }
 
-/* The next snapshot may then fail until the log is full. That is no fault: writes must not fail. */
+/* The next snapshot may then fail until the log is full. That is no fault: writes must not fail.
+ * The pin outlasts a file that was removed to free space. */
 static bool keeps_snapshot_for_backup(const struct sim_server *host)
 {
     const struct server *server = host->server;
     return server->snapshot.pinned.index < server->raft.snapshot.last.index &&
+           server->disk_space.budget.snapshot_bytes > server->raft.snapshot.size &&
            skewed_clock_local_ns(&host->clock, host->cluster->world.now_ns) <
                server->snapshot.pinned_until_ns;
 }
