@@ -193,8 +193,8 @@ def platforms() -> Iterator[Step]:
 
 def all_steps() -> list[Step]:
     """A fix invalidates earlier results, so the steps that are most likely to need one come first."""
-    return [*release_only(release_searches()),
-            *analysis(), *mutants(("simulator",), 40, Load.BACKGROUND), *long_sweeps(), *simulator(),
+    return [*long_sweeps(), *release_only(release_searches()),
+            *analysis(), *mutants(("simulator",), 40, Load.BACKGROUND), *simulator(),
             *mutants(("chaos", "explore"), 13, Load.BACKGROUND),
             *stress_mutants(), *mutants(("process",), 20, Load.HALF_CORE), *mutants(("unit",), 60, Load.HALF_CORE),
             *installations(), *sanitizers(), *process(), *platforms(), *labs(), *stress(), *fuzz()]
