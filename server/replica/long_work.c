@@ -3,6 +3,7 @@
 
 #include "common/clock.h"
 #include "server/replica/batch.h"
+#include "server/replica/freshness.h"
 #include "server/rules/keep_alive.h"
 
 /* No batch of short commands takes this long. */
@@ -10,16 +11,9 @@
 
 void long_work_pause_clients(struct server *server, u64 duration_ns, u64 now_ns)
 {
-    struct liveness *liveness = &server->liveness;
     u64 added_ns = pauses_add(&server->pauses, duration_ns, now_ns);
-    atomic_fetch_add_explicit(&liveness->paused_ns, added_ns, memory_order_relaxed);
-    u64 stale_ns = atomic_load_explicit(&liveness->stale_ns, memory_order_relaxed);
-    /* Other servers' pauses continue to arrive at a follower that applies nothing. */
-    u64 latest_ns = server->confirmed.time_ns + server->raft.election_timeout_ns_max +
-                    server->options.leader_wait_ns + PAUSE_NS_MAX;
-    if (stale_ns > now_ns)
-        atomic_store_explicit(&liveness->stale_ns, u64_min(stale_ns + added_ns, latest_ns),
-                              memory_order_relaxed);
+    atomic_fetch_add_explicit(&server->liveness.paused_ns, added_ns, memory_order_relaxed);
+    freshness_note_pause(server, now_ns);
 }
 
 /* The server's outbox may hold messages that wait for the disk, so keep-alives have their own. */

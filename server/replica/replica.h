@@ -312,6 +312,7 @@ struct server {
     struct latency_mark trails;    /* the last committed entry when it was looked last whether this
                                     server had applied what was committed then */
     struct latency_mark confirmed; /* a commit index, and when the leader reported it */
+    u64 fresh_ns;                  /* the time of the latest such mark that has been applied */
     u64 committed_seen;            /* the commit index that was last traced */
     bool identity_changed;         /* what connections show is not yet what is saved */
     u64 shown_configuration;       /* index of the configuration that they go by */

@@ -45,6 +45,7 @@ class Raftsim(unittest.TestCase):
             self.replay_holds("mixed", 3, 10, seed, situation)
         self.replay_holds("per-state", 3, 20, 179843413005924, "a repair follows the enlargement of a disk")
         self.replay_holds("per-state", 3, 20, 179875206600747, "a snapshot fails after a backup has lost its file")
+        self.replay_holds("per-state", 3, 20, 179875353504347, "a follower that lags reads an old keep-alive")
         self.replay_holds("per-state", 5, 20, 179844835804195, "a resent write is refused for a follower's full log")
         self.replay_holds("per-state", 5, 20, 179850293902166, "many orders are queued for a removed server")
         self.replay_holds("mixed", 5, 20, 179844835805863, "a resent write is refused for a follower's full disk")

@@ -5,6 +5,7 @@
 
 #include "common/clock.h"
 #include "common/text.h"
+#include "server/replica/freshness.h"
 #include "server/replica/reporting/tolerance.h"
 #include "server/replica/snapshots/snapshot.h"
 #include "server/rules/dates.h"
@@ -440,32 +441,6 @@ void server_take_status(struct server *server, const struct leader_pending *lead
         take_leadership(server, lead, status);
 }
 
-/* The state is as recent as the last commit index from a leader that has been applied here. One
- * deadline thus covers a server that is isolated, stalled, or unable to store entries. */
-static void note_freshness(struct server *server, bool leads, u64 now_ns)
-{
-    const struct raft *raft = &server->raft;
-    struct latency_mark *mark = &server->confirmed;
-    if (divergence_is_quarantined(&raft->divergence)) { /* ends its watches */
-        atomic_store_explicit(&server->liveness.stale_ns, 1, memory_order_relaxed);
-        return;
-    }
-    if (raft->last_applied < mark->number)
-        return;
-    u64 fresh_ns = mark->time_ns != 0 ? mark->time_ns : now_ns;
-    mark->number = u64_max(u64_max(raft->commit_index, raft->heard_commit_index),
-                           raft->incoming.name.last.index);
-    mark->time_ns = u64_max(fresh_ns, leads ? now_ns : raft->leader_heard_ns);
-    if (raft->last_applied >= mark->number)
-        fresh_ns = mark->time_ns;
-    u64 stale_ns = fresh_ns + raft->election_timeout_ns_max + server->options.leader_wait_ns +
-                   pauses_since(&server->pauses, fresh_ns);
-    /* A lone leader has no heartbeats that would renew the deadline, and misses nothing. */
-    if (leads && raft->configuration.count == 1)
-        stale_ns = 0;
-    atomic_store_explicit(&server->liveness.stale_ns, stale_ns, memory_order_relaxed);
-}
-
 void server_note_status(struct server *server, const struct leader_pending *lead)
 {
     latency_look(&server->latency, &server->raft, lead != NULL ? &lead->leadership : NULL,
@@ -473,7 +448,7 @@ void server_note_status(struct server *server, const struct leader_pending *lead
     u64 now_ns = server->loop_time.began_ns; /* of the round: no clock is read for this */
     if (now_ns == 0)
         now_ns = clock_monotonic_ns();
-    note_freshness(server, lead != NULL, now_ns);
+    freshness_note_round(server, lead != NULL, now_ns);
     if (now_ns >= server->recent.newer.time_ns + RECENT_COPY_NS)
         (void)advance_recent(server, now_ns);
     if (!liveness_wants_status(&server->liveness, now_ns))

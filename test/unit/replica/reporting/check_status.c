@@ -538,4 +538,19 @@ START_TEST(server_note_status__pauses_cannot_keep_a_stuck_follower_fresh)
 }
 END_TEST
 
+START_TEST(server_note_status__a_pause_counts_only_after_the_state_was_fresh)
+{
+    begin("1");
+    u64 fresh_ns = 100 * NS_PER_S;
+    server->loop_time.began_ns = fresh_ns;
+    server->raft.heard_commit_index = 9; /* it never stores these entries */
+    server_note_status(server, NULL);
+    u64 stale_ns = atomic_load(&server->liveness.stale_ns);
+    long_work_pause_clients(server, 30 * NS_PER_S, fresh_ns + 2 * NS_PER_MS);
+    server_note_status(server, NULL);
+    ck_assert_uint_eq(atomic_load(&server->liveness.stale_ns), stale_ns + 2 * NS_PER_MS);
+    end();
+}
+END_TEST
+
 UNIT_MAIN("status")
