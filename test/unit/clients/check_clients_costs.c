@@ -1,5 +1,6 @@
 /* check_clients_costs.c - who is hung up on because of what it costs, and who is not: half
  * commands, unread answers, memory of all connections together, hosts that are gone. */
+#include <errno.h>
 #include <netinet/tcp.h>
 
 #include "test/unit/support/clients_unit.h"
@@ -240,6 +241,13 @@ static u64 memory_of(struct rig *rig)
     return atomic_load(&rig->clients->bounds.memory);
 }
 
+/* recv also fails on a connection that was reset. */
+static bool is_open_and_silent(int fd)
+{
+    char byte;
+    return recv(fd, &byte, 1, MSG_DONTWAIT) == -1 && errno == EAGAIN;
+}
+
 /* Everything that was charged is given back: what is left is the structs of idle connections. */
 START_TEST(memory__nothing_is_charged_at_rest)
 {
@@ -332,7 +340,11 @@ START_TEST(memory__the_largest_go_first)
     int hogs[HOGS];
     ask(honest, "PING\r\n", "+PONG\r\n");
     ask(spared, "CLIENT NO-EVICT on\r\n", "+OK\r\n");
-    say_half(spared, 2 * MIB, 3 * MIB / 2);
+    /* It is the oldest, and holds more than any other can before the first eviction. */
+    say_half(spared, 3 * MIB, 3 * MIB - 1);
+    for (int i = 0; i < 1000 && memory_of(rig) < 3 * MIB; i++)
+        usleep(20000);
+    ck_assert_uint_ge(memory_of(rig), 3 * MIB);
     say_half(small, 2 * MIB, 40 * KIB);
     for (int i = 0; i < HOGS; i++) {
         hogs[i] = dial(rig);
@@ -347,9 +359,8 @@ START_TEST(memory__the_largest_go_first)
     ck_assert_uint_le(memory_of(rig), 8 * MIB);
     ck_assert_uint_lt(figure(honest, "evicted_clients"), HOGS);
     say_half(small, 0, 0); /* both are there still: no reset comes */
-    char byte;
-    ck_assert_int_eq(recv(small, &byte, 1, MSG_DONTWAIT), -1);
-    ck_assert_int_eq(recv(spared, &byte, 1, MSG_DONTWAIT), -1);
+    ck_assert(is_open_and_silent(small));
+    ck_assert(is_open_and_silent(spared));
     ask(honest, "SET a 1\r\n", "+OK\r\n");
     for (int i = 0; i < HOGS; i++)
         close(hogs[i]);
