@@ -99,6 +99,7 @@ struct peer {
     char announced[ADDRESS_SIZE]; /* by its last accepted handshake, else its line; "": neither */
     struct dialling dialling;     /* as of when it was last a member */
     struct member_limits limits;  /* from its last handshake; in force while it is a member */
+    bool limits_from_hello;       /* they were set by a hello since the writer's handshake began */
     u32 turn;
     char dialled[ADDRESS_SIZE]; /* it is called here, and nowhere else (struct dials); "": it is not
                                  */
@@ -229,8 +230,13 @@ void writer_run(void *argument);
 void reader_give(struct peer *peer, const struct pending *pending, const struct hello *hello,
                  u32 version);
 
-/* Notes what the other side has told of its limits. */
+/* Records the limits in the peer's hello. Thread: the acceptor. */
 void peer_learn_limits(struct peer *peer, const struct hello *hello);
+
+/* Records the limits in the peer's reply, unless one of its hellos was recorded during that
+ * handshake: the reply may then be older. If it is newer, another hello follows, because a server
+ * reconnects after every change. Thread: the writer. */
+void peer_learn_limits_from_reply(struct peer *peer, const struct hello *reply);
 
 /* transport_ops.send for this peer. Thread: the server's. */
 bool peer_send(struct peer *peer, struct message *message);

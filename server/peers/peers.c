@@ -60,6 +60,16 @@ void peer_learn_limits(struct peer *peer, const struct hello *hello)
 {
     mutex_lock(&peer->lock);
     peer->limits = hello->limits;
+    peer->limits_from_hello = true;
+    mutex_unlock(&peer->lock);
+    apply_limits(peer);
+}
+
+void peer_learn_limits_from_reply(struct peer *peer, const struct hello *reply)
+{
+    mutex_lock(&peer->lock);
+    if (!peer->limits_from_hello)
+        peer->limits = reply->limits;
     mutex_unlock(&peer->lock);
     apply_limits(peer);
 }

@@ -71,6 +71,9 @@ static enum error_code shake_hands(struct peer *peer, int socket, u64 deadline_n
     peer->shown_readmitted = hello.readmitted;
     peer->shown_limits = hello.limits;
     peer->joining = false;
+    mutex_lock(&peer->lock);
+    peer->limits_from_hello = false;
+    mutex_unlock(&peer->lock);
     if (secrets->count > 0)
         challenge_make(hello.challenge);
     enum error_code code = say_hello(peer, socket, deadline_ns, &hello, answer, error);
@@ -138,7 +141,7 @@ static void publish(struct peer *peer, int socket, const struct hello *answer)
     u64 own_max = peers->options.frame_bytes_max;
     u64 its_max =
         answer->limits.frame_bytes > FRAME_HEAD_SIZE_MAX ? answer->limits.frame_bytes : own_max;
-    peer_learn_limits(peer, answer);
+    peer_learn_limits_from_reply(peer, answer);
     mutex_lock(&peer->lock);
     peer->outgoing = socket;
     peer->outgoing_start = answer->start_count;

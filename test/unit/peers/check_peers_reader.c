@@ -315,6 +315,57 @@ START_TEST(handshake__limits_are_told_and_the_smaller_holds)
 }
 END_TEST
 
+/* Server 2 dials server 1 with this limit on values. Returns once server 1 has recorded it. */
+static void announce_value_limit(struct house *house, u64 value_bytes)
+{
+    struct hello hello = raw_identity(house, 2, 1);
+    hello.limits = (struct member_limits){16 * MIB, 64 * KIB, value_bytes, FRAME_MAX};
+    int fd = raw_connect(house->port[0]);
+    (void)raw_greet(fd, &hello);
+    close(fd);
+    node_await(&house->node[0], MAIL_DISCONNECTED, 2);
+}
+
+/* Server 2 replies to server 1's hello on `fd`. Returns once server 1 has handled the reply. */
+static void reply_with_value_limit(struct house *house, int fd, u64 value_bytes)
+{
+    struct hello reply = raw_identity(house, 2, 1);
+    reply.version = PROTOCOL_VERSION_MAX;
+    reply.limits = (struct member_limits){16 * MIB, 64 * KIB, value_bytes, FRAME_MAX};
+    struct frame_head head;
+    hello_encode(&reply, true, &head);
+    raw_send(fd, head.bytes, head.size);
+    node_await(&house->node[0], MAIL_CONNECTED, 2);
+    close(fd);
+}
+
+START_TEST(handshake__the_newest_limits_apply_from_either_direction)
+{
+    struct house *house = house_create(2);
+    struct limits limits;
+    const struct member_limits own = {16 * MIB, 64 * KIB, 8 * MIB, 0};
+    limits_init(&limits, &own);
+    house->options.limits = &limits;
+    house->options.handshake_ns_max = 1000 * NS_PER_S;
+    int listener = raw_listen(house->port[1]);
+    node_start(house, 0);
+    /* The peer changes its limit after it has replied, but the reply is read last. */
+    static const u64 changes[][2] = {{MIB, 4 * MIB}, {4 * MIB, MIB}};
+    for (u32 i = 0; i < ARRAY_LENGTH(changes); i++) {
+        int fd = raw_await_hello(listener);
+        announce_value_limit(house, changes[i][1]);
+        reply_with_value_limit(house, fd, changes[i][0]);
+        ck_assert_uint_eq(limits_value_bytes(&limits), changes[i][1]);
+    }
+    /* The peer can no longer dial this server, so only a reply shows its next limit. */
+    reply_with_value_limit(house, raw_await_hello(listener), 2 * MIB);
+    ck_assert_uint_eq(limits_value_bytes(&limits), 2 * MIB);
+    close(listener);
+    house_destroy(house);
+    limits_deinit(&limits);
+}
+END_TEST
+
 START_TEST(reader__bad_frames_end_the_connection)
 {
     struct house *house = house_create(2);

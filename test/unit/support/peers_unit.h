@@ -400,16 +400,28 @@ UNIT_HELPER int raw_listen(u16 port)
     return fd;
 }
 
+/* Accepts a connection and reads its hello. Skips any that the writer abandoned while dialling. */
+UNIT_HELPER int raw_await_hello(int listener)
+{
+    for (;;) {
+        int fd = accept(listener, NULL, NULL);
+        ck_assert_int_ge(fd, 0);
+        u8 bytes[HELLO_FRAME_MAX];
+        if (recv(fd, bytes, FRAME_PREFIX_SIZE_1, MSG_WAITALL) == FRAME_PREFIX_SIZE_1) {
+            u32 rest = load_u32(bytes) + 4 - FRAME_PREFIX_SIZE_1;
+            ck_assert_int_eq(recv(fd, bytes + FRAME_PREFIX_SIZE_1, rest, MSG_WAITALL),
+                             (ssize_t)rest);
+            return fd;
+        }
+        close(fd);
+    }
+}
+
 /* Takes server 1's connection in server 2's place, and shakes hands as one of that protocol version
  * does. */
 UNIT_HELPER int raw_accept(int listener, const struct house *house, u32 version)
 {
-    int fd = accept(listener, NULL, NULL);
-    ck_assert_int_ge(fd, 0);
-    u8 bytes[HELLO_FRAME_MAX];
-    ck_assert_int_eq(recv(fd, bytes, FRAME_PREFIX_SIZE_1, MSG_WAITALL), FRAME_PREFIX_SIZE_1);
-    u32 rest = load_u32(bytes) + 4 - FRAME_PREFIX_SIZE_1;
-    ck_assert_int_eq(recv(fd, bytes + FRAME_PREFIX_SIZE_1, rest, MSG_WAITALL), (ssize_t)rest);
+    int fd = raw_await_hello(listener);
     struct hello answer = raw_identity(house, 2, 1);
     answer.version_max = version;
     answer.version = version;
