@@ -340,7 +340,7 @@ START_TEST(memory__the_largest_go_first)
     int hogs[HOGS];
     ask(honest, "PING\r\n", "+PONG\r\n");
     ask(spared, "CLIENT NO-EVICT on\r\n", "+OK\r\n");
-    /* It is the oldest, and holds more than any other can before the first eviction. */
+    /* The NO-EVICT client is older and larger than every hog. */
     say_half(spared, 3 * MIB, 3 * MIB - 1);
     for (int i = 0; i < 1000 && memory_of(rig) < 3 * MIB; i++)
         usleep(20000);
@@ -348,15 +348,20 @@ START_TEST(memory__the_largest_go_first)
     say_half(small, 2 * MIB, 40 * KIB);
     for (int i = 0; i < HOGS; i++) {
         hogs[i] = dial(rig);
-        say_half(hogs[i], 2 * MIB, MIB);
+        say_half(hogs[i], 2 * MIB, 0);
+        /* A hog can be evicted while it sends. */
+        static const char value[MIB];
+        ssize_t sent = send(hogs[i], value, sizeof(value), MSG_NOSIGNAL);
+        ck_assert(sent > 0 || errno == EPIPE || errno == ECONNRESET);
         ask(honest, "PING\r\n", "+PONG\r\n");
     }
     while (figure(honest, "evicted_clients") < 6)
         usleep(20000);
     /* What is on its way still comes in, and is paid for by one more of them. */
-    for (int i = 0; i < 1000 && memory_of(rig) > 8 * MIB; i++)
+    for (int i = 0; memory_of(rig) > 8 * MIB; i++) {
+        ck_assert_msg(i < 1000, "client memory stays above the limit");
         usleep(20000);
-    ck_assert_uint_le(memory_of(rig), 8 * MIB);
+    }
     ck_assert_uint_lt(figure(honest, "evicted_clients"), HOGS);
     say_half(small, 0, 0); /* both are there still: no reset comes */
     ck_assert(is_open_and_silent(small));
