@@ -82,7 +82,7 @@ struct peer {
     struct resolver resolver;
     char called[ADDRESS_SIZE]; /* The writer's: where it was called last, as the two below. */
     u64 shown_readmitted;      /* what it was shown then (struct identity) */
-    struct member_limits shown_limits; /* likewise */
+    u64 shown_limit_changes;   /* peers.limit_changes at that time */
     struct tls_stream *tls; /* The writer's: of our connection; NULL: it is plain. It changes only
                                while `outgoing` is -1, so that others may look whether it is */
     bool tls_failed;        /* the next one is to be plain, where TLS is only offered */
@@ -98,8 +98,8 @@ struct peer {
     char configured[2][ADDRESS_SIZE]; /* its newest and previous address as a member */
     char announced[ADDRESS_SIZE]; /* by its last accepted handshake, else its line; "": neither */
     struct dialling dialling;     /* as of when it was last a member */
-    struct member_limits limits;  /* from its last handshake; in force while it is a member */
-    bool limits_from_hello;       /* they were set by a hello since the writer's handshake began */
+    struct member_limits limits;  /* the newest that it has sent; in force while it is a member */
+    bool limits_from_hello;       /* a hello has set `limits` since the writer's handshake began */
     u32 turn;
     char dialled[ADDRESS_SIZE]; /* it is called here, and nowhere else (struct dials); "": it is not
                                  */
@@ -168,6 +168,7 @@ struct peers {
                                      after the start */
     struct mutex lock;            /* a leaf, too */
     struct hello identity;        /* Guarded by lock, as all below: what this server shows */
+    u64 limit_changes;            /* how often identity.limits has changed */
     struct kin kin;               /* what the log says of the members' directories */
     struct origin origin;
     struct configuration logged; /* the newest; no members: none yet */
@@ -233,9 +234,9 @@ void reader_give(struct peer *peer, const struct pending *pending, const struct 
 /* Records the limits in the peer's hello. Thread: the acceptor. */
 void peer_learn_limits(struct peer *peer, const struct hello *hello);
 
-/* Records the limits in the peer's reply, unless one of its hellos was recorded during that
- * handshake: the reply may then be older. If it is newer, another hello follows, because a server
- * reconnects after every change. Thread: the writer. */
+/* Records the limits in the peer's reply, unless a hello was recorded since the writer's handshake
+ * began: the reply may then be older. If it is newer, the peer is about to dial again, as it does
+ * after every change. Thread: the writer. */
 void peer_learn_limits_from_reply(struct peer *peer, const struct hello *reply);
 
 /* transport_ops.send for this peer. Thread: the server's. */

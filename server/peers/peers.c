@@ -159,6 +159,8 @@ void peers_set_limits(struct peers *peers, const struct member_limits *limits)
     mutex_lock(&peers->lock);
     bool changed = memcmp(&own, &peers->identity.limits, sizeof(own)) != 0;
     peers->identity.limits = own;
+    if (changed)
+        peers->limit_changes++;
     mutex_unlock(&peers->lock);
     if (!changed)
         return;

@@ -61,15 +61,23 @@ static enum error_code check_secret(const struct peer_secrets *secrets, const st
                      "the peer failed authentication: wrong or missing secret (cluster-secret)");
 }
 
+static u64 limit_changes(struct peers *peers)
+{
+    mutex_lock(&peers->lock);
+    u64 changes = peers->limit_changes;
+    mutex_unlock(&peers->lock);
+    return changes;
+}
+
 /* Exchanges hellos on a new socket. Errors: ERROR_BUSY (woken: look around), ERROR_UNAVAILABLE,
  * ERROR_FORMAT, ERROR_MISMATCH. Blocks. */
 static enum error_code shake_hands(struct peer *peer, int socket, u64 deadline_ns,
                                    struct hello *answer, struct error *error)
 {
     const struct peer_secrets *secrets = &peer->peers->options.secrets;
+    peer->shown_limit_changes = limit_changes(peer->peers); /* first, so that none is missed */
     struct hello hello = handshake_hello(peer->peers, peer->id);
     peer->shown_readmitted = hello.readmitted;
-    peer->shown_limits = hello.limits;
     peer->joining = false;
     mutex_lock(&peer->lock);
     peer->limits_from_hello = false;
@@ -130,8 +138,7 @@ static void post(struct peer *peer, enum mail_kind kind)
 
 static bool has_shown_old_limits(struct peer *peer)
 {
-    const struct member_limits limits = handshake_hello(peer->peers, peer->id).limits;
-    return memcmp(&limits, &peer->shown_limits, sizeof(limits)) != 0;
+    return limit_changes(peer->peers) != peer->shown_limit_changes;
 }
 
 /* From now on the server's thread sends on it. */

@@ -336,7 +336,6 @@ static void reply_with_value_limit(struct house *house, int fd, u64 value_bytes)
     hello_encode(&reply, true, &head);
     raw_send(fd, head.bytes, head.size);
     node_await(&house->node[0], MAIL_CONNECTED, 2);
-    close(fd);
 }
 
 START_TEST(handshake__the_newest_limits_apply_from_either_direction)
@@ -356,10 +355,38 @@ START_TEST(handshake__the_newest_limits_apply_from_either_direction)
         announce_value_limit(house, changes[i][1]);
         reply_with_value_limit(house, fd, changes[i][0]);
         ck_assert_uint_eq(limits_value_bytes(&limits), changes[i][1]);
+        close(fd);
     }
     /* The peer can no longer dial this server, so only a reply shows its next limit. */
-    reply_with_value_limit(house, raw_await_hello(listener), 2 * MIB);
+    int fd = raw_await_hello(listener);
+    reply_with_value_limit(house, fd, 2 * MIB);
     ck_assert_uint_eq(limits_value_bytes(&limits), 2 * MIB);
+    close(fd);
+    close(listener);
+    house_destroy(house);
+    limits_deinit(&limits);
+}
+END_TEST
+
+/* The peer may have seen the other value in a reply, so it needs a new hello. */
+START_TEST(handshake__repeats_after_a_change_that_was_undone_meanwhile)
+{
+    struct house *house = house_create(2);
+    struct limits limits;
+    const struct member_limits own = {16 * MIB, 64 * KIB, 8 * MIB, 0};
+    const struct member_limits other = {16 * MIB, 64 * KIB, MIB, 0};
+    limits_init(&limits, &own);
+    house->options.limits = &limits;
+    house->options.handshake_ns_max = 1000 * NS_PER_S;
+    int listener = raw_listen(house->port[1]);
+    node_start(house, 0);
+    int first = raw_await_hello(listener);
+    peers_set_limits(house->node[0].peers, &other);
+    peers_set_limits(house->node[0].peers, &own);
+    reply_with_value_limit(house, first, 8 * MIB);
+    node_await_line(&house->node[0], "renewed to announce changed limits");
+    close(raw_await_hello(listener));
+    close(first);
     close(listener);
     house_destroy(house);
     limits_deinit(&limits);
