@@ -10,13 +10,12 @@ from cluster import CALM, PATIENCE, SLOW, Case, Load, wait_until
 
 class Failures(Case):
     def test_elects_one_leader_and_takes_commands_everywhere(self):
+        begun = time.monotonic()
         cluster = self.cluster(settings=CALM).start()
         infos = [server.info() for server in cluster.servers]
         self.assertEqual([info["raft_state"] for info in infos].count("leader"), 1)
-        for server in cluster.servers:
-            with server.client() as client: # since the server's start, not the machine's
-                self.assertLessEqual(int(client.info("raft")["raft_state_seconds"]),
-                                     int(client.info("server")["uptime_in_seconds"]) + 1)
+        for info in infos: # since the server's start, not the machine's
+            self.assertLessEqual(int(info["raft_state_seconds"]), time.monotonic() - begun)
         for server in cluster.servers:
             with server.client() as client:
                 self.assertTrue(client.set("through-%d" % server.number, server.number))
