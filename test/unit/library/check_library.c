@@ -406,9 +406,11 @@ START_TEST(mailraft_add__and_remove_change_the_members)
     (void)snprintf(address, sizeof(address), "127.0.0.1:%u", free_port());
     (void)snprintf(config + size, sizeof(config) - size, "server 4 %s\n", address);
     start(4);
-    ck_assert_msg(mailraft_add(servers[2], 4, address, &error) == MAILRAFT_OK, "%s", error.text);
-    ck_assert_str_eq(done(4, "5"), "9");
     enum mailraft_result result;
+    while ((result = mailraft_add(servers[2], 4, address, &error)) == MAILRAFT_BUSY)
+        usleep(10000); /* a voter is still catching up */
+    ck_assert_msg(result == MAILRAFT_OK, "%s", error.text);
+    ck_assert_str_eq(done(4, "5"), "9");
     while ((result = mailraft_remove(servers[2], 1, &error)) == MAILRAFT_BUSY)
         usleep(10000); /* the change before it goes on */
     ck_assert_msg(result == MAILRAFT_OK, "%s", error.text);

@@ -88,7 +88,10 @@ START_TEST(replace__swaps_a_dead_server_for_a_new_one)
     cluster_do(0, "b");
     (void)snprintf(addresses, sizeof(addresses), "127.0.0.1:%u,127.0.0.1:%u", peer, client);
     EXPECT(mailraft_replace(cluster[1], 3, 3, addresses, &error), MAILRAFT_WRONG);
-    EXPECT(mailraft_replace(cluster[1], 3, 4, addresses, &error), MAILRAFT_OK);
+    enum mailraft_result result;
+    CLUSTER_AWAIT((result = mailraft_replace(cluster[1], 3, 4, addresses, &error)) !=
+                  MAILRAFT_BUSY);
+    EXPECT(result, MAILRAFT_OK);
     size_t used = strlen(cluster_config);
     (void)snprintf(cluster_config + used, sizeof(cluster_config) - used,
                    "server 4 127.0.0.1:%u client=127.0.0.1:%u\n", peer, client);
