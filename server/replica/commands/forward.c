@@ -27,14 +27,28 @@ static bool is_awaiting(const struct forwarding *forwarding)
     return forwarding->session_until_ns != 0 && forwarding->session_until_ns != UINT64_MAX;
 }
 
+/* A server that is being added hears from the leader before its log names it as a member. */
+static bool is_joining(const struct raft *raft)
+{
+    return configuration_position(&raft->configuration, raft->self) < 0 &&
+           !configuration_has_removed(&raft->configuration, raft->self);
+}
+
+static bool expects_session(const struct raft *raft)
+{
+    return is_joining(raft) || raft_awaits_session(raft);
+}
+
 bool forwarding_awaits_session(struct forwarding *forwarding, const struct raft *raft, u64 now_ns)
 {
     u64 *until_ns = &forwarding->session_until_ns;
-    if (raft->leader == SERVER_NONE && is_awaiting(forwarding))
+    bool has_joined = forwarding->joining && !is_joining(raft);
+    forwarding->joining = is_joining(raft);
+    if (has_joined || (raft->leader == SERVER_NONE && is_awaiting(forwarding)))
         *until_ns = 0;
-    if (raft->leader != SERVER_NONE && *until_ns == 0 && raft_awaits_session(raft))
+    if (raft->leader != SERVER_NONE && *until_ns == 0 && expects_session(raft))
         *until_ns = now_ns + raft->election_timeout_ns_min;
-    if (is_awaiting(forwarding) && (now_ns >= *until_ns || !raft_awaits_session(raft)))
+    if (is_awaiting(forwarding) && (now_ns >= *until_ns || !expects_session(raft)))
         *until_ns = UINT64_MAX;
     return is_awaiting(forwarding);
 }
@@ -42,7 +56,7 @@ bool forwarding_awaits_session(struct forwarding *forwarding, const struct raft 
 void forwarding_note_session(struct forwarding *forwarding, const struct raft *raft)
 {
     u64 *until_ns = &forwarding->session_until_ns;
-    if (is_awaiting(forwarding) && !raft_awaits_session(raft))
+    if (is_awaiting(forwarding) && !expects_session(raft))
         *until_ns = 1;
 }
 

@@ -86,6 +86,7 @@ struct forwarding {
                             not so */
     u64 session_until_ns; /* until then nothing is sent, since this start is about to get its
                              session; 0: no leader was known yet; UINT64_MAX: that is over */
+    bool joining;         /* the log did not name this server at the last check */
     bool earlier_term;    /* closed, and what is under way went to the leader of an earlier term */
     bool reads_locally;   /* new batches of unmarked reads are local; otherwise none is */
     struct read_index read_index; /* the newest from this leader; all zeros: none */
@@ -97,7 +98,8 @@ void forwarding_init(struct forwarding *forwarding, struct taker *taker);
 
 /* Whether this start is about to be registered: then its clients' commands wait for that, so that
  * no write is without a session; but for an election timeout only, since a server that is far
- * behind hears of it late. The leader is known. */
+ * behind hears of it late. The leader is known. A joining server waits from its first contact with
+ * the leader, and again from when its log names it. */
 bool forwarding_awaits_session(struct forwarding *forwarding, const struct raft *raft, u64 now_ns);
 
 /* Sessions were registered: if it is the one that is awaited, the deadline is now. */

@@ -352,4 +352,25 @@ START_TEST(follow_begin_takeover__waits_for_forwarded_commands)
 }
 END_TEST
 
+START_TEST(follow_forward__a_slow_join_waits_again_for_the_session)
+{
+    begin_following(2);
+    struct raft *raft = &server->raft;
+    struct configuration members = raft->configuration;
+    u64 timeout_ns = raft->election_timeout_ns_min;
+    members.feature = FEATURE_SESSIONS;
+    raft->trust.own.starts[0] = 1;
+    raft->configuration = (struct configuration){0};
+    ck_assert(forwarding_awaits_session(&server->forwarding, raft, T_MS));
+    ck_assert(!forwarding_awaits_session(&server->forwarding, raft, T_MS + timeout_ns));
+
+    raft->configuration = members;
+    take('A', COMMAND_WRITE, 1, "w");
+    forward(T_MS + 2 * timeout_ns);
+    CK_TAPE("");
+    ck_assert(!forwarding_awaits_session(&server->forwarding, raft, T_MS + 3 * timeout_ns));
+    end_following();
+}
+END_TEST
+
 UNIT_MAIN("follow")
