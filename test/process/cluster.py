@@ -78,12 +78,17 @@ def wait_until(what, condition, seconds=None):
         time.sleep(0.02)
 
 
-def free_http_base(count):
-    """A port for http-base. Claims the ports of servers 1 to `count`, which follow it."""
+def consecutive_ports(count):
+    """Claims a range of `count` ports."""
     while True:
         first, = free_ports(1)
         if all(claim(first + step) for step in range(1, count)):
-            return first - 1
+            return range(first, first + count)
+
+
+def free_http_base(count):
+    """A port for http-base. Claims the ports of servers 1 to `count`, which follow it."""
+    return consecutive_ports(count)[0] - 1
 
 
 def run(*words, timeout=None, prepare=die_with_parent, **options):

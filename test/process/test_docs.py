@@ -12,10 +12,11 @@ import subprocess
 import textwrap
 from pathlib import Path
 
-from cluster import BUILD, PATIENCE, SLOW, TOP, WAITS, Case, die_with_parent, free_ports, run, wait_until
+from cluster import BUILD, PATIENCE, SLOW, TOP, WAITS, Case, consecutive_ports, die_with_parent, run, wait_until
 
 README = Path(TOP, "README.md")
-PORTS = "7777 8080 6001 6002 6003 6004 7001 7002 7003 7004".split()
+# A range stays consecutive, because raftcluster derives a new server's ports from those of the others.
+PORT_RANGES = (range(6001, 6005), range(7001, 7005), range(7777, 7778), range(8080, 8081))
 REWRITES = ((r"(--seeds 1\.\.)\d+", r"\g<1>2"), (r"(-n )\d{4,}", r"\g<1>200"), (r"(--seconds )\d+", r"\g<1>3"),
             (r"\b10\.0\.0\.", "127.0.0."), (r"--wait=20s", f"--wait={PATIENCE:.0f}s"),
             (r"raftstress run", f"raftstress run --least 1 --progress {PATIENCE:.0f}s"),
@@ -56,7 +57,8 @@ class Shell(Case):
 
     def setUp(self):
         super().setUp()
-        self.ports = dict(zip(PORTS, free_ports(len(PORTS))))
+        self.ports = {str(shown): used for ports in PORT_RANGES
+                      for shown, used in zip(ports, consecutive_ports(len(ports)))}
         self.workplace = Path(self.directory)
         self.environment = dict(os.environ, TMPDIR=self.directory)
         self.addCleanup(self.stop_servers)
@@ -73,7 +75,7 @@ class Shell(Case):
     def localise(self, text):
         for pattern, replacement in REWRITES:
             text = re.sub(pattern, replacement, text)
-        return re.sub(rf"\b({'|'.join(PORTS)})\b", lambda port: str(self.ports[port[0]]), text)
+        return re.sub(rf"\b({'|'.join(self.ports)})\b", lambda port: str(self.ports[port[0]]), text)
 
     def shell(self, script):
         script = re.sub(r"^(timeout 2 )?(.*?) +# prints (.*)$", output_check, self.localise(script), flags=re.M)
@@ -123,6 +125,12 @@ class Examples(Shell):
             # A busy machine adds remarks, so further lines are allowed.
             wait_until(f"{command} prints the lines shown in docs/monitoring.md",
                        lambda: shape(sample) <= shape(self.shell(command + " || true\n")[1]))
+
+    def test_an_added_server_gets_claimed_ports(self):
+        status, output = self.shell("raftcluster start; raftcluster add\n")
+        self.assertEqual(status, 0, output)
+        self.assertIn(self.localise("server 4 127.0.0.1:7004 client=127.0.0.1:6004"),
+                      (self.workplace / "cluster.conf").read_text())
 
     def test_wrong_examples_fail(self):
         for line in ("false", "echo red  # prints green", "timeout 2 echo red  # prints green"):

@@ -100,7 +100,7 @@ class Modes(Case):
         while True:
             distance = free_ports(1)[0] - cluster[1].port
             ports = [server.port + distance for server in cluster.servers]
-            if all(1024 < port < 32768 and claim(port) for port in ports[1:]):
+            if all(1024 < port < 31000 and claim(port) for port in ports[1:]):  # fixture_cluster uses higher ones
                 break
         cluster.init()
         for server, port in zip(cluster.servers, ports):
