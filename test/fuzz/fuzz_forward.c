@@ -48,7 +48,7 @@ static void forward(struct forwarding *forwarding, struct raft *raft, struct com
     u64 serial = 0;
     struct command *command;
     while ((command = command_list_take(commands)) != NULL) {
-        serial += command->class == COMMAND_WRITE;
+        serial += command_goes_once(command);
         command->serial = serial;
         forwarding_put(forwarding, command);
     }
