@@ -211,6 +211,28 @@ START_TEST(forwarding_next__bytes_of_a_message_exactly_and_one_less)
 }
 END_TEST
 
+START_TEST(forwarding_next__a_gap_in_the_serials_begins_a_new_message)
+{
+    begin();
+    u64 first = serial + 1;
+    put(COMMAND_WRITE, 1, "set");
+    serial++; /* a write that was redirected */
+    put(COMMAND_WRITE, 2, "set");
+    put(COMMAND_WRITE, 3, "set");
+    stage(BYTES_MAX, 100);
+    ck_assert_uint_eq(sent.count, 2);
+    const struct forward_request *before = &sent.messages[0].as.forward_request;
+    const struct forward_request *after = &sent.messages[1].as.forward_request;
+    ck_assert_uint_eq(before->first_write, first);
+    ck_assert_uint_eq(before->count, 1);
+    ck_assert_uint_eq(after->first_write, first + 2);
+    ck_assert_uint_eq(after->count, 2);
+    ck_assert_uint_eq(after->previous_write, first);
+    forwarding_lost(&forwarding, &outcome);
+    end();
+}
+END_TEST
+
 START_TEST(forwarding_replied__in_any_order)
 {
     begin();
