@@ -10,6 +10,7 @@ from typing import Iterable, Iterator
 from lab.course import LABS
 from lib.harness import edits
 
+from .results import RELEASE as RELEASE_RESULTS
 from .step import Inputs, Load, Preparation, Step
 
 MAKE = 'make -s -j"$(nproc)"'
@@ -49,6 +50,15 @@ PACKAGES = (*RELEASE, *setup("package"), Preparation("deb", f"""
     built=$(git rev-parse HEAD; git diff HEAD | sha256sum)
     [ "$built" != "$(cat build/package/built-from 2>/dev/null)" ] || exit 0
     rm -rf build/package; {MAKE_PACKAGES} deb; echo "$built" >build/package/built-from"""))
+# --status may rewrite the tracked results between the two builds. So the second one uses a copy of the tree, with that
+# file as the first build packed it.
+REPRODUCIBLE = f"""copy=$OUT/tree
+    git clone -q . "$copy"; git diff --binary HEAD | git -C "$copy" apply --index --allow-empty
+    tar -xzf build/package/*.tar.gz -C "$copy" --strip-components=1 --wildcards '*/{RELEASE_RESULTS}'
+    mkdir -p "$copy/build/package"; cp build/package/*.deb build/package/*.tar.gz "$copy/build/package"
+    {MAKE_PACKAGES} -C "$copy" -o deb reproducible
+    rm -rf "$copy"
+    """
 
 
 def release_only(steps: Iterable[Step]) -> Iterator[Step]:
@@ -172,7 +182,7 @@ def installations() -> Iterator[Step]:
     yield Step("package/test", "make -s -o deb package-test", Load.ONE_CORE, PACKAGES, lock="containers")
     yield Step("kubernetes", "make -s kubernetes-test", Load.ONE_CORE, (*RELEASE, *setup("kubernetes")))
     yield Step("examples", "make -s examples", Load.ONE_CORE, (*RELEASE, *setup("examples")))
-    yield Step("package/reproducible", f"{MAKE_PACKAGES} -o deb reproducible", Load.BACKGROUND, PACKAGES)
+    yield Step("package/reproducible", REPRODUCIBLE, Load.BACKGROUND, PACKAGES)
 
 
 def labs() -> Iterator[Step]:
