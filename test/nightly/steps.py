@@ -50,9 +50,9 @@ PACKAGES = (*RELEASE, *setup("package"), Preparation("deb", f"""
     built=$(git rev-parse HEAD; git diff HEAD | sha256sum)
     [ "$built" != "$(cat build/package/built-from 2>/dev/null)" ] || exit 0
     rm -rf build/package; {MAKE_PACKAGES} deb; echo "$built" >build/package/built-from"""))
-# --status may rewrite the tracked results between the two builds. So the second one uses a copy of the tree, with that
-# file as the first build packed it.
-REPRODUCIBLE = f"""copy=$OUT/tree
+# `--release --status` may rewrite the tracked results between the two builds. So the second one uses a copy of the
+# tree, with that file as the first build packed it.
+REPRODUCIBLE = f"""copy=$OUT/tree; rm -rf "$copy"
     git clone -q . "$copy"; git diff --binary HEAD | git -C "$copy" apply --index --allow-empty
     tar -xzf build/package/*.tar.gz -C "$copy" --strip-components=1 --wildcards '*/{RELEASE_RESULTS}'
     mkdir -p "$copy/build/package"; cp build/package/*.deb build/package/*.tar.gz "$copy/build/package"
