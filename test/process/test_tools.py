@@ -2,6 +2,7 @@
 import glob
 import json
 import os
+import select
 import shutil
 import signal
 import socket
@@ -226,8 +227,11 @@ class Raftcluster(Case):
         with self.servers[2].client() as client:
             self.assertEqual(client.get("kept"), "yes")
         # raftctl knows nothing of this machine's file: a start says what is left to do there.
+        removed = os.pidfd_open(self.process(2))
+        self.addCleanup(os.close, removed)
         code, text = run(os.path.join(BUILD, "raftctl"), "member", "-c", self.servers.config, "remove", "2")
         self.assertEqual(code, 0, text)
+        wait_until("the removed server has exited", lambda: select.select([removed], [], [], 0)[0])
         # Who is no member has no place to give, and nothing is made for nothing.
         before = self.made()
         for _ in range(2):
