@@ -78,11 +78,21 @@ def wait_until(what, condition, seconds=None):
         time.sleep(0.02)
 
 
+def claim_free(port):
+    """Claims the port unless a socket is bound to it."""
+    with socket.socket() as probe:
+        try:
+            probe.bind(("127.0.0.1", port))
+        except OSError:
+            return False
+    return claim(port)
+
+
 def consecutive_ports(count):
     """Claims a range of `count` ports."""
     while True:
         first, = free_ports(1)
-        if all(claim(first + step) for step in range(1, count)):
+        if all(claim_free(first + step) for step in range(1, count)):
             return range(first, first + count)
 
 
@@ -249,7 +259,7 @@ class Cluster(launcher.Cluster):
 
     def claim_next_ports(self):
         """raftcluster gives new servers the ports after the highest ones. Claims those for two servers."""
-        while not all(claim(max(ports) + step) for step in (1, 2)
+        while not all(claim_free(max(ports) + step) for step in (1, 2)
                       for ports in zip(*((server.peer_port, server.port) for server in self.servers))):
             for server in self.servers:
                 self.move_server(server)

@@ -5,7 +5,7 @@ from types import SimpleNamespace
 from redis.sentinel import Sentinel
 
 from beside_redis import BesideRedis
-from cluster import PATIENCE, RAFTCTL, RAFTD, Case, claim, free_ports, run, wait_until
+from cluster import PATIENCE, RAFTCTL, RAFTD, Case, claim_free, free_ports, run, wait_until
 from wire import Wire
 
 STANDALONE = "redis-mode standalone\n"
@@ -100,7 +100,7 @@ class Modes(Case):
         while True:
             distance = free_ports(1)[0] - cluster[1].port
             ports = [server.port + distance for server in cluster.servers]
-            if all(1024 < port < 31000 and claim(port) for port in ports[1:]):  # fixture_cluster uses higher ones
+            if all(1024 < port < 31000 and claim_free(port) for port in ports[1:]):  # fixture_cluster is above
                 break
         cluster.init()
         for server, port in zip(cluster.servers, ports):
