@@ -21,7 +21,7 @@ from redis.retry import Retry
 
 from lib.harness import TOP, disk, launcher
 from lib.harness.launcher import die_with_parent
-from lib.harness.patience import claim, free_ports
+from lib.harness.patience import claim_free, free_ports
 
 BUILD = os.path.abspath(os.environ.get("BUILD_DIR", "build/release"))
 RAFTD = os.path.join(BUILD, "raftd")
@@ -76,16 +76,6 @@ def wait_until(what, condition, seconds=None):
         if time.monotonic() > deadline:
             raise AssertionError("not so in time: " + what)
         time.sleep(0.02)
-
-
-def claim_free(port):
-    """Claims the port unless a socket is bound to it."""
-    with socket.socket() as probe:
-        try:
-            probe.bind(("127.0.0.1", port))
-        except OSError:
-            return False
-    return claim(port)
 
 
 def consecutive_ports(count):

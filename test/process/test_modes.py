@@ -100,7 +100,8 @@ class Modes(Case):
         while True:
             distance = free_ports(1)[0] - cluster[1].port
             ports = [server.port + distance for server in cluster.servers]
-            if all(1024 < port < 31000 and claim_free(port) for port in ports[1:]):  # fixture_cluster is above
+            # fixture_cluster uses higher ports.
+            if all(1024 < port < 31000 and claim_free(port) for port in ports[1:]):
                 break
         cluster.init()
         for server, port in zip(cluster.servers, ports):

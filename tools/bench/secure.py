@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from bench import clusters, turns
 from lib.harness.authority import Authority
-from lib.harness.patience import claim, free_ports
+from lib.harness.patience import claim_free, free_ports
 
 LOADS = [turns.Load("SET, 1 client", 1), turns.Load("SET, 64", 64), turns.Load("GET, 64", 64, gets=100)]
 SCRAPE_PAUSE = 0.1  # seconds: 150 times as often as a Prometheus that asks every 15 s
@@ -34,7 +34,7 @@ class WithUser(clusters.Mailraft):
 class Scraped(clusters.Mailraft):
     def __init__(self, directory, build, raftd):
         self.base, = free_ports(1)
-        while not all(claim(self.base + number) for number in (1, 2, 3)):
+        while not all(claim_free(self.base + number) for number in (1, 2, 3)):
             self.base, = free_ports(1)
         super().__init__(directory, build, "scraped 10 times a second", raftd=raftd,
                          settings=["http-base 127.0.0.1:%d" % self.base])

@@ -48,16 +48,24 @@ def claim(port):
     return True
 
 
+def claim_free(port: int) -> bool:
+    """Claims the port, and returns whether it is usable. The claim comes first, so that the probe never
+    occupies a port on which another process is about to start a server."""
+    if not claim(port):
+        return False
+    with socket.socket() as probe:
+        try:
+            probe.bind(("127.0.0.1", port))
+        except OSError:
+            return False
+    return True
+
+
 def free_ports(count):
     """Ports that nobody listens on, outside of those that the kernel gives to outgoing connections."""
     ports = []
     while len(ports) < count:
         port = random.randrange(12000, 31000)
-        with socket.socket() as probe:
-            try:
-                probe.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-        if claim(port):
+        if claim_free(port):
             ports.append(port)
     return ports
