@@ -83,7 +83,8 @@ u64 kv_history_through(const struct kv_history *history);
 u64 kv_history_oldest(struct kv_history *history);
 /* The place behind that revision. Returns false when later changes are gone already. */
 bool kv_history_find(struct kv_history *history, u64 revision, struct kv_mark *mark);
-/* Whether there is nothing behind `through` yet; then `wake` is called as soon as there is. */
+/* Requests one call of `wake`, and returns whether `through` is still the last revision. The call
+ * can come without a new revision, so a reader must repeat the request before every sleep. */
 bool kv_history_await(struct kv_history *history, u64 through);
 
 struct kv_reader {

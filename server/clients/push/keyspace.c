@@ -215,17 +215,17 @@ static bool anybody_listens(const struct keyspace *keyspace)
 
 void keyspace_work(struct keyspace *keyspace)
 {
+    keyspace->awaits = false;
     if (!is_on(keyspace))
         return;
     u64 looked_before = keyspace->looked;
     keyspace->looked = kv_history_through(keyspace->history);
     if (!anybody_listens(keyspace)) {
         note_done(keyspace, keyspace->looked);
-        keyspace->placed = keyspace->more = keyspace->awaits = false;
+        keyspace->placed = keyspace->more = false;
     } else if (keyspace->more || keyspace->looked != looked_before) {
-        keyspace->awaits = false;
         tell(keyspace);
-    } else if (!keyspace->awaits) {
+    } else {
         /* Nothing has come for a while: from now on the port need not look. */
         keyspace->awaits = kv_history_await(keyspace->history, keyspace->looked);
     }

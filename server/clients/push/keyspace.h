@@ -34,7 +34,7 @@ struct keyspace {
     u64 looked;                 /* the history's end, when it was last looked at */
     bool placed;                /* `mark` is where to go on; else it is behind `revision` */
     bool more;                  /* there was no time for all */
-    bool awaits;                /* the history wakes the port when there is more */
+    bool awaits;                /* this round has requested a wake-up from the history */
     struct kv_mark mark;
     struct buffer channel; /* scratch */
     struct buffer renamed; /* the new name of the key whose old one is removed next */

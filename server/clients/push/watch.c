@@ -439,7 +439,6 @@ static void look_around(struct watches *watches, struct watch_clock clock)
     u64 through = kv_history_through(watches->history);
     if (through != watches->through) {
         watches->through = through;
-        watches->awaits = false;
         all_are_ready(watches, WATCH_IDLE);
     }
     if (watches->first[WATCH_BLOCKED] != NULL && clock.now_ns >= watches->look_ns) {
@@ -450,6 +449,7 @@ static void look_around(struct watches *watches, struct watch_clock clock)
 
 bool watch_work(struct watches *watches, struct watch_clock clock, bool idle)
 {
+    watches->awaits = false;
     if (watches->count == 0)
         return false;
     run_timers(watches, clock);
@@ -457,7 +457,7 @@ bool watch_work(struct watches *watches, struct watch_clock clock, bool idle)
     look_around(watches, clock);
     if (watches->first[WATCH_READY] == NULL) {
         /* The history is quiet: stop polling, and let it wake the port. */
-        if (!watches->awaits && watches->through == through_before)
+        if (watches->through == through_before)
             watches->awaits = kv_history_await(watches->history, watches->through);
         return false;
     }

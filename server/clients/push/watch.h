@@ -44,7 +44,7 @@ struct watches {
     struct watch *last[WATCH_LISTS];
     u32 count;
     u64 through;           /* the history's end at the last check */
-    bool awaits;           /* the history wakes the port when there is more */
+    bool awaits;           /* this round has requested a wake-up from the history */
     u64 look_ns;           /* when blocked watches are checked again */
     u64 slice_ns;          /* when the current slice began */
     u64 progress_ns;       /* when progress notifications are due; 0: none are wanted */
