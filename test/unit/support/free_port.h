@@ -38,13 +38,15 @@ UNIT_HELPER u16 free_port(void)
     static u32 tried;
     for (u32 i = 0; i < COUNT; i++) {
         u16 port = (u16)(LOWEST + ((u32)getpid() * 37 + tried++) % COUNT);
+        if (!claim_port(port)) /* first, because the probe would keep its owner from binding it */
+            continue;
         struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons(port)};
         address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
         int fd = socket(AF_INET, SOCK_STREAM, 0);
         ck_assert_int_ge(fd, 0);
         bool is_free = bind(fd, (struct sockaddr *)&address, sizeof(address)) == 0;
         close(fd);
-        if (is_free && claim_port(port))
+        if (is_free)
             return port;
     }
     ck_abort_msg("no port is free");
