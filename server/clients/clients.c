@@ -46,11 +46,13 @@ void clients_follow_members(struct clients *clients, const struct configuration 
     copy_members(&clients->shared.newest, configuration, &clients->options.announced);
     clients->shared.members_changed = true;
     mutex_unlock(&clients->shared.lock);
+    clients_wake(clients);
 }
 
 void clients_bound_memory(struct clients *clients, u64 bytes_max)
 {
     atomic_store_explicit(&clients->bounds.memory_max, bytes_max, memory_order_relaxed);
+    clients_wake(clients);
 }
 
 void clients_set_budgets(struct clients *clients, const struct budget_settings *settings)

@@ -486,11 +486,16 @@ static bool serve_handed_over(struct clients *clients)
     return end;
 }
 
-static void read_wake(struct clients *clients)
+/* Must come first in a round: a change that the round misses then causes another round. */
+static void consume_wakeups(struct clients *clients, const struct epoll_event *events, int count)
 {
-    u64 count;
-    ssize_t got = read(clients->wake_fd, &count, sizeof(count));
-    (void)got;
+    for (int i = 0; i < count; i++) {
+        if (events[i].data.ptr == &clients->wake_fd) {
+            u64 wakeups;
+            ssize_t got = read(clients->wake_fd, &wakeups, sizeof(wakeups));
+            (void)got;
+        }
+    }
 }
 
 /* ---- push messages ---- */
@@ -557,9 +562,7 @@ static void round_of_events(struct clients *clients, const struct epoll_event *e
         if (events[i].data.ptr == clients) {
             if (clients->listeners.set >= 0)
                 (void)port_accept(clients);
-        } else if (events[i].data.ptr == &clients->wake_fd) {
-            read_wake(clients);
-        } else {
+        } else if (events[i].data.ptr != &clients->wake_fd) {
             serve_event(clients, events[i].data.ptr, events[i].events);
         }
     }
@@ -637,6 +640,7 @@ void port_run(void *context)
     for (bool end = false; !end;) {
         bool waits = clients->listeners.set >= 0 && !clients->listening;
         int count = epoll_wait(clients->epoll_fd, events, EVENTS_MAX, patience_ms(clients, waits));
+        consume_wakeups(clients, events, count);
         clients->now_ns = clock_monotonic_ns();
         crowd_look(&clients->crowd, clients->now_ns);
         info_note_rate(clients);

@@ -32,11 +32,20 @@ void raft_events_deinit(struct raft_events *events)
 
 /* ---- from the server ---- */
 
+static bool is_wanted(const struct raft_events *events, const struct mailraft_event *event)
+{
+    return (atomic_load_explicit(&events->kinds, memory_order_relaxed) & 1U << event->kind) != 0;
+}
+
 bool raft_events_put(struct raft_events *events, const struct mailraft_event *event)
 {
-    if ((atomic_load_explicit(&events->kinds, memory_order_relaxed) & 1U << event->kind) == 0)
+    if (!is_wanted(events, event))
         return false;
     mutex_lock(&events->lock);
+    if (!is_wanted(events, event)) { /* the last listener may have left and emptied the queue */
+        mutex_unlock(&events->lock);
+        return false;
+    }
     bool first = events->count == 0;
     bool fits = events->count < RAFT_EVENTS_MAX;
     if (fits) {
