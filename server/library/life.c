@@ -569,8 +569,9 @@ static void stop(void *argument)
 static enum phase await_turn(struct mailraft *server) REQUIRES(server->lock)
 {
     while (server->phase == PHASE_STARTING || server->phase == PHASE_STOPPING) {
+        if (!server->end_wanted) /* otherwise two waiters would keep waking each other */
+            condition_broadcast(&server->changed);
         server->end_wanted = true;
-        condition_broadcast(&server->changed);
         condition_wait(&server->changed, &server->lock);
     }
     return server->phase;
