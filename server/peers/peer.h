@@ -103,6 +103,8 @@ struct peer {
     u32 turn;
     char dialled[ADDRESS_SIZE]; /* it is called here, and nowhere else (struct dials); "": it is not
                                  */
+    /* `dialled` has changed since the writer began its current attempt. */
+    bool dial_changed;
     bool member;   /* of the newest configuration. Others are called only while somebody is */
     u64 wanted_ns; /* to send to them, or they call: last at this time */
     /* Our connection to it, hands shaken; -1: none. */

@@ -254,6 +254,7 @@ static void peer_dial(struct peer *peer, const char *address)
     bool other = strcmp(peer->dialled, address) != 0;
     (void)snprintf(peer->dialled, ADDRESS_SIZE, "%s", address);
     peer->outgoing_broken = peer->outgoing_broken || other;
+    peer->dial_changed = peer->dial_changed || other;
     mutex_unlock(&peer->lock);
     if (other)
         wake_post(peer->wake);

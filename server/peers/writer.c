@@ -157,7 +157,7 @@ static void publish(struct peer *peer, int socket, const struct hello *answer)
     peer->outgoing_frame_bytes_max = u64_min(own_max, its_max);
     peer->outgoing_directory = answer->directory_id;
     peer->outgoing_since_ns = clock_monotonic_ns();
-    peer->outgoing_broken = !secure_allows(peers, peer->tls);
+    peer->outgoing_broken = peer->dial_changed || !secure_allows(peers, peer->tls);
     peer->said = (struct pulse){0};
     mutex_unlock(&peer->lock);
     /* What this server shows may have become another while hands were shaken: once more then. */
@@ -273,6 +273,14 @@ static u32 look_elsewhere(struct peer *peer)
     return turn;
 }
 
+static void choose_address(struct peer *peer)
+{
+    mutex_lock(&peer->lock);
+    peer->dial_changed = false;
+    mutex_unlock(&peer->lock);
+    peer_address(peer, peer->called);
+}
+
 void writer_run(void *argument)
 {
     struct peer *peer = argument;
@@ -285,7 +293,7 @@ void writer_run(void *argument)
             (void)socket_wait(-1, 0, peer->wake, UINT64_MAX);
             continue;
         }
-        peer_address(peer, peer->called);
+        choose_address(peer);
         if (peer->called[0] == '\0') {
             (void)socket_wait(-1, 0, peer->wake, clock_monotonic_ns() + options->reconnect_ns_max);
             continue;

@@ -507,4 +507,23 @@ START_TEST(reader__newer_life_ends_the_older_one)
 }
 END_TEST
 
+START_TEST(writer__follows_a_dial_that_changes_during_the_handshake)
+{
+    struct house *house = house_create(3);
+    house->options.handshake_ns_max = 1000 * NS_PER_S;
+    int listener = raw_listen(house->port[1]);
+    node_start(house, 0);
+    int fd = raw_await_hello(listener);
+    struct dials dials = {.count = 1, .dial = {{.id = 2}}};
+    (void)snprintf(dials.dial[0].address, ADDRESS_SIZE, "127.0.0.1:%u", house->port[2]);
+    peers_dial(house->node[0].peers, &dials);
+    reply_with_value_limit(house, fd, MIB);
+    node_start(house, 2);
+    node_await_line(&house->node[0], "this is server 3, not 2");
+    close(fd);
+    close(listener);
+    house_destroy(house);
+}
+END_TEST
+
 UNIT_MAIN("peers_reader")
