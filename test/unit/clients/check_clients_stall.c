@@ -11,13 +11,9 @@ static const char unknown[] =
 /* As the watcher does it. */
 static void stall(struct rig *rig, u64 patience_ns)
 {
-    struct server_status status;
-    rig_take_status(&status);
-    liveness_put_status(&rig->liveness, &status, status_size(&status), clock_monotonic_ns());
     atomic_store(&rig->liveness.patience_ns, patience_ns);
     atomic_store(&rig->liveness.on_disk, true);
-    atomic_store(&rig->liveness.stalled_ns, clock_monotonic_ns());
-    clients_wake(rig->clients);
+    rig_stall(rig);
 }
 
 static void go_on(struct rig *rig)

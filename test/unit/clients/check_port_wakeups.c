@@ -1,7 +1,6 @@
 /* check_port_wakeups.c - a change by another thread reaches a port that has no other events. */
 #include <sys/syscall.h>
 
-#include "common/clock.h"
 #include "server/clients/port.h"
 #include "test/unit/support/clients_unit.h"
 
@@ -11,22 +10,13 @@ static atomic_int wake_fd = -1;
 static atomic_uint wakeups_read;
 static struct rig *_Atomic rig_to_stall;
 
-static void stall(struct rig *rig)
-{
-    struct server_status status;
-    rig_take_status(&status);
-    liveness_put_status(&rig->liveness, &status, status_size(&status), clock_monotonic_ns());
-    atomic_store(&rig->liveness.stalled_ns, clock_monotonic_ns());
-    clients_wake(rig->clients);
-}
-
 /* Replaces libc's function, to act just before the port consumes its wake-ups. */
 ssize_t read(int fd, void *buf, size_t nbytes)
 {
     if (fd == atomic_load(&wake_fd)) {
         struct rig *rig = atomic_exchange(&rig_to_stall, NULL);
         if (rig != NULL)
-            stall(rig);
+            rig_stall(rig);
         (void)atomic_fetch_add(&wakeups_read, 1);
     }
     return syscall(SYS_read, fd, buf, nbytes);

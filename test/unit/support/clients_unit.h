@@ -11,6 +11,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
+#include "common/clock.h"
 #include "common/memory.h"
 #include "server/clients/clients.h"
 #include "server/clients/commands.h"
@@ -105,6 +106,15 @@ UNIT_HELPER void rig_take_status(struct server_status *status)
     status->raft_current_term = 7;
     status->raft_leader_id = 2;
     status->raft_commit_index = 99;
+}
+
+UNIT_HELPER void rig_stall(struct rig *rig)
+{
+    struct server_status status;
+    rig_take_status(&status);
+    liveness_put_status(&rig->liveness, &status, status_size(&status), clock_monotonic_ns());
+    atomic_store(&rig->liveness.stalled_ns, clock_monotonic_ns());
+    clients_wake(rig->clients);
 }
 
 /* What RAFT.STATUS makes of that. */
