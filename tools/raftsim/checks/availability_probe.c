@@ -46,8 +46,7 @@ static bool is_over_disk_quota(struct client *client)
 /* Whether the quota is a third of what two segments leave, less metadata and the leader's drift. */
 static bool has_documented_quota(const struct sim_server *server)
 {
-    u64 fixed = 2 * server->options.segment_bytes + DISK_METADATA_BYTES;
-    u64 share = (server->disk.size - u64_min(server->disk.size, fixed)) / 3;
+    u64 share = sim_disk_share_bytes(server);
     return server->disk.size != 0 &&
            server->cluster->checks.acknowledged.model.quota.disk_bytes >= share / 8 * 7;
 }

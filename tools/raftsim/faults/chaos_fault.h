@@ -126,8 +126,8 @@ bool chaos_rollback(struct cluster *cluster);
 
 /* ---- chaos_pressure.c ---- */
 
-/* Gives a third of the runs equal disks of the documented size, for the whole run, whose load has
- * this many commands. */
+/* Gives a third of the runs small disks of equal size, for the whole run. If the state outgrows
+ * them, they grow once, to the documented size for a load of this many commands. */
 void chaos_size_disks(struct cluster *cluster, const struct chaos_plan *plan, u64 commands);
 bool chaos_has_sized_disks(const struct cluster *cluster);
 /* Those disks allow for one corrupt segment. If a disk has no space for a segment and its log was

@@ -7,9 +7,64 @@
 
 enum { BULK_VALUE_BYTES = 3500, BULK_PIPELINE = 16, BULK_ROUNDS_MAX = 8, FEW_COMMANDS = 3000 };
 
+#define LARGEST_WRITE_BYTES (13 * KIB) /* a dense HyperLogLog */
+#define SESSIONS_BYTES      (16 * KIB) /* with their replies, and the cached scripts */
+#define SIZING_PERIOD_NS    (10 * NS_PER_MS)
+
+/* All disks grow, because the health checks excuse a server with a smaller one. */
+static void enlarge_disks(struct cluster *cluster, u64 bytes)
+{
+    for (server_id id = 1; id <= cluster->count && bytes != 0; id++) {
+        struct disk *disk = &cluster->servers[id].disk;
+        if (disk->size == 0)
+            continue;
+        disk->size += bytes;
+        story_note(cluster, id, "disk enlarged");
+    }
+}
+
+/* The quota that docs/sizing.md asks for. A deleted key leaves a record of 16 bytes. */
+static u64 documented_share_bytes(u64 commands)
+{
+    return 4 * (LARGEST_WRITE_BYTES + SESSIONS_BYTES + u64_min(commands / 8 * 16, 304 * KIB));
+}
+
+/* Whether a snapshot may exceed its reserve (server/storage/budget.h), on disks that no fault has
+ * resized. */
+static bool disks_are_outgrown(const struct cluster *cluster)
+{
+    u64 state_bytes = 0;
+    for (server_id id = 1; id <= cluster->count; id++) {
+        const struct sim_server *host = &cluster->servers[id];
+        if (!sim_disk_is_adequate(host))
+            return false;
+        const struct quota_usage *usage = host->server != NULL ? &host->server->raft.usage : NULL;
+        if (usage != NULL)
+            state_bytes = u64_max(state_bytes, usage->used_bytes + usage->uncounted_bytes);
+    }
+    return state_bytes > sim_disk_share_bytes(&cluster->servers[1]) / 4 * 5;
+}
+
+struct sizing {
+    struct cluster *cluster;
+    u64 documented_share_bytes;
+};
+
+/* Disks below the documented size put more pressure on the servers, so they grow only when they
+ * must. The new size is independent of what the servers report. */
+static void grow_when_outgrown(void *context)
+{
+    const struct sizing *sizing = context;
+    struct cluster *cluster = sizing->cluster;
+    u64 share = u64_min(sim_disk_share_bytes(&cluster->servers[1]), sizing->documented_share_bytes);
+    if (disks_are_outgrown(cluster))
+        enlarge_disks(cluster, 3 * (sizing->documented_share_bytes - share));
+    else
+        cluster_at(cluster, cluster->world.now_ns + SIZING_PERIOD_NS, grow_when_outgrown, context);
+}
+
 void chaos_size_disks(struct cluster *cluster, const struct chaos_plan *plan, u64 commands)
 {
-    /* The manual asks for four times the largest write, which is a dense HyperLogLog of 12 KiB. */
     static const u64 shares[] = {52 * KIB, 64 * KIB, 96 * KIB, 256 * KIB};
     struct rng rng;
     rng_init(&rng, world_stream(&cluster->world, "disk sizes", 0));
@@ -23,8 +78,8 @@ void chaos_size_disks(struct cluster *cluster, const struct chaos_plan *plan, u6
         if (plan->faults[i].kind >= CHAOS_DAMAGE_LOG && plan->faults[i].kind <= CHAOS_DAMAGE_NEEDED)
             share = u64_max(share, 2 * segment_bytes);
     }
-    if (commands > FEW_COMMANDS) /* snapshots also record deleted keys, in 16 bytes each */
-        share = u64_max(share, 4 * (13 * KIB + u64_min(commands / 8 * 16, 304 * KIB)));
+    if (commands > FEW_COMMANDS) /* a follower with a smaller log may not keep up */
+        share = u64_max(share, documented_share_bytes(commands));
     char text[24];
     (void)snprintf(text, sizeof(text), "%llu", (unsigned long long)segment_bytes);
     for (server_id id = 1; id <= cluster->count; id++) {
@@ -32,6 +87,10 @@ void chaos_size_disks(struct cluster *cluster, const struct chaos_plan *plan, u6
         ASSERT(cluster_configure(cluster, id, "segment-bytes", text, &error) == ERROR_NONE);
         cluster_disk(cluster, id, CLUSTER_DISK_SIZE, 2 * segment_bytes + 3 * share);
     }
+    struct sizing *sizing = sim_alloc(sizeof(*sizing));
+    *sizing = (struct sizing){cluster, documented_share_bytes(commands)};
+    cluster_keep(cluster, sizing);
+    grow_when_outgrown(sizing);
 }
 
 bool chaos_has_sized_disks(const struct cluster *cluster)
@@ -48,14 +107,7 @@ void chaos_add_recovery_space(struct cluster *cluster)
         if (disk->log_corruptions > 1 && vfs_free_bytes(&disk->vfs) < segment_bytes)
             bytes = u64_max(bytes, (disk->log_corruptions - 1) * segment_bytes);
     }
-    /* All disks grow, because the health checks excuse a server with a smaller one. */
-    for (server_id id = 1; id <= cluster->count && bytes != 0; id++) {
-        struct disk *disk = &cluster->servers[id].disk;
-        if (disk->size == 0)
-            continue;
-        disk->size += bytes;
-        story_note(cluster, id, "disk enlarged");
-    }
+    enlarge_disks(cluster, bytes);
 }
 
 static void send_bulk(struct chaos_fault *fault, enum client_op op)

@@ -35,6 +35,12 @@ bool sim_disk_is_adequate(const struct sim_server *server)
     return server->disk.planned;
 }
 
+u64 sim_disk_share_bytes(const struct sim_server *server)
+{
+    u64 fixed = 2 * server->options.segment_bytes + DISK_METADATA_BYTES;
+    return (server->disk.size - u64_min(server->disk.size, fixed)) / 3;
+}
+
 bool shortages_last(const struct sim_server *server)
 {
     for (u32 i = 0; i < RESOURCE_COUNT; i++) {

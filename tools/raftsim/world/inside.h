@@ -435,6 +435,8 @@ bool sim_host_is_healthy(const struct sim_server *server);
 /* Whether its disk is unlimited, or was never shrunk and is as large as any other. The quota then
  * keeps the data within what the disk can carry, so its size excuses nothing. */
 bool sim_disk_is_adequate(const struct sim_server *server);
+/* One share of the server's disk (server/storage/budget.h), assuming the largest metadata. */
+u64 sim_disk_share_bytes(const struct sim_server *server);
 bool sim_server_is_healthy(const struct sim_server *server); /* and it is live */
 bool sim_server_is_live(const struct sim_server *server);
 /* Whether it lacks something until further notice. */
