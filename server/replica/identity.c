@@ -3,6 +3,7 @@
 
 #include <inttypes.h>
 
+#include "common/clock.h"
 #include "server/replica/persist.h"
 #include "server/replica/replica.h"
 #include "server/rules/addresses.h"
@@ -239,7 +240,8 @@ void identity_settle(struct server *server)
 bool identity_handle_unrecognised(struct server *server, struct leadership *leadership,
                                   const struct message *message)
 {
-    struct meeting meeting = identity_verify(&server->raft, leadership, message, &server->outbox);
+    struct meeting meeting =
+        identity_verify(&server->raft, leadership, message, clock_monotonic_ns(), &server->outbox);
     identity_carry_out(server, message->from, &meeting);
     if (!trust_take_report(&server->raft, message))
         return false;

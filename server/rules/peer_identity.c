@@ -39,15 +39,21 @@ struct meeting identity_take_acknowledgement(struct raft *raft, struct progress 
 }
 
 struct meeting identity_verify(struct raft *raft, struct leadership *leadership,
-                               const struct message *message, struct outbox *outbox)
+                               const struct message *message, u64 now_ns, struct outbox *outbox)
 {
     struct message answer;
-    if (trust_answer(raft, message, &answer))
+    if (trust_answer(raft, message, &answer)) {
         outbox_put(outbox, &answer);
+        /* The peer ignores reports until it has this answer. A question must not cause another. */
+        if (!trust_is_unverified(raft, message->from))
+            identity_notify_again(raft, message->from, now_ns, outbox);
+    }
     if (message->as.unrecognised.why != DISTRUST_NONE)
         return (struct meeting){0};
     struct meeting meeting = trust_take_answer(raft, message);
     forget_its_log(raft, leadership, message->from, &meeting);
+    if (meeting.distrust != DISTRUST_NONE) /* the peer may send a follower nothing more */
+        identity_notify(raft, message->from, now_ns, outbox);
     return meeting;
 }
 

@@ -21,9 +21,10 @@ struct meeting identity_take_hello(struct raft *raft, struct leadership *leaders
 struct meeting identity_take_acknowledgement(struct raft *raft, struct progress *progress,
                                              const struct append_reply *reply);
 
-/* Takes an UNRECOGNISED if it is a question about an earlier start, or the answer (rollback.h). */
+/* Takes an UNRECOGNISED if it is a question about an earlier start, or the answer (rollback.h).
+ * After either, a peer with an identity mismatch gets a report at once. */
 struct meeting identity_verify(struct raft *raft, struct leadership *leadership,
-                               const struct message *message, struct outbox *outbox);
+                               const struct message *message, u64 now_ns, struct outbox *outbox);
 
 /* A message of the peer has come: it is told that it is not recognised, if that is so and it does
  * not seem to know. */

@@ -37,7 +37,8 @@ void step_settle_trust(struct step *step)
 
 static void unrecognised(struct step *step, const struct role *role, const struct message *message)
 {
-    struct meeting meeting = identity_verify(step->raft, role->leadership, message, &step->outbox);
+    struct meeting meeting =
+        identity_verify(step->raft, role->leadership, message, step->now_ns, &step->outbox);
     step_recognise(step, message->from, &meeting);
     if (!trust_take_report(step->raft, message))
         return;
