@@ -72,7 +72,7 @@ struct next_state extensions_handle(struct server *server, const struct role *ro
         founding_meet(server, &mail->as.joining, now_ns);
         return STAY;
     case MAIL_UNRECOGNISED:
-        return identity_handle_unrecognised(server, role->leadership, message)
+        return identity_handle_unrecognised(server, role->leadership, message, now_ns)
                    ? role_lose_vote(role)
                    : STAY;
     case MAIL_INSTALL_SNAPSHOT_REPLY:

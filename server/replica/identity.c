@@ -3,7 +3,6 @@
 
 #include <inttypes.h>
 
-#include "common/clock.h"
 #include "server/replica/persist.h"
 #include "server/replica/replica.h"
 #include "server/rules/addresses.h"
@@ -238,10 +237,10 @@ void identity_settle(struct server *server)
 }
 
 bool identity_handle_unrecognised(struct server *server, struct leadership *leadership,
-                                  const struct message *message)
+                                  const struct message *message, u64 now_ns)
 {
     struct meeting meeting =
-        identity_verify(&server->raft, leadership, message, clock_monotonic_ns(), &server->outbox);
+        identity_verify(&server->raft, leadership, message, now_ns, &server->outbox);
     identity_carry_out(server, message->from, &meeting);
     if (!trust_take_report(&server->raft, message))
         return false;

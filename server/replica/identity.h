@@ -50,7 +50,7 @@ void identity_handle_hello(struct server *server, struct leader_pending *lead,
 /* An UNRECOGNISED has come. Returns whether this server may not vote from now on: it must neither
  * lead nor campaign. */
 bool identity_handle_unrecognised(struct server *server, struct leadership *leadership,
-                                  const struct message *message);
+                                  const struct message *message, u64 now_ns);
 
 /* Logs and saves a verdict about a peer, or that this server may not vote. */
 void identity_carry_out(struct server *server, server_id peer, const struct meeting *meeting);

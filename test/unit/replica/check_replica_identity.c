@@ -137,16 +137,16 @@ START_TEST(identity_handle_unrecognised__is_saved_before_anything_else)
 {
     begin_shown("1");
     struct message another = told(server->raft.trust.own.directory_id + 1);
-    ck_assert(!identity_handle_unrecognised(server, NULL, &another));
+    ck_assert(!identity_handle_unrecognised(server, NULL, &another, 0));
     CK_TAPE("");
     struct message own = told(server->raft.trust.own.directory_id);
-    ck_assert(identity_handle_unrecognised(server, NULL, &own));
+    ck_assert(identity_handle_unrecognised(server, NULL, &own, 0));
     CK_TAPE(METADATA);
     CK_SAID("server 2 reports an identity mismatch for this server");
     ck_assert(!raft_may_campaign(&server->raft));
     identity_settle(server);
-    ck_assert_uint_eq(shown, 1);                                  /* so do new connections */
-    ck_assert(!identity_handle_unrecognised(server, NULL, &own)); /* it knows */
+    ck_assert_uint_eq(shown, 1);                                     /* so do new connections */
+    ck_assert(!identity_handle_unrecognised(server, NULL, &own, 0)); /* it knows */
     restart();
     ck_assert(!raft_may_campaign(&server->raft));
     identity_log(server);
