@@ -92,9 +92,12 @@ static bool knows_better(const struct situation *situation, server_id other, ser
 {
     const struct directory_peer *peer = &situation->hosts[other].directory.peers[id];
     const struct directory *copy = &situation->hosts[id].copy;
-    /* An uncommitted readmission can still be truncated. */
+    /* An uncommitted readmission can still be truncated. A name from before the copy's own
+     * readmission is replaced as soon as `other` catches up. */
+    bool names_another =
+        peer->readmission == copy->readmitted && peer->named != 0 && peer->named != copy->id;
     if (peer->readmission <= situation->cluster->checks.committed_count &&
-        (peer->readmission > copy->readmitted || (peer->named != 0 && peer->named != copy->id)))
+        (peer->readmission > copy->readmitted || names_another))
         return true;
     for (u32 i = 0; i < peer->record_count; i++) {
         const struct known_peer *met = &peer->records[i];
