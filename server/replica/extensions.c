@@ -24,7 +24,7 @@ void extensions_observe(struct server *server, const struct role *role, const st
 {
     follow_note_mail(server, mail, now_ns);
     if (mail_is_message(mail))
-        role_note_sender(&server->raft, role, &mail->as.message, now_ns, &server->outbox);
+        role_note_sender(&server->raft, role, &mail->as.message);
 }
 
 void extensions_take_forward(struct server *server, const struct role *role,
@@ -60,19 +60,19 @@ struct next_state extensions_handle(struct server *server, const struct role *ro
             extensions_take_forward(server, role, message, now_ns);
         return STAY;
     case MAIL_CONNECTED:
-        role_peer_connected(raft, role, mail->as.peer, now_ns, outbox);
+        role_peer_connected(raft, role, mail->as.peer, outbox);
         return STAY;
     case MAIL_DISCONNECTED:
         role_peer_disconnected(raft, role, mail->as.peer, &server->rng, now_ns);
         return STAY;
     case MAIL_MET:
-        identity_handle_hello(server, lead_of(role), &mail->as.met, now_ns);
+        identity_handle_hello(server, lead_of(role), &mail->as.met);
         return STAY;
     case MAIL_JOIN:
         founding_meet(server, &mail->as.joining, now_ns);
         return STAY;
     case MAIL_UNRECOGNISED:
-        return identity_handle_unrecognised(server, role->leadership, message, now_ns)
+        return identity_handle_unrecognised(server, role->leadership, message)
                    ? role_lose_vote(role)
                    : STAY;
     case MAIL_INSTALL_SNAPSHOT_REPLY:
@@ -106,7 +106,7 @@ struct next_state extensions_handle(struct server *server, const struct role *ro
     UNREACHABLE();
 }
 
-u64 server_wake_ns(const struct server *server, const struct role *role)
+static u64 role_wake_ns(const struct server *server, const struct role *role)
 {
     const struct leader_pending *lead = lead_of(role);
     if (lead != NULL) /* between two batches of reads, a leader only checks for mail */
@@ -114,4 +114,9 @@ u64 server_wake_ns(const struct server *server, const struct role *role)
     u64 commands_ns = u64_min(parked_until_ns(&server->parked, server_leader_wait_ns(server)),
                               forwarding_deadline_ns(&server->forwarding));
     return u64_min(*role->deadline_ns, commands_ns);
+}
+
+u64 server_wake_ns(const struct server *server, const struct role *role)
+{
+    return u64_min(role_wake_ns(server, role), trust_next_report_ns(&server->raft));
 }

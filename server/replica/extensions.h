@@ -23,8 +23,8 @@ struct next_state extensions_handle(struct server *server, const struct role *ro
 void extensions_take_forward(struct server *server, const struct role *role,
                              const struct message *message, u64 now_ns);
 
-/* The earliest time at which the server has work even without mail: an election, a heartbeat, or a
- * command that has waited too long. */
+/* The earliest time at which the server has work even without mail: an election, a heartbeat, an
+ * identity report, or a command that has waited too long. */
 u64 server_wake_ns(const struct server *server, const struct role *role);
 
 #endif

@@ -6,6 +6,7 @@
  * while the log writer syncs (persist.h). */
 #include "server/replica/flush.h"
 
+#include "common/clock.h"
 #include "server/replica/apply.h"
 #include "server/replica/commands/answers.h"
 #include "server/replica/disk_space.h"
@@ -17,6 +18,7 @@
 #include "server/replica/snapshots/repair.h"
 #include "server/replica/snapshots/snapshot.h"
 #include "server/rules/acknowledge.h"
+#include "server/rules/peer_identity.h"
 
 static void commit_and_apply(struct server *server, struct leader_pending *lead)
 {
@@ -56,6 +58,7 @@ bool server_flush(struct server *server, struct leader_pending *lead)
     /* That, or what had to be saved before the rest of the pile was read, could not be. */
     if (server->failure.code != ERROR_NONE || !server_take_synced(server, false))
         return false;
+    identity_report(raft, clock_monotonic_ns(), &server->outbox);
     /* (1) and (2): what the disk holds already. */
     if (!raft->metadata_unsaved)
         outbox_send_early(&server->outbox, server->transport);

@@ -237,10 +237,9 @@ void identity_settle(struct server *server)
 }
 
 bool identity_handle_unrecognised(struct server *server, struct leadership *leadership,
-                                  const struct message *message, u64 now_ns)
+                                  const struct message *message)
 {
-    struct meeting meeting =
-        identity_verify(&server->raft, leadership, message, now_ns, &server->outbox);
+    struct meeting meeting = identity_verify(&server->raft, leadership, message, &server->outbox);
     identity_carry_out(server, message->from, &meeting);
     if (!trust_take_report(&server->raft, message))
         return false;
@@ -279,9 +278,9 @@ void identity_carry_out(struct server *server, server_id peer, const struct meet
 }
 
 void identity_handle_hello(struct server *server, struct leader_pending *lead,
-                           const struct met *met, u64 now_ns)
+                           const struct met *met)
 {
-    struct meeting meeting = identity_take_hello(
-        &server->raft, lead != NULL ? &lead->leadership : NULL, met, now_ns, &server->outbox);
+    struct meeting meeting =
+        identity_take_hello(&server->raft, lead != NULL ? &lead->leadership : NULL, met);
     identity_carry_out(server, met->peer, &meeting);
 }

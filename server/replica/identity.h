@@ -45,12 +45,12 @@ void identity_log(const struct server *server);
 
 /* A peer has connected. `lead` is NULL in other states. */
 void identity_handle_hello(struct server *server, struct leader_pending *lead,
-                           const struct met *met, u64 now_ns);
+                           const struct met *met);
 
 /* An UNRECOGNISED has come. Returns whether this server may not vote from now on: it must neither
  * lead nor campaign. */
 bool identity_handle_unrecognised(struct server *server, struct leadership *leadership,
-                                  const struct message *message, u64 now_ns);
+                                  const struct message *message);
 
 /* Logs and saves a verdict about a peer, or that this server may not vote. */
 void identity_carry_out(struct server *server, server_id peer, const struct meeting *meeting);

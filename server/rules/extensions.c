@@ -1,8 +1,8 @@
 /* extensions.c - see extensions.h. */
 #include "server/rules/extensions.h"
 
-#include "server/rules/peer_identity.h"
 #include "server/rules/term.h"
+#include "server/rules/trust.h"
 #include "server/rules/votes.h"
 
 /* ---- elections ---- */
@@ -53,10 +53,8 @@ bool role_accepts_forward(struct raft *raft, const struct role *role, const stru
 
 /* ---- connections and identity ---- */
 
-void role_note_sender(struct raft *raft, const struct role *role, const struct message *message,
-                      u64 now_ns, struct outbox *outbox)
+void role_note_sender(struct raft *raft, const struct role *role, const struct message *message)
 {
-    identity_notify(raft, message->from, now_ns, outbox);
     if (role->state == RAFT_LEADER)
         leadership_hear_candidate(raft, role->leadership, message);
 }
@@ -66,10 +64,10 @@ static struct progress *progress_of(const struct role *role, server_id peer)
     return role->state == RAFT_LEADER ? leadership_peer(role->leadership, peer) : NULL;
 }
 
-void role_peer_connected(struct raft *raft, const struct role *role, server_id peer, u64 now_ns,
+void role_peer_connected(struct raft *raft, const struct role *role, server_id peer,
                          struct outbox *outbox)
 {
-    identity_notify_again(raft, peer, now_ns, outbox);
+    trust_tell_again(raft, peer);
     if (role->state == RAFT_CANDIDATE)
         votes_request_again(raft, role->election, peer, outbox);
     struct progress *progress = progress_of(role, peer);

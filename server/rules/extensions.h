@@ -47,13 +47,11 @@ bool role_accepts_forward(struct raft *raft, const struct role *role, const stru
 
 /* ---- connections and identity ---- */
 
-/* Called for every message, before its term is checked. Tells the sender if it has been removed or
- * has an identity mismatch. */
-void role_note_sender(struct raft *raft, const struct role *role, const struct message *message,
-                      u64 now_ns, struct outbox *outbox);
+/* Called for every message, before its term is checked. A leader notes who campaigns. */
+void role_note_sender(struct raft *raft, const struct role *role, const struct message *message);
 
 /* The connection to `peer` is new. Repeats what may have been lost with the old one. */
-void role_peer_connected(struct raft *raft, const struct role *role, server_id peer, u64 now_ns,
+void role_peer_connected(struct raft *raft, const struct role *role, server_id peer,
                          struct outbox *outbox);
 
 /* The connection from `peer` has closed. If that was the leader, the election timer is shortened.

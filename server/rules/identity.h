@@ -138,7 +138,7 @@ struct peer_trust {
     struct identity shown;  /* in its last handshake */
     enum distrust evidence; /* against that start, whatever the configuration names */
     enum distrust distrust; /* why it does not count */
-    u64 told_ns;            /* when it was last sent an UNRECOGNISED; 0: one is due */
+    u64 report_ns;          /* the earliest time for its next UNRECOGNISED */
     bool changed;           /* trust_next_change has yet to return it */
 };
 

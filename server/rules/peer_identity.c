@@ -11,13 +11,12 @@ static void forget_its_log(struct raft *raft, struct leadership *leadership, ser
 }
 
 struct meeting identity_take_hello(struct raft *raft, struct leadership *leadership,
-                                   const struct met *met, u64 now_ns, struct outbox *outbox)
+                                   const struct met *met)
 {
     struct meeting meeting = trust_meet(raft, met->peer, &met->identity);
     forget_its_log(raft, leadership, met->peer, &meeting);
     if (meeting.new_streams)
         streams_forget(&raft->streams, met->peer);
-    identity_notify(raft, met->peer, now_ns, outbox);
     return meeting;
 }
 
@@ -39,33 +38,23 @@ struct meeting identity_take_acknowledgement(struct raft *raft, struct progress 
 }
 
 struct meeting identity_verify(struct raft *raft, struct leadership *leadership,
-                               const struct message *message, u64 now_ns, struct outbox *outbox)
+                               const struct message *message, struct outbox *outbox)
 {
     struct message answer;
-    if (trust_answer(raft, message, &answer)) {
+    if (trust_answer(raft, message, &answer))
         outbox_put(outbox, &answer);
-        /* The peer ignores reports until it has this answer. A question must not cause another. */
-        if (!trust_is_unverified(raft, message->from))
-            identity_notify_again(raft, message->from, now_ns, outbox);
-    }
     if (message->as.unrecognised.why != DISTRUST_NONE)
         return (struct meeting){0};
     struct meeting meeting = trust_take_answer(raft, message);
     forget_its_log(raft, leadership, message->from, &meeting);
-    if (meeting.distrust != DISTRUST_NONE) /* the peer may send a follower nothing more */
-        identity_notify(raft, message->from, now_ns, outbox);
     return meeting;
 }
 
-void identity_notify(struct raft *raft, server_id peer, u64 now_ns, struct outbox *outbox)
+void identity_report(struct raft *raft, u64 now_ns, struct outbox *outbox)
 {
-    struct message message;
-    if (trust_tell(raft, peer, now_ns, &message))
-        outbox_put(outbox, &message);
-}
-
-void identity_notify_again(struct raft *raft, server_id peer, u64 now_ns, struct outbox *outbox)
-{
-    trust_tell_again(raft, peer);
-    identity_notify(raft, peer, now_ns, outbox);
+    for (u32 i = 0; raft->trust.excluded != 0 && i < raft->trust.peer_count; i++) {
+        struct message message;
+        if (trust_tell(raft, raft->trust.peers[i].id, now_ns, &message))
+            outbox_put(outbox, &message);
+    }
 }

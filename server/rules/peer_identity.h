@@ -14,22 +14,19 @@
 
 /* A peer has connected. `leadership` is NULL in other states. */
 struct meeting identity_take_hello(struct raft *raft, struct leadership *leadership,
-                                   const struct met *met, u64 now_ns, struct outbox *outbox);
+                                   const struct met *met);
 
 /* A leader has taken a reply of the peer: if that shows that it lacks what it had acknowledged, or
  * says that it is not recognised, it counts no more. */
 struct meeting identity_take_acknowledgement(struct raft *raft, struct progress *progress,
                                              const struct append_reply *reply);
 
-/* Takes an UNRECOGNISED if it is a question about an earlier start, or the answer (rollback.h).
- * After either, a peer with an identity mismatch gets a report at once. */
+/* Takes an UNRECOGNISED if it is a question about an earlier start, or the answer (rollback.h). */
 struct meeting identity_verify(struct raft *raft, struct leadership *leadership,
-                               const struct message *message, u64 now_ns, struct outbox *outbox);
+                               const struct message *message, struct outbox *outbox);
 
-/* A message of the peer has come: it is told that it is not recognised, if that is so and it does
- * not seem to know. */
-void identity_notify(struct raft *raft, server_id peer, u64 now_ns, struct outbox *outbox);
-/* Our connection to it is new: what it was told may be lost. */
-void identity_notify_again(struct raft *raft, server_id peer, u64 now_ns, struct outbox *outbox);
+/* Stages all reports and questions that are due. Every design calls it at the end of each batch, in
+ * any state, and wakes for trust_next_report_ns. No event has to trigger a report. */
+void identity_report(struct raft *raft, u64 now_ns, struct outbox *outbox);
 
 #endif

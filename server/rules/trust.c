@@ -101,7 +101,7 @@ struct meeting trust_meet(struct raft *raft, server_id id, const struct identity
     peer->shown = *shown;
     peer->evidence =
         rollback_meet(&raft->trust, &raft->configuration, id, shown, &meeting.remember);
-    peer->told_ns = 0;
+    peer->report_ns = 0;
     if (before.shown.start_count == 0 || identity_is_same_start(&before.shown, shown))
         return conclude(raft, peer, meeting);
     meeting.changed = mismatch_of(before.distrust) != DISTRUST_NONE;
@@ -126,7 +126,7 @@ struct meeting trust_take_answer(struct raft *raft, const struct message *messag
         return meeting;
     peer->evidence = rollback_verify(&raft->trust, &raft->configuration, peer->id, &peer->shown,
                                      answer->earlier, &meeting.remember);
-    peer->told_ns = 0;
+    peer->report_ns = 0;
     meeting.anew = peer->evidence == DISTRUST_SET_BACK;
     return conclude(raft, peer, meeting);
 }
@@ -249,15 +249,21 @@ static bool precedes_readmission(const struct raft *raft, const struct peer_trus
            peer->shown.readmitted < member->readmission.entry.index;
 }
 
-/* Sets the reason and its details. Returns false if there is nothing to report. */
+/* Returns false if there is nothing to report or ask, or the peer knows already. */
 static bool make_report(const struct raft *raft, const struct peer_trust *peer,
                         struct unrecognised *report)
 {
+    if (peer->distrust == DISTRUST_NONE ||
+        (peer->shown.non_voter && peer->evidence != DISTRUST_UNVERIFIED))
+        return false;
     const struct configuration *committed = committed_configuration(raft);
     const struct member *member = configuration_member(committed, peer->id);
-    report->configuration = committed->index;
-    report->why = peer->evidence;
-    report->readmitted = peer->shown.readmitted;
+    *report = (struct unrecognised){.directory_id = peer->shown.directory_id,
+                                    .start_count = peer->shown.start_count,
+                                    .start_id = peer->shown.starts[0],
+                                    .configuration = committed->index,
+                                    .why = peer->evidence,
+                                    .readmitted = peer->shown.readmitted};
     if (peer->evidence == DISTRUST_UNVERIFIED) {
         const struct known_peer *met = rollback_find(&raft->trust, peer->id, &peer->shown);
         report->earlier.count = met != NULL ? met->start_count : 0;
@@ -275,27 +281,33 @@ static bool make_report(const struct raft *raft, const struct peer_trust *peer,
 
 bool trust_tell(struct raft *raft, server_id id, u64 now_ns, struct message *message)
 {
-    struct peer_trust *peer = raft->trust.excluded != 0 ? find(raft, id) : NULL;
-    if (peer == NULL || peer->distrust == DISTRUST_NONE ||
-        (peer->shown.non_voter && peer->evidence != DISTRUST_UNVERIFIED) ||
-        (peer->told_ns != 0 && now_ns < peer->told_ns + raft->heartbeat_ns))
+    struct peer_trust *peer = find(raft, id);
+    struct unrecognised report;
+    if (peer == NULL || now_ns < peer->report_ns || !make_report(raft, peer, &report))
         return false;
-    struct unrecognised report = {.directory_id = peer->shown.directory_id,
-                                  .start_count = peer->shown.start_count,
-                                  .start_id = peer->shown.starts[0]};
-    if (!make_report(raft, peer, &report))
-        return false;
-    peer->told_ns = now_ns;
+    peer->report_ns = now_ns + raft->heartbeat_ns;
     raft_message(raft, MESSAGE_UNRECOGNISED, id, NULL, message);
     message->as.unrecognised = report;
     return true;
+}
+
+u64 trust_next_report_ns(const struct raft *raft)
+{
+    const struct trust *trust = &raft->trust;
+    u64 next_ns = UINT64_MAX;
+    for (u32 i = 0; trust->excluded != 0 && i < trust->peer_count; i++) {
+        struct unrecognised report;
+        if (make_report(raft, &trust->peers[i], &report))
+            next_ns = u64_min(next_ns, trust->peers[i].report_ns);
+    }
+    return next_ns;
 }
 
 void trust_tell_again(struct raft *raft, server_id id)
 {
     struct peer_trust *peer = find(raft, id);
     if (peer != NULL)
-        peer->told_ns = 0;
+        peer->report_ns = 0;
 }
 
 /* A server without any configuration must believe an older release, which sends no index. */

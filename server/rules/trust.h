@@ -73,8 +73,11 @@ bool trust_accepts_candidate(const struct raft *raft, const struct message *requ
 bool trust_quorum(const struct raft *raft, member_set set);
 u64 trust_quorum_value(const struct raft *raft, const u64 *values);
 
-/* Fills the UNRECOGNISED that is due for this peer, if any: at most one per heartbeat interval. */
+/* Fills the UNRECOGNISED that is due for this peer, if any. A report can be lost or refused, so one
+ * is due every heartbeat interval until the peer shows `non_voter`. So is an open question. */
 bool trust_tell(struct raft *raft, server_id id, u64 now_ns, struct message *message);
+/* When trust_tell next has a message for any peer; UINT64_MAX: never, in the current state. */
+u64 trust_next_report_ns(const struct raft *raft);
 /* The connection is new, so the next one is due at once. */
 void trust_tell_again(struct raft *raft, server_id id);
 

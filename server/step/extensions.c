@@ -16,8 +16,7 @@ void step_recognise(struct step *step, server_id peer, const struct meeting *mee
 
 static void meet(struct step *step, const struct role *role, const struct met *met)
 {
-    struct meeting meeting =
-        identity_take_hello(step->raft, role->leadership, met, step->now_ns, &step->outbox);
+    struct meeting meeting = identity_take_hello(step->raft, role->leadership, met);
     step_recognise(step, met->peer, &meeting);
 }
 
@@ -37,8 +36,7 @@ void step_settle_trust(struct step *step)
 
 static void unrecognised(struct step *step, const struct role *role, const struct message *message)
 {
-    struct meeting meeting =
-        identity_verify(step->raft, role->leadership, message, step->now_ns, &step->outbox);
+    struct meeting meeting = identity_verify(step->raft, role->leadership, message, &step->outbox);
     step_recognise(step, message->from, &meeting);
     if (!trust_take_report(step->raft, message))
         return;
@@ -151,7 +149,7 @@ bool step_extension(struct step *step, const struct step_event *event)
             step_do(step, DO_ACCEPT)->as.accepted = event->as.message;
         return true;
     case ON_CONNECTED:
-        role_peer_connected(raft, &role, event->as.peer, step->now_ns, &step->outbox);
+        role_peer_connected(raft, &role, event->as.peer, &step->outbox);
         return true;
     case ON_CONNECTION_LOST:
         role_peer_disconnected(raft, &role, event->as.peer, &step->rng, step->now_ns);

@@ -421,6 +421,8 @@ static void mind_time(struct step_node *node, u64 heard_ns, bool silence)
         (void)hold_expire(server, heard_ns);
     if (heard_ns < node->alarm_ns)
         return;
+    if (node->step.state != RAFT_LEADER && heard_ns < node->step.deadline_ns)
+        return; /* the alarm is for an identity report, which the end of the batch sends */
     if (node->step.state == RAFT_LEADER && !silence &&
         heard_ns >= leadership_quorum_until_ns(&server->raft, &node->lead.leadership)) {
         /* What this mail has committed is answered before it steps down. */

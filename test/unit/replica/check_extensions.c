@@ -2,6 +2,7 @@
  * tested with the loops, in per_state/. */
 #include "server/replica/extensions.h"
 
+#include "server/replica/flush.h"
 #include "test/unit/support/server_unit.h"
 
 static u64 deadline_ns = UINT64_MAX;
@@ -32,22 +33,20 @@ static void meet(u64 directory_id)
 static void begin_with_mismatch(void)
 {
     begin("1");
+    server->raft.heartbeat_ns = 3600 * NS_PER_S; /* no report is repeated by the timer */
     meet(5);
     meet(6);
+    ck_assert(server_flush(server, NULL));
     ck_assert_uint_eq(newest(MESSAGE_UNRECOGNISED)->to, 2);
     tape[0] = '\0';
 }
 
-START_TEST(extensions_observe__a_mismatch_is_reported_once_per_heartbeat)
+START_TEST(server_wake_ns__includes_the_next_report)
 {
     begin_with_mismatch();
-    struct mail vote = {.kind = MAIL_REQUEST_VOTE,
-                        .as.message = vote_of(2, 1, (struct entry_id){1, 1})};
-    (void)take(RAFT_FOLLOWER, vote);
-    CK_TAPE("");
-    server->raft.heartbeat_ns = 1;
-    (void)take(RAFT_FOLLOWER, vote);
-    CK_TAPE("send unrecognised>2");
+    const struct role role = {RAFT_FOLLOWER, .deadline_ns = &deadline_ns};
+    ck_assert_uint_le(server_wake_ns(server, &role),
+                      clock_monotonic_ns() + server->raft.heartbeat_ns);
     end();
 }
 END_TEST
@@ -56,6 +55,7 @@ START_TEST(extensions_handle__a_mismatch_is_reported_again_on_a_new_connection)
 {
     begin_with_mismatch();
     (void)take(RAFT_FOLLOWER, (struct mail){.kind = MAIL_CONNECTED, .as.peer = 2});
+    ck_assert(server_flush(server, NULL));
     CK_TAPE("send unrecognised>2");
     end();
 }

@@ -34,7 +34,7 @@ static void hello(u64 directory_id, u64 start_count)
     struct met met = {2, {.directory_id = directory_id, .start_count = start_count}};
     for (u64 i = 0; i < IDENTITY_STARTS && i < start_count; i++)
         met.identity.starts[i] = directory_id * 1000 + start_count - i;
-    identity_handle_hello(server, NULL, &met, clock_monotonic_ns());
+    identity_handle_hello(server, NULL, &met);
 }
 
 static void restart(void)
@@ -137,16 +137,16 @@ START_TEST(identity_handle_unrecognised__is_saved_before_anything_else)
 {
     begin_shown("1");
     struct message another = told(server->raft.trust.own.directory_id + 1);
-    ck_assert(!identity_handle_unrecognised(server, NULL, &another, 0));
+    ck_assert(!identity_handle_unrecognised(server, NULL, &another));
     CK_TAPE("");
     struct message own = told(server->raft.trust.own.directory_id);
-    ck_assert(identity_handle_unrecognised(server, NULL, &own, 0));
+    ck_assert(identity_handle_unrecognised(server, NULL, &own));
     CK_TAPE(METADATA);
     CK_SAID("server 2 reports an identity mismatch for this server");
     ck_assert(!raft_may_campaign(&server->raft));
     identity_settle(server);
-    ck_assert_uint_eq(shown, 1);                                     /* so do new connections */
-    ck_assert(!identity_handle_unrecognised(server, NULL, &own, 0)); /* it knows */
+    ck_assert_uint_eq(shown, 1);                                  /* so do new connections */
+    ck_assert(!identity_handle_unrecognised(server, NULL, &own)); /* it knows */
     restart();
     ck_assert(!raft_may_campaign(&server->raft));
     identity_log(server);

@@ -7,7 +7,9 @@
 static struct meeting hello(server_id peer, u64 directory_id, struct leadership *of)
 {
     struct met met = {peer, {.directory_id = directory_id, .start_count = 1, .starts = {9}}};
-    return identity_take_hello(&raft, of, &met, T_BEGIN, &outbox);
+    struct meeting meeting = identity_take_hello(&raft, of, &met);
+    identity_report(&raft, T_BEGIN, &outbox);
+    return meeting;
 }
 
 /* ---- identity_take_hello ---- */
@@ -61,7 +63,7 @@ START_TEST(identity_take_acknowledgement__what_was_said_before_a_readmission_is_
 {
     lead(3, "1 1", 2);
     struct met met = {3, {.directory_id = 5, .start_count = 1, .starts = {9}, .readmitted = 2}};
-    (void)identity_take_hello(&raft, &leadership, &met, T_BEGIN, &outbox);
+    (void)identity_take_hello(&raft, &leadership, &met);
     struct append_reply reply = {.match_index = 2, .non_voter = true};
     ck_assert(!identity_take_acknowledgement(&raft, peer(3), &reply).changed);
     ck_assert(trust_is_intact(&raft, 3));
@@ -85,22 +87,31 @@ START_TEST(identity_take_acknowledgement__who_lost_entries_does_not_count)
 }
 END_TEST
 
-/* ---- identity_notify, identity_notify_again ---- */
+/* ---- identity_report ---- */
 
-START_TEST(identity_notify__no_more_often_than_heartbeats)
+START_TEST(identity_report__repeats_every_heartbeat_until_the_peer_knows)
 {
     raft_of(&raft, 3, 1, "1 1");
-    identity_notify(&raft, 2, T_BEGIN, &outbox);
-    CK_STAGED("");
     (void)hello(2, 5, NULL);
+    (void)hello(3, 7, NULL);
+    CK_STAGED("");
+    ck_assert_uint_eq(trust_next_report_ns(&raft), UINT64_MAX);
     (void)hello(2, 6, NULL);
     CK_STAGED("unrecognised>2");
-    identity_notify(&raft, 2, T_BEGIN, &outbox);
+    u64 due_ns = T_BEGIN + raft.heartbeat_ns;
+    ck_assert_uint_eq(trust_next_report_ns(&raft), due_ns);
+    identity_report(&raft, due_ns - 1, &outbox);
     CK_STAGED("");
-    identity_notify(&raft, 2, T_BEGIN + raft.heartbeat_ns, &outbox);
+    identity_report(&raft, due_ns, &outbox);
     CK_STAGED("unrecognised>2");
-    identity_notify_again(&raft, 2, T_BEGIN + raft.heartbeat_ns, &outbox);
-    CK_STAGED("unrecognised>2"); /* what it was told may be lost */
+    trust_tell_again(&raft, 2);
+    (void)trust_lost(&raft, 3, DISTRUST_LOST_ENTRIES);
+    ck_assert_uint_eq(trust_next_report_ns(&raft), 0);
+    identity_report(&raft, due_ns, &outbox);
+    CK_STAGED("unrecognised>2, unrecognised>3");
+    (void)trust_lost(&raft, 2, DISTRUST_TOLD);
+    (void)trust_lost(&raft, 3, DISTRUST_TOLD);
+    ck_assert_uint_eq(trust_next_report_ns(&raft), UINT64_MAX);
     release();
 }
 END_TEST

@@ -189,8 +189,8 @@ START_TEST(role_peer_connected__what_was_on_its_way_is_sent_again)
     role_peer_disconnected(&raft, &role, 2, NULL, T_BEGIN);
     role_peer_disconnected(&raft, &role, 9, NULL, T_BEGIN);
     ck_assert(peer(2)->gone && !peer(3)->gone);
-    role_peer_connected(&raft, &role, 9, T_BEGIN, &outbox);
-    role_peer_connected(&raft, &role, 2, T_BEGIN, &outbox);
+    role_peer_connected(&raft, &role, 9, &outbox);
+    role_peer_connected(&raft, &role, 2, &outbox);
     replicate_now(T_BEGIN);
     CK_STAGED("early append>2:4-4");
     release();

@@ -474,7 +474,9 @@ START_TEST(trust_tell__a_non_member_reports_nothing)
     (void)meet(2, start_of(7, 100, 3));
     raft.self = 4;
     ck_assert(!trust_tell(&raft, 2, T_BEGIN, &report));
-    raft.self = 1;
+    ck_assert_uint_eq(trust_next_report_ns(&raft), UINT64_MAX);
+    raft.self = 1; /* once it is a member, the report is due without an event from the peer */
+    ck_assert_uint_eq(trust_next_report_ns(&raft), 0);
     ck_assert(trust_tell(&raft, 2, T_BEGIN, &report));
     release();
 }
