@@ -78,6 +78,7 @@ void role_peer_connected(struct raft *raft, const struct role *role, server_id p
 void role_peer_disconnected(struct raft *raft, const struct role *role, server_id peer,
                             struct rng *rng, u64 now_ns)
 {
+    trust_note_disconnect(raft, peer);
     struct progress *progress = progress_of(role, peer);
     if (progress != NULL)
         replicate_disconnected(progress);

@@ -139,6 +139,7 @@ struct peer_trust {
     enum distrust evidence; /* against that start, whatever the configuration names */
     enum distrust distrust; /* why it does not count */
     u64 report_ns;          /* the earliest time for its next UNRECOGNISED */
+    bool disconnected;      /* the connection of its last handshake has ended */
     bool changed;           /* trust_next_change has yet to return it */
 };
 

@@ -99,6 +99,7 @@ struct meeting trust_meet(struct raft *raft, server_id id, const struct identity
     const struct peer_trust before = *peer;
     struct meeting meeting = {0};
     peer->shown = *shown;
+    peer->disconnected = false;
     peer->evidence =
         rollback_meet(&raft->trust, &raft->configuration, id, shown, &meeting.remember);
     peer->report_ns = 0;
@@ -114,6 +115,13 @@ struct meeting trust_meet(struct raft *raft, server_id id, const struct identity
     if (meeting.distrust == DISTRUST_READMITTED && peer->evidence == DISTRUST_SET_BACK)
         meeting.distrust = DISTRUST_SET_BACK; /* log a copy from before a readmission as such */
     return meeting;
+}
+
+void trust_note_disconnect(struct raft *raft, server_id id)
+{
+    struct peer_trust *peer = find(raft, id);
+    if (peer != NULL)
+        peer->disconnected = true;
 }
 
 struct meeting trust_take_answer(struct raft *raft, const struct message *message)
@@ -249,12 +257,19 @@ static bool precedes_readmission(const struct raft *raft, const struct peer_trus
            peer->shown.readmitted < member->readmission.entry.index;
 }
 
-/* Returns false if there is nothing to report or ask, or the peer knows already. */
+/* A message to a non-member makes the transport dial it, so one that has disconnected gets none. */
+static bool needs_report(const struct raft *raft, const struct peer_trust *peer)
+{
+    bool knows = peer->shown.non_voter && peer->evidence != DISTRUST_UNVERIFIED;
+    return peer->distrust != DISTRUST_NONE && !knows &&
+           (!peer->disconnected || configuration_member(&raft->configuration, peer->id) != NULL);
+}
+
+/* Returns false if there is nothing to report or ask. */
 static bool make_report(const struct raft *raft, const struct peer_trust *peer,
                         struct unrecognised *report)
 {
-    if (peer->distrust == DISTRUST_NONE ||
-        (peer->shown.non_voter && peer->evidence != DISTRUST_UNVERIFIED))
+    if (!needs_report(raft, peer))
         return false;
     const struct configuration *committed = committed_configuration(raft);
     const struct member *member = configuration_member(committed, peer->id);

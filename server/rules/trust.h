@@ -42,6 +42,8 @@ struct meeting {
 
 /* Takes a peer's handshake. Call it before any message of that connection. */
 struct meeting trust_meet(struct raft *raft, server_id id, const struct identity *shown);
+/* The connection from the peer has ended. */
+void trust_note_disconnect(struct raft *raft, server_id id);
 
 /* The peer lacks entries that it had acknowledged (DISTRUST_LOST_ENTRIES), or says that it is a
  * non-voter (DISTRUST_TOLD). */
@@ -74,7 +76,8 @@ bool trust_quorum(const struct raft *raft, member_set set);
 u64 trust_quorum_value(const struct raft *raft, const u64 *values);
 
 /* Fills the UNRECOGNISED that is due for this peer, if any. A report can be lost or refused, so one
- * is due every heartbeat interval until the peer shows `non_voter`. So is an open question. */
+ * is due every heartbeat interval until the peer shows `non_voter`, or is a non-member and has
+ * disconnected. An open question is repeated in the same way. */
 bool trust_tell(struct raft *raft, server_id id, u64 now_ns, struct message *message);
 /* When trust_tell next has a message for any peer; UINT64_MAX: never, in the current state. */
 u64 trust_next_report_ns(const struct raft *raft);

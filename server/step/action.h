@@ -18,7 +18,7 @@
 /* X(NAME, word, what it asks for). */
 #define STEP_ACTIONS(X)                                                                            \
     X(DO_SEND, "Send", "send `staged`")                                                            \
-    X(DO_ALARM, "Alarm", "ON_TIMEOUT at `at_ns`, instead of at any time before")                   \
+    X(DO_ALARM, "Alarm", "the next ON_TIMEOUT or ON_BATCH_END is due at `at_ns`")                  \
     X(DO_STATE_STORE, "StateStore", "save term and vote")                                          \
     X(DO_LOG_STORE, "LogStore",                                                                    \
       "save the log's entries first .. last, in place of all from first")                          \

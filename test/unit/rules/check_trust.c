@@ -466,6 +466,24 @@ START_TEST(trust_take_report__ignores_an_echo_of_its_own_statement)
 }
 END_TEST
 
+START_TEST(trust_tell__a_non_member_is_told_only_while_it_is_connected)
+{
+    raft_of(&raft, 3, 1, "1");
+    for (server_id id = 4; id >= 3; id--) { /* only server 3 is a member */
+        (void)meet(id, start_of(7, 100, 3));
+        (void)meet(id, start_of(7, 100, 2));
+        ck_assert_uint_eq(trust_next_report_ns(&raft), 0);
+        trust_note_disconnect(&raft, id);
+        ck_assert_uint_eq(trust_next_report_ns(&raft), id == 3 ? 0 : UINT64_MAX);
+    }
+    struct message report;
+    ck_assert(!trust_tell(&raft, 4, T_BEGIN, &report));
+    (void)meet(4, start_of(7, 100, 2));
+    ck_assert(trust_tell(&raft, 4, T_BEGIN, &report));
+    release();
+}
+END_TEST
+
 START_TEST(trust_tell__a_non_member_reports_nothing)
 {
     struct message report;
