@@ -53,6 +53,7 @@ class Raftsim(unittest.TestCase):
         self.replay_holds("mixed", 5, 20, 179843413000316, "a server starts on a full disk with a partial snapshot")
         self.replay_holds("mixed", 5, 20, 179854711204775, "many learners catch up from a slow disk, and one leaves")
         self.replay_holds("mixed", 5, 20, 179883980202739, "a HyperLogLog and sessions exceed the snapshot reserve")
+        self.replay_holds("mixed", 5, 20, 179885348406577, "a sole voter's directory is copied, and the cluster grows")
 
     def replay_holds(self, design, servers, seconds, seed, situation):
         code, text, _ = raftsim("replay", "--design", design, "--servers", str(servers), "--seconds", str(seconds),

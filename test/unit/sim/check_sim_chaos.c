@@ -1,6 +1,7 @@
 /* check_sim_chaos.c - what plans contain, and how faults overlap. */
 #include "test/unit/support/unit.h"
 
+#include "server/rules/membership.h"
 #include "tools/raftsim/faults/chaos_fault.h"
 
 static const struct chaos_scope everything = {
@@ -107,6 +108,61 @@ START_TEST(chaos_members__keeps_the_voters_while_one_is_corrupt_and_no_spare_is_
     }
     ck_assert_uint_eq(cluster_set_count(cluster_voters(cluster)), 3);
     cluster_destroy(cluster);
+}
+END_TEST
+
+static void change_members(struct cluster *cluster, enum membership_kind kind, server_id id)
+{
+    struct client *client = cluster_client(cluster, "members");
+    if (kind == MEMBERSHIP_ADD)
+        cluster_start_spare(cluster, id);
+    client_send(client, &(struct client_request){.op = CLIENT_TRANSFER,
+                                                 .change = {.kind = kind, .server = id}});
+    cluster_client_wait(cluster, client);
+    cluster_run(cluster, 2 * NS_PER_S);
+    ck_assert(cluster_set_has(cluster_voters(cluster), id) == (kind == MEMBERSHIP_ADD));
+}
+
+/* Server 1 is copied, two voters are added, and `removed` voters leave before it restarts. */
+static bool is_rolled_back(u32 servers, u32 removed)
+{
+    struct cluster_config config;
+    struct cluster *cluster = NULL;
+    struct error error = {0};
+    cluster_config_init(&config);
+    config.servers = servers;
+    config.spares = 2;
+    ck_assert_int_eq(cluster_create(&config, &cluster, &error), ERROR_NONE);
+    cluster_run(cluster, 2 * NS_PER_S);
+    cluster_disk_copy(cluster, 1);
+    change_members(cluster, MEMBERSHIP_ADD, config.servers + 1);
+    change_members(cluster, MEMBERSHIP_ADD, config.servers + 2);
+    for (server_id id = 2; id < 2 + removed; id++) {
+        change_members(cluster, MEMBERSHIP_REMOVE, id);
+        cluster_kill(cluster, id);
+    }
+    cluster_restart(cluster, 1);
+    cluster_run(cluster, 3 * NS_PER_S);
+    ck_assert(chaos_may_damage(cluster, 1) && cluster_is_well_known(cluster, 1));
+
+    struct chaos_fault fault = {
+        .kind = CHAOS_SET_BACK, .cluster = cluster, .struck = cluster_set_of(1)};
+    chaos_loss.end(&fault);
+    bool rolled_back = cluster_set_has(cluster_lost(cluster), 1);
+    ck_assert_ptr_null(cluster_failure(cluster));
+    cluster_destroy(cluster);
+    return rolled_back;
+}
+
+START_TEST(chaos_loss__rolls_back_only_if_the_copy_cannot_win_an_election)
+{
+    ck_assert(is_rolled_back(2, 0));
+    ck_assert(is_rolled_back(3, 0));
+    ck_assert(is_rolled_back(5, 1));
+    ck_assert(!is_rolled_back(1, 0));
+    ck_assert(!is_rolled_back(2, 1));
+    ck_assert(!is_rolled_back(3, 1));
+    ck_assert(!is_rolled_back(5, 2));
 }
 END_TEST
 

@@ -28,12 +28,29 @@ static void loss_begin(struct chaos_fault *fault)
     }
 }
 
-/* The others must have met a later start than the copy's. */
-static void put_copy_back(struct cluster *cluster, server_id id)
+/* Whether every majority of `voters` contains a peer that has met the latest start of `id`. */
+static bool has_witness(const struct cluster *cluster, server_id id, cluster_set voters)
+{
+    u32 witnesses = 0;
+    for (cluster_set rest = voters & ~cluster_set_of(id); rest != 0; rest &= rest - 1)
+        witnesses += cluster_has_met(cluster, cluster_set_first(rest), id);
+    return witnesses * 2 >= cluster_set_count(voters);
+}
+
+/* The copy campaigns in its own configuration, which may list former members, or no peer at all.
+ * Without a witness there, it can win undetected (docs/guarantees.md). */
+static bool is_copy_detectable(const struct cluster *cluster, server_id id)
 {
     const struct sim_server *server = &cluster->servers[id];
-    if (may_lose(cluster, id) && server->copy_start > 0 &&
-        server->server->raft.trust.own.start_count > server->copy_start) {
+    return server->copy_start > 0 &&
+           server->server->raft.trust.own.start_count > server->copy_start &&
+           has_witness(cluster, id, server->copy_voters[0]) &&
+           has_witness(cluster, id, server->copy_voters[1]);
+}
+
+static void put_copy_back(struct cluster *cluster, server_id id)
+{
+    if (may_lose(cluster, id) && is_copy_detectable(cluster, id)) {
         bool put_back = cluster_set_back(cluster, id);
         ASSERT(put_back);
     }

@@ -172,6 +172,7 @@ struct sim_server {
     u64 strays;                    /* how often that was so */
     bool joined;                   /* its own directory was seen not to be blank */
     u64 copy_start;                /* the start that was the newest then; 0: it was not running */
+    cluster_set copy_voters[2];    /* of its newest and of its durable configuration then */
     bool killed_at_write;          /* what disk.crash_at means */
     struct server_options options; /* its configuration file */
     struct command_sink admin_sink;

@@ -5,6 +5,7 @@
 
 #include "common/crc32c.h"
 #include "server/rules/entry.h"
+#include "server/rules/lineage.h"
 #include "tools/raftsim/faults/malformed.h"
 #include "tools/raftsim/world/inside.h"
 
@@ -484,7 +485,15 @@ void cluster_disk_copy(struct cluster *cluster, server_id id)
     struct sim_server *server = &cluster->servers[id];
     disk_copy_destroy(server->copy);
     server->copy = disk_copy_take(&server->disk);
-    server->copy_start = server->server != NULL ? server->server->raft.trust.own.start_count : 0;
+    server->copy_start = 0;
+    if (server->server != NULL) {
+        const struct raft *raft = &server->server->raft;
+        const struct configuration *durable =
+            lineage_at(raft, u64_max(raft->log.durable_index, raft->last_applied));
+        server->copy_start = raft->trust.own.start_count;
+        server->copy_voters[0] = members_set(&raft->configuration, raft->configuration.voters);
+        server->copy_voters[1] = members_set(durable, durable->voters);
+    }
     story_note(cluster, id, "DiskCopied");
 }
 
