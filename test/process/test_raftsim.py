@@ -54,6 +54,7 @@ class Raftsim(unittest.TestCase):
         self.replay_holds("mixed", 5, 20, 179854711204775, "many learners catch up from a slow disk, and one leaves")
         self.replay_holds("mixed", 5, 20, 179883980202739, "a HyperLogLog and sessions exceed the snapshot reserve")
         self.replay_holds("mixed", 5, 20, 179885348406577, "a sole voter's directory is copied, and the cluster grows")
+        self.replay_holds("per-state", 5, 20, 179885505104035, "a spare joins and leads during a long command")
 
     def replay_holds(self, design, servers, seconds, seed, situation):
         code, text, _ = raftsim("replay", "--design", design, "--servers", str(servers), "--seconds", str(seconds),

@@ -84,6 +84,9 @@ void chaos_await(struct cluster *cluster, server_id id,
 void chaos_constrain(const struct chaos_fault *fault)
 {
     fault->cluster->constrained = chaos_struck(fault->plan, CHAOS_LIMITS, CHAOS_BULK);
+    /* A spare that joins meanwhile executes a long command too. */
+    if (chaos_struck(fault->plan, CHAOS_LONG, CHAOS_LONG) != 0)
+        fault->cluster->constrained = everybody(fault->cluster);
     checks_faults_changed(fault->cluster);
 }
 

@@ -18,7 +18,7 @@ static void long_begin(struct chaos_fault *fault)
      * finished. Timeouts pause for at most PAUSE_NS_MAX, so both must fit. */
     u64 duration_ns = u64_min(fault->for_ns / 3 * 2, 30 * NS_PER_S);
     u64 until_ns = u64_min(fault->ends_ns, cluster->world.now_ns + PAUSE_NS_MAX);
-    fault->struck = cluster_all(cluster); /* one that joins meanwhile executes it too */
+    fault->struck = cluster_all(cluster);
     chaos_constrain(fault);
     long_command_plan(cluster, rng_chance(&fault->rng, 1, 4), duration_ns, until_ns);
     if (rng_chance(&fault->rng, 1, 2))
