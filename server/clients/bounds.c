@@ -10,7 +10,8 @@
  * Memory. When all connections together hold more than memory_bytes_max, those go first that hold
  * most for longest (bytes times the time since they had a command taken), until an eighth is free;
  * those with CLIENT NO-EVICT only when there is nobody else. What a connection has under way in the
- * server does not count for that, since its end would not free it.
+ * server does not count for that, since its end would not free it. Nor does popped data that its
+ * client is reading: the store has freed as much, and there is no other copy.
  *
  * What a burst has left in the heap goes back to the system when all is at rest.
  *
@@ -34,6 +35,9 @@ enum {
     EVICTIONS_MAX = 16,       /* in one round: each is a look at all connections */
     EVICTABLE_MIN = 16 * 1024 /* nobody goes for less */
 };
+
+/* A client counts as reading for this long after its socket last had room. */
+#define READING_NS (5 * NS_PER_S)
 
 /* ---- patience ---- */
 
@@ -86,7 +90,9 @@ static enum connection_patience patience_for(const struct clients *clients,
     case WAIT_NOTHING:
         return PATIENCE_HALF;
     case WAIT_OUTPUT:
-        return PATIENCE_ANSWER;
+        return other == PATIENCE_HOST ? PATIENCE_ANSWER : other;
+    case WAIT_TURN:
+    case WAIT_OVER:
     case WAIT_READS:
     case WAIT_ALL:
     case WAIT_PLACES:
@@ -179,12 +185,22 @@ static void look_at_patience(struct clients *clients)
 
 /* ---- memory ---- */
 
+static u64 exempt_bytes(const struct clients *clients, struct connection *connection)
+{
+    bool is_reading = (connection->interest & EPOLLOUT) == 0 ||
+                      clients->now_ns - connection->drained_ns < READING_NS;
+    return is_reading ? connection_popped(connection) : 0;
+}
+
 /* What the end of this one would be worth. */
 static u64 weight(const struct clients *clients, struct connection *connection)
 {
     u64 bytes = connection_evictable(connection);
+    bytes -= u64_min(bytes, exempt_bytes(clients, connection));
     if (bytes < EVICTABLE_MIN)
         return 0;
+    if (connection->wait == WAIT_TURN) /* the delay is not the client's */
+        return bytes;
     return bytes * (1 + (clients->now_ns - connection->active_ns) / NS_PER_S);
 }
 
@@ -229,7 +245,14 @@ static void look_at_memory(struct clients *clients)
     u64 max = clients->bounds.memory_max;
     u64 wanted = clients->eviction.continues ? max - max / 8 : max;
     clients->eviction.continues = false;
-    for (u32 i = 0; atomic_load(&clients->bounds.memory) > wanted; i++) {
+    u64 before = atomic_load(&clients->bounds.memory);
+    if (before <= wanted)
+        return;
+    u64 exempt = 0;
+    for (struct connection *at = clients->connections; at != NULL; at = at->next)
+        exempt += exempt_bytes(clients, at);
+    /* Replies that arrive from now on may be exempt too, and are left to the next round. */
+    for (u32 i = 0; u64_min(before, atomic_load(&clients->bounds.memory)) > wanted + exempt; i++) {
         struct connection *connection = find_heaviest(clients);
         if (connection == NULL)
             return;

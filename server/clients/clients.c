@@ -69,6 +69,7 @@ static void store_tunables(struct clients *clients, const struct clients_options
     clients->tunables.tracked_keys_max = options->tracked_keys_max;
     clients->tunables.idle_timeout_s = options->idle_timeout_s;
     clients->tunables.leader_wait_ns = options->leader_wait_ns;
+    clients->flow.period_ns = options->window_period_ns;
 }
 
 void clients_tune(struct clients *clients, const struct clients_options *options)
@@ -191,6 +192,7 @@ static struct clients *make_clients(const struct clients_options *options, struc
     clients->options.configuration = &clients->configuration;
     clients->bounds.output_max = options->output_bytes_max;
     clients->bounds.memory_max = options->memory_bytes_max;
+    flow_init(&clients->flow, &clients->bounds, options->window_bytes_max);
     clients->limits.arguments_max = options->arguments_max;
     clients->limits.bytes_max = u64_min(options->input_bytes_max, UINT32_MAX);
     access_init(&clients->access, &options->password, &options->rescue);

@@ -17,6 +17,7 @@ void port_close(struct clients *clients, struct connection *connection)
     if (connection->closed)
         return;
     bounds_forget(clients, connection);
+    flow_forget(&clients->flow, connection);
     admission_forget(&clients->admission, connection);
     blocked_forget(&clients->waiters, connection);
     port_end_streams(clients, connection);

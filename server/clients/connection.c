@@ -20,7 +20,7 @@ enum {
 };
 
 static const char overflow_text[] =
-    "-BUSY unread replies exceed this client's output limit; the read was not answered\r\n";
+    "-BUSY unread replies exceed clients-memory-bytes; the read was not answered\r\n";
 
 static const char overtaken_text[] =
     "-BUSY this command was refused for lack of a leader, but later ones may have run\r\n";
@@ -37,7 +37,8 @@ struct connection *connection_create(int fd, u64 id, u64 now_ns, struct connecti
     connection->protocol = 2;
     connection->places = connection->built_in;
     connection->capacity = PLACES_BUILT_IN;
-    connection->answer_typical = bounds->output_max / GUESS_DIVISOR;
+    for (u32 i = 0; i < LANE_COUNT; i++)
+        connection->lanes[i].guess_bytes = (u32)(bounds->output_max / GUESS_DIVISOR);
     buffer_init(&connection->input);
     output_init(&connection->output);
     buffer_init(&connection->watched);
@@ -125,6 +126,9 @@ static void place_command_locked(struct connection *connection, struct command *
     place->argument = argument;
     place->flying = COMMAND_SIZE + command->body.size;
     connection->flying_bytes += place->flying;
+    place->reply_kind = class == COMMAND_READ ? REPLY_DATA : command->reply_kind;
+    place->expected = command->answer_size;
+    connection->lanes[lane_of(command->class)].awaited += place->reply_kind != REPLY_SHORT;
     place->class = (u8) class;
     place->logged_read = command->logged_read;
     place->given_ms = (u32)(command->arrived_ns / NS_PER_MS);
@@ -333,14 +337,59 @@ static void settle_overflow_locked(struct connection *connection, u64 number,
     settle_locked(connection, number, (const u8 *)overflow_text, sizeof(overflow_text) - 1);
 }
 
-static void note_answer_locked(struct connection *connection, const struct place *place,
-                               size_t size)
+static bool is_unlogged_read(const struct place *place)
 {
-    ordering_complete(&connection->ordering, (enum command_class)place->class, place->logged_read);
-    if (place->class != COMMAND_READ)
+    return place->class == COMMAND_READ && !place->logged_read;
+}
+
+/* Whether the reply says that the cluster made no progress. */
+static bool is_outage(const u8 *reply, size_t size)
+{
+    static const char timeout[] = "-TIMEOUT ";
+    return size > strlen(timeout) && reply[0] == '-' &&
+           (memcmp(reply, timeout, strlen(timeout)) == 0 || refusal_in(reply, size) != NULL);
+}
+
+/* The slot's command is no longer in flight. report_done_locked must follow. */
+static void note_return_locked(struct connection *connection, const struct place *place,
+                               size_t size, bool failed)
+{
+    connection->flying_bytes -= place->flying;
+    if (place->class != COMMAND_READ && place->class != COMMAND_WRITE)
         return;
-    u64 typical = connection->answer_typical;
-    connection->answer_typical = u64_max(size, typical - typical / 8);
+    struct connection_lane *lane =
+        &connection->lanes[is_unlogged_read(place) ? LANE_READS : LANE_LOG];
+    lane->succeeded += !failed;
+    lane->failed += failed;
+    lane->done_bytes += (u64)place->flying + place->expected;
+    if (place->reply_kind == REPLY_SHORT)
+        return;
+    lane->awaited--;
+    if (connection->wait == WAIT_OUTPUT)
+        lane->guess_bytes -= lane->guess_bytes / 8;
+    lane->guess_bytes = (u32)u64_max(size, lane->guess_bytes);
+    u32 recent_bytes = atomic_load_explicit(&lane->recent_bytes, memory_order_relaxed);
+    atomic_store_explicit(&lane->recent_bytes, (u32)u64_max(size, recent_bytes / 2),
+                          memory_order_relaxed);
+    if (place->reply_kind == REPLY_POPPED)
+        connection->popped_bytes += size;
+}
+
+/* Opens the windows for what has returned, and updates the account. */
+static void report_done_locked(struct connection *connection)
+{
+    connection_charge_locked(connection, CHARGE_STEP);
+    for (u32 i = 0; i < LANE_COUNT; i++) {
+        struct connection_lane *lane = &connection->lanes[i];
+        struct lane_totals *totals = &connection->bounds->done[i];
+        if (lane->done_bytes == 0)
+            continue;
+        atomic_fetch_add(&totals->bytes, lane->done_bytes);
+        atomic_fetch_add(&totals->succeeded, lane->succeeded);
+        if (lane->failed > 0)
+            atomic_fetch_add(&totals->failed, lane->failed);
+        lane->done_bytes = lane->succeeded = lane->failed = 0;
+    }
 }
 
 static u32 ask_for_port_locked(struct connection *connection)
@@ -352,25 +401,53 @@ static u32 ask_for_port_locked(struct connection *connection)
     return NOTICE_PORT;
 }
 
-/* Whether an answer has become too much: nobody guessed its size, or all together hold too much. */
-static bool overflows_locked(const struct connection *connection, size_t size)
+/* Whether a reply that cannot be deferred must be dropped. Popped data has only moved in memory. */
+static bool overflows_locked(const struct connection *connection, const struct place *place,
+                             size_t size)
 {
-    u64 max = connection->bounds->output_max;
-    u64 unsent = connection_unsent_locked(connection);
-    return size > SMALL_ANSWER && ((unsent > max / 2 && unsent + size > max * OUTPUT_OVERSHOOT) ||
-                                   connection_is_over_its_share_locked(connection));
+    return size > SMALL_ANSWER && place->reply_kind != REPLY_POPPED && !is_unlogged_read(place) &&
+           connection_is_over_its_share_locked(connection);
+}
+
+static bool must_defer_locked(const struct connection *connection, u64 number, size_t size)
+{
+    if (connection->deferred > 0 && number >= connection->deferred_from)
+        return true;
+    /* A read must not see a later state than a read that follows it. */
+    if (size <= SMALL_ANSWER || number < connection->reads_end)
+        return false;
+    if (connection_needs_grant(connection->bounds, size) &&
+        connection->bounds->granted != connection)
+        return true;
+    u64 max = connection_output_max(connection);
+    u64 ahead = number == connection->first ? connection->output.size
+                                            : connection_unsent_locked(connection);
+    return ahead > max / 2 && ahead + size > max * OUTPUT_OVERSHOOT;
+}
+
+static void defer_locked(struct connection *connection, struct place *place,
+                         const struct command *read, size_t reply_size)
+{
+    store_locked(connection, place, read->body.data, read->body.size);
+    place->state = PLACE_DEFERRED;
+    place->after_write = read->after_write;
+    place->expected = (u32)reply_size;
+    connection->ordering.reads++;
+    if (connection->deferred++ == 0 || read->slot < connection->deferred_from)
+        connection->deferred_from = read->slot;
 }
 
 /* The place that the server answers, no longer under way; NULL: nobody waits for that any more. */
-static struct place *answered_place_locked(struct connection *connection, u64 number, size_t size)
+static struct place *answered_place_locked(struct connection *connection, u64 number,
+                                           const u8 *value, size_t size)
 {
     ASSERT(number < connection->end);
     /* A place that was given up has its answer, and may have gone with it. */
     if (number < connection->first || place_at(connection, number)->given_up)
         return NULL;
     struct place *place = place_at(connection, number);
-    note_answer_locked(connection, place, size);
-    connection->flying_bytes -= place->flying;
+    ordering_complete(&connection->ordering, (enum command_class)place->class, place->logged_read);
+    note_return_locked(connection, place, size, is_outage(value, size));
     return connection->closed ? NULL : place;
 }
 
@@ -388,7 +465,7 @@ u32 connection_answer_status(struct connection *connection, u64 number,
 {
     u32 notice = NOTICE_NONE;
     mutex_lock(&connection->lock);
-    struct place *place = answered_place_locked(connection, number, 0);
+    struct place *place = answered_place_locked(connection, number, NULL, 0);
     if (place != NULL) {
         complete_locked(connection, place, status, status_size(status));
         notice = ask_for_port_locked(connection);
@@ -398,14 +475,21 @@ u32 connection_answer_status(struct connection *connection, u64 number,
     return notice;
 }
 
-static u32 answer_place_locked(struct connection *connection, u64 number, enum command_class class,
+static u32 answer_place_locked(struct connection *connection, const struct command *command,
                                const u8 *value, size_t size)
 {
-    struct place *place = answered_place_locked(connection, number, size);
+    u64 number = command->slot;
+    struct place *place = answered_place_locked(connection, number, value, size);
     if (place == NULL)
         return NOTICE_NONE;
-    if (place->logged_read)
-        class = COMMAND_READ;
+    if (is_unlogged_read(place)) {
+        if (must_defer_locked(connection, number, size)) {
+            defer_locked(connection, place, command, size);
+            return ask_for_port_locked(connection);
+        }
+        connection->reads_end = u64_max(connection->reads_end, number + 1);
+    }
+    enum command_class class = (enum command_class)place->class;
     ordering_note_reply(&connection->ordering, class, place->logged_read, value, size);
     struct filtered_reply filtered;
     if (place->then != NULL) {
@@ -419,13 +503,13 @@ static u32 answer_place_locked(struct connection *connection, u64 number, enum c
         value = filtered.value;
         size = filtered.size;
     }
-    if (overflows_locked(connection, size))
+    if (overflows_locked(connection, place, size))
         settle_overflow_locked(connection, number, class);
     else
         settle_value_locked(connection, number, value, size);
     u32 notice = NOTICE_NONE;
     if (connection->broken || connection->refused_places > 0 || connection->tracked != NULL ||
-        connection_wait_is_over_locked(connection) ||
+        connection->deferred > 0 || connection_wait_is_over_locked(connection) ||
         connection_is_over_its_share_locked(connection))
         notice = ask_for_port_locked(connection);
     if (!connection->in_dirty) {
@@ -436,12 +520,12 @@ static u32 answer_place_locked(struct connection *connection, u64 number, enum c
     return notice;
 }
 
-u32 connection_answer_place(struct connection *connection, u64 number, enum command_class class,
+u32 connection_answer_place(struct connection *connection, const struct command *command,
                             const u8 *value, size_t size)
 {
     mutex_lock(&connection->lock);
-    u32 notice = answer_place_locked(connection, number, class, value, size);
-    connection_charge_locked(connection, CHARGE_STEP);
+    u32 notice = answer_place_locked(connection, command, value, size);
+    report_done_locked(connection);
     mutex_unlock(&connection->lock);
     return notice;
 }
@@ -454,12 +538,11 @@ u32 connection_answer_places(struct connection *connection, const struct command
     mutex_lock(&connection->lock);
     for (const struct command *command = first; command != NULL && command->owner == connection;
          command = command->next) {
-        notice |= answer_place_locked(connection, command->slot, command->class, *answers,
-                                      command->answer_size);
+        notice |= answer_place_locked(connection, command, *answers, command->answer_size);
         *answers += command->answer_size;
         (*count)++;
     }
-    connection_charge_locked(connection, CHARGE_STEP);
+    report_done_locked(connection);
     mutex_unlock(&connection->lock);
     return notice;
 }
@@ -482,8 +565,8 @@ static void give_up_locked(struct connection *connection, u64 number,
     enum command_class class = (enum command_class)place->class;
     place->given_up = true;
     connection->ordering.in_doubt |= class == COMMAND_WRITE;
-    connection->flying_bytes -= place->flying;
-    note_answer_locked(connection, place, 0);
+    ordering_complete(&connection->ordering, class, place->logged_read);
+    note_return_locked(connection, place, 0, true);
     if (class == COMMAND_STATUS)
         complete_locked(connection, place, answers->status, status_size(answers->status));
     else if (place->then != NULL && place->then->resume != NULL)
@@ -501,6 +584,7 @@ void connection_give_up(struct connection *connection, const struct stall_answer
         if (is_overdue(place_at(connection, n), answers))
             give_up_locked(connection, n, answers);
     }
+    report_done_locked(connection);
     mutex_unlock(&connection->lock);
 }
 
@@ -531,6 +615,51 @@ void connection_settle(struct connection *connection, u64 number, const u8 *byte
     mutex_lock(&connection->lock);
     settle_locked(connection, number, bytes, size);
     mutex_unlock(&connection->lock);
+}
+
+/* ---- deferred reads ---- */
+
+u64 connection_room_for_deferred(struct connection *connection)
+{
+    mutex_lock(&connection->lock);
+    u64 max = connection_output_max(connection);
+    bool is_due = connection->deferred > 0 && connection->deferred == connection->ordering.reads &&
+                  place_at(connection, connection->first)->state == PLACE_DEFERRED &&
+                  connection->output.size <= max / 2;
+    u64 room = is_due ? max - connection->output.size : 0;
+    mutex_unlock(&connection->lock);
+    return room;
+}
+
+bool connection_peek_deferred(struct connection *connection, u64 *number, struct place *place)
+{
+    mutex_lock(&connection->lock);
+    bool found = connection->deferred > 0;
+    if (found) {
+        *number = u64_max(connection->deferred_from, connection->first);
+        while (place_at(connection, *number)->state != PLACE_DEFERRED)
+            ++*number;
+        *place = *place_at(connection, *number);
+    }
+    mutex_unlock(&connection->lock);
+    return found;
+}
+
+void connection_retry_deferred(struct connection *connection, u64 number)
+{
+    mutex_lock(&connection->lock);
+    struct place *place = place_at(connection, number);
+    connection->stored_bytes -= place->size;
+    memory_free(place->bytes);
+    place->bytes = NULL;
+    place->size = 0;
+    place->state = PLACE_WAITING;
+    connection->flying_bytes += place->flying;
+    connection->lanes[LANE_READS].awaited++;
+    connection->deferred--;
+    connection->deferred_from = number + 1;
+    mutex_unlock(&connection->lock);
+    connection_hold(connection, 1);
 }
 
 /* ---- sending ---- */
@@ -609,7 +738,10 @@ u32 connection_flush(struct connection *connection, u64 *sent_bytes)
     } else {
         ask = send_locked(connection, sent_bytes) != SENT_ALL;
     }
-    if (ask || is_done_locked(connection) || connection_wait_is_over_locked(connection))
+    if (connection_unsent_locked(connection) == 0)
+        connection->popped_bytes = 0;
+    if (ask || is_done_locked(connection) || connection->deferred > 0 ||
+        connection_wait_is_over_locked(connection))
         notice = ask_for_port_locked(connection);
 unlock:
     mutex_unlock(&connection->lock);
@@ -624,6 +756,8 @@ enum connection_sent connection_flush_port(struct connection *connection)
         release_refusals_locked(connection);
     enum connection_sent result =
         connection->broken ? SENT_NOT_MORE : send_locked(connection, &sent_bytes);
+    if (connection_unsent_locked(connection) == 0)
+        connection->popped_bytes = 0;
     if (is_done_locked(connection))
         result = SENT_NOT_MORE;
     mutex_unlock(&connection->lock);
@@ -654,7 +788,7 @@ bool connection_is_quiet(struct connection *connection)
     mutex_lock(&connection->lock);
     bool quiet = connection->first == connection->end && connection->output.size == 0;
     mutex_unlock(&connection->lock);
-    return quiet;
+    return quiet && connection->wait != WAIT_TURN;
 }
 
 void connection_close(struct connection *connection)

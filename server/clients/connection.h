@@ -11,10 +11,14 @@
  * under way and each list that the connection is in. Answers to a closed connection are dropped.
  *
  * Memory: what a connection holds, on both sides, is charged to the account that all share
- * (struct connection_bounds). When more than half of what they may hold is gone, whoever holds more
- * than a quarter of an equal part gets no further commands taken until it has read its answers;
- * beyond the whole, such a one's answers are refused, and the port ends the largest and slowest
- * (bounds.c).
+ * (struct connection_bounds). While memory is short, a connection whose unread replies exceed its
+ * share gets no further commands taken (see also flow.h). Beyond the limit, the port disconnects
+ * the largest and slowest (bounds.c).
+ *
+ * Deferred reads: the size of a reply is known only afterwards. If an unlogged read's reply does
+ * not fit, it is dropped, and so are those of the reads that follow it. The port submits them again
+ * in order, once all have returned and the client has made room. They count as in flight until
+ * then, so no write overtakes them. A logged command cannot be repeated, and its reply is kept.
  *
  * Waiting: when a command may not be taken yet (see connection_may_take), the connection notes why,
  * and the port stops parsing it. Whoever makes the reason go away under the lock asks for the port
@@ -37,10 +41,12 @@
 #include "server/clients/ordering.h"
 #include "server/clients/output.h"
 #include "server/clients/push/subscribers.h"
+#include "server/clients/reply_kind.h"
 #include "server/clients/resp_parser.h"
 #include "server/mail/command.h"
 #include "server/mail/status.h"
 
+struct flow_queue;
 struct kv_user;
 struct tls_stream;
 struct tracked_client;
@@ -56,6 +62,33 @@ enum {
     GUESS_DIVISOR = 16
 };
 
+/* The two paths of store commands, which flow control treats separately. */
+enum lane { LANE_READS, LANE_LOG, LANE_COUNT };
+
+static inline enum lane lane_of(enum command_class class)
+{
+    return class == COMMAND_READ ? LANE_READS : LANE_LOG;
+}
+
+/* The commands that have left a lane since the start. */
+struct lane_totals {
+    _Atomic u64 bytes; /* as in struct window_load; added first */
+    _Atomic u64 succeeded;
+    _Atomic u64 failed; /* with -CLUSTERDOWN or -TIMEOUT */
+};
+
+/* One connection's part in a lane. */
+struct connection_lane {
+    u32 awaited; /* replies in flight that may be large */
+    /* A cautious size for those, which limits the depth of a pipeline. It rises at once, and falls
+     * only while it holds up the connection. */
+    u32 guess_bytes;
+    _Atomic u32 recent_bytes; /* their measured size; the port reads it without the lock */
+    u32 succeeded;            /* these three are yet to be added to struct lane_totals */
+    u32 failed;
+    u64 done_bytes;
+};
+
 /* What all connections share. */
 struct connection_bounds {
     u64 output_max;             /* bytes of unsent answers of one connection */
@@ -64,11 +97,16 @@ struct connection_bounds {
     _Atomic u32 connections;    /* how many there are */
     _Atomic u64 output_bytes;   /* sent to all of them */
     struct error_counts errors; /* among their replies */
+
+    _Atomic u64 spare_bytes;            /* what the quota leaves of the host's memory; 0: unknown */
+    struct connection *_Atomic granted; /* see flow.h; only compared */
+    struct lane_totals done[LANE_COUNT];
 };
 
 enum place_state {
     PLACE_WAITING,   /* not answered */
     PLACE_COMPLETED, /* the port has to resume its continuation */
+    PLACE_DEFERRED,  /* a read to be submitted again; `bytes` is its body */
     PLACE_ANSWERED
 };
 
@@ -84,9 +122,12 @@ struct place {
     bool muted : 1;    /* the client does not want to hear this answer */
     bool given_up : 1; /* the port has answered it, as the server did not; that answer is dropped */
     bool refused : 1;  /* holds a -CLUSTERDOWN that the port has not released */
-    u32 flying;        /* bytes of the command under way */
-    u32 given_ms;      /* when the command was taken; it wraps around */
-    u64 revision;      /* the reply waits for the invalidations through this; 0: it does not */
+    bool after_write : 1; /* of a deferred read */
+    u8 reply_kind;        /* enum reply_kind */
+    u32 expected;         /* bytes of the reply */
+    u32 flying;           /* bytes of the command under way */
+    u32 given_ms;         /* when the command was taken; it wraps around */
+    u64 revision;         /* the reply waits for the invalidations through this; 0: it does not */
 };
 
 /* What has to be true before the next command may be taken. */
@@ -96,6 +137,8 @@ enum connection_wait {
     WAIT_ALL,    /* everything answered: the command changes how answers look */
     WAIT_PLACES, /* places free again */
     WAIT_OUTPUT, /* the client has read some of its answers */
+    WAIT_TURN,   /* flow control has released the connection */
+    WAIT_OVER,   /* nothing any more, but its input has yet to be parsed */
     WAIT_BLOCKED /* the blocking command has ended: see connection_set_wait */
 };
 
@@ -114,6 +157,9 @@ struct connection_progress {
     u64 commands; /* taken */
     u64 received; /* bytes */
     u64 sent;
+    u64 first; /* slots, as in struct connection */
+    u64 end;
+    bool is_in_flight; /* the server has one of its commands */
 };
 
 /* What the port waits for from a client, with patience that ends. */
@@ -224,6 +270,12 @@ struct connection {
     bool pushed;      /* is in that list */
     bool too_slow;    /* there was no room for what it was to be told: it is hung up on */
 
+    struct flow_queue *queue; /* that it waits in; NULL: none */
+    struct connection *queue_next;
+    struct connection *queue_previous;
+    u64 queued_ns;
+    u64 drained_ns; /* when its socket last became full, or had room again */
+
     /* The port's alone, too, which therefore sends all; NULL: plain. Set before the first command.
      */
     struct tls_stream *tls;
@@ -245,9 +297,13 @@ struct connection {
     u64 first;            /* number of the oldest place not yet in the output */
     u64 end;              /* number of the next place to be given */
     struct ordering ordering;
-    u32 completed;      /* places in PLACE_COMPLETED */
-    u64 stored_bytes;   /* answers in places */
-    u64 answer_typical; /* bytes: rises at once, falls slowly */
+    u32 completed;    /* places in PLACE_COMPLETED */
+    u64 stored_bytes; /* answers in places */
+    struct connection_lane lanes[LANE_COUNT];
+    _Atomic u32 deferred; /* slots in PLACE_DEFERRED; the port reads it without the lock */
+    u64 deferred_from;    /* no earlier slot is deferred */
+    u64 reads_end;        /* 1 + the slot of the newest unlogged read whose reply was kept */
+    u64 popped_bytes;     /* of REPLY_POPPED replies, since all was last sent */
     u32 refused_places;
     u64 executed_end; /* 1 + the number of the newest write that may have been executed */
     /* The error for further commands; NULL: none. The port reads it without the lock. */
@@ -279,10 +335,10 @@ void connection_release(struct connection *connection, u32 count);
  * when it has gone. All that were taken before have their places. */
 struct allowance {
     u32 count;
-    /* If the commands go to the log (ordering.h): how many may, and how many of them may be reads.
-     * Both are 0 otherwise. */
+    /* If the commands go to the log (ordering.h): how many may, and how many of them may return
+     * data. Both are 0 otherwise. */
     u32 logged;
-    u32 logged_reads;
+    u32 logged_data;
 };
 /* Thread: port. */
 struct allowance connection_may_take(struct connection *connection, enum connection_take take);
@@ -311,7 +367,7 @@ bool connection_push(struct connection *connection, const u8 *bytes, size_t size
 u64 connection_unread(struct connection *connection);
 
 /* The server's answer to a place, a value. Returns enum connection_notice. Thread: any. */
-u32 connection_answer_place(struct connection *connection, u64 number, enum command_class class,
+u32 connection_answer_place(struct connection *connection, const struct command *command,
                             const u8 *value, size_t size);
 /* The same for a COMMAND_STATUS. */
 u32 connection_answer_status(struct connection *connection, u64 number,
@@ -322,6 +378,15 @@ u32 connection_answer_status(struct connection *connection, u64 number,
  * are. The commands stay the caller's, as do their references. */
 u32 connection_answer_places(struct connection *connection, const struct command *first,
                              const u8 **answers, u32 *count);
+
+/* ---- deferred reads. Thread: port. ---- */
+
+/* For how many bytes of replies deferred reads may be submitted now; 0: none may. */
+u64 connection_room_for_deferred(struct connection *connection);
+/* Copies the oldest deferred slot, whose bytes stay the connection's; false if there is none. */
+bool connection_peek_deferred(struct connection *connection, u64 *number, struct place *place);
+/* That slot waits for the server again, whose command gets a reference. */
+void connection_retry_deferred(struct connection *connection, u64 number);
 
 /* ---- client-side caching (push/tracking.h). Thread: port, except where noted. ---- */
 
@@ -376,7 +441,7 @@ u32 connection_flush(struct connection *connection, u64 *sent_bytes);
  * behind its last answer, and that is out. */
 enum connection_sent connection_flush_port(struct connection *connection);
 
-/* Begins WAIT_BLOCKED, or replaces it by a wait that can end. Thread: port. */
+/* Begins WAIT_BLOCKED or WAIT_TURN, or replaces it by a wait that can end. Thread: port. */
 void connection_set_wait(struct connection *connection, enum connection_wait wait);
 
 /* Whether the wait is over; if so, none is noted any more. Thread: port. */
@@ -393,6 +458,23 @@ void connection_drop_input(struct connection *connection);
 u64 connection_memory(struct connection *connection);
 u64 connection_evictable(struct connection *connection);
 struct connection_progress connection_progress(struct connection *connection);
+/* Unsent bytes that were removed from the store, at most. Thread: port. */
+u64 connection_popped(struct connection *connection);
+
+/* From how many bytes of all connections memory is short, and whether it is. Thread: any. */
+u64 connection_short_from(const struct connection_bounds *bounds);
+bool connection_memory_is_short(const struct connection_bounds *bounds);
+/* Whether memory is short, and a command or reply of this size exceeds a connection's share. */
+bool connection_needs_grant(const struct connection_bounds *bounds, u64 bytes);
+
+/* The size that flow control assumes for the connection's next reply. Thread: port. */
+static inline u32 connection_expected_reply(const struct connection *connection, enum lane lane,
+                                            enum reply_kind kind)
+{
+    if (kind == REPLY_SHORT)
+        return 0;
+    return atomic_load_explicit(&connection->lanes[lane].recent_bytes, memory_order_relaxed);
+}
 
 /* To be closed as soon as all answers are out. Thread: port. */
 void connection_close_when_done(struct connection *connection);

@@ -7,6 +7,9 @@
 
 enum { SHARE_BYTES_MIN = 64 * 1024 /* an equal part of the account is never called less */ };
 
+/* Memory is short from a third of the host's spare memory, but not below this. */
+enum { SHORT_BYTES_MIN = 32 * 1024 * 1024 };
+
 u64 connection_memory_locked(const struct connection *connection)
 {
     u64 places = connection->places == connection->built_in
@@ -38,13 +41,38 @@ static u64 share(const struct connection *connection)
     return u64_max(connection->bounds->memory_max / u64_max(count, 1), SHARE_BYTES_MIN);
 }
 
+u64 connection_short_from(const struct connection_bounds *bounds)
+{
+    u64 spare = atomic_load_explicit(&bounds->spare_bytes, memory_order_relaxed);
+    u64 half = bounds->memory_max / 2;
+    return spare == 0 ? half : u64_min(half, u64_max(spare / 3, SHORT_BYTES_MIN));
+}
+
+bool connection_memory_is_short(const struct connection_bounds *bounds)
+{
+    return atomic_load_explicit(&bounds->memory, memory_order_relaxed) >
+           connection_short_from(bounds);
+}
+
+/* These shares add half as much again, which leaves room for replies that were underestimated. */
+static u64 share_while_short(const struct connection_bounds *bounds)
+{
+    u32 count = atomic_load_explicit(&bounds->connections, memory_order_relaxed);
+    return u64_max(connection_short_from(bounds) / 2 / u64_max(count, 1), SHARE_BYTES_MIN / 4);
+}
+
+bool connection_needs_grant(const struct connection_bounds *bounds, u64 bytes)
+{
+    return bytes > SHARE_BYTES_MIN / 4 && connection_memory_is_short(bounds) &&
+           bytes > share_while_short(bounds);
+}
+
 u64 connection_output_max(const struct connection *connection)
 {
     const struct connection_bounds *bounds = connection->bounds;
-    if (account(connection) <= bounds->memory_max / 2)
+    if (!connection_memory_is_short(bounds))
         return bounds->output_max;
-    /* All of these parts together are half of what is left, for what was guessed too small. */
-    return u64_min(bounds->output_max, share(connection) / 4);
+    return u64_min(bounds->output_max, share_while_short(bounds));
 }
 
 bool connection_is_over_its_share_locked(const struct connection *connection)
@@ -106,11 +134,24 @@ u64 connection_evictable(struct connection *connection)
     return memory;
 }
 
+u64 connection_popped(struct connection *connection)
+{
+    mutex_lock(&connection->lock);
+    u64 bytes =
+        u64_min(connection->popped_bytes, connection->output.memory + connection->stored_bytes);
+    mutex_unlock(&connection->lock);
+    return bytes;
+}
+
 struct connection_progress connection_progress(struct connection *connection)
 {
     mutex_lock(&connection->lock);
-    struct connection_progress progress = {connection->commands, connection->received,
-                                           connection->sent};
+    struct connection_progress progress = {.commands = connection->commands,
+                                           .received = connection->received,
+                                           .sent = connection->sent,
+                                           .first = connection->first,
+                                           .end = connection->end,
+                                           .is_in_flight = connection->flying_bytes > 0};
     mutex_unlock(&connection->lock);
     return progress;
 }

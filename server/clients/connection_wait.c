@@ -7,21 +7,25 @@ u64 connection_unsent_locked(const struct connection *connection)
     return connection->output.size + connection->stored_bytes;
 }
 
-static u64 reads_in_flight(const struct ordering *ordering)
+/* Unsent bytes, and the guess for the replies in flight. */
+static u64 expected_output_locked(const struct connection *connection)
 {
-    return (u64)ordering->reads + ordering->logged_reads;
+    u64 bytes = connection_unsent_locked(connection);
+    for (u32 i = 0; i < LANE_COUNT; i++)
+        bytes += (u64)connection->lanes[i].awaited * connection->lanes[i].guess_bytes;
+    return bytes;
 }
 
-/* Answers of reads under way are counted by what answers of this client have typically been. */
 static bool output_is_full_locked(const struct connection *connection, u64 max)
 {
-    u64 unsent = connection_unsent_locked(connection);
-    return unsent + reads_in_flight(&connection->ordering) * connection->answer_typical > max;
+    return connection->deferred > 0 || expected_output_locked(connection) > max;
 }
 
 static enum connection_wait wait_for_locked(const struct connection *connection,
                                             enum connection_take take)
 {
+    if (connection->deferred > 0)
+        return WAIT_OUTPUT;
     if (take == TAKE_WRITE && !ordering_may_write(&connection->ordering))
         return WAIT_READS;
     if (take == TAKE_ALONE && connection->first != connection->end)
@@ -42,15 +46,15 @@ static struct allowance allowance_locked(const struct connection *connection,
         return (struct allowance){.count = 1};
     /* As many as have room for their answers, by the guess of output_is_full_locked. */
     u64 max = connection_output_max(connection);
-    u64 room = max - u64_min(max, connection_unsent_locked(connection));
-    u64 answers = room / u64_max(connection->answer_typical, 1);
-    u64 more = answers - u64_min(answers, reads_in_flight(&connection->ordering));
-    u32 reads = (u32)u64_min(places, more + 1);
-    if (take == TAKE_READ && !ordering_logs_read(&connection->ordering))
-        return (struct allowance){.count = reads};
-    return (struct allowance){.count = take == TAKE_READ ? reads : (u32)places,
+    u64 room = max - u64_min(max, expected_output_locked(connection));
+    bool is_logged = take == TAKE_WRITE || ordering_logs_read(&connection->ordering);
+    u32 guess_bytes = connection->lanes[is_logged ? LANE_LOG : LANE_READS].guess_bytes;
+    u32 replies = (u32)u64_min(places, room / u64_max(guess_bytes, 1) + 1);
+    if (!is_logged)
+        return (struct allowance){.count = replies};
+    return (struct allowance){.count = take == TAKE_READ ? replies : (u32)places,
                               .logged = (u32)places,
-                              .logged_reads = reads};
+                              .logged_data = replies};
 }
 
 struct allowance connection_may_take(struct connection *connection, enum connection_take take)
@@ -67,16 +71,21 @@ struct allowance connection_may_take(struct connection *connection, enum connect
 /* Half of a bound must be free again, so that the port is not woken for each single answer. */
 bool connection_wait_is_over_locked(const struct connection *connection)
 {
+    /* A deferred read turns a wait for replies into WAIT_OUTPUT, in which input is read ahead. */
+    bool defers = connection->deferred > 0;
     switch ((enum connection_wait)connection->wait) {
     case WAIT_NOTHING:
+    case WAIT_TURN:
     case WAIT_BLOCKED:
         return false;
+    case WAIT_OVER:
+        return true;
     case WAIT_READS:
-        return ordering_may_write(&connection->ordering);
+        return defers || ordering_may_write(&connection->ordering);
     case WAIT_ALL:
-        return connection->first == connection->end;
+        return defers || connection->first == connection->end;
     case WAIT_PLACES:
-        return connection->end - connection->first <= PLACES_MAX / 2;
+        return defers || connection->end - connection->first <= PLACES_MAX / 2;
     case WAIT_OUTPUT:
         return !output_is_full_locked(connection, connection_output_max(connection) / 2);
     }

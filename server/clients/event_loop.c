@@ -187,7 +187,7 @@ static size_t parse(struct clients *clients, struct connection *connection, cons
 static void parse_held(struct clients *clients, struct connection *connection)
 {
     struct buffer *input = &connection->input;
-    if (input->size == connection->input_start)
+    if (input->size == connection->input_start || connection->wait != WAIT_NOTHING)
         return;
     connection->input_start += parse(clients, connection, input->data + connection->input_start,
                                      input->size - connection->input_start);
@@ -274,11 +274,20 @@ static void read_more(struct clients *clients, struct connection *connection)
             parse_held(clients, connection);
         }
     }
-    if (got == GOT_END)
+    if (got == GOT_END && connection->wait != WAIT_NOTHING)
+        connection->hung_up = true; /* the end is read again after the commands that wait */
+    else if (got == GOT_END)
         note_end_of_input(connection);
 }
 
 /* ---- one connection ---- */
+
+/* Whether the input has to rest: a command waits, or nothing more is wanted. */
+static bool input_rests(struct clients *clients, struct connection *connection)
+{
+    return clients->stopping || connection->end_of_input || connection->closing ||
+           !flow_may_read(&clients->flow, connection);
+}
 
 /* Sends, goes on parsing as long as that makes room for more, closes what is done. */
 void port_serve(struct clients *clients, struct connection *connection)
@@ -291,7 +300,13 @@ void port_serve(struct clients *clients, struct connection *connection)
             return;
         }
         u32 output = sent == SENT_PARTLY ? EPOLLOUT : 0U;
+        if ((connection->interest & EPOLLOUT) == 0)
+            connection->drained_ns = clients->now_ns;
         watch(clients, connection, (connection->interest & ~(u32)EPOLLOUT) | output);
+        if (connection->deferred > 0 && !clients->stopping)
+            submit_deferred(clients, connection);
+        if (connection->wait == WAIT_OUTPUT && !input_rests(clients, connection))
+            watch(clients, connection, connection->interest | EPOLLIN);
         if (!connection_may_go_on(connection) || connection->closing || clients->stopping)
             return;
         watch(clients, connection, connection->interest | EPOLLIN);
@@ -299,13 +314,6 @@ void port_serve(struct clients *clients, struct connection *connection)
         if (connection->closed)
             return;
     }
-}
-
-/* Whether the input has to rest: a command waits, or nothing more is wanted. */
-static bool input_rests(struct clients *clients, struct connection *connection)
-{
-    return clients->stopping || connection->end_of_input || connection->closing ||
-           connection->wait != WAIT_NOTHING;
 }
 
 /* Nothing may be popped for a blocked client that has left, even if unread input hides the end. */
@@ -330,6 +338,8 @@ static void serve_event(struct clients *clients, struct connection *connection, 
         if (blocked_is_waiting(connection))
             note_end_of_input(connection);
     }
+    if (events & EPOLLOUT)
+        connection->drained_ns = clients->now_ns;
     if (events & EPOLLIN) {
         if (input_rests(clients, connection))
             suspend_input(clients, connection);
@@ -340,6 +350,15 @@ static void serve_event(struct clients *clients, struct connection *connection, 
         port_serve(clients, connection);
     watch_note_room(&clients->watches, connection);
     bounds_note(clients, connection);
+}
+
+static void serve_turns(struct clients *clients)
+{
+    bool refuses_all = clients->stopping || clients->stall_is_long || drain_refuses(clients);
+    for (struct connection *next; (next = flow_next_turn(&clients->flow, refuses_all)) != NULL;) {
+        port_serve(clients, next);
+        bounds_note(clients, next);
+    }
 }
 
 /* ---- accepting ---- */
@@ -624,6 +643,7 @@ static int patience_ms(struct clients *clients, bool waits_for_descriptor)
     struct watch_clock clock = port_watch_clock(clients);
     int told =
         sooner(watch_timeout_ms(&clients->watches, clock), keyspace_timeout_ms(&clients->keyspace));
+    patience = sooner(patience, flow_timeout_ms(&clients->flow));
     patience = sooner(patience, admission_timeout_ms(clients));
     patience = sooner(patience, tracking_table_timeout_ms(&clients->tracking.table, clock.now_ns,
                                                           clock.stale_from_ns));
@@ -645,12 +665,14 @@ void port_run(void *context)
         crowd_look(&clients->crowd, clients->now_ns);
         info_note_rate(clients);
         stall_look(clients);
+        flow_update(&clients->flow, clients->tunables.leader_wait_ns, clients->now_ns);
         if (waits)
             listen_again(clients);
         users_take(clients);
         admission_follow_limit(clients);
         round_of_events(clients, events, count);
         end = serve_handed_over(clients);
+        serve_turns(clients);
         blocking_work(clients);
         if (watch_work(&clients->watches, port_watch_clock(clients), count == 0)) {
             serve_pushed(clients);

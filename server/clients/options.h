@@ -45,9 +45,11 @@ struct clients_options {
     char sentinel_name[CLUSTER_ID_SIZE];
     enum redis_mode mode;
     enum redis_version version;
-    u32 sentinel_port;  /* on the host of listen_address; 0: none */
-    u32 idle_timeout_s; /* 0: none */
-    u64 leader_wait_ns; /* for how long commands wait for a stalled server */
+    u32 sentinel_port;    /* on the host of listen_address; 0: none */
+    u32 idle_timeout_s;   /* 0: none */
+    u64 leader_wait_ns;   /* for how long commands wait for a stalled server */
+    u64 window_bytes_max; /* see flow_window.h */
+    u64 window_period_ns;
     struct kv_limits limits;
     struct budget_settings budgets;
     u64 reply_bytes_min;         /* limits.answer_bytes_max follows the budgets, down to this */

@@ -7,6 +7,7 @@
  *   push/blocking.c                  submits the steps of blocking commands
  *   close.c, bounds.c, admission.c   closing connections, and enforcing their limits
  *   submit.c, sink.c                 commands to the server thread, and replies back
+ *   flow.c                           flow control
  *   push/                            pub/sub, watches, events and waiters
  *   connection.c                     one client's reply slots and buffers */
 #ifndef MAILRAFT_CLIENTS_PORT_H
@@ -17,6 +18,7 @@
 #include "server/clients/command_times.h"
 #include "server/clients/connection.h"
 #include "server/clients/crowd.h"
+#include "server/clients/flow.h"
 #include "server/clients/hosts.h"
 #include "server/clients/options.h"
 #include "server/clients/push/census.h"
@@ -60,7 +62,7 @@ struct row {
     struct connection *connection; /* NULL: there is none */
     enum connection_take take;
     u32 left;              /* how many more may be taken without asking the connection */
-    u32 logged_reads_left; /* how many of those may be reads, in a row of writes */
+    u32 logged_data_left;  /* how many of those may return data, in a row of writes */
     struct command *first; /* that has no place yet, in the list of this round's commands; NULL: all
                               have theirs */
 };
@@ -209,6 +211,7 @@ struct clients {
     struct resp_parser *parser; /* for connections without a partial command */
     struct buffer reply;        /* scratch */
     struct batch batch;
+    struct flow flow;
     struct drain_state drain;
     struct eviction eviction;
     struct access access;

@@ -22,7 +22,7 @@ static struct allowance begin_row(struct clients *clients, struct connection *co
     clients->batch.row = (struct row){.connection = connection,
                                       .take = take,
                                       .left = allowance.count,
-                                      .logged_reads_left = allowance.logged_reads};
+                                      .logged_data_left = allowance.logged_data};
     return allowance;
 }
 
@@ -53,7 +53,7 @@ static bool may_take_read(struct clients *clients, struct connection *connection
     if (!server_logs_reads(clients))
         return may_take(clients, connection, TAKE_READ);
     bool continues =
-        row->take == TAKE_READ || (row->take == TAKE_WRITE && row->logged_reads_left > 0);
+        row->take == TAKE_READ || (row->take == TAKE_WRITE && row->logged_data_left > 0);
     if (row->left == 0 || !continues) {
         struct allowance allowance = begin_row(clients, connection, TAKE_READ);
         if (allowance.count == 0)
@@ -64,9 +64,47 @@ static bool may_take_read(struct clients *clients, struct connection *connection
         }
     }
     *is_logged = row->take == TAKE_WRITE;
-    row->logged_reads_left -= *is_logged;
+    row->logged_data_left -= *is_logged;
     row->left--;
     return true;
+}
+
+/* As may_take, for a write. */
+static bool may_take_write(struct clients *clients, struct connection *connection,
+                           enum reply_kind kind)
+{
+    struct row *row = &clients->batch.row;
+    if (kind != REPLY_SHORT && row->logged_data_left == 0)
+        row->left = 0;
+    if (!may_take(clients, connection, TAKE_WRITE))
+        return false;
+    row->logged_data_left -= kind != REPLY_SHORT;
+    return true;
+}
+
+/* Whether flow control admits a command that its connection may take. */
+static bool has_turn(struct clients *clients, struct connection *connection, enum lane lane,
+                     enum reply_kind kind)
+{
+    if (flow_admits(&clients->flow, connection, lane,
+                    connection_expected_reply(connection, lane, kind)))
+        return true;
+    connection_set_wait(connection, WAIT_TURN);
+    return false;
+}
+
+/* Both of the above, for a store command that does not block. */
+static bool may_submit(struct clients *clients, struct connection *connection,
+                       struct submission *submission)
+{
+    bool may = submission->class == COMMAND_WRITE
+                   ? may_take_write(clients, connection, submission->reply_kind)
+               : submission->then == NULL
+                   ? may_take_read(clients, connection, &submission->logged_read)
+                   : may_take(clients, connection, TAKE_READ);
+    if (submission->logged_read)
+        submission->class = COMMAND_WRITE;
+    return may && has_turn(clients, connection, lane_of(submission->class), submission->reply_kind);
 }
 
 /* ---- one command ---- */
@@ -127,15 +165,13 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
         return dispatch_listing(clients, connection, &arguments[0]);
     struct blocking_form form;
     bool blocks = good && blocking_form_parse(info, arguments, count, &form);
-    bool is_logged = kv_command_is_logged(info, arguments, count);
-    enum connection_take take = !good       ? TAKE_LOCAL
-                                : blocks    ? TAKE_ALONE
-                                : is_logged ? TAKE_WRITE
-                                            : TAKE_READ;
-    const struct continuation *then = info->command == KV_WATCH ? &remember_watched : NULL;
-    bool logged_read = false;
-    if (take == TAKE_READ && then == NULL ? !may_take_read(clients, connection, &logged_read)
-                                          : !may_take(clients, connection, take))
+    struct submission submission = {
+        .class = kv_command_is_logged(info, arguments, count) ? COMMAND_WRITE : COMMAND_READ,
+        .then = info->command == KV_WATCH ? &remember_watched : NULL,
+        .reply_kind = good ? reply_kind_of(info, arguments, count) : REPLY_SHORT,
+        .number = (u16)info->command};
+    if (good && !blocks ? !may_submit(clients, connection, &submission)
+                        : !may_take(clients, connection, good ? TAKE_ALONE : TAKE_LOCAL))
         return DISPATCH_WAIT;
     connection->last_command = info->name;
     if (!good || dispatch_refuses_pipeline(clients, connection)) {
@@ -158,14 +194,10 @@ static enum dispatched dispatch_machine(struct clients *clients, struct connecti
     }
     struct prepared prepared;
     dispatch_prepare(clients, connection, connection->database, info, arguments, count, &prepared);
-    prepared.logged_read = logged_read;
-    clients->counters.logged_reads += logged_read;
-    submit(clients, connection,
-           &(struct submission){.class = is_logged || logged_read ? COMMAND_WRITE : COMMAND_READ,
-                                .logged_read = logged_read,
-                                .body = dispatch_encode(clients, &prepared),
-                                .then = then,
-                                .number = (u16)info->command});
+    prepared.logged_read = submission.logged_read;
+    clients->counters.logged_reads += submission.logged_read;
+    submission.body = dispatch_encode(clients, &prepared);
+    submit(clients, connection, &submission);
     return DISPATCH_DONE;
 }
 
@@ -186,6 +218,11 @@ static enum dispatched dispatch_local(struct clients *clients, struct connection
                                       const struct kv_argument *arguments, u32 count)
 {
     if (!may_take(clients, connection, take_of(command, arguments, count)))
+        return DISPATCH_WAIT;
+    /* Administrative commands bypass flow control. */
+    bool is_exec = command->run == command_run_exec;
+    if ((is_exec || command->run == command_run_memory) && !dispatch_refuses(clients, connection) &&
+        !has_turn(clients, connection, is_exec ? LANE_LOG : LANE_READS, REPLY_DATA))
         return DISPATCH_WAIT;
     connection->last_command = command->name;
     buffer_clear(&clients->reply);

@@ -59,7 +59,7 @@ static void sink_answer(struct command_sink *sink, struct command *command, cons
     }
     if (command->is_applied)
         connection_hold_reply(connection, command->slot, command->wait_index);
-    u32 notice = connection_answer_place(connection, command->slot, command->class, answer, size);
+    u32 notice = connection_answer_place(connection, command, answer, size);
     memory_free(redacted);
     clients_notice(clients, connection, notice);
     connection_release(connection, 1);
@@ -154,6 +154,8 @@ void clients_flush(struct clients *clients)
         connection_release(connection, 1);
     }
     atomic_fetch_add_explicit(&clients->bounds.output_bytes, sent_bytes, memory_order_relaxed);
+    if (flow_wants_wake(&clients->flow))
+        clients_wake(clients);
 }
 
 static void sink_flush(struct command_sink *sink)

@@ -13,8 +13,7 @@ enum {
     READS_SIZE = 64 * 1024,   /* a chunk that the bodies of small reads share */
     WRITES_SIZE = 256 * 1024, /* the same for writes, which the leader's log keeps as records */
     POST_BYTES = 1024 * 1024, /* a larger batch is posted before the round ends */
-    POST_COUNT = 4096,
-    HELD_BYTES_MAX = 32 * 1024 * 1024 /* of commands that wait for a stall to end */
+    POST_COUNT = 4096
 };
 
 void dispatch_take_members(struct clients *clients)
@@ -158,6 +157,13 @@ void submit(struct clients *clients, struct connection *connection,
     command->arrived_ns = clients->now_ns;
     command->may_redirect = connection->redirect && !submission->by_own_log &&
                             !continuation_is_internal(submission->then);
+    if (in_block) {
+        enum reply_kind kind = class == COMMAND_READ ? REPLY_DATA : submission->reply_kind;
+        command->is_windowed = true;
+        command->reply_kind = (u8)kind;
+        command->answer_size = connection_expected_reply(connection, lane_of(class), kind);
+        flow_note_sent(&clients->flow, command);
+    }
     if (!in_block || connection->quiet_this || submission->then != NULL ||
         connection->tracked != NULL) {
         dispatch_row_ends(clients);
@@ -186,7 +192,51 @@ void submit_store_command(struct clients *clients, struct connection *connection
     submit(clients, connection,
            &(struct submission){.class = info->writes ? COMMAND_WRITE : COMMAND_READ,
                                 .body = dispatch_encode(clients, &prepared),
+                                .reply_kind = reply_kind_of(info, arguments, count),
                                 .then = then});
+}
+
+static struct command *revive_read(struct clients *clients, struct connection *connection,
+                                   u64 number, const struct place *place)
+{
+    struct span body = {0};
+    if (place->size > 0) {
+        u8 *to = NULL;
+        body = chunk_take(&clients->batch.reads, (u32)place->size, READS_SIZE, &to);
+        memcpy(to, place->bytes, place->size);
+    }
+    struct command *read = command_add(&clients->batch.block, COMMAND_READ, body, &clients->sink);
+    read->owner = connection;
+    read->slot = number;
+    read->after_write = place->after_write;
+    read->arrived_ns = clients->now_ns;
+    read->is_windowed = true;
+    read->answer_size = place->expected;
+    connection_retry_deferred(connection, number);
+    flow_note_sent(&clients->flow, read);
+    flow_note_retry(&clients->flow, connection);
+    return read;
+}
+
+void submit_deferred(struct clients *clients, struct connection *connection)
+{
+    u64 room = connection_room_for_deferred(connection);
+    bool refuses = dispatch_refuses(clients, connection);
+    u64 number = 0;
+    struct place place;
+    dispatch_row_ends(clients);
+    while (room > 0 && connection_peek_deferred(connection, &number, &place) &&
+           (refuses || flow_admits(&clients->flow, connection, LANE_READS, place.expected))) {
+        struct command *read = revive_read(clients, connection, number, &place);
+        if (refuses) {
+            command_answer(read, clients->reply.data, clients->reply.size);
+            continue;
+        }
+        command_list_put(&clients->batch.commands, read);
+        room -= u64_min(room, place.expected);
+    }
+    if (refuses)
+        clients_flush(clients);
 }
 
 void dispatch_resume(struct clients *clients, struct connection *connection)
@@ -246,7 +296,7 @@ static void settle_unposted(struct clients *clients, struct command_list *list)
     for (struct command *command; (command = command_list_take(list)) != NULL;) {
         if (why == COMMAND_STALLED && command->class == COMMAND_STATUS)
             answer_known_status(clients, command);
-        else if (holds_commands(clients) && held->bytes < HELD_BYTES_MAX)
+        else if (holds_commands(clients))
             command_list_put(held, command);
         else
             command_fail(command, why);

@@ -34,6 +34,7 @@ struct submission {
     const struct continuation *then; /* NULL: the client gets the reply as it is */
     struct span body;                /* consumed */
     u16 number;                      /* in command_times.h; 0: not timed */
+    enum reply_kind reply_kind;      /* of a write */
     bool logged_read;                /* a read with the class of a write (ordering.h) */
     bool by_own_log;                 /* a write that completes when this server has applied it */
     bool to_config_writer;           /* goes to options.config_rewrite, not to the server thread */
@@ -47,6 +48,9 @@ void submit(struct clients *clients, struct connection *connection,
 void submit_store_command(struct clients *clients, struct connection *connection, u8 database,
                           enum kv_command kind, const struct kv_argument *arguments, u32 count,
                           const struct continuation *then);
+
+/* Submits the connection's deferred reads again, as far as there is room (connection.h). */
+void submit_deferred(struct clients *clients, struct connection *connection);
 
 /* Whether an earlier command of the pipeline got -CLUSTERDOWN (connection.h). If so, clients->reply
  * holds the error. A command with an effect asks after it has waited for its turn. */

@@ -45,6 +45,8 @@ struct command {
     bool record_room;  /* WRITE: the body comes with room for a record's header (entry.h) */
     bool by_own_log;   /* WRITE: it is answered when this server has applied it, not sooner */
     bool is_applied;   /* with the reply: this server has applied through `wait_index` for it */
+    bool is_windowed;  /* flow control has admitted it, so the mailbox does not refuse it */
+    u8 reply_kind;     /* the sink's */
     struct span body;  /* the machine's encoding of the command; one reference is the command's */
     u64 arrived_ns;    /* monotonic time of arrival at this server */
     struct command_sink *sink;
@@ -61,7 +63,7 @@ struct command {
                        to the next one under the same serial */
     u64 wait_index; /* free for whoever holds the command: the log index that it waits for */
     u64 wait_round; /* the same for a confirming round */
-    u32 answer_size; /* bytes, for answer_all */
+    u32 answer_size; /* bytes, for answer_all; until then, what the sink expects */
     u32 arrival;     /* order in which the server took its commands; wraps around */
 };
 
@@ -112,6 +114,8 @@ struct command *command_create(enum command_class class, struct span body,
                                struct command_sink *sink);
 /* Bytes that a command holds in memory beside its body: most are writes, with record room. */
 enum { COMMAND_SIZE = sizeof(struct command) + RECORD_HEADER_SIZE };
+/* A window of the client port holds at most this part of client-mail-bytes. */
+enum { COMMAND_WINDOW_PARTS = 4 };
 /* Whether it asks something of this very server, whatever its state, and not of the cluster. */
 bool command_is_local(const struct command *command);
 /* Whether it must not be carried out twice, and so has a place in its taker's stream: a write, or

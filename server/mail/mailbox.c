@@ -61,6 +61,17 @@ static enum budget budget_of(const struct mail *mail)
     return mail->kind == MAIL_COMMANDS ? BUDGET_CLIENT : BUDGET_NONE;
 }
 
+/* What the mail, which has been weighed, takes of its budget. */
+static u64 charge_of(const struct mail *mail)
+{
+    if (mail->kind != MAIL_COMMANDS)
+        return mail->size;
+    u64 windowed = 0;
+    for (const struct command *c = mail->as.commands.first; c != NULL; c = c->next)
+        windowed += c->is_windowed ? COMMAND_SIZE + c->body.size : 0;
+    return windowed == 0 ? mail->size : mail->size - sizeof(*mail) - windowed;
+}
+
 /* Whether the message's budget has room for it. A message that is larger than the whole budget goes
  * into an empty one, else it could never be posted. */
 static bool has_room_locked(struct mailbox *mailbox, enum budget budget, u64 size)
@@ -70,7 +81,7 @@ static bool has_room_locked(struct mailbox *mailbox, enum budget budget, u64 siz
     case BUDGET_PEER:
         return mailbox->peer_bytes == 0 || mailbox->peer_bytes + size <= mailbox->peer_bytes_max;
     case BUDGET_CLIENT:
-        return mailbox->client_bytes == 0 ||
+        return mailbox->client_bytes == 0 || size == 0 ||
                mailbox->client_bytes + size <= mailbox->client_bytes_max;
     case BUDGET_NONE:
         break;
@@ -79,13 +90,13 @@ static bool has_room_locked(struct mailbox *mailbox, enum budget budget, u64 siz
 }
 
 /* Puts the message in. Returns whether the reader sleeps and is to be woken by the caller. */
-static bool put_locked(struct mailbox *mailbox, enum budget budget, struct mail *mail)
+static bool put_locked(struct mailbox *mailbox, enum budget budget, u64 charge, struct mail *mail)
 {
     mutex_assert_held(&mailbox->lock);
     if (budget == BUDGET_PEER)
-        mailbox->peer_bytes += mail->size;
+        mailbox->peer_bytes += charge;
     else if (budget == BUDGET_CLIENT)
-        mailbox->client_bytes += mail->size;
+        mailbox->client_bytes += charge;
     mail_pile_put(&mailbox->pile, mail);
 
     bool wake = mailbox->reader_sleeps;
@@ -97,15 +108,16 @@ bool mailbox_post(struct mailbox *mailbox, struct mail *mail)
 {
     enum budget budget = budget_of(mail);
     mail->size = mail_weigh(mail);
+    u64 charge = charge_of(mail);
 
     mutex_lock(&mailbox->lock);
-    while (!mailbox->closed && !has_room_locked(mailbox, budget, mail->size)) {
+    while (!mailbox->closed && !has_room_locked(mailbox, budget, charge)) {
         mailbox->posters_waiting++;
         condition_wait(&mailbox->room, &mailbox->lock);
         mailbox->posters_waiting--;
     }
     bool posted = !mailbox->closed;
-    bool wake = posted && put_locked(mailbox, budget, mail);
+    bool wake = posted && put_locked(mailbox, budget, charge, mail);
     mutex_unlock(&mailbox->lock);
 
     if (wake)
@@ -125,17 +137,18 @@ bool mailbox_post_until(struct mailbox *mailbox, struct mail *mail, u64 deadline
 {
     enum budget budget = budget_of(mail);
     mail->size = mail_weigh(mail);
+    u64 charge = charge_of(mail);
 
     mutex_lock(&mailbox->lock);
     bool in_time = deadline_ns != 0;
-    while (in_time && !mailbox->closed && !has_room_locked(mailbox, budget, mail->size)) {
+    while (in_time && !mailbox->closed && !has_room_locked(mailbox, budget, charge)) {
         mailbox->posters_waiting++;
         in_time = condition_wait_until(&mailbox->room, &mailbox->lock, deadline_ns);
         mailbox->posters_waiting--;
     }
     *closed = mailbox->closed;
-    bool posted = !mailbox->closed && has_room_locked(mailbox, budget, mail->size);
-    bool wake = posted && put_locked(mailbox, budget, mail);
+    bool posted = !mailbox->closed && has_room_locked(mailbox, budget, charge);
+    bool wake = posted && put_locked(mailbox, budget, charge, mail);
     mutex_unlock(&mailbox->lock);
 
     if (wake)

@@ -3,7 +3,8 @@
  * It hides the lock, the wake-up and the bounds. It knows nothing of Raft. Many post, one collects:
  * the whole content in one go, but where that is more than one round should deal with. Peers' and
  * clients' mail have budgets in bytes of their own, so that a flood of commands cannot keep Raft's
- * messages out. Mail of neither (connections, jobs, stop) is not counted and always goes in.
+ * messages out. Mail of neither (connections, jobs, stop) is not counted and always goes in. Nor
+ * are commands that the client port's flow control has admitted.
  *
  * A pile that is too large would keep its reader from saying anything to anybody until all of it
  * has been written, synced and applied: a leader's heartbeats fail, and it loses its office for

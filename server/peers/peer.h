@@ -275,6 +275,9 @@ bool peer_has_room_again_locked(struct peer *peer);
  * `*interval_ns`. Thread: the writer. */
 bool peer_beat(struct peer *peer, u64 *interval_ns);
 
+/* Tells the peer that its bytes have been arriving for this long. Thread: the reader. */
+void peer_report_arrival(struct peer *peer, u64 busy_ns);
+
 /* Gives back to the system what a long queue has needed, when nothing has waited in it since that
  * time, and for long enough. Returns when to ask again; UINT64_MAX: there is no need. Thread: the
  * writer. */

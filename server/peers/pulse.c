@@ -38,3 +38,11 @@ bool pulse_beat(struct pulse *pulse, u64 interval_ns, u64 now_ns, struct message
         message->as.append_reply = pulse->as.append_reply;
     return true;
 }
+
+void pulse_mark_busy(struct message *message, u64 busy_ns)
+{
+    if (message->kind == MESSAGE_APPEND_ENTRIES)
+        message->as.append_request.busy_ns = busy_ns;
+    else
+        message->as.append_reply.busy_ns = busy_ns;
+}

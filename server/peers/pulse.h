@@ -10,9 +10,10 @@
  * - While the server thread waits for its disk (transport_ops.busy) the writers send it again,
  * once a heartbeat. Only for PULSE_TIMEOUTS election timeouts: a disk that does not come back is
  * none, and others must take over. Both follow CONFIG SET (transport_ops.pulse).
- * - While a large frame comes in, the reader posts the newest AppendEntries of that connection
- * again: the follower's patience begins anew, and its answer tells the leader that it is being
- * heard. Only when PULSE_PROGRESS more bytes have come since: the frame's size bounds how often.
+ * - While a large frame or a run of forwarded commands or replies comes in, the reader posts the
+ * newest such message of that connection again, so that neither side takes the other for lost.
+ * Only when PULSE_PROGRESS more bytes have come since: the frames' sizes bound how often. Clients
+ * wait for those bytes, so both servers also get a keep-alive, which pauses their timeouts.
  *
  * Thread: each is one thread's, or under a lock: whoever has it. Never blocks. */
 #ifndef MAILRAFT_PEERS_PULSE_H
@@ -45,5 +46,8 @@ void pulse_note(struct pulse *pulse, const struct message *message);
 /* Whether there is something to tell again, and it is time to. If so, fills `message`, which holds
  * nothing. */
 bool pulse_beat(struct pulse *pulse, u64 interval_ns, u64 now_ns, struct message *message);
+
+/* Turns such a message into a keep-alive (rules/keep_alive.h). */
+void pulse_mark_busy(struct message *message, u64 busy_ns);
 
 #endif

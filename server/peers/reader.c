@@ -37,7 +37,9 @@ struct reader {
     u32 wanted;      /* the size of the frame that was begun, or of its prefix */
     u64 patience_ns; /* for how long it may still be waited for; 0: none was begun */
     struct said ended;
-    struct pulse heard; /* the newest AppendEntries on this connection */
+    struct pulse heard; /* the newest AppendEntries or reply on this connection */
+    u32 silent_bytes;   /* received since that was last posted */
+    bool in_snapshot;   /* the last frame with a payload was part of one */
     struct report_limit ends;
     u32 at;   /* bytes of the buffer that are dealt with */
     u32 have; /* bytes in the buffer */
@@ -116,6 +118,45 @@ static enum error_code deliver_publication(struct reader *reader, struct block *
     return ERROR_NONE;
 }
 
+/* More bytes have come that hold up heartbeats: their sender lives. `is_awaited`: by clients. */
+static void sign_of_life(struct reader *reader, u32 more, bool is_awaited)
+{
+    struct peers *peers = reader->peer->peers;
+    u64 pulse_ns = atomic_load_explicit(&peers->pulse_ns, memory_order_relaxed);
+    if (reader->heard.last_ns == 0) /* the first such bytes since a message of Raft's own */
+        reader->heard.last_ns = clock_monotonic_ns();
+    u64 before_ns = reader->heard.last_ns;
+    struct message message;
+    reader->silent_bytes += more;
+    if (reader->silent_bytes < PULSE_PROGRESS || pulse_ns == 0 ||
+        !pulse_beat(&reader->heard, pulse_ns, clock_monotonic_ns(), &message))
+        return;
+    reader->silent_bytes = 0;
+    if (is_awaited) {
+        u64 busy_ns = u64_min(reader->heard.last_ns - before_ns,
+                              atomic_load_explicit(&peers->pulse_ns_max, memory_order_relaxed));
+        pulse_mark_busy(&message, busy_ns);
+        peer_report_arrival(reader->peer, busy_ns);
+    }
+    struct mail *mail = mail_create((enum mail_kind)message.kind);
+    mail->as.message = message;
+    (void)mail_post(peers->slot, mail);
+}
+
+/* `unreported`: the bytes of its frame that sign_of_life has not counted. */
+static void note_message(struct reader *reader, const struct message *message, u32 unreported)
+{
+    if (message->span_count > 0)
+        reader->in_snapshot = message->kind == MESSAGE_INSTALL_SNAPSHOT;
+    if (message->kind == MESSAGE_FORWARD || message->kind == MESSAGE_FORWARD_REPLY) {
+        sign_of_life(reader, unreported, true);
+        return;
+    }
+    pulse_note(&reader->heard, message);
+    reader->heard.last_ns = 0;
+    reader->silent_bytes = 0;
+}
+
 /* Decodes a frame and posts it: from `block` when there is one, else from `bytes`. */
 static enum error_code deliver(struct reader *reader, struct block *block, const u8 *bytes,
                                u32 size, struct error *error)
@@ -140,27 +181,10 @@ static enum error_code deliver(struct reader *reader, struct block *block, const
         mail_destroy(mail);
         return code;
     }
-    if (message->kind == MESSAGE_APPEND_ENTRIES)
-        pulse_note(&reader->heard, message);
+    note_message(reader, message, block != NULL ? 0 : size);
     if (!mail_post(peers->slot, mail))
         return error_set(error, ERROR_BUSY, "this server's mailbox is closed");
     return ERROR_NONE;
-}
-
-/* A large frame has come further: its sender lives, though nothing else can come from it now. */
-static void sign_of_life(struct reader *reader, u32 more, u32 *unsigned_bytes)
-{
-    struct peers *peers = reader->peer->peers;
-    u64 pulse_ns = atomic_load_explicit(&peers->pulse_ns, memory_order_relaxed);
-    struct message message;
-    *unsigned_bytes += more;
-    if (*unsigned_bytes < PULSE_PROGRESS || pulse_ns == 0 ||
-        !pulse_beat(&reader->heard, pulse_ns, clock_monotonic_ns(), &message))
-        return;
-    *unsigned_bytes = 0;
-    struct mail *mail = mail_create(MAIL_APPEND_ENTRIES);
-    mail->as.message = message;
-    (void)mail_post(peers->slot, mail);
 }
 
 /* The frame at the end of the buffer has not come in whole: reads the rest of it into a block. */
@@ -171,14 +195,16 @@ static enum error_code read_large(struct reader *reader, u32 size, struct error 
     begin_frame(reader, size);
     memcpy(block->data, reader->buffer + reader->at, have);
     reader->at = reader->have = 0;
-    u32 unsigned_bytes = 0;
+    bool is_message = block->data[4] == FRAME_MESSAGE;
     enum error_code code = ERROR_NONE;
-    reader->heard.last_ns = clock_monotonic_ns(); /* of the messages before it */
+    /* A client port can go on publishing while its server is stuck. */
+    if (!is_message || reader->heard.last_ns == 0)
+        reader->heard.last_ns = clock_monotonic_ns();
     while (code == ERROR_NONE && have < size) {
         u32 got = 0;
         code = receive(reader, block->data + have, size - have, true, &got, error);
         have += got;
-        sign_of_life(reader, got, &unsigned_bytes);
+        sign_of_life(reader, got, is_message && !reader->in_snapshot);
     }
     if (code == ERROR_NONE)
         code = deliver(reader, block, block->data, size, error);
@@ -226,6 +252,8 @@ static void read_connection(struct reader *reader, struct error *error)
     reader->at = reader->have = 0;
     reader->patience_ns = 0;
     reader->heard = (struct pulse){0};
+    reader->silent_bytes = 0;
+    reader->in_snapshot = false;
     for (;;) {
         u32 got;
         if (receive(reader, reader->buffer + reader->have, READ_BUFFER_SIZE - reader->have,

@@ -392,6 +392,23 @@ bool peer_beat(struct peer *peer, u64 *interval_ns)
     return any;
 }
 
+void peer_report_arrival(struct peer *peer, u64 busy_ns)
+{
+    struct message message;
+    bool wake = false;
+    mutex_lock(&peer->lock);
+    struct pulse said = peer->said;
+    if (peer->queue_first == NULL && peer->outgoing >= 0 && !peer->outgoing_broken &&
+        pulse_beat(&peer->said, 0, said.last_ns, &message)) {
+        pulse_mark_busy(&message, busy_ns);
+        (void)send_locked(peer, &message, 0, &wake);
+        peer->said = said;
+    }
+    mutex_unlock(&peer->lock);
+    if (wake)
+        wake_post(peer->wake);
+}
+
 bool peer_send(struct peer *peer, struct message *message)
 {
     u64 payload_size = message_payload_size(message);

@@ -476,10 +476,25 @@ static void answer_as_follower(struct server *server)
     long_work_end(server);
 }
 
+/* A follower's unapplied entries are not ahead of the commands that the leader will reply to. */
+static bool has_backlog(const struct server *server, const struct leader_pending *lead)
+{
+    const struct forwarding *forwarding = &server->forwarding;
+    if (server->raft.metadata_unsaved || server->snapshot.state_freed)
+        return false;
+    if (lead != NULL)
+        return server->apply_lags || lead->reads_left;
+    if (server->apply_lags)
+        return server->barriers.first != NULL || forwarding->open.first != NULL;
+    return forwarding_peek_local(forwarding) != NULL &&
+           server->raft.last_applied >= forwarding->read_index.applied.index;
+}
+
 void server_answer_reads(struct server *server, struct leader_pending *lead)
 {
     if (lead != NULL)
         answer_as_leader(server, lead);
     else if (!server->raft.metadata_unsaved) /* a long read needs keep-alives */
         answer_as_follower(server);
+    long_work_note_backlog(server, lead, has_backlog(server, lead));
 }

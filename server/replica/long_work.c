@@ -70,6 +70,24 @@ void long_work_end(struct server *server)
     long_work_pause_clients(server, work->ended_ns - work->began_ns, work->ended_ns);
 }
 
+void long_work_note_backlog(struct server *server, struct leader_pending *lead, bool remains)
+{
+    struct long_work *work = &server->long_work;
+    if (!remains) {
+        work->backlog_ns = 0;
+        return;
+    }
+    u64 now_ns = clock_monotonic_ns();
+    if (work->backlog_ns == 0)
+        work->backlog_ns = now_ns;
+    u64 busy_ns = now_ns - work->backlog_ns;
+    if (busy_ns < LONG_NS)
+        return;
+    long_work_pause_clients(server, busy_ns, now_ns);
+    if (lead != NULL)
+        keep_alive_report_backlog(&server->raft, &lead->leadership, busy_ns, now_ns);
+}
+
 bool long_work_is_recent(const struct server *server, u64 now_ns)
 {
     u64 ended_ns = server->long_work.ended_ns;

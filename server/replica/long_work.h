@@ -14,6 +14,10 @@
 void long_work_begin(struct server *server, struct leader_pending *lead);
 void long_work_end(struct server *server);
 
+/* Follows each batch. `remains`: it has left commands that only await their execution. Many short
+ * commands then pause clients' timeouts as a long one does, here and at the leader's followers. */
+void long_work_note_backlog(struct server *server, struct leader_pending *lead, bool remains);
+
 /* Whether long work ended less than an election timeout ago, so that messages from the leader may
  * still be unread. */
 bool long_work_is_recent(const struct server *server, u64 now_ns);

@@ -174,6 +174,7 @@ struct long_work {
     u64 next_ns;                   /* when keep-alives are due */
     u64 reported_ns;               /* when they were last due */
     u64 ended_ns;                  /* the end of the latest long batch; 0: there was none */
+    u64 backlog_ns; /* since when every batch has left work over; 0: the last did not */
 };
 
 /* See disk_space.h. */

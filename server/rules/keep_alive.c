@@ -58,6 +58,16 @@ void keep_alive_relay(struct leadership *leadership, const struct progress *send
     }
 }
 
+void keep_alive_report_backlog(const struct raft *raft, struct leadership *leadership, u64 busy_ns,
+                               u64 now_ns)
+{
+    for (u32 position = 0; position < leadership->count; position++) {
+        struct progress *peer = &leadership->peers[position];
+        if (now_ns < peer->contact_ns + raft->election_timeout_ns_max)
+            peer->relay_ns = u64_max(peer->relay_ns, busy_ns);
+    }
+}
+
 u64 keep_alive_busy_ns(const struct raft *raft, const struct message *message)
 {
     if (message->term != raft->current_term)

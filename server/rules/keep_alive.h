@@ -24,6 +24,11 @@ void keep_alive_take(struct progress *progress, u64 now_ns);
  * know nothing of the long read, but their clients may need the sender for a quorum. */
 void keep_alive_relay(struct leadership *leadership, const struct progress *sender, u64 busy_ns);
 
+/* The next AppendEntries tells each follower for how long the leader has worked on a backlog. That
+ * is no progress for the commands of a follower that the leader does not hear. */
+void keep_alive_report_backlog(const struct raft *raft, struct leadership *leadership, u64 busy_ns,
+                               u64 now_ns);
+
 /* For how long the sender has been busy; 0 unless this is a keep-alive of the current term. */
 u64 keep_alive_busy_ns(const struct raft *raft, const struct message *message);
 

@@ -42,8 +42,9 @@ class Costs(Case):
         _, server = self.start("client-stall-timeout 1s\nclient-output-bytes 1MiB\n")
         with server.client() as client:
             client.set("key", "v" * 100000)
+            client.config_set("clients-memory-bytes", "128MiB")
             with server.raw() as connection, contextlib.suppress(ConnectionError):
-                for _ in range(100):  # far more than the kernel keeps
+                for _ in range(200):  # more than the server and the kernel buffer
                     connection.sendall(b"GET key\r\n" * 100000)
                 self.fail("all was taken, and nothing read")
             self.assertEqual(client.info("stats")["stalled_clients"], 1)

@@ -131,13 +131,12 @@ class LoggedReads(Case):
         replies = wire.pipeline(*["APPEND large x", "GET large"] * 200)
         self.assertEqual([len(reply) for reply in replies[1::2]], [*range(len(value) + 1, len(value) + 201)])
 
-    def test_an_unread_reply_is_refused_and_the_connection_stays(self):
+    def test_replies_far_beyond_the_output_limit_all_arrive(self):
         server = self.cluster(count=1, settings="client-output-bytes 1MiB\n").start()[1]
         wire = Wire(self, server)
         wire("SET", "large", "v" * 200000)
         alternate(self, wire, "small", 100)
         wire.send("INCR n", *["GET large"] * 300, "INCR n")
-        wait_until("all are executed", lambda: Wire(self, server)("GET n") == "2")
         first, *reads, last = (wire.read() for _ in range(302))
         self.assertEqual((first, last), (1, 2))
-        self.assertEqual({reply[:5] for reply in reads}, {"vvvvv", "-BUSY"})
+        self.assertEqual({reply[:5] for reply in reads}, {"vvvvv"})

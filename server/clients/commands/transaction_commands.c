@@ -253,6 +253,7 @@ static void submit_transaction(struct call *call, const struct buffer *watched)
     kv_transaction_encode(&call->clients->options.limits, watched, &transaction->commands, to);
     call_submit(call, (struct submission){.class = COMMAND_WRITE,
                                           .body = body,
+                                          .reply_kind = REPLY_DATA,
                                           .then = connection->selects ? &select : NULL,
                                           .argument = transaction->database});
 }

@@ -29,6 +29,7 @@ void lead_take_parked(struct server *server, struct leader_pending *lead, u64 no
 {
     lead_begin_pile(server, lead);
     server->lead = lead;
+    lead->window_bytes = server->options.client_mail_bytes_max / COMMAND_WINDOW_PARTS;
     lead->can_grow = server->machine->ops->can_grow;
     lead->get_clock = server->machine->ops->get_clock;
     lead->set_clock = server->machine->ops->set_clock;

@@ -1,7 +1,7 @@
 /* pauses.h - the periods that do not count against clients' timeouts.
  *
- * A timeout is meant for a cluster that makes no progress. While a long command executes here or on
- * a peer, or a large reply arrives, other commands are only late.
+ * A timeout is meant for a cluster that makes no progress. While a long command or a backlog
+ * executes here or on a peer, or large messages arrive, other commands are only late.
  *
  * Thread: the one that runs the server's rules. */
 #ifndef MAILRAFT_REPLICA_PAUSES_H

@@ -25,6 +25,8 @@ void pending_open(struct raft *raft, struct leader_pending *lead)
     lead->reads_left = false;
     streams_begin(&raft->streams, raft->current_term);
     lead->held = (struct command_list){0};
+    lead->window_bytes = 0;
+    lead->largest_held = 0;
     lead->order = NULL;
     lead->readmission = NULL;
     lead->short_of_room = false;
@@ -42,12 +44,14 @@ static struct serve_answer ask(struct raft *raft, struct leader_pending *lead,
     return serve_client(raft, &lead->leadership, &lead->transfer, request, now_ns);
 }
 
-/* As much may be held as may be uncommitted. */
+/* The limit is above what flow control lets all members send. It stops older releases, and writes
+ * that pile up here while they time out at their origin. */
 static enum pending_verdict hold(const struct raft *raft, struct leader_pending *lead,
                                  struct command *command, u64 size, enum command_failure *why)
 {
-    if (!command->again && lead->held.count > 0 &&
-        lead->held.bytes + size > raft->uncommitted_bytes_max) {
+    lead->largest_held = u64_max(lead->largest_held, size);
+    u64 windows = lead->leadership.count * (lead->window_bytes + lead->largest_held);
+    if (!command->again && lead->held.bytes + size > raft->uncommitted_bytes_max + windows) {
         *why = COMMAND_BUSY;
         return PENDING_REFUSED;
     }
@@ -154,10 +158,6 @@ enum pending_verdict pending_take_write(struct raft *raft, struct leader_pending
     if (transfer_goes_on(&lead->transfer) || lead->awaits_room)
         return hold(raft, lead, command, size, why);
     bool has_room = leadership_has_room(raft, &lead->leadership, size);
-    if (!has_room && !command->again) {
-        *why = COMMAND_BUSY;
-        return PENDING_REFUSED;
-    }
     lead->awaits_session = awaits_session(raft, command);
     if (!has_room || lead->awaits_session || awaits_date(raft, lead, command) ||
         reserve_holds_back(raft, &lead->leadership, size) ||

@@ -32,7 +32,9 @@ struct leader_pending {
     struct transfer transfer;
     struct command_list held; /* came during the transfer, or while the log's next place was being
                                * made: writes, not appended, and the reads that must see them */
-    struct command *order;    /* who ordered the transfer and waits for its end; NULL: nobody */
+    u64 window_bytes;      /* what a member's clients have in flight at most, besides one command */
+    u64 largest_held;      /* bytes of one write, in this leadership */
+    struct command *order; /* who ordered the transfer and waits for its end; NULL: nobody */
     struct command *readmission; /* waits for its last step (readmit_reply.h); NULL: none */
     bool readmission_committed;  /* its first entry, as seen while leading */
     bool reads_left;             /* more could be answered at once, but heartbeats come between */

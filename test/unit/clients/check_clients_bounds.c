@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/clock.h"
+#include "server/clients/flow_window.h"
 #include "test/unit/support/clients_unit.h"
 
 /* In place of libc's: it fails as long as the kernel is said to have no memory. */
@@ -40,9 +41,9 @@ START_TEST(bounds__commands_under_way)
     rig_set(rig, &rig->held, true);
     for (int i = 0; i < COUNT; i++)
         say(fd, "INCR n\r\n");
-    rig_wait_posted(rig, PLACES_MAX);
+    rig_wait_posted(rig, WINDOW_COMMANDS_IDLE);
     ask(other, "PING\r\n", "+PONG\r\n");
-    ck_assert_uint_eq(rig_posted(rig), PLACES_MAX);
+    ck_assert_uint_eq(rig_posted(rig), WINDOW_COMMANDS_IDLE);
     rig_set(rig, &rig->held, false);
     for (int i = 1; i <= COUNT; i++) {
         char text[16];

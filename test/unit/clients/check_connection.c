@@ -111,8 +111,7 @@ static void server_answers(void)
     command_list_put(&list, command_add(&block, COMMAND_READ, (struct span){0}, &nobody));
     command_block_close(&block);
     if (count == 1 && rng_chance(&now.rng, 1, 2)) {
-        note(connection_answer_place(now.connection, list.first->slot, list.first->class, answers,
-                                     used));
+        note(connection_answer_place(now.connection, list.first, answers, used));
     } else {
         u32 answered;
         const u8 *at = answers;
@@ -288,20 +287,32 @@ START_TEST(connection__nobody_waits_for_nothing_whatever_the_order)
 }
 END_TEST
 
+START_TEST(connection__has_a_limited_number_of_slots)
+{
+    begin(1);
+    ck_assert_uint_eq(connection_may_take(now.connection, TAKE_WRITE).count, PLACES_MAX);
+    (void)give_places(COMMAND_WRITE, PLACES_MAX);
+    ck_assert_uint_eq(connection_may_take(now.connection, TAKE_WRITE).count, 0);
+    connection_release(now.connection, PLACES_MAX);
+    end();
+}
+END_TEST
+
 /* The order that matters for the port: what comes while it looks must call it again. */
 START_TEST(connection__an_answer_while_the_port_looks_calls_it_again)
 {
     begin(1);
     u64 read = give_places(COMMAND_READ, 1);
     ck_assert(!connection_may_take(now.connection, TAKE_WRITE).count);
-    u32 notice =
-        connection_answer_place(now.connection, read, COMMAND_READ, (const u8 *)"+a\r\n", 4);
+    u32 notice = connection_answer_place(now.connection, &(struct command){.slot = read},
+                                         (const u8 *)"+a\r\n", 4);
     ck_assert_uint_eq(notice, NOTICE_PORT | NOTICE_DIRTY);
     connection_note_taken(now.connection);
     ck_assert(connection_may_go_on(now.connection));
     read = give_places(COMMAND_READ, 1);
     ck_assert(!connection_may_take(now.connection, TAKE_WRITE).count);
-    notice = connection_answer_place(now.connection, read, COMMAND_READ, (const u8 *)"+b\r\n", 4);
+    notice = connection_answer_place(now.connection, &(struct command){.slot = read},
+                                     (const u8 *)"+b\r\n", 4);
     ck_assert_uint_eq(notice, NOTICE_PORT); /* it is dirty still */
     for (int i = 0; i < 5; i++)
         connection_release(now.connection, 1); /* of the lists, and of the two commands */

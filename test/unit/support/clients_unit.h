@@ -356,6 +356,8 @@ UNIT_HELPER struct rig *rig_create_from(struct clients_options options)
     options.config_get = rig_config_get;
     options.config_check = rig_config_check;
     options.liveness = &rig->liveness;
+    options.window_bytes_max = 16 * MIB;
+    options.window_period_ns = 600 * NS_PER_S;
     options.slow_log.us_min = -1;
     ck_assert_int_eq(thread_start(&rig->thread, "server", rig_run, rig, &error), ERROR_NONE);
     ck_assert_msg(clients_create(&options, &rig->slot, &rig->report, &rig->clients, &error) ==

@@ -166,7 +166,7 @@ END_TEST
 
 /* ---- lead_take ---- */
 
-START_TEST(lead_take__a_write_is_appended_and_a_refused_one_answered)
+START_TEST(lead_take__a_write_is_appended_and_one_without_room_waits)
 {
     begin_leading("1 1");
     take(command_of('A', COMMAND_RESET_STATISTICS, 9, ""));
@@ -176,7 +176,8 @@ START_TEST(lead_take__a_write_is_appended_and_a_refused_one_answered)
     CK_TAPE("");
     server->raft.uncommitted_bytes_max = 1;
     take(command_of('A', COMMAND_WRITE, 2, "x"));
-    CK_TAPE("answer A2:-BUSY too many commands are waiting");
+    CK_TAPE("");
+    ck_assert_uint_eq(server->lead->held.count, 1);
     ck_assert_str_eq(traced, "Replicate");
     ck_assert_str_eq(terms_of(&server->raft.log), "1 1 2 2");
     end_leading();

@@ -152,14 +152,16 @@ START_TEST(pending_take_write__is_held_during_a_transfer)
 }
 END_TEST
 
-START_TEST(pending_take_write__no_more_is_held_than_may_be_uncommitted)
+START_TEST(pending_take_write__a_window_and_a_command_are_held_for_each_member)
 {
     begin_transfer();
-    raft.uncommitted_bytes_max = 2 * RECORD_HEADER_SIZE;
-    ck_assert_int_eq(write(1, "more than that, but alone, so that it can be done at all; and so it "
-                              "is taken, however large it is"),
-                     PENDING_HELD);
-    ck_assert_int_eq(write(2, "x"), PENDING_REFUSED);
+    char value[1001] = {0};
+    memset(value, 'v', 1000);
+    raft.uncommitted_bytes_max = 1;
+    leading.window_bytes = 2000;
+    for (u32 i = 0; i < 3 * leading.leadership.count; i++)
+        ck_assert_int_eq(write(1, value), PENDING_HELD);
+    ck_assert_int_eq(write(2, value), PENDING_REFUSED);
     ck_assert_str_eq(story, "2 -BUSY too many commands are waiting; nothing was executed, try "
                             "again\r\n");
     end();

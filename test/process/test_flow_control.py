@@ -1,0 +1,134 @@
+"""A healthy cluster slows heavy clients down, and refuses nothing. Small limits keep the loads small."""
+import concurrent.futures
+import pathlib
+import signal
+import socket
+
+import pytest
+
+from cluster import BUILD, CALM, HEAVY, SLOW, Case, wait_until
+from stress import network
+from wire import Wire
+
+SMALL = "client-input-bytes 2MiB\nmax-value-bytes 1MiB\nsegment-bytes 17MiB\n" \
+        "client-output-bytes 1MiB\nclients-memory-bytes 16MiB\n"
+VALUE = "v" * 1000000
+
+
+def together(work, items):
+    with concurrent.futures.ThreadPoolExecutor(len(items)) as pool:
+        return list(pool.map(work, items))
+
+
+def lengths(replies):
+    return [len(reply) if reply.startswith("v") else reply for reply in replies]
+
+
+class Memory(Case):
+    def start(self, count=1, settings=""):
+        cluster = self.cluster(count, HEAVY + SMALL + settings).start()
+        return cluster.followers()[0] if count > 1 else cluster[1]
+
+    def test_a_bulk_load_at_every_server_has_no_holes(self):
+        cluster = self.start(3, "uncommitted-bytes 256KiB\nclient-mail-bytes 1MiB\n").cluster
+        replies = together(lambda server: Wire(self, server).pipeline(
+            *[("RPUSH", server.number, VALUE[:100000])] * 100), cluster.servers)
+        self.assertEqual(replies, [list(range(1, 101))] * 3)
+
+    def test_many_connections_write_read_and_pop_a_large_value_each(self):
+        server = self.start(3)
+        wires = [Wire(self, server) for _ in range(60)]
+        self.assertCountEqual(together(lambda wire: wire("RPUSH", "jobs", VALUE), wires), range(1, 61))
+        for command in "LINDEX jobs 0", "BLPOP jobs 0":
+            for wire in wires:
+                wire.send(command)
+            replies = together(Wire.read, wires)
+            self.assertEqual(lengths(one if isinstance(one, str) else one[1] for one in replies), [len(VALUE)] * 60)
+
+    def test_pipelined_pops_lose_nothing(self):
+        wire = Wire(self, self.start())
+        wire.pipeline(*["LPOP jobs"] * 2000)  # the port now expects small replies
+        wire.pipeline(*[("RPUSH", "jobs", VALUE[:200000])] * 200)
+        self.assertEqual(lengths(wire.pipeline(*["LPOP jobs"] * 200)), [200000] * 200)
+
+    def test_reads_that_are_larger_than_expected_wait_and_keep_their_order(self):
+        server = self.start(3)
+        wire, writer = Wire(self, server), Wire(self, server)
+        wire("SET", "large", VALUE[:500000])
+        wire.pipeline(*["GET small"] * 2000)
+        wire.send(*["GET large", "STRLEN large"] * 100, "DEL large")
+        seen = []
+        for _ in range(100):
+            seen += [len(wire.read()), wire.read()]
+            if len(seen) < 20:
+                writer("APPEND large v")
+        self.assertEqual(seen, sorted(seen))
+        self.assertEqual((seen[0], seen[-1], wire.read()), (500000, 500009, 1))
+
+    def test_a_pipeline_is_sent_and_closed_before_any_reply_is_read(self):
+        wire, key = Wire(self, self.start(settings="client-stall-timeout %ds\n" % (10 * SLOW))), "k" * 2000
+        wire.socket.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, 65536)
+        wire("SET", key, VALUE[:10000])
+        wire.send(*[("GET", key)] * 5000)
+        wire.socket.shutdown(socket.SHUT_WR)
+        self.assertEqual(lengths(wire.read() for _ in range(5001)), [10000] * 5000 + [""])
+
+
+class Deadlines(Case):
+    def test_a_light_client_does_not_wait_for_the_whole_backlog(self):
+        server = self.cluster(1, CALM).start()[1]
+        light, *heavy = [Wire(self, server) for _ in range(11)]
+        for wire in light, *heavy:
+            wire("SADD", "set", *range(200))
+        server.signal(signal.SIGSTOP)
+        for wire in heavy:
+            wire.send(*["SUNIONSTORE copy set", "INCR n"] * 500)
+        light.send("INCR n")
+        server.signal(signal.SIGCONT)
+        self.assertLess(light.read(), 1000)
+
+    def test_waiting_connections_fail_as_not_executed_without_a_leader(self):
+        cluster = self.cluster(settings="leader-wait 300ms\n").start()
+        server = cluster.followers()[0]
+        wires = [Wire(self, server) for _ in range(300)]
+        for wire in wires:
+            wait_until("it is logged in", lambda: wire("EXISTS n") == 0)
+        for other in cluster.others(server):
+            other.end(signal.SIGKILL)
+        wait_until("it has no leader", lambda: server.info()["raft_leader_id"] == 0)
+        for wire in wires:
+            wire.send(*["INCR n"] * 30)
+        self.assertEqual({wire.read() for wire in wires for _ in range(30)},
+                         {"-CLUSTERDOWN no leader is known; nothing was executed",
+                          "-CLUSTERDOWN the leader could not be reached; nothing was executed"})
+
+    @pytest.mark.extended
+    def test_short_commands_outlast_the_timeout_at_a_follower(self):
+        cluster = self.cluster(settings=HEAVY + "forward-timeout %dms\n" % (1000 * SLOW)).start()
+        heavy, light = (Wire(self, server) for server in cluster.followers())
+        light("SADD", "set", *range(4000))
+        heavy.pipeline(*["INCR n"] * 5000)  # opens the window
+        heavy.send(*["SINTERSTORE copy set set"] * 1000)
+        self.assertEqual(heavy.read(), 4000)
+        self.assertEqual(light.pipeline("SCARD copy", "INCR n"), [4000, 5001])
+        self.assertEqual({heavy.read() for _ in range(999)}, {4000})
+
+    @pytest.mark.extended
+    def test_a_value_outlasts_the_timeouts_on_slow_links(self):
+        cluster = self.cluster(settings=CALM + "forward-timeout %dms\n" % (1500 * SLOW))
+        proxy = network.Proxy([], BUILD)
+        self.addCleanup(proxy.process.communicate)
+        for server in cluster.servers:
+            server.peer_address = "127.0.0.1:%d" % server.peer_port
+            proxy.servers.append(server)
+            proxy.add(server)
+        for server in cluster.servers:
+            server.own_config = server.data + ".conf"
+            pathlib.Path(server.own_config).write_text(
+                pathlib.Path(cluster.config).read_text() + proxy.dial_lines(server))
+        term = cluster.start().wait_for_leader().info()["raft_current_term"]
+        for pair in proxy.pairs:
+            proxy.tell("rate %d %d 1000000" % pair)
+        replies = together(lambda server: Wire(self, server)("SET", server.number, VALUE * 3), cluster.followers())
+        self.assertEqual(replies, ["OK", "OK"])
+        self.assertEqual(cluster.wait_for_leader().info()["raft_current_term"], term)
