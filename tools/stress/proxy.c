@@ -9,6 +9,7 @@
  *   rule FROM TO LOSS DELAY_MIN DELAY_MAX CORRUPT HOLD
  *                                 LOSS, CORRUPT: parts in a million of what is sent at a time;
  *                                 delays in microseconds; HOLD 1: nothing arrives until it is 0
+ *   rate FROM TO BYTES            limit the bandwidth to BYTES per second; 0 removes the limit
  *   reset FROM TO BOTH            their connections end, BOTH 1: as by a router that has forgotten
  * them; 0: as a host that has, so that FROM is told when it says something
  *
@@ -77,6 +78,8 @@ struct link {
     int from, to, listener;
     u16 target;
     struct rule rule;
+    u64 rate;    /* bytes per second; 0: unlimited */
+    u64 idle_ns; /* when all bytes so far have been transmitted at that rate */
     struct connection *connections;
 };
 
@@ -202,6 +205,15 @@ static void damage(struct piece *piece)
     net.damaged++;
 }
 
+/* Queues bytes for the link's bandwidth. Returns when they have been transmitted. */
+static u64 transmit(struct link *link, size_t size, u64 now_ns)
+{
+    if (link->rate == 0)
+        return now_ns;
+    link->idle_ns = u64_max(link->idle_ns, now_ns) + size * NS_PER_S / link->rate;
+    return link->idle_ns;
+}
+
 static void send_on_its_way(struct connection *connection, int end, const u8 *data, size_t size,
                             u64 now_ns)
 {
@@ -215,7 +227,7 @@ static void send_on_its_way(struct connection *connection, int end, const u8 *da
         if (rng_chance(&net.rng, rule->loss, MILLION))
             delay_ns += RESENT_NS;
         net.delayed += delay_ns > 0 || rule->hold;
-        piece->due_ns += delay_ns;
+        piece->due_ns = transmit(connection->link, size, now_ns) + delay_ns;
         if (rng_chance(&net.rng, rule->corrupt, MILLION))
             damage(piece);
     }
@@ -353,12 +365,14 @@ static void obey(const char *line)
 {
     int from, to;
     unsigned port, target, loss, corrupt, hold, both;
-    unsigned long long low, high;
+    unsigned long long low, high, rate;
     if (sscanf(line, "link %d %d %u %u", &from, &to, &port, &target) == 4) {
         add_link(from, to, (u16)port, (u16)target);
     } else if (sscanf(line, "rule %d %d %u %llu %llu %u %u", &from, &to, &loss, &low, &high,
                       &corrupt, &hold) == 7) {
         find(from, to)->rule = (struct rule){loss, corrupt, low * 1000, high * 1000, hold != 0};
+    } else if (sscanf(line, "rate %d %d %llu", &from, &to, &rate) == 3) {
+        find(from, to)->rate = rate;
     } else if (sscanf(line, "reset %d %d %u", &from, &to, &both) == 3) {
         reset_connections(find(from, to), both != 0);
     } else {
