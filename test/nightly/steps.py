@@ -19,6 +19,8 @@ RAFTSIM = "build/release/raftsim"
 TIMING_TESTS = ("test_bench.", "test_cost.")
 # The group "labs" runs these.
 LAB_TESTS = ("test_lab.", "test_lab_grades.")
+# The group "overload" runs this alone, because it takes gigabytes of memory.
+BULK_LOAD_TEST = "test_bulk_load."
 # These run none of the variant's programs, and CI has run them.
 TESTS_WITHOUT_PROGRAMS = ("test_alert_rules.", "test_lint_cycles.", "test_nightly.", "test_planted.")
 # These ignore DESIGN, and CI has run them.
@@ -77,7 +79,7 @@ def process_tests(name: str, count: int, variables: str, needs: tuple[Preparatio
 def process() -> Iterator[Step]:
     needs = (*RELEASE, *setup("bench", "libraries", "huey", "newer"))
     yield Step("process/timing", f'make -s process TIER=nightly PROCESS="{" ".join(TIMING_TESTS)}"', Load.ALONE, needs)
-    yield from process_tests("process/nightly", 4, "TIER=nightly", needs, TIMING_TESTS + LAB_TESTS)
+    yield from process_tests("process/nightly", 4, "TIER=nightly", needs, (*TIMING_TESTS, *LAB_TESTS, BULK_LOAD_TEST))
     yield from process_tests("process/mixed", 2, 'DESIGN=mixed TIER="standard extended"', RELEASE,
                              TESTS_WITHOUT_DESIGN)
 
@@ -176,6 +178,13 @@ def stress() -> Iterator[Step]:
                        Load.ONE_CORE, RELEASE, Inputs.PROGRAMS, release_only=design in DESIGNS_IN_MIXED)
 
 
+def overload() -> Iterator[Step]:
+    for number in range(20):
+        yield Step(f"overload/{number + 1}", f'tools/raftstress overload --seed $((SEED + {number})) --out "$OUT"',
+                   Load.ALL_CORES, RELEASE, Inputs.PROGRAMS)
+    yield Step("overload/bulk-load", f"make -s process TIER=nightly PROCESS={BULK_LOAD_TEST}", Load.ALONE, RELEASE)
+
+
 def installations() -> Iterator[Step]:
     """The longest first, so that the others run concurrently with them."""
     yield Step("package/trial", "make -s -o deb trial", Load.ONE_CORE, PACKAGES, lock="containers")
@@ -207,4 +216,4 @@ def all_steps() -> list[Step]:
             *analysis(), *mutants(("simulator",), 40, Load.BACKGROUND), *simulator(),
             *mutants(("chaos", "explore"), 13, Load.BACKGROUND),
             *stress_mutants(), *mutants(("process",), 20, Load.HALF_CORE), *mutants(("unit",), 60, Load.HALF_CORE),
-            *installations(), *sanitizers(), *process(), *platforms(), *labs(), *stress(), *fuzz()]
+            *installations(), *sanitizers(), *process(), *platforms(), *labs(), *overload(), *stress(), *fuzz()]
