@@ -359,8 +359,10 @@ static void note_return_locked(struct connection *connection, const struct place
         return;
     struct connection_lane *lane =
         &connection->lanes[is_unlogged_read(place) ? LANE_READS : LANE_LOG];
-    lane->succeeded += !failed;
-    lane->failed += failed;
+    if (failed)
+        lane->failed++;
+    else
+        lane->succeeded++;
     lane->done_bytes += (u64)place->flying + place->expected;
     if (place->reply_kind == REPLY_SHORT)
         return;

@@ -84,8 +84,8 @@ struct connection_lane {
      * only while it holds up the connection. */
     u32 guess_bytes;
     _Atomic u32 recent_bytes; /* their measured size; the port reads it without the lock */
-    u32 succeeded;            /* these three are yet to be added to struct lane_totals */
-    u32 failed;
+    u16 succeeded;            /* these three are yet to be added to struct lane_totals */
+    u16 failed;
     u64 done_bytes;
 };
 
@@ -157,9 +157,6 @@ struct connection_progress {
     u64 commands; /* taken */
     u64 received; /* bytes */
     u64 sent;
-    u64 first; /* slots, as in struct connection */
-    u64 end;
-    bool is_in_flight; /* the server has one of its commands */
 };
 
 /* What the port waits for from a client, with patience that ends. */
@@ -211,8 +208,8 @@ struct host;
 
 struct connection {
     _Atomic u32 references;
-    struct connection_bounds *bounds;
     int fd; /* closed by the port, under the lock */
+    struct connection_bounds *bounds;
     u64 id;
 
     /* ---- the port's alone ---- */
@@ -244,14 +241,14 @@ struct connection {
     u64 blocked_memory;              /* bytes of that */
     u64 tracking_memory;             /* bytes of `tracked` */
     struct ear *ear;                 /* NULL: it hears no events of the server's */
-    bool is_monitor;                 /* it has sent MONITOR */
     struct subscriber listens;       /* to what others publish */
     struct connection *pushed_next;  /* in the list of those that were told something this round */
-    u8 patience;                     /* enum connection_patience */
-    u8 guard;                        /* enum connection_guard */
     struct host *host;               /* where it comes from (hosts.h); NULL: nobody counts */
     u32 interest;                    /* what epoll watches */
+    u8 patience;                     /* enum connection_patience */
+    u8 guard;                        /* enum connection_guard */
     bool redirect;                   /* answer -MOVED instead of forwarding */
+    bool is_monitor;                 /* it has sent MONITOR */
     const struct kv_user *user;      /* of clients->access.users; NULL: it has not said who it is */
     struct login login;
     struct saved_login *saved_login; /* from before an AUTH inside MULTI; NULL: none */
@@ -287,31 +284,31 @@ struct connection {
     bool watch_failed;     /* or has not: then no transaction may rely on it */
     bool was_executed;     /* the transaction that `selects` */
     u8 next_database;      /* once the command that `selects` has completed */
-    u64 sent;              /* bytes */
-    u64 input_memory;      /* bytes of input, parser and transaction */
-    u64 flying_bytes;      /* of commands under way */
-    u64 charged;           /* bytes in the account */
+    bool port_sends;       /* the server thread keeps its hands off the socket */
+    bool broken;           /* the socket failed, or an answer had to be dropped */
+    bool in_dirty;         /* is in that list, which holds a reference */
+    bool in_port;
+    u64 sent;         /* bytes */
+    u64 input_memory; /* bytes of input, parser and transaction */
+    u64 flying_bytes; /* of commands under way */
+    u64 charged;      /* bytes in the account */
     struct place built_in[PLACES_BUILT_IN];
     struct place *places; /* ring, by number modulo capacity: built_in, or allocated */
     u32 capacity;         /* a power of two */
+    u32 completed;        /* places in PLACE_COMPLETED */
     u64 first;            /* number of the oldest place not yet in the output */
     u64 end;              /* number of the next place to be given */
     struct ordering ordering;
-    u32 completed;    /* places in PLACE_COMPLETED */
     u64 stored_bytes; /* answers in places */
     struct connection_lane lanes[LANE_COUNT];
+    u32 refused_places;
     _Atomic u32 deferred; /* slots in PLACE_DEFERRED; the port reads it without the lock */
     u64 deferred_from;    /* no earlier slot is deferred */
     u64 reads_end;        /* 1 + the slot of the newest unlogged read whose reply was kept */
     u64 popped_bytes;     /* of REPLY_POPPED replies, since all was last sent */
-    u32 refused_places;
-    u64 executed_end; /* 1 + the number of the newest write that may have been executed */
+    u64 executed_end;     /* 1 + the number of the newest write that may have been executed */
     /* The error for further commands; NULL: none. The port reads it without the lock. */
     const char *_Atomic refusal;
-    bool port_sends; /* the server thread keeps its hands off the socket */
-    bool broken;     /* the socket failed, or an answer had to be dropped */
-    bool in_dirty;   /* is in that list, which holds a reference */
-    bool in_port;
     struct connection *dirty_next; /* Guarded by the lists' lock, as port_next. */
     struct connection *port_next;
 
@@ -458,6 +455,8 @@ void connection_drop_input(struct connection *connection);
 u64 connection_memory(struct connection *connection);
 u64 connection_evictable(struct connection *connection);
 struct connection_progress connection_progress(struct connection *connection);
+/* Whether the server has commands of the connection, and a slot before `end` has no reply yet. */
+bool connection_awaits_server(struct connection *connection, u64 end);
 /* Unsent bytes that were removed from the store, at most. Thread: port. */
 u64 connection_popped(struct connection *connection);
 

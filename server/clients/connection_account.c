@@ -134,6 +134,14 @@ u64 connection_evictable(struct connection *connection)
     return memory;
 }
 
+bool connection_awaits_server(struct connection *connection, u64 end)
+{
+    mutex_lock(&connection->lock);
+    bool awaits = connection->flying_bytes > 0 && connection->first < end;
+    mutex_unlock(&connection->lock);
+    return awaits;
+}
+
 u64 connection_popped(struct connection *connection)
 {
     mutex_lock(&connection->lock);
@@ -146,12 +154,8 @@ u64 connection_popped(struct connection *connection)
 struct connection_progress connection_progress(struct connection *connection)
 {
     mutex_lock(&connection->lock);
-    struct connection_progress progress = {.commands = connection->commands,
-                                           .received = connection->received,
-                                           .sent = connection->sent,
-                                           .first = connection->first,
-                                           .end = connection->end,
-                                           .is_in_flight = connection->flying_bytes > 0};
+    struct connection_progress progress = {connection->commands, connection->received,
+                                           connection->sent};
     mutex_unlock(&connection->lock);
     return progress;
 }

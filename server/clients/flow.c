@@ -92,13 +92,13 @@ static bool grant_is_over(struct flow *flow)
     struct connection_progress progress = connection_progress(holder);
     grant->is_used = grant_is_used(grant);
     if (grant->is_used && grant->end == 0)
-        grant->end = progress.end;
-    bool awaits_server = progress.is_in_flight || awaits_window(flow, holder);
-    if (grant->is_used) {
-        awaits_server = progress.is_in_flight && progress.first < grant->end;
-        if (!awaits_server && !connection_needs_grant(flow->bounds, connection_unread(holder)))
-            return true;
-    }
+        grant->end = holder->end; /* only this thread changes it */
+    bool awaits_server = grant->is_used ? connection_awaits_server(holder, grant->end)
+                                        : connection_awaits_server(holder, UINT64_MAX) ||
+                                              awaits_window(flow, holder);
+    if (grant->is_used && !awaits_server &&
+        !connection_needs_grant(flow->bounds, connection_unread(holder)))
+        return true;
     u64 moved_bytes = progress.received + progress.sent;
     if (awaits_server || moved_bytes - grant->moved_bytes >= GRANT_BYTES_MIN) {
         grant->moved_bytes = moved_bytes;

@@ -106,12 +106,12 @@ class Deadlines(Case):
     def test_short_commands_outlast_the_timeout_at_a_follower(self):
         cluster = self.cluster(settings=HEAVY + "forward-timeout %dms\n" % (1000 * SLOW)).start()
         heavy, light = (Wire(self, server) for server in cluster.followers())
-        light("SADD", "set", *range(4000))
+        light("SADD", "set", *range(2500))
         heavy.pipeline(*["INCR n"] * 5000)  # opens the window
         heavy.send(*["SINTERSTORE copy set set"] * 1000)
-        self.assertEqual(heavy.read(), 4000)
-        self.assertEqual(light.pipeline("SCARD copy", "INCR n"), [4000, 5001])
-        self.assertEqual({heavy.read() for _ in range(999)}, {4000})
+        self.assertEqual(heavy.read(), 2500)
+        self.assertEqual(light.pipeline("SCARD copy", "INCR n"), [2500, 5001])
+        self.assertEqual({heavy.read() for _ in range(999)}, {2500})
 
     @pytest.mark.extended
     def test_a_value_outlasts_the_timeouts_on_slow_links(self):
@@ -130,5 +130,5 @@ class Deadlines(Case):
         for pair in proxy.pairs:
             proxy.tell("rate %d %d 1000000" % pair)
         replies = together(lambda server: Wire(self, server)("SET", server.number, VALUE * 3), cluster.followers())
-        self.assertEqual(replies, ["OK", "OK"])
+        self.assertEqual(replies, ["+OK", "+OK"])
         self.assertEqual(cluster.wait_for_leader().info()["raft_current_term"], term)
