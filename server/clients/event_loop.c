@@ -151,10 +151,13 @@ static size_t parse(struct clients *clients, struct connection *connection, cons
                                                ? &stranger_limits
                                                : &clients->limits;
         enum resp_result result = resp_parser_parse(parser, limits, data + done, size - done);
-        if (result == RESP_MORE) {
+        /* A skipped command that must wait keeps its parser too: its bytes are gone. */
+        if (result == RESP_MORE ||
+            (result == RESP_SKIPPED &&
+             dispatch_skipped(clients, connection, parser) == DISPATCH_WAIT)) {
             dispatch_row_ends(clients);
             connection->parser = parser;
-            return done;
+            return done + resp_parser_release(parser);
         }
         if (result == RESP_ERROR) {
             refuse_input(clients, connection, parser);
@@ -162,7 +165,7 @@ static size_t parse(struct clients *clients, struct connection *connection, cons
             break;
         }
         enum dispatched dispatched = DISPATCH_DONE;
-        if (parser->count > 0)
+        if (result == RESP_COMMAND && parser->count > 0)
             dispatched = dispatch_command(clients, connection, parser->arguments, parser->count);
         if (dispatched == DISPATCH_WAIT)
             break;

@@ -368,6 +368,10 @@ enum dispatched {
 enum dispatched dispatch_command(struct clients *clients, struct connection *connection,
                                  const struct kv_argument *arguments, u32 count);
 
+/* The same after RESP_SKIPPED: replies with the parser's error. */
+enum dispatched dispatch_skipped(struct clients *clients, struct connection *connection,
+                                 const struct resp_parser *parser);
+
 /* A descriptor that is open for no other purpose than to be given up; -1: none is left. */
 int clients_spare(const struct clients *clients);
 

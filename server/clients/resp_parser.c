@@ -5,12 +5,13 @@
 
 #include "common/memory.h"
 
-enum resp_kind { KIND_UNSEEN, KIND_COUNT, KIND_BULKS, KIND_INLINE };
+enum resp_kind { KIND_UNSEEN, KIND_COUNT, KIND_BULKS, KIND_INLINE, KIND_SKIPPED };
 
 enum {
     CAPACITY_MIN = 16,
     CAPACITY_KEPT = 1024,
     WORDS_KEPT = 4096,
+    SKIPPED_NAME_MAX = 64,       /* longer than any command's name */
     BULK_MAX = 512 * 1024 * 1024 /* Redis' bound: beyond it a number is no length at all */
 };
 
@@ -20,6 +21,7 @@ static enum resp_result parse_bulks(struct resp_parser *parser, const struct res
                                     const u8 *data, size_t size);
 static enum resp_result parse_inline(struct resp_parser *parser, const struct resp_limits *limits,
                                      const u8 *data, size_t size);
+static enum resp_result skip_bulks(struct resp_parser *parser, const u8 *data, size_t size);
 
 void resp_parser_init(struct resp_parser *parser)
 {
@@ -58,6 +60,15 @@ void resp_parser_reset(struct resp_parser *parser)
     }
 }
 
+size_t resp_parser_release(struct resp_parser *parser)
+{
+    if (parser->kind != KIND_SKIPPED)
+        return 0;
+    size_t released = parser->size - 1;
+    parser->size = 1;
+    return released;
+}
+
 size_t resp_parser_memory(const struct resp_parser *parser)
 {
     return parser->arguments_capacity * sizeof(*parser->arguments) +
@@ -66,6 +77,8 @@ size_t resp_parser_memory(const struct resp_parser *parser)
 
 size_t resp_parser_announced(const struct resp_parser *parser)
 {
+    if (parser->kind == KIND_SKIPPED)
+        return parser->size;
     return parser->size + (parser->bulk < 0 ? 0 : (size_t)parser->bulk + 2);
 }
 
@@ -83,6 +96,8 @@ enum resp_result resp_parser_parse(struct resp_parser *parser, const struct resp
         if (result != RESP_COMMAND || parser->kind == KIND_COUNT)
             return result;
     }
+    if (parser->kind == KIND_SKIPPED)
+        return skip_bulks(parser, data, size);
     return parse_bulks(parser, limits, data, size);
 }
 
@@ -104,14 +119,32 @@ static enum resp_result fail_count(struct resp_parser *parser, const struct resp
     return RESP_ERROR;
 }
 
-/* A too large command's refusal, which names the bound and where it is set. */
-static enum resp_result fail_size(struct resp_parser *parser, const struct resp_limits *limits)
+static void keep_name(struct resp_parser *parser, const u8 *data, size_t size)
 {
-    (void)snprintf(parser->error, sizeof(parser->error),
-                   "ERR Protocol error: the command is larger than %llu bytes (%s)",
-                   (unsigned long long)limits->bytes_max,
-                   limits->before_auth ? "the limit before AUTH" : "client-input-bytes");
-    return RESP_ERROR;
+    buffer_append(&parser->words, data, u64_min(size, SKIPPED_NAME_MAX - parser->words.size));
+}
+
+static void begin_skipping(struct resp_parser *parser, const u8 *data)
+{
+    parser->kind = KIND_SKIPPED;
+    buffer_clear(&parser->words);
+    (void)buffer_reserve(&parser->words, SKIPPED_NAME_MAX);
+    if (parser->count > 0)
+        keep_name(parser, data + parser->places[0].offset, parser->places[0].size);
+}
+
+/* The argument just announced makes the command too large. */
+static enum resp_result refuse_size(struct resp_parser *parser, const struct resp_limits *limits,
+                                    const u8 *data, size_t size)
+{
+    (void)snprintf(
+        parser->error, sizeof(parser->error), "ERR %sthe command is larger than %llu bytes (%s)",
+        limits->before_auth ? "Protocol error: " : "", (unsigned long long)limits->bytes_max,
+        limits->before_auth ? "the limit before AUTH" : "client-input-bytes");
+    if (limits->before_auth)
+        return RESP_ERROR;
+    begin_skipping(parser, data);
+    return skip_bulks(parser, data, size);
 }
 
 /* Room for one more place, of at most `expected`. */
@@ -181,20 +214,25 @@ static enum resp_result parse_count(struct resp_parser *parser, const struct res
     case NUMBER_BROKEN:
         return fail(parser, "invalid multibulk length");
     }
-    if (count > (i64)limits->arguments_max)
+    if (count > (limits->before_auth ? (i64)limits->arguments_max : INT32_MAX))
         return fail_count(parser, limits);
     parser->size = offset;
     if (count > 0) {
         parser->expected = (u32)count;
         parser->kind = KIND_BULKS;
     }
+    if (count > (i64)limits->arguments_max) {
+        (void)snprintf(parser->error, sizeof(parser->error),
+                       "ERR the command has more than %u arguments; split it",
+                       limits->arguments_max);
+        begin_skipping(parser, data);
+    }
     return RESP_COMMAND;
 }
 
 /* The "$<size>" line of the argument that begins at `*offset`. */
-static enum resp_result parse_bulk_size(struct resp_parser *parser,
-                                        const struct resp_limits *limits, const u8 *data,
-                                        size_t size, size_t *offset)
+static inline enum resp_result parse_bulk_size(struct resp_parser *parser, const u8 *data,
+                                               size_t size, size_t *offset)
 {
     if (*offset == size)
         return RESP_MORE;
@@ -216,11 +254,8 @@ static enum resp_result parse_bulk_size(struct resp_parser *parser,
     case NUMBER_BROKEN:
         return fail(parser, "invalid bulk length");
     }
-    /* Refused when it is announced, so that nobody makes us keep what can never be used. */
     if (parser->bulk < 0 || parser->bulk > BULK_MAX)
         return fail(parser, "invalid bulk length");
-    if (at + (u64)parser->bulk + 2 > limits->bytes_max)
-        return fail_size(parser, limits);
     *offset = at;
     return RESP_COMMAND;
 }
@@ -232,9 +267,13 @@ static enum resp_result parse_bulks(struct resp_parser *parser, const struct res
     enum resp_result result = RESP_COMMAND;
     while (parser->count < parser->expected) {
         if (parser->bulk < 0) {
-            result = parse_bulk_size(parser, limits, data, size, &offset);
+            result = parse_bulk_size(parser, data, size, &offset);
             if (result != RESP_COMMAND)
                 break;
+            if (offset + (u64)parser->bulk + 2 > limits->bytes_max) {
+                parser->size = offset;
+                return refuse_size(parser, limits, data, size);
+            }
         }
         size_t bulk = (size_t)parser->bulk;
         if (size - offset < bulk + 2) {
@@ -257,6 +296,33 @@ static enum resp_result parse_bulks(struct resp_parser *parser, const struct res
         parser->arguments[i].size = parser->places[i].size;
     }
     return RESP_COMMAND;
+}
+
+/* As parse_bulks, but `bulk` counts down as the bytes pass. */
+static enum resp_result skip_bulks(struct resp_parser *parser, const u8 *data, size_t size)
+{
+    while (parser->count < parser->expected) {
+        if (parser->bulk < 0) {
+            enum resp_result result = parse_bulk_size(parser, data, size, &parser->size);
+            if (result != RESP_COMMAND)
+                return result;
+        }
+        size_t part = u64_min((u64)parser->bulk, size - parser->size);
+        if (parser->count == 0)
+            keep_name(parser, data + parser->size, part);
+        parser->size += part;
+        parser->bulk -= (i64)part;
+        if (size - parser->size < 2)
+            return RESP_MORE;
+        if (data[parser->size] != '\r' || data[parser->size + 1] != '\n')
+            return fail(parser, "expected CRLF after a bulk string");
+        parser->size += 2;
+        parser->bulk = -1;
+        parser->count++;
+    }
+    reserve_arguments(parser, 1);
+    parser->arguments[0] = (struct kv_argument){parser->words.data, (u32)parser->words.size};
+    return RESP_SKIPPED;
 }
 
 /* ---- inline commands ---- */

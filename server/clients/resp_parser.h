@@ -8,6 +8,9 @@
  * Memory follows the bytes that have come, whatever was announced: eight bytes an argument while
  * the command is incomplete, and sixteen more when it is there.
  *
+ * A command that exceeds the limits is read to its end without being kept, because clients send a
+ * whole command before they read the reply. Before authentication it is a protocol error instead.
+ *
  * Accepted form:
  *   *<count>\r\n and then count times $<size>\r\n<size bytes>\r\n, numbers in canonical decimal;
  *   count <= 0 is an empty command; anything that does not begin with '*' is a line of words up to
@@ -32,6 +35,7 @@ enum {
 enum resp_result {
     RESP_COMMAND, /* arguments and size are valid */
     RESP_MORE,    /* the command is not complete yet */
+    RESP_SKIPPED, /* it exceeded the limits; size, error and arguments[0], its name, are valid */
     RESP_ERROR    /* the bytes are no command; error says why; nothing can be read any more */
 };
 
@@ -54,7 +58,7 @@ struct resp_parser {
     u32 count;
     size_t size; /* bytes of the command; while it is incomplete: those already looked at */
 
-    char error[RESP_ERROR_SIZE]; /* after RESP_ERROR: text of the error answer, without '-' */
+    char error[RESP_ERROR_SIZE]; /* after RESP_ERROR or RESP_SKIPPED: the reply, without '-' */
 
     u8 kind;      /* enum resp_kind of resp_parser.c: what the first byte said; 0: not seen */
     u32 expected; /* arguments announced */
@@ -62,7 +66,7 @@ struct resp_parser {
     u32 arguments_capacity;
     u32 places_capacity;
     struct resp_place *places; /* of a RESP command's arguments, `count` of them */
-    struct buffer words;       /* of an inline command, quoting undone */
+    struct buffer words;       /* of an inline command, quoting undone; or a skipped one's name */
 };
 
 void resp_parser_init(struct resp_parser *parser);
@@ -70,6 +74,10 @@ void resp_parser_deinit(struct resp_parser *parser);
 
 /* Makes ready for the next command; the caller has dropped `size` bytes, or begins again. */
 void resp_parser_reset(struct resp_parser *parser);
+
+/* Returns how many bytes the caller must now drop: 0 unless the command is being skipped. At
+ * least one byte remains, so that the caller's input still shows an incomplete command. */
+size_t resp_parser_release(struct resp_parser *parser);
 
 /* Bytes allocated for the command under way. */
 size_t resp_parser_memory(const struct resp_parser *parser);
@@ -79,7 +87,7 @@ size_t resp_parser_memory(const struct resp_parser *parser);
 size_t resp_parser_announced(const struct resp_parser *parser);
 
 /* Goes on with the command that begins at `data`, of which `size` bytes are there by now (and
- * perhaps of further commands behind it). */
+ * perhaps of further commands behind it). RESP_SKIPPED repeats until the parser is reset. */
 enum resp_result resp_parser_parse(struct resp_parser *parser, const struct resp_limits *limits,
                                    const u8 *data, size_t size);
 

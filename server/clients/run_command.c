@@ -1,16 +1,14 @@
 /* run_command.c - what becomes of a parsed command: answered here, or sent to the server. */
 #include "common/clock.h"
 #include "server/clients/admission.h"
+#include "server/clients/argument_limit.h"
 #include "server/clients/key_listing.h"
 #include "server/clients/login.h"
 #include "server/clients/push/blocking.h"
 #include "server/clients/transaction.h"
 #include "server/kv/kv_group_arguments.h"
 
-enum {
-    CAPACITY_KEPT = 64 * 1024,
-    LOCAL_ARGUMENTS_MAX = 1024 /* each may make the port look through all connections or commands */
-};
+enum { CAPACITY_KEPT = 64 * 1024 };
 
 /* ---- to the server ---- */
 
@@ -235,13 +233,10 @@ static enum dispatched dispatch_local(struct clients *clients, struct connection
         .number = command_table_number(command),
     };
     u64 began_ns = command_has(command, LOCAL_INSTANT) ? 0 : clock_monotonic_ns();
-    if (count > LOCAL_ARGUMENTS_MAX)
-        reply_error(&call.reply, "ERR '%s' takes at most %d arguments", command->name,
-                    LOCAL_ARGUMENTS_MAX - 1);
-    else if (command_arity_fits(command->arity, count))
-        command->run(&call);
-    else
+    if (!command_arity_fits(command->arity, count))
         command_refuse_arity(&call, command->name);
+    else if (argument_limit_check(&call))
+        command->run(&call);
     if (connection->closed)
         return DISPATCH_END;
     if (call.submitted)
@@ -467,8 +462,19 @@ static enum dispatched dispatch_one(struct clients *clients, struct connection *
     return dispatch_unknown(clients, connection, arguments, count);
 }
 
-enum dispatched dispatch_command(struct clients *clients, struct connection *connection,
-                                 const struct kv_argument *arguments, u32 count)
+static enum dispatched dispatch_refused(struct clients *clients, struct connection *connection,
+                                        const struct kv_argument *name, const char *error)
+{
+    buffer_clear(&clients->reply);
+    reply_error(&(struct reply){&clients->reply, connection->protocol}, "%s", error);
+    fail_watch(connection, kv_command_find(name->data, name->size));
+    return dispatch_denied(clients, connection);
+}
+
+/* If `error` is not NULL, it is the reply, and the command does not run. */
+static enum dispatched dispatch_or_refuse(struct clients *clients, struct connection *connection,
+                                          const struct kv_argument *arguments, u32 count,
+                                          const char *error)
 {
     /* CLIENT REPLY SKIP itself sets it again for the command behind it. */
     bool quiet = connection->quiet_next;
@@ -476,7 +482,9 @@ enum dispatched dispatch_command(struct clients *clients, struct connection *con
     connection->quiet_next = false;
     if (connection->tracked != NULL)
         tracking_begin_command(connection, &arguments[0]);
-    enum dispatched done = dispatch_one(clients, connection, arguments, count);
+    enum dispatched done = error == NULL
+                               ? dispatch_one(clients, connection, arguments, count)
+                               : dispatch_refused(clients, connection, &arguments[0], error);
     connection->quiet_this = false;
     if (clients->monitors.line.size > 0)
         monitors_finish(&clients->monitors, &clients->push, done != DISPATCH_WAIT);
@@ -490,4 +498,16 @@ enum dispatched dispatch_command(struct clients *clients, struct connection *con
     connection->commands++;
     clients->counters.commands++;
     return done;
+}
+
+enum dispatched dispatch_command(struct clients *clients, struct connection *connection,
+                                 const struct kv_argument *arguments, u32 count)
+{
+    return dispatch_or_refuse(clients, connection, arguments, count, NULL);
+}
+
+enum dispatched dispatch_skipped(struct clients *clients, struct connection *connection,
+                                 const struct resp_parser *parser)
+{
+    return dispatch_or_refuse(clients, connection, parser->arguments, 1, parser->error);
 }

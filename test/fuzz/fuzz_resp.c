@@ -25,11 +25,11 @@ static void note_number(struct buffer *to, u32 number)
     buffer_append(to, bytes, sizeof(bytes));
 }
 
-static void note_command(struct reading *reading, const struct resp_parser *parser)
+static void note_command(struct reading *reading, const struct resp_parser *parser, u32 count)
 {
-    ASSERT(parser->count <= ARGUMENTS_MAX);
-    note_number(&reading->commands, parser->count);
-    for (u32 i = 0; i < parser->count; i++) {
+    ASSERT(count <= ARGUMENTS_MAX);
+    note_number(&reading->commands, count);
+    for (u32 i = 0; i < count; i++) {
         note_number(&reading->commands, parser->arguments[i].size);
         if (parser->arguments[i].size > 0)
             buffer_append(&reading->commands, parser->arguments[i].data, parser->arguments[i].size);
@@ -46,14 +46,15 @@ static void parse(const u8 *data, size_t size, struct rng *rng, struct reading *
     reading->end = RESP_MORE;
     for (size_t at = 0; reading->end != RESP_ERROR;) {
         enum resp_result result = resp_parser_parse(&parser, &limits, data + at, arrived - at);
-        if (result == RESP_COMMAND) {
+        if (result == RESP_COMMAND || result == RESP_SKIPPED) {
             ASSERT(parser.size > 0 && parser.size <= arrived - at);
-            note_command(reading, &parser);
+            note_command(reading, &parser, result == RESP_SKIPPED ? 1 : parser.count);
             at += parser.size;
             resp_parser_reset(&parser);
             continue;
         }
         reading->end = result;
+        at += resp_parser_release(&parser);
         if (result == RESP_ERROR)
             memcpy(reading->error, parser.error, sizeof(reading->error));
         if (arrived == size)

@@ -94,10 +94,10 @@ class Costs(Case):
                 self.assertEqual(client.exists(*pairs), 40000)
                 self.assertEqual(client.delete(*pairs), 40000)
             with through.raw() as connection:
-                connection.sendall(b"*1048577\r\n")
-                self.assertIn(b"invalid multibulk length", connection.recv(1000))
+                connection.sendall(b"*1048577\r\n" + b"$0\r\n\r\n" * 1048577)
+                self.assertIn(b"more than 1048576 arguments", connection.recv(1000))
             with through.raw() as connection:
-                connection.sendall(b"*2\r\n$4\r\nECHO\r\n$16777216\r\n")
+                connection.sendall(b"*2\r\n$4\r\nECHO\r\n$16777216\r\n" + bytes(16777216) + b"\r\n")
                 self.assertIn(b"larger than 16777216 bytes (client-input-bytes)",
                               connection.recv(1000))
         digests = cluster.wait_until_equal()

@@ -1,15 +1,13 @@
 /* client_commands.c - CLIENT: connections, their names, and what they do. */
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "common/memory.h"
 #include "server/clients/commands.h"
 #include "server/clients/push/blocked.h"
 #include "server/clients/transaction.h"
 
-enum {
-    NAME_MAX_BYTES = 4096,
-    LISTED_IDS_MAX = 1024 /* no command of the port's own has more arguments */
-};
+enum { NAME_MAX_BYTES = 4096 };
 
 /* ---- names ---- */
 
@@ -163,14 +161,21 @@ static bool read_type(struct call *call, const struct kv_argument *type, enum cl
     return known;
 }
 
+static int compare_ids(const void *one, const void *other)
+{
+    u64 left = *(const u64 *)one;
+    u64 right = *(const u64 *)other;
+    return (left > right) - (left < right);
+}
+
+/* `ids` is sorted; NULL lists every client of the type. */
 static void put_list(struct call *call, enum client_type type, const u64 *ids, u32 count)
 {
     struct buffer text;
     buffer_init(&text);
     for (struct connection *at = call->clients->connections; at != NULL; at = at->next) {
-        bool listed = ids == NULL;
-        for (u32 i = 0; i < count && !listed; i++)
-            listed = ids[i] == at->id;
+        bool listed =
+            ids == NULL || bsearch(&at->id, ids, count, sizeof(*ids), compare_ids) != NULL;
         if (listed && has_type(at, type))
             write_client(call->clients, at, &text);
     }
@@ -180,16 +185,18 @@ static void put_list(struct call *call, enum client_type type, const u64 *ids, u
 
 static void list_by_ids(struct call *call)
 {
-    u64 ids[LISTED_IDS_MAX];
     u32 count = call->count - 3;
-    ASSERT(count <= LISTED_IDS_MAX);
+    u64 *ids = memory_alloc_zero(count, sizeof(*ids));
     for (u32 i = 0; i < count; i++) {
         if (!argument_number(&call->arguments[3 + i], &ids[i])) {
             reply_error(&call->reply, "ERR Invalid client ID");
+            memory_free(ids);
             return;
         }
     }
+    qsort(ids, count, sizeof(*ids), compare_ids);
     put_list(call, CLIENT_ANY, ids, count);
+    memory_free(ids);
 }
 
 /* CLIENT LIST [TYPE type] | [ID id...]. */

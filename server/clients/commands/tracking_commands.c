@@ -12,7 +12,7 @@ struct tracking_request {
     struct connection *target;
     u32 prefix_count;
     u64 prefix_bytes;
-    const struct kv_argument *prefixes[PREFIXES_MAX / 2]; /* a command has no room for more */
+    const struct kv_argument *prefixes[PREFIXES_MAX]; /* check_mode rejects a higher count */
 };
 
 /* Each of these functions returns an error message, or NULL. */
@@ -45,8 +45,10 @@ static const char *parse_options(const struct call *call, struct tracking_reques
             if (error != NULL)
                 return error;
         } else if (kv_word_is(word, "prefix") && has_value) {
-            ASSERT(request->prefix_count < ARRAY_LENGTH(request->prefixes));
-            request->prefixes[request->prefix_count++] = &call->arguments[++i];
+            i++;
+            if (request->prefix_count < PREFIXES_MAX)
+                request->prefixes[request->prefix_count] = &call->arguments[i];
+            request->prefix_count++;
             request->prefix_bytes += call->arguments[i].size;
         } else if (kv_word_is(word, "bcast")) {
             request->broadcast = true;

@@ -213,11 +213,9 @@ START_TEST(input__protocol_errors_end_the_connection)
     static const char *const cases[][2] = {
         {"*x\r\n", "-ERR Protocol error: invalid multibulk length\r\n"},
         {"*1\r\n$99999999999\r\n", "-ERR Protocol error: invalid bulk length\r\n"},
-        {"*1\r\n$16777216\r\n", "-ERR Protocol error: the command is larger than 16777216 bytes "
-                                "(client-input-bytes)\r\n"},
         {"*1\r\n$-5\r\n", "-ERR Protocol error: invalid bulk length\r\n"},
         {"*1\r\n:5\r\n", "-ERR Protocol error: expected '$', got ':'\r\n"},
-        {"*9999\r\n", "-ERR Protocol error: invalid multibulk length\r\n"},
+        {"*2147483648\r\n", "-ERR Protocol error: invalid multibulk length\r\n"},
         {"SET k \"x\r\n", "-ERR Protocol error: unbalanced quotes in request\r\n"},
         {"PING\r\n*z\r\nPING\r\n", "+PONG\r\n-ERR Protocol error: invalid multibulk length\r\n"},
         {"GET k\r\n*z\r\n", "$-1\r\n-ERR Protocol error: invalid multibulk length\r\n"},

@@ -5,7 +5,7 @@
 #include "server/clients/resp_parser.h"
 #include "test/unit/support/unit.h"
 
-static const struct resp_limits limits = {.arguments_max = 1000, .bytes_max = 1024 * 1024};
+static struct resp_limits limits = {.arguments_max = 1000, .bytes_max = 1024 * 1024};
 
 /* All that was parsed, as text: each argument in brackets, each command ended by ';', an error
  * after '!'. Feeds the bytes in pieces: up to cuts[0], then up to cuts[1], ... and the rest. */
@@ -32,13 +32,20 @@ static void parse_pieces(const u8 *data, size_t size, const size_t *cuts, size_t
         }
         for (;;) {
             enum resp_result result = resp_parser_parse(&parser, &limits, held.data, held.size);
-            if (result == RESP_MORE)
+            if (result == RESP_MORE) {
+                size_t released = resp_parser_release(&parser);
+                if (released > 0)
+                    buffer_drop_front(&held, released);
+                ck_assert_uint_le(held.size, limits.bytes_max + RESP_NUMBER_LINE_MAX);
                 break;
+            }
             if (result == RESP_ERROR) {
                 buffer_append_format(story, "!%s", parser.error);
                 goto out;
             }
-            for (u32 i = 0; i < parser.count; i++) {
+            if (result == RESP_SKIPPED)
+                buffer_append_string(story, parser.error);
+            for (u32 i = 0; i < (result == RESP_SKIPPED ? 1 : parser.count); i++) {
                 buffer_append_string(story, "[");
                 buffer_append(story, parser.arguments[i].data, parser.arguments[i].size);
                 buffer_append_string(story, "]");
@@ -119,9 +126,6 @@ START_TEST(parse__inline_line_too_long)
 }
 END_TEST
 
-static const char too_large[] = "!ERR Protocol error: the command is larger than 1048576 bytes "
-                                "(client-input-bytes)";
-
 START_TEST(parse__malformed_lengths)
 {
     static const char *const multibulk[] = {
@@ -138,7 +142,7 @@ START_TEST(parse__malformed_lengths)
     for (size_t i = 0; i < ARRAY_LENGTH(multibulk); i++)
         assert_story(multibulk[i], strlen(multibulk[i]),
                      "!ERR Protocol error: invalid multibulk length");
-    assert_story("*1001\r\n", 7, "!ERR Protocol error: invalid multibulk length");
+    ASSERT_STORY("*2147483648\r\n", "!ERR Protocol error: invalid multibulk length");
     for (size_t i = 0; i < ARRAY_LENGTH(bulk); i++)
         assert_story(bulk[i], strlen(bulk[i]), "!ERR Protocol error: invalid bulk length");
     ASSERT_STORY("*1\r\nPING\r\n", "!ERR Protocol error: expected '$', got 'P'");
@@ -147,19 +151,32 @@ START_TEST(parse__malformed_lengths)
 }
 END_TEST
 
-START_TEST(parse__huge_announcement_is_refused_before_it_comes)
+START_TEST(parse__oversized_commands_are_skipped_at_every_split)
 {
-    /* Two arguments that fit alone, but not together. */
-    struct buffer text;
-    buffer_init(&text);
-    buffer_append_string(&text, "*2\r\n$600000\r\n");
-    memset(buffer_reserve(&text, 600000), 'a', 600000);
-    text.size += 600000;
-    buffer_append_string(&text, "\r\n$600000\r\n");
-    assert_story((const char *)text.data, text.size, too_large);
-    buffer_deinit(&text);
-    ASSERT_STORY("*1\r\n$1048577\r\n", too_large);
-    ASSERT_STORY("*1\r\n$536870912\r\n", too_large);
+    static const char text[] =
+        "*3\r\n$3\r\nSET\r\n$70\r\n0123456789012345678901234567890123456789012345678901234567"
+        "\r\nFLUSHALL\r\n\r\n$1\r\nv\r\n"
+        "*3\r\n$3\r\nDEL\r\n$5\r\nalone\r\n$5\r\nfits!\r\n"
+        "*4\r\n$5\r\nWATCH\r\n$0\r\n\r\n$1\r\nb\r\n$1\r\nc\r\nPING\r\n*9\r\n$1\r\nabc";
+    const struct resp_limits usual = limits;
+    limits = (struct resp_limits){.arguments_max = 3, .bytes_max = 30};
+    for (size_t first = 0; first < sizeof(text); first++) {
+        for (size_t second = first; second < sizeof(text); second += 3) {
+            struct buffer story;
+            buffer_init(&story);
+            parse_pieces((const u8 *)text, sizeof(text) - 1, (size_t[]){first, second}, 2, &story);
+            ck_assert_str_eq((const char *)story.data,
+                             "ERR the command is larger than 30 bytes (client-input-bytes)[SET];"
+                             "ERR the command is larger than 30 bytes (client-input-bytes)[DEL];"
+                             "ERR the command has more than 3 arguments; split it[WATCH];[PING];"
+                             "!ERR Protocol error: expected CRLF after a bulk string");
+            buffer_deinit(&story);
+        }
+    }
+    limits.before_auth = true;
+    ASSERT_STORY("*1\r\n$31\r\n", "!ERR Protocol error: the command is larger than 30 bytes "
+                                  "(the limit before AUTH)");
+    limits = usual;
 }
 END_TEST
 
