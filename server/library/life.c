@@ -213,9 +213,12 @@ static enum error_code open_server(struct mailraft *server, struct error *error)
         world.trace = &server->trace.trace;
     }
     u64 memory_bytes = find_memory_limit(server);
+    bool host_is_small = size_defaults_host_is_small(memory_bytes, server->data);
     struct server_options options;
     mutex_lock(&server->settings.lock);
     server->settings.memory_bytes = memory_bytes;
+    server->settings.values.size_defaults.host_is_small = host_is_small;
+    size_defaults_apply(&server->settings.values);
     settings_server_options(&server->settings, rng_entropy(), &options);
     u64 history_bytes = server->settings.values.watch_history_bytes;
     mutex_unlock(&server->settings.lock);
@@ -253,6 +256,10 @@ static enum error_code open_peers(struct mailraft *server, struct error *error)
     struct member_limits own;
     settings_limits(&server->settings, &own);
     limits_init(&server->limits, &own);
+    const struct member_limits old =
+        size_defaults_of_old_members(&server->settings.values.size_defaults);
+    if (!metadata->blank)
+        limits_assume(&server->limits, &old);
     options.limits = &server->limits;
     publications_init(&server->publications, PUBLICATIONS_BYTES);
     if (server->options.machine == NULL)

@@ -90,8 +90,23 @@ static bool sync_directory_of(const char *path)
     return is_good;
 }
 
+/* A new line can change the default of another setting, which then needs a line too. */
+static enum error_code add_changed_defaults(struct settings *settings, int fd, const char *aside,
+                                            struct rewriting *rewriting, struct error *error)
+{
+    size_t names_size = rewriting->names.size;
+    enum error_code code =
+        settings_compare(settings, aside, rewriting->given, take_difference, rewriting, error);
+    if (code != ERROR_NONE || rewriting->names.size == names_size)
+        return code;
+    if (ftruncate(fd, 0) != 0 || lseek(fd, 0, SEEK_SET) != 0 || !write_all(fd, &rewriting->text) ||
+        fsync(fd) != 0)
+        return error_set_errno(error, ERROR_IO, errno, "write %s", aside);
+    return ERROR_NONE;
+}
+
 static enum error_code replace(struct settings *settings, const char *path,
-                               const struct rewriting *rewriting, const struct stat *as,
+                               struct rewriting *rewriting, const struct stat *as,
                                struct error *error)
 {
     size_t size = strlen(path) + sizeof(".XXXXXX");
@@ -106,6 +121,8 @@ static enum error_code replace(struct settings *settings, const char *path,
     enum error_code code = ERROR_NONE;
     if (!write_aside(fd, &rewriting->text, as))
         code = error_set_errno(error, ERROR_IO, errno, "write %s", aside);
+    if (code == ERROR_NONE && rewriting->names.size > 0)
+        code = add_changed_defaults(settings, fd, aside, rewriting, error);
     if (code == ERROR_NONE)
         code = settings_check_restart(settings, aside, rewriting->given, error);
     if (code == ERROR_NONE && rename(aside, path) != 0)

@@ -111,6 +111,7 @@ enum error_code settings_compare(struct settings *settings, const char *path, co
     settings_init(&overridden);
     mutex_lock(&settings->lock);
     file.values.no_clients = overridden.values.no_clients = settings->values.no_clients;
+    file.values.size_defaults.host_is_small = settings->values.size_defaults.host_is_small;
     mutex_unlock(&settings->lock);
     (void)!config_load(settings_table(), &overridden.values, path, &ignored);
     enum error_code code = settings_load_all(&file, path, given, error);
@@ -126,6 +127,9 @@ enum error_code settings_compare(struct settings *settings, const char *path, co
     if (code == ERROR_NONE) {
         mutex_lock(&settings->lock);
         settings->reread = file.values.configuration;
+        /* A new line that equals the current default is no difference, but it fixes the size. */
+        settings->values.size_defaults.for_input &= file.values.size_defaults.for_input;
+        settings->values.size_defaults.for_value &= file.values.size_defaults.for_value;
         mutex_unlock(&settings->lock);
     }
     settings_deinit(&overridden);
@@ -271,6 +275,9 @@ static enum error_code try_change(const struct settings_values *values, const ch
         if (config_set(settings_table(), changed, *key, value, true, error) != ERROR_NONE)
             return error->code;
     }
+    changed->size_defaults.for_input &= !is_in_change("client-input-bytes", change, size);
+    changed->size_defaults.for_value &= !is_in_change("max-value-bytes", change, size);
+    size_defaults_apply(changed);
     return settings_check_fit(changed, error);
 }
 

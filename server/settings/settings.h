@@ -11,6 +11,7 @@
 #include "server/clients/clients.h"
 #include "server/peers/peers.h"
 #include "server/replica/replica.h"
+#include "server/settings/size_defaults.h"
 
 enum { SECRET_SIZE_ADVISED = 16 }; /* bytes */
 
@@ -36,6 +37,7 @@ struct settings_values {
     struct faults faults; /* `fault`: a bad network on purpose */
     bool faults_allowed;  /* by the command line */
     bool no_clients;      /* `server` lines need no client= */
+    struct size_defaults size_defaults;
     u64 stop_timeout;
     u64 stop_grace;
     u64 watch_history_bytes;
@@ -106,7 +108,7 @@ WARN_UNUSED enum error_code settings_load_client(struct settings *settings, cons
 
 /* Reads the file once more, and calls `differs` for each key of which it says something else than
  * holds now, with both values as one would write them, or NULL for secrets; keys of the form of a
- * line are left out, as they are compared with the log: `reread` has them. Changes nothing else.
+ * line are left out, as they are compared with the log: `reread` has them. Changes no value.
  * Errors as settings_load. Blocks. */
 WARN_UNUSED enum error_code
 settings_compare(struct settings *settings, const char *path, const char *given,

@@ -103,6 +103,25 @@ class Rolling(SmallDisks):
     def levels(self, cluster):
         return {server.info().get("raft_feature_level") for server in cluster.running()}
 
+    def test_larger_default_values_wait_for_the_last_server(self):
+        cluster = self.old_cluster(CALM + "segment-bytes 64MiB\n")
+        value = "v" * 32 * MIB
+        self.change(cluster[1])
+        self.change(cluster[2])
+        self.lead(cluster, cluster[1])
+        client = cluster[1].client()
+        wait_until("the old limit applies", lambda: client.info("clients")["max_value_bytes"] == 8 * MIB)
+        self.assertRaisesRegex(redis.ResponseError, "client-input-bytes", client.set, "key", value)
+        # A server that has not met the old one accepts the value, and the old one must be able to store it.
+        cluster[3].end(signal.SIGTERM)
+        self.change(cluster[1])
+        cluster.wait_until_joined()
+        self.assertTrue(client.set("key", value))
+        cluster[3].start(binary=PREVIOUS)
+        self.assertEqual(len(set(cluster.wait_until_equal())), 1)
+        self.change(cluster[3])
+        wait_until("the new limit applies", lambda: client.info("clients")["max_value_bytes"] == 32 * MIB)
+
     def test_bitmaps_and_conditions_wait_for_the_last_server(self):
         cluster = self.old_cluster()
         self.assertEqual(Wire(self, cluster[1]).pipeline(["SET", "bits", "@" * 5000], "SET lock me"), ["+OK"] * 2)

@@ -198,6 +198,43 @@ END_TEST
 
 /* ---- loading ---- */
 
+START_TEST(load__default_sizes_fit_the_other_settings_and_the_host)
+{
+    static const struct {
+        const char *lines;
+        bool host_is_small;
+        u64 value_mib;
+        u64 input_mib;
+    } cases[] = {
+        {"", false, 32, 33},
+        {"", true, 8, 16},
+        {"segment-bytes 17MiB", false, 8, 16},
+        {"client-input-bytes 32MiB", false, 8, 32},
+        {"client-input-bytes 40MiB", false, 32, 40},
+        {"client-input-bytes 40MiB", true, 8, 40},
+        {"max-key-bytes 4MiB", false, 8, 33},
+        {"max-value-bytes 1MiB", false, 1, 33},
+        {"max-value-bytes 32MiB", true, 32, 33},
+        {"message-bytes 20MiB", true, 8, 33},
+        {"clients-memory-bytes 32MiB\nclient-output-bytes 1MiB", false, 8, 16},
+    };
+    for (size_t i = 0; i < ARRAY_LENGTH(cases); i++) {
+        char text[1024];
+        struct settings settings;
+        struct error error;
+        snprintf(text, sizeof(text), "%s\ncluster-id c\n%s", cases[i].lines, members);
+        settings_init(&settings);
+        settings.values.size_defaults.host_is_small = cases[i].host_is_small;
+        ck_assert_int_eq(settings_load_all(&settings, NULL, text, &error), ERROR_NONE);
+        ck_assert_uint_eq(settings.values.clients.limits.value_bytes_max, cases[i].value_mib * MIB);
+        ck_assert_uint_eq(settings.values.clients.input_bytes_max, cases[i].input_mib * MIB);
+        settings_deinit(&settings);
+    }
+    ck_assert(size_defaults_host_is_small(1023 * MIB, NULL));
+    ck_assert(!size_defaults_host_is_small(1024 * MIB, NULL));
+}
+END_TEST
+
 START_TEST(load__values_reach_the_rooms)
 {
     char text[1024];
@@ -286,10 +323,10 @@ START_TEST(load__each_refusal_says_where_and_what)
         {"dial 3 a:1 3 b:1", ":1: dial: server 3 is listed twice"},
         {"heartbeat 100ms", ": heartbeat must be at most half of the shortest election-timeout, or "
                             "followers time out on a healthy leader"},
-        {"max-value-bytes 16MiB",
+        {"max-value-bytes 16MiB\nclient-input-bytes 16MiB",
          ": client-input-bytes must hold max-value-bytes and max-key-bytes together and 1KiB "
          "more, or the largest values could not be sent"},
-        {"message-bytes 17MiB",
+        {"message-bytes 17MiB\nclient-input-bytes 16MiB",
          ": message-bytes must be at most client-input-bytes, or peers would refuse the largest "
          "messages"},
         {"segment-bytes 16MiB", ": segment-bytes must exceed client-input-bytes by 64KiB, or the "

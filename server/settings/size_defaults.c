@@ -1,0 +1,53 @@
+/* size_defaults.c - see size_defaults.h. */
+#include "server/settings/size_defaults.h"
+
+#include <sys/statvfs.h>
+
+#include "server/settings/settings.h"
+
+#define VALUE_SMALL (8 * MIB)
+#define INPUT_SMALL (16 * MIB)
+#define VALUE_LARGE (32 * MIB)
+#define INPUT_LARGE (33 * MIB)
+
+/* What the large sizes need. The volume's disk quota then holds four of the largest values. */
+#define MEMORY_MIN  (1024 * MIB)
+#define VOLUME_MIN  (512 * MIB)
+#define SEGMENT_MIN (64 * MIB)
+
+bool size_defaults_host_is_small(u64 memory_bytes, const char *directory)
+{
+    struct statvfs volume;
+    if (memory_bytes != 0 && memory_bytes < MEMORY_MIN)
+        return true;
+    /* Free space would give a different limit at each start. */
+    return directory != NULL && statvfs(directory, &volume) == 0 && volume.f_blocks != 0 &&
+           (u64)volume.f_blocks * volume.f_frsize < VOLUME_MIN;
+}
+
+void size_defaults_apply(struct settings_values *values)
+{
+    const struct size_defaults *defaults = &values->size_defaults;
+    struct clients_options *clients = &values->clients;
+    /* A custom state machine may rely on the size of its largest command. */
+    bool wants_large = !defaults->host_is_small && !values->no_clients;
+    u64 beside_value = clients->limits.key_bytes_max + KIB;
+    if (defaults->for_input) {
+        u64 value = defaults->for_value ? VALUE_SMALL : clients->limits.value_bytes_max;
+        u64 needed = u64_max(value + beside_value, values->server.message_bytes_max);
+        bool fits = values->server.segment_bytes >= SEGMENT_MIN &&
+                    clients->memory_bytes_max / 2 >= INPUT_LARGE;
+        clients->input_bytes_max =
+            fits && (wants_large || needed > INPUT_SMALL) ? INPUT_LARGE : INPUT_SMALL;
+    }
+    if (defaults->for_value) {
+        bool fits = VALUE_LARGE + beside_value <= clients->input_bytes_max;
+        clients->limits.value_bytes_max = fits && wants_large ? VALUE_LARGE : VALUE_SMALL;
+    }
+}
+
+struct member_limits size_defaults_of_old_members(const struct size_defaults *defaults)
+{
+    return (struct member_limits){.command_bytes = defaults->for_input ? INPUT_SMALL : 0,
+                                  .value_bytes = defaults->for_value ? VALUE_SMALL : 0};
+}
