@@ -174,6 +174,13 @@ void kv_history_mark_wanted(struct kv_history *history, u32 wanted)
     history->wanted = wanted;
 }
 
+/* One large value must not displace changes that no reader has had the time to see. The history
+ * then exceeds its limit by at most two values. */
+static u64 weight_of(const struct kv_history *history, const struct block *block)
+{
+    return block->size < 4 * MIB ? block->size : u64_min(block->size, history->bytes_max / 3);
+}
+
 void kv_history_note(struct kv_history *history, const struct kv_change *change,
                      struct block *block)
 {
@@ -202,7 +209,7 @@ void kv_history_note(struct kv_history *history, const struct kv_change *change,
         (void)block_hold(block);
         memcpy(to, &block, sizeof(block));
         chunk->apart++;
-        u64 more = block == history->last_block ? 0 : block->size;
+        u64 more = block == history->last_block ? 0 : weight_of(history, block);
         history->last_block = block;
         mutex_lock(&history->lock);
         chunk->weight += more;

@@ -83,6 +83,16 @@ class Oversized(Case):
         self.assertIn("left a command incomplete", server.log())
 
 
+class ChangeHistory(Case):
+    def test_values_larger_than_the_history_lose_no_notification(self):
+        server = self.cluster(1, CALM + "watch-history-bytes 2MiB\nnotify-keyspace-events EA\n").start()[1]
+        wire, client, value = Wire(self, server), server.client(), bytes(4 * MIB)
+        wire("SUBSCRIBE __keyevent@0__:set")
+        for _ in range(4):
+            client.mset({"before": 1, "large": value, "after": 1})
+            self.assertEqual([wire.read()[2] for _ in range(3)], ["before", "large", "after"])
+
+
 class DefaultSizes(SmallDisks):
     def test_they_follow_other_settings_and_survive_a_rewrite(self):
         cluster = self.cluster(1, CALM + DEFAULT_SEGMENTS).start()
