@@ -11,9 +11,15 @@
 #include "server/clients/clients.h"
 #include "server/peers/peers.h"
 #include "server/replica/replica.h"
-#include "server/settings/size_defaults.h"
 
 enum { SECRET_SIZE_ADVISED = 16 }; /* bytes */
+
+/* See size_defaults.c. */
+struct size_defaults {
+    bool for_value; /* max-value-bytes was not set */
+    bool for_input; /* client-input-bytes was not set */
+    bool host_is_small;
+};
 
 /* What the rows of settings_table.c point at. */
 struct settings_values {
@@ -142,6 +148,16 @@ void settings_clients_options(struct settings *settings, struct clients_options 
 /* Checks what no single line can show: that the values fit together. Errors: ERROR_CONFIG. */
 WARN_UNUSED enum error_code settings_check_fit(const struct settings_values *values,
                                                struct error *error);
+
+/* Whether memory, or the volume of `directory`, is too small for the larger defaults. 0 and NULL
+ * mean unknown. Blocks. */
+bool size_defaults_host_is_small(u64 memory_bytes, const char *directory);
+
+/* Chooses the sizes that were not set, from the other values. */
+void size_defaults_apply(struct settings_values *values);
+
+/* The smaller defaults, which earlier releases have, for the sizes that were not set; else 0. */
+struct member_limits size_defaults_of_old_members(const struct size_defaults *defaults);
 
 /* Records that other hosts can reach the peer port, and validates the settings (`context`) with
  * that, now and at every change. Errors: ERROR_CONFIG. */

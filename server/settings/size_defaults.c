@@ -1,6 +1,8 @@
-/* size_defaults.c - see size_defaults.h. */
-#include "server/settings/size_defaults.h"
-
+/* size_defaults.c - the defaults of max-value-bytes and client-input-bytes.
+ *
+ * They are 32 MiB and 33 MiB, but 8 MiB and 16 MiB on a small host, or where the other settings
+ * leave no room. So whatever is valid with the smaller pair is accepted, and whether a
+ * configuration is valid does not depend on the host. Thread: any. */
 #include <sys/statvfs.h>
 
 #include "server/settings/settings.h"
