@@ -123,7 +123,8 @@ class DefaultSizes(SmallDisks):
 
     @pytest.mark.extended
     def test_the_largest_value_at_a_follower_in_a_snapshot_and_in_a_backup(self):
-        cluster = self.cluster(3, HEAVY + DEFAULT_SEGMENTS + NO_TRAIL + "leader-wait 60s\nforward-timeout 60s\n").start()
+        waits = "leader-wait 60s\nforward-timeout 60s\n"
+        cluster = self.cluster(3, HEAVY + DEFAULT_SEGMENTS + NO_TRAIL + waits).start()
         follower, absent = cluster.followers()
         absent.end(signal.SIGKILL)
         last_index = cluster.wait_for_leader().info()["raft_last_index"]

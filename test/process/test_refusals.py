@@ -230,7 +230,7 @@ class Refusals(Case):
     def test_garbage_to_the_client_port(self):
         cluster = self.cluster().start()
         cases = [(b"*1\r\n+PING\r\n", b"-ERR"), (b"*-5\r\n*1\r\n$x\r\n", b"-ERR"),
-                 (b"*1\r\n$99999999999999\r\n", b"-ERR"), (b"*99999999\r\n", b"-ERR"),
+                 (b"*1\r\n$99999999999999\r\n", b"-ERR"), (b"*9999999999\r\n", b"-ERR"),
                  (b"*2\r\n$3\r\nGET\r\n$-1\r\n", b"-ERR"), (b"x" * 200000, b"-ERR")]
         for data, answer in cases:
             got = self.send_and_wait_for_end(cluster[1].port, data)
@@ -317,6 +317,6 @@ class Refusals(Case):
                 client.append("k" * 1024, "v")
             self.assertEqual(client.strlen("k" * 1024), 64 * 1024)
         answer = self.send_and_wait_for_end(
-            cluster[1].port, b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1000000\r\n" + b"x" * 1000000)
-        self.assertEqual(answer[:1], b"-", answer)
+            cluster[1].port, b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1000000\r\n" + b"x" * 1000000 + b"\r\nQUIT\r\n")
+        self.assertRegex(answer, rb"^-ERR .*client-input-bytes.\r\n\+OK\r\n$")
         self.assert_unharmed(cluster)

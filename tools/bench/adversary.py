@@ -113,7 +113,7 @@ def many_arguments(port, until):
         line.send(command("MSET", *pairs))
         line.lines(1)
     with Line(port, until) as line:
-        line.send(command("SET", "adversary:over", b"o" * (17 * MIB)))
+        line.send(command("SET", "adversary:over", b"o" * (34 * MIB)))
         line.lines(1)
 
 
