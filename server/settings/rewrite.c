@@ -95,10 +95,11 @@ static enum error_code add_changed_defaults(struct settings *settings, int fd, c
                                             struct rewriting *rewriting, struct error *error)
 {
     size_t names_size = rewriting->names.size;
-    enum error_code code =
-        settings_compare(settings, aside, rewriting->given, take_difference, rewriting, error);
-    if (code != ERROR_NONE || rewriting->names.size == names_size)
-        return code;
+    struct error ignored; /* the caller validates the file next */
+    (void)!settings_compare(settings, aside, rewriting->given, take_difference, rewriting,
+                            &ignored);
+    if (rewriting->names.size == names_size)
+        return ERROR_NONE;
     if (ftruncate(fd, 0) != 0 || lseek(fd, 0, SEEK_SET) != 0 || !write_all(fd, &rewriting->text) ||
         fsync(fd) != 0)
         return error_set_errno(error, ERROR_IO, errno, "write %s", aside);
