@@ -118,9 +118,10 @@ class Rolling(SmallDisks):
         cluster.wait_until_joined()
         self.assertTrue(client.set("key", value))
         cluster[3].start(binary=PREVIOUS)
-        self.assertEqual(len(set(cluster.wait_until_equal())), 1)
+        cluster.wait_until_equal()
         self.change(cluster[3])
         wait_until("the new limit applies", lambda: client.info("clients")["max_value_bytes"] == 32 * MIB)
+        self.assertEqual(len(set(cluster.wait_until_equal())), 1)
 
     def test_bitmaps_and_conditions_wait_for_the_last_server(self):
         cluster = self.old_cluster()
