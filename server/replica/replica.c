@@ -39,6 +39,7 @@ void server_apply_options(struct server *server)
     raft->heartbeat_ns = server->options.heartbeat_ns;
     raft->holds_feature_level = server->options.holds_feature_level;
     raft->paper_only = server->options.paper_only;
+    raft->paper_strict = server->options.paper_strict;
     raft->lease_ns = raft->paper_only ? 0 : server->options.read_lease_ns;
     raft->capacity.memory_bytes = server->options.memory_bytes;
     raft->capacity.maxmemory = server->options.maxmemory;

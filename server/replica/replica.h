@@ -83,6 +83,7 @@ struct server_options {
     u64 slow_sync_ns;           /* a sync that takes longer is said; 0: none is */
     u64 background_sync_ns;     /* use the log writer if batches average this long; 0: never */
     bool paper_only;            /* as in struct raft; it has no setting, so only tools can set it */
+    bool paper_strict;          /* likewise */
     bool holds_feature_level;
     u32 feature_max; /* it shows no higher feature level, as an older build does; 0: its newest */
     u64 seed;        /* for election timeouts and the id of this start: another one at each start */

@@ -154,6 +154,7 @@ struct raft {
     /* For teaching: elections follow Figure 2 alone, without pre-vote, leader stickiness, fast
      * failover, backoff or withdrawal. Read leases need stickiness, so they are off too. */
     bool paper_only;
+    bool paper_strict; /* also, a leader without a quorum leads until it sees a newer term */
 
     /* Settings, changed only between messages. */
     u64 election_timeout_ns_min; /* §5.2; also how long stickiness lasts */

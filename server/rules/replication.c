@@ -737,7 +737,7 @@ static u64 quorum_ends_ns(const struct raft *raft, const struct leadership *lead
 u64 leadership_quorum_until_ns(const struct raft *raft, const struct leadership *leadership)
 {
     u64 ends_ns = quorum_ends_ns(raft, leadership);
-    if (ends_ns == UINT64_MAX)
+    if (ends_ns == UINT64_MAX || raft->paper_strict)
         return UINT64_MAX;
     bool first = ends_ns == leadership->began_ns + raft->election_timeout_ns_min;
     if (!first && leadership->woke_ns == 0)

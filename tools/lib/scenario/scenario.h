@@ -313,8 +313,9 @@ struct scenario {
     u64 seed_last;
     struct duration_range election_timeout;
     enum cluster_founding founding;
-    u32 feature; /* as in cluster_config */
-    bool paper;  /* as in cluster_config */
+    u32 feature;       /* as in cluster_config */
+    bool paper;        /* as in cluster_config */
+    bool paper_strict; /* "paper strict": a leader without a quorum does not step down */
     u64 heartbeat_ns;
     struct duration_range latency;
     struct duration_range disk_sync;

@@ -13,7 +13,7 @@
  *               | "seed" , number | "seeds" , number , ".." , number
  *               | "election-timeout" , times | "heartbeat" , time
  *               | "founded" , ( "now" | "before" | "auto" | "standalone" ) | "feature" , number
- *               | "latency" , times | "disk-sync" , times | "paper"
+ *               | "latency" , times | "disk-sync" , times | "paper" , [ "strict" ]
  *               | "option" , text , text
  *               | "log" , server , terms | "term" , server , number ;
  *
@@ -370,6 +370,7 @@ static enum head_result parse_head(struct parser *parser)
         break;
     case 14:
         done = scenario->paper = true;
+        scenario->paper_strict = line_accept(reader, "strict");
         break;
     default:
         UNREACHABLE();

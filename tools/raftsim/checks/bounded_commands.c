@@ -6,6 +6,8 @@
 static bool can_reply(const struct sim_server *server)
 {
     const struct disk *disk = &server->disk;
+    if (server->cluster->config.paper_strict)
+        return false; /* a leader without a quorum keeps its clients waiting */
     return sim_server_is_live(server) && server->cluster->timers_on && !disk->stalled &&
            disk->slow_ns == 0 && disk->read_ns == 0 && disk->mib_ns == 0;
 }

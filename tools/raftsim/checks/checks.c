@@ -500,7 +500,7 @@ static void cut_off_leader_steps_down(struct cluster *cluster, struct sim_server
     if (!sim_server_is_healthy(server) || !cluster->timers_on)
         judged->excused_until_ns = now + 4 * cluster->config.election_timeout.max_ns;
     if (server->server == NULL || server->server->state != RAFT_LEADER ||
-        now < judged->excused_until_ns)
+        now < judged->excused_until_ns || cluster->config.paper_strict)
         return;
     u64 heard = checks_quorum_heard_ns(cluster, server);
     u64 bound = 2 * cluster->config.election_timeout.max_ns + 100 * NS_PER_MS;

@@ -258,6 +258,7 @@ static enum error_code set_up(const struct scenario *scenario, const struct play
     config->founding = scenario->founding;
     config->feature = scenario->feature;
     config->paper = scenario->paper || options->paper;
+    config->paper_strict = scenario->paper_strict;
     if (config->paper && config->feature > PAPER_FEATURE)
         return error_set(error, ERROR_FORMAT,
                          "%s: paper mode excludes feature %u, expected at most feature %d",

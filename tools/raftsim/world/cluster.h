@@ -100,7 +100,8 @@ struct cluster_config {
     u32 spares;  /* servers + 1 .. servers + spares exist, are not started, and outside of it */
     enum cluster_design design;
     enum cluster_founding founding;
-    bool paper;  /* the servers run with paper_only (server/rules/raft.h) */
+    bool paper;        /* the servers run with paper_only (server/rules/raft.h) */
+    bool paper_strict; /* and with paper_strict */
     u32 feature; /* the newest level that the servers' builds know, but for upgraded ones; 0: all */
     u64 seed;
     struct cluster_range election_timeout;

@@ -139,6 +139,7 @@ enum error_code options_of(const struct cluster_config *config, struct server_op
     options->heartbeat_ns = config->heartbeat_ns;
     options->answer_bytes_max = 64 * KIB;
     options->paper_only = config->paper;
+    options->paper_strict = config->paper_strict;
     const struct server_options header = *options;
     for (u32 i = 0; i < config->option_count; i++) {
         if (option_set(options, config->options[i].key, config->options[i].value, error) !=
