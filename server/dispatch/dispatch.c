@@ -195,7 +195,7 @@ static void run(struct server *server)
     struct dispatch *dispatch = server->kept;
     mutex_lock(&dispatch->lock);
     tell_time(dispatch);
-    dispatch->deadline_ns = elections_follower_timer_ns(server, dispatch->now_ns);
+    dispatch->deadline_ns = elections_follower_timer_ns(server, 0, dispatch->now_ns);
     server_end_round(server);
     dispatch->running = true;
     condition_broadcast(&dispatch->changed);

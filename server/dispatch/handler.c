@@ -51,7 +51,7 @@ void dispatch_handle(struct dispatch *dispatch, struct mail *mail)
     enum input input = input_of(raft, &role, mail, now_ns);
     if (input == INPUT_NEWER_TERM) { /* [All Servers 2, §5.1] */
         adopt_term(raft, message->term);
-        dispatch_become(dispatch, to_follower("a newer term has begun"));
+        dispatch_become(dispatch, keep_timer(&role, to_follower("a newer term has begun")));
         role = dispatch_role(dispatch);
         input = input_of(raft, &role, mail, now_ns);
     }

@@ -11,7 +11,7 @@
 static void serve_mailbox(struct server *server)
 {
     struct dispatch dispatch = {.server = server};
-    dispatch.deadline_ns = elections_follower_timer_ns(server, clock_monotonic_ns());
+    dispatch.deadline_ns = elections_follower_timer_ns(server, 0, clock_monotonic_ns());
     while (server->state != RAFT_STOPPED) {
         u64 term = server->raft.current_term;
         u64 wake_ns = dispatch_next_deadline_ns(&dispatch);
@@ -23,7 +23,7 @@ static void serve_mailbox(struct server *server)
         struct mail *mail;
         while (server->state != RAFT_STOPPED && (mail = server_next_mail(server)) != NULL)
             dispatch_handle(&dispatch, mail);
-        /* A new term has its own deadlines, and its leader gets the waiting commands first. */
+        /* The leader of a new term gets the waiting commands before any of them times out. */
         if (heard_ns >= wake_ns && server->raft.current_term == term)
             dispatch_timers(&dispatch, heard_ns);
         if (server->state != RAFT_STOPPED)

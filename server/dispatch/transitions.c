@@ -33,7 +33,8 @@ static void begin_state(struct dispatch *dispatch, struct next_state next)
     struct server *server = dispatch->server;
     switch (next.state) {
     case RAFT_FOLLOWER:
-        dispatch->deadline_ns = elections_follower_timer_ns(server, dispatch->now_ns);
+        dispatch->deadline_ns =
+            elections_follower_timer_ns(server, next.deadline_ns, dispatch->now_ns);
         return;
     case RAFT_CANDIDATE: /* [Candidates 1, §5.2] */
         votes_begin_campaign(&server->raft, &dispatch->election, next.campaign, dispatch->now_ns,

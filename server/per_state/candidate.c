@@ -47,7 +47,7 @@ struct next_state candidate_try(struct server *server, struct election *election
             case INPUT_NEWER_TERM: /* [All Servers 2, §5.1] */
                 adopt_term(raft, message->term);
                 server_put_back(server); /* the follower handles it */
-                return to_follower("a newer term has begun");
+                return keep_timer(&role, to_follower("a newer term has begun"));
             case INPUT_STALE_TERM: /* [AppendEntries 1, §5.1] [RequestVote 1, §5.1] */
                 term_refuse(raft, message, &server->outbox);
                 break;

@@ -1,16 +1,17 @@
 /* follower.c - "Followers" in Figure 2 (§5.2).
  *
  * A follower only responds. If it hears from no leader and grants no vote for an election timeout,
- * it becomes a candidate. Its only data is the election deadline. */
+ * it becomes a candidate. Its only data is the election deadline. A newer term ends the loop but
+ * must not restart the timer, so the next loop receives the deadline as `kept_ns`. */
 #include "server/per_state/per_state.h"
 #include "server/replica/commands/follow.h"
 #include "server/replica/persist.h"
 #include "server/replica/snapshots/install.h"
 
-struct next_state follower_run(struct server *server)
+struct next_state follower_run(struct server *server, u64 kept_ns)
 {
     struct raft *raft = &server->raft;
-    u64 deadline_ns = elections_follower_timer_ns(server, clock_monotonic_ns());
+    u64 deadline_ns = elections_follower_timer_ns(server, kept_ns, clock_monotonic_ns());
     const struct role role = {RAFT_FOLLOWER, .deadline_ns = &deadline_ns};
     for (;;) {
         struct round round = round_collect(server, &role);
@@ -26,7 +27,7 @@ struct next_state follower_run(struct server *server)
             case INPUT_NEWER_TERM: /* [All Servers 2, §5.1] */
                 adopt_term(raft, message->term);
                 server_put_back(server); /* the follower of the new term handles it */
-                return to_follower("a newer term has begun");
+                return keep_timer(&role, to_follower("a newer term has begun"));
             case INPUT_STALE_TERM: /* [AppendEntries 1, §5.1] [RequestVote 1, §5.1] */
                 term_refuse(raft, message, &server->outbox);
                 break;

@@ -8,7 +8,7 @@ static struct next_state run_loop(struct server *server, struct next_state curre
 {
     switch (current.state) {
     case RAFT_FOLLOWER:
-        return follower_run(server);
+        return follower_run(server, current.deadline_ns);
     case RAFT_CANDIDATE:
         return candidate_run(server, current.campaign);
     case RAFT_LEADER:

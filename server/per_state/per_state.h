@@ -21,7 +21,7 @@ extern const struct design per_state_design;
 void per_state_advance(struct server *server, struct next_state *next);
 
 /* Each blocks until the server leaves its state. */
-struct next_state follower_run(struct server *server);
+struct next_state follower_run(struct server *server, u64 kept_ns);
 struct next_state candidate_run(struct server *server, enum campaign campaign);
 struct next_state leader_run(struct server *server);
 

@@ -95,10 +95,10 @@ void elections_note_timer(struct server *server, u64 deadline_ns, u64 now_ns)
         (void)tell_timer(server, now_ns, deadline_ns);
 }
 
-u64 elections_follower_timer_ns(struct server *server, u64 now_ns)
+u64 elections_follower_timer_ns(struct server *server, u64 kept_ns, u64 now_ns)
 {
-    return tell_timer(server, now_ns,
-                      election_follower_deadline_ns(&server->raft, &server->rng, now_ns));
+    u64 deadline_ns = election_first_deadline_ns(&server->raft, &server->rng, kept_ns, now_ns);
+    return deadline_ns == kept_ns ? kept_ns : tell_timer(server, now_ns, deadline_ns);
 }
 
 u64 elections_candidate_timer_ns(struct server *server, u64 now_ns)

@@ -26,8 +26,9 @@ bool elections_answer(struct server *server, const struct message *request, bool
 void elections_count(struct server *server, struct election *election, const struct message *reply);
 
 /* [Followers 2, §5.2] The timer of a follower that has not heard of anybody since `now_ns`, and
- * [Candidates 4, §5.2] that of a candidate whose requests went out then: the time when it fires. */
-u64 elections_follower_timer_ns(struct server *server, u64 now_ns);
+ * [Candidates 4, §5.2] that of a candidate whose requests went out then: the time when it fires.
+ * `kept_ns` is the deadline that the follower inherits (keep_timer), or 0. */
+u64 elections_follower_timer_ns(struct server *server, u64 kept_ns, u64 now_ns);
 u64 elections_candidate_timer_ns(struct server *server, u64 now_ns);
 
 /* To be called with every pile: if the settings have changed the timer is drawn anew from them, and

@@ -167,6 +167,10 @@ void election_leader_gone(struct raft *raft, u64 now_ns);
  * yet; then it is made again. */
 u64 election_follower_deadline_ns(const struct raft *raft, struct rng *rng, u64 now_ns);
 
+/* The first deadline of a server that becomes a follower: `kept_ns` (keep_timer), or a new one if
+ * that is 0. Only a fast failover can bring a kept deadline forward. */
+u64 election_first_deadline_ns(const struct raft *raft, struct rng *rng, u64 kept_ns, u64 now_ns);
+
 /* When a candidate whose requests went out at now_ns should give up and try again [Candidates 4,
  * §5.2]. In a fast failover that is soon: whoever is alive answers within a few syncs. */
 u64 election_candidate_deadline_ns(const struct raft *raft, struct rng *rng, u64 now_ns);

@@ -30,6 +30,7 @@ struct next_state {
     enum raft_state state;
     enum campaign campaign; /* how a candidate begins */
     const char *why;        /* a constant, for logs and traces; NULL: no transition */
+    u64 deadline_ns;        /* the election timer that a follower inherits; 0: it starts its own */
 };
 
 #define STAY ((struct next_state){.why = NULL})
@@ -42,6 +43,15 @@ static inline bool is_transition(struct next_state next)
 static inline struct next_state to_follower(const char *why)
 {
     return (struct next_state){.state = RAFT_FOLLOWER, .why = why};
+}
+
+/* [Followers 2, §5.2] A newer term does not restart the election timer. If it did, a candidate that
+ * cannot win would keep the servers that can from ever timing out. A leader has no timer to keep.
+ */
+static inline struct next_state keep_timer(const struct role *role, struct next_state next)
+{
+    next.deadline_ns = role->deadline_ns != NULL ? *role->deadline_ns : 0;
+    return next;
 }
 
 static inline struct next_state to_candidate(enum campaign campaign, const char *why)

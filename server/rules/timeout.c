@@ -64,6 +64,15 @@ u64 election_follower_deadline_ns(const struct raft *raft, struct rng *rng, u64 
            rng_range(rng, step_ns / 4, step_ns * 3 / 4);
 }
 
+u64 election_first_deadline_ns(const struct raft *raft, struct rng *rng, u64 kept_ns, u64 now_ns)
+{
+    /* Drawn even if unused: the runs of seeded scenarios depend on the sequence of draws. */
+    u64 drawn_ns = election_follower_deadline_ns(raft, rng, now_ns);
+    if (kept_ns == 0)
+        return drawn_ns;
+    return in_fast_failover(raft, now_ns) ? u64_min(kept_ns, drawn_ns) : kept_ns;
+}
+
 u64 election_candidate_deadline_ns(const struct raft *raft, struct rng *rng, u64 now_ns)
 {
     if (!in_fast_failover(raft, now_ns))

@@ -48,7 +48,7 @@ static bool check_term_or_refuse(struct step *step, const struct message *messag
     switch (check_term(raft, message, role_hears_leader(raft, &role, step->now_ns))) {
     case TERM_NEWER: /* [All Servers 2, §5.1] */
         adopt_term(raft, message->term);
-        step_become(step, to_follower("a newer term has begun"));
+        step_become(step, keep_timer(&role, to_follower("a newer term has begun")));
         return true;
     case TERM_STALE: /* [AppendEntries 1, §5.1] [RequestVote 1, §5.1] */
     case TERM_IGNORE:

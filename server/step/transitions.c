@@ -14,9 +14,12 @@ static void set_timer(struct step *step, u64 deadline_ns)
 static void begin_state(struct step *step, struct next_state next)
 {
     struct raft *raft = step->raft;
+    u64 first_ns;
     switch (next.state) {
     case RAFT_FOLLOWER:
-        set_timer(step, election_follower_deadline_ns(raft, &step->rng, step->now_ns));
+        first_ns = election_first_deadline_ns(raft, &step->rng, next.deadline_ns, step->now_ns);
+        if (first_ns != next.deadline_ns)
+            set_timer(step, first_ns);
         return;
     case RAFT_CANDIDATE: /* [Candidates 1, §5.2] */
         votes_begin_campaign(raft, &step->election, next.campaign, step->now_ns, &step->outbox);

@@ -37,7 +37,7 @@ MISTAKES = {
                            "if (raft->voted_for != SERVER_NONE && raft->voted_for != request->from)", "if (0)"),
     "counts-old-votes": Mistake(1, "check_election", "not with the votes of an earlier term", ELECTION,
                                 "election->term != raft->current_term || raft->voted_for != raft->self ||", ""),
-    "refusal-resets-timer": Mistake(1, "voter-timer", "expect state 3 candidate", FOLLOWER, ANSWER, ANSWER + " || 1"),
+    "refusal-resets-timer": Mistake(1, "voter-timer", "needless timer restart", FOLLOWER, ANSWER, ANSWER + " || 1"),
     "vote-keeps-timer": Mistake(1, "voter-timer", "expect messages 2", FOLLOWER, ANSWER, ANSWER + " && 0"),
     "drops-the-leaders-message": Mistake(1, "losing-candidate", "expect commit on 2", CANDIDATE,
                                          "case INPUT_INSTALL_SNAPSHOT: server_put_back(server);",

@@ -1,4 +1,4 @@
-"""The same control-flow mistakes in each design: which cannot be made, and which test catches the others.
+"""The same control-flow mistakes in each design: how many lines each takes, and which test catches it.
 
 A mistake is the mutant test/planted/flow-NAME-DESIGN.edit. `make mistakes` runs them all, and writes the table in
 docs/designs.md, from which the report takes it."""
@@ -12,14 +12,17 @@ DOCUMENT = Path("docs/designs.md")
 DESIGNS = ("per-state", "dispatch", "dispatch-mailbox", "step")
 HEADER = "| Mistake | " + " | ".join(DESIGNS) + " |"
 ONE_THREAD = "one thread owns the state"
+SHARED = {"tally-kept"}  # in the rules, so one mutant serves all designs
 # Each mistake, with the reason why a design has no statement to omit or get wrong.
 MISTAKES: dict[str, tuple[str, dict[str, str]]] = {
+    "timer-restarted": ("A newer term restarts the election timer, though the vote is refused", {}),
+    "term-ignored": ("A candidate lacks the rule for a newer term", {}),
     "keeps-leading": ("A leader adopts a newer term, but does not step down", {}),
     "message-dropped": ("A candidate drops the AppendEntries that made it step down", {}),
     "early-reply": ("A follower replies before it persists", {}),
-    "wrong-state": ("A candidate runs the leader's code for a command",
-                    {"per-state": "the leader's data is not in scope"}),
-    "votes-kept": ("Votes survive into the next candidacy", {"per-state": "they are a local variable"}),
+    "wrong-state": ("A candidate runs the leader's code for a command", {}),
+    "votes-kept": ("Votes survive into a later election", {}),
+    "tally-kept": ("The shared rule that begins an election keeps the old votes", {}),
     "lock-released": ("The state changes during a flush, because the lock is released",
                       {"per-state": ONE_THREAD, "dispatch-mailbox": ONE_THREAD, "step": ONE_THREAD}),
 }
@@ -27,7 +30,18 @@ MISTAKES: dict[str, tuple[str, dict[str, str]]] = {
 
 def mutant(mistake: str, design: str) -> str:
     """The two variants of dispatch share their handler, and so their mutants."""
-    return f"flow-{mistake}-{design.removesuffix('-mailbox')}"
+    return f"flow-{mistake}" if mistake in SHARED else f"flow-{mistake}-{design.removesuffix('-mailbox')}"
+
+
+def changed_lines(mistake: str, design: str) -> list[str]:
+    """The mutant as the lines of a diff."""
+    text = Path(f"test/planted/{mutant(mistake, design)}.edit").read_text()
+    return re.findall(r"^[-+ ].*", text.partition("\nedit ")[2], re.M)
+
+
+def edit_size(mistake: str, design: str) -> str:
+    marks = [line[0] for line in changed_lines(mistake, design)]
+    return " ".join(f"{sign}{marks.count(mark)}" for mark, sign in ("-−", "++") if mark in marks)
 
 
 def mutants(design: str) -> list[str]:
@@ -39,9 +53,9 @@ def cell(mistake: str, design: str, caught: dict[str, str]) -> str:
     if design in impossible:
         return f"**Cannot be written:** {impossible[design]}"
     judge = caught[mutant(mistake, design)]
-    if judge.endswith("." + design):
-        return f"Scenario `{judge.removesuffix('.' + design)}`"
-    return f"`raftsim {re.split('[ :]', judge)[0]}`"
+    is_scenario = judge.endswith("." + design)
+    test = judge.removesuffix("." + design) if is_scenario else "raftsim " + re.split("[ :]", judge)[0]
+    return f"**{edit_size(mistake, design)}** `{test}`"
 
 
 def recorded() -> list[list[str]]:

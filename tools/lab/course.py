@@ -159,6 +159,7 @@ RULES = {
     "commit needs a quorum": "an entry is committed only once a majority has saved it (§5.3)",
     "applied in order": "commands are applied once each, in log order (§5.3)",
     "no early election timeout": "a message from the leader resets the election timer (§5.2)",
+    "no needless timer restart": "neither a refused vote nor a newer term resets the election timer (§5.2)",
     "progress": "the cluster did not get there in time",
     "expectation": "the cluster did not do what the scenario expects",
     "memory": "a leak; a server must free all its memory when it stops",

@@ -63,6 +63,7 @@ static const char *rule_of(const char *property)
         {"progress", "§5.6: a connected majority elects a leader and makes progress"},
         {"cut-off leaders step down",
          "thesis §6.2: a leader steps down without replies from a majority"},
+        {"no needless timer restart", "Followers 2, §5.2: a refused vote restarts no timer"},
         {"no early election timeout", "§6: no vote while the current leader is active"},
         {"no early expiry", "thesis §6.4.1: leases assume bounded clock drift"}};
     for (size_t i = 0; i < ARRAY_LENGTH(rules); i++) {

@@ -20,7 +20,7 @@ START_TEST(elections_tell__only_those_who_follow_it_are_told)
     (void)elections_candidate_timer_ns(server, T_MS);
     ck_assert_str_eq(said, "");
     say_debug();
-    ck_assert_uint_eq(elections_follower_timer_ns(server, T_MS) / T_MS, 3);
+    ck_assert_uint_eq(elections_follower_timer_ns(server, 0, T_MS) / T_MS, 3);
     CK_SAID("the election timeout drawn is 2.0 ms");
     end();
 }

@@ -13,6 +13,7 @@
 #include "tools/raftsim/checks/acknowledged.h"
 #include "tools/raftsim/checks/bounded_commands.h"
 #include "tools/raftsim/checks/causes.h"
+#include "tools/raftsim/checks/election_timer.h"
 #include "tools/raftsim/checks/healthy.h"
 #include "tools/raftsim/checks/holds.h"
 #include "tools/raftsim/checks/oracle.h"
@@ -91,6 +92,7 @@ struct judged {
     u64 kept_index;
     bool rolled_back; /* lost: it runs on a stale copy, not on a new directory */
     struct hold hold;
+    struct election_timer timer;
 };
 
 struct term_leader {

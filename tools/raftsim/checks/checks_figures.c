@@ -17,6 +17,7 @@ void checks_delivered(struct cluster *cluster, struct sim_server *server, const 
 {
     struct judged *judged = &cluster->checks.servers[server->id];
     const struct raft *raft = &server->server->raft;
+    election_timer_note_mail(&judged->timer, mail);
     if (mail->kind == MAIL_APPEND_ENTRIES || mail->kind == MAIL_INSTALL_SNAPSHOT) {
         if (mail->as.message.term < raft->current_term)
             return; /* of a leadership that is over */
@@ -54,8 +55,10 @@ void checks_campaign(struct cluster *cluster, const struct sim_server *server,
 {
     const struct raft *raft = &server->server->raft;
     bool may_campaign = judged->may_campaign;
-    if (may_campaign && has_read_all(server))
+    if (has_read_all(server)) {
         judged->may_campaign = false;
+        election_timer_check(&judged->timer, server);
+    }
     u64 shortest_ns = u64_min(judged->heard_timeout_ns, raft->election_timeout_ns_min);
     u64 now_ns = local_ns(cluster, server);
     if (server->server->state != RAFT_CANDIDATE || server->last_state == RAFT_CANDIDATE ||
