@@ -61,11 +61,17 @@ class Compare(Case):
         with open(os.path.join(out, "report.md"), encoding="utf-8") as report:
             text = report.read()
         pictures = re.findall(r"\]\(([\w-]+\.svg)\)", text)
-        self.assertEqual(pictures[:3], ["control-flow-of-%s.svg" % design for design in DESIGNS])
+        self.assertEqual(pictures[-4:], ["control-flow-of-%s.svg" % design for design in DESIGNS + ["dispatch-mailbox"]])
         self.assertLessEqual(set(pictures), set(os.listdir(out)))
         self.assertIn("| places that check a message's term | 3<br>", text)
         self.assertRegex(text, r"places that set the election timer [^\n]*`follower_run`")
-        self.assertEqual(re.search(r"\n## (.*)", text)[1], "The loops and the handler")
+        self.assertEqual(re.search(r"\n## (.*)", text)[1], "Conclusions")
+        self.assertNotIn("all held", text)
+        for header in re.findall(r"(.*)\n\|---", text):
+            self.assertIn("dispatch-mailbox", header)
+        # The conclusions say in words what these numbers must bear out.
+        loops, handler, threaded = map(int, re.search(r"Lines of control flow" + r" \| (\d+)" * 3, text).groups())
+        self.assertLess(abs(loops - handler), min(loops / 10, threaded - handler))
         leader = text.partition("### As a leader")[2]
         self.assertRegex(leader, r"\| AppendEntries \|( [^|]*→ stopped[^|]*\|){3}")
         self.assertRegex(leader, r"\| a newer term \|( `adopt_term`[^|]*→ follower[^|]*\|){3}")
@@ -108,6 +114,16 @@ class Compare(Case):
         code, text = self.copy_with("server/mail/mailbox.c", "condition_signal(&mailbox->arrived)", "nothing()")
         self.assertEqual(code, 1, text)
         self.assertIn("control flow of per-state: the thread clients does not signal mailbox->arrived", text)
+
+    def test_reply_before_the_sync_is_not_drawn(self):
+        code, text = self.copy_with("server/replica/flush.c", "if (in_background) {", "{")
+        self.assertEqual(code, 1, text)
+        self.assertIn("per-state: the thread server sends its replies before it syncs", text)
+
+    def test_stale_slide_is_noticed(self):
+        code, text = self.copy_with("server/per_state/per_state.c", "run_loop", "run_state")
+        self.assertEqual(code, 1, text)
+        self.assertIn("lecture.md: server/per_state/per_state.c has no line with", text)
 
     def test_slides_are_the_real_files(self):
         code, text = run(sys.executable, RAFTCOMPARE, "--slides")

@@ -64,6 +64,23 @@ SIDE_BY_SIDE = HANDS + """
   // The threads are those on which the simulator ran each event; the boxes were found in the sources.
   told.unknown = runs.flatMap(run => run.events.filter(isWork).map(event => threadOf(event) + " " + boxOf(run, event)).filter(name => !run.flow.boxes.has(name)));
 """
+# Each pair of boxes that a thread passes in succession in a trace, though the second is drawn above the first.
+UPWARDS = """
+  told.upwards = runs.map(run => [...new Set(run.events.filter(isWork).flatMap(event => {
+    const path = pathTo(run, event), place = name => run.flow.boxes.get(name).dataset;
+    return path.slice(1).map((to, i) => [path[i], to])
+      .filter(([from, to]) => place(from).x === place(to).x && +place(to).y < +place(from).y)
+      .map(pair => pair.map(name => name.split(" ")[1]).join(" > "));
+  }))].sort());
+"""
+DRAWN_UPWARDS = [[], [], ["persisted > handle"]]  # step has an arrow for this
+SLIDES = """
+  const slides = [...document.querySelectorAll("section")];
+  told.overfull = slides.filter(one => one.scrollHeight > one.clientHeight || one.scrollWidth > one.clientWidth).map(one => one.id);
+  told.smallest = Math.min(...[...document.querySelectorAll("section *")].map(one => parseFloat(getComputedStyle(one).fontSize)));
+  told.links = slides.map(one => one.querySelector("footer a").getAttribute("href"));
+  told.turned = ["ArrowRight", " ", "ArrowLeft"].map(key => (dispatchEvent(new KeyboardEvent("keydown", {key})), location.hash));
+"""
 FOLLOW = HANDS + """
   for (const name of ["vote", "write"]) {
     by("walks").querySelector(`[value=${name}]`).click();
@@ -193,7 +210,8 @@ class Page(Case):
         return path
 
     def test_designs_side_by_side(self):
-        told = self.look(self.compare("test/scenarios/17-figure-8.scn"), SIDE_BY_SIDE)
+        told = self.look(self.compare("test/scenarios/17-figure-8.scn"), SIDE_BY_SIDE + UPWARDS)
+        self.assertEqual(told["upwards"], DRAWN_UPWARDS)
         self.assertEqual([run["design"] for run in told["runs"]], ["per-state", "dispatch", "step"])
         for one in told["runs"]:
             with self.subTest(design=one["design"]):
@@ -207,7 +225,8 @@ class Page(Case):
         self.assertEqual(told["unknown"], [])
 
     def test_a_vote_and_a_write_walk_through_the_threads(self):
-        told = self.look(self.compare("tools/page/scenarios/2-write.scn"), FOLLOW)
+        told = self.look(self.compare("tools/page/scenarios/2-write.scn"), FOLLOW + UPWARDS)
+        self.assertEqual(told["upwards"], DRAWN_UPWARDS)
         self.assertEqual(["dispatch->lock" in words for words in told["locks"]], [False, True, False])
         for name, length in (("vote", 6), ("write", 8)):
             places = [stage["cursor"] for stage in told[name]]
@@ -237,16 +256,12 @@ class Page(Case):
         self.assertIn("Server 3 is cut off", told["about"])
         self.assertRegex(told["sent"], "^InstallSnapshot, server . to 3$")
         self.assertIn("[InstallSnapshot 3, §7]", told["rule"])
-        # Each file fits on one slide.
-        told = self.look(os.path.join(folder, "slides.html"), """
-          told.slides = [...document.querySelectorAll("section")].map(one => [one.id, one.querySelectorAll("pre b").length,
-            [one, ...one.querySelectorAll("pre")].every(part => part.scrollHeight <= part.clientHeight + 2 && part.scrollWidth <= part.clientWidth + 2)]);""",
-                         size=(1920, 1080))
-        self.assertEqual([slide[0] for slide in told["slides"]],
-                         ["per-state", "per-state-2", "per-state-3", "dispatch", "step", "step-2", "step-3"])
-        for slide in told["slides"]:
-            self.assertGreater(slide[1], 1)
-            self.assertTrue(slide[2], "%s does not fit" % slide[0])
+        told = self.look(os.path.join(folder, "slides.html"), SLIDES, size=(1366, 768))
+        self.assertEqual((told["overfull"], told["turned"]), ([], ["#2", "#3", "#2"]))
+        self.assertGreaterEqual(told["smallest"], 22)
+        self.assertEqual(len(told["links"]), 14)
+        for link in told["links"]:
+            self.assertRegex(link, r"playground/index.html#(tour|mistake)=|^./write.html")
 
     def test_differences_are_marked(self):
         told = self.look(self.play("12-fail-over.scn", "--design", "all"), HANDS + """

@@ -139,12 +139,12 @@ class Inserts:
 
     def insert_threads(self, sheet):
         stacks = [[page.paragraph(page.Strong(design)), page.figures({design: one["picture"]})]
-                  for design, one in pages.flows(self.source).items()]
+                  for design, one in pages.flows(self.source).items() if design in self.source.designs]
         return figure(sheet.block(page.columns(stacks)), drawing.LEGEND, "broad")
 
     def insert_sizes(self, sheet):
         return figure(sheet.block(page.figures(size.charts(self.source, size.groups(self.source)))),
-                      "Counted in each design's own folder. Complexity is McCabe's, with a whole switch counted once.")
+                      "Counted in the files that only a design runs. Complexity is McCabe's, with a whole switch counted once.")
 
     def insert_paper(self, sheet, scenario):
         return self.timeline(sheet, scenario, None, None, paper=True)

@@ -15,14 +15,16 @@ STYLE = """
 """
 LEGEND = ("Each column is a thread, read from the top down. A thread can block in the red, rounded boxes. It holds "
           "the lock where the background is yellow. A purple arrow is a hand-off: one thread wakes another. "
+          "Before the sync, a leader sends its entries, and answers clients only for what a majority has stored. "
           "The disk is fast here: on a slow one, a log writer thread syncs the log and reports by mail.")
 LABELS = {"input": "wait for input", "lock": "wait for the lock", "put": "queue the mail", "wake": "wake the server",
           "wait": "sleep until needed", "take": "take all mail", "handle": "handle the mail",
-          "send-early": "send entries", "apply": "apply, reply", "save": "wait for the disk",
-          "send": "send the rest", "timeout": "check timeouts", "actions": "do the actions",
+          "send-early": "send entries", "apply": "apply committed", "apply-late": "apply committed",
+          "save": "wait for the disk",
+          "send": "send replies, votes", "timeout": "check timeouts", "actions": "do the actions",
           "persisted": "report the sync"}
 BLOCKING = ("input", "lock", "wait", "save")
-COLUMN, BOX, ROW, HEIGHT, TOP = 148, 118, 34, 25, 22
+COLUMN, BOX, ROW, HEIGHT, TOP = 148, 118, 31, 24, 22
 COLOURS = ("#3b82c4", "#e08a1e", "#3a9d6a", "#b065c9")
 
 
@@ -60,6 +62,10 @@ def box(thread, steps, step, x, y):
         what = "<state>_" + what.split("_", 1)[1]
     if kind == "handle" and "actions" in steps:
         label, look = "event → actions", "box pure"
+    if kind == "send" and "actions" in steps:  # replies are actions that follow the report of the sync
+        label = "forward commands"
+    if kind == "send" and "save" not in steps:
+        label = "send, if all is saved"
     if kind == "wake" and "handle" in steps:
         label = "if a timer moved" if "save" in steps else "if a sync is needed"
     return '<g data-step="%s %s" data-x="%g" data-y="%g"><title>%s:%d</title>%s%s%s</g>' % (

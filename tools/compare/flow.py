@@ -3,7 +3,7 @@ holds meanwhile, and whom it wakes. drawing.py makes a picture of it.
 
 A walk starts where a thread posts mail, or where the server thread starts. It follows the calls in line order,
 within the design and the few shared files between the mailbox and the disk, and notes the calls in MEANING. Waits
-at start-up, for a full mailbox and after a full round are left out."""
+at start-up, for a full mailbox and after a full round are left out, and so is the branch for a slow disk."""
 from compare import follow
 from compare.source import calls_in
 
@@ -15,6 +15,7 @@ MEANING = {"condition_wait_until": "wait", "mutex_lock": "lock", "mutex_lock_for
            "storage_save_metadata": "save", "storage_append": "save", "server_apply_committed": "apply",
            "outbox_send_early": "send-early", "outbox_send_all": "send", "step_node_carry_out": "actions",
            "tell_persisted": "persisted"}
+APPLIERS = ("commit_and_apply", "apply_and_answer")
 # The threads that bring mail, by their names in thread_start(), and the call in which each waits for input.
 POSTERS = {"clients": "epoll_wait", "peer-reader": "secure_receive"}
 
@@ -53,9 +54,11 @@ class Walk:
 
     def enter(self, function, flags):
         """`flags`: the parameters that are known to be "true" or "false"."""
-        if function in self.seen:
+        # What is applied before the sync and what is applied after it are two steps.
+        visit = (function, "save" in self.steps and function.name in APPLIERS)
+        if visit in self.seen:
             return
-        self.seen.add(function)
+        self.seen.add(visit)
         calls = self.possible_calls(function, flags)
         switch = self.handlers[function].switch.line if function in self.handlers else None
         if switch is None:  # a helper that checks a timeout does all else for that purpose
@@ -70,15 +73,19 @@ class Walk:
                 self.note(MEANING[call.name], call, function)
                 continue
             callee = self.source.resolve(call.name, function.file)
-            if callee is not None and (callee.file in SHARED or self.source.design_of(callee.file) == self.design):
+            if callee is not None and (callee.file in SHARED or callee.file.startswith(self.source.folder(self.design))):
                 values = [flags.get(argument[0], argument[0]) for argument in call.arguments]
                 self.enter(callee, {name: value for name, value in zip(callee.parameter_names(), values)
                                     if value in ("true", "false")})
 
     def possible_calls(self, function, flags):
-        """Decides `if (!flag && ...)`. A thread that returns there whenever it would have to save never saves."""
+        """Decides `if (in_background)` and `if (!flag && ...)`.
+
+        A thread that returns there whenever it would have to save never saves."""
         dead = set()
-        for statement in follow.within(follow.body_of(function)) if flags else ():
+        for statement in follow.within(follow.body_of(function)):
+            if statement.kind == "if" and statement.head == ["in_background"]:
+                dead.update(range(statement.body.line, statement.body.end + 1))
             if statement.kind != "if" or statement.head[0] != "!" or "||" in statement.head:
                 continue
             value = flags.get(statement.head[1])
@@ -86,12 +93,15 @@ class Walk:
                 dead.update(range(statement.body.line, statement.body.end + 1))
             elif value == "false" and "server_must_save" in statement.head:
                 self.saves = not any(inner.kind == "return" for inner in follow.within([statement.body]))
-        return [call for call in calls_in(function.body, function) if call.line not in dead]
+        return [call for call in calls_in(function.body, function) if call.line not in dead
+                and call.name != "tell_synced"]  # the log writer's report
 
     def note(self, kind, call, function):
         what = "".join(call.arguments[0]).lstrip("&") if kind in ("wait", "lock", "wake") else call.name
         if kind == "wait" and (what == "mailbox->room" or function.name == "take_turns"):
             return
+        if kind == "apply" and "save" in self.steps:
+            kind = "apply-late"
         if kind == "unlock":
             self.lock = None
         elif kind == "lock":
@@ -133,7 +143,7 @@ def poster(source, design, thread):
 
 def threads(source, design):
     """{thread: {kind: step}}, the steps of each thread in order. Raises Missing."""
-    server = Walk(source, design, entry(source, design, "run")).steps
+    server = Walk(source, design, entry(source, design, "serve_mailbox" if design == "dispatch-mailbox" else "run")).steps
     for kind in ("wait", "timeout", "apply", "save", "send"):
         if kind not in server:
             raise Missing("the server thread has no step of the kind '%s'" % kind)
@@ -145,12 +155,15 @@ def threads(source, design):
     for thread in POSTERS:
         if found[thread].get("wake", {}).get("what") != server["wait"]["what"]:
             raise Missing("the thread %s does not signal %s" % (thread, server["wait"]["what"]))
+    for thread, steps in found.items():
+        if "save" in steps and {"send", "persisted"} & set(list(steps)[:list(steps).index("save")]):
+            raise Missing("the thread %s sends its replies before it syncs" % thread)
     return found
 
 
 def problems(source):
     found = []
-    for design in source.designs:
+    for design in source.variants:
         try:
             threads(source, design)
         except Missing as error:

@@ -170,6 +170,7 @@ pre { background: var(--card); padding: 12px; overflow-x: auto; border-radius: 6
 .figures { display: flex; flex-wrap: wrap; gap: 10px; margin: 10px 0; }
 .figures svg { max-width: 100%; }
 .columns { display: grid; grid-template-columns: repeat(auto-fit, minmax(min(340px, 100%), 1fr)); gap: 0 20px; }
+.columns:has(> :nth-child(4)) { grid-template-columns: repeat(auto-fit, minmax(min(444px, 100%), 1fr)); }
 .columns h3 { margin-top: 8px; }
 .code { font-size: 11px; line-height: 1.35; }
 .code i { color: var(--dim); font-style: normal; } .code b { color: var(--link); }

@@ -7,7 +7,7 @@ import os
 import subprocess
 import textwrap
 
-from compare import drawing, flow, slides
+from compare import drawing, flow, lecture
 
 FIRST = "tools/page/scenarios/*.scn"
 FIGURES = ["test/scenarios/16-figure-7.scn", "test/scenarios/17-figure-8.scn"]
@@ -43,7 +43,7 @@ def description(path):
 @functools.cache
 def flows(source):
     """{design: {"threads", "picture"}}, each step with the lines around it."""
-    found = {design: flow.threads(source, design) for design in source.designs}
+    found = {design: flow.threads(source, design) for design in source.variants}
     steps = [step for threads in found.values() for thread in threads.values() for step in thread.values()]
     for step in steps + [state for step in steps for state in step.get("states", {}).values()]:
         file, line = source.files[step["path"]], step["line"]
@@ -82,9 +82,8 @@ def write_all(source, build, directory):
         name = os.path.basename(scenario)[:-len(".scn")].split("-", 1)[1]
         held = write(source, build, scenario, 1, os.path.join(directory, name + ".html")) and held
         items.append((name + ".html", name.replace("-", " "), description(scenario)))
-    with open(os.path.join(directory, "slides.html"), "w", encoding="utf-8") as file:
-        file.write(slides.document(source))
-    items.append(("slides.html", "the designs, as slides", ["The files in which each design implements Figure 2."]))
+    lecture.write(source, os.path.join(directory, "slides.html"), directory)
+    items.append(("slides.html", "a lecture", ["Slides that compare a loop for each state with dispatch on the message."]))
     index = os.path.join(directory, "index.html")
     with open(index, "w", encoding="utf-8") as file:
         file.write(INDEX % "".join('<dt><a href="%s">%s</a></dt><dd>%s</dd>\n' % (

@@ -69,7 +69,7 @@ def group(source, paths):
 def groups(source):
     """Each design, then what they share: name -> its measures."""
     found = {}
-    for design in source.designs:
+    for design in source.variants:
         found[design] = group(source, [f.path for f in source.files_of(design)])
     found["shared: rules"] = group(source, [p for p in source.files
                                             if p.startswith("server/rules/")])
@@ -98,7 +98,7 @@ def size_rows(found):
 def function_rows(source, found, count=8):
     """The most complex functions of each design, one below the other."""
     columns = []
-    for design in source.designs:
+    for design in source.variants:
         worst = sorted(found[design]["functions"], reverse=True)[:count]
         columns.append([[Ref(path, line, name), " %d" % complexity]
                         for complexity, _, path, line, name in worst])
@@ -107,10 +107,10 @@ def function_rows(source, found, count=8):
 
 
 def place_rows(source):
-    counted = {design: places(source, design) for design in source.designs}
+    counted = {design: places(source, design) for design in source.variants}
     for key, words in PLACES:
         row = ["places " + words]
-        for design in source.designs:
+        for design in source.variants:
             found = counted[design][key]
             row.append(Lines([[str(len(found))]] + [
                 [Ref(p.function.file, p.line), " ", Code(p.function.name)] for p in found]))
@@ -124,7 +124,7 @@ def place_counts(source, design):
 def charts(source, sizes):
     """{title: picture} of what the sources say about a design in one number."""
     numbers = {}
-    for design in source.designs:
+    for design in source.variants:
         complexities = [function[0] for function in sizes[design]["functions"]]
         counts = place_counts(source, design)
         for title, value in [("lines of control flow", sizes[design]["lines"]), ("functions", len(complexities)),

@@ -11,18 +11,6 @@ INPUTS_MAX = 10
 BOXES = {"RAFT_FOLLOWER": ("All Servers", "Followers", "AppendEntries", "RequestVote"),
          "RAFT_CANDIDATE": ("All Servers", "Candidates"), "RAFT_LEADER": ("All Servers", "Leaders"),
          None: tuple(rules.FIGURE_2)}
-STYLE = """
-:root { color-scheme: light dark; --back: light-dark(#fff, #14171c); --text: light-dark(#1c2026, #e4e7ec);
-  --dim: light-dark(#5e6672, #98a1ae); --link: light-dark(#1f5fbf, #7db3ff) }
-* { box-sizing: border-box }
-body { margin: 0; background: var(--back); color: var(--text); font-family: system-ui, sans-serif }
-section { height: 100vh; padding: 2vmin 2vw; break-after: page; overflow: auto }
-h1 { margin: 0 0 1vmin; font-size: 3.4vmin } h1 small { font-weight: 400; font-size: 1.8vmin; color: var(--dim) }
-pre { margin: 0; columns: 2; column-gap: 1vw; font: min(.76vw, 1.38vh)/1.25 ui-monospace, monospace }
-pre i { color: var(--dim); font-style: normal } pre b { color: var(--link) }
-@media (max-width: 800px) { section { height: auto } pre { columns: 1; font-size: 11px; white-space: pre-wrap } }
-@page { size: 33cm 19cm; margin: 0 }
-"""
 
 
 def files(source: Any, design: str) -> list[str]:
@@ -44,23 +32,11 @@ def listing(source: Any, path: str) -> list[Any]:
 
 
 def text(source: Any) -> Iterator[str]:
-    """All slides, for a terminal."""
+    """All files, for a terminal."""
     for design in source.designs:
         yield "==== " + design
         for path in files(source, design):
             yield f"\n{path}\n{source.files[path].text}"
-
-
-def document(source: Any) -> str:
-    """One HTML page, with a slide for each file."""
-    slides = []
-    for design in source.designs:
-        for number, path in enumerate(files(source, design)):
-            anchor = f"{design}-{number + 1}" if number else design
-            slides.append(f'<section id="{anchor}"><h1>{design} <small>{path}</small></h1>'
-                          f"{markup(source, path)}</section>\n")
-    return ('<!doctype html><html lang="en"><meta charset="utf-8"><meta name="viewport" content="width=device-width">'
-            f"<title>mailraft: Figure 2 in three designs</title><style>{STYLE}</style>{''.join(slides)}</html>\n")
 
 
 def problems(source: Any) -> Iterator[str]:

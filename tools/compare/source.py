@@ -9,6 +9,8 @@ TOKEN = re.compile(r'"(?:\\.|[^"\\])*"|\'(?:\\.|[^\'\\])*\'|[A-Za-z_]\w*|0[xX][0
                    r'|->|\+\+|--|<<=|>>=|<<|>>|<=|>=|==|!=|&&|\|\||[-+*/%&|^]=|\.\.\.|\S')
 NAME = re.compile(r"[A-Za-z_]\w*$")
 NOT_CALLS = {"if", "for", "while", "switch", "return", "sizeof", "do", "case", "defined"}
+# The variants that share a folder, each with the file in it that only the other one runs.
+UNUSED = {"dispatch": "server/dispatch/one_thread.c", "dispatch-mailbox": "server/dispatch/dispatch.c"}
 
 
 class Token(str):
@@ -181,8 +183,8 @@ class Source:
                     self.files[path] = File(top, path)
         self.variants = re.findall(r'X\(DESIGN_\w+,\s*"([\w-]+)"\)', self.files[
             "server/replica/replica.h"].text)
-        # A variant without a folder, such as dispatch-mailbox, is only measured.
-        self.designs = [name for name in self.variants if self.files_of(name)]
+        # A variant without a folder, such as dispatch-mailbox, runs the handler of a design.
+        self.designs = [name for name in self.variants if self.files_of(name) and not name.endswith("-mailbox")]
         if not self.designs:
             raise SystemExit("raftcompare: server/replica/replica.h names no design in SERVER_DESIGNS")
         self.functions = {}
@@ -196,7 +198,7 @@ class Source:
                     self.callers.setdefault(call.name, []).append(call)
 
     def folder(self, design):
-        return "server/%s/" % design.replace("-", "_")
+        return "server/%s/" % design.removesuffix("-mailbox").replace("-", "_")
 
     def design_of(self, path):
         for design in self.designs:
@@ -207,7 +209,7 @@ class Source:
     def files_of(self, design, ending=(".c", ".h")):
         folder = self.folder(design)
         return [f for path, f in self.files.items()
-                if path.startswith(folder) and path.endswith(ending)]
+                if path.startswith(folder) and path.endswith(ending) and path != UNUSED.get(design)]
 
     def functions_of(self, design):
         return [f for file in self.files_of(design, ".c") for f in file.functions]

@@ -22,7 +22,7 @@ def play(top, build, scenario, design, seed):
 def read(text):
     for line in text.splitlines():
         match = re.match(r"\s*(\d+\.\d+) ( *)(.+?)\s*$", line)
-        if not match:
+        if not match or re.search(r" played, all held", line):  # the closing summary
             continue
         time, indent, what = match.groups()
         who = 0 if what.startswith("==") else len(indent) // COLUMN + 1

@@ -25,11 +25,12 @@ function isCommand(run, event, words = /\b(set|get|incr|del|cas|member)\b/) {
 function boxOf(run, event) {
   const steps = flows[run.design].threads[threadOf(event)];
   if (event.name === "Persist") return "save";
-  if (event.name === "Apply" || event.name === "Commit" && !steps.actions) return "apply";
+  if (event.name === "Apply" || isSent(event) && event.msg.type === "forward-reply" || event.name === "Commit" && !steps.actions)
+    return steps["apply-late"] && roundOf(run, event).some(one => one.name === "Persist") ? "apply-late" : "apply";
   if (/was heard|timed out|connection ended|no contact/.test(event.why)) return "timeout";
   if (!isSent(event)) return steps.handle ? "handle" : "send"; // else a consequence of the flush
-  if (steps.actions) return {forward: "send", "forward-reply": "apply"}[event.msg.type] || "actions";
-  return ["append", "snapshot", "forward-reply", "timeout-now"].includes(event.msg.type) ? "send-early" : "send";
+  if (steps.actions) return event.msg.type === "forward" ? "send" : "actions";
+  return ["append", "snapshot", "timeout-now"].includes(event.msg.type) ? "send-early" : "send";
 }
 
 // What its server has done since it last had input, up to and including the event. Only a sync takes time.
