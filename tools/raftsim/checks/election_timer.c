@@ -33,8 +33,20 @@ static bool may_restart(const struct election_timer *timer, const struct sim_ser
            raft->elections != timer->elections || has_withdrawn || mail_allows_restart(timer, raft);
 }
 
+/* In the dispatch design, a reader can hold mail for which no round has begun yet. */
+static bool has_busy_reader(const struct sim_server *server)
+{
+    for (server_id source = 0; source <= server->cluster->count; source++) {
+        if (server->readers[source].coroutine != NULL && !server->readers[source].idle)
+            return true;
+    }
+    return false;
+}
+
 void election_timer_check(struct election_timer *timer, const struct sim_server *server)
 {
+    if (has_busy_reader(server))
+        return;
     const struct server *replica = server->server;
     bool has_timer = replica->state == RAFT_FOLLOWER || replica->state == RAFT_CANDIDATE;
     u64 deadline_ns = has_timer ? replica->shown_deadline_ns : 0;
