@@ -42,7 +42,7 @@ def changed_lines(mistake: str, design: str) -> list[str]:
 
 def edit_size(mistake: str, design: str) -> str:
     marks = [line[0] for line in changed_lines(mistake, design)]
-    return " ".join(f"{sign}{marks.count(mark)}" for mark, sign in ("-−", "++") if mark in marks)
+    return " ".join(f"{sign}{marks.count(mark)}" for mark, sign in (("-", "−"), ("+", "+")) if mark in marks)
 
 
 def mutants(design: str) -> list[str]:
