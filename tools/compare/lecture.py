@@ -9,7 +9,7 @@ from typing import Any
 from compare import conclusions, mistakes, page, prose
 
 PLAYGROUND = "build/playground/index.html"
-# A slide is 48 x 27 rem, so at 1366 x 768 its text is 32 px and its code 24 px.
+# A slide is 48 x 27 rem, so at 1366 x 768 its text is 32 px and its code 23 px.
 STYLE = """
 :root { color-scheme: light dark; font: min(100vw / 48, 100vh / 27)/1.3 system-ui, sans-serif;
   scroll-snap-type: y mandatory; --dim: light-dark(#4d5561, #aab2be); --link: light-dark(#17529f, #8dbdff) }
@@ -20,7 +20,7 @@ section { width: 48rem; max-width: 100%; height: 100vh; margin: auto; padding: .
 h1 { font-size: 1.65rem } a { color: var(--link) }
 pre, code { font-family: ui-monospace, "DejaVu Sans Mono", monospace }
 figcaption, footer { font-size: .78rem } p { font-size: 1.13rem; margin-top: .3rem }
-pre { font-size: .85rem; white-space: pre-wrap }
+pre { font-size: .82rem; white-space: pre-wrap }
 figure { --edge: var(--link); border-left: .2rem solid var(--edge); padding: .2rem .5rem;
   background: light-dark(#f2f4f7, #20252d) }
 .dispatch { --edge: light-dark(#964b00, #ffb866) } .step { --edge: light-dark(#1c6b42, #7fd6a5) }
