@@ -129,6 +129,17 @@ bool kv_afford_memory(const struct execution *execution, u64 bytes)
     return true;
 }
 
+/* A transaction would get the same error after the command, so this needs no feature level. A
+ * script would get another. */
+bool kv_afford_copies(struct kv *kv, u64 changes)
+{
+    if (!kv->journal.active || (kv->budget.has_script && kv->now.level < FEATURE_VOLUME))
+        return true;
+    u64 bytes = kv_journal_copies_after(kv, changes);
+    return bytes <= kv->budget.memory_left ||
+           kv_afford_memory(&(struct execution){.kv = kv}, bytes);
+}
+
 /* ---- replies ---- */
 
 /* The limit in the header of a write is max-value-bytes. */

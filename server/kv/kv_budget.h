@@ -21,10 +21,19 @@
 bool kv_afford(const struct execution *execution, u64 visits, u64 updates);
 /* Reserves memory for a result or for scratch space, until the end of the entry. */
 bool kv_afford_memory(const struct execution *execution, u64 bytes);
+/* Whether the undo copies still fit after so many further changes of a tree. A handler that makes
+ * many scattered changes asks as it goes, and otherwise stops and commits: the entry is undone. */
+bool kv_afford_copies(struct kv *kv, u64 changes);
 /* Reserves a reply with so many strings, of so many bytes in total. */
 bool kv_afford_reply(const struct execution *execution, u64 strings, u64 bytes);
 /* The size that kv_afford_reply allows one command. */
 u64 kv_reply_limit(const struct execution *execution);
+/* Whether a consumer may get fewer entries instead of a refusal. A transaction or script could act
+ * on such a result as if it were complete. */
+static inline bool kv_may_return_part(const struct kv *kv)
+{
+    return !kv->budget.has_script && !kv->budget.charges_listings;
+}
 
 /* Charges work, in bytes touched, that was done already. */
 void kv_charge(struct kv *kv, u64 work);

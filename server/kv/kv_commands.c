@@ -188,7 +188,7 @@ bool kv_command_needs_budget(const struct kv_command_info *info,
     if (info->level >= FEATURE_QUOTAS)
         return !bounded[command];
     return command == KV_SCAN || command == KV_KEYS || command == KV_STATE ||
-           command == KV_INCRBYFLOAT;
+           command == KV_INCRBYFLOAT || command == KV_SETRANGE;
 }
 
 bool kv_command_grows(const struct kv_command_info *info, const struct kv_argument *arguments,

@@ -3,8 +3,10 @@
  * Freeing a million keys takes a good part of a second: FLUSHALL would stall the server for that
  * long, and a DEL of many keys, or of a few large values, for a while. So what goes is only put
  * aside, in constant time, and freed in small pieces with the commands that follow (kv_machine.c).
- * Memory stays bounded, since who adds an item frees two, and all commands free some: that is more
- * than each of them can make, whatever the row of them is.
+ *
+ * An entry or read frees at least as many bytes of garbage as it allocates, so the store grows only
+ * while it has no garbage. forest.debt_bytes holds the balance, which is settled after each
+ * command, also inside a transaction or script. It differs between servers, and affects no result.
  *
  * Rejected: freeing on another thread. It would need a queue, a lock and somebody to wait for at
  * the end, and would hold the allocator's lock while the server thread wants it. */
@@ -30,6 +32,7 @@ static void free_item(struct kv *kv, struct kv_item *item)
         struct kv_collection collection = kv_item_collection(item, &kv->forest);
         kv_collection_release(&collection);
     }
+    kv->forest.debt_bytes -= kv_item_memory(item);
     kv_item_free(item);
 }
 
@@ -94,6 +97,7 @@ static struct kv_item *next_in_tables(struct kv *kv)
             if (kv_dues_free(&tables->dues) || kv_dues_free(&tables->dates))
                 return NULL;
             kv->garbage_tables = tables->next;
+            kv->forest.debt_bytes -= (i64)sizeof(*tables);
             memory_free(tables);
             return NULL;
         }
@@ -115,9 +119,10 @@ static struct kv_item *next_in_tables(struct kv *kv)
 bool kv_garbage_free(struct kv *kv, u32 items_max)
 {
     u64 cost = 0;
-    while (cost < items_max && kv_garbage_is_any(kv)) {
+    while (kv_garbage_is_any(kv) && (cost < items_max || kv->forest.debt_bytes > 0)) {
         cost++;
-        u32 nodes = kv_forest_free(&kv->forest, 1);
+        /* Items go first: a large value can reuse their memory, but not that of scattered nodes. */
+        u32 nodes = kv->garbage.first == NULL ? kv_forest_free(&kv->forest, 1) : 0;
         if (nodes > 0) {
             cost += nodes - 1;
             kv_note_work(kv, (u64)nodes * ITEM_WORK);

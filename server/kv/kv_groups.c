@@ -265,18 +265,22 @@ static bool next_record(struct kv_records *records, struct kv_entry *entry)
 
 void kv_consumer_remove(struct kv_collection *stream, u64 group, const struct kv_consumer *consumer)
 {
-    struct kv_collection before = *stream;
+    struct buffer ids = {0}; /* a cursor cannot outlive a change */
     struct kv_records owned;
     struct kv_entry entry;
-    kv_tree_hold(&before.index);
-    (void)kv_pending_open(&owned, &before, group, consumer->number, KV_STREAM_ID_MIN,
+    (void)kv_pending_open(&owned, stream, group, consumer->number, KV_STREAM_ID_MIN,
                           KV_STREAM_ID_MAX);
     while (next_record(&owned, &entry)) {
-        const struct kv_argument id = suffix_of(&owned, &entry);
-        const struct key pending = pending_key(group, 0, kv_stream_id_load(&id));
+        const struct kv_argument stored = suffix_of(&owned, &entry);
+        const struct kv_stream_id id = kv_stream_id_load(&stored);
+        buffer_append(&ids, &id, sizeof(id));
+    }
+    const struct kv_stream_id *all = (const void *)ids.data;
+    for (size_t i = 0; i < ids.size / sizeof(*all); i++) {
+        const struct key pending = pending_key(group, 0, all[i]);
         erase(stream, bytes_of(&pending));
     }
-    kv_tree_release(&before.index);
+    buffer_deinit(&ids);
     erase_range(stream, pending_key(group, consumer->number, KV_STREAM_ID_MIN),
                 pending_key(group, consumer->number, KV_STREAM_ID_MAX));
     const struct key name = key_of(group, TAG_NAME, consumer->number);

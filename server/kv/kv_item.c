@@ -143,6 +143,13 @@ bool kv_item_fits(const struct kv_item *item, u32 size)
            memory_of(item->key_size, size) == memory_of(item->key_size, item->size);
 }
 
+i64 kv_item_memory(const struct kv_item *item)
+{
+    u64 inline_size = item->size < KV_APART_MIN ? (u64)item->size : ROOT_SIZE;
+    u32 block_size = kv_item_is_apart(item) ? kv_unshared_bytes(kv_item_block(item)) : 0;
+    return (i64)(before(item->lives) + memory_of(item->key_size, inline_size) + block_size);
+}
+
 void kv_item_free(struct kv_item *item)
 {
     if (kv_item_is_apart(item))

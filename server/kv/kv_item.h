@@ -181,6 +181,8 @@ struct kv_item *kv_item_copy(const struct kv_item *item, bool lives);
 struct kv_item *kv_item_clone(const struct kv_item *item);
 /* Whether a small value of so many bytes fits where the item's is, and would not waste memory. */
 bool kv_item_fits(const struct kv_item *item, u32 size);
+/* The memory that only this item holds, without the nodes of its trees. */
+i64 kv_item_memory(const struct kv_item *item);
 /* Frees an item that is in no table. A collection must have been released: see kv_discard. */
 void kv_item_free(struct kv_item *item);
 

@@ -4,6 +4,9 @@
  * the tables of each flushed database. Change events and published messages are held back, so that
  * nobody observes an entry that is then undone.
  *
+ * The journal takes over an item that is removed or replaced. It copies only one that is
+ * overwritten in place, and of a changed expiry it records only the old time.
+ *
  * Thread: the state machine's. */
 #include "server/kv/kv_store.h"
 
@@ -11,14 +14,29 @@ enum { RECORD_BYTES = 128, CAPACITY_KEPT = 64 * 1024 };
 
 enum { LEAF_BYTES = 2048 }; /* at most; a change needs a feature level */
 
+enum { CHANGE_BYTES = 64 }; /* half of a record and an event; a change needs a feature level */
+
+enum undo_kind {
+    UNDO_CHANGED,
+    UNDO_CREATED,
+    UNDO_RETIMED,
+    UNDO_UNBOUND,
+    UNDO_FLUSHED,
+    UNDO_RENEWED
+};
+
 struct undo {
-    enum { UNDO_CHANGED, UNDO_CREATED, UNDO_UNBOUND, UNDO_FLUSHED, UNDO_RENEWED } kind;
-    struct kv_item *item;        /* CHANGED: a copy; CREATED: its key alone; UNBOUND: borrowed */
-    u64 removed;                 /* the previous removal index of the key's group */
-    u8 number;                   /* FLUSHED */
-    struct kv_database database; /* FLUSHED */
-    struct kv_session *session;  /* RENEWED */
-    u64 renewed_ns;              /* its previous renewal */
+    enum undo_kind kind;
+    u8 number; /* FLUSHED */
+    union {
+        struct kv_item *item;         /* CREATED and RETIMED: without a value; UNBOUND: borrowed */
+        struct kv_database *database; /* FLUSHED */
+        struct kv_session *session;   /* RENEWED */
+    };
+    union {
+        u64 removed;    /* the previous removal index of the key's group */
+        u64 renewed_ns; /* the session's previous renewal */
+    };
 };
 
 /* Followed by the key, and by the value unless it is in `block`. */
@@ -42,21 +60,67 @@ static void record(struct kv *kv, const struct undo *undo)
     buffer_append(&kv->journal.undo, undo, sizeof(*undo));
 }
 
-void kv_journal_save(struct kv *kv, const struct kv_argument *key, const struct kv_item *item)
+static void record_key(struct kv *kv, enum undo_kind kind, struct kv_item *item)
 {
-    if (item != NULL && kv_item_modified(item) == kv->now.id.index)
-        return; /* this entry has saved it already */
-    struct undo undo = {.kind = item != NULL ? UNDO_CHANGED : UNDO_CREATED};
-    if (item != NULL) {
-        undo.item = kv_item_clone(item);
-        kv->journal.bytes += u64_min(item->size, KV_APART_MIN);
-    } else {
-        undo.item = kv_item_create(key, 0, false);
-        kv_item_set_database(undo.item, kv->database);
-    }
-    undo.removed = *kv_removal_of(kv, undo.item);
-    kv->journal.bytes += key->size;
-    record(kv, &undo);
+    const struct undo undo = {.kind = kind, .item = item, .removed = *kv_removal_of(kv, item)};
+    buffer_append(&kv->journal.undo, &undo, sizeof(undo));
+}
+
+static void record_copy(struct kv *kv, enum undo_kind kind, struct kv_item *copy)
+{
+    copy->epoch = kv->epoch & KV_EPOCH_MASK; /* no snapshot needs it */
+    kv->forest.debt_bytes += kv_item_memory(copy);
+    record_key(kv, kind, copy);
+}
+
+static struct kv_item *copy_key(const struct kv_item *item, bool lives)
+{
+    struct kv_item *copy =
+        kv_item_create(&(struct kv_argument){item->data, item->key_size}, 0, lives);
+    copy->database = item->database;
+    return copy;
+}
+
+/* A script pays for a copy at a key's first change, whether or not one is made. */
+static void charge_change(struct kv *kv, const struct kv_item *item)
+{
+    kv->journal.kept_bytes += CHANGE_BYTES;
+    if (kv_item_modified(item) != kv->now.id.index)
+        kv->journal.bytes += RECORD_BYTES + (u64)item->key_size + u64_min(item->size, KV_APART_MIN);
+}
+
+void kv_journal_created(struct kv *kv, const struct kv_item *item)
+{
+    kv->journal.kept_bytes += CHANGE_BYTES;
+    kv->journal.bytes += RECORD_BYTES + (u64)item->key_size;
+    record_copy(kv, UNDO_CREATED, copy_key(item, false));
+}
+
+void kv_journal_overwritten(struct kv *kv, const struct kv_item *item)
+{
+    charge_change(kv, item);
+    if (item->revision != kv->now.id.index)
+        record_copy(kv, UNDO_CHANGED, kv_item_clone(item));
+}
+
+void kv_journal_retimed(struct kv *kv, const struct kv_item *item)
+{
+    charge_change(kv, item);
+    if (kv_item_modified(item) == kv->now.id.index)
+        return;
+    struct kv_item *saved = copy_key(item, true);
+    *kv_item_life(saved) =
+        (struct kv_life){.due_ms = kv_item_due(item), .retimed = kv_item_retimed(item)};
+    record_copy(kv, UNDO_RETIMED, saved);
+}
+
+bool kv_journal_take(struct kv *kv, struct kv_item *item)
+{
+    charge_change(kv, item);
+    if (item->revision == kv->now.id.index)
+        return false; /* an earlier record restores the key */
+    record_key(kv, UNDO_CHANGED, item);
+    return true;
 }
 
 void kv_journal_unbound(struct kv *kv, struct kv_item *item)
@@ -68,8 +132,9 @@ void kv_journal_flushed(struct kv *kv, u8 number)
 {
     kv->journal.bytes += KV_TABLES * 32;
     kv->journal.flushes++;
-    record(kv, &(struct undo){
-                   .kind = UNDO_FLUSHED, .number = number, .database = kv->databases[number]});
+    struct kv_database *saved = memory_alloc(sizeof(*saved));
+    *saved = kv->databases[number];
+    record(kv, &(struct undo){.kind = UNDO_FLUSHED, .number = number, .database = saved});
 }
 
 void kv_journal_renewed(struct kv *kv, struct kv_session *session)
@@ -81,15 +146,20 @@ void kv_journal_renewed(struct kv *kv, struct kv_session *session)
 
 /* Which leaves are copied depends on the shape of a tree, so each change counts as one. Half of
  * this bound is charged: changes often share a leaf, and clients/budgets.c allows for the rest. */
-u64 kv_journal_copies(struct kv *kv)
+u64 kv_journal_copies_after(const struct kv *kv, u64 changes)
 {
-    struct kv_journal *journal = &kv->journal;
+    const struct kv_journal *journal = &kv->journal;
     if (!journal->active || kv->now.level < FEATURE_REFUSALS)
         return 0;
-    u64 changes = kv->forest.changes - journal->changes_before;
-    u64 before = journal->copies_charged;
-    journal->copies_charged = u64_min(journal->shared_bytes, changes * LEAF_BYTES) / 2;
-    return journal->copies_charged - before;
+    changes += kv->forest.changes - journal->changes_before;
+    return u64_min(journal->shared_bytes, changes * LEAF_BYTES) / 2 - journal->copies_charged;
+}
+
+u64 kv_journal_copies(struct kv *kv)
+{
+    u64 bytes = kv_journal_copies_after(kv, 0);
+    kv->journal.copies_charged += bytes;
+    return bytes;
 }
 
 void kv_journal_scripts(struct kv *kv)
@@ -145,10 +215,12 @@ static void end_events(struct kv *kv, bool commits)
 
 static void commit(struct kv *kv, const struct undo *undo)
 {
-    if (undo->kind == UNDO_FLUSHED)
-        kv_retire_tables(kv, undo->number, undo->database.tables);
-    else if (undo->kind == UNDO_CHANGED || undo->kind == UNDO_CREATED)
-        kv_garbage_item(kv, undo->item);
+    if (undo->kind == UNDO_FLUSHED) {
+        kv_retire_tables(kv, undo->number, undo->database->tables);
+        memory_free(undo->database);
+    } else if (undo->kind != UNDO_UNBOUND && undo->kind != UNDO_RENEWED) {
+        kv_retire_item(kv, undo->item);
+    }
 }
 
 static void roll_back(struct kv *kv, const struct undo *undo)
@@ -159,6 +231,9 @@ static void roll_back(struct kv *kv, const struct undo *undo)
         *kv_removal_of(kv, undo->item) = undo->removed;
         kv_revert_key(kv, undo->item, undo->kind == UNDO_CHANGED);
         break;
+    case UNDO_RETIMED:
+        kv_revert_life(kv, undo->item);
+        break;
     case UNDO_UNBOUND:
         kv_revert_binding(kv, undo->item);
         break;
@@ -166,7 +241,8 @@ static void roll_back(struct kv *kv, const struct undo *undo)
         kv_sessions_renew(&kv->sessions, undo->session, undo->renewed_ns);
         break;
     case UNDO_FLUSHED:
-        kv_revert_database(kv, undo->number, &undo->database);
+        kv_revert_database(kv, undo->number, undo->database);
+        memory_free(undo->database);
         break;
     }
 }

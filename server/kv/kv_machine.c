@@ -212,6 +212,7 @@ static void begin_entry(struct kv *kv, const struct machine_context *context)
     kv->budget = KV_BUDGET_UNUSED;
     kv->refusal.aborts = false;
     kv->picks = 0;
+    kv->forest.debt_bytes = 0;
     if (context->level < FEATURE_QUOTAS)
         kv->quota.logged.advisory = true;
 }
@@ -246,6 +247,14 @@ static void begin_read(struct kv *kv, const struct machine_context *context)
     kv->budget = KV_BUDGET_UNUSED;
     kv->refusal.aborts = false;
     kv->picks = ++kv->draws << 32;
+    kv->forest.debt_bytes = 0;
+}
+
+/* A read such as SUNION builds a tree, and leaves it as garbage. */
+static void free_scratch(struct kv *kv)
+{
+    if (kv->forest.debt_bytes > 0)
+        (void)kv_garbage_free(kv, 0);
 }
 
 /* Runs exactly as an unlogged read would after this entry. So it changes no replicated state, and
@@ -261,6 +270,7 @@ static void apply_read(struct kv *kv, enum kv_command command, const u8 *data, u
     begin_read(kv, &context);
     if (begin_budget(kv, command, count, answer))
         kv_execute(kv, command, load_u32(data + 4), kv->arguments, count, answer);
+    free_scratch(kv);
 }
 
 static void execute_entry(struct kv *kv, const u8 *data, size_t size, struct buffer *answer)
@@ -453,6 +463,7 @@ static u64 kv_work(struct machine *machine)
 
 static bool kv_tidy(struct machine *machine)
 {
+    kv_of(machine)->forest.debt_bytes = 0; /* loading a snapshot runs up a debt */
     return kv_garbage_free(kv_of(machine), GARBAGE_EACH_TIDY);
 }
 
@@ -477,6 +488,7 @@ static void kv_read(struct machine *machine, const struct machine_context *conte
     }
     if (begin_budget(kv, command, count, answer))
         kv_execute(kv, command, load_u32(data + 4), kv->arguments, count, answer);
+    free_scratch(kv);
 }
 
 static const char *kv_name(const u8 *data, size_t size)

@@ -235,6 +235,7 @@ const struct buffer *kv_script_execute(void *context, const struct kv_argument *
     kv->budget = kv_budget_of_call(kv); /* the script's steps limit the sum */
     const char *error = run_command(caller, words, count);
     kv->budget = outer;
+    (void)kv_garbage_free(kv, 0);
     kv->journal.work += kv->forest.work - before.work;
     kv->journal.bytes += kv->forest.written_bytes - before.written_bytes;
     if (error != NULL)

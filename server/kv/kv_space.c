@@ -110,7 +110,7 @@ static void count_item(struct kv *kv, u8 database, const struct kv_item *old,
 static void save_for_undo(struct kv *kv, const struct kv_item *item)
 {
     if (kv->journal.active)
-        kv_journal_save(kv, &(struct kv_argument){item->data, item->key_size}, item);
+        kv_journal_overwritten(kv, item);
 }
 
 static void allocate_tables(struct kv *kv, u8 database)
@@ -118,6 +118,7 @@ static void allocate_tables(struct kv *kv, u8 database)
     if (kv->databases[database].tables != &kv_no_tables)
         return;
     kv->databases[database].tables = memory_alloc_zero(1, sizeof(struct kv_tables));
+    kv->forest.debt_bytes += (i64)sizeof(struct kv_tables);
     kv->database_last = (u8)u64_max(kv->database_last, database);
 }
 
@@ -306,10 +307,11 @@ static void note_written(struct kv *kv, const struct kv_item *old, struct kv_ite
 static void put_item(struct kv *kv, u64 hash, struct kv_item *old, struct kv_item *item,
                      u64 value_hash, u64 due_ms)
 {
-    const struct kv_argument key = {item->data, item->key_size};
-    if (kv->journal.active)
-        kv_journal_save(kv, &key, old);
     kv_item_set_database(item, kv->database);
+    kv->forest.debt_bytes += kv_item_memory(item);
+    bool is_kept = kv->journal.active && old != NULL && kv_journal_take(kv, old);
+    if (kv->journal.active && old == NULL)
+        kv_journal_created(kv, item);
     allocate_tables(kv, kv->database);
     count_item(kv, kv->database, old, item);
     live(kv, old, item, due_ms);
@@ -321,7 +323,8 @@ static void put_item(struct kv *kv, u64 hash, struct kv_item *old, struct kv_ite
     if (old->type != item->type)
         wake_consumers(kv, old);
     kv_table_replace(table_of(kv, item->database, hash), hash, old, item);
-    let_go(kv, old);
+    if (!is_kept)
+        let_go(kv, old);
 }
 
 void kv_set_due(struct kv *kv, u64 hash, struct kv_item *item, u64 due_ms)
@@ -329,6 +332,8 @@ void kv_set_due(struct kv *kv, u64 hash, struct kv_item *item, u64 due_ms)
     const struct kv_argument key = {item->data, item->key_size};
     if (kv_item_due(item) == 0 && due_ms == 0)
         return;
+    if (kv->now.level >= FEATURE_VOLUME && kv_item_retimed(item) == kv->now.id.index)
+        kv->journal.bytes += (u64)key.size + KV_KEY_OVERHEAD; /* nothing else pays for this event */
     kv_note_due(kv, &key, due_ms != 0);
     kv_set_life(kv, hash, item, due_ms, kv->now.level >= FEATURE_QUOTAS ? kv->now.id.index : 0);
 }
@@ -339,13 +344,15 @@ void kv_set_life(struct kv *kv, u64 hash, struct kv_item *item, u64 due_ms, u64 
     u64 retimed_before = kv_item_retimed(item);
     if (due_before == due_ms && retimed_before == retimed)
         return;
-    save_for_undo(kv, item);
+    if (kv->journal.active)
+        kv_journal_retimed(kv, item);
     struct kv_item *target = item;
     if (!item->lives || kv_snapshot_wants(kv, item)) {
         target = kv_item_copy(item, true);
         target->grows = item->grows; /* it is the one in the table now */
         target->epoch = kv->epoch & KV_EPOCH_MASK;
         target->digest = item->digest;
+        kv->forest.debt_bytes += kv_item_memory(target);
         kv_note_work(kv, item->size >= KV_APART_MIN ? 0 : 2 * (u64)item->size);
     }
     live(kv, item, target, due_ms);
@@ -432,6 +439,7 @@ void kv_put_copy(struct kv *kv, const struct kv_argument *key, u64 hash, struct 
         kv_put_taken(kv, key, hash, item, block_hold(kv_item_block(from)), from->size, due_ms);
     } else {
         const struct kv_argument value = {kv_value_data(from), from->size};
+        kv->journal.kept_bytes += value.size;
         kv_put_due(kv, key, hash, item, &value, due_ms);
     }
 }
@@ -505,7 +513,7 @@ void kv_put_collection(struct kv *kv, const struct kv_argument *key, u64 hash, s
 bool kv_may_edit_in_place(const struct kv *kv, const struct kv_item *item)
 {
     return !kv_snapshot_wants(kv, item) &&
-           (!kv->journal.active || kv_item_modified(item) == kv->now.id.index);
+           (!kv->journal.active || item->revision == kv->now.id.index);
 }
 
 void kv_update_collection(struct kv *kv, struct kv_item *item,
@@ -560,6 +568,10 @@ static void unlink_item(struct kv *kv, struct kv_item *item, u64 hash)
     kv->databases[item->database].count--;
     count_item(kv, item->database, item, NULL);
     add_digest(kv, item->database, 0 - item->digest);
+}
+
+void kv_retire_item(struct kv *kv, struct kv_item *item)
+{
     if (kv_snapshot_wants(kv, item))
         kv_items_append(&kv->taking.kept, item);
     else
@@ -577,7 +589,7 @@ static void record_removal(struct kv *kv, const struct kv_item *item)
 
 void kv_remove(struct kv *kv, struct kv_item *item, u64 hash)
 {
-    save_for_undo(kv, item);
+    bool is_kept = kv->journal.active && kv_journal_take(kv, item);
     wake_consumers(kv, item);
     if (kv->now.level >= FEATURE_LIBRARIES)
         record_removal(kv, item);
@@ -589,6 +601,8 @@ void kv_remove(struct kv *kv, struct kv_item *item, u64 hash)
         note_change(kv, kv->executing == KV_NONE ? KV_CHANGE_ENDED : KV_CHANGE_REMOVED, item,
                     false);
     unlink_item(kv, item, hash);
+    if (!is_kept)
+        kv_retire_item(kv, item);
 }
 
 /* Unbinds the keys of one database, or of all, from their sessions. */
@@ -696,17 +710,31 @@ void kv_revert_key(struct kv *kv, struct kv_item *saved, bool existed)
     const struct kv_argument key = {saved->data, saved->key_size};
     u64 hash = kv_hash(kv->machine.seed, &key);
     struct kv_item *item = kv_table_find(table_of(kv, saved->database, hash), hash, &key);
-    if (item != NULL)
+    if (item != NULL) {
         unlink_item(kv, item, hash);
+        kv_retire_item(kv, item);
+    }
     if (!existed) {
         kv_item_free(saved);
         return;
     }
-    saved->epoch = kv->epoch & KV_EPOCH_MASK; /* a snapshot in progress has the original */
+    saved->grows = false;             /* an undone APPEND may have advanced the hash in its block */
+    if (kv_snapshot_wants(kv, saved)) /* its new place may be before the snapshot's cursor */
+        kv_snapshot_note_moved(kv, saved->database, kv_table_of(hash));
     live(kv, NULL, saved, kv_item_due(saved));
     count_item(kv, saved->database, NULL, saved);
     add_digest(kv, saved->database, saved->digest);
     add_item(kv, hash, saved);
+}
+
+void kv_revert_life(struct kv *kv, struct kv_item *saved)
+{
+    const struct kv_argument key = {saved->data, saved->key_size};
+    u64 hash = kv_hash(kv->machine.seed, &key);
+    struct kv_item *item = kv_table_find(table_of(kv, saved->database, hash), hash, &key);
+    ASSERT(item != NULL);
+    kv_set_life(kv, hash, item, kv_item_due(saved), kv_item_retimed(saved));
+    kv_item_free(saved);
 }
 
 void kv_revert_binding(struct kv *kv, struct kv_item *item)

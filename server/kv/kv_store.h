@@ -114,6 +114,9 @@ struct kv_journal {
     /* What the command that a script is calling has cost, the same on every server. */
     u64 bytes; /* stored, or kept for undo */
     u64 work;  /* bytes touched by arithmetic */
+    /* What a transaction is charged for its current command from FEATURE_VOLUME on: half of the
+     * memory for records, events and versions of values that did not arrive as arguments. */
+    u64 kept_bytes;
 };
 
 /* The scripts of the current entry. */
@@ -355,24 +358,34 @@ void kv_table_visit(const struct kv *kv, u32 table,
 
 void kv_journal_begin(struct kv *kv);
 void kv_journal_end(struct kv *kv, bool commits);
-/* While the journal is active, call these before a key changes (`item` is NULL for a new one), a
- * flush unbinds it from its session, a database is flushed, and a session is renewed. */
-void kv_journal_save(struct kv *kv, const struct kv_argument *key, const struct kv_item *item);
+/* While the journal is active, call these before a key is created, its value is overwritten in
+ * place, its expiry changes, a flush unbinds it from its session, a database is flushed, and a
+ * session is renewed. */
+void kv_journal_created(struct kv *kv, const struct kv_item *item);
+void kv_journal_overwritten(struct kv *kv, const struct kv_item *item);
+void kv_journal_retimed(struct kv *kv, const struct kv_item *item);
 void kv_journal_unbound(struct kv *kv, struct kv_item *item);
 void kv_journal_flushed(struct kv *kv, u8 number);
 void kv_journal_renewed(struct kv *kv, struct kv_session *session);
+/* Likewise before an item leaves its table. Returns whether the journal takes it over. */
+bool kv_journal_take(struct kv *kv, struct kv_item *item);
 /* The memory to charge for the copies that the journal has caused since the last call. It is the
  * same on every server, and 0 before FEATURE_REFUSALS. */
 u64 kv_journal_copies(struct kv *kv);
+/* What that would return after so many further changes. */
+u64 kv_journal_copies_after(const struct kv *kv, u64 changes);
 /* Call this before the script cache changes. */
 void kv_journal_scripts(struct kv *kv);
 /* Passes a change to the history, or a message (kind 0) to subscribers, unless it is undone. */
 void kv_emit(struct kv *kv, const struct kv_change *change, struct block *block);
 
-/* The inverse operations, which emit nothing. kv_revert_key consumes `saved`. */
+/* The inverse operations, which emit nothing. The first two consume `saved`. */
 void kv_revert_key(struct kv *kv, struct kv_item *saved, bool existed);
+void kv_revert_life(struct kv *kv, struct kv_item *saved);
 void kv_revert_binding(struct kv *kv, struct kv_item *item);
 void kv_revert_database(struct kv *kv, u8 number, const struct kv_database *saved);
+/* Consumes an item that has left its table. */
+void kv_retire_item(struct kv *kv, struct kv_item *item);
 /* Consumes the tables of a flushed database. */
 void kv_retire_tables(struct kv *kv, u8 number, struct kv_tables *tables);
 /* The item's element of kv->removals.groups. */
@@ -432,7 +445,8 @@ static inline bool kv_garbage_is_any(const struct kv *kv)
 {
     return kv->garbage.first != NULL || kv->garbage_tables != NULL || kv->forest.garbage != NULL;
 }
-/* Frees about so many items, or fewer large ones, but one at least. false: nothing is left. */
+/* Frees about so many items, or fewer large ones, and more until the entry has freed as much as it
+ * allocated. Returns whether garbage is left. */
 bool kv_garbage_free(struct kv *kv, u32 items_max);
 void kv_garbage_free_all(struct kv *kv);
 

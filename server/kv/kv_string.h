@@ -39,6 +39,16 @@ bool kv_string_fits(const struct execution *execution, u64 size);
 
 /* ---- changing ---- */
 
+enum { KV_SETRANGE_PAGED_MIN = 64 * 1024 }; /* bytes; a change needs a feature level */
+
+/* Whether SETRANGE changes this item, which may be NULL, page by page. A smaller string is cheap to
+ * copy, and stays flat so that watchers get its value. */
+static inline bool kv_setrange_pages(const struct kv *kv, const struct kv_item *item)
+{
+    return item != NULL && (item->paged || (kv->now.level >= FEATURE_VOLUME &&
+                                            kv_item_flat_size(item) >= KV_SETRANGE_PAGED_MIN));
+}
+
 /* An open key. All fields after `size` are private. */
 struct kv_string {
     struct kv_place place;

@@ -1,8 +1,8 @@
 /* kv_transaction.c - executes several commands as one. */
 #include "server/kv/kv_transaction.h"
 
-#include "server/kv/kv_execute.h"
 #include "server/kv/kv_lives.h"
+#include "server/kv/kv_string.h"
 
 enum {
     OVERRUN_MAX = 32 * 1024,  /* by which the first value may take the reply beyond its limit */
@@ -272,13 +272,26 @@ static u64 bytes_of_copy(struct kv *kv, const struct kv_argument *key)
     return item == NULL ? 0 : VALUE_AROUND_SIZE + kv_item_value_size(item);
 }
 
-/* The same of a part of one value. */
+/* A negative index counts from the end. */
+static u64 offset_in(u64 size, i64 index)
+{
+    return index >= 0 ? (u64)index : size - u64_min(size, 0 - (u64)index);
+}
+
+/* The bytes of a part of one value. */
 static u64 bytes_of_range(struct kv *kv, const struct kv_argument *arguments)
 {
     struct kv_range range;
     u64 whole = bytes_of_values(kv, arguments, 1);
-    if (kv_range_parse(arguments + 1, &range) != NULL || range.first < 0 ||
-        range.last < range.first)
+    if (whole == 0 || kv_range_parse(arguments + 1, &range) != NULL)
+        return whole;
+    if (kv->now.level >= FEATURE_VOLUME) {
+        u64 size = whole - VALUE_AROUND_SIZE;
+        u64 first = offset_in(size, range.first);
+        u64 end = u64_min(size, offset_in(size, range.last) + 1);
+        return VALUE_AROUND_SIZE + end - u64_min(first, end);
+    }
+    if (range.first < 0 || range.last < range.first)
         return whole;
     return u64_min(whole, (u64)(range.last - range.first) + 1 + VALUE_AROUND_SIZE);
 }
@@ -287,7 +300,7 @@ static u64 bytes_of_range(struct kv *kv, const struct kv_argument *arguments)
 static u64 bytes_of_padded(struct kv *kv, u32 limit, const struct kv_argument *arguments)
 {
     const struct kv_item *item = kv_find(kv, arguments, kv_hash_here(kv, arguments));
-    if (item != NULL && item->paged) /* it is not copied, and kv_string_edit charges the padding */
+    if (kv_setrange_pages(kv, item)) /* kv_string_edit charges the conversion and the padding */
         return 0;
     u64 offset;
     u64 size = bytes_of_values(kv, arguments, 1);
@@ -429,6 +442,7 @@ static void execute_part(struct kv *kv, struct transaction *transaction,
     size_t start = answer == NULL ? 0 : answer->size;
     struct allowance *allowance = allowance_of(kv, transaction, command);
     u32 flushes_before = kv->journal.flushes;
+    kv->journal.kept_bytes = 0;
     bool is_script = (kv_command_info(command)->flags & KV_SCRIPTING) != 0;
     if (may_execute(allowance, bytes_wanted(kv, command, limit, kv->arguments, count))) {
         kv->journal.bytes = 0;
@@ -446,9 +460,10 @@ static void execute_part(struct kv *kv, struct transaction *transaction,
     }
     if (kv->journal.active && !is_script) {
         u64 flushes = kv->journal.flushes - flushes_before;
+        u64 kept = kv->now.level >= FEATURE_VOLUME ? kv->journal.kept_bytes : 0;
         kv->scripting.consumed |= kv->journal.bytes > 0 && kv_command_consumes(command);
         (void)kv_afford_memory(&(struct execution){.kv = kv, .answer = answer},
-                               flushes * FLUSH_BYTES + kv_journal_copies(kv));
+                               flushes * FLUSH_BYTES + kept + kv_journal_copies(kv));
     }
     (void)kv_garbage_free(kv, KV_GARBAGE_EACH_COMMAND);
 }

@@ -29,7 +29,7 @@ enum {
     LEAF_WEIGHT_MAX = 256 * 1024, /* bytes including blocks; bounds the time to free a leaf */
     BYTES_PER_FREED = 64 * 1024,  /* that take as long to free as one node */
     BLOCK_HEAD = 16,              /* the entry's hash and its prefix */
-    FREED_PER_WRITE = 2,          /* nodes; keeps garbage from outgrowing the data */
+    FREED_PER_WRITE = 2,          /* nodes; lets a long command reuse their memory */
     ALLOCATOR_OVERHEAD = 8,       /* per allocation */
     GRAIN = 16,
     SLACK_MAX = 128, /* bytes beyond the rounding that a node may keep when it shrinks */
@@ -343,16 +343,20 @@ static struct kv_node *splice_slots(struct kv_node *node, u32 at, u32 removed,
     return splice(node, at * size, (at + removed) * size, added, added != NULL ? size : 0);
 }
 
-static void count_blocks(const struct kv_node *leaf, u32 from, u32 to, bool holds)
+/* Holds or releases the blocks between two offsets. Returns the bytes that a release frees. */
+static i64 count_blocks(const struct kv_node *leaf, u32 from, u32 to, bool holds)
 {
+    i64 freed = 0;
     while (leaf->may_have_blocks && from < to) {
         const struct parsed parsed = parse(leaf, from);
         from += parsed.size;
+        freed += kv_unshared_bytes(parsed.block);
         if (holds && parsed.block != NULL)
             (void)block_hold(parsed.block);
         else
             block_release(parsed.block);
     }
+    return freed;
 }
 
 static void hold(struct kv_node *node)
@@ -362,7 +366,7 @@ static void hold(struct kv_node *node)
 }
 
 /* Exchanges a reference for a node that may be changed: a copy, if the node is shared. */
-static struct kv_node *own(struct kv_node *node)
+static struct kv_node *own(struct kv_forest *forest, struct kv_node *node)
 {
     if (node->references == 1)
         return node;
@@ -371,6 +375,7 @@ static struct kv_node *own(struct kv_node *node)
     memcpy(copy, node, sizeof(*node) + node->size);
     copy->grains = grains_for(node->size);
     copy->references = 1;
+    forest->debt_bytes += copy->grains * GRAIN;
     count_blocks(copy, 0, copy->size, true);
     for (u32 i = 0; copy->height > 0 && i < width_of(copy); i++)
         hold(slots_of(copy)[i].child);
@@ -392,7 +397,7 @@ u32 kv_forest_free(struct kv_forest *forest, u32 nodes_max)
         struct kv_node *node = forest->garbage;
         forest->garbage = node->next;
         freed += node->height == 0 ? (u32)(node->bytes / BYTES_PER_FREED) : 0;
-        count_blocks(node, 0, node->size, false);
+        forest->debt_bytes -= node->grains * GRAIN + count_blocks(node, 0, node->size, false);
         for (u32 i = 0; node->height > 0 && i < width_of(node); i++)
             release(forest, slots_of(node)[i].child);
         memory_free(node);
@@ -774,8 +779,9 @@ static bool exceeds(enum kv_order order, const struct kv_node *node, const struc
 }
 
 /* Merges child `i` with the next one, if both exist and the result has room to grow. */
-static struct kv_node *merge_children(enum kv_order order, struct kv_node *node, u32 i)
+static struct kv_node *merge_children(const struct kv_tree *tree, struct kv_node *node, u32 i)
 {
+    enum kv_order order = tree->order;
     if (i + 1 >= width_of(node))
         return node;
     struct slot *slots = &slots_of(node)[i];
@@ -786,8 +792,8 @@ static struct kv_node *merge_children(enum kv_order order, struct kv_node *node,
         return node;
     if (exceeds(order, left, right, 3))
         return node;
-    left = own(left);
-    right = own(right);
+    left = own(tree->forest, left);
+    right = own(tree->forest, right);
     left->may_have_blocks |= right->may_have_blocks;
     left = splice(left, left->size, left->size, right->data, right->size);
     memory_free(right);
@@ -847,19 +853,20 @@ static struct kv_node *start_leaf(enum kv_order order, struct kv_node **link,
 
 /* Returns the new right sibling of `*link` if there is one, otherwise NULL. A removal must not
  * empty its leaf. */
-static struct kv_node *edit_below(enum kv_order order, struct kv_node **link,
+static struct kv_node *edit_below(const struct kv_tree *tree, struct kv_node **link,
                                   const struct edit *edit)
 {
+    enum kv_order order = tree->order;
     const struct kv_path *path = edit->path;
     if ((*link)->height == 0 && starts_leaf(order, *link, edit))
         return start_leaf(order, link, edit);
-    struct kv_node *node = own(*link);
+    struct kv_node *node = own(tree->forest, *link);
     if (node->height == 0) {
         node = edit_leaf(order, node, path->rank, path->offset, edit->removes, edit->added);
     } else {
         u32 i = path->children[node->height - 1];
         struct slot *slot = &slots_of(node)[i];
-        struct kv_node *sibling = edit_below(order, &slot->child, edit);
+        struct kv_node *sibling = edit_below(tree, &slot->child, edit);
         if (sibling != NULL) {
             const struct slot next = slot_for(order, sibling);
             *slot = slot_for(order, slot->child);
@@ -869,25 +876,26 @@ static struct kv_node *edit_below(enum kv_order order, struct kv_node **link,
             update_slot(order, node, i, edit);
         }
         if (edit->added == NULL && !exceeds(order, slots_of(node)[i].child, NULL, 2)) {
-            node = merge_children(order, node, i);
-            node = i > 0 ? merge_children(order, node, i - 1) : node;
+            node = merge_children(tree, node, i);
+            node = i > 0 ? merge_children(tree, node, i - 1) : node;
         }
     }
     *link = node;
     return edit->added != NULL && exceeds(order, node, NULL, 4) ? split(order, link) : NULL;
 }
 
-static void write_at(struct kv_tree *tree, const struct kv_path *path, const struct kv_entry *entry,
-                     bool replaces)
+void kv_tree_put_at(struct kv_tree *tree, const struct kv_path *path, const struct kv_entry *entry)
 {
     struct packed packed = {0};
+    tree->forest->changes++;
     pack(tree, entry, &packed);
     kv_forest_note_work(tree->forest, KV_DESCENT_WORK + packed.bytes);
     tree->forest->written_bytes += packed.bytes;
+    tree->forest->debt_bytes += (i64)(packed.bytes + packed.size + sizeof(struct slot)); /* about */
     if (tree->root == NULL)
         tree->root = create(0, NULL, 0);
-    const struct edit edit = {path, replaces, &packed, .reserves = tree->root->height > 1};
-    struct kv_node *sibling = edit_below(tree->order, &tree->root, &edit);
+    const struct edit edit = {path, path->found, &packed, .reserves = tree->root->height > 1};
+    struct kv_node *sibling = edit_below(tree, &tree->root, &edit);
     if (sibling != NULL) {
         const struct slot slots[] = {slot_for(tree->order, tree->root),
                                      slot_for(tree->order, sibling)};
@@ -898,30 +906,21 @@ static void write_at(struct kv_tree *tree, const struct kv_path *path, const str
     (void)kv_forest_free(tree->forest, FREED_PER_WRITE);
 }
 
-static void write_rank(struct kv_tree *tree, u64 rank, const struct kv_entry *entry, bool replaces)
-{
-    struct kv_path path;
-    ASSERT(rank + replaces <= kv_tree_count(tree));
-    locate(tree->root, rank, &path);
-    write_at(tree, &path, entry, replaces);
-}
-
 void kv_tree_insert(struct kv_tree *tree, u64 rank, const struct kv_entry *entry)
 {
-    tree->forest->changes++;
-    write_rank(tree, rank, entry, false);
+    struct kv_path path;
+    ASSERT(rank <= kv_tree_count(tree));
+    locate(tree->root, rank, &path);
+    kv_tree_put_at(tree, &path, entry);
 }
 
 void kv_tree_replace(struct kv_tree *tree, u64 rank, const struct kv_entry *entry)
 {
-    tree->forest->changes++;
-    write_rank(tree, rank, entry, true);
-}
-
-void kv_tree_put_at(struct kv_tree *tree, const struct kv_path *path, const struct kv_entry *entry)
-{
-    tree->forest->changes++;
-    write_at(tree, path, entry, path->found);
+    struct kv_path path;
+    ASSERT(rank < kv_tree_count(tree));
+    locate(tree->root, rank, &path);
+    path.found = true;
+    kv_tree_put_at(tree, &path, entry);
 }
 
 /* ---- removing ---- */
@@ -930,7 +929,7 @@ void kv_tree_put_at(struct kv_tree *tree, const struct kv_path *path, const stru
 static struct kv_node *remove_below(const struct kv_tree *tree, struct kv_node *node, u64 first,
                                     u64 count)
 {
-    node = own(node);
+    node = own(tree->forest, node);
     if (node->height == 0)
         return edit_leaf(tree->order, node, first, skip(node, 0, first), count, NULL);
     u32 start = child_at(node, &first);
@@ -952,7 +951,7 @@ static struct kv_node *remove_below(const struct kv_tree *tree, struct kv_node *
         end++;
     }
     for (u32 i = end; shrank && i > 0 && i >= start; i--)
-        node = merge_children(tree->order, node, i - 1);
+        node = merge_children(tree, node, i - 1);
     summarise(tree->order, node);
     return node;
 }
@@ -960,7 +959,7 @@ static struct kv_node *remove_below(const struct kv_tree *tree, struct kv_node *
 static void lower_root(struct kv_tree *tree)
 {
     while (tree->root->height > 0 && width_of(tree->root) == 1) {
-        struct kv_node *root = own(tree->root);
+        struct kv_node *root = own(tree->forest, tree->root);
         tree->root = slots_of(root)[0].child;
         memory_free(root);
     }
@@ -993,6 +992,6 @@ void kv_tree_remove_at(struct kv_tree *tree, const struct kv_path *path)
     }
     tree->forest->changes++;
     kv_forest_note_work(tree->forest, KV_DESCENT_WORK);
-    (void)edit_below(tree->order, &tree->root, &(const struct edit){path, true, NULL, false});
+    (void)edit_below(tree, &tree->root, &(const struct edit){path, true, NULL, false});
     lower_root(tree);
 }

@@ -43,6 +43,7 @@ struct kv_forest {
     u64 work;                          /* of all calls so far; independent of the trees' shapes */
     u64 written_bytes;                 /* likewise, of keys and values */
     u64 changes;                       /* likewise; each copies at most one path of a shared tree */
+    i64 debt_bytes;                    /* allocated less freed by this entry: see kv_garbage.c */
     struct machine_progress *progress; /* of the current entry or read; may be NULL */
 };
 
@@ -59,6 +60,12 @@ static inline void kv_forest_note_work(struct kv_forest *forest, u64 work)
 {
     forest->work += work;
     machine_note_progress(forest->progress, forest->work - work, forest->work, KV_PROGRESS_WORK);
+}
+
+/* The bytes that no other owner shares. `block` may be NULL. */
+static inline u32 kv_unshared_bytes(const struct block *block)
+{
+    return block != NULL && block->references == 1 ? block->size : 0;
 }
 
 struct kv_tree {

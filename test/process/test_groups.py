@@ -68,8 +68,16 @@ class OneServer(Blocking):
         self.assertGreater(len(parts), 4)
         self.assertEqual(sum(parts, []), [f"{i}-1" for i in range(1, 301)])
         self.assertEqual(ids(ask("XREADGROUP GROUP g c STREAMS s 0")), parts[0])
-        self.assertRegex(ask("XAUTOCLAIM s g d 0 0 COUNT 300"), "^-ERR not executed")
+        claim = "XAUTOCLAIM s g d 0 0 COUNT 300"
+        self.assertRegex(ask.pipeline("MULTI", claim, "EXEC")[-1], "^-ERR not executed")
         self.assertEqual(ask("XPENDING s g")[3], [["c", "300"]])
+        cursor, claimed, _ = ask(claim)
+        self.assertEqual(cursor, f"{len(claimed) + 1}-1")
+        self.assertEqual(ask("XPENDING s g")[3], [["c", str(300 - len(claimed))], ["d", str(len(claimed))]])
+        read = ["0"]
+        while part := ask(f"XREAD BLOCK 1 STREAMS s {read[-1]}"):
+            read += ids(part)
+        self.assertEqual(read[1:], sum(parts, []))
 
     def test_a_stream_drains_above_the_quota(self):
         ask = self.start()

@@ -24,6 +24,8 @@ struct claim {
 
     struct buffer candidates; /* struct kv_stream_id */
     bool has_takers;          /* one of them is to be claimed */
+    bool may_stop;            /* a full reply ends the selection, and is no reason to refuse */
+    bool is_full;             /* so the last entry considered was left out */
 
     u64 consumer; /* 0: nothing was claimed yet */
     bool has_new_consumer;
@@ -57,6 +59,12 @@ static u64 candidate_count(const struct claim *claim)
     return claim->candidates.size / sizeof(struct kv_stream_id);
 }
 
+static bool reply_fits(const struct execution *execution, u64 bytes)
+{
+    u64 used = execution->kv->budget.reply_bytes;
+    return used == 0 || used + bytes + VALUE_AROUND_SIZE <= kv_reply_limit(execution);
+}
+
 static bool consider(struct claim *claim, struct kv_stream_id id)
 {
     struct kv_pending pending;
@@ -67,6 +75,9 @@ static bool consider(struct claim *claim, struct kv_stream_id id)
     u64 bytes = KV_STREAM_ID_TEXT_SIZE;
     if (verdict == TAKE && !claim->only_ids)
         bytes = kv_stream_reply_size(&entry, kv_stream_shared_names(&claim->stream.value));
+    claim->is_full = claim->may_stop && !reply_fits(claim->execution, bytes);
+    if (claim->is_full)
+        return true;
     buffer_append(&claim->candidates, &id, sizeof(id));
     claim->has_takers |= verdict == TAKE;
     return kv_afford(claim->execution, 0, UPDATES_PER_CLAIM) &&
@@ -103,7 +114,7 @@ static bool settle(struct claim *claim)
         return false;
     }
     buffer_clear(&execution->kv->gathered);
-    for (u64 i = 0; i < candidate_count(claim); i++) {
+    for (u64 i = 0; i < candidate_count(claim) && kv_afford_copies(execution->kv, 0); i++) {
         struct kv_pending pending;
         struct kv_entry entry;
         enum verdict verdict = examine(claim, ids[i], &pending, &entry);
@@ -228,15 +239,18 @@ static bool scan(struct claim *claim, u64 count, struct kv_stream_id *cursor)
     struct kv_pending pending;
     (void)kv_pending_open(&records, &claim->stream.value, claim->group.number, 0, *cursor,
                           KV_STREAM_ID_MAX);
-    *cursor = KV_STREAM_ID_MIN;
+    const struct kv *kv = claim->execution->kv;
+    claim->may_stop = kv->now.level >= FEATURE_VOLUME && kv_may_return_part(kv);
     for (u64 attempts = 0; kv_pending_next(&records, &pending); attempts++) {
-        if (attempts == count * ATTEMPTS_PER_ENTRY || candidate_count(claim) == count) {
-            *cursor = pending.id;
-            break;
-        }
+        *cursor = pending.id;
+        if (attempts == count * ATTEMPTS_PER_ENTRY || candidate_count(claim) == count)
+            return true;
         if (!consider(claim, pending.id))
             return false;
+        if (claim->is_full)
+            return true;
     }
+    *cursor = KV_STREAM_ID_MIN;
     return true;
 }
 

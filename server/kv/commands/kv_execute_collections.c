@@ -89,7 +89,7 @@ void kv_delete_entries(const struct execution *execution, enum kv_type type, con
     i64 deleted = 0;
     if (!kv_open(execution, 0, type, &handle))
         return;
-    for (u32 i = 1; i < execution->count; i++) {
+    for (u32 i = 1; i < execution->count && kv_afford_copies(execution->kv, 0); i++) {
         const struct kv_argument *key = &execution->arguments[i];
         if (handle.editing || kv_tree_find(&handle.value.entries, key, NULL, NULL))
             deleted += kv_collection_delete(kv_edit(&handle), key);

@@ -83,12 +83,6 @@ void kv_execute_xready(struct execution *execution)
 
 /* ---- selecting entries ---- */
 
-/* A transaction or script may act on the result as if it were complete. */
-static bool may_return_part(const struct kv *kv)
-{
-    return !kv->budget.has_script && !kv->budget.charges_listings;
-}
-
 static bool exceeds_budget(const struct delivery *delivery, u64 count, u64 bytes)
 {
     const struct kv_budget *budget = &delivery->execution->kv->budget;
@@ -108,7 +102,7 @@ static bool select_entry(struct delivery *delivery, const struct kv_entry *entry
                               : KV_STREAM_ID_TEXT_SIZE + 2 * VALUE_AROUND_SIZE;
     bool exceeds = exceeds_budget(delivery, delivery->count + 1, delivery->bytes + bytes);
     bool is_first = delivery->count == 0 && kv->budget.reply_bytes == 0;
-    if (exceeds && !is_first && may_return_part(kv))
+    if (exceeds && !is_first && kv_may_return_part(kv))
         return false;
     delivery->count++;
     delivery->bytes += bytes;
@@ -177,7 +171,10 @@ static void deliver_again(struct delivery *delivery, const struct buffer *select
     const struct kv_pending *all = (const void *)selected->data;
     ASSERT(all != NULL || delivery->count == 0);
     value_array(to, delivery->count);
+    struct kv *kv = delivery->execution->kv;
     for (u64 i = 0; i < delivery->count; i++) {
+        if (kv->now.level >= FEATURE_VOLUME && !kv_afford_copies(kv, 0))
+            return;
         struct kv_pending pending = all[i];
         struct kv_entry entry;
         if (!kv_stream_find(&delivery->stream, pending.id, &entry)) {
@@ -201,7 +198,7 @@ static bool pay(const struct delivery *delivery, bool follows_delivery)
     bool adds_pending = !delivery->is_history && !delivery->read->no_ack;
     const char *error = kv_delivery_quota_error(&delivery->stream, &delivery->group,
                                                 delivery->read->consumer, adds_pending);
-    if (follows_delivery && may_return_part(execution->kv) &&
+    if (follows_delivery && kv_may_return_part(execution->kv) &&
         (error != NULL || exceeds_budget(delivery, delivery->count, delivery->bytes)))
         return false;
     if (error != NULL) {
@@ -249,7 +246,7 @@ void kv_execute_xreadgroup(struct execution *execution)
     u32 ready;
     if (!survey(execution, &read, &delivery, &ready))
         return;
-    bool has_journal = ready > 1 && !may_return_part(kv) && !kv->journal.active;
+    bool has_journal = ready > 1 && !kv_may_return_part(kv) && !kv->journal.active;
     if (has_journal)
         kv_journal_begin(kv);
     buffer_clear(&kv->gathered);

@@ -209,7 +209,9 @@ static void delete_consumer(struct xgroup *call)
         pending = kv_pending_count(&call->stream.value, group, consumer.number);
         if (!kv_afford(execution, 0, pending))
             return;
-        kv_consumer_remove(kv_edit(&call->stream), group, &consumer);
+        struct kv_collection *stream = kv_edit(&call->stream);
+        if (kv_afford_copies(execution->kv, pending))
+            kv_consumer_remove(stream, group, &consumer);
     }
     kv_commit(&call->stream, "xgroup-delconsumer");
     value_integer(execution->answer, (i64)pending);
@@ -328,7 +330,9 @@ void kv_execute_xack(struct execution *execution)
         if (!kv_stream_parse_id(execution, i, &id))
             return;
     i64 acknowledged = 0;
-    for (u32 i = 2; i < end && kv_stream_parse_id(execution, i, &id); i++)
+    for (u32 i = 2;
+         i < end && kv_afford_copies(execution->kv, 0) && kv_stream_parse_id(execution, i, &id);
+         i++)
         if (stream.editing || kv_pending_find(&stream.value, group.number, id, &pending))
             acknowledged += kv_pending_remove(kv_edit(&stream), group.number, id);
     kv_commit(&stream, "");

@@ -38,7 +38,7 @@ void kv_execute_hset(struct execution *execution)
     }
     if (!kv_open(execution, 0, KV_TYPE_HASH, &hash))
         return;
-    for (u32 i = 1; i < execution->count; i += 2)
+    for (u32 i = 1; i < execution->count && kv_afford_copies(execution->kv, 0); i += 2)
         added +=
             kv_collection_put(kv_edit(&hash), &(struct kv_entry){arguments[i], arguments[i + 1]});
     kv_commit(&hash, "hset");

@@ -148,6 +148,7 @@ void kv_execute_lmove(struct execution *execution)
         !kv_afford_reply(execution, 1, entry.value.size))
         return;
     kv_write_value(execution->answer, &entry);
+    execution->kv->journal.kept_bytes += entry.value.size / 2;
     push(&target, right[1], &entry.value);
     kv_commit(&target, right[1] ? "rpush" : "lpush");
     if (kv_open(execution, 0, KV_TYPE_LIST, &source)) /* it may be the target */
@@ -234,6 +235,7 @@ struct search {
     u64 skipped;     /* matches to pass over */
     u64 matches_max; /* 0: no limit */
     u64 visits_max;  /* likewise */
+    u64 ranks_max;   /* with more matches the command is refused, so they are only counted */
     u64 *ranks;      /* of the matches, or NULL; the caller frees it */
     u64 matches;
 };
@@ -259,7 +261,8 @@ static bool find(const struct execution *execution, const struct kv_handle *list
             if (search->skipped > 0) {
                 search->skipped--;
             } else {
-                buffer_append(&ranks, &rank, sizeof(rank));
+                if (search->matches <= search->ranks_max)
+                    buffer_append(&ranks, &rank, sizeof(rank));
                 if (++search->matches == search->matches_max)
                     break;
             }
@@ -294,7 +297,8 @@ void kv_execute_linsert(struct execution *execution)
 static void remove_matches(struct kv_handle *list, const struct search *search)
 {
     const u64 *ranks = search->ranks;
-    for (u64 i = 0, run; ranks != NULL && i < search->matches; i += run) {
+    for (u64 i = 0, run; ranks != NULL && i < search->matches && kv_afford_copies(list->kv, 0);
+         i += run) {
         run = 1;
         while (i + run < search->matches &&
                ranks[i + run] == (search->backward ? ranks[i] - run : ranks[i] + run))
@@ -313,6 +317,7 @@ void kv_execute_lrem(struct execution *execution)
         return;
     struct search search = {.element = &execution->arguments[2],
                             .backward = count < 0,
+                            .ranks_max = execution->kv->budget.work_max / KV_UPDATE_WORK,
                             .matches_max = count < 0 ? 0 - (u64)count : (u64)count};
     if (find(execution, &list, &search) && kv_afford(execution, 0, search.matches)) {
         remove_matches(&list, &search);
@@ -358,7 +363,9 @@ static bool parse_lpos(const struct execution *execution, struct search *search,
 
 void kv_execute_lpos(struct execution *execution)
 {
-    struct search search = {.element = &execution->arguments[1], .matches_max = 1};
+    struct search search = {.element = &execution->arguments[1],
+                            .matches_max = 1,
+                            .ranks_max = kv_reply_limit(execution) / VALUE_AROUND_SIZE};
     struct kv_handle list;
     bool has_count = false;
     if (parse_lpos(execution, &search, &has_count) && kv_open(execution, 0, KV_TYPE_LIST, &list) &&

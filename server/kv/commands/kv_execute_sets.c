@@ -35,7 +35,7 @@ void kv_execute_sadd(struct execution *execution)
     i64 added = 0;
     if (!kv_open(execution, 0, KV_TYPE_SET, &set))
         return;
-    for (u32 i = 1; i < execution->count; i++)
+    for (u32 i = 1; i < execution->count && kv_afford_copies(execution->kv, 0); i++)
         added += add(&set, &execution->arguments[i]);
     kv_commit(&set, "sadd");
     value_integer(execution->answer, added);
@@ -104,7 +104,7 @@ static void pop_some(const struct execution *execution, struct kv_handle *set, u
     kv_pick_distinct(kv_pick_seed(execution->kv), kv_collection_count(&set->value), count, ranks);
     if (kv_reply_ranks(execution, &set->value.entries, ranks, count, format)) {
         qsort(ranks, count, sizeof(*ranks), compare_descending);
-        for (u64 i = 0; i < count; i++)
+        for (u64 i = 0; i < count && kv_afford_copies(execution->kv, 0); i++)
             kv_tree_remove(&kv_edit(set)->entries, ranks[i], 1);
     }
     memory_free(ranks);

@@ -283,7 +283,7 @@ void kv_execute_xdel(struct execution *execution)
         if (!kv_stream_parse_id(execution, i, &id))
             return;
     i64 removed = 0;
-    for (u32 i = 1; i < end; i++) {
+    for (u32 i = 1; i < end && kv_afford_copies(execution->kv, 0); i++) {
         u64 rank;
         if (kv_stream_parse_id(execution, i, &id) && find(&stream, id, &rank)) {
             remove_entries(&stream, rank, 1, id);
@@ -428,7 +428,9 @@ void kv_execute_xrevrange(struct execution *execution)
 struct reading {
     u32 first_key; /* position among the arguments */
     u32 keys;
-    i64 limit; /* per stream; none unless positive */
+    i64 limit;      /* per stream; none unless positive */
+    u32 cut_stream; /* the reply is full at this stream; UINT32_MAX: everything fits */
+    u64 cut_count;  /* of its entries that fit */
 };
 
 static const char *parse_read_option(const struct kv_argument *word, u32 left,
@@ -453,7 +455,7 @@ static const char *parse_reading(const struct execution *execution, struct readi
 {
     u32 count = execution->count;
     u32 streams = kv_streams_position(execution->arguments, count); /* as the ACL check sees it */
-    *reading = (struct reading){.first_key = streams + 1};
+    *reading = (struct reading){.first_key = streams + 1, .cut_stream = UINT32_MAX};
     for (u32 i = 0; i < streams; i += 2) {
         const char *error = parse_read_option(&execution->arguments[i], count - i - 1, reading);
         if (error != NULL)
@@ -486,6 +488,52 @@ static bool open_unread(const struct execution *execution, const struct reading 
     *span = (struct kv_span){first, kv_collection_count(&stream->value) - first, false};
     if (reading->limit > 0)
         span->count = u64_min(span->count, (u64)reading->limit);
+    if (number >= reading->cut_stream)
+        span->count = number == reading->cut_stream ? reading->cut_count : 0;
+    return true;
+}
+
+/* How many entries of the span afford_entries accepts. A reply's first entry always counts. */
+static u64 count_affordable(const struct execution *execution, const struct kv_handle *stream,
+                            struct kv_span span)
+{
+    const struct kv_budget *budget = &execution->kv->budget;
+    u64 names_size = kv_stream_shared_names(&stream->value).size;
+    u64 bytes = stream->place.key->size;
+    u64 strings = 0;
+    u64 count = 0;
+    struct kv_span_cursor cursor;
+    struct kv_entry entry;
+    for (kv_span_open(&cursor, &stream->value.entries, span); kv_span_next(&cursor, &entry);
+         count++) {
+        bytes += KV_STREAM_ID_TEXT_SIZE + names_size + entry.key.size + entry.value.size;
+        strings += 1 + kv_stream_string_count(&entry.value);
+        if (budget->reply_bytes + bytes + strings * VALUE_AROUND_SIZE > kv_reply_limit(execution) ||
+            bytes > budget->work_max - budget->work)
+            break;
+    }
+    return u64_max(count, budget->reply_bytes == 0);
+}
+
+/* Pays for the reply, and counts the streams in it. */
+static bool plan_reading(const struct execution *execution, struct reading *reading, u32 *ready)
+{
+    bool may_cut = execution->kv->now.level >= FEATURE_VOLUME && kv_may_return_part(execution->kv);
+    struct kv_handle stream;
+    struct kv_span span = {0};
+    for (u32 i = 0; i < reading->keys; i++) {
+        if (!open_unread(execution, reading, i, &stream, &span))
+            return false;
+        u64 count =
+            may_cut && span.count > 0 ? count_affordable(execution, &stream, span) : span.count;
+        if (count < span.count) {
+            reading->cut_stream = i;
+            reading->cut_count = span.count = count;
+        }
+        if (span.count > 0 && !afford_entries(execution, &stream, span))
+            return false;
+        *ready += span.count > 0;
+    }
     return true;
 }
 
@@ -495,15 +543,9 @@ void kv_execute_xread(struct execution *execution)
     struct kv_handle stream;
     struct kv_span span = {0};
     u32 ready = 0;
-    if (!kv_passes(execution, parse_reading(execution, &reading)))
+    if (!kv_passes(execution, parse_reading(execution, &reading)) ||
+        !plan_reading(execution, &reading, &ready))
         return;
-    for (u32 i = 0; i < reading.keys; i++) {
-        if (!open_unread(execution, &reading, i, &stream, &span))
-            return;
-        if (span.count > 0 && !afford_entries(execution, &stream, span))
-            return;
-        ready += span.count > 0;
-    }
     if (ready == 0) {
         value_null_array(execution->answer);
         return;

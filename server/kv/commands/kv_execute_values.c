@@ -393,10 +393,11 @@ void kv_execute_setrange(struct execution *execution)
     }
     if (!kv_string_fits(execution, offset + part->size))
         return;
-    if (place.item != NULL && place.item->paged) {
+    if (kv_setrange_pages(execution->kv, place.item)) {
         write_paged(execution, offset, part, "setrange");
         return;
     }
+    execution->kv->journal.kept_bytes += old_size;
     if (offset < old_size)
         write_over(execution, &place, (u32)offset, part);
     else

@@ -286,8 +286,8 @@ static bool remove_span(const struct execution *execution, struct kv_handle *han
         return false;
     if (rebuilds)
         kv_collection_rebuild_without(kv_edit(handle), span.first, span.count);
-    else if (span.count > 0)
-        kv_collection_remove_ranked(kv_edit(handle), span.first, span.count);
+    else
+        kv_zset_remove(handle, span);
     return true;
 }
 

@@ -139,7 +139,7 @@ static void add(const struct execution *execution, u32 flags)
         return;
     i64 counted = 0;
     enum outcome outcome = SKIPPED;
-    for (u32 i = first; i < execution->count; i += 2) {
+    for (u32 i = first; i < execution->count && kv_afford_copies(execution->kv, 0); i += 2) {
         if (execution->count - first > 2) /* a single score is parsed already */
             (void)kv_score_parse(&arguments[i], &score, &execution->kv->forest.work);
         outcome = add_member(&handle, flags, &arguments[i + 1], &score);
@@ -167,6 +167,15 @@ void kv_execute_zincrby(struct execution *execution)
 }
 
 /* ---- other commands on members ---- */
+
+void kv_zset_remove(struct kv_handle *handle, struct kv_span span)
+{
+    if (span.count == 0)
+        return;
+    struct kv_collection *zset = kv_edit(handle);
+    if (span.count == kv_collection_count(zset) || kv_afford_copies(handle->kv, span.count))
+        kv_collection_remove_ranked(zset, span.first, span.count);
+}
 
 void kv_execute_zrem(struct execution *execution)
 {
@@ -305,8 +314,7 @@ static void pop(const struct execution *execution, struct kv_handle *handle, boo
         value_bytes(execution->answer, handle->place.key->data, handle->place.key->size);
     }
     kv_write_span(execution->answer, index, span, format);
-    if (count > 0)
-        kv_collection_remove_ranked(kv_edit(handle), span.first, count);
+    kv_zset_remove(handle, span);
     kv_commit(handle, highest ? "zpopmax" : "zpopmin");
 }
 

@@ -36,4 +36,7 @@ bool kv_zset_afford_changes(const struct execution *execution, u64 members, u64 
 /* Reserves the memory for new members, whose names have so many bytes in total. */
 bool kv_zset_afford_memory(const struct execution *execution, u64 members, u64 bytes);
 
+/* Removes a span of the index member by member, unless kv_afford_copies refuses that. */
+void kv_zset_remove(struct kv_handle *handle, struct kv_span span);
+
 #endif

@@ -163,7 +163,8 @@ START_TEST(replace__frees_the_old_one_bit_by_bit)
         }
         u64 digest = machine->ops->digest(machine);
         machine->ops->replace(machine, old);
-        ck_assert_uint_gt(garbage_count(machine), 1900);
+        /* The new tables after the FLUSHALL were paid for with the keys deleted before it. */
+        ck_assert_uint_gt(garbage_count(machine), (kind & 12) == 12 ? 1000 : 1900);
         while (machine->ops->tidy(machine)) {
         }
         ck_assert_uint_eq(garbage_count(machine), 0);
