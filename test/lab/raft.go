@@ -42,6 +42,7 @@ func (r *Raft) OnTick() {
 	} else {
 		r.term, r.vote, r.role, r.votes = r.term+1, r.me, "candidate", map[int]bool{r.me: true}
 		r.resetTimer()
+		r.countVotes()
 	}
 	for peer := range r.peers {
 		Send(peer, Message{Term: r.term, IsVote: r.role == "candidate"})
@@ -75,9 +76,13 @@ func (r *Raft) OnRequest(from int, data json.RawMessage) any {
 func (r *Raft) OnReply(from int, data json.RawMessage) {
 	if reply := r.receive(data); reply.Granted && reply.RequestTerm == r.term && r.role == "candidate" {
 		r.votes[from] = true
-		if 2*len(r.votes) > len(r.peers)+1 {
-			r.role, r.due = "leader", LabNow()
-		}
+		r.countVotes()
+	}
+}
+
+func (r *Raft) countVotes() {
+	if 2*len(r.votes) > len(r.peers)+1 {
+		r.role, r.due = "leader", LabNow()
 	}
 }
 

@@ -43,6 +43,12 @@ class Raft(shim.Server):
         self.reset_timer()
         for peer in self.peers:
             self.send(peer, {"type": "vote", "term": self.term, "last": [self.log[-1][0], self.last()]})
+        self.count_votes()
+
+    def count_votes(self):
+        if 2 * len(self.votes) > self.count:
+            self.role, self.deadline = "leader", 0
+            self.next, self.match = dict.fromkeys(self.peers, self.last() + 1), dict.fromkeys(self.peers, 0)
 
     def replicate(self, peer):
         prev = max(self.next[peer] - 1, self.base)
@@ -95,17 +101,18 @@ class Raft(shim.Server):
             return
         if self.role == "candidate" and message.get("granted"):
             self.votes.add(sender)
-            if 2 * len(self.votes) > self.count:
-                self.role, self.deadline = "leader", 0
-                self.next, self.match = dict.fromkeys(self.peers, self.last() + 1), dict.fromkeys(self.peers, 0)
+            self.count_votes()
         elif self.role == "leader" and "next" in message:
             self.next[sender] = message["next"]
         elif self.role == "leader" and "match" in message:
             self.match[sender] = max(self.match[sender], message["match"])
             self.next[sender] = self.match[sender] + 1
-            index = sorted([self.last(), *self.match.values()])[(self.count - 1) // 2]
-            if index > self.commit and self.term_at(index) == self.term:
-                self.commit_to(index)
+            self.advance_commit()
+
+    def advance_commit(self):
+        index = sorted([self.last(), *self.match.values()])[(self.count - 1) // 2]
+        if index > self.commit and self.term_at(index) == self.term:
+            self.commit_to(index)
 
     def commit_to(self, index):
         while self.commit < index:
@@ -116,6 +123,7 @@ class Raft(shim.Server):
         self.log.append([self.term, command])
         self.persist()
         self.deadline = 0
+        self.advance_commit()
         return self.last()
 
     def compact(self, index, term, snapshot):

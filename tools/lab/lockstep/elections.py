@@ -84,6 +84,34 @@ def old_leader(stage: Stage) -> None:
     stage.depose(1, 3)
 
 
+def candidate_yields(stage: Stage) -> None:
+    """A candidate, too, adopts a newer term from any request or reply. It also becomes a follower when the leader
+    of its own term sends a heartbeat."""
+    stage.say("servers 1 and 2 campaign, and server 3 campaigns in a later term")
+    stage.campaign(1, [4, 5])
+    stage.campaign(2, [4, 5])
+    stage.campaign(3, [4, 5])
+    stage.campaign(3, [4, 5])
+    requests = stage.take(3, 2)
+    stage.take(3, 1)
+    stage.deliver(stage.take(1, 3))
+    for number, kind, messages in ((1, "reply", stage.take(3, 1)), (2, "request", requests)):
+        stage.say(f"candidate {number} receives a {kind} from server 3")
+        stage.deliver(messages)
+        if any(message.term > stage[number].term for message in messages):
+            fail(number, "newer term wins", f"stays in term {stage[number].term} after a {kind} of term "
+                 f"{stage[3].term}")
+    stage.say("servers 1 and 2 campaign in the same term; server 1 wins, and sends heartbeats")
+    stage.campaign(1, [4, 5])
+    requests = stage.take(1, 4, 5)
+    stage.campaign(2, [4, 5])
+    stage.lose_messages()
+    stage.request(requests)
+    stage.replicate(1, [2, 4, 5])
+    if stage[1].leads and stage[2].term == stage[1].term and stage[2].view.role == "candidate":
+        fail(2, "expectation", "is still a candidate after heartbeats from the leader of its term")
+
+
 def times_out_despite(stage: Stage, requests: list[Message], kind: str) -> None:
     """Repeats requests that server 3 must refuse, until it starts an election."""
     for _ in range(TIMER_MS_MAX // SHORTER_THAN_ANY_TIMEOUT_MS):

@@ -74,6 +74,29 @@ def figure_8(stage: Stage) -> None:
     stage.try_election(5, [2, 3, 4])
 
 
+def newer_conflict(stage: Stage) -> None:
+    """Two entries conflict if their terms differ. The follower's entry loses even if its term is the newer one."""
+    outvote_newer_entries(stage, "a")
+
+
+def outvote_newer_entries(stage: Stage, name: str) -> None:
+    """Commits the command `name` at an index where server 5 has an entry of a newer term, and repairs its log."""
+    stage.begin()
+    stage.say("server 1 replicates an entry to server 2 alone")
+    stage.propose(1, name)
+    stage.replicate(1, [2])
+    stage.say("servers 3 and 4 elect 5, which appends entries that reach no other server")
+    stage.elect(5, [3, 4])
+    for other in "bcd":
+        stage.propose(5, other)
+    stage.say("server 1 is elected again, and commits its old entry with a new one")
+    stage.elect(1, [2, 3, 4])
+    stage.spread(1, [2, 3, 4], "x")
+    stage.lose_messages()
+    stage.say("server 1 repairs the log of server 5")
+    stage.spread(1, [2, 3, 4, 5])
+
+
 def late_append(stage: Stage) -> None:
     """A late AppendEntries may carry fewer entries than the follower has acknowledged since. Delete entries only
     from the first one whose term differs."""

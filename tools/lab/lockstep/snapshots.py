@@ -2,6 +2,7 @@
 import json
 
 from lab.lockstep.checks import fail
+from lab.lockstep.replication import outvote_newer_entries
 from lab.lockstep.stage import Stage
 
 COMMANDS, COMMAND_BYTES, SAVED_BYTES_MAX = 200, 200, 25000
@@ -105,6 +106,12 @@ def snapshot_conflict(stage: Stage) -> None:
     stage.restart(1)
     stage.say("server 2 is cut off, and server 3 elects 1, whose log is now as up to date as its own")
     stage.elect(1, [3])
+
+
+def snapshot_older_term(stage: Stage) -> None:
+    """Keep the log only if its term at the snapshot's last index equals the snapshot's. A newer term conflicts too."""
+    stage.cluster.snapshot_bytes = COMMAND_BYTES  # the applications take a snapshot right after the long command
+    outvote_newer_entries(stage, "a" * COMMAND_BYTES)
 
 
 def vote_after_compaction(stage: Stage) -> None:

@@ -3,6 +3,8 @@
 On a stage, a clock runs only when the test advances it, and a message arrives only when the test delivers it.
 Operations are defined by their outcome, such as "until server 3 leads". They need no message format, and work with
 or without pre-vote, leader stickiness, no-op entries and batching."""
+from __future__ import annotations
+
 import itertools
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
@@ -242,7 +244,7 @@ class Stage:
         self.lose_messages()
         self.cluster.held = None
 
-    def recover(self) -> None:
+    def recover(self, name: str = "last") -> None:
         """Ends all faults. The cluster must elect a leader and, from lab 2 on, apply a new command everywhere."""
         cluster = self.cluster
         self.say(f"the network heals, after: {self.place}")
@@ -254,10 +256,10 @@ class Stage:
                           f"{PROGRESS_SECONDS} s on a healthy network")
         if self.lab == 1:
             return
-        command = cluster.new_command(("set", "last", "1"))
+        command = cluster.new_command(("set", name, "1"))
         for _ in range(PROGRESS_SECONDS):
             cluster.propose(cluster.leader(), command)
-            if cluster.wait(1, lambda: all("last" in server.values for server in cluster.live())):
+            if cluster.wait(1, lambda: all(name in server.values for server in cluster.live())):
                 return
-        missing = [server.number for server in cluster.live() if "last" not in server.values]
+        missing = [server.number for server in cluster.live() if name not in server.values]
         fail(missing[0], "progress", f"did not apply a new command within {PROGRESS_SECONDS} s on a healthy network")
