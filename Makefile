@@ -412,13 +412,20 @@ process-programs: all $(if $(filter release,$(VARIANT)),library) $(B)/load $(B)/
 process: process-programs ## process tests; one file: PROCESS=test_tls; one test: PROCESS=test_bash; TIER=extended|nightly
 	@test/run-process -j $(PROCESS_JOBS) $(TIER:%=--tier %) $(PROCESS_OPTIONS) $(B) $(PROCESS)
 
-.PHONY: labs lab-tests
+LAB_ARCHIVE := build/package/raftlab-$(VERSION).zip
+.PHONY: labs lab-tests lab-archive
+# This page leaves out the server's sources, which are the solutions.
+$(B)/tools/lab/timeline.html: tools/page/assemble $(PAGE_PARTS)
+	@mkdir -p $(@D)
+	$(Q)tools/page/assemble $(PAGE_PARTS) >$@
+lab-archive: $(B)/tools/lab/timeline.html ## pack the labs for students who have only Python, in build/package
+	@python3 -B tools/lab/archive/pack.py $< $(LAB_ARCHIVE)
 labs: all ## test the course: solutions get full marks, and mutants lose points (tools/setup examples)
 	tools/raftlab check --grade 1 2 3 4
 	@$(MAKE) --no-print-directory lab-tests
 lab-tests: all
 	@ALL_LABS=yes test/run-process -j 1 --tier extended --tier nightly --tier separate $(PROCESS_OPTIONS) $(B) \
-	    test_lab test_lab_grades
+	    test_lab test_lab_archive test_lab_grades
 
 .PHONY: examples
 examples: all ## the clients of tools/examples in all languages, while servers are killed (tools/setup examples)

@@ -6,12 +6,10 @@ import contextlib
 import heapq
 import itertools
 import json
-import os
-import select
 import subprocess
 import time
 
-from lab import child
+from lab import channel, child
 from lab.course import Failure
 
 FIELDS = {"D": {"state": object, "snapshot": str}, "Q": {"to": int, "message": object},
@@ -48,26 +46,19 @@ class Server:
         raise Failure(rule, "server %d (me = %d) %s" % (self.number, self.number - 1, seen))
 
     def start(self):
-        self.process = child.start(["sh", "-c", self.bench.command], CPU_SECONDS, cwd=self.bench.directory, bufsize=0,
-                                   stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-        for pipe in self.pipes():
-            os.set_blocking(pipe.fileno(), False)
+        self.channel = channel.Channel(self.bench.command, CPU_SECONDS, self.bench.directory)
+        self.process = self.channel.process
         self.unread, self.unsent, self.requests = bytearray(), bytearray(), {}
-        self.printed = collections.deque(maxlen=8)
+        self.printed, self.unprinted = collections.deque(maxlen=8), b""
         self.written, self.term, self.polled, self.polling = self.synced, 0, -1, False
         self.restore(self.synced["snapshot"])
         self.send("I", me=self.number - 1, count=len(self.bench.servers), state=self.synced["state"],
                   snapshot=self.synced["snapshot"])
         self.bench.note(self, "starts", name="InitState", role="follower")
 
-    def pipes(self):
-        return self.process.stdin, self.process.stdout, self.process.stderr
-
     def stop(self):
         if self.process:
-            child.end(self.process)
-            for pipe in self.pipes():
-                pipe.close()
+            self.channel.close()
         self.process, self.leads = None, False
 
     def send(self, kind, **fields):
@@ -80,13 +71,15 @@ class Server:
         if not self.polling and waited > POLL_SECONDS:
             self.polled, self.polling = self.bench.now, True
             self.send("G", id=POLL_ID)
-        if self.unsent:
-            with contextlib.suppress(BrokenPipeError):  # reading will show that it has ended
-                del self.unsent[:self.process.stdin.write(self.unsent) or 0]
+        self.channel.write(self.unsent)
 
     def read(self):
-        data = self.process.stdout.read(1 << 16)
-        for line in (self.process.stderr.read(1 << 16) or b"").decode(errors="replace").splitlines():
+        data, printed = self.channel.read()
+        printed, self.unprinted = self.unprinted + printed, b""
+        if data is None and len(printed) < 1 << 16:  # the rest of the last line may follow
+            end = printed.rfind(b"\n") + 1
+            printed, self.unprinted = printed[:end], printed[end:]
+        for line in printed.decode(errors="replace").splitlines():
             self.printed.append(line[:200])
             self.bench.note(self, "prints: " + line)
         if data == b"":
@@ -281,8 +274,7 @@ class Bench:
         live = self.live()
         for server in live:
             server.poll()
-        select.select([pipe for server in live for pipe in server.pipes()[1:]],
-                      [server.process.stdin for server in live if server.unsent], [], 0.005)
+        channel.Channel.wait([server.channel for server in live], 0.005)
         before, self.clock = self.clock, time.monotonic()
         self.now += min(self.clock - before, 0.1)  # a stall of this machine is not the student's fault
         for server in live:

@@ -3,24 +3,23 @@ import contextlib
 import os
 import signal
 import subprocess
+import sys
 
-from lab.course import Failure, read
+from lab import host
+from lab.course import PYTHON_ONLY, Failure, read
 
 MEMORY_MIB, FILE_MIB, BUILD_SECONDS = 1024, 64, 60
+PYTHON_COMMAND = "exec python3 -B raft.py"
+OUT_OF_TIME, FILE_TOO_LARGE = -getattr(signal, "SIGXCPU", 24), -getattr(signal, "SIGXFSZ", 25)  # as exit statuses
 
 
 def start(command, cpu_seconds, **options):
-    """In a process group of its own, so that `end` also ends its children."""
-    limits = ["prlimit", "--core=0", "--cpu=%d:%d" % (cpu_seconds, cpu_seconds + 2),
-              "--data=%d" % (MEMORY_MIB << 20), "--fsize=%d" % (FILE_MIB << 20)]
-    options.setdefault("env", {**os.environ, "PYTHONHASHSEED": "0"})  # the same order of sets in every run
-    return subprocess.Popen(limits + command, start_new_session=True, **options)
-
-
-def end(process):
-    with contextlib.suppress(ProcessLookupError):
-        os.killpg(process.pid, signal.SIGKILL)
-    process.wait()
+    """`command`: a list of words, or a string for the shell. Call host.end afterwards."""
+    if command == PYTHON_COMMAND and PYTHON_ONLY:  # there may be neither a shell nor a program named python3
+        command = [sys.executable, "-B", "raft.py"]
+    # The same order of sets in every run, and the same encoding on every system.
+    options.setdefault("env", {**os.environ, "PYTHONHASHSEED": "0", "PYTHONIOENCODING": "utf-8"})
+    return host.start(command, cpu_seconds, MEMORY_MIB << 20, FILE_MIB << 20, shell=isinstance(command, str), **options)
 
 
 def run(command, cpu_seconds, output, **options):
@@ -31,9 +30,9 @@ def run(command, cpu_seconds, output, **options):
         for _ in range(20 * cpu_seconds):  # in steps, so that time spent suspended does not count
             with contextlib.suppress(subprocess.TimeoutExpired):
                 return process.wait(1)
-        return -signal.SIGXCPU
+        return OUT_OF_TIME
     finally:
-        end(process)
+        host.end(process)
 
 
 def build(command, where, results):
@@ -47,6 +46,8 @@ def build(command, where, results):
 
 
 def ending(status):
-    if status == -signal.SIGXFSZ:
+    if status == OUT_OF_TIME:
+        return "CPU time limit exceeded"
+    if status == FILE_TOO_LARGE:
         return "printed more than %d MiB" % FILE_MIB
     return signal.strsignal(-status) if status < 0 else "exited with status %d" % status

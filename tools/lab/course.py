@@ -1,12 +1,13 @@
 """The syllabus: each lab's tests with their points, and its find-the-mistake exercises."""
 import collections
-import glob
 import itertools
 import os
 import textwrap
+from pathlib import Path
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
+PYTHON_ONLY = not os.path.exists(os.path.join(HERE, "holes.txt"))  # the students' archive has no labs in C
 OWN = "tools/lab/scenarios"
 DESIGNS = ("per-state", "dispatch", "step")
 BLOCKING = ("per-state", "dispatch")  # the designs that wait for the disk themselves
@@ -38,7 +39,8 @@ Exercise = collections.namedtuple("Exercise", "planted designs hints")
 
 
 def unit(name, points, about):
-    path, = glob.glob("test/unit/**/%s.c" % name, root_dir=ROOT, recursive=True) or ["test/unit/%s.c" % name]
+    found = Path(ROOT).glob("test/unit/**/%s.c" % name)
+    path, = [str(one.relative_to(ROOT)) for one in found] or ["test/unit/%s.c" % name]
     return Test("unit", name, path, points, about)
 
 
@@ -170,7 +172,7 @@ RULES = {
     "newer term wins": "a server refuses requests of an older term, and steps down for a newer one (§5.1)",
     "committed entries stay": "a follower deletes entries only if they conflict with the leader's (§5.3, §7)",
     "compaction": "the log does not keep the entries that a snapshot covers (§7)",
-    "determinism": "time and random numbers must come from the grader (tools/lab/README.md)",
+    "determinism": "time and random numbers must come from the grader",
     "protocol": "the frames are described in tools/lab/README.md",
 }
 # Scripts match the "rule" of grade --json, so it keeps the names of earlier releases.

@@ -1,12 +1,13 @@
 """Grades C. The student's objects go before the built archives on the linker's command line, so they
 replace the shipped ones in the simulator and the unit suites, and nothing else is compiled."""
+import contextlib
 import os
 import re
 import shutil
 import signal
 import subprocess
 
-from lab import child
+from lab import child, host
 from lab.course import EXIT_MISSING, ROOT, Failure, Refused, purpose_of, read, write
 from lib.harness import INSTALLED
 
@@ -30,9 +31,10 @@ def make(*words):
     if INSTALLED:
         return
     inherited = ("MAKEFLAGS", "MFLAGS", "MAKELEVEL", "VARIANT")
-    command = ["flock", "Makefile", "make", "-s", "-j%d" % os.cpu_count(), *words]  # graders share the build
-    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True,
-                          env={key: os.environ[key] for key in os.environ if key not in inherited})
+    with contextlib.ExitStack() as stack:
+        stack.callback(os.close, host.lock(ROOT, wait=True))  # graders share the build
+        done = subprocess.run(["make", "-s", "-j%d" % os.cpu_count(), *words], cwd=ROOT, capture_output=True, text=True,
+                              env={key: os.environ[key] for key in os.environ if key not in inherited})
     if done.returncode != 0:
         raise Refused(EXIT_MISSING, "mailraft itself does not build; run %s/tools/setup course\n%s"
                       % (ROOT, done.stderr[-1000:]))

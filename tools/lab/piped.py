@@ -8,23 +8,31 @@ import shutil
 
 from lab import child, linked
 from lab.bench import Bench
-from lab.course import EXIT_DATA, EXIT_MISSING, HERE, Failure, Refused, ROOT, read, write
-from lib.harness import scenario
+from lab.course import EXIT_DATA, EXIT_MISSING, EXIT_USAGE, HERE, Failure, Refused, ROOT, read, write
+from lib.harness import inputs, scenario
 
-LANGUAGES = {"python": {"command": "exec python3 -B raft.py"},
+LANGUAGES = {"python": {"command": child.PYTHON_COMMAND},
              "go": {"build": "go build -o results/raft *.go", "command": "exec results/raft"}}
+PYTHON_STARTERS = {"dispatch": ("raft.py", "shim.py"),
+                   "per-state": ("per-state/raft.py", "per-state/loops.py", "shim.py")}
 COMPARE = {"=": operator.eq, "<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
 UNITS = {"": 1, "KiB": 1 << 10, "MiB": 1 << 20}
 COMMAND_SECONDS, RETRY_SECONDS = 20, 1
 
 
-def starter(language, command):
+def starter(language, command, design):
     """The files and the settings of a new lab."""
+    if design and (language != "python" or design not in PYTHON_STARTERS):
+        raise Refused(EXIT_USAGE, "there is no such starter: C has all designs, Python has per-state and dispatch, "
+                      "and other languages take no --design")
+    if language == "python":
+        paths = PYTHON_STARTERS[design or "dispatch"]
+        return {os.path.basename(path): read(HERE, language, path) for path in paths}, LANGUAGES[language]
     if language is None:
         return {}, {"command": command}
-    if language == "go" and not shutil.which("go"):
+    if not shutil.which("go"):
         raise Refused(EXIT_MISSING, "Go is not installed: apt-get install golang-go")
-    names = [name for name in os.listdir(os.path.join(HERE, language)) if name.endswith((".py", ".go"))]
+    names = [name for name in os.listdir(os.path.join(HERE, language)) if name.endswith(".go")]
     return {name: read(HERE, language, name) for name in names}, LANGUAGES[language]
 
 
@@ -57,7 +65,7 @@ class Player:
     def play(self, lines):
         for number, words, block in lines:
             text = " ".join(word[:20] for word in words)
-            self.place = "%s:%d: %s" % (self.script.path.removeprefix(ROOT + "/"), number, text)
+            self.place = "%s:%d: %s" % (self.script.path.removeprefix(ROOT + os.sep), number, text)
             try:
                 if block is None:
                     self.bench.note(None, text, name="Scenario", text=text)
@@ -248,7 +256,8 @@ class Grader:
     def build(self, _):
         linked.make(linked.PAGE)
         os.makedirs(self.results, exist_ok=True)
-        return child.build(["sh", "-c", self.settings.get("build", "")], self.directory, self.results)
+        command = self.settings.get("build")
+        return child.build(command, self.directory, self.results) if command else ""
 
     def run(self, test, seed=None, record=False):
         script = script_of(test)
@@ -280,5 +289,5 @@ class Grader:
 def script_of(test):
     try:
         return Script(os.path.join(ROOT, test.path))
-    except scenario.Unplayable as error:
+    except (scenario.Unplayable, inputs.BadInput) as error:
         raise Refused(EXIT_DATA, str(error)) from error

@@ -2,6 +2,8 @@
 
 Messages are opaque. The rules about quorums therefore use only when a message was sent, and its sender's term.
 The rules about votes and logs apply to what a program reports. bench.py checks the applied commands."""
+from __future__ import annotations
+
 from dataclasses import dataclass, field
 from typing import NoReturn
 

@@ -1,5 +1,7 @@
 """A cluster in virtual time. A server runs only between an input frame and the `t` frame that ends its step,
 so a run depends on nothing but the program and the seed. bench.py supplies the disk and the application."""
+from __future__ import annotations
+
 import collections
 import heapq
 import json
@@ -54,7 +56,7 @@ class Server(bench.Server):
     def begin_step(self) -> None:
         self.output = []
         self.unsent += json.dumps({**self.inbox[0], "now": self.clock_ms}).encode() + b"\n"
-        pipe.flush(self)
+        self.channel.write(self.unsent)
 
     def step_has_ended(self) -> bool:
         return bool(self.output) and self.output[-1]["type"] == "t"

@@ -1,4 +1,6 @@
 """Grades a program in any language: in virtual time if the program supports it, otherwise in real time."""
+from __future__ import annotations
+
 import itertools
 import textwrap
 from random import Random

@@ -1,6 +1,4 @@
 """Writes to a server's process and waits for its reply. Only a hang depends on the host's clock."""
-import contextlib
-import select
 import time
 from collections.abc import Callable
 
@@ -8,7 +6,7 @@ from lab import bench
 
 
 def starved_seconds(pid: int) -> float:
-    """How long the process has waited for a CPU. A busy host must not change a grade."""
+    """How long the process has waited for a CPU, if Linux reports it. A busy host must not change a grade."""
     try:
         with open(f"/proc/{pid}/schedstat") as file:
             return int(file.read().split()[1]) / 1e9
@@ -16,19 +14,12 @@ def starved_seconds(pid: int) -> float:
         return 0
 
 
-def flush(server: bench.Server) -> None:
-    if server.unsent:
-        with contextlib.suppress(BrokenPipeError):  # the next read reports the exit
-            del server.unsent[:server.pipes()[0].write(server.unsent) or 0]
-
-
 def read_until(server: bench.Server, done: Callable[[], bool], awaited: str) -> None:
-    stdin, *outputs = server.pipes()
     waited, starved = 0.0, None
     while not done():
-        flush(server)
+        server.channel.write(server.unsent)
         began = time.monotonic()
-        select.select(outputs, [stdin] if server.unsent else [], [], 0.1)
+        server.channel.wait([server.channel], 0.1)
         server.read()
         waited += min(time.monotonic() - began, 0.1)  # more means that the grader itself was stalled
         if waited >= 0.1 and server.process and not done():

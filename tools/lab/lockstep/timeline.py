@@ -1,4 +1,6 @@
 """How states and opaque messages appear in the story and on the page. No verdict depends on this file."""
+from __future__ import annotations
+
 import json
 import re
 from typing import Any

@@ -1,4 +1,6 @@
 """A server's state as its `t` frame reports it."""
+from __future__ import annotations
+
 import itertools
 from dataclasses import dataclass
 from typing import Any

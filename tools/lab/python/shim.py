@@ -18,10 +18,11 @@ def write(file, frame):
 
 
 def frames(file, idle_seconds=None):
-    """Yields each frame as a dict until the input ends, and None whenever it has been idle."""
+    """Yields each frame as a dict until the input ends, and None whenever it has been idle.
+    Windows cannot poll a pipe, and never yields None. In real time, the grader's G frames wake the server there."""
     rest = b""
     while True:
-        if not select.select([file], [], [], idle_seconds)[0]:
+        if sys.platform != "win32" and not select.select([file], [], [], idle_seconds)[0]:
             yield None
             continue
         data = os.read(file.fileno(), 1 << 16)
@@ -55,6 +56,13 @@ class Server:
         return {}
 
     def run(self):
+        for frame in self._shim_inputs():
+            self._handle(frame)
+            self.on_tick()
+            self._shim_end_step()
+
+    def _shim_inputs(self):
+        """Yields the input frames, and sets the clock. In real time, it makes its own T frames."""
         # Buffered even with PYTHONUNBUFFERED, so that the grader receives a step's frames together.
         self._output = open(sys.stdout.fileno(), "wb", closefd=False)
         sys.stdout = sys.stderr  # print() goes to the story
@@ -62,23 +70,18 @@ class Server:
         started = False
         for frame in frames(sys.stdin, 0.01):
             if frame and "now" in frame:
-                self._step(frame)
-            elif self._now_ms is None:
-                if frame:
-                    self._handle(frame)
-                    started = True
-                if started:
-                    self.on_tick()
+                self._now_ms = frame["now"]
+                if frame["type"] == "I":
+                    random.seed(frame["seed"])
+                    self._replace_clocks()
+            if frame or started and self._now_ms is None:
+                started = True
+                yield frame or {"type": "T"}
 
-    def _step(self, frame):
-        self._now_ms = frame["now"]
-        if frame["type"] == "I":
-            random.seed(frame["seed"])
-            self._replace_clocks()
-        self._handle(frame)
-        self.on_tick()
-        term, leader = self.status()
-        write(self._output, {**self.describe_state(), "type": "t", "term": term, "leader": leader})
+    def _shim_end_step(self):
+        if self._now_ms is not None:
+            term, leader = self.status()
+            write(self._output, {**self.describe_state(), "type": "t", "term": term, "leader": leader})
 
     def _replace_clocks(self):
         """Makes the time module read the grader's clock, also after `from time import monotonic`."""
@@ -106,7 +109,9 @@ class Server:
         elif kind == "N":
             self.on_snapshot(frame["index"], frame["snapshot"])
         elif kind in ("S", "G"):
-            term, leader = self.status()
-            index = self.on_command(frame["command"]) if kind == "S" and leader else 0
-            has_threads = "threading" in sys.modules and sys.modules["threading"].active_count() > 1
-            self._write("s", id=frame["id"], index=index, term=term, leader=leader, lockstep=not has_threads)
+            self._shim_report(frame["id"], self.on_command(frame["command"]) if kind == "S" and self.status()[1] else 0)
+
+    def _shim_report(self, frame_id, index):
+        term, leader = self.status()
+        has_threads = "threading" in sys.modules and sys.modules["threading"].active_count() > 1
+        self._write("s", id=frame_id, index=index, term=term, leader=leader, lockstep=not has_threads)

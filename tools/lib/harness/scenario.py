@@ -3,6 +3,7 @@ its grammar (tools/lib/scenario/scenario_parse.c). What makes no sense here is r
 reason."""
 import io
 import re
+import sys
 
 from lib.harness.inputs import MIB, read_text
 
@@ -10,7 +11,8 @@ FILE_MIB_MAX, EXPANDED_MIB_MAX, DEPTH_MAX, SERVERS_MAX, LINE_WORDS_MAX = 16, 40,
 WORD_OVERHEAD = 100  # bytes of memory
 
 UNITS = {"us": 1e-6, "ms": 1e-3, "s": 1, "m": 60}
-WORD = re.compile(r'"((?:\\.|[^"\\])*+)"(?:\*(\d+))?|(#.*)|([^\s#]\S*)')
+POSSESSIVE = "+" if sys.version_info >= (3, 11) else ""  # saves memory; raftlab also runs on Python 3.9
+WORD = re.compile(r'"((?:\\.|[^"\\])*%s)"(?:\*(\d+))?|(#.*)|([^\s#]\S*)' % POSSESSIVE)
 SETTINGS = ("election-timeout", "heartbeat")
 
 TIMERS = "their election timers cannot be frozen or fired"
