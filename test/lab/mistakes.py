@@ -1,5 +1,5 @@
 """One-line mistakes in raft.py, each with the lab and test that must catch it and the rule that the grader names.
-The test must also fail if the program reports no log."""
+The test must also fail if the program reports no state, except for NEED_A_REPORT."""
 import collections
 
 from variations import FAST_BACKTRACKING, NO_OP, ONE_ENTRY, PIPELINING, PRE_VOTE
@@ -14,6 +14,7 @@ LEADER_ALIVE = "self.reset_election_timer()  # the leader is alive"
 OLD_REQUEST = 'if request["term"] < self.term:'
 INSTALL = 'self.compact(index, term, request["data"])'
 CONSISTENT = 'if prev >= self.base and self.term_at(prev) != request["prev_term"]:'
+NEW_TERM = 'self.term, self.vote, self.role = term, None, "follower"'
 
 MISTAKES = {
     "votes-twice": Mistake(1, "two-candidates", "one vote a term", "self.vote not in (None, candidate) or ", ""),
@@ -47,7 +48,12 @@ MISTAKES = {
     "obeys-old-leader": Mistake(1, "old-leader", "newer term wins", OLD_REQUEST,
                                 'if request["term"] < self.term and request["type"] == "vote":'),
     "ignores-term-of-reply": Mistake(1, "old-leader", "newer term wins", 'self.observe_term(reply["term"])', "pass"),
+    "candidate-ignores-leader": Mistake(1, "candidate-yields", "expectation", 'self.role = "follower"', "pass"),
     "own-random-numbers": Mistake(1, "repeatable", "determinism", "random.uniform(", "random.SystemRandom().uniform("),
+    "counts-votes-only-on-replies": Mistake(1, "one-server", "progress", "})\n        self.count_votes()", "})"),
+    "elects-itself-among-two": Mistake(1, "two-servers", "election needs a quorum", "> self.count", ">= self.count"),
+    "needs-all-four": Mistake(1, "four-servers", "progress", "2 * len(servers) > self.count",
+                              "len(servers) >= (self.count // 2 + 1 if self.count % 2 else self.count)"),
 
     "longer-log-wins": Mistake(2, "up-to-date", "leader completeness",
                                UP_TO_DATE, 'up_to_date = request["last"][1] >= self.last_index()'),
@@ -58,6 +64,10 @@ MISTAKES = {
     "ignores-previous-term": Mistake(2, "figure-7", "state machine safety", CONSISTENT, "if prev > self.last_index():"),
     "never-overwrites": Mistake(2, "figure-7", "commit needs a quorum",
                                 "self.term_at(index) != entry[0]", "index > self.last_index()"),
+    "overwrites-only-older-terms": Mistake(2, "newer-conflict", "log matching",
+                                           "self.term_at(index) != entry[0]", "(self.term_at(index) or 0) < entry[0]"),
+    "accepts-newer-previous-term": Mistake(2, "newer-conflict", "log matching",
+                                           "self.term_at(prev) !=", "(self.term_at(prev) or 0) <"),
     "never-backs-up": Mistake(2, "figure-7", "progress", "self.next[peer] -= 1", "return"),
     "always-truncates": Mistake(2, "late-append", "committed entries stay",
                                 "index > self.base and self.term_at(index) != entry[0]", "index > self.base"),
@@ -77,6 +87,19 @@ MISTAKES = {
     "commits-unverified-entries": Mistake(2, "follower-commit", "state machine safety", '"commit"], verified)',
                                           '"commit"], self.last_index())', ONE_ENTRY + FAST_BACKTRACKING),
     "commits-alone": Mistake(2, "deposed-leader", "commit needs a quorum", "self.is_majority(holders) and ", ""),
+    "commits-only-on-replies": Mistake(2, "one-server", "progress", "self.advance_commit()\n        return", "return"),
+    "commits-with-one-of-two": Mistake(2, "two-servers", "commit needs a quorum",
+                                       "self.is_majority(holders)", "2 * len(holders) >= self.count"),
+    "commits-with-two-of-four": Mistake(2, "four-servers", "commit needs a quorum",
+                                        "self.is_majority(holders)", "2 * len(holders) >= self.count"),
+    "newer-term-resets-timer": Mistake(2, "refused-vote", "election timer",
+                                       NEW_TERM, "self.reset_election_timer(); " + NEW_TERM),
+    "newer-term-resets-timer-with-pre-vote": Mistake(2, "refused-vote", "election timer",
+                                                     NEW_TERM, "self.reset_election_timer(); " + NEW_TERM, PRE_VOTE),
+    "stepping-down-resets-timer": Mistake(2, "refused-vote", "election timer", NEW_TERM,
+                                          'self.role == "follower" or self.reset_election_timer(); ' + NEW_TERM),
+    "failed-check-keeps-timer": Mistake(2, "refused-append", "election timer", LEADER_ALIVE,
+                                        'if self.term_at(request["prev"]) == request["prev_term"]: ' + LEADER_ALIVE),
 
     "vote-not-saved": Mistake(3, "voter-restarts", "promises survive", "self.persist()  # the vote", "pass"),
     "vote-not-restored": Mistake(3, "voter-restarts", "promises survive",
@@ -104,9 +127,27 @@ MISTAKES = {
                                                   INSTALL, "self.log = []; " + INSTALL, PIPELINING),
     "snapshot-keeps-conflicts": Mistake(4, "snapshot-conflict", "log matching",
                                         KEEP_SUFFIX, "self.log[index - self.base:]"),
+    "snapshot-keeps-newer-conflicts": Mistake(4, "snapshot-older-term", "log matching",
+                                              "self.term_at(index) == term ", "(self.term_at(index) or 0) >= term "),
     "installation-not-saved": Mistake(4, "snapshot-conflict", "progress", "self.persist()  # the snapshot", "pass"),
     "empty-log-has-term-0": Mistake(4, "vote-after-compaction", "leader completeness",
                                     "[self.term_at(self.last_index()), ", "[self.log[-1][0] if self.log else 0, "),
     "application-not-told": Mistake(4, "far-behind", "applied in order",
                                     "self.install(index, term, self.snapshot)", "pass"),
+    "snapshot-keeps-timer": Mistake(4, "snapshot-timer", "election timer",
+                                    LEADER_ALIVE, 'if request["type"] == "append": ' + LEADER_ALIVE),
+}
+# The tests see these mistakes only in the reported role or log.
+NEED_A_REPORT = {"candidate-ignores-leader", "snapshot-keeps-newer-conflicts"}
+
+# In raft_per_state.py.
+PER_STATE_MISTAKES = {
+    "deadline-dies-with-the-loop": Mistake(2, "refused-vote", "election timer", "def follower(self):",
+                                           "def follower(self):\n        self.reset_election_timer()"),
+    "leader-lacks-the-term-rule": Mistake(1, "old-leader", "newer term wins",
+                                          "(heartbeat_due)\n            if ", "(heartbeat_due)\n            if 0 and "),
+    "candidate-lacks-the-term-rule": Mistake(1, "candidate-yields", "newer term wins",
+                                             "self.has_newer_term(mail) or ", ""),
+    "candidate-ignores-term-of-reply": Mistake(1, "candidate-yields", "newer term wins", "has_newer_term(mail) or ",
+                                               'has_newer_term(mail) and mail.kind == "request" or '),
 }

@@ -2,6 +2,7 @@
 import pathlib
 
 REFERENCE = pathlib.Path(__file__).with_name("raft.py").read_text()
+PER_STATE = pathlib.Path(__file__).with_name("raft_per_state.py").read_text()
 END = "Raft().run()"
 
 
@@ -85,6 +86,8 @@ PRE_VOTE = [subclass("""
         self.pre_votes = {self.me}
         for peer in self.peers:
             self.send(peer, {"type": "pre-vote", "next_term": self.term + 1, "last": self.last_entry()})
+        if not self.peers:
+            super().start_election()
 
     def on_request(self, sender, request):
         if request["type"] != "pre-vote":
@@ -162,8 +165,7 @@ VARIATIONS = {
 }
 
 
-def edited(edits):
-    text = REFERENCE
+def edited(edits, text=REFERENCE):
     for old, new in edits:
         assert text.count(old) == 1, "raft.py has %r %d times" % (old, text.count(old))
         text = text.replace(old, new)

@@ -18,7 +18,7 @@ RAFTSIM = "build/release/raftsim"
 # These measure speed.
 TIMING_TESTS = ("test_bench.", "test_cost.")
 # The group "labs" runs these.
-LAB_TESTS = ("test_lab.", "test_lab_grades.")
+LAB_TESTS = ("test_lab.", "test_lab_archive.", "test_lab_grades.")
 # The group "overload" runs this alone, because it takes gigabytes of memory.
 BULK_LOAD_TEST = "test_bulk_load."
 # These run none of the variant's programs, and CI has run them.

@@ -10,13 +10,14 @@ import sys
 import pytest
 
 from cluster import BUILD, TOP
+from lab.lockstep.syllabus import TESTS
 
 SOLUTIONS = pathlib.Path(TOP, "test", "lab")
 sys.path.append(str(SOLUTIONS))
 
 import mistakes_c  # noqa: E402
-from mistakes import MISTAKES  # noqa: E402
-from variations import NO_REPORT, VARIATIONS, edited  # noqa: E402
+from mistakes import MISTAKES, NEED_A_REPORT, PER_STATE_MISTAKES  # noqa: E402
+from variations import NO_REPORT, PER_STATE, VARIATIONS, edited  # noqa: E402
 
 pytestmark = pytest.mark.skipif(os.path.basename(BUILD) != "release", reason="raftlab uses the release build")
 LABS = (1, 2, 3, 4)
@@ -64,7 +65,17 @@ def test_a_mistake_breaks_its_rule(tmp_path, name):
     mistake = MISTAKES[name]
     edits = [*mistake.base, (mistake.old, mistake.new)]
     assert failure_of(grade_python(tmp_path, edits, mistake.lab, mistake.test))["rule"] == mistake.rule
-    assert failure_of(grade_python(tmp_path, edits + NO_REPORT, mistake.lab, mistake.test))["rule"] != "crash"
+    if name not in NEED_A_REPORT:
+        assert failure_of(grade_python(tmp_path, edits + NO_REPORT, mistake.lab, mistake.test))["rule"] != "crash"
+
+
+@pytest.mark.nightly
+@pytest.mark.parametrize("name", PER_STATE_MISTAKES)
+def test_a_mistake_in_a_loop_breaks_its_rule(tmp_path, name):
+    mistake = PER_STATE_MISTAKES[name]
+    raftlab("new", mistake.lab, "--language", "python", "--design", "per-state", tmp_path)
+    (tmp_path / "raft.py").write_text(edited([(mistake.old, mistake.new)], PER_STATE))
+    assert failure_of(grade(tmp_path, mistake.test))["rule"] == mistake.rule
 
 
 @pytest.mark.nightly
@@ -84,6 +95,12 @@ def test_the_edits_fit_the_solutions():
         mistakes_c.planted(mistake, pathlib.Path(TOP, "server", mistake.path).read_text())
     for edits in [*VARIATIONS.values(), *([*one.base, (one.old, one.new)] for one in MISTAKES.values())]:
         compile(edited(edits), "raft.py", "exec")
+    for mistake in PER_STATE_MISTAKES.values():
+        compile(edited([(mistake.old, mistake.new)], PER_STATE), "raft.py", "exec")
+
+
+def test_each_lab_has_100_points():
+    assert [sum(test.points for test in TESTS[lab]) for lab in LABS] == [100] * len(LABS)
 
 
 def test_a_failure_repeats_exactly_and_shows_the_logs(tmp_path):
@@ -121,7 +138,7 @@ def test_a_fixed_timeout_is_named_in_any_test(tmp_path):
 
 
 @pytest.mark.parametrize("code, rule, seen", [
-    ("1 / 0", "crash", "ZeroDivisionError"),
+    ("1 % 0", "crash", "ZeroDivisionError"),
     ("while True: pass", "hang", "endless loop"),
     ("while True: self.send(self.peers[0], 0)", "flood", "in one step"),
     ("self.log = [[0, None]]", "protocol", "placeholder"),
