@@ -288,6 +288,7 @@ LIBS_check_fuzz_corpus := -ljansson
 LIBS_check_fuzz_reach := -Wl,--wrap=kv_execute,--wrap=kv_execute_transaction
 LIBS_check_history_json := -ljansson
 LIBS_check_kv_memory := -Wl,--wrap=memory_alloc,--wrap=memory_alloc_zero,--wrap=memory_resize,--wrap=memory_free
+$(B)/test/unit/check_kv_transcripts: $(addprefix $(B)/test/compat/transcripts/,cases.o transcript.o)
 $(B)/test/unit/check_why: $(B)/libexplain.a $(B)/tools/raftsim/audit.o
 LIBS_check_why := -ljansson
 $(B)/test/unit/check_transport_http: $(call object,$(HTTP_SOURCES))
